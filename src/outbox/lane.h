@@ -46,7 +46,8 @@ struct entry {
     int64_t seq;
     uint32_t bytes; /* topic and payload */
     uint32_t key;   /* hash of its key, not 0; 0: no key */
-    unsigned state : 6;
+    unsigned state : 5;
+    unsigned awaits_drop : 1; /* until the older rows are settled */
     unsigned was_refused : 1; /* itself, and not only its topic */
     unsigned is_outdated : 1; /* see sender/retain_order.h */
     uint8_t turned_down;      /* so often, others being taken in between */

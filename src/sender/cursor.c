@@ -397,6 +397,7 @@ int postbag__cursor_drop(
     int can = postbag__lane_can_drop(&c->lanes[lane], e, why);
     int err = can < 0 ? save_all(c, NO_LANE, 0) : POSTBAG_OK;
 
+    e->awaits_drop = can == 0;
     if (can == 0 || err != POSTBAG_OK)
         return err;
     postbag__cursor_settle(c, lane, e, why);

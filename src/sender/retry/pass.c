@@ -61,8 +61,9 @@ static int copy_row(struct passing *p, int lane, uint32_t k)
             &ctx->dest, e->seq, most == UINT32_MAX ? 1 : most);
     if (before < 0)
         return before;
-    if (!e->was_refused &&
-        ((uint32_t)before >= most || !(is_refused || before)))
+    if (!is_refused && before == 0)
+        return 0;
+    if ((uint32_t)before >= most && !e->was_refused)
         return 0;
     hold.deaths = postbag__marks_crashes(&p->cursor->marks, lane, e->seq);
     if (is_refused) {
@@ -146,17 +147,33 @@ static int hold_group(struct passing *p, int lane, uint32_t count)
 
 /* ---- the row beyond the look-ahead ---- */
 
-/* Returns 1 if the row that `s` is on need not wait, 0, or an error. */
-static int may_go(struct passing *p, struct pass_lane *w, struct stmt *s)
+/* Does an older row of its key wait?  1, 0 or an error. */
+static int is_behind_its_key(struct passing *p, int lane, int64_t seq)
 {
-    int before = 0;
+    int before = postbag__held_before(&p->ctx->dest, seq, 1);
+
+    if (before != 0)
+        return before;
+    return SQL_FIND(p->ctx->db,
+        "SELECT 1 FROM outbox n CROSS JOIN outbox o WHERE n.seq = ?1"
+        " AND n.key NOTNULL AND o.seq > ?2 AND o.seq < ?1 AND o.seq <> ?3"
+        " AND o.key = n.key AND o.priority = n.priority"
+        " AND (o.dest IS NULL OR o.dest = ?4) ORDER BY o.seq DESC",
+        SQL_INT(seq), SQL_INT(p->cursor->lanes[lane].acked),
+        SQL_INT(p->lanes[lane].accepted), SQL_TEXT(p->ctx->dest.name));
+}
+
+/* Must the row that `s` is on wait?  1, 0 or an error. */
+static int must_wait(struct passing *p, int lane, struct stmt *s)
+{
+    struct pass_lane *w = &p->lanes[lane];
 
     w->topic = postbag__outbox_hash(postbag__col_string(s, 1));
     if (postbag__probe_is_blocked(p->probe, w->topic))
-        return 0;
-    if (!postbag__col_is_null(s, 2))
-        before = postbag__held_before(&p->ctx->dest, postbag__col_i64(s, 0), 1);
-    return before < 0 ? before : before == 0;
+        return 1;
+    return postbag__col_is_null(s, 2)
+               ? 0
+               : is_behind_its_key(p, lane, postbag__col_i64(s, 0));
 }
 
 #define FOR_DEST \
@@ -164,18 +181,18 @@ static int may_go(struct passing *p, struct pass_lane *w, struct stmt *s)
     " AND (dest IS NULL OR dest = ?1)"
 
 /* Continues the search for w->next. */
-static int search(struct passing *p, int lane, int64_t now_us)
+static int search(struct passing *p, int lane)
 {
     const struct dest *d = &p->ctx->dest;
     struct pass_lane *w = &p->lanes[lane];
     int64_t scanned = p->cursor->lanes[lane].scanned;
-    int result = 0;
+    int waits = 1;
     struct stmt s;
     int found;
 
     if (w->next <= scanned || postbag__probe_is_blocked(p->probe, w->topic))
         w->next = 0;
-    w->searched = greater(w->searched, scanned);
+    w->searched = greater(w->searched, greater(scanned, w->accepted));
     if (w->next != 0 || w->searched >= p->cursor->newest)
         return POSTBAG_OK;
     found =
@@ -186,20 +203,22 @@ static int search(struct passing *p, int lane, int64_t now_us)
                   FOR_DEST " AND priority = ?3 AND priority > 0 ORDER BY seq",
                   SQL_TEXT(d->name), SQL_INT(w->searched), SQL_INT(lane));
     for (int i = 0; found == 1 && i < SEARCH_ROWS; i++) {
-        result = may_go(p, w, &s);
-        if (result != 0)
+        waits = must_wait(p, lane, &s);
+        if (waits != 1)
             break;
         w->searched = postbag__col_i64(&s, 0);
         found = postbag__row(&s);
     }
-    if (result == 1)
+    if (waits == 0)
         w->next = postbag__col_i64(&s, 0);
     postbag__finish(&s);
+    if (found < 0 || waits < 0)
+        return found < 0 ? found : waits;
     if (found == 0)
         w->searched = greater(w->searched, p->cursor->newest);
-    if (found == 1 && result >= 0)
-        p->due_us = result == 0 ? now_us : p->due_us;
-    return (int)lesser(lesser(found, result), POSTBAG_OK);
+    else if (waits == 1 || p->flow->window.used == 0)
+        postbag__flow_note_more(p->flow); /* to go on, or to probe the row */
+    return POSTBAG_OK;
 }
 
 /* May waiting rows be copied for the sake of w->next? */
@@ -212,35 +231,36 @@ static int is_worth_passing(struct passing *p, const struct pass_lane *w)
            (topics->accepts && known != NULL && known->refusals == 0);
 }
 
-/* Would it overtake an unsettled row of its key?  1, 0 or an error. */
-static int breaks_order(struct passing *p, int lane, int64_t seq)
-{
-    return SQL_FIND(p->ctx->db,
-        "SELECT 1 FROM outbox n CROSS JOIN outbox o WHERE n.seq = ?1"
-        " AND n.key NOTNULL AND o.seq > ?2 AND o.seq < ?1 AND o.key = n.key"
-        " AND o.priority = n.priority",
-        SQL_INT(seq), SQL_INT(p->cursor->lanes[lane].acked));
-}
-
-/* The row is not in the look-ahead, so its result only teaches the topics. */
+/* The row is not in the look-ahead, so its result only teaches the topics.  It
+ * is sent again later, and only then with RETAIN.  Returns an attempt_result or
+ * an error. */
 static int send_ahead(struct passing *p, const struct turn *t, int64_t seq)
 {
     struct sender_context *ctx = p->ctx;
     struct row row;
-    int err = breaks_order(p, t->lane, seq);
+    int err = is_behind_its_key(p, t->lane, seq);
 
+    if (err == 0)
+        err = expiry_is_discarded(p->expiry, seq);
     if (err != 0)
-        return err;
+        return err < 0 ? err : ATTEMPT_SKIPPED;
     err = postbag__fetch_unless_oversize(&ctx->dest, seq, &ctx->arena, &row);
     if (err != POSTBAG_OK ||
         postbag__expiry_left_ms(p->expiry, &row, t->now_us) == 0)
         return err;
+    row.retain = 0;
     err = postbag__flow_admit(p->flow, t, postbag__row_bytes(&row), 0);
     if (err == ATTEMPT_PROCEED)
         err = postbag__cursor_sync(p->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(p->transmit, t, &row, 0, 0);
     return err;
+}
+
+void postbag__pass_note_puback(struct passing *p, const struct slot *slot)
+{
+    if (!slot->is_held && slot->seq > p->cursor->lanes[slot->lane].scanned)
+        p->lanes[slot->lane].accepted = slot->seq;
 }
 
 int postbag__pass_probe(struct passing *p, int64_t now_us)
@@ -255,9 +275,11 @@ int postbag__pass_probe(struct passing *p, int64_t now_us)
             p->flow->window.used != 0 || is_worth_passing(p, w) ||
             !postbag__probe_take(p->probe, i))
             continue;
+        err = send_ahead(p, &t, seq);
+        if (err == ATTEMPT_END_LANE || err == ATTEMPT_END_STEP)
+            continue;
         w->searched = seq; /* whatever becomes of it, the search goes on */
         w->next = 0;
-        err = send_ahead(p, &t, seq);
         if (err == POSTBAG_EFENCED || err == POSTBAG_EIO)
             return err;
     }
@@ -271,20 +293,22 @@ int postbag__pass_probe(struct passing *p, int64_t now_us)
 static uint32_t rows_in_the_way(
     const struct passing *p, struct lane *l, uint32_t *passed_out)
 {
+    int has_room =
+        p->held->limit.is_ample || !postbag__probe_is_refusing(p->probe);
     uint32_t count = 0;
 
     for (uint32_t k = 0; k < l->count; k++) {
         const struct entry *e = postbag__lane_at(l, k);
-        int is_passing =
-            e->state == ENTRY_SETTLED
-                ? e->outcome == OUTCOME_DELIVERED || e->outcome == OUTCOME_HELD
-                : e->state == ENTRY_REFUSED && e->was_refused;
+        int is_settled = e->state == ENTRY_SETTLED;
+        int must_leave = is_settled ? e->outcome == OUTCOME_HELD
+                                    : e->awaits_drop && e->key != 0;
 
-        if (is_passing &&
-            (e->outcome == OUTCOME_DELIVERED || p->held->limit.is_ample ||
-                !postbag__probe_is_refusing(p->probe)))
+        must_leave |= e->state == ENTRY_REFUSED && e->was_refused;
+        if ((is_settled && e->outcome == OUTCOME_DELIVERED) ||
+            (must_leave && has_room)) {
             count = k + 1;
-        *passed_out += (uint32_t)is_passing;
+            ++*passed_out;
+        }
     }
     return count;
 }
@@ -315,7 +339,7 @@ static int step_lane(struct passing *p, int lane, int64_t now_us, int force)
     int err = is_up ? read_fill(p) : POSTBAG_OK;
 
     if (err == POSTBAG_OK && count == 0 && is_up && postbag__lane_is_full(l))
-        err = search(p, lane, now_us);
+        err = search(p, lane);
     if (err != POSTBAG_OK)
         return err;
     if (is_up && ((w->next > l->scanned && is_worth_passing(p, w)) ||
@@ -323,7 +347,8 @@ static int step_lane(struct passing *p, int lane, int64_t now_us, int force)
                                            p->probe->topics.accepts))))
         count = l->count;
     if (count == 0) {
-        w->since_us = l->count == 0 ? 0 : w->since_us;
+        if (l->count == 0)
+            w->since_us = 0;
         return POSTBAG_OK;
     }
     if (!force && !is_stuck && passed < HELD_GROUP && now_us < due_us) {

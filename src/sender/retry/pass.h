@@ -7,7 +7,8 @@
  * queue, where it takes over twice the space.  Waiting rows are copied, a
  * look-ahead per commit, only for one of these reasons:
  *
- *   - a later row of the look-ahead is delivered or held;
+ *   - a later row of the look-ahead is delivered or held, or blocks its key
+ *     until it can be dropped;
  *   - the look-ahead is full, and a row beyond it need not wait;
  *   - max_rows or max_bytes is half used.
  *
@@ -30,6 +31,7 @@ struct pass_lane {
     int64_t searched; /* beyond the look-ahead, all rows up to here must wait */
     int64_t next;     /* the row after those; 0: not found */
     uint32_t topic;   /* of that row */
+    int64_t accepted; /* the last such row that was accepted as a probe */
 };
 
 struct passing {
@@ -53,6 +55,7 @@ int postbag__pass_wait(struct passing *p, int lane, const struct entry *e);
 /* Copies and drops what is due.  force: do not wait for a larger group. */
 POSTBAG_CHECK int postbag__pass_step(
     struct passing *p, int64_t now_us, int force);
+void postbag__pass_note_puback(struct passing *p, const struct slot *slot);
 /* After a step's other sends: probes a row beyond the look-ahead, if need be. */
 POSTBAG_CHECK int postbag__pass_probe(struct passing *p, int64_t now_us);
 

@@ -219,7 +219,7 @@ enum admission postbag__probe_admit(
 int postbag__probe_take(struct probe *p, int lane)
 {
     postbag__probe_note_waiting(p, lane);
-    return p->rounds[lane].probes++ < ROUND_PROBES;
+    return p->rounds[lane].probes++ < 2 * ROUND_PROBES;
 }
 
 /* ---- rounds ---- */

@@ -67,7 +67,7 @@ enum admission { MUST_WAIT, MAY_SEND, MAY_PROBE };
 enum admission postbag__probe_admit(
     struct probe *p, int lane, int64_t seq, uint32_t topic);
 
-/* Takes one of the probes of the lane's round.  Returns 0 if none is left. */
+/* Takes one of the round's probes for rows beyond the look-ahead.  Returns 0 if none is left. */
 int postbag__probe_take(struct probe *p, int lane);
 
 /* Begins the rounds that are due.  Returns the lanes, as bits, that have parked

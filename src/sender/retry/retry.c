@@ -196,8 +196,10 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     } else {
         postbag__poison_note_lost(&r->poison, slot);
     }
-    if (result->err == POSTBAG_OK)
+    if (result->err == POSTBAG_OK) {
         postbag__probe_note_puback(&r->probe, slot);
+        postbag__pass_note_puback(&r->passing, slot);
+    }
     if (is_turned)
         postbag__flow_note_turned_down(r->flow, result->reason, now_us);
 }

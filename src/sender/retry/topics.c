@@ -85,7 +85,10 @@ void postbag__topics_block(struct topics *t, uint32_t hash)
 {
     struct topic *topic = postbag__topics_find(t, hash);
 
-    block(t, topic != NULL ? topic : add(t, hash));
+    if (topic == NULL)
+        topic = add(t, hash);
+    block(t, topic);
+    topic->is_idle = 0;
 }
 
 int postbag__topics_note_accepted(struct topics *t, uint32_t hash, int64_t seq)

@@ -132,8 +132,7 @@ static void test_crash_marks_store_writes_what_is_owed_alone(void **state)
 
     save(s, MARK_HELD, 4, 3);
     memset(&s->trial, 0, sizeof(s->trial));
-    s->trial.marks[MARK_HELD] =
-        (struct crash_mark){.seq = 4, .crashes = 9};
+    s->trial.marks[MARK_HELD] = (struct crash_mark){.seq = 4, .crashes = 9};
     assert_ok(postbag__marks_write(&s->trial, &s->s, &later));
     assert_string_equal(held(s, 4), "3|NULL||e");
 }

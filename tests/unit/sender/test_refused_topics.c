@@ -20,6 +20,7 @@ static struct broker {
     const char *denied; /* pattern of topics; NULL: none */
     enum manner manner;
     int refusals, accepted, repeats;
+    long long retained;
     char has[MAX_SEQ];
 } broker;
 
@@ -34,6 +35,7 @@ static void serve(struct fake_transport *t)
         if (broker.denied == NULL || fnmatch(broker.denied, s->topic, 0) != 0) {
             ++*(broker.has[s->seq] ? &broker.repeats : &broker.accepted);
             broker.has[s->seq] = 1;
+            broker.retained = s->retain ? s->seq : broker.retained;
             fake_settle(t, i, 0);
             continue;
         }
@@ -216,8 +218,102 @@ static void test_message_behind_half_a_disk_costs_nothing(void **state)
     relay_open(&b->r);
     run_seconds(b, 600);
     assert_int_equal(broker.accepted, 1);
+    run_seconds(b, 7200);
     assert_all_arrive(b);
     assert_int_equal(broker.repeats, 1);
+}
+
+static void test_probe_gets_its_turn_beside_many_topics(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.bulk_rate = 5;
+    fill_half(b, 4, "'no/' || (i % 20), NULL, 0");
+    put(b, 1, "'ok', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 900);
+    assert_int_equal(broker.accepted, 1);
+}
+
+static void test_probe_overtakes_no_held_message_of_its_key(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, 600, "'no/a', iif(i = 500, 'key', NULL), 0");
+    fill_half(b, 4, "'no/a', NULL, 0");
+    put(b, 1, "'ok', 'key', 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 0);
+}
+
+static void test_probe_does_not_replace_a_newer_retained_value(void **state)
+{
+    struct bench *b = *state;
+
+    fill_half(b, 4, "'no/a', NULL, 0");
+    sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, retain, priority)"
+                        " VALUES ('ok', 'old', 1, 0), ('ok', 'new', 1, 1)");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 2);
+    assert_int_equal(broker.retained, newest(b));
+}
+
+static void test_nothing_gives_way_to_a_message_behind_its_key(void **state)
+{
+    struct bench *b = *state;
+
+    fill_half(b, 4, "'no/a', NULL, 0");
+    put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
+    relay_open(&b->r);
+    run_seconds(b, 60);
+    put(b, 1, "'ok', NULL, 1");
+    run_seconds(b, 7200);
+    assert_int_equal(broker.accepted, 1);
+    assert_all_arrive(b);
+}
+
+/* Leaves more than a few rows held, and the log empty. */
+static void hold_many(struct bench *b)
+{
+    put(b, 201, "iif(i = 201, 'ok', 'no/a'), NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+}
+
+static void test_expired_message_behind_a_waiting_one_frees_its_key(
+    void **state)
+{
+    struct bench *b = *state;
+
+    hold_many(b);
+    put(b, 1, "'no/a', NULL, 0");
+    sql_run(b->w.t.app, "INSERT INTO outbox(topic, key, payload, ttl_ms)"
+                        " VALUES ('no/a', 'key', '', 60000)");
+    put(b, 5, "'ok', 'key', 0");
+    run_seconds(b, 900);
+    assert_int_equal(broker.accepted, 6);
+}
+
+static void test_disconnect_beside_a_writer_strands_no_message(void **state)
+{
+    struct bench *b = *state;
+
+    hold_many(b);
+    put(b, 2, "iif(i = 1, 'no/b', 'ok'), NULL, 0");
+    relay_step(&b->r);
+    serve(b->r.out);
+    relay_step(&b->r);
+    sql_run(b->w.t.app, "BEGIN IMMEDIATE");
+    fake_lose(b->r.out, POSTBAG_ELINK, 0);
+    relay_step(&b->r);
+    sql_run(b->w.t.app, "COMMIT");
+    for (int i = 0; i < 2; i++) {
+        b->w.sim.mono_us += 300000 + i * 700000;
+        relay_step(&b->r);
+    }
+    assert_all_arrive(b);
 }
 
 static void test_probe_overtakes_no_message_of_its_key(void **state)
@@ -306,11 +402,14 @@ static void test_broker_that_hangs_up_without_a_word(void **state)
     struct bench *b = *state;
 
     forbid_one_in_ten(b, HANGS_UP, 60);
-    run_seconds(b, 1800);
+    for (int i = 0; i < 360; i++) {
+        put(b, 4, "iif(i = 2, 'no/a', 'ok'), NULL, 0");
+        run_seconds(b, 60);
+    }
     broker.denied = NULL;
     run_seconds(b, 1200);
     assert_in_range(total(b, "dead_rows"), 0, 12);
-    assert_int_equal(broker.accepted + total(b, "dead_rows"), 3000);
+    assert_int_equal(broker.accepted + total(b, "dead_rows"), newest(b));
 }
 
 static void test_everything_is_forbidden_in_each_manner(void **state)
@@ -357,6 +456,12 @@ int main(int argc, char **argv)
         TEST_IN(test_a_topic_per_message_on_a_half_full_disk),
         TEST_IN(test_message_behind_half_a_disk_costs_nothing),
         TEST_IN(test_probe_overtakes_no_message_of_its_key),
+        TEST_IN(test_probe_gets_its_turn_beside_many_topics),
+        TEST_IN(test_probe_overtakes_no_held_message_of_its_key),
+        TEST_IN(test_probe_does_not_replace_a_newer_retained_value),
+        TEST_IN(test_nothing_gives_way_to_a_message_behind_its_key),
+        TEST_IN(test_expired_message_behind_a_waiting_one_frees_its_key),
+        TEST_IN(test_disconnect_beside_a_writer_strands_no_message),
         TEST_IN(test_oldest_bulk_gives_way_to_an_accepted_topic),
         TEST_IN(test_size_limit_does_not_refuse_other_topics),
         TEST_IN(test_broker_that_refuses_and_hangs_up),
