@@ -32,6 +32,12 @@ static void describe_ledger(
         (long long)status.pending, (long long)status.pending_bytes,
         (long long)(status.oldest_age_ms / 1000), (long long)status.delivered,
         (long long)status.dropped);
+    if (status.receipts) {
+        size_t len = strlen(out);
+
+        (void)snprintf(out + len, size - len, ",\"unconfirmed\":%lld",
+            (long long)status.unconfirmed);
+    }
 }
 
 /* None of the values needs JSON escaping. */
@@ -42,7 +48,7 @@ static size_t describe(
     struct moment now =
         postbag__moment_at(h->ctx->port, h->ctx->lease->boot, now_us);
     char at[RFC3339_SIZE];
-    char ledger[192];
+    char ledger[208];
     char *end;
 
     h->read_us = now_us + READ_US;

@@ -14,6 +14,7 @@ static struct {
     struct postbag_transport_ops ops;
     const struct postbag_transport_ops *inner;
     char question[8192]; /* the last one */
+    char health[1024];   /* likewise */
     unsigned questions, messages, replays;
 } wire;
 
@@ -27,6 +28,9 @@ static int record(
     } else {
         wire.messages++;
     }
+    if (strcmp(f->topic, "h") == 0)
+        (void)snprintf(wire.health, sizeof(wire.health), "%.*s",
+            (int)f->payload_len, (const char *)f->payload);
     for (size_t i = 0; i < f->property_count; i++)
         wire.replays += strcmp(f->properties[i].name, "replay") == 0;
     return wire.inner->send(t, f, token);
@@ -426,6 +430,18 @@ static void test_health_and_questions_do_not_mix_up_pubacks(void **state)
     assert_int_equal(fake_count(r->out, "h"), 1);
 }
 
+static void test_health_counts_unconfirmed_messages(void **state)
+{
+    struct relay *r = options(state);
+
+    r->options.health_topic = "h";
+    r->options.health_interval_s = 60;
+    r = up(state);
+    relay_put(r, "t", 3);
+    relay_run_ms(r, 61000);
+    assert_has(wire.health, ",\"unconfirmed\":3");
+}
+
 static void test_wrong_options_are_refused(void **state)
 {
     struct relay *r = options(state);
@@ -631,6 +647,7 @@ int main(void)
         BENCH(test_max_bytes_bounds_the_unconfirmed_bytes),
         BENCH(test_drop_oldest_goes_on_while_nobody_answers),
         BENCH(test_health_and_questions_do_not_mix_up_pubacks),
+        BENCH(test_health_counts_unconfirmed_messages),
         BENCH(test_wrong_options_are_refused),
         BENCH(test_a_consumer_that_catches_up_gets_no_resend),
         BENCH(test_a_question_has_at_most_1024_numbers),
