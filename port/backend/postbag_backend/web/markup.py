@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: MIT
+"""Builds HTML. Every value is escaped, unless this module has made it."""
+import html
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from urllib.parse import urlencode
+
+VOID = ("input", "link", "meta")
+SPANS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
+MAX_MS = 253402300799000  # the end of the year 9999
+
+
+class Html(str):
+    """Text that is already markup."""
+
+
+def escape(value: object) -> str:
+    """Spells out invisible characters, which could disguise a name."""
+    if isinstance(value, Html):
+        return value
+    text = "" if value is None else str(value)
+    if not text.isprintable():
+        text = "".join(char if char.isprintable() else ascii(char)[1:-1]
+                       for char in text)
+    return html.escape(text)
+
+
+def join(*parts: object) -> Html:
+    return Html("".join(map(escape, parts)))
+
+
+def tag(element: str, /, *children: object, **attributes: object) -> Html:
+    """Write class_ for class, and aria_label for aria-label."""
+    start = element + "".join(
+        f' {name.strip("_").replace("_", "-")}="{escape(value)}"'
+        for name, value in attributes.items() if value is not None)
+    if element in VOID:
+        return Html(f"<{start}>")
+    return Html(f"<{start}>{join(*children)}</{element}>")
+
+
+def url(path: str, **query: object) -> str:
+    """Relative, so that a proxy can serve the page under any prefix."""
+    fields = urlencode({name: value for name, value in query.items() if value})
+    return f"./{path}?{fields}" if fields else f"./{path}"
+
+
+def table(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> Html:
+    """A column is a label, optionally followed by a colon and a CSS class.
+    Columns without a value are left out."""
+    used = {place: column.partition(":")[::2]
+            for place, column in enumerate(columns)
+            if any(row[place] for row in rows)}
+    head = tag("tr", *(tag("th", label, scope="col", class_=style or None)
+                       for label, style in used.values()))
+    return tag("table", tag("thead", head), tag("tbody", *(
+        tag("tr", *(tag("td", row[place], data_label=label,
+                        class_=style or None)
+                    for place, (label, style) in used.items()))
+        for row in rows)))
+
+
+def number(value: object) -> object:
+    if not isinstance(value, int):
+        return value
+    if value < 10**6:
+        return f"{value:,}"
+    return f"{value / 10**6:.1f} M" if value < 10**10 else f"{value:.1e}"
+
+
+def span(seconds: int) -> str:
+    return next((f"{seconds // size:,} {unit}" for size, unit in SPANS
+                 if seconds >= 2 * size), f"{seconds} s")
+
+
+def utc(ms: int) -> str:
+    return f"{datetime.fromtimestamp(ms // 1000, UTC):%F %T} UTC"
+
+
+def relative_time(ms: object, now_ms: int) -> Html | None:
+    if not isinstance(ms, int) or not 0 <= ms <= MAX_MS:
+        return None
+    seconds = int((now_ms - ms) / 1000)
+    return tag("span", f"{span(seconds)} ago" if seconds >= 0
+               else f"in {span(-seconds)}", title=utc(ms), class_="time")

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: MIT
+"""A small fleet with something to show, made from hand-written traffic."""
+import contextlib
+import logging
+
+import rig
+from postbag_backend import wire
+from postbag_backend.cli import open_database
+from postbag_backend.intake import Intake
+from postbag_backend.topics import Topics
+from postbag_backend.web.server import serving
+from postbag_backend.web.site import Site
+from samples import bare, health, message, question
+
+SECRET = b"4711-secret"
+MARKUP = "\"'><img src=x onerror=alert(1)><script>alert(2)<\\script>&amp;"
+ODD_NAMES = (MARKUP, "..", "a&name=b %20?", "100%_!", "W" * 255,
+             "\u202egw-evil", "Zürich 水 🚰", "line\nbreak")
+
+
+def receive(db, *publishes, error=None):
+    def handler(_db, _message):
+        if error:
+            raise error
+
+    def wait(reason):
+        raise reason
+    logging.disable(logging.WARNING)
+    Intake(db, Topics(), handler, False, wait).commit(
+        [each for publish in publishes
+         for each in wire.decode(Topics(), publish)])
+    logging.disable(logging.NOTSET)
+
+
+def command(db, gateway, name, state="waiting", detail=None, minutes=0):
+    with db.transaction():
+        db.run("INSERT INTO postbag_command(gateway, name, state, detail,"
+               " payload, reply, sends, created_ms, settled_ms) VALUES (?, ?,"
+               " ?, ?, ?, ?, 1, {now} - ?, {now} - ?)", gateway, name, state,
+               detail, SECRET, SECRET, minutes * 60000,
+               None if state == "waiting" else minutes * 59000)
+
+
+def ordinary(db):
+    reports = {
+        "pump-0412": (18204, {"age": "WARNING", "pressure": "CRITICAL"}),
+        "meter-2210": (0, {}), "pump-0077": (312, {"refused": "WARNING"}),
+        "tank-0031": (0, {}), "meter-1984": (12, {}), "meter-2305": (0, {})}
+    for name, (pending, problems) in reports.items():
+        receive(db, question(gateway=name), health(
+            gateway=name, pending=pending, problems=problems, held=0, dead=0,
+            oldest_age_s=pending // 9, unconfirmed=7, delivered=482113,
+            dropped=0))
+    receive(db, health("offline", "meter-2210"))
+    for seq, name in enumerate(("pump-0412", "pump-0412", "tank-0031")):
+        receive(db, message(seq + 1, SECRET, name, "data/level"),
+                error=KeyError("level"))
+    command(db, "pump-0412", "valve", "answered", minutes=300)
+    command(db, "pump-0412", "update", "rejected",
+            "the gateway reports: failed", 42)
+    command(db, "pump-0412", "reboot", minutes=3)
+    command(db, "meter-2210", "config", minutes=20)
+    with db.transaction():
+        db.run("UPDATE postbag_gateway SET contact_ms = contact_ms - CASE name"
+               " WHEN 'meter-2210' THEN 11000000 ELSE number * 13000 END")
+        for host in "app-1", "app-2":
+            db.run("INSERT INTO postbag_worker(id, consumer, host, version,"
+                   " started_ms, heartbeat_ms) VALUES (?, '', ?, '0.5.0',"
+                   " {now} - 300000000, {now})", host, host)
+
+
+def odd(db):
+    for name in ODD_NAMES:
+        receive(db, health(gateway=name, pending=2**63 - 1, held=MARKUP,
+                           problems={"x" * 64: MARKUP}))
+        receive(db, message(1, SECRET, name, MARKUP + "y" * 5000),
+                error=ValueError(MARKUP + "z" * 5000))
+        command(db, name, MARKUP, "rejected", MARKUP)
+    receive(db, bare(SECRET, gateway=""))
+
+
+@contextlib.contextmanager
+def served(place, host="127.0.0.1"):
+    """Yields the port."""
+    port = rig.free_port()
+    with serving((host, port), Site(lambda: open_database(place, False))):
+        yield port

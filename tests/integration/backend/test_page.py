@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: MIT
+"""The fleet page over HTTP, on a real SQLite and PostgreSQL."""
+import contextlib
+import html
+import http.client
+import re
+import socket
+import tempfile
+import time
+import tracemalloc
+import unittest
+from urllib.parse import quote
+
+import backend
+import crowd
+import rig
+import scene
+from postbag_backend import schema
+from postbag_backend.cli import open_database
+from postbag_backend.web import server
+from samples import message
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.place = self.new_database()
+        self.db = self.enterContext(
+            contextlib.closing(open_database(self.place, True)))
+        schema.create(self.db)
+        self.port = self.enterContext(scene.served(self.place))
+
+    def sql(self, text, *values):
+        with self.db.transaction():
+            self.db.run(text, *values)
+
+    def get(self, path, status=200, method="GET", **headers):
+        with contextlib.closing(http.client.HTTPConnection(
+                "127.0.0.1", self.port, timeout=rig.WAIT_S)) as client:
+            client.request(method, path, headers=headers)
+            response = client.getresponse()
+            self.assertEqual(response.status, status)
+            return response.read().decode()
+
+    def text(self, path):
+        """The page's words, separated by single blanks."""
+        return " ".join(html.unescape(
+            re.sub("<[^>]*>", " ", self.get(path))).split())
+
+    def links(self, path):
+        return [html.unescape(link) for link in re.findall(
+            r'href="\.(/gateway\?[^"]*|/gateway)"', self.get(path))]
+
+    def names(self, path):
+        return [link.partition("=")[2] for link in self.links(path)]
+
+
+class OnSqlite:
+    def new_database(self):
+        return self.enterContext(tempfile.TemporaryDirectory()) + "/a.db"
+
+
+class OnPostgresql:
+    def new_database(self):
+        return backend.empty_postgresql().url()
+
+
+class Contents:
+    def test_totals_order_filters_and_search(self):
+        self.assertIn("No gateway has sent anything", self.text("/"))
+        scene.ordinary(self.db)
+        self.assertIn("6 Gateways 1 Critical 3 Warning 1 Away 18,528 Backlog"
+                      " 2 Commands 3 Dead letters", self.text("/"))
+        self.assertEqual(self.names("/"), [
+            "pump-0412", "meter-2210", "pump-0077", "tank-0031", "meter-1984",
+            "meter-2305"])
+        for query, names in (
+                ("show=away", ["meter-2210"]), ("q=+TANK", ["tank-0031"]),
+                ("show=dead", ["pump-0412", "tank-0031"]), ("q=%25", []),
+                ("q=refused", ["pump-0077"]), ("q=p_mp", []), ("q='", [])):
+            self.assertEqual(self.names(f"/?{query}"), names)
+
+    def test_pages_list_each_gateway_once(self):
+        crowd.add(self.db, 120)
+        names = [name for page in (1, 2, 3, 4)
+                 for name in self.names(f"/?page={page}")]
+        self.assertCountEqual(names, [f"gw-{100001 + n}" for n in range(120)])
+        self.assertIn("Previous Next", self.text("/?page=2"))
+        self.assertNotIn("Next", self.text("/?page=3"))
+
+    def test_a_gateway_has_problems_commands_and_dead_letters(self):
+        scene.ordinary(self.db)
+        self.sql("INSERT INTO postbag_consumer_dead(consumer, gateway, topic,"
+                 " attributes, payload, error, malformed) SELECT 'billing',"
+                 " gateway, topic, attributes, payload, error, malformed"
+                 " FROM postbag_dead")
+        text = self.text("/gateway?name=pump-0412")
+        for part in ("Unconfirmed 7", "pressure CRITICAL", "age WARNING",
+                     "reboot waiting", "the gateway reports: failed",
+                     "gw/pump-0412/data/level", "KeyError", "billing"):
+            self.assertIn(part, text)
+        self.assertNotIn("tank", text)
+
+    def test_dead_and_stalled_workers_are_named(self):
+        scene.ordinary(self.db)
+        self.assertNotIn("alarm", self.get("/"))
+        self.sql("INSERT INTO postbag_consumer(name) VALUES ('billing')")
+        self.assertIn("billing has no running worker", self.text("/"))
+        self.sql("UPDATE postbag_worker SET stalled_ms = 1,"
+                 " stalled_reason = 'disk full'")
+        self.sql("UPDATE postbag_worker SET heartbeat_ms = 1"
+                 " WHERE host = 'app-1'")
+        self.assertRegex(self.text("/"), "No worker is running.*"
+                         "app-2 stalled.*disk full.*app-1 dead")
+
+    def test_what_gateways_send_stays_text_and_payloads_stay_hidden(self):
+        scene.odd(self.db)
+        scene.receive(self.db, message(1, scene.SECRET), error=ValueError(
+            f"not null\nDETAIL:  Failing row contains ({scene.SECRET})"))
+        links = self.links("/")
+        self.assertEqual(len(links), len(scene.ODD_NAMES) + 2)
+        for path in "/", f"/?q={quote(scene.MARKUP)}", *links:
+            self.assertNotRegex(
+                self.get(path), "<img|<script|\u202e|\n|secret|z{301}")
+        self.assertIn(scene.MARKUP, self.text("/"))
+        self.assertEqual(self.names("/?q=%25_!"), ["100%25_%21"])
+
+
+class Sqlite(OnSqlite, Contents, Case):
+    def test_values_of_the_wrong_type(self):
+        self.sql("INSERT INTO postbag_command(gateway, name, created_ms,"
+                 " sends) VALUES ('a', x'ff', 'today', '<b>'),"
+                 " (CAST(x'e9' AS text), 'n', 1 << 62, 0)")
+        self.assertEqual(len(self.links("/")), 2)
+        self.assertNotIn("<b>", self.get("/gateway?name=a"))
+
+    def test_only_local_host_names_on_loopback(self):
+        for host in "localhost", "LOCALHOST:80", "127.0.0.1:1", "[::1]:1":
+            self.get("/", Host=host)
+        for host in ("example.com", "localhost.example.com", "",
+                     "127.0.0.1.example.com:80", "example.com:localhost"):
+            self.assertNotIn("Fleet", self.get("/", 403, Host=host))
+
+    def test_bad_requests_are_refused(self):
+        for path in ("/x", "/../schema.sql", "/?page=0", "/?show=x",
+                     "/?page=" + "9" * 30, "/gateway?name=%ff"):
+            self.get(path, 404)
+        self.get("/?q=%00", 400)
+        self.get("/?q=" + "x" * 60000, 400)
+        self.get("/", 501, "POST")
+        self.assertEqual(self.get("/", method="HEAD"), "")
+
+    def test_idle_connections_block_no_request(self):
+        idle = [self.enterContext(socket.create_connection(
+            ("127.0.0.1", self.port), 5))
+            for _ in range(server.MAX_CONNECTIONS)]
+        self.get("/")
+        self.assertEqual(idle[0].recv(1), b"")
+
+
+class Postgresql(OnPostgresql, Contents, Case):
+    def test_a_restart_of_the_database(self):
+        self.get("/")
+        backend.postgresql().stop()
+        try:
+            with self.assertLogs(level="WARNING"):
+                self.assertIn("database is unavailable", self.get("/", 503))
+        finally:
+            backend.postgresql().start()
+        self.get("/")
+
+
+class Size:
+    def test_100000_gateways(self):
+        crowd.add(self.db, 100_000)
+        self.sql("ANALYZE")
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        for path in ("/", "/?q=1234", "/?page=1999", "/?show=away",
+                     "/gateway?name=gw-100500"):
+            times = []
+            while len(times) < 5 and min(times, default=2) >= 2:
+                began = time.monotonic()
+                self.assertIn("gw-1", self.get(path))
+                times.append(time.monotonic() - began)
+            print(f"{path}: {min(times):.2f} s")
+            self.assertLess(min(times), 2, path)
+        self.assertLess(tracemalloc.get_traced_memory()[1], 2_000_000)
+
+
+class LargeSqlite(OnSqlite, Size, Case):
+    pass
+
+
+class LargePostgresql(OnPostgresql, Size, Case):
+    pass
+
+
+if __name__ == "__main__":
+    rig.main()
