@@ -229,22 +229,27 @@ static int judge(struct poison *p, enum suspicion_end end)
 }
 
 /* The broker has refused the only message in flight, by DISCONNECT.  Returns 1
- * if that is the topic's fault, 0, or an error. */
+ * if that is the topic's fault, 0, or an error.  A suspect is then cleared. */
 static int park_lost(struct poison *p)
 {
     const struct slot *slot = &p->lost;
     struct entry *e =
         postbag__lane_find(&p->cursor->lanes[slot->lane], slot->seq);
+    int is_suspect = slot->is_held && p->flow->is_alone;
     char error[HELD_ERROR_MAX + 1];
     int err = POSTBAG_OK;
 
-    if (p->suspicion.lost != 1 || p->lost_batch || p->flow->is_alone ||
+    if (p->suspicion.lost != 1 || p->lost_batch ||
         !postbag__probe_is_denial(p->probe, REASON_NOT_AUTHORIZED) ||
-        !postbag__probe_note_refusal(p->probe, slot, REASON_NOT_AUTHORIZED, 1))
+        !postbag__probe_note_refusal(
+            p->probe, slot, REASON_NOT_AUTHORIZED, !is_suspect))
         return 0;
     postbag__probe_note_hang_up(p->probe, slot);
     postbag__describe_refusal(error, REASON_NOT_AUTHORIZED, "");
-    if (e != NULL && e->state == ENTRY_READY)
+    if (is_suspect)
+        err = postbag__held_queue_reschedule(p->held, slot->seq,
+            &postbag__parked, error, postbag__held_postpone);
+    else if (e != NULL && e->state == ENTRY_READY)
         err =
             postbag__held_queue_add(p->held, slot->lane, e, HOLD_PARKED, error);
     return err == POSTBAG_OK ? 1 : err;

@@ -377,6 +377,27 @@ static void forbid_one_in_ten(struct bench *b, enum manner manner, int most)
     assert_in_range(b->r.out->connects, 2, most);
 }
 
+/* It became a suspect before the broker gave its reason. */
+static void test_suspect_of_a_forbidden_topic_does_not_die(void **state)
+{
+    struct bench *b = *state;
+
+    broker.manner = HANGS_UP;
+    put(b, 1, "'no/a', NULL, 0");
+    relay_open(&b->r);
+    for (int i = 0; i < 600 && total(b, "held_rows") == 0; i++)
+        run_seconds(b, 1);
+    assert_int_equal(total(b, "held_rows"), 1);
+    broker.manner = DISCONNECTS;
+    for (int i = 0; i < 120; i++) {
+        put(b, 1, "'ok', NULL, 0");
+        run_seconds(b, 30);
+    }
+    assert_int_equal(total(b, "dead_rows"), 0);
+    assert_in_range(broker.refusals, 4, 100);
+    assert_all_arrive(b);
+}
+
 static void keep_forbidding(struct bench *b)
 {
     run_seconds(b, 3600);
@@ -464,6 +485,7 @@ int main(int argc, char **argv)
         TEST_IN(test_disconnect_beside_a_writer_strands_no_message),
         TEST_IN(test_oldest_bulk_gives_way_to_an_accepted_topic),
         TEST_IN(test_size_limit_does_not_refuse_other_topics),
+        TEST_IN(test_suspect_of_a_forbidden_topic_does_not_die),
         TEST_IN(test_broker_that_refuses_and_hangs_up),
         TEST_IN(test_broker_that_disconnects_with_the_reason),
         TEST_IN(test_broker_that_hangs_up_without_a_word),
