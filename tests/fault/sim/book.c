@@ -103,6 +103,8 @@ int book_topic(const struct world *w, const struct message *m)
 {
     int number = (int)(m - w->book.messages);
 
+    if (m->is_reply)
+        return -1;
     return w->p.topics == 0 ? number : number / 3 % (int)w->p.topics;
 }
 
@@ -143,6 +145,8 @@ int book_may_drop(const struct world *w, const struct message *m)
     const char *overflow = w->p.config.overflow;
 
     if (m->is_discarded || book_may_expire(w, m) || book_may_be_replaced(w, m))
+        return 1;
+    if (w->p.tight_bytes != 0 && m->was_held && w->seen.lost_overflow > 0)
         return 1;
     return overflow != NULL && overflow[0] == 'd' && m->lane == 0;
 }

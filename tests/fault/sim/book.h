@@ -46,6 +46,7 @@ struct message {
     unsigned published, acked, refused;
     int is_hopeless; /* refused for good */
     int is_poison;
+    int is_denied;      /* by the ACL, when it last reached the broker */
     uint64_t prints[2]; /* of its first packet; of it in its first batch */
     uint64_t connection, packet; /* that carried it last */
     uint64_t first_place;        /* among all first deliveries; 0: none */
@@ -69,7 +70,8 @@ struct message {
     char state; /* 'r'etry, 'b'ehind, 'd'ead, 's'uspect; 0: not held */
     char then;  /* the same, at the look before */
     int64_t attempts, due_ms;
-    int is_due_of_boot;
+    int is_due_of_boot, was_held;
+    int is_parked; /* it has no retry time, and waits for its topic */
     int is_stored; /* in the log, at the last full look */
 };
 
@@ -106,7 +108,7 @@ void book_take_back(struct world *w, struct message *m);
 void book_end(struct world *w, int txn, enum outcome outcome, int is_durable);
 struct message *book_find(struct world *w, const uint8_t id[16]);
 struct message *book_at(struct world *w, int64_t seq);
-/* The number in its topic. */
+/* The number in its topic; -1 for that of the replies. */
 int book_topic(const struct world *w, const struct message *m);
 /* Does it count: committed, and not taken back with a savepoint? */
 int book_stands(const struct world *w, const struct message *m);

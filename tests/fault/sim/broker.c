@@ -18,6 +18,11 @@ static int is_due(const struct world *w, int64_t at_us)
 
 static void lose(struct wire *wire, int err, int reason)
 {
+    const struct flight *f = &wire->flights[0];
+
+    /* this refuses the only message in flight */
+    if (reason == NOT_AUTHORIZED && wire->flight_count == 1 && f->count == 1)
+        wire->world->book.messages[f->messages[0]].refused++;
     wire->state = WIRE_DEAD;
     say(wire->world, "p%d %s lost 0x%02x", wire->process->index,
         wire->is_inbound ? "in" : "out", (unsigned)reason);

@@ -10,7 +10,7 @@
 #include "invariants.h"
 #include "memdisk.h"
 
-enum { REST_STEPS = 60000 };
+enum { REST_STEPS = 60000, ARRIVAL_S = 3600 };
 
 /* ---- what an episode is like ---- */
 
@@ -55,7 +55,7 @@ static void draw_config(struct luck *l, struct postbag_config *c)
 
 static void draw(struct params *p, struct luck *l)
 {
-    for (int i = 0; i < FAULTS; i++)
+    for (int i = 0; i < WRONG_ACL; i++)
         p->rates[i] =
             luck_hits(l, 500) ? 0 : sim_fault_rates[i] * ONE_OF(l, 1, 1, 2, 3);
     p->steps = ONE_OF(l, 200, 400, 800);
@@ -85,6 +85,18 @@ static unsigned draw_version(uint64_t seed)
     return ONE_OF(&luck, 5, 5, 4);
 }
 
+void episode_tune_acl(struct params *p, struct luck *l)
+{
+    p->mqtt_version = 5;
+    p->rates[WRONG_ACL] = sim_fault_rates[WRONG_ACL] * ONE_OF(l, 0, 1, 3);
+    p->starts_denied = p->rates[WRONG_ACL] == 0 || luck_hits(l, 300);
+    p->topics = ONE_OF(l, 0, 1, 2, 4, 4, 16);
+    if (luck_hits(l, 200))
+        return;
+    p->config.max_attempts = 0;
+    p->config.held_max_rows = p->config.held_max_per_key = 0;
+}
+
 /* ---- the beginning and the end ---- */
 
 static void sleep_us(void *ctx, int us)
@@ -106,6 +118,8 @@ static struct world *begin(uint64_t seed, episode_tune tune)
     w->p.mqtt_version = draw_version(seed);
     if (tune != NULL)
         tune(&w->p, &w->luck);
+    else if (seed % 4 == 3)
+        episode_tune_acl(&w->p, &w->luck);
     /* the simulated back end answers on an outbound wire only */
     w->p.config.single_connection = seed % 5 == 4 &&
                                     w->p.config.receipt_topic == NULL &&
@@ -128,6 +142,8 @@ static struct world *begin(uint64_t seed, episode_tune tune)
         w->processes[i].firmware.retry = -1;
         port_init(&w->processes[i]);
     }
+    if (w->p.starts_denied)
+        acl_strike(w, WRONG_ACL);
     return w;
 }
 
@@ -221,6 +237,7 @@ static void (*const strike[FAULTS])(struct world *w, enum sim_mark fault) = {
     [SWIZZLE] = broker_strike,
     [SESSION_LOSS] = broker_strike,
     [COMMAND_AGAIN] = broker_strike,
+    [WRONG_ACL] = acl_strike,
 };
 
 static void maybe_strike(struct world *w)
@@ -322,6 +339,7 @@ static void begin_step(struct world *w)
     w->was_nested = 0;
     w->nested_owner = NULL;
     wake_up(w);
+    acl_step(w);
     broker_step(w);
     backend_step(w);
 }
@@ -437,9 +455,34 @@ static void check_quiet(struct world *w)
     happened(w, QUIET);
 }
 
+static void await_arrivals(
+    struct world *w, const char *rule, int (*waiting)(const struct world *w))
+{
+    int64_t until_us = w->now_us + (int64_t)ARRIVAL_S * 1000000;
+    uint64_t last = w->steps + REST_STEPS;
+
+    while (w->broken[0] == '\0' && waiting(w) >= 0) {
+        if (w->now_us > until_us || w->steps > last)
+            broken(w, rule, "m%d still waits", waiting(w));
+        rest_step(w);
+        check_step(w);
+    }
+}
+
+/* A wrong ACL outlasts the other faults. */
+static void heal_acl(struct world *w)
+{
+    if (w->acl.denied == 0)
+        return;
+    await_arrivals(w, "A3_allowed_topics_arrive", A3_allowed_one_that_waits);
+    acl_correct(w);
+    await_arrivals(w, "A4_denied_topics_arrive", A4_denied_one_that_waits);
+}
+
 static void heal_and_rest(struct world *w)
 {
     heal(w);
+    heal_acl(w);
     come_to_rest(w);
     /* L4: what is dead is sent, too, once an operator says so */
     operator_requeue_all(w);

@@ -12,6 +12,9 @@
 /* What a test turns the parameters towards.  NULL: nothing. */
 typedef void (*episode_tune)(struct params *p, struct luck *luck);
 
+/* Adds a wrong ACL, mostly with max_attempts and the held limits unset. */
+void episode_tune_acl(struct params *p, struct luck *luck);
+
 /* What came of some episodes. */
 struct tally {
     uint64_t episodes, steps, messages, publishes, commands;

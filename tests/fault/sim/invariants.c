@@ -161,6 +161,7 @@ static void note_news(struct world *w)
     w->count[EXPIRED] += now->lost_ttl > then->lost_ttl;
     w->count[REPLACED] += now->lost_coalesced > then->lost_coalesced;
     w->count[LIMIT_DROPPED] += now->lost_limit > then->lost_limit;
+    w->count[GAVE_WAY] += now->lost_overflow > then->lost_overflow;
     w->count[PURGED] += now->oldest > then->oldest && then->oldest > 0;
     w->count[HANDLED] += now->inbox_done > then->inbox_done;
     w->count[COMMAND_DEAD] += now->inbox_dead > then->inbox_dead;
@@ -278,7 +279,8 @@ void S12_bounds(struct world *w)
     const struct postbag_config *c = &w->p.config;
 
     /* requeued ones are beyond the bound, and one that all others wait for */
-    if (w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
+    if (c->held_max_rows != 0 &&
+        w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
         broken(w, "S12_bounds", "%" PRId64 " messages are held", w->seen.held);
     if (c->max_rows != 0 && w->seen.waiting > (int64_t)c->max_rows)
         broken(w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
@@ -377,6 +379,7 @@ void check_step(struct world *w)
     w->must_look_at_all = 0;
     S1_atomicity(w);
     S3_no_false_mark(w);
+    A2_nothing_gives_way_in_vain(w);
     S4_no_loss(w);
     S9_released_stays_released(w);
     S11_one_effect(w);

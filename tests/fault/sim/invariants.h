@@ -70,4 +70,17 @@ void S15_accounting(struct world *w);
 /* At rest, behind a broker that loses messages: see backend.h. */
 void R1_consumer_has_all(struct world *w);
 
+/* ---- rules for a wrong ACL ---- */
+
+/* It has just died.  With max_attempts and the held limits unset, 0x87 kills a
+ * message only if the broker has accepted a later one of its topic. */
+void A1_not_dead_of_the_acl(
+    struct world *w, const struct message *m, const char *error);
+/* No message is dropped as dead_overflow before the broker accepts one. */
+void A2_nothing_gives_way_in_vain(struct world *w);
+/* These return a message that must still leave, or -1.  A3: while the ACL is
+ * wrong, with those options unset.  A4: once it is right. */
+int A3_allowed_one_that_waits(const struct world *w);
+int A4_denied_one_that_waits(const struct world *w);
+
 #endif

@@ -196,10 +196,15 @@ void S9_released_stays_released(struct world *w)
     }
 }
 
+static uint32_t max_attempts(const struct world *w)
+{
+    return w->p.config.max_attempts != 0 ? w->p.config.max_attempts : 12;
+}
+
 static int is_a_reason(const struct world *w, const struct message *m,
     int64_t attempts, const char *error)
 {
-    uint32_t most = w->p.config.max_attempts;
+    uint32_t most = max_attempts(w);
 
     if (is_like(error, "no receipt"))
         return m->denials >= 2 * (most + 1);
@@ -220,12 +225,15 @@ static int is_a_reason(const struct world *w, const struct message *m,
 void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
     int64_t attempts, const char *error)
 {
+    if (state == 'd' && m->then != 'd')
+        A1_not_dead_of_the_acl(w, m, error);
     if (state == 'd' && m->then != 'd' && !is_a_reason(w, m, attempts, error))
         broken(w, "S10_dead_for_a_reason",
             "m%d is dead after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
+    /* the refusal that parks it is counted, and is never its last */
     if (state == 'r' && is_like(error, "refused:") &&
-        attempts >= w->p.config.max_attempts)
+        attempts - m->is_parked >= max_attempts(w))
         broken(w, "S10_dead_for_a_reason",
             "m%d lives after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);

@@ -160,12 +160,15 @@ static void clear_held(struct world *w)
 static void read_held_row(struct world *w, sqlite3_stmt *s, struct message *m)
 {
     char state = text(s, 1)[0];
+    const uint8_t *due_boot = sqlite3_column_blob(s, 3);
 
+    m->is_parked = due_boot != NULL && due_boot[0] == 0;
     S9_attempts_and_delay(w, m, number(s, 2), state, is_of_boot(w, s, 3),
         number(s, 4), text(s, 5));
     S10_dead_for_a_reason(w, m, state, number(s, 2), text(s, 5));
     w->count[BEHIND] += state == 'b' && m->then != 'b';
     m->state = state;
+    m->was_held = 1;
     m->was_dead |= state == 'd';
     m->is_requeued &= state != 'd';
     w->seen.requeued += m->is_requeued;
@@ -202,7 +205,10 @@ static void read_lost(struct world *w)
     struct look *l = &w->seen;
 
     l->lost_ttl = l->lost_limit = l->lost_coalesced = l->lost_other = 0;
+    l->lost_overflow = 0;
     while (next(w, s)) {
+        if (strcmp(text(s, 0), "dead_overflow") == 0)
+            l->lost_overflow = number(s, 1);
         switch (text(s, 0)[0]) {
         case 't':
             l->lost_ttl = number(s, 1);

@@ -51,6 +51,7 @@ struct look {
     int64_t requeued;     /* of the held ones: by an operator */
     int64_t held_settled; /* of them behind the cursor */
     int64_t lost_ttl, lost_limit, lost_coalesced, lost_other, lost;
+    int64_t lost_overflow;   /* of lost_other */
     int64_t oldest, waiting; /* of the log: first seq, rows above cursors */
     int64_t inbox_open, inbox_done, inbox_dead;
 };

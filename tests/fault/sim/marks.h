@@ -53,7 +53,11 @@
     X(HANDLER_REJECTS, 200, "a handler rejects a command") \
     X(NESTED, 50, "another process runs while one is in the middle of a step")
 
-#define SIM_FAULTS(X) SIM_FAULTS_OF_A_STEP(X) SIM_FAULTS_OF_A_CALL(X)
+/* Of a step, in the episodes that ask for it.  It must be the last. */
+#define SIM_FAULT_OF_THE_ACL(X) X(WRONG_ACL, 2, "the broker's ACL is wrong")
+
+#define SIM_FAULTS(X) \
+    SIM_FAULTS_OF_A_STEP(X) SIM_FAULTS_OF_A_CALL(X) SIM_FAULT_OF_THE_ACL(X)
 
 #define SIM_NEWS(X) \
     X(COMMIT_HELD, "a transaction committed") \
@@ -89,7 +93,11 @@
     X(QUIET, "all came to rest after healing") \
     X(PIPELINED, "two messages of a key were in flight") \
     X(BATCHED, "a batch was sent") \
-    X(BATCH_FAILED, "a batch was refused, or got no PUBACK")
+    X(BATCH_FAILED, "a batch was refused, or got no PUBACK") \
+    X(DENIED, "the ACL denied a packet with a PUBACK") \
+    X(DENIED_AND_HUNG_UP, "it did so, and the broker hung up") \
+    X(DENIED_BY_DISCONNECT, "the ACL denied a packet with a DISCONNECT") \
+    X(GAVE_WAY, "a held message was dropped beyond its share of the disk")
 
 enum sim_mark {
 #define SIM_MARK_FAULT(name, rate, text) name,

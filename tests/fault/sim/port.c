@@ -208,11 +208,17 @@ static int storage_check(void *ctx, const char *path)
 
 static int room(void *ctx, const char *path, struct postbag_room *out)
 {
+    const struct world *w = world_of(ctx);
+
     (void)path;
     *out = (struct postbag_room){.free_bytes = INT64_C(1) << 30,
         .size_bytes = INT64_C(1) << 31,
         .free_files = 1000};
-    if (world_of(ctx)->room_heals_us != 0)
+    if (w->acl.is_disk_tight) {
+        out->free_bytes = w->p.tight_bytes;
+        out->size_bytes = 8 * w->p.tight_bytes;
+    }
+    if (w->room_heals_us != 0)
         out->free_bytes = 0;
     return POSTBAG_OK;
 }

@@ -64,6 +64,67 @@ static void test_waiting_for_batches_keeps_all_rules(void **state)
         .marks = {BATCHED, MARKS}});
 }
 
+/* Backlogs of more than a look-ahead, with fewer other faults. */
+static void tune_acl(struct params *p, struct luck *l)
+{
+    episode_tune_acl(p, l);
+    for (int i = 0; i < WRONG_ACL; i++)
+        p->rates[i] = luck_hits(l, 700) ? 0 : p->rates[i];
+    if (luck_hits(l, 500))
+        p->rates[WRONG_ACL] = 0; /* it stays wrong */
+    p->starts_denied = 1;
+    p->max_commands = 10;
+    p->batch = 40;
+    p->most_messages = 400;
+    p->config.max_rows = luck_hits(l, 200) ? 300 : 0;
+    if (luck_hits(l, 300))
+        p->config.batch_max = 2 + luck_below(l, FLIGHT_MESSAGES - 1);
+    if (luck_hits(l, 300))
+        p->config.key_order = "pipelined";
+}
+
+/* Held messages exceed their share of the disk. */
+static void tune_tight_disk(struct params *p, struct luck *l)
+{
+    tune_acl(p, l);
+    p->rates[WRONG_ACL] = 0;
+    p->steps = 400;
+    p->most_messages = 800;
+    p->topics = luck_hits(l, 500) ? 4 : 0;
+    p->coalesces = p->urgent = p->ttl_ms = 0;
+    p->config.max_rows = p->config.max_attempts = 0;
+    p->config.held_max_rows = p->config.held_max_per_key = 0;
+    p->config.overflow = NULL;
+    p->tight_bytes = 8192 << luck_below(l, 3);
+}
+
+static void run_acl(
+    const char *test, episode_tune tune, uint64_t first_seed, uint64_t episodes)
+{
+    struct tally t = trials_run(&(struct trials){.test = test,
+        .tune = tune,
+        .first_seed = first_seed,
+        .episodes = episodes,
+        .marks = {WRONG_ACL, MARKS}});
+
+    (void)printf("denied %" PRIu64 ", with a hang-up %" PRIu64
+                 ", by DISCONNECT %" PRIu64 "; gave way %" PRIu64 "\n",
+        t.count[DENIED], t.count[DENIED_AND_HUNG_UP],
+        t.count[DENIED_BY_DISCONNECT], t.count[GAVE_WAY]);
+}
+
+static void test_wrong_acl_keeps_all_rules(void **state)
+{
+    (void)state;
+    run_acl(__func__, tune_acl, 600001, 5);
+}
+
+static void test_tight_disk_keeps_all_rules(void **state)
+{
+    (void)state;
+    run_acl(__func__, tune_tight_disk, 700012, 3);
+}
+
 static int missing(uint64_t least)
 {
     int count = 0;
@@ -96,6 +157,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_found_seeds_keep_all_rules),
         cmocka_unit_test(test_episodes_keep_all_rules),
         cmocka_unit_test(test_waiting_for_batches_keeps_all_rules),
+        cmocka_unit_test(test_wrong_acl_keeps_all_rules),
+        cmocka_unit_test(test_tight_disk_keeps_all_rules),
         cmocka_unit_test(test_everything_came_up),
     };
 

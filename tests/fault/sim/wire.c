@@ -216,6 +216,12 @@ static void reach_broker(
     if (m->published == 1)
         m->first_place = ++w->book.first_deliveries;
     m->prints[w->broker.is_batch] = print;
+    m->is_denied = acl_denies(w, m);
+    if (m->is_denied) {
+        flight->ack_us = soon(w, 20);
+        flight->reason = NOT_AUTHORIZED;
+        return;
+    }
     plan_answer(wire, m, flight);
     if (m->is_poison && !w->is_healed) {
         happened(w, POISON);
@@ -329,7 +335,7 @@ static int carry(
     if (flight->reason == 0)
         flight->reason = alone.reason;
     flight->messages[flight->count++] = (int)(m - w->book.messages);
-    m->may_repeat = 0;
+    m->may_repeat = acl_may_be_probe(w, m);
     m->last_disruption = w->disruptions;
     m->connection = w->broker.connection;
     m->packet = w->broker.packet;
@@ -367,6 +373,8 @@ static int wire_send(
     else if (count > 1)
         happened(w, BATCH_FAILED);
     line_up(wire, &flight);
+    if (!wire->is_mute && acl_denies(w, &w->book.messages[flight.messages[0]]))
+        acl_answer(wire, &flight);
     wire->flights[wire->flight_count++] = flight;
     if (strikes(w, KILL_AT_PUBLISH)) {
         happened(w, KILL_AT_PUBLISH);

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "acl.h"
 #include "backend.h"
 #include "book.h"
 #include "broker.h"
@@ -40,6 +41,8 @@ struct params {
     unsigned loses;                 /* permille, after the PUBACK: backend.h */
     int consumer_lies;              /* it confirms whatever is asked */
     int has_two_connections;        /* whatever the seed */
+    int starts_denied;              /* the ACL is wrong from the start */
+    int64_t tight_bytes;            /* free on a tight disk: acl.h */
     void (*spoil)(struct world *w); /* what a control does before the end */
     struct postbag_config config;
 };
@@ -73,6 +76,7 @@ struct world {
     int64_t stranger_until_us;
 
     struct broker broker;
+    struct acl acl;
     struct backend backend;
     struct book book;
     struct look seen, before;

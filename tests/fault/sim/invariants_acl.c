@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT */
+/* Rules for a wrong ACL: see invariants.h. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "invariants.h"
+#include "world.h"
+
+static int has_default_limits(const struct world *w)
+{
+    const struct postbag_config *c = &w->p.config;
+
+    return c->max_attempts == 0 && c->held_max_rows == 0 &&
+           c->held_max_per_key == 0;
+}
+
+static int was_later_one_accepted(
+    const struct world *w, const struct message *m)
+{
+    for (int i = 0; i < w->book.message_count; i++) {
+        const struct message *later = &w->book.messages[i];
+
+        if (later->acked > 0 && later->seq > m->seq &&
+            book_topic(w, later) == book_topic(w, m))
+            return 1;
+    }
+    return 0;
+}
+
+/* Nor as a suspect, if the broker ends the connection over it. */
+void A1_not_dead_of_the_acl(
+    struct world *w, const struct message *m, const char *error)
+{
+    int is_of_acl = strstr(error, "not authorized") != NULL ||
+                    (m->is_denied && strstr(error, "the link died") != NULL);
+
+    if (is_of_acl && has_default_limits(w) && !was_later_one_accepted(w, m))
+        broken(w, "A1_not_dead_of_the_acl", "m%d is dead: %s",
+            (int)(m - w->book.messages), error);
+}
+
+void A2_nothing_gives_way_in_vain(struct world *w)
+{
+    if (w->seen.lost_overflow > 0 && w->count[DELIVERED] == 0)
+        broken(w, "A2_nothing_gives_way_in_vain",
+            "%" PRId64 " were dropped, and the broker has accepted nothing",
+            w->seen.lost_overflow);
+}
+
+/* Held, or above its lane's cursor; a dead one does not wait. */
+static int waits(const struct world *w, const struct message *m)
+{
+    if (!book_stands(w, m) || m->state == 'd')
+        return 0;
+    return m->state != 0 ||
+           (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
+}
+
+/* A known limit: the probes of a round leave together, so one that ends the
+ * connection takes the later ones with it.  A parked message then leaves only
+ * if a round happens to start at it. */
+static int may_wait(const struct world *w, const struct message *m)
+{
+    return acl_denies(w, m) ||
+           (m->state != 0 && m->is_parked && w->acl.manner != ACL_REFUSES);
+}
+
+static int waits_behind_denied(const struct world *w, const struct message *m)
+{
+    for (int i = 0; m->key != 0 && i < w->book.message_count; i++) {
+        const struct message *older = &w->book.messages[i];
+
+        if (older->key == m->key && older->lane == m->lane &&
+            older->seq < m->seq && waits(w, older) && may_wait(w, older))
+            return 1;
+    }
+    return 0;
+}
+
+/* On a tight disk, a topic that the relay does not know waits for a probe.  If
+ * there are hundreds, and each denial costs a connection, that takes hours. */
+static int are_probes_too_dear(const struct world *w)
+{
+    return w->acl.is_disk_tight && w->p.topics == 0 &&
+           w->acl.manner != ACL_REFUSES;
+}
+
+int A3_allowed_one_that_waits(const struct world *w)
+{
+    if (!has_default_limits(w) || are_probes_too_dear(w))
+        return -1;
+    for (int i = 0; i < w->book.message_count; i++) {
+        const struct message *m = &w->book.messages[i];
+
+        if (m->acked == 0 && waits(w, m) && !may_wait(w, m) &&
+            !waits_behind_denied(w, m))
+            return i;
+    }
+    return -1;
+}
+
+int A4_denied_one_that_waits(const struct world *w)
+{
+    for (int i = 0; i < w->book.message_count; i++)
+        if (w->book.messages[i].is_denied && waits(w, &w->book.messages[i]))
+            return i;
+    return -1;
+}
