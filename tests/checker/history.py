@@ -118,6 +118,7 @@ class Trail:
     dest: str
     packet_limit: int | None = None
     disk_bytes: int | None = None  # of a small disk
+    has_other_dest: bool = False
     # The database's messages by seq, without those that a restore erased.
     messages: dict = field(default_factory=dict)
     sends: dict = field(default_factory=dict)  # Message: [Send]

@@ -29,6 +29,8 @@ PURGE_SLACK_ROWS = 600
 # A held row and its index entries add less than this to the payload.
 HELD_ROW_BYTES = 400
 RESTORE_NOTICE_S = 3
+# Beyond so many exact ranges, outbox_lost joins the oldest ones.
+LOST_RANGES = 1000
 JSON_BLANKS = " \t\r\n"
 
 
@@ -119,11 +121,27 @@ class View:
                 or self.is_too_large(message) or self.trail.kills >= 5)
 
     @functools.cached_property
+    def last_accepted(self):
+        """Topic: the highest seq that the broker has not refused."""
+        found = {}
+        for message, sends in self.trail.sends.items():
+            if any(send.fate != "refused" for send in sends):
+                found[message.topic] = max(message.seq,
+                                           found.get(message.topic, 0))
+        return found
+
+    def may_die_unauthorized(self, message):
+        return (any(map(self.trail.ever, options.LIMITS_OF_WAITING))
+                or message.seq < self.last_accepted.get(message.topic, 0))
+
+    @functools.cached_property
     def beyond_share(self):
         """The messages that may have been held or dead, if together they can
-        exceed their least share of a small disk."""
+        exceed their least share of a small disk.  They give way only if the
+        broker accepts others."""
         held, keys = set(), set()
-        for m in self.known if self.trail.disk_bytes else ():
+        may_give_way = self.trail.disk_bytes and self.last_accepted
+        for m in self.known if may_give_way else ():
             if (self.may_have_failed(m) or m.replays or m.handed_back
                     or m.key and (m.key, m.lane) in keys):
                 held.add(m)
@@ -131,6 +149,11 @@ class View:
         # A row can leave almost half of its page unused.
         most = sum(2 * (len(m.payload) + HELD_ROW_BYTES) for m in held)
         return held if held and most > self.trail.disk_bytes // 8 else set()
+
+    def may_be_detached(self, message):
+        """By another destination's relay, for drop_oldest."""
+        return (self.trail.has_other_dest and message.lane == 0
+                and message.may_overflow)
 
     def applies(self, loss, message):
         if message.topic is None:
@@ -147,6 +170,8 @@ class View:
             return message.lane == 0 and may_go and (
                 message.rewound or all(send.doubted for send
                                        in self.trail.sent(message)))
+        if loss.reason == "detached":
+            return self.may_be_detached(message)
         if loss.reason == "dead_overflow":
             return message in self.beyond_share or (
                 bool(self.trail.ever("dead_max_rows"))
@@ -177,6 +202,13 @@ class View:
             # a receipt was asked of it later, and the consumer has none
             or not send.is_readable and self.may_need_receipt(message)
             for send in self.trail.sent(message)))
+
+    def is_cover(self, loss):
+        """An exact range that stands for fewer messages than it spans.  The
+        manual lists all of those as dropped, also the delivered ones."""
+        return (loss.exact and loss.reason not in ("limit", "coalesced")
+                and len(self.state.losses) >= LOST_RANGES
+                and loss.n < len(list(self.within(loss))))
 
     def is_surely_delivered(self, message):
         return (self.has_arrived(message)
@@ -237,9 +269,12 @@ def falsely_dropped(view):
     named = {message: loss for loss in view.state.shown_losses if loss.exact
              for message in view.within(loss)
              if message.lane == 0 or loss.reason != "limit"}
+    covered = {message for loss in view.state.losses if view.is_cover(loss)
+               for message in view.within(loss)}
     for message in view.known:
         if ((message in named or message.seq in view.state.shown_dropped)
                 and (view.is_surely_delivered(message)
+                     and message not in covered
                      or message.seq in view.state.pending)):
             yield (f"{view.describe(message)};"
                    f" in {named.get(message, 'outbox_status')}")
@@ -258,9 +293,21 @@ def falsely_dead(view):
             # deleted those numbers.  Refused resends then use up the attempts.
             applies = view.had(message, "lost") or (
                 message.rewound and view.had(message, "refused"))
+            # A detach keeps the unconfirmed messages as dead letters.
+            applies |= (view.may_be_detached(message)
+                        and bool(view.trail.sent(message)))
         else:
             applies = error.startswith("suspect") and view.trail.kills >= 5
         if not applies:
+            yield f"{view.describe(message)}; {error}"
+
+
+@rule(1, "dead because of the broker's ACL")
+def dead_of_acl(view):
+    for seq, error in view.state.dead().items():
+        message = view.trail.messages[seq]
+        if (error.startswith("refused: not authorized") and message.topic
+                and not view.may_die_unauthorized(message)):
             yield f"{view.describe(message)}; {error}"
 
 
@@ -448,7 +495,7 @@ def held_up(view):
 
 def limit_drops(view):
     return [loss for loss in view.state.losses
-            if loss.reason in ("limit", "dead_overflow")]
+            if loss.reason in ("limit", "dead_overflow", "detached")]
 
 
 @rule(5, "check is OK although a message is overdue")
@@ -508,6 +555,6 @@ def false_alarm(view, report, happened):
             yield f"{trail.name}: {finding['check']}: {finding['text']}"
 
 
-AT_ANY_TIME = (falsely_confirmed, falsely_dead, falsely_dropped)
+AT_ANY_TIME = (falsely_confirmed, falsely_dead, dead_of_acl, falsely_dropped)
 AT_THE_END = (*AT_ANY_TIME, unaccounted, overcounted, changed, out_of_order,
               stale_value, repeated, too_many_dead)

@@ -43,6 +43,8 @@ TIMERS = {"retry_base_ms": 50, "retry_cap_ms": 400, "reconnect_base_ms": 50,
           "niceness": 1}
 # A standby or a relay with receipt_inherit takes these from the last relay.
 STORED = ("receipt_topic", "receipt_window", "receipt_s", "raw_topics")
+# With one of these, a message that is not authorized may use up its attempts.
+LIMITS_OF_WAITING = ("max_attempts", "held_max_rows")
 RECEIPT_S = 1
 RECEIPT_WINDOW = 500  # the default
 

@@ -19,11 +19,15 @@ SETUPS = {"packet_limit": .15, "forward": .2, "commands": .12,
           "second_dest": .12, "released_consumer": .5}
 HEALTHY = .06  # the share of seeds without faults
 STANDBYS = .2  # the share in which a standby replaces a relay that stops
+# Of the seeds with refusals, the share in which a wrong ACL causes them all,
+# and in which the options that would limit the wait for it are unset.
+ACLS = .5
 # The sizes of a run's bursts.
 COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
           (8, 300, 900))
 MAX_MESSAGES = 4000
 MAX_WAIT_S = 12
+NOT_AUTHORIZED = 0x87
 
 
 class Event(namedtuple("Event", "name relay values")):
@@ -61,6 +65,12 @@ class Plan:
             # The model does not know which options a backup has stored.
             self.excluded.add("receipt_inherit")
         self.options = options.draw(rng, self.excluded)
+        if ("refuse" in self.features
+                and random.Random(f"{seed}/acl").random() < ACLS):
+            self.features.add("acl")
+            self.excluded.update(options.LIMITS_OF_WAITING)
+            for name in options.LIMITS_OF_WAITING:
+                self.options.pop(name, None)
         if self.disk_bytes and rng.random() < .5:
             self.options["min_free_bytes"] = 1 << 20
         self.dests = ["main"] + ["cloud"] * ("second_dest" in self.features)
@@ -173,6 +183,8 @@ class Plan:
 
     def _refuse(self):
         self._trouble("refuse", code=self.rng.choice((0x80, 0x87, 0x87, 0x99)))
+        if "acl" in self.features:
+            self.events[-1].values.update(share=1, code=NOT_AUTHORIZED)
 
     def _pause(self):
         self._add("pause")

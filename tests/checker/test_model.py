@@ -65,6 +65,8 @@ class Controls(unittest.TestCase):
         for self.trail.disk_bytes in (None, 8 << 20):
             self.expect("unaccounted", "overcounted")
         self.trail.disk_bytes = 1 << 20
+        self.expect("unaccounted", "overcounted")  # nothing was accepted
+        self.send(self.put())
         self.expect()
         behind.key = "other"
         self.expect("unaccounted", "overcounted")
@@ -88,11 +90,46 @@ class Controls(unittest.TestCase):
     def test_a_dead_message_needs_a_cause(self):
         message = self.put()
         self.send(message, "refused")
-        self.state.held = {1: Held("dead", "refused: not authorized")}
+        self.state.held = {1: Held("dead", "refused: unspecified error")}
         self.expect()
         self.state.held = {1: Held("dead", "no receipt")}
         self.expect("falsely_dead")
         message.rewound = True
+        self.expect()
+
+    def test_an_acl_kills_only_with_max_attempts(self):
+        self.send(self.put(), "refused")
+        self.state.held = {1: Held("dead", "refused: not authorized")}
+        self.expect("dead_of_acl")
+        self.trail.options.append((5, {**OPTIONS, "max_attempts": 3}))
+        self.expect()
+
+    def test_an_unauthorized_message_dies_if_its_topic_passes(self):
+        self.send(self.put())
+        self.send(self.put(), "refused")
+        self.send(self.put("gw/other"))
+        self.state.held = {2: Held("dead", "refused: not authorized")}
+        self.expect("dead_of_acl")
+        self.send(self.put())
+        self.expect()
+
+    def test_a_lagging_destination_loses_only_bulk(self):
+        message = self.put(may_overflow=True)
+        self.record(1, 1, 1, "detached")
+        self.expect("unaccounted", "overcounted")
+        self.trail.has_other_dest = True
+        self.expect()
+        message.lane = 1
+        self.expect("unaccounted", "overcounted")
+
+    def test_only_a_full_table_has_covers(self):
+        self.put(ttl_ms=1)
+        self.send(self.put())
+        self.record(1, 2, 1, "ttl")
+        self.expect("falsely_dropped")
+        for _ in range(model.LOST_RANGES):
+            seq = self.put(ttl_ms=1).seq
+            self.state.losses.append(Loss(seq, seq, 1, "ttl", True, 20))
         self.expect()
 
     def test_payloads(self):

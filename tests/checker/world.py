@@ -73,6 +73,7 @@ class World:
                       self.plan.seed + len(self.relays))
         relay.trail.packet_limit = self.plan.packet_limit
         relay.trail.disk_bytes = self.plan.disk_bytes
+        relay.trail.has_other_dest = len(self.plan.dests) > 1
         self.relays.append(relay)
         return relay
 
