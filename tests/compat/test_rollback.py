@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """A release takes over from today's relay, and hands back."""
 import os
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -470,6 +471,94 @@ class Parked(Case):
                 "messages are parked")
             self.assertEqual(relay.end(), 0, relay.err())
             self.take_over(second, self.put)
+
+
+class WrongAcl(Case):
+    """max_attempts is unset, and so is 12 for the release."""
+    options = {"retry_base_ms": 10, "retry_cap_ms": 20}
+    # A third has no key, and the others share five.
+    BACKLOG = """INSERT INTO outbox(topic, key, priority, payload)
+        WITH RECURSIVE n(i) AS (VALUES (?1) UNION ALL
+                                SELECT i + 1 FROM n WHERE i + 1 < ?2)
+        SELECT 'gw/t' || (i % 2), iif(i % 3, 'k' || (i % 5), NULL),
+               i % 50 = 0, CAST(i AS BLOB) FROM n"""
+
+    def put_backlog(self, count):
+        numbers = range(self.puts + 1, self.puts + 1 + count)
+        self.db.run(self.BACKLOG, numbers.start, numbers.stop)
+        self.expected.update(b"%d" % number for number in numbers)
+        self.puts += count
+
+    def held(self, where):
+        return {payload for payload, in self.db.rows(
+            f"SELECT payload FROM outbox_held WHERE {where}")}
+
+    def refuse(self, build, count):
+        """Runs a relay until the broker has refused so many more messages."""
+        before = self.mosquitto.err().count("Denied PUBLISH")
+        relay = self.start(build)
+        self.mosquitto.wait_err("Denied PUBLISH", before + count)
+        return relay
+
+    def upgrade_and_roll_back(self):
+        """Returns the release's relay.  The ACL is still wrong."""
+        self.begin()
+        self.acl = Path(self.folder, "acl")
+        self.acl.write_text("topic read #\n", "utf-8")
+        self.mosquitto = self.broker(name="acl",
+                                     lines=[f"acl_file {self.acl}"])
+        self.start_consumer(self.mosquitto)
+        self.put_backlog(3)
+        relay = self.start(self.old)
+        rig.wait_for(lambda: len(self.held("state = 'dead'")) == 3,
+                     "the release gives up")
+        self.put_backlog(600)
+        rig.wait_for(lambda: self.held("due_boot = zeroblob(16)")
+                     and self.held("state = 'behind'"), "messages are parked")
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.verify_with_both()
+
+        dead = self.held("state = 'dead'")
+        self.put_backlog(200)
+        relay = self.refuse(rig.COMMAND, 50)
+        self.put_backlog(200)
+        self.mosquitto.wait_err("Denied PUBLISH", self.mosquitto.err().count(
+            "Denied PUBLISH") + 400)
+        relay.kill()
+        self.assertEqual(self.held("state = 'dead'"), dead)
+        self.verify_with_both()
+        self.put_backlog(50)
+        return self.refuse(self.old, 50)
+
+    def correct_acl(self):
+        self.acl.write_text("topic readwrite #\n", "utf-8")
+        self.mosquitto.signal(signal.SIGHUP)
+        rig.wait_for(lambda: not self.status()["pending"]
+                     and not self.held("state <> 'dead'"),
+                     "nothing waits", interval=.05)
+
+    def assert_nothing_is_lost(self, relay, dead):
+        rig.wait_for(lambda: self.expected - dead <= set(self.received()),
+                     "all but the dead letters arrive", interval=.05)
+        self.assertEqual(self.held("state = 'dead'"), dead)
+        self.assertLess(len(dead), len(self.expected) // 4)
+        self.assertEqual(self.db.rows("SELECT * FROM outbox_lost"), [])
+        self.ok("dead requeue", "--all")
+        self.wait_complete()
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.verify_with_both()
+
+    def test_the_release_sends_the_backlog(self):
+        relay = self.upgrade_and_roll_back()
+        self.correct_acl()
+        self.assert_nothing_is_lost(relay, self.held("state = 'dead'"))
+
+    def test_a_second_upgrade_sends_the_backlog(self):
+        self.upgrade_and_roll_back().kill()
+        dead = self.held("state = 'dead'")
+        relay = self.refuse(rig.COMMAND, 50)
+        self.correct_acl()
+        self.assert_nothing_is_lost(relay, dead)
 
 
 class TablesOnDemand(Case):
