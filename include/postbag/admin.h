@@ -479,21 +479,22 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
 /**
  * Drop messages by topic for good, with the reason "discarded".
  *
- * Of the topics with the prefix, those that are refused now lose all their
- * held, dead and pending messages.  A topic is refused if one of its held
- * messages was refused by the broker or is a suspect.  The other topics lose
- * only their dead messages.  Later puts and other destinations are unaffected.
+ * This selects `topic` and the topics below it; a trailing slash is ignored.
+ * Those that are refused lose all their held, dead and pending messages.  A
+ * topic is refused if one of its held messages was refused at its last try or is
+ * a suspect.  The other topics lose only their dead messages.
+ * Later puts and other destinations are unaffected.
  *
  * The relay drops the pending messages when it reaches them, and until then
  * they count as pending.  A message that is in flight may still arrive.
  * @param count_out  optional; number dropped, including those left to the
  *                   relay; also set after an error
- * @return POSTBAG_OK, EINVAL (the prefix is empty or has a wildcard), ENOTFOUND
+ * @return POSTBAG_OK, EINVAL (the topic is empty or has a wildcard), ENOTFOUND
  *         (unknown destination), EAGAIN (a dead message stays, as with
  *         postbag_admin_discard()), ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_discard_topic(
-    struct postbag_admin *a, const char *dest, const char *topic_prefix,
+    struct postbag_admin *a, const char *dest, const char *topic,
     int64_t *count_out);
 
 /** Which messages to replay.  Bounds are inclusive; 0 means unbounded. */

@@ -68,9 +68,9 @@ static int drop_some(struct job *j, int64_t wall_ms)
         int err = SQL_FIND(j->dest.db,
             "SELECT seq, state = 'dead', length(payload) FROM outbox_held"
             " WHERE dest = ?1 AND seq > ?2 AND seq <= ?3"
-            " AND substr(topic, 1, length(?4)) = ?4 ORDER BY seq",
+            " AND " TOPIC_IS_WITHIN("?4") " ORDER BY seq",
             SQL_TEXT(j->dest.name), SQL_INT(j->after), SQL_INT(j->plan.upto),
-            SQL_TEXT(j->plan.prefix), SQL_TO(&j->after), SQL_TO(&is_dead),
+            SQL_TEXT(j->plan.parent), SQL_TO(&j->after), SQL_TO(&is_dead),
             SQL_TO(&size));
 
         if (err != 1)
@@ -106,16 +106,16 @@ static int drop_held(struct postbag_admin *a, struct job *j)
 }
 
 int postbag_admin_discard_topic(struct postbag_admin *a, const char *dest,
-    const char *topic_prefix, int64_t *count_out)
+    const char *topic, int64_t *count_out)
 {
     struct job j = {.dest = {.db = &a->db, .name = postbag__admin_dest(dest)},
-        .plan.prefix = topic_prefix};
+        .plan.parent = topic};
     int err = postbag__admin_writable(a);
 
-    if (err == POSTBAG_OK && (topic_prefix == NULL || *topic_prefix == '\0' ||
-                                 strpbrk(topic_prefix, "+#") != NULL))
+    if (err == POSTBAG_OK &&
+        (topic == NULL || *topic == '\0' || strpbrk(topic, "+#") != NULL))
         err = postbag__fail(&a->db.fault, POSTBAG_EINVAL,
-            "discard: the topic prefix is empty, or contains + or #");
+            "discard: the topic is empty, or contains + or #");
     if (err == POSTBAG_OK)
         err = store_requests(&j);
     if (err == POSTBAG_OK)

@@ -126,13 +126,15 @@ const struct command command_table[] = {
     {"dead requeue", "DB", 1, 1, " dest id seq topic all" OPEN, "347",
         "postbag dead requeue gw.db --all",
         "Send dead messages again: --id, --seq, --topic or --all.\n"
+        "--topic takes a topic and the topics below it.\n"
         "--id and --seq also retry a held message immediately.\n"
         "A message whose TTL has expired is dropped instead; see lost ls.",
         cli_dead_requeue},
     {"dead discard", "DB", 1, 1, " dest id seq topic all yes" OPEN, "347",
         "postbag dead discard gw.db --seq 42 --yes",
         "Drop a held or dead message: --id or --seq.\n"
-        "--all drops every dead one, and --topic those with that prefix.\n"
+        "--all drops every dead one, and --topic those of a topic and\n"
+        "the topics below it.\n"
         "If a topic is being refused, --topic also drops its held and pending\n"
         "messages; the pending ones leave when the relay reaches them.\n"
         "This cannot be undone. Later messages with its key are sent in order.",

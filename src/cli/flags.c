@@ -75,7 +75,10 @@ const struct flag flags[] = {
     {"ttl", 0, MS(ttl_ms), 1, INT64_MAX,
         {"MS", NULL, "time until the message expires"}},
     {"state", 0, TEXT(state), {"STATE", ROW_STATES, "only rows in this state"}},
-    {"topic", 0, TEXT(topic), {"PREFIX", NULL, "only topics with this prefix"}},
+    {"topic", 0, TEXT(topic),
+        {"PREFIX", NULL,
+            "only topics with this prefix; whole levels to requeue or "
+            "discard"}},
     {"consumer", 0, TEXT(consumer),
         {"NAME", NULL, "only commands of this consumer"}},
     {"reason", 0, TEXT(reason),

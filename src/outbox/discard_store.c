@@ -12,13 +12,14 @@
 /* A request names the topic and seq of the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
-/* The topics with prefix ?2 that have a live refused row or a suspect.  A
+/* The topics within ?2 that have a live refused row or a suspect.  A
  * requeued dead letter keeps its error, but has no attempts and no due time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
-    " AND state <> 'dead' AND substr(topic, 1, length(?2)) = ?2" \
-    " AND (error GLOB '" HELD_SUSPECT "*' OR error GLOB '" HELD_REFUSED "*'" \
-    "  AND (attempts > 0 OR due_boot IS NOT NULL))"
+    " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \
+        "?2") " AND (error GLOB '" HELD_SUSPECT \
+              "*' OR error GLOB '" HELD_REFUSED "*'" \
+              "  AND (attempts > 0 OR due_boot IS NOT NULL))"
 
 /* ---- for the tool ---- */
 
@@ -34,7 +35,7 @@ int postbag__discard_count(const struct dest *d, struct discard_plan *plan)
         "  AND c.dest = ?1 AND c.lane = o.priority AND o.seq > c.acked"
         "  AND NOT EXISTS (SELECT 1 FROM outbox_held h"
         "   WHERE h.dest = ?1 AND h.seq = o.seq))",
-        SQL_TEXT(d->name), SQL_TEXT(plan->prefix), SQL_TO(&plan->upto),
+        SQL_TEXT(d->name), SQL_TEXT(plan->parent), SQL_TO(&plan->upto),
         SQL_TO(&plan->rows));
 }
 
@@ -48,7 +49,7 @@ int postbag__discard_request(
     return SQL_RUN(d->db,
         "REPLACE INTO outbox_discard(dest, topic, upto, stream)"
         " SELECT ?1, topic, ?3, " STREAM " FROM (" REFUSED_TOPICS ")",
-        SQL_TEXT(d->name), SQL_TEXT(plan->prefix), SQL_INT(plan->upto));
+        SQL_TEXT(d->name), SQL_TEXT(plan->parent), SQL_INT(plan->upto));
 }
 
 int postbag__discard_is_requested(const struct dest *d, int64_t seq)

@@ -14,8 +14,14 @@
 
 /* ---- for the tool ---- */
 
+/* SQL: the column `topic` is the parent or below it.  The parent may end with a
+ * slash. */
+#define TOPIC_IS_WITHIN(parent) \
+    "instr(topic || '/', " parent " || iif(" parent " GLOB '*/', '', '/')) = " \
+                                                    "1"
+
 struct discard_plan {
-    const char *prefix; /* of the topics */
+    const char *parent; /* of the topics */
     int64_t upto;       /* the newest seq */
     int64_t rows;       /* of refused topics: waiting, held or dead */
 };

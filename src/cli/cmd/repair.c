@@ -5,6 +5,7 @@
 
 #include "cmd/cmd.h"
 #include "common/progress.h"
+#include "state/topic_counts.h"
 
 /* Checks the flags that select messages, and parses --id. */
 static int check_selection(const struct args *args, struct postbag_id *id)
@@ -14,18 +15,28 @@ static int check_selection(const struct args *args, struct postbag_id *id)
 
     if (choices != 1)
         return cli_complain(CLI_USAGE,
-            "choose one of --id ID, --seq N, --topic PREFIX or --all");
+            "choose one of --id ID, --seq N, --topic TOPIC or --all");
     if (args->topic != NULL &&
         (args->topic[0] == '\0' || strpbrk(args->topic, "+#") != NULL))
-        return cli_complain(
-            CLI_USAGE, "--topic needs the start of a topic, without + or #");
+        return cli_complain(CLI_USAGE,
+            "--topic needs a topic or its first levels, without + or #");
     return args->id != NULL && cli_parse_id(id, args->id) != CLI_OK ? CLI_USAGE
                                                                     : CLI_OK;
 }
 
-static int take_seq(void *ctx, const struct postbag_row *row)
+struct next_dead {
+    const char *parent; /* NULL: any topic */
+    int64_t seq;
+    int is_selected;
+};
+
+static int take_next(void *ctx, const struct postbag_row *row)
 {
-    *(int64_t *)ctx = row->seq;
+    struct next_dead *next = ctx;
+
+    next->seq = row->seq;
+    next->is_selected =
+        next->parent == NULL || topic_is_within(row->topic, next->parent);
     return 0;
 }
 
@@ -37,22 +48,61 @@ static int repair_each(struct postbag_admin *a, const struct args *args,
     struct postbag_row_filter filter = {.struct_size = sizeof(filter),
         .dest = args->dest,
         .state = POSTBAG_ROW_DEAD,
-        .limit = 1,
-        .topic_prefix = args->topic};
+        .limit = 1};
 
-    for (;; ++*count) {
-        int64_t seq = 0;
-        int err = postbag_admin_list(a, &filter, take_seq, &seq);
+    for (;;) {
+        struct next_dead next = {.parent = args->topic};
+        int err = postbag_admin_list(a, &filter, take_next, &next);
+        int64_t seq = next.seq;
 
-        if (err == POSTBAG_OK && seq != 0)
+        if (err == POSTBAG_OK && next.is_selected)
             err = discards
                       ? postbag_admin_discard(a, args->dest, seq, NULL)
                       : postbag_admin_requeue(a, args->dest, seq, NULL, NULL);
         if (err != POSTBAG_OK || seq == 0)
             return err;
         filter.after_seq = seq;
-        progress_set(*count + 1, 0);
+        *count += next.is_selected;
+        progress_set(*count, 0);
     }
+}
+
+static void explain_topic(
+    struct postbag_admin *a, const struct args *args, int discards)
+{
+    struct topic_counts t;
+    int err = topic_counts_read(&t, a, args);
+
+    if (err == POSTBAG_OK && t.waiting == 0)
+        (void)cli_complain(CLI_OK,
+            "no dead or waiting message is on %s or below it; give whole topic"
+            " levels, as postbag ls shows them",
+            args->topic);
+    else if (err == POSTBAG_OK)
+        (void)cli_complain(CLI_OK, "%s has %lld waiting, but none is dead%s",
+            args->topic, (long long)t.waiting,
+            discards ? " or held as refused; if it was refused just now, try"
+                       " again after ack_delay_ms"
+                     : "; they leave by themselves once the broker accepts"
+                       " them, see postbag status");
+    topic_counts_free(&t);
+}
+
+/* Says why nothing was selected.  --all is silent if no message is refused. */
+static void explain_none(
+    struct postbag_admin *a, const struct args *args, int discards)
+{
+    struct postbag_status s = {.struct_size = sizeof(s)};
+
+    (void)fflush(stdout);
+    if (args->topic != NULL)
+        explain_topic(a, args, discards);
+    else if (postbag_admin_status(a, args->dest, &s) == POSTBAG_OK &&
+             s.held_refused != 0)
+        (void)cli_complain(CLI_OK,
+            "--all takes only dead messages, and refused ones still wait; %s",
+            discards ? "to drop those, use --topic"
+                     : "they leave by themselves once the broker accepts them");
 }
 
 int cli_dead_requeue(const struct args *args)
@@ -74,6 +124,8 @@ int cli_dead_requeue(const struct args *args)
     progress_end();
     if (err == POSTBAG_OK || count > 0)
         (void)printf("%lld requeued\n", (long long)count);
+    if (err == POSTBAG_OK && count == 0)
+        explain_none(a, args, 0);
     return cli_finish(a, err,
         count > 0 ? "no more requeued" : "nothing requeued",
         "check with postbag dead ls");
@@ -86,6 +138,32 @@ static const char *discard_warning(const struct args *args)
                " and all waiting ones of those that are refused";
     return args->all ? "this drops all dead messages permanently"
                      : "this drops a message permanently";
+}
+
+/* Before the question: what each topic would lose.  An exit code. */
+static int name_topics(const struct args *args)
+{
+    struct postbag_admin *a;
+    struct topic_counts t;
+    int code = cli_open(&a, args, 0);
+
+    if (code != CLI_OK)
+        return code;
+    int err = topic_counts_read(&t, a, args);
+    for (int i = 0; i < t.count && err == POSTBAG_OK; i++)
+        (void)cli_complain(CLI_OK, "%s: %lld dead, %lld waiting",
+            t.topics[i].name, (long long)t.topics[i].dead,
+            (long long)(t.topics[i].is_refused ? t.topics[i].waiting : 0));
+    if (err == POSTBAG_OK && t.has_more)
+        (void)cli_complain(CLI_OK, "and more topics");
+    if (err == POSTBAG_OK && t.count == 0)
+        (void)cli_complain(
+            CLI_OK, "%s has no dead or refused message now", args->topic);
+    topic_counts_free(&t);
+    if (err != POSTBAG_OK)
+        code = cli_fail("nothing discarded", postbag_admin_fault(a));
+    postbag_admin_close(a);
+    return code;
 }
 
 static int discard(struct postbag_admin *a, const struct args *args,
@@ -110,6 +188,8 @@ int cli_dead_discard(const struct args *args)
     int64_t count = 0;
     int code = check_selection(args, &id);
 
+    if (code == CLI_OK && args->topic != NULL && !args->yes)
+        code = name_topics(args);
     if (code == CLI_OK)
         code = cli_agree(args, discard_warning(args));
     if (code == CLI_OK)
@@ -121,6 +201,8 @@ int cli_dead_discard(const struct args *args)
     progress_end();
     if (err == POSTBAG_OK || count > 0)
         (void)printf("%lld discarded\n", (long long)count);
+    if (err == POSTBAG_OK && count == 0)
+        explain_none(a, args, 1);
     return cli_finish(a, err,
         count > 0 ? "no more discarded" : "nothing discarded",
         "check with postbag show");

@@ -946,7 +946,7 @@ class RepairByTopic(CliTest):
     def requests(self):
         return self.sql("SELECT topic, upto FROM outbox_discard")
 
-    def test_requeue_takes_the_dead_with_the_prefix(self):
+    def test_requeue_takes_the_dead_below_the_topic(self):
         self.assertEqual(self.ok("dead", "requeue", self.db, "--topic", "a/"),
                          "1 requeued\n")
         self.assertEqual(self.held(), [(1, "retry"), (2, "retry"),
@@ -958,8 +958,42 @@ class RepairByTopic(CliTest):
         self.assertEqual(self.requests(), [("a/refused", 8), ("a/suspect", 8)])
         self.assertEqual(self.sql("SELECT lo, hi, reason FROM outbox_lost"),
                          [(1, 3, "discarded")])
-        self.assertEqual(self.discard("a/"), "0 discarded\n")
+        self.explains("none is dead or held", "discard", "--topic", "a/")
         self.ok("verify", self.db)
+
+    def explains(self, words, verb, *args):
+        yes = ["--yes"] if verb == "discard" else []
+        result = self.run_cli("dead", verb, self.db, *args, *yes)
+        self.assertEqual((result.returncode, result.out[:2]), (0, "0 "))
+        self.assertIn(words, result.err)
+        self.assertEqual(result.err.count("\n"), 1)
+
+    def test_only_whole_levels_match(self):
+        before = self.held()
+        for verb in ("requeue", "discard"):
+            for topic in ("a/de", "a/ref", "a/refused/x", "dead"):
+                self.explains("whole topic levels", verb, "--topic", topic)
+        self.assertEqual(self.held(), before)
+        self.assertEqual(
+            self.ok("dead", "requeue", self.db, "--topic", "a/dead/"),
+            "1 requeued\n")
+        self.assertEqual(self.discard("a/refused/"), "2 discarded\n")
+        self.assertEqual(self.discard("a"), "2 discarded\n")
+
+    def test_the_question_names_each_topic(self):
+        for acked in (4, 0):
+            self.sql(f"UPDATE outbox_cursor SET acked = {acked}")
+            result = self.run_cli("dead", "discard", self.db, "--topic", "a")
+            self.assertEqual(
+                re.findall(r"(\S+): (\d+) dead, (\d+) waiting", result.err),
+                [("a/dead", "1", "0"), ("a/refused", "0", "2"),
+                 ("a/suspect", "0", "2")])
+
+    def test_it_says_why_waiting_messages_stay(self):
+        self.explains("2 waiting", "requeue", "--topic", "a/refused")
+        self.ok("dead", "discard", self.db, "--all", "--yes")
+        self.explains("use --topic", "discard", "--all")
+        self.explains("by themselves", "requeue", "--all")
 
     def test_mistakes_change_nothing(self):
         before = self.held()
@@ -975,7 +1009,7 @@ class RepairByTopic(CliTest):
         self.assertEqual(self.held(), before)
 
     def test_salvage_keeps_the_requests(self):
-        self.discard("a/r")
+        self.discard("a/refused")
         self.ok("doctor", self.db, "--salvage", self.db + ".new")
         self.db += ".new"
         self.assertEqual(self.sql(
@@ -984,14 +1018,14 @@ class RepairByTopic(CliTest):
         self.ok("verify", self.db)
 
     def test_verify_knows_the_table(self):
-        self.discard("a/r")
+        self.discard("a/refused")
         self.sql("ALTER TABLE outbox_discard ADD COLUMN more INTEGER")
         result = self.run_cli("verify", self.db)
         self.assertEqual(result.returncode, UNSOUND)
         self.assertIn("outbox_discard is not as", result.out)
 
     def test_removed_destination_leaves_no_request(self):
-        self.discard("a/r")
+        self.discard("a/refused")
         self.ok("dest", "add", self.db, "cloud")
         self.ok("dest", "remove", self.db, "main", "--yes")
         self.assertEqual(self.requests(), [])

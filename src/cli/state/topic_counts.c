@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: MIT */
+/* See topic_counts.h. */
+#include "state/topic_counts.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "outbox/held_state.h"
+
+int topic_is_within(const char *topic, const char *parent)
+{
+    size_t len = strlen(parent);
+
+    len -= len > 0 && parent[len - 1] == '/';
+    return strncmp(topic, parent, len) == 0 &&
+           (topic[len] == '\0' || topic[len] == '/');
+}
+
+static struct topic_count *find(
+    struct topic_counts *t, const char *name, int may_add)
+{
+    char *copy;
+
+    for (int i = 0; i < t->count; i++)
+        if (strcmp(t->topics[i].name, name) == 0)
+            return &t->topics[i];
+    if (!may_add)
+        return NULL;
+    copy = t->count < TOPIC_COUNTS_MAX ? postbag__copy(name) : NULL;
+    if (copy == NULL) {
+        t->has_more = 1;
+        return NULL;
+    }
+    t->topics[t->count].name = copy;
+    return &t->topics[t->count++];
+}
+
+/* A requeued dead letter keeps its error, so this can find too many topics. */
+static int add_row(void *ctx, const struct postbag_row *row)
+{
+    struct topic_counts *t = ctx;
+    int is_dead = row->state == POSTBAG_ROW_DEAD;
+    int is_refused = !is_dead && row->error != NULL &&
+                     (held_error_is_refusal(row->error) ||
+                         held_error_is_suspect(row->error));
+    struct topic_count *topic;
+
+    if (!topic_is_within(row->topic, t->parent))
+        return 0;
+    t->waiting += !is_dead;
+    topic = find(t, row->topic, is_dead || is_refused);
+    if (topic != NULL) {
+        ++*(is_dead ? &topic->dead : &topic->waiting);
+        topic->is_refused |= is_refused;
+    }
+    return 0;
+}
+
+int topic_counts_read(
+    struct topic_counts *out, struct postbag_admin *a, const struct args *args)
+{
+    /* first the states that add topics */
+    static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
+        POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
+        POSTBAG_ROW_PENDING};
+    int err = POSTBAG_OK;
+
+    *out = (struct topic_counts){.parent = args->topic};
+    for (size_t i = 0; i < sizeof(states) / sizeof(*states) && err == 0; i++) {
+        const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
+            .dest = args->dest,
+            .state = states[i]};
+
+        err = postbag_admin_list(a, &filter, add_row, out);
+    }
+    return err;
+}
+
+void topic_counts_free(struct topic_counts *t)
+{
+    while (t->count > 0)
+        postbag__free(t->topics[--t->count].name);
+}
