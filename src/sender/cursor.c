@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "base/moment.h"
 #include "base/shared.h"
 #include "db/db.h"
@@ -12,6 +13,7 @@
 #include "outbox/dest.h"
 #include "outbox/held_store.h"
 #include "outbox/lease.h"
+#include "outbox/limit_store.h"
 #include "outbox/lost_store.h"
 #include "outbox/outbox_store.h"
 
@@ -45,12 +47,26 @@ static int correct_lost(struct sender_context *ctx, int64_t acked)
                              : err;
 }
 
+static int load_save_limits(struct cursor *c)
+{
+    struct limits l = {0};
+    int err = postbag__limits_read(c->ctx->db, &l);
+
+    c->save_rows = c->ctx->config->ack_batch;
+    if (l.max_rows != 0)
+        c->save_rows = lesser(c->save_rows, l.max_rows / 4 + 1);
+    c->save_bytes = l.max_bytes != 0 ? l.max_bytes / 4 + 1 : INT64_MAX;
+    return err;
+}
+
 int postbag__cursor_load(struct cursor *c)
 {
     int64_t acked = 0;
     int err = postbag__outbox_load(&c->ctx->dest, c->lanes);
 
     c->unsaved_us = c->synced_hi = 0;
+    if (err == POSTBAG_OK)
+        err = load_save_limits(c);
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < POSTBAG__LANES; i++)
@@ -341,8 +357,12 @@ int64_t postbag__cursor_deadline(const struct cursor *c)
 
 static int is_save_due(const struct cursor *c, int64_t now_us)
 {
+    int64_t bytes = 0;
+
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        bytes += c->lanes[i].gain.bytes;
     return c->marks.syncs_cursor || now_us >= postbag__cursor_deadline(c) ||
-           unsaved_rows(c) >= (int64_t)c->ctx->config->ack_batch;
+           unsaved_rows(c) >= c->save_rows || bytes >= c->save_bytes;
 }
 
 int postbag__cursor_save(struct cursor *c, int64_t now_us, int force)

@@ -5,6 +5,7 @@
  * A cursor is the settled prefix of its lane.  It moves in RAM, in
  * postbag__cursor_settle, and is saved after ack_batch rows or ack_delay_ms:
  * that bounds both the flash writes and the duplicates after the process dies.
+ * Unsaved rows count towards a size limit, so a quarter of one is saved too.
  * A save is not synced, so a power cut can undo several.  Cursors and crash
  * marks commit together.
  *
@@ -31,7 +32,8 @@ struct cursor {
     int64_t newest;     /* highest seq of the log at the last refresh */
     int64_t unsaved_us; /* time of the first unsaved move; 0: none */
     int64_t synced_hi;  /* the bulk reservation that is known to be on disk */
-    uint32_t saves;     /* lets other parts notice a save */
+    int64_t save_rows, save_bytes; /* so much unsaved makes a save due */
+    uint32_t saves;                /* lets other parts notice a save */
     int is_offline;
     int is_stalled[POSTBAG__LANES]; /* for want of receipts */
     struct lane lanes[POSTBAG__LANES];

@@ -299,6 +299,40 @@ static void test_release_holds_nothing_that_overtook_nothing(void **state)
     assert_string_equal(held(b), "");
 }
 
+/* Each second, 30 rows of 1 kB arrive and are delivered. */
+static void put_and_deliver(struct bench *b)
+{
+    b->r.options.overflow = "drop_oldest";
+    b->r.options.ack_delay_ms = 10000;
+    b->r.options.ack_batch = 1000;
+    bench_up(b)->out->auto_settle = 1;
+    for (int i = 0; i < 6; i++) {
+        sql_run(b->w.t.app,
+            "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
+            " (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < 30)"
+            " SELECT 't', zeroblob(1000) FROM n");
+        relay_run_ms(&b->r, 1000);
+    }
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT count(*) FROM outbox_lost"), 0);
+}
+
+static void test_delivered_rows_do_not_fill_max_bytes(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.max_bytes = 100 * 1024;
+    put_and_deliver(b);
+}
+
+static void test_delivered_rows_do_not_fill_max_rows(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.max_rows = 100;
+    put_and_deliver(b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -315,6 +349,8 @@ int main(void)
         BENCH(test_release_joins_a_queue_longer_than_the_ring),
         BENCH(test_release_makes_no_queue_longer_than_the_ring),
         BENCH(test_release_holds_nothing_that_overtook_nothing),
+        BENCH(test_delivered_rows_do_not_fill_max_bytes),
+        BENCH(test_delivered_rows_do_not_fill_max_rows),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
