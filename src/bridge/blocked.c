@@ -74,6 +74,13 @@ int blocked_is_overtaken(
     return t != NULL && arrival < t->accepted;
 }
 
+int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival)
+{
+    const struct blocked_topic *t = find(b, topic);
+
+    return t != NULL && arrival == t->oldest;
+}
+
 int blocked_note_refused(
     struct blocked *b, uint64_t topic, int64_t arrival, int64_t now_ms)
 {

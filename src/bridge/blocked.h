@@ -49,6 +49,8 @@ enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
 /* Has the broker accepted a later row of this topic? */
 int blocked_is_overtaken(
     const struct blocked *b, uint64_t topic, int64_t arrival);
+/* Is this the first refused row of its topic? */
+int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival);
 
 /* OK or ENOMEM. */
 int blocked_note_refused(

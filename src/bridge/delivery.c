@@ -6,7 +6,9 @@
 
 #include "base/backoff.h"
 #include "base/hash.h"
+#include "base/utf8.h"
 #include "bridge/incoming.h"
+#include "bridge/refusal.h"
 #include "inbox/inbox_errors.h"
 #include "mqtt/verdict.h"
 
@@ -127,8 +129,8 @@ static int describe(const struct delivery_slot *slot, char *out, size_t size)
         (void)snprintf(out, size, "%s", text);
         return slot->result == BREAKS_LINK;
     }
-    (void)snprintf(out, size, "the local broker refused it: %s",
-        postbag_reason_text(slot->reason, 0));
+    (void)snprintf(
+        out, size, BRIDGE_REFUSED "%s", postbag_reason_text(slot->reason, 0));
     return slot->reason == UNSPECIFIED_ERROR ||
            slot->reason == IMPLEMENTATION_ERROR || slot->reason == QUOTA;
 }
@@ -160,6 +162,43 @@ static int count_attempt(
     return POSTBAG_OK;
 }
 
+/* Only the oldest waiting row of a topic gets the error, so that probes write
+ * nothing. */
+static int store_refusal(struct delivery *d, const struct delivery_slot *slot)
+{
+    struct store *s = &d->ctx->store;
+    char why[160];
+    int err = SQL_FIND(&s->db,
+        "SELECT 1 FROM inbox WHERE arrival = ?1 AND error IS NULL",
+        SQL_INT(slot->arrival));
+
+    if (err != 1)
+        return err;
+    (void)describe(slot, why, sizeof(why));
+    err = store_begin(s);
+    if (err == POSTBAG_OK)
+        err = SQL_RUN(&s->db,
+            "UPDATE inbox SET error = ?2 WHERE arrival = ?1 AND state = 'due'",
+            SQL_INT(slot->arrival), SQL_TEXT(why));
+    return store_end(s, err);
+}
+
+static void log_refusal(struct delivery *d, int64_t arrival)
+{
+    char topic[128];
+    struct stmt row;
+    int found = SQL_SELECT(&d->ctx->store.db, &row,
+        "SELECT topic FROM inbox WHERE arrival = ?1", SQL_INT(arrival));
+
+    postbag__printable(
+        topic, sizeof(topic), found == 1 ? postbag__col_string(&row, 0) : "?");
+    postbag__finish(&row);
+    host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
+        "the local broker refused incoming message %lld on %s: not authorized; "
+        "the messages of its topic wait; check that broker's ACL",
+        (long long)arrival, topic);
+}
+
 static int block_topic(struct delivery *d, const struct delivery_slot *slot)
 {
     struct host *host = &d->ctx->host;
@@ -169,12 +208,13 @@ static int block_topic(struct delivery *d, const struct delivery_slot *slot)
             host_ms(host)) != POSTBAG_OK)
         return store_no_memory(s);
     if (throttle_allows(host, &d->refusals, ""))
-        host_log(host, POSTBAG_LOG_WARNING, d->who,
-            "the local broker refused incoming message %lld: not authorized; "
-            "the messages of its topic wait; see postbag inbox ls",
-            (long long)slot->arrival);
-    return s->options.is_max_attempts_set ? count_attempt(d, slot, 1)
-                                          : POSTBAG_OK;
+        log_refusal(d, slot->arrival);
+    if (s->options.is_max_attempts_set)
+        return count_attempt(d, slot, 1);
+    /* a failure must not stop other topics, and the next probe tries again */
+    if (blocked_is_oldest(&d->blocked, slot->topic, slot->arrival))
+        (void)store_refusal(d, slot);
+    return POSTBAG_OK;
 }
 
 static int record_failure(struct delivery *d, const struct delivery_slot *slot)

@@ -36,7 +36,7 @@ struct live_facts {
     const char *health; /* see postbag__health_state; may be NULL */
     /* As in struct sender_waits; the texts may be NULL. */
     const char *refusal, *question;
-    int needs_receipts;
+    int needs_receipts, has_refused;
     int64_t refusal_ms, unanswered_ms, asked_ms, unsaved, save_ms;
     uint64_t bytes_sent, bytes_received; /* a ping alone causes no write */
     struct postbag_stats stats;
@@ -45,7 +45,7 @@ struct live_facts {
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 3312 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 3328 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

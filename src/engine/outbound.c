@@ -214,6 +214,7 @@ static void report_waits(const struct outbound *o, struct live_facts *facts)
 
     facts->is_jitter = l->state == LINK_WAITING && l->is_first;
     facts->refusal = w.refusal;
+    facts->has_refused = w.has_refused;
     facts->refusal_ms = w.refusal_us / 1000;
     facts->unanswered_ms = w.unanswered_us / 1000;
     facts->asked_ms = w.asked_us / 1000;

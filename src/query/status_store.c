@@ -119,13 +119,18 @@ static int read_lost(
     return err;
 }
 
+#define HELD_BYTES \
+    "(length(CAST(h.topic AS BLOB)) + length(CAST(h.payload AS BLOB)))"
+
 /* The cursors have the totals.  A row that was held ahead of its cursor still
  * counts as pending. */
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
     return SQL_GET(db,
-        "SELECT live - total(state <> 'dead'), dead - total(state = 'dead')"
+        "SELECT live - total(state <> 'dead'), dead - total(state = 'dead'),"
+        " ?2 - total((state <> 'dead') * " HELD_BYTES "),"
+        " ?3 - total((state = 'dead') * " HELD_BYTES ")"
         " FROM (SELECT sum(held_rows) AS live, sum(dead_rows) AS dead,"
         "  min(acked) AS low FROM outbox_cursor"
         "  WHERE dest = ?1 AND held_rows + dead_rows > 0)"
@@ -133,7 +138,9 @@ static int read_held(
         " AND EXISTS (SELECT 1 FROM outbox o JOIN outbox_cursor c"
         "  ON c.dest = ?1 AND lane = o.priority"
         "  WHERE o.seq = h.seq AND o.seq > acked)",
-        SQL_TEXT(dest), SQL_TO(&out->held), SQL_TO(&out->dead));
+        SQL_TEXT(dest), SQL_INT(out->held_bytes), SQL_INT(out->dead_bytes),
+        SQL_TO(&out->held), SQL_TO(&out->dead), SQL_TO(&out->held_bytes),
+        SQL_TO(&out->dead_bytes));
 }
 
 /* A lane's crash mark is stale once its row is settled. */

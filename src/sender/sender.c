@@ -391,6 +391,23 @@ int64_t postbag__sender_log_deadline(const struct sender *s)
 
 /* ---- status ---- */
 
+/* Does a refused row wait in the log, or is it held ahead of the saved cursor? */
+static int has_refused(const struct sender *s, int lane)
+{
+    const struct lane *l = &s->cursor.lanes[lane];
+    const struct lane_gain *g = &l->gain;
+
+    if (s->held.stats.live > 0 &&
+        g->rows > g->delivered + g->passed + g->dropped)
+        return 1;
+    if (s->retry.passing.lanes[lane].since_us == 0)
+        return 0;
+    for (uint32_t i = 0; i < l->count; i++)
+        if (l->ring[(l->head + i) % l->size].state == ENTRY_REFUSED)
+            return 1;
+    return 0;
+}
+
 struct sender_waits postbag__sender_waits(const struct sender *s)
 {
     struct sender_waits w = {
@@ -399,6 +416,8 @@ struct sender_waits postbag__sender_waits(const struct sender *s)
     postbag__receipts_report(&s->receipts, &w);
     for (int i = 0; i < POSTBAG__LANES; i++)
         w.unsaved += s->cursor.lanes[i].gain.delivered;
+    for (int i = 0; w.refusal_us != 0 && i < POSTBAG__LANES; i++)
+        w.has_refused |= has_refused(s, i);
     if (s->cursor.unsaved_us != 0)
         w.save_us = postbag__cursor_deadline(&s->cursor);
     return w;

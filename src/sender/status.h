@@ -35,6 +35,7 @@ struct sender_status {
 struct sender_waits {
     const char *refusal; /* the latest: topic and reason; borrowed */
     int64_t refusal_us;
+    int has_refused; /* messages wait that the database still calls pending */
     int64_t unanswered_us; /* since when a question for receipts is repeated */
     /* Since when the consumer has failed to confirm a row that it was asked
        about.  Negative for a time before this boot. */

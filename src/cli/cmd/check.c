@@ -129,6 +129,8 @@ static void check_refusals(struct check *c, const struct report *r)
         GRADE(c, refused, 1, "refused messages that wait for a retry: %lld%s%s",
             (long long)r->status.held_refused,
             last == NULL ? "" : ", the last on ", last == NULL ? "" : last);
+    else if (report_has_refused(r) && last != NULL)
+        GRADE(c, refused, 1, "refused messages wait, the last on %s", last);
 }
 
 static void check_receipts(struct check *c, const struct report *r)

@@ -101,8 +101,12 @@ static void due_plain(const struct survey *s)
     if (s->database.oldest_due_age_ms < UNHANDLED_MS)
         return;
     label("");
-    put_line("no handler has taken it to its end; check that this "
-             "consumer's program runs");
+    if (strncmp(s->database.oldest_due_consumer, "forward/",
+            strlen("forward/")) == 0)
+        put_line("it waits to be forwarded to the local broker");
+    else
+        put_line("no handler has taken it to its end; check that this "
+                 "consumer's program runs");
 }
 
 static void failed_plain(const struct survey *s)
@@ -204,7 +208,7 @@ static void refusal_plain(const struct report *r)
 {
     const char *refusal = report_refusal(r);
     int64_t age_ms = when_boot_ms() - r->live.refusal_ms;
-    int has_rows = r->status.held_refused != 0 || r->status.dead != 0;
+    int has_rows = report_has_refused(r) || r->status.dead != 0;
     struct words w;
 
     if (refusal == NULL ||
@@ -313,6 +317,8 @@ static void rates_plain(const struct report *r)
         put_line(r->status.held == 0 ? "no backlog" : "held messages wait");
     else if (report_waiting_for(r) != NULL)
         (void)fprintf(text.to, "waiting for %s\n", report_waiting_for(r));
+    else if (report_has_refused(r))
+        put_line("no estimate while refused messages wait");
     else if (report_is_all_in_flight(r))
         put_line("nothing waits to be sent");
     else if (empty >= 0)

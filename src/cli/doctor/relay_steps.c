@@ -45,13 +45,31 @@ static void wait_for_results(
 /* The steps' texts name nothing from the file, which the relay may not have
  * read. */
 
+/* Some brokers close the connection after each refusal. */
+static int has_hung_up(const struct live *l)
+{
+    enum { SOON_S = 5 };
+
+    if (strstr(l->error, "hung up over a refused message") != NULL)
+        return 1;
+    return strstr(l->error, "connection was lost") != NULL &&
+           ((l->refusal[0] != '\0' &&
+                l->refusal_ms / 1000 + SOON_S >= l->stats.since_s) ||
+               (strcmp(l->health, "refused") == 0 && l->stats.delivered == 0));
+}
+
 static void fail_connection(struct steps *s, const struct live *l)
 {
     const char *error = l->error[0] != '\0' ? l->error : "it is not connected";
     const char *remedy;
     enum step step = steps_find_cause(error, &remedy);
 
-    steps_set(s, step, MARK_FAIL, "the running relay: %s%s", error, remedy);
+    if (has_hung_up(l))
+        steps_refuse(s, STEP_PUBLISH,
+            "the broker refuses a message and closes the connection",
+            l->refusal[0] != '\0' ? l->refusal : "see the relay's log");
+    else
+        steps_set(s, step, MARK_FAIL, "the running relay: %s%s", error, remedy);
 }
 
 /* A reload makes a new connection. */
@@ -84,9 +102,13 @@ static void pass_connection(struct steps *s, const struct live *l)
 static void set_publish(
     struct steps *s, const struct report *r, const struct live *l)
 {
-    if (l->refusal[0] != '\0' && r->status.held_refused + r->status.dead > 0)
+    if (l->refusal[0] != '\0' && (report_has_refused(r) || r->status.dead > 0))
         steps_refuse(
             s, STEP_PUBLISH, "the broker refused a message", l->refusal);
+    else if (strcmp(l->health, "refused") == 0 && l->stats.delivered > 0)
+        steps_set(s, STEP_PUBLISH, MARK_WARN,
+            "the broker has accepted messages, but refused health_topic at the "
+            "last try; if the ACL is right now, reload the relay to test it");
     else if (strcmp(l->health, "refused") == 0)
         steps_refuse(s, STEP_PUBLISH, "health_topic", "the broker refused it");
     else if (l->stats.delivered == 0 && strcmp(l->health, "accepted") != 0)

@@ -50,6 +50,7 @@ static const struct {
     NUMBER("server", server),
     TEXT("refusal", refusal),
     NUMBER("refusal_ms", refusal_ms),
+    NUMBER("has_refused", has_refused),
     NUMBER("jitter", jitter),
     NUMBER("needs_receipts", needs_receipts),
     NUMBER("unanswered_ms", unanswered_ms),

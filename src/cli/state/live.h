@@ -37,6 +37,7 @@ struct live {
     int64_t jitter;         /* the link waits for start_jitter_ms */
     char refusal[200];      /* the latest: topic and reason; "": none */
     int64_t refusal_ms;     /* when that was */
+    int64_t has_refused;    /* among the pending messages */
     int64_t needs_receipts; /* a lane's receipt window is full */
     int64_t unanswered_ms;  /* no receipt came since; 0: none is overdue */
     char question[16];      /* the last one: "none", "open" or "answered" */

@@ -2,6 +2,7 @@
 /* See problems.h. */
 #include "state/problems.h"
 
+#include "base/utf8.h"
 #include "common/when.h"
 
 #define SUFFIX_COUNTER "_total"
@@ -63,9 +64,14 @@ const char *problem_text(const struct problem *p, const struct report *r,
     char text[PROBLEM_TEXT_BYTES])
 {
     unsigned long count = problem_count(p, r);
+    char refusal[sizeof(r->local_refusal)];
     struct words w;
 
-    if (p->kind == KIND_STATE)
+    postbag__printable(refusal, sizeof(refusal), r->local_refusal);
+    if (p - problems == PROBLEM_forwards_blocked && refusal[0] != '\0')
+        (void)snprintf(text, PROBLEM_TEXT_BYTES,
+            "%s: %lu; the local broker refuses %s", p->meaning, count, refusal);
+    else if (p->kind == KIND_STATE)
         (void)snprintf(text, PROBLEM_TEXT_BYTES, "%s: %lu", p->meaning, count);
     else
         (void)snprintf(text, PROBLEM_TEXT_BYTES, "%s: %lu, the last %s ago",

@@ -17,7 +17,7 @@ struct problem {
 
 #define PROBLEM_INDEX(name, kind, severity, meaning) PROBLEM_##name,
 enum { POSTBAG_PROBLEM_MAP(PROBLEM_INDEX) PROBLEM_COUNT };
-enum { PROBLEM_TEXT_BYTES = 200 };
+enum { PROBLEM_TEXT_BYTES = 320 };
 
 /* Ends with a row whose name is NULL. */
 extern const struct problem problems[PROBLEM_COUNT + 1];

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bridge/refusal.h"
 #include "common/when.h"
 #include "run_dir.h"
 
@@ -77,6 +78,13 @@ int64_t report_unsaved(const struct report *r)
 static int64_t undelivered(const struct report *r)
 {
     return r->status.pending - report_unsaved(r);
+}
+
+int report_has_refused(const struct report *r)
+{
+    return r->status.held_refused != 0 ||
+           (report_link_is_known(r) && r->live.has_refused &&
+               r->status.pending > 0);
 }
 
 static int can_send(const struct report *r)
@@ -200,7 +208,7 @@ int64_t report_empty_in_ms(const struct report *r)
     if (undelivered(r) == 0)
         return 0;
     if (r->status.paused || report_bulk_waits(r) || waits_for_batch(r) ||
-        report_is_all_in_flight(r))
+        report_is_all_in_flight(r) || report_has_refused(r))
         return -1;
     if (report_drain_rate(r) < 0 || r->status.put_rate_milli < 0 || gain <= 0)
         return -1;
@@ -433,6 +441,32 @@ static void read_reserved(struct survey *s, struct report *r)
         r->reserved = (struct reserved){0};
 }
 
+static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
+{
+    struct report *r = ctx;
+    size_t len = strlen(BRIDGE_REFUSED);
+
+    if (row->topic == NULL || row->error == NULL ||
+        strncmp(row->error, BRIDGE_REFUSED, len) != 0)
+        return 0;
+    (void)snprintf(r->local_refusal, sizeof(r->local_refusal), "%.128s: %s",
+        row->topic, row->error + len);
+    return 1;
+}
+
+/* Other messages leave, so a refused one is soon among the oldest. */
+static int read_local_refusal(struct survey *s, struct report *r)
+{
+    const struct postbag_inbox_filter filter = {
+        .struct_size = sizeof(filter), .state = "due", .limit = 1000};
+    int err;
+
+    if (!report_link_is_known(r) || r->live.stats.forwards_blocked.count == 0)
+        return POSTBAG_OK;
+    err = postbag_admin_inbox_list(s->admin, &filter, note_local_refusal, r);
+    return err < 0 ? err : POSTBAG_OK;
+}
+
 /* Returns the library's error. */
 static int read_report(struct survey *s, struct report *r)
 {
@@ -452,7 +486,8 @@ static int read_report(struct survey *s, struct report *r)
     if (err != POSTBAG_OK)
         return err;
     read_reserved(s, r);
-    return postbag_admin_losses(s->admin, r->dest, &r->losses);
+    err = postbag_admin_losses(s->admin, r->dest, &r->losses);
+    return err == POSTBAG_OK ? read_local_refusal(s, r) : err;
 }
 
 /* Names first: an admin is not used from its own callbacks. */

@@ -30,7 +30,8 @@ struct report {
     struct postbag_stats losses; /* the stored totals */
     struct live live;
     struct reserved reserved;
-    int is_hung; /* the relay runs, but its heartbeat has stopped */
+    char local_refusal[200]; /* topic and reason, on the way in; "": none */
+    int is_hung;             /* the relay runs, but its heartbeat has stopped */
     char live_path[512];
     int relay; /* enum relay_life */
 };
@@ -82,6 +83,8 @@ const char *report_link_name(const struct report *r);
 int report_bulk_waits(const struct report *r);
 /* Topic and reason of the relay's latest refusal; NULL: none is known. */
 const char *report_refusal(const struct report *r);
+/* Do refused messages wait, as held or as pending ones? */
+int report_has_refused(const struct report *r);
 /* What the pending messages wait for, such as "receipts"; NULL: nothing known. */
 const char *report_waiting_for(const struct report *r);
 /* Pending messages that are delivered, which the relay has yet to save. */

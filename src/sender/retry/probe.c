@@ -142,6 +142,8 @@ void postbag__probe_note_puback(struct probe *p, const struct slot *slot)
     if (p->topics.refusals == 0 && p->topics.count == 0)
         return;
     if (postbag__topics_note_accepted(&p->topics, slot->topic, slot->seq)) {
+        postbag__log(p->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the broker accepts a refused topic again");
         postbag__probe_sweep(p);
         p->changes++;
     }

@@ -12,6 +12,30 @@ STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"]
 QUICK = "[postbag]\nmax_attempts = 1\nreconnect_cap_ms = 200\n"
 
 
+class Refusal(RelayCase):
+    def shows_before_the_save(self, *flags):
+        self.put("gw/a", "x", *flags)
+        for topic in ("denied", "gw/a"):
+            self.put(topic, "x", *flags)
+        relay = self.relay(self.strict_broker().port,
+                           more="[postbag]\nack_delay_ms = 1m\n")
+        where = (self.db, "--run-dir", self.run_dir)
+        wait_for(lambda: "the last on denied: not authorized"
+                 in self.run_cli("check", *where).out, "check warns", 10)
+        self.rewrite_state(relay, rate_delivered_milli=10**9)
+        status = self.status()
+        self.assertEqual(status["held"] == 0, status["held_bytes"] == 0)
+        self.assertIsNone(status["empty_in_ms"])
+        self.assertRegex(self.ok("status", *where),
+                         "(?s)REFUSED.*no estimate while refused")
+
+    def test_with_a_key(self):
+        self.shows_before_the_save("--key", "k")
+
+    def test_without_a_key(self):
+        self.shows_before_the_save()
+
+
 class Check(RelayCase):
     def check(self, *args):
         return self.run_cli("check", self.db, "--run-dir", self.run_dir, *args)

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import socket
 import sqlite3
 import subprocess
@@ -327,6 +328,31 @@ class BesideRelay(EndToEnd):
         self.start_relay()
         self.assertEqual(self.steps(REFUSED)["publish"], "failed")
         self.assertIn("ACL", self.said)
+
+    def test_it_blames_the_acl_if_the_broker_hangs_up_after_a_refusal(self):
+        self.db = self.path("gw.db")
+        acl = self.write("acl", "topic read #\n")
+        broker = self.broker("allow_anonymous true", f"acl_file {acl}",
+                             "max_queued_messages 0")
+        self.put("t", "x")
+        relay = self.relay(broker.port)
+        self.ini = self.path("gw.ini")
+        rig.wait_for(lambda: "refusal=t: " in self.live_state(), "a refusal")
+        for error in ("the connection was lost",
+                      "the broker hung up over a refused message"):
+            self.rewrite_state(relay, connected=0, link="down", error=error)
+            self.assertEqual(self.steps(REFUSED), {"publish": "failed"})
+            self.assertRegex(self.said, "t: not authorized.*ACL")
+            relay.process.send_signal(signal.SIGCONT)
+
+    def test_an_old_refusal_of_the_health_topic_is_only_a_warning(self):
+        self.db = self.path("gw.db")
+        self.put("t", "x")
+        relay = self.relay(self.broker().port)
+        self.ini = self.path("gw.ini")
+        self.wait_for_status(link="up", pending=0)
+        self.rewrite_state(relay, health="refused", delivered=1, unsaved=0)
+        self.assertEqual(self.steps()["publish"], "warning")
 
     def test_it_reports_an_absent_back_end(self):
         self.start_broker()

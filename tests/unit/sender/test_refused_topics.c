@@ -194,6 +194,21 @@ static void test_topic_that_was_accepted_until_now(void **state)
     assert_all_arrive(b);
 }
 
+static void test_recovery_is_logged_once(void **state)
+{
+    struct bench *b = *state;
+    const char *line;
+
+    put(b, 20, "'no/a', NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_null(strstr(b->r.log, "accepts a refused topic again"));
+    assert_all_arrive(b);
+    line = strstr(b->r.log, "accepts a refused topic again");
+    assert_non_null(line);
+    assert_null(strstr(line + 1, "accepts a refused topic again"));
+}
+
 /* The relay cannot know them all, and still stops long before the disk is full. */
 static void test_a_topic_per_message_on_a_half_full_disk(void **state)
 {
@@ -474,6 +489,7 @@ int main(int argc, char **argv)
         TEST_IN(test_gateway_that_is_up_to_date),
         TEST_IN(test_one_message_in_a_day),
         TEST_IN(test_topic_that_was_accepted_until_now),
+        TEST_IN(test_recovery_is_logged_once),
         TEST_IN(test_a_topic_per_message_on_a_half_full_disk),
         TEST_IN(test_message_behind_half_a_disk_costs_nothing),
         TEST_IN(test_probe_overtakes_no_message_of_its_key),
