@@ -10,8 +10,8 @@ from pathlib import Path
 
 PROJECT = tomllib.loads(Path("pyproject.toml").read_text("utf-8"))["project"]
 NAME = f"postbag_backend-{PROJECT['version']}"
-SOURCES = sorted(str(path) for path in Path("postbag_backend").iterdir()
-                 if path.suffix in (".py", ".sql", ".typed"))
+SOURCES = sorted(str(path) for path in Path("postbag_backend").rglob("*")
+                 if path.is_file() and "__pycache__" not in path.parts)
 
 
 def lines(*texts: str) -> bytes:

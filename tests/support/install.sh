@@ -39,7 +39,7 @@ prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server
     golang-go golang-github-mattn-go-sqlite3-dev
     cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check prometheus
     prometheus-node-exporter lintian debootstrap systemd-container
-    nats-server nginx haproxy qemu-system-x86 f2fs-tools libinih-dev)
+    nats-server nginx haproxy pgbouncer qemu-system-x86 f2fs-tools libinih-dev)
 bench=(valgrind perl strace e2fsprogs mount python3-paho-mqtt)
 qemu=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-system-arm
     debian-archive-keyring fakeroot kmod cpio e2fsprogs socat)
@@ -149,7 +149,7 @@ apt install --no-install-recommends "${available[@]}"
 # These would start at the next boot, most of them on every interface.
 for package in "${available[@]}"; do
     case $package in
-    nats-server | nginx | haproxy | tpm2-abrmd)
+    nats-server | nginx | haproxy | pgbouncer | tpm2-abrmd)
         ! command -v systemctl >/dev/null ||
             "${as_root[@]}" systemctl disable "$package"
         ;;

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The server side of Postbag. Only the names exported here are public."""
-from .model import Handler, Message
+from .model import Handler, Message, RetryLater
+from .order import in_order
 
-__all__ = ["Handler", "Message"]
+__all__ = ["Handler", "Message", "RetryLater", "in_order"]
+__version__ = "0.5.0"

@@ -4,6 +4,8 @@ import os
 import re
 from argparse import ArgumentParser, Namespace
 
+from .model import DEFAULT_CONSUMER
+
 UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 DEFAULT = " (default: %(default)s)"
 
@@ -19,6 +21,29 @@ def count(text: str) -> int:
     if not 0 < int(text) < 2**62:
         raise ValueError(text)
     return int(text)
+
+
+def version(text: str) -> int:
+    if not 0 <= int(text) < 2**63:
+        raise ValueError(text)
+    return int(text)
+
+
+def packet_size(text: str) -> int:
+    if not 1024 <= int(text) < 2**28:
+        raise ValueError(text)
+    return int(text)
+
+
+def consumer(text: str) -> str:
+    if not re.fullmatch(r"[A-Za-z0-9_-]{1,64}", text):
+        raise ValueError(text)
+    return text
+
+
+def header(text: str) -> tuple[str, str]:
+    name, value = text.split("=", 1)
+    return name, value
 
 
 def address(text: str) -> tuple[str, int]:
@@ -39,13 +64,15 @@ def parse() -> Namespace:
         added.add_argument(
             "--db", help="an SQLite file or a postgresql:// URL"
             " (default: $POSTBAG_BACKEND_DB, or backend.db)",
-            default=os.environ.get("POSTBAG_BACKEND_DB") or "backend.db")
+            default=os.environ.get("POSTBAG_BACKEND_DB", "backend.db"))
         return added
 
     verb("init", "Create the tables; run does this too.")
     _run(verb("run", "Run a worker until SIGTERM or SIGINT."))
     _send(verb("send", "Queue a command for a gateway."))
     status = verb("status", "List the gateways, the worst first.")
+    status.add_argument("--workers", action="store_true",
+                        help="list the consumers and their workers instead")
     metrics = verb("metrics", "Print or serve Prometheus metrics.")
     metrics.add_argument("--listen", type=address, metavar="[HOST:]PORT",
                          help="serve HTTP, by default on 127.0.0.1")
@@ -55,6 +82,10 @@ def parse() -> Namespace:
     dead.add_argument("numbers", type=count, nargs="+", metavar="NUMBER",
                       default=[], help="as in the list").required = False
     dead.add_argument("--all", action="store_true", help="every dead letter")
+    dead.add_argument("--consumer", type=consumer, default=DEFAULT_CONSUMER,
+                      metavar="NAME", help="whose dead letters")
+    verb("retire", "Let receipts no longer wait for a consumer."
+         ).add_argument("consumer")
     verb("forget", "Remove a retired gateway. If it returns, its old messages"
          " can be applied again.").add_argument("gateway")
     for each in (status, metrics, dead):
@@ -67,9 +98,18 @@ def parse() -> Namespace:
 
 def _run(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("broker", metavar="URL", help="mqtt://HOST[:PORT], or mqtts:// (TLS)")
+    add("broker", metavar="URL", help="mqtt://HOST[:PORT], or mqtts:// (TLS),"
+        " ws:// or wss://; several of one cluster, separated by commas")
     add("--handler", metavar="MODULE:FUNCTION",
         help="call FUNCTION(db, message) instead of storing the message")
+    add("--consumer", type=consumer, default=DEFAULT_CONSUMER, metavar="NAME",
+        help="give the handler its own subscription, ids and dead letters")
+    add("--transaction", metavar="MODULE:FUNCTION",
+        help="run the handler on the application's own connection")
+    add("--handler-timeout", type=duration, default="30s", metavar="TIME",
+        help="interrupt a call of the handler after this time" + DEFAULT)
+    add("--observe", action="store_true", help="get a copy of the messages,"
+        " but answer no receipt question and send no command")
     add("--resend-for", type=duration, default="3d", metavar="TIME",
         help="resend a command this long after its first send; keep it below"
         " the gateways' inbox_keep_s" + DEFAULT)
@@ -89,9 +129,10 @@ def _run(parser: ArgumentParser) -> None:
     add("--ca-file", metavar="FILE", help="instead of the system's CAs")
     add("--cert-file", metavar="FILE", help="the client certificate")
     add("--key-file", metavar="FILE", help="its unencrypted key")
-    add("--name", default="postbag-backend",
-        help="the client id; for shared workers, its prefix and the"
-        " subscription's group" + DEFAULT)
+    add("--max-packet", type=packet_size, metavar="BYTES",
+        help="make an MQTT 5 broker discard larger messages")
+    add("--name", help="the client id; for shared workers, its prefix and the"
+        " subscription's group (default: stored in the database)")
     add("--alone", action="store_true", help="be the only worker, with a"
         " persistent session; always so with SQLite")
 
@@ -117,6 +158,10 @@ def _send(parser: ArgumentParser) -> None:
     add("name", help="the end of the topic, as in gw/GATEWAY/cmd/NAME")
     add("--content-type", metavar="TYPE")
     add("--key", help="commands of one key run in order (default: the name)")
+    add("--key-version", type=version, metavar="N",
+        help="the command's version within its key")
+    add("--header", type=header, action="append", metavar="NAME=VALUE",
+        help="such as traceparent or correlationid; can be repeated")
     add("--structured", action="store_true", help="wrap it in JSON, for an"
         " MQTT 3.1.1 gateway that has not sent a message yet")
     add("--id", help="a repeat with this id queues nothing new")

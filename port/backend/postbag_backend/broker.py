@@ -6,12 +6,15 @@ It is never reused, so no PUBACK or command of a lost connection is sent late.
 import contextlib
 import importlib
 import logging
+import math
+import secrets
 import select
 import socket
-import ssl
+import threading
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections import deque
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from typing import Any
 
 from paho.mqtt.packettypes import PacketTypes
@@ -28,6 +31,9 @@ CAN_DELAY_ACKS = hasattr(mqtt.Client, "ack")
 RECEIVE_MAXIMUM = 1000
 SESSION_S = 7 * 86400
 SUBSCRIBE_TIMEOUT_S = 20
+KEEPALIVE_S = 60
+MOST_IN_FLIGHT = 100
+PINGREQ = b"\xc0\0"
 log = logging.getLogger(__name__)
 
 
@@ -42,9 +48,20 @@ class Unreadable(Lost):
 @dataclass
 class Subscription:
     filter: str | None  # None only resumes the session
-    client_id: str
+    name: str  # empty until the database has supplied the default
+    ending: str  # distinguishes the consumers, and an observer
     mqtt5: bool
-    group: str | None  # of the workers that share it
+    shared: bool
+    max_packet: int | None = None
+    instance: str = field(default_factory=lambda: secrets.token_hex(4))
+
+    @property
+    def client_id(self) -> str:
+        return self.name + self.ending + f"-{self.instance}" * self.shared
+
+    @property
+    def shared_filter(self) -> str:
+        return f"$share/{self.name}{self.ending}/{self.filter}"
 
 
 class Connection:
@@ -52,38 +69,56 @@ class Connection:
 
     def __init__(self, subscription: Subscription,
                  receive: Callable[[Publish], None]) -> None:
-        self.subscribed = False
+        self.subscribed = self.is_unsubscribing = False
+        self.received = 0
         self._subscription = subscription
         self._receive = receive
-        self._unacknowledged: list[tuple[int, int]] = []
-        self.received = 0
+        self._unacknowledged: deque[tuple[int, int]] = deque()
+        self._unsent: deque[Publish] = deque()
+        self._in_flight: set[int] = set()
         self._hint = ""  # for a refused connection
         self._max_packet = 2**28 - 1
-        self._deadline = time.monotonic() + SUBSCRIBE_TIMEOUT_S
+        self._most_in_flight = 20  # MQTT 3.1.1 announces no limit
+        self._keepalive_s = KEEPALIVE_S
+        self._pinged = math.inf  # until the CONNACK
+        self._silent_s = 0.0
+        self._is_reading = False
+        self._lock = threading.Lock()  # excludes `keep_alive` from the socket
+
+    def _create_client(self, endpoint: Endpoint) -> None:
         options: dict[str, Any] = {"protocol": mqtt.MQTTv5}
-        if not subscription.mqtt5:
-            options = {"clean_session": subscription.group is not None}
+        if not self._subscription.mqtt5:
+            options = {"clean_session": self._subscription.shared}
         if CAN_DELAY_ACKS:
             options |= {"manual_ack": True, "callback_api_version":
                         mqtt.CallbackAPIVersion.VERSION2}
-        self._client = mqtt.Client(client_id=subscription.client_id,
+        if endpoint.websocket_path:
+            options["transport"] = "websockets"
+        self._client = mqtt.Client(client_id=self._subscription.client_id,
                                    reconnect_on_failure=False, **options)
+        if endpoint.websocket_path:
+            self._client.ws_set_options(endpoint.websocket_path)
+        self._client.max_inflight_messages_set(MOST_IN_FLIGHT)
         self._client.on_connect = self._on_connect
         self._client.on_subscribe = self._on_subscribe
+        self._client.on_unsubscribe = self._on_unsubscribe
         self._client.on_message = self._on_message
         self._client.on_publish = self._on_publish
         if CAN_DELAY_ACKS:  # packets wait for _flush, and share TCP segments
             self._client.on_socket_register_write = lambda *_: None
 
     def open(self, endpoint: Endpoint) -> None:
-        options = {}
+        self._create_client(endpoint)
+        options: dict[str, Any] = {"keepalive": KEEPALIVE_S}
         if self._subscription.mqtt5:
             # With a session, an absent worker would keep getting its share.
-            shared = self._subscription.group is not None
+            shared = self._subscription.shared
             wishes = properties.Properties(PacketTypes.CONNECT)
             wishes.SessionExpiryInterval = 0 if shared else SESSION_S
             wishes.ReceiveMaximum = RECEIVE_MAXIMUM
-            options = {"clean_start": shared, "properties": wishes}
+            if self._subscription.max_packet:
+                wishes.MaximumPacketSize = self._subscription.max_packet
+            options |= {"clean_start": shared, "properties": wishes}
         try:
             if endpoint.has_tls:
                 self._client.tls_set_context(endpoint.tls())
@@ -92,76 +127,141 @@ class Connection:
                 self._hint = "; the password begins or ends with a blank"
             self._client.username_pw_set(endpoint.username, password)
             self._client.connect(endpoint.host, endpoint.port, **options)
-        except (OSError, Error) as error:
+        except (OSError, ValueError, Error) as error:
             raise Lost(str(error)) from error
         self._set_tcp_option("TCP_NODELAY", True)
 
     def close(self) -> None:
-        with contextlib.suppress(OSError):
-            self._client.disconnect()
-            self._client.loop_write()
-        if link := self._client.socket():
-            link.close()
+        with self._lock:
+            self._pinged = math.inf
+            with contextlib.suppress(OSError):
+                self._client.disconnect()
+                self._client.loop_write()
+            if link := self._client.socket():
+                link.close()
+
+    def keep_alive(self) -> None:
+        """Call this often from another thread, so that it also runs during a
+        transaction. paho's own ping would expect its answer to be read in
+        time, and ignores the broker's Server Keep Alive."""
+        if (time.monotonic() < self._pinged + self._keepalive_s / 3
+                or not self._lock.acquire(timeout=0.1)):
+            return
+        try:
+            link = self._client.socket()
+            if (link and not self._client.want_write()
+                    and select.select([], [link], [], 0)[1]):
+                link.send(PINGREQ)
+                self._pinged = time.monotonic()
+        except (OSError, ValueError):
+            pass  # the next read fails too
+        finally:
+            self._lock.release()
 
     def poll(self, timeout_s: float) -> bool:
         """Reads a little. Returns False if nothing has arrived in time."""
-        before = self.received
-        self._call(self._client.loop_read)
-        if self.received != before:
+        if self._is_reading and self._read():
             return True
         self._flush()
         link = self._client.socket()
-        if isinstance(link, ssl.SSLSocket) and link.pending():
-            return True
         writers = [link] if self._client.want_write() else []
-        return any(select.select([link], writers, [], timeout_s))
+        with self._lock:
+            is_readable = hasattr(link, "pending") and link.pending()
+        if is_readable or select.select([link], writers, [], timeout_s)[0]:
+            self._silent_s = 0
+            self._read()
+            return True
+        self._silent_s += timeout_s
+        if not self.subscribed and self._silent_s > SUBSCRIBE_TIMEOUT_S:
+            raise Lost("no answer to the connect or the subscription")
+        if self._silent_s > 1.5 * self._keepalive_s:
+            raise Lost("no answer to a ping")
+        return False
 
-    def acknowledge(self) -> None:
-        """Acknowledges everything that was received."""
-        for mid, qos in self._unacknowledged:
-            self._client.ack(mid, qos)
-        self._unacknowledged.clear()
+    def _read(self) -> bool:
+        before = self.received
+        self._call(self._client.loop_read)
+        self._is_reading = self.received != before
+        return self._is_reading
+
+    def acknowledge(self, count: int) -> None:
+        """Acknowledges the oldest messages."""
+        with self._lock:
+            for _ in range(count if CAN_DELAY_ACKS else 0):
+                self._client.ack(*self._unacknowledged.popleft())
         self._flush()
+
+    def unsubscribe(self) -> None:
+        self.is_unsubscribing = True
+        self._call(lambda: int(self._client.unsubscribe(
+            self._subscription.shared_filter)[0]))
 
     def fits(self, publish: Publish) -> bool:
         texts = (publish.topic, *publish.properties,
                  *publish.properties.values())
         sizes = [len(text.encode()) + 3 for text in texts]
         return (max(sizes) <= 65535 and
-                16 + sum(sizes) + len(publish.payload) <= self._max_packet)
+                21 + sum(sizes) + len(publish.payload) <= self._max_packet)
 
-    def publish(self, publish: Publish, qos: int) -> None:
+    @property
+    def has_unsent_commands(self) -> bool:
+        return bool(self._unsent)
+
+    def send_commands(self, commands: Iterable[Publish]) -> None:
+        """They wait here for room in the broker's Receive Maximum."""
+        self._unsent += commands
+        self._flush()
+
+    def send_answer(self, answer: Publish) -> None:
+        """With QoS 0, since the gateway asks again."""
+        if self.fits(answer):
+            self._publish(answer, qos=0)
+
+    def _publish(self, publish: Publish, qos: int) -> None:
         packed = None
-        if user := dict(publish.properties):
+        if self._subscription.mqtt5 and qos:
             packed = properties.Properties(PacketTypes.PUBLISH)
-            packed.ResponseTopic = user.pop("responsetopic")
-            if "datacontenttype" in user:
-                packed.ContentType = user.pop("datacontenttype")
-            packed.UserProperty = list(user.items())
+            if user := dict(publish.properties):
+                packed.ResponseTopic = user.pop("responsetopic")
+                if "datacontenttype" in user:
+                    packed.ContentType = user.pop("datacontenttype")
+                packed.UserProperty = list(user.items())
+        if publish.expires is not None:
+            left_s = math.ceil(publish.expires - time.monotonic())
+            if left_s <= 0:
+                return
+            if packed is not None:
+                packed.MessageExpiryInterval = min(left_s, 2**31 - 1)
         try:
-            self._client.publish(publish.topic, publish.payload, qos,
-                                 properties=packed)
+            with self._lock:
+                sent = self._client.publish(publish.topic, publish.payload,
+                                            qos, properties=packed)
+            if qos:
+                self._in_flight.add(sent.mid)
         except ValueError as error:
             log.warning("cannot publish on %.200r: %s", publish.topic, error)
         except OSError as error:
             raise Lost(str(error)) from error
 
     def _set_tcp_option(self, name: str, on: bool) -> None:
-        if hasattr(socket, name) and (link := self._client.socket()):
+        link = self._client.socket()
+        if hasattr(socket, name) and isinstance(link, socket.socket):
             link.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), on)
 
     def _flush(self) -> None:
+        while self._unsent and len(self._in_flight) < self._most_in_flight:
+            self._publish(self._unsent.popleft(), qos=1)
         if self._client.want_write():
             self._set_tcp_option("TCP_CORK", True)
             self._call(self._client.loop_write)
             self._set_tcp_option("TCP_CORK", False)
-        self._call(self._client.loop_misc)
-        if not self.subscribed and time.monotonic() > self._deadline:
-            raise Lost("no answer to the connect or the subscription")
+        if self._client.socket() is None:
+            raise Lost("connection lost")
 
     def _call(self, function: Callable[[], int]) -> None:
         try:
-            code = function()
+            with self._lock:
+                code = function()
         except Lost:
             raise
         except (properties.MQTTException, UnicodeDecodeError) as error:
@@ -179,26 +279,50 @@ class Connection:
             raise Lost("connection refused: " + (
                 mqtt.connack_string(reason) if isinstance(reason, int)
                 else str(reason)) + self._hint)
-        self._max_packet = getattr(granted, "MaximumPacketSize",
-                                   self._max_packet)
         wanted = self._subscription
-        if wanted.group:
-            client.subscribe(f"$share/{wanted.group}/{wanted.filter}", qos=1)
+        if wanted.mqtt5:
+            self._obey(granted)
+        self._pinged = time.monotonic()
+        if wanted.shared:
+            client.subscribe(wanted.shared_filter, qos=1)
         elif wanted.mqtt5:  # retained messages only for a new subscription
             client.subscribe(wanted.filter, options=SubscribeOptions(
                 qos=1, retainHandling=1))
         elif wanted.filter:
             client.subscribe(wanted.filter, qos=1)
 
+    def _obey(self, granted: Any) -> None:
+        self._max_packet = getattr(granted, "MaximumPacketSize",
+                                   self._max_packet)
+        self._most_in_flight = min(MOST_IN_FLIGHT, getattr(
+            granted, "ReceiveMaximum", MOST_IN_FLIGHT))
+        self._keepalive_s = (getattr(granted, "ServerKeepAlive", 0)
+                             or KEEPALIVE_S)
+        if not getattr(granted, "MaximumQoS", 1):
+            raise Lost("the broker does not support QoS 1")
+        session_s = getattr(granted, "SessionExpiryInterval", SESSION_S)
+        if self._subscription.shared:
+            if not getattr(granted, "SharedSubscriptionAvailable", 1):
+                raise Lost("the broker has no shared subscriptions;"
+                           " use --alone")
+        elif session_s < SESSION_S:
+            log.warning("the broker keeps messages for only %d s while this"
+                        " worker is stopped", session_s)
+
+    def _on_unsubscribe(self, *_: Any) -> None:
+        self.is_unsubscribing = False
+
     def _on_subscribe(self, _client: Any, _data: Any, _mid: int, reasons: Any,
                       _properties: Any = None) -> None:
         if getattr(reasons[0], "value", reasons[0]) != 1:
             raise Lost(f"subscription with QoS 1 refused: {reasons[0]}")
         self.subscribed = True
-        log.info("subscribed to %s", self._subscription.filter)
+        log.info("subscribed to %s as %s", self._subscription.filter,
+                 self._subscription.client_id)
 
-    def _on_publish(self, _client: Any, _data: Any, _mid: int,
+    def _on_publish(self, _client: Any, _data: Any, mid: int,
                     reason: Any = None, _properties: Any = None) -> None:
+        self._in_flight.discard(mid)
         if reason is not None and reason.is_failure:
             log.warning("the broker has refused a command: %s", reason)
 
@@ -211,8 +335,15 @@ class Connection:
             found.setdefault("responsetopic", response_topic)
         if correlation := getattr(given, "CorrelationData", None):
             found.setdefault("correlationdatahex", correlation.hex())
-        self._receive(Publish(message.topic, message.payload, found,
-                              bool(message.retain)))
-        self.received += 1
+        publish = Publish(message.topic, message.payload, found,
+                          bool(message.retain))
         if CAN_DELAY_ACKS:
+            self._receive(publish)
             self._unacknowledged.append((message.mid, message.qos))
+        else:  # this commits, so let `keep_alive` run
+            self._lock.release()
+            try:
+                self._receive(publish)
+            finally:
+                self._lock.acquire()
+        self.received += 1

@@ -8,23 +8,28 @@ import json
 import logging
 import os
 import pkgutil
-import secrets
+import re
 import signal
 import sys
 from argparse import Namespace
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import AsyncGeneratorType, GeneratorType
+from typing import Any
 
-from . import arguments, broker, prune, report, schema
+from . import arguments, broker, consumers, dead, prune, report, schema
 from .database import Database
 from .endpoint import Endpoint
-from .model import Error, Handler
+from .model import DEFAULT_CONSUMER, Error, Handler
 from .send import send
 from .sqlite import Sqlite
 from .topics import Topics
+from .watchdog import Watchdog
 from .worker import Worker
+from .writer import Writer
 
 GATEWAY_KEEPS_IDS_S = 7 * 86400  # the least default of inbox_keep_s
+# Signs of a connection string, an address or an unexpanded variable.
+NOT_A_FILE = re.compile(r"[=:@$]|^[\s~]|\s$")
 log = logging.getLogger("postbag_backend")
 
 
@@ -32,7 +37,8 @@ def main() -> int:
     args = arguments.parse()
     logging.basicConfig(format="postbag-backend: %(message)s", level="INFO")
     verbs = {"init": _init, "run": _run, "send": send, "status": _status,
-             "metrics": _metrics, "dead": _dead, "forget": _forget}
+             "metrics": _metrics, "dead": _dead, "forget": _forget,
+             "retire": _retire}
     creates = args.verb in ("init", "run")
     try:
         with contextlib.closing(open_database(args.db, creates)) as db:
@@ -57,6 +63,10 @@ def open_database(place: str, create: bool) -> Database:
         return Postgresql(place)
     if place in ("", ":memory:") or "://" in place or "dbname=" in place:
         raise Error("--db needs a file name or a postgresql:// URL")
+    if (NOT_A_FILE.search(place) and not os.path.exists(place)
+            and not place.startswith(("/", "./"))):
+        raise Error("--db needs a file name or a postgresql:// URL; if this"
+                    " is a file name, begin it with ./")
     if not create and not os.path.exists(place):
         raise Error(f"{place} does not exist; check --db, or create it with"
                     " `init` or `run`")
@@ -73,42 +83,58 @@ def _forget(db: Database, args: Namespace) -> int:
     return 0
 
 
+def _retire(db: Database, args: Namespace) -> int:
+    consumers.retire(db, args.consumer)
+    return 0
+
+
 def _run(db: Database, args: Namespace) -> int:
     log.setLevel("DEBUG" if args.verbose else "INFO")
-    if not args.name or set(args.name) & set("/+#"):
+    if args.name is not None and not re.fullmatch("[^/+#]+", args.name):
         raise Error("--name must not be empty, or contain /, + or #")
+    ending = "" if args.consumer == DEFAULT_CONSUMER else f".{args.consumer}"
+    if (ending or args.transaction) and args.handler is None:
+        raise Error("--consumer and --transaction need --handler")
+    if args.max_packet and args.mqtt_version != "5":
+        raise Error("--max-packet needs MQTT 5")
     topics = Topics(args.topics, args.commands, args.replies, args.health)
-    endpoint = Endpoint(args.broker, args.username, args.password_file,
-                        args.ca_file, args.cert_file, args.key_file)
+    endpoints = [Endpoint(url.strip(), args.username, args.password_file,
+                          args.ca_file, args.cert_file, args.key_file)
+                 for url in args.broker.split(",")]
+    if len({each.has_tls for each in endpoints}) > 1:
+        raise Error("either all brokers or none must use TLS")
     shared = not args.alone and not isinstance(db, Sqlite)
     subscription = broker.Subscription(
-        topics.filter,
-        f"{args.name}-{secrets.token_hex(4)}" if shared else args.name,
-        args.mqtt_version == "5", args.name if shared else None)
+        topics.filter, args.name or "", ending + ".observe" * args.observe,
+        args.mqtt_version == "5", shared, args.max_packet)
+    # First, because its module may set up the handler's framework.
+    begin = None if args.transaction is None else _load(args.transaction)
     handler = None if args.handler is None else _load_handler(args.handler)
-    worker = Worker(db, endpoint, subscription, topics, handler,
-                    args.resend_for, args.keep_days, args.max_command)
+    writer = Writer(db, topics, handler, shared, args.consumer,
+                    observe=args.observe,
+                    watchdog=Watchdog(args.handler_timeout))
+    worker = Worker(writer, begin, endpoints, subscription, args.resend_for,
+                    args.keep_days, args.max_command)
+    log.info("using %s", db.name)
     if args.resend_for >= GATEWAY_KEEPS_IDS_S:
         log.warning("a command can run twice unless the gateways'"
                     " inbox_keep_s (default 7d) exceeds --resend-for")
     if shared:
-        log.info("shared workers need receipts; `status` marks the gateways"
-                 " that ask for none")
+        log.warning("WARNING: shared workers LOSE MESSAGES of gateways without"
+                    " receipts, which `status` marks; otherwise use --alone")
     if not broker.CAN_DELAY_ACKS:
         log.info("paho-mqtt 1.6 needs a commit per message; 2 is faster")
     gc.set_threshold(20_000)  # do not scan each group while it is gathered
-    for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: worker.stop())
     with contextlib.ExitStack() as stack:
         if isinstance(db, Sqlite):
-            stack.enter_context(_only_worker(args.db))
+            stack.enter_context(_only_worker(args.db, ending))
         worker.run()
     return 0
 
 
 @contextlib.contextmanager
-def _only_worker(path: str) -> Iterator[None]:
-    with open(os.path.realpath(path) + "-worker", "ab") as lock:
+def _only_worker(path: str, ending: str) -> Iterator[None]:
+    with open(os.path.realpath(path) + "-worker" + ending, "ab") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -117,16 +143,22 @@ def _only_worker(path: str) -> Iterator[None]:
         yield
 
 
-def _load_handler(name: str) -> Handler:
-    sys.path.insert(0, os.getcwd())
+def _load(name: str, *parameters: str) -> Callable[..., Any]:
+    if os.getcwd() not in sys.path:
+        sys.path.insert(0, os.getcwd())
     try:
-        function = pkgutil.resolve_name(name)
-        inspect.signature(function).bind("db", "message")
+        function: Callable[..., Any] = pkgutil.resolve_name(name)
+        inspect.signature(function).bind(*parameters)
     except Exception as error:
-        raise Error(f"cannot use {name} as MODULE:FUNCTION(db, message):"
-                    f" {error}") from error
+        raise Error(f"cannot use {name} as MODULE:FUNCTION"
+                    f"({', '.join(parameters)}): {error}") from error
     if inspect.iscoroutinefunction(function):
-        raise Error(f"the handler {name} must not be async")
+        raise Error(f"{name} must not be async")
+    return function
+
+
+def _load_handler(name: str) -> Handler:
+    function = _load(name, "db", "message")
 
     def handler(*given: object) -> None:
         result = function(*given)
@@ -137,7 +169,14 @@ def _load_handler(name: str) -> Handler:
 
 
 def _status(db: Database, args: Namespace) -> int:
-    return _show(args, report.FLEET, report.fleet(db, args.limit))
+    if args.workers:
+        _show(args, consumers.WORKERS, consumers.workers(db)[:args.limit])
+    else:
+        _show(args, report.FLEET, report.fleet(db, args.limit))
+    sys.stdout.flush()
+    for problem in consumers.problems(db):
+        log.warning("WARNING: %s", problem)
+    return 0
 
 
 def _show(args: Namespace, columns: tuple[str, ...],
@@ -157,16 +196,20 @@ def _metrics(db: Database, args: Namespace) -> int:
 
 def _dead(db: Database, args: Namespace) -> int:
     if args.action == "list":
-        return _show(args, report.DEAD, report.dead_letters(db, args.limit))
+        return _show(args, report.DEAD,
+                     report.dead_letters(db, args.limit, args.consumer))
     if args.all == bool(args.numbers):
         raise Error(f"dead {args.action} needs either numbers or --all")
+    table, own, values = dead.place(args.consumer)
     change, outcome = {
-        "retry": ("UPDATE postbag_dead SET retry = true", "queued for retry"),
-        "discard": ("DELETE FROM postbag_dead", "discarded")}[args.action]
+        "retry": (f"UPDATE {table} SET retry = true", "queued for retry"),
+        "discard": (f"DELETE FROM {table}", "discarded")}[args.action]
+    change += f" WHERE {own}"
     with db.transaction():
-        changed = db.run(f"{change} RETURNING 1") if args.all else []
+        changed = db.run(f"{change} RETURNING 1", *values) if args.all else []
         for number in set(args.numbers):
-            found = db.run(f"{change} WHERE number = ? RETURNING 1", number)
+            found = db.run(f"{change} AND number = ? RETURNING 1", *values,
+                           number)
             if not found:
                 raise Error(f"there is no dead letter {number}")
             changed += found

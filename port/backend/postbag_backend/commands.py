@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Decides when a command is sent, and records its outcome."""
+import json
 import random
 import re
+import time
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
 
@@ -20,6 +22,12 @@ STEP_COMMANDS = 200
 STEP_BYTES = 4 * 1024 * 1024
 DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
                 "expired": "expired"}
+# The envelope has these, or the gateway or the worker acts on them.
+RESERVED = {"specversion", "id", "source", "type", "sequence", "partitionkey",
+            "keyversion", "replay", "datacontenttype", "data", "data_base64",
+            "expirytime", "responsetopic", "correlationdata",
+            "correlationdatahex"}
+MAX_HEADERS_LENGTH = 4096
 # Brokers may disconnect for these characters, and paho refuses U+FEFF.
 NOT_MQTT = re.compile("[\0-\x1f\x7f-\x9f\ufdd0-\ufdef\ufeff%s]" % "".join(
     chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
@@ -71,12 +79,15 @@ def take_due(db: Database, topics: Topics, resend_for_s: float, mqtt5: bool,
             binary = mqtt5 and not is_structured
             for row in db.run(
                     "SELECT id, gateway, name, CAST(payload AS {bytes}),"
-                    " content_type, key, expires_ms FROM postbag_command"
+                    " content_type, key, expires_ms, (SELECT version FROM"
+                    " postbag_command_extra WHERE command = number), (SELECT"
+                    " CAST(headers AS text) FROM postbag_command_extra"
+                    " WHERE command = number) FROM postbag_command"
                     " WHERE number = ? AND state = 'waiting' AND"
                     " (expires_ms <= ? OR first_sent_ms <= ?) IS NOT true"
                     " {skip_locked}", number, *limits):
                 try:
-                    publish = _encode(topics, binary, *row)
+                    publish = _encode(topics, binary, limits[0], *row)
                     check(publish)
                 except (TypeError, ValueError) as error:
                     _note_unsendable(db, number, sends, error)
@@ -103,6 +114,24 @@ def note_replies(db: Database, topics: Topics,
                reply.payload, reply.attributes["causationid"], reply.gateway)
 
 
+def parse_headers(text: str | None) -> dict[str, str]:
+    """Raises ValueError unless a command can carry these headers."""
+    if text is None:
+        return {}
+    if len(text) > MAX_HEADERS_LENGTH:
+        raise ValueError(f"its headers exceed {MAX_HEADERS_LENGTH} characters")
+    try:
+        headers = json.loads(text)
+    except (ValueError, RecursionError):
+        headers = None
+    if not (isinstance(headers, dict) and all(
+            name and isinstance(headers[name], str) for name in headers)):
+        raise ValueError("its headers are not a JSON object of named strings")
+    if reserved := RESERVED & headers.keys():
+        raise ValueError(f"the header {min(reserved)} is reserved")
+    return headers
+
+
 def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:
     now = db.now_ms()
     return now, now - int(resend_for_s * 1000)
@@ -124,27 +153,37 @@ def _note_unsendable(db: Database, number: int, sends: int,
            number)
 
 
-def _encode(topics: Topics, binary: bool, command_id: str, gateway: str,
-            name: str, payload: bytes, content_type: str | None,
-            key: str | None, expires_ms: int | None) -> Publish:
+def _encode(topics: Topics, binary: bool, now_ms: int, command_id: str,
+            gateway: str, name: str, payload: bytes, content_type: str | None,
+            key: str | None, expires_ms: int | None, version: int | None,
+            headers: str | None) -> Publish:
     attributes = {"specversion": "1.0", "id": command_id, "source": SOURCE,
                   "type": "postbag.command", "partitionkey": key or name,
-                  "responsetopic": topics.join(gateway, topics.replies)}
+                  "responsetopic": topics.join(gateway, topics.replies),
+                  **parse_headers(headers)}
+    expires = None
+    if version is not None:
+        if not isinstance(version, int):
+            raise ValueError("its version is not an integer")
+        attributes["keyversion"] = str(version)
     if content_type is not None:
         attributes["datacontenttype"] = content_type
     if expires_ms is not None:
         end = datetime(1970, 1, 1, tzinfo=UTC) + timedelta(
             milliseconds=expires_ms)
         attributes["expirytime"] = end.isoformat(timespec="milliseconds")
+        expires = time.monotonic() + (expires_ms - now_ms) / 1000
     if not all(isinstance(text, str) for text in (name, *attributes.values())):
         raise ValueError("id, name, key and content_type must be UTF-8 text")
     if "+" in name or "#" in name:
         raise ValueError("its name has a wildcard")
-    if bad := NOT_MQTT.search("".join((name, *attributes.values()))):
+    if bad := NOT_MQTT.search(
+            "".join((name, *attributes, *attributes.values()))):
         raise ValueError(f"MQTT forbids the character {bad[0]!a}")
     topic = topics.join(gateway, topics.commands + name)
     if topic.count("/") >= MAX_LEVELS:
         raise ValueError(f"its topic has more than {MAX_LEVELS} levels")
     if binary:
-        return Publish(topic, payload, attributes)
-    return Publish(topic, structured.encode(attributes, payload))
+        return Publish(topic, payload, attributes, expires=expires)
+    return Publish(topic, structured.encode(attributes, payload),
+                   expires=expires)

@@ -11,7 +11,7 @@ Statements are written once, with ? for parameters and these macros:
     {skip_locked}  locks the selected rows, and omits those already locked
 """
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any
 
@@ -22,12 +22,37 @@ Row = tuple[Any, ...]
 
 class Unavailable(Error):
     """The database has failed in a way that waiting may resolve."""
+    is_suspect = False  # one message can cause this, as by a slow handler
+
+
+def causes(error: BaseException | None) -> Iterator[BaseException]:
+    """The error, and those that a framework or a handler has wrapped in it."""
+    seen = set()
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        yield error
+        error = error.__cause__ or error.__context__
 
 
 class Database(ABC):
+    name: str  # for the log, without a password
+    limits_lock_waits = False
+
     @abstractmethod
     def transaction(self, write: bool = True) -> AbstractContextManager[None]:
         """Connects if necessary. Raises Unavailable for temporary errors."""
+
+    @abstractmethod
+    def translate_errors(self) -> AbstractContextManager[None]:
+        """Raises Unavailable or Error for the errors of the driver."""
+
+    @abstractmethod
+    def borrow(self, connection: Any) -> AbstractContextManager[None]:
+        """Runs the statements in the transaction of this connection."""
+
+    @abstractmethod
+    def twin(self) -> "Database":
+        """The same database with its own connection, for another thread."""
 
     @abstractmethod
     def run(self, sql: str, *values: object) -> list[Row]:
@@ -38,7 +63,7 @@ class Database(ABC):
         """Inserts many rows quickly."""
 
     @abstractmethod
-    def call(self, handler: Handler, messages: Sequence[Message]) -> None:
+    def call(self, handler: Handler, messages: Iterable[Message]) -> None:
         """Runs the handler, which must not end the transaction."""
 
     @abstractmethod
@@ -52,6 +77,12 @@ class Database(ABC):
     @abstractmethod
     def close(self) -> None:
         """The next transaction connects again."""
+
+    def restore_settings(self) -> None:
+        """During `call`, undoes the settings that could hide the tables."""
+
+    def interrupt(self) -> None:
+        """From another thread, ends a statement that ignores signals."""
 
     def now_ms(self) -> int:
         return int(self.run("SELECT {now}")[0][0])

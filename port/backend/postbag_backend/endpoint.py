@@ -9,7 +9,9 @@ from urllib.parse import urlsplit
 
 from .model import Error
 
-TLS_SCHEMES = ("mqtts", "ssl", "tls")
+TLS_SCHEMES = ("mqtts", "ssl", "tls", "wss")
+PORTS = {"mqtt": 1883, "tcp": 1883, "mqtts": 8883, "ssl": 8883, "tls": 8883,
+         "ws": 80, "wss": 443}
 # As in port/paho/text.h: ASCII white space, and the spaces of copied text.
 BLANK = (rb"(?:\s|\xc2\xa0|\xe2\x80[\x80-\x8b\xaf]|\xe3\x80\x80"
          rb"|\xef\xbb\xbf)")
@@ -37,14 +39,18 @@ class Endpoint:
             parts = urlsplit(self.url)
             self.has_tls = parts.scheme in TLS_SCHEMES
             self.host = parts.hostname or ""
-            self.port = parts.port or (8883 if self.has_tls else 1883)
+            self.port = parts.port or PORTS.get(parts.scheme, 0)
+            self.websocket_path = None
+            if parts.scheme in ("ws", "wss"):
+                self.websocket_path = (parts.path or "/mqtt") + (
+                    parts.query and f"?{parts.query}")
         except ValueError as error:
             raise Error(f"{self.url}: {error}") from error
-        if not self.host or parts.scheme not in ("mqtt", "tcp", *TLS_SCHEMES):
-            raise Error(f"{self.url} is not like mqtt://HOST[:PORT] or"
-                        " mqtts://HOST[:PORT]")
+        if not self.host or parts.scheme not in PORTS:
+            raise Error(f"{self.url} is not like mqtt://HOST[:PORT],"
+                        " mqtts://HOST[:PORT] or wss://HOST[:PORT]/PATH")
         if (self.ca_file or self.cert_file) and not self.has_tls:
-            raise Error("certificates need a URL with mqtts://")
+            raise Error("certificates need a URL with mqtts:// or wss://")
         if self.key_file and not self.cert_file:
             raise Error("--key-file needs --cert-file")
         if self.password_file and not self.username:

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
 """Records what is known about each gateway."""
 import json
+from collections import defaultdict
 from collections.abc import Iterable
 
 from .database import Database
-from .model import Arrival, Health
+from .model import Arrival, Health, Question
 
 # Each gateway's number and day, by its name.
 Known = dict[str, tuple[int, int]]
@@ -37,6 +38,17 @@ WHERE true ON CONFLICT (number) DO UPDATE SET
   unprotected_ms = coalesce(excluded.unprotected_ms, g.unprotected_ms),
   mqtt5 = coalesce(excluded.mqtt5, g.mqtt5), shared = excluded.shared"""
 
+WILL = """
+UPDATE postbag_gateway SET offline_ms = {now} WHERE name = ? AND (? OR NOT
+  EXISTS (SELECT 1 FROM postbag_report WHERE gateway = number AND worker <> ?
+    AND reported_ms > {now} - ?))"""
+
+REPORTED = """
+INSERT INTO postbag_report(worker, gateway, reported_ms)
+SELECT ?, CAST(value->0 AS integer), {now} FROM {rows} WHERE true
+ON CONFLICT (gateway) DO UPDATE
+SET worker = excluded.worker, reported_ms = excluded.reported_ms"""
+
 
 def register(db: Database, names: set[str]) -> Known:
     """Locks no existing row, so that the workers' handlers run in parallel."""
@@ -56,15 +68,12 @@ def register(db: Database, names: set[str]) -> Known:
 def note_contact(db: Database, known: Known, arrivals: Iterable[Arrival],
                  new: Iterable[Arrival], shared: bool) -> None:
     """Locks the gateways' rows until the commit."""
-    signs = dict.fromkeys(known, 0)
-    reports = []
+    signs: dict[str, int] = defaultdict(int)
     for arrival in arrivals:
         sign = HEARD if arrival.live else 0
         if arrival.mqtt5 is not None:
             sign |= MQTT5 if arrival.mqtt5 else MQTT3
-        if isinstance(arrival.control, Health):
-            reports.append((arrival.message, arrival.control))
-        elif arrival.control:
+        if isinstance(arrival.control, Question):
             sign |= ASKED
         signs[arrival.message.gateway] |= sign
     for arrival in new:
@@ -72,18 +81,28 @@ def note_contact(db: Database, known: Known, arrivals: Iterable[Arrival],
             MESSAGE if arrival.message.id else MESSAGE | UNPROTECTED)
     db.run(CONTACT, shared, json.dumps(
         [(known[name][0], sign) for name, sign in signs.items()]))
-    for message, health in reports:
-        _note_health(db, message.gateway, health, message.payload.decode())
 
 
-def _note_health(db: Database, name: str, health: Health, text: str) -> None:
-    if not health.online:
-        db.run("UPDATE postbag_gateway SET offline_ms = {now} WHERE name = ?",
-               name)
-        return
-    db.run("UPDATE postbag_gateway SET offline_ms = NULL, health = ?,"
-           " away_after_ms = ?, backlog = ?, problems = ?, critical = ?"
-           " WHERE name = ?",
-           text, MISSED_REPORTS * 1000 * health.interval_s or None,
-           health.backlog, " ".join(health.problems),
-           "CRITICAL" in health.problems.values(), name)
+def note_health(db: Database, known: Known, arrivals: Iterable[Arrival],
+                worker: str, lag_s: float) -> None:
+    """When a gateway reconnects, its old will and its new report can go to
+    different workers. So a will is ignored if another worker has committed a
+    report in the last `lag_s`, for which the will may have queued."""
+    reported = set()
+    for arrival in arrivals:
+        health, name = arrival.control, arrival.message.gateway
+        if not isinstance(health, Health):
+            continue
+        if not health.online:
+            db.run(WILL, name, name in reported, worker, int(lag_s * 1000))
+            continue
+        db.run("UPDATE postbag_gateway SET offline_ms = NULL, health = ?,"
+               " away_after_ms = ?, backlog = ?, problems = ?, critical = ?"
+               " WHERE name = ?", arrival.message.payload.decode(),
+               MISSED_REPORTS * 1000 * health.interval_s or None,
+               health.backlog, " ".join(health.problems),
+               "CRITICAL" in health.problems.values(), name)
+        reported.add(name)
+    if reported:
+        db.run(REPORTED, worker,
+               json.dumps([[known[name][0]] for name in reported]))

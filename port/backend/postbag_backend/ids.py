@@ -1,30 +1,44 @@
 # SPDX-License-Identifier: MIT
-"""Detects duplicates by gateway, source and id."""
+"""Detects duplicates by consumer, gateway, source and id."""
 import hashlib
 import json
 
 from .database import Database
 from .gateways import Known
-from .model import Arrival, Message
+from .model import DEFAULT_CONSUMER, Arrival, Message
 
 
-def digest(message: Message) -> str | None:
+def scope(consumer: str) -> str:
+    """Ends a hashed name. The default consumer has the keys of 0.4.0."""
+    return "" if consumer == DEFAULT_CONSUMER else f"\0{consumer}"
+
+
+def digest(message: Message, ending: str) -> str | None:
     """128 bits, so that every id takes the same space. No part has a NUL."""
     if message.id is None:
         return None
-    name = f"{message.gateway}\0{message.source}\0{message.id}"
+    name = f"{message.gateway}\0{message.source}\0{message.id}{ending}"
     return hashlib.sha256(name.encode()).hexdigest()[:32]
 
 
-def claim(db: Database, known: Known,
-          arrivals: list[Arrival]) -> list[Arrival]:
+def release(db: Database, arrivals: list[Arrival], consumer: str) -> None:
+    """Undoes `claim`, in the same transaction."""
+    keys = (digest(each.message, scope(consumer)) for each in arrivals)
+    db.run("DELETE FROM postbag_id WHERE digest IN"
+           " (SELECT (value->>0){as_digest} FROM {rows})",
+           json.dumps([[key] for key in keys if key]))
+
+
+def claim(db: Database, known: Known, arrivals: list[Arrival],
+          consumer: str) -> list[Arrival]:
     """Stores the ids, and returns the arrivals that are not duplicates.
 
     A worker with the same id waits until this transaction ends. The ids are
     sorted, so that two workers cannot wait for each other."""
     if not arrivals:
         return []
-    keyed = [(digest(arrival.message), arrival) for arrival in arrivals]
+    ending = scope(consumer)
+    keyed = [(digest(each.message, ending), each) for each in arrivals]
     rows = sorted((key, *known[arrival.message.gateway])
                   for key, arrival in keyed if key)
     claimed = {key.replace("-", "") for key, in db.run(

@@ -1,104 +1,145 @@
 # SPDX-License-Identifier: MIT
-"""Commits a group of arrivals, and isolates those that fail."""
-import json
+"""Commits arrivals in groups, and isolates those that fail."""
 import logging
+import time
+from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from . import commands, dead, gateways, ids, receipts, wire
-from .database import Database, Unavailable
-from .model import Arrival, Error, Handler, Message, Publish, Question
-from .topics import Topics
+from . import application
+from .counters import Counters
+from .database import Unavailable
+from .model import Arrival, Error, Publish, RetryLater, printable
+from .watchdog import Overdue
+from .writer import Writer, Written
 
+SUSPECT_ATTEMPTS = 3
+OVERDUE_ATTEMPTS = 5
 log = logging.getLogger(__name__)
 
 
 @dataclass
+class Backlog:
+    """Uncommitted arrivals."""
+    arrivals: list[Arrival] = field(default_factory=list)
+    groups: deque[int] = field(default_factory=deque)  # the next sizes
+    faults: int = 0  # that the first arrival may have caused
+
+    def remove(self, count: int) -> None:
+        del self.arrivals[:count]
+        self.faults = 0
+        self.groups[0] -= count
+        if not self.groups[0]:
+            self.groups.popleft()
+
+    def split(self, *sizes: int) -> None:
+        self.groups.popleft()
+        self.groups.extendleft(reversed(sizes))
+
+
+@dataclass
 class Intake:
-    db: Database
-    topics: Topics
-    handler: Handler | None
-    shared: bool
+    writer: Writer
     wait: Callable[[BaseException], None]  # before the database is tried again
+    begin: application.Begin | None = None
+    counters: Counters = field(default_factory=Counters)
 
-    def commit(self, group: list[Arrival]) -> list[Publish]:
-        """Returns the answers to publish, once every arrival is committed.
+    def commit(self, arrivals: list[Arrival]) -> list[Publish]:
+        """Returns the answers to publish, once every arrival is committed."""
+        backlog, answers = Backlog(list(arrivals)), []
+        while backlog.arrivals:
+            answers += self.step(backlog)
+        return answers
 
-        A group that fails is halved. Each half has its own transaction, not a
+    def step(self, backlog: Backlog) -> list[Publish]:
+        """Runs one transaction, and returns the answers to publish.
+
+        A group that fails is split. Each part has its own transaction, not a
         savepoint, because a deferred constraint fails only at the commit."""
-        while group:
-            try:
-                with self.db.transaction():
-                    answers = self._write(group)
-                return answers
-            except Unavailable as error:
+        if not backlog.groups:
+            backlog.groups.append(len(backlog.arrivals))
+        written = Written()
+        try:
+            self._write(backlog.arrivals[:backlog.groups[0]], written)
+        except BaseException as error:  # a handler can raise anything
+            self.counters.errors += 1
+            log.debug("the transaction has failed", exc_info=error)
+            self._recover(backlog, error, written.has_called)
+            return []
+        backlog.remove(written.count)
+        self._count(written)
+        return self.writer.answers(written)
+
+    def _write(self, group: list[Arrival], written: Written) -> None:
+        writer = self.writer
+        if self.begin and not all(a.error or a.control for a in group):
+            with application.transaction(writer.db, self.begin,
+                                         writer.worker) as written.for_handler:
+                writer.write(group, written)
+        else:
+            with writer.db.transaction():
+                writer.write(group, written)
+
+    def _recover(self, backlog: Backlog, error: BaseException,
+                 has_called: bool) -> None:
+        size, first = backlog.groups[0], backlog.arrivals[0]
+        is_suspect = isinstance(error, Overdue)
+        if isinstance(error, Overdue):
+            self.writer.db.close()  # it may be inside a statement
+            error = RetryLater("the handler has exceeded --handler-timeout",
+                               OVERDUE_ATTEMPTS)
+        elif isinstance(error, Unavailable):
+            self.writer.note_break()
+            is_suspect = has_called and error.is_suspect
+            if not is_suspect:
                 self.wait(error)
-                continue
-            except BaseException as error:  # a handler can raise anything
-                if len(group) == 1:
-                    group = [self._failed(group[0], error)]
-                    continue
-            half = len(group) // 2
-            return self.commit(group[:half]) + self.commit(group[half:])
-        return []
+                return
 
-    def _failed(self, arrival: Arrival, error: BaseException) -> Arrival:
-        if arrival.error:  # not even a dead letter can be stored
+        if size > 1 and is_suspect:  # halving would repeat the slow failure
+            backlog.split(*[1] * size)
+        elif size > 1:
+            backlog.split(size // 2, size - size // 2)
+        elif first.error:  # not even a dead letter can be stored
             self.wait(error)
-            return arrival
-        log.debug("the transaction has failed", exc_info=error)
-        kind = "" if isinstance(error, Error) else f"{type(error).__name__}: "
-        return replace(
-            arrival, error=f"{kind}{error}", control=None,
-            malformed=arrival.malformed or arrival.control is not None)
+        elif isinstance(error, Unavailable):
+            backlog.faults += 1
+            if first.attempts or backlog.faults >= SUSPECT_ATTEMPTS:
+                backlog.arrivals[0] = _failed(first, error, postpone=True)
+            else:
+                self.wait(error)
+        else:
+            backlog.arrivals[0] = _failed(first, error, postpone=(
+                isinstance(error, RetryLater)
+                and first.attempts + 1 < error.attempts))
 
-    def _write(self, group: list[Arrival]) -> list[Publish]:
-        if group[0].dead_number is None:
-            return self._receive(group)
-        for arrival in group:
-            if dead.take(self.db, arrival):
-                self._retry(arrival)
-        return []
+    def _count(self, written: Written) -> None:
+        counters = self.counters
+        counters.note_commit(written.applied)
+        counters.duplicates += written.duplicates
+        for each in written.failed:
+            counters.postponed += each.postpone
+            counters.dead_letters += not each.postpone
+            if not (each.postpone and each.attempts):
+                log.warning(
+                    "%s on %.200r: %s",
+                    "postponed a message" if each.postpone else "dead letter",
+                    each.message.topic, printable(each.error or ""))
 
-    def _receive(self, group: list[Arrival]) -> list[Publish]:
-        db = self.db
-        known = gateways.register(db, {each.message.gateway for each in group})
-        valid = [each for each in group
-                 if not each.control and not each.malformed]
-        new = ids.claim(db, known, valid)
-        receipts.note(db, known, (each.message for each in group))
-        commands.note_replies(db, self.topics,
-                              (each.message for each in valid))
-        self._apply([each.message for each in new if not each.error])
-        failed = [each for each in new if each.error]
-        failed += [each for each in group if each.malformed]
-        dead.add(db, failed)
-        for each in failed:
-            log.warning("dead letter on %.200r: %s", each.message.topic,
-                        dead.reason(each))
-        gateways.note_contact(db, known, group, new, self.shared)
-        return [receipts.answer(db, known, each.message, each.control)
-                for each in group if isinstance(each.control, Question)]
+    def retry(self, arrivals: list[Arrival], seconds: float) -> None:
+        """Tries stored messages, one at a time, for about this long."""
+        end = time.monotonic() + seconds
+        for arrival in arrivals:
+            self.commit([arrival])
+            if time.monotonic() > end:
+                break
 
-    def _retry(self, arrival: Arrival) -> None:
-        message = arrival.message
-        if not arrival.malformed:  # its id is already claimed
-            self._apply([message])
-            return
-        arrivals = wire.decode_again(self.topics, message)
-        if len(arrivals) == 1 and arrivals[0].error:
-            raise Error(arrivals[0].error)
-        self._receive(arrivals)
 
-    def _apply(self, messages: list[Message]) -> None:
-        if self.handler:
-            # Copies, because a handler may change a message and then fail.
-            self.db.call(self.handler, [
-                Message(m.gateway, m.topic, dict(m.attributes), m.payload)
-                for m in messages])
-            return
-        self.db.insert(
-            "postbag_message",
-            "gateway, topic, source, id, unprotected, attributes, payload",
-            [(m.gateway, m.topic, m.source, m.id, m.id is None,
-              json.dumps(m.attributes), m.payload) for m in messages])
+def _failed(arrival: Arrival, error: BaseException, postpone: bool) -> Arrival:
+    kind = "" if isinstance(error, Error) else f"{type(error).__name__}: "
+    try:
+        text = f"{kind}{error}"
+    except Exception:  # from the __str__ of a handler's exception
+        text = kind
+    return replace(
+        arrival, error=text or repr(error), control=None, postpone=postpone,
+        malformed=arrival.malformed or arrival.control is not None)

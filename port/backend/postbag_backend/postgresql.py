@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """The database in PostgreSQL, for any number of workers."""
+import re
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -10,7 +11,7 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
-from .database import Database, Row, Unavailable
+from .database import Database, Row, Unavailable, causes
 from .model import Error, Handler, Message
 
 MACROS = {
@@ -23,25 +24,56 @@ MACROS = {
     "random_id": "gen_random_uuid()",
     "key_only": "", "often_updated": "WITH (fillfactor = 50)"}
 TEXT, JSON = 25, 114  # type OIDs
-# SQLSTATE prefixes: connection, standby, deadlock, resources, lock timeout,
-# shutdown and I/O.
-TEMPORARY = ("08", "25006", "40", "53", "55P03", "57P", "58")
+# SQLSTATE prefixes of faults that one message can cause: a lost connection,
+# a timeout, a deadlock, a lack of memory, and damaged data.
+SUSPECT = ("08", "25P03", "25P04", "40", "53200", "53400", "57", "72", "XX001",
+           "XX002")
+# The other faults: a standby, resources, locks, I/O, the configuration, and
+# prepared statements behind a pooler.
+TEMPORARY = (*SUSPECT, "25006", "53", "55006", "55P03", "58", "F0", "26000",
+             "42P05")
+ROW_ADDRESS = re.compile(r"\(\d+,\d+\)")  # in the context of a lock timeout
 # Both ends notice a vanished peer within about a minute.
 DEFAULTS = {"connect_timeout": 10, "keepalives_idle": 30,
             "keepalives_interval": 10, "tcp_user_timeout": 60000,
             "fallback_application_name": "postbag-backend"}
+# For each transaction, since a pooler can give it any session.
 SETTINGS = """
-    SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 10;
-    SET tcp_user_timeout = 60000; SET client_encoding = UTF8; SET jit = off;
-    SET default_transaction_isolation = 'read committed';
-    SELECT set_config('synchronous_commit', 'on', false)
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL jit = off;
+    SET LOCAL tcp_keepalives_idle = 30; SET LOCAL tcp_keepalives_interval = 10;
+    SET LOCAL tcp_user_timeout = 60000;
+    SELECT set_config('synchronous_commit', 'on', true)
     WHERE current_setting('synchronous_commit') = 'off'"""
+# A wait for a lock must end before statement_timeout hides its cause.
+LIMIT_LOCK_WAITS = """;
+    SELECT set_config('lock_timeout', CAST(least(2000, nullif(CAST(500 *
+      date_part('epoch', CAST(current_setting('statement_timeout') AS interval)
+      ) AS bigint), 0)) AS text), true)
+    WHERE current_setting('lock_timeout') = '0'"""
 # A handler's COMMIT would store the ids of messages that are not yet applied.
 # A commit evaluates this cursor, and so fails while it is open.
 FORBID_COMMIT = """DECLARE postbag_guard CURSOR WITH HOLD FOR
     SELECT CAST((SELECT text 'a handler must not commit') AS integer)"""
 # A handler may have switched to a schema or role without the worker's tables.
-AFTER_HANDLER = "CLOSE postbag_guard; RESET ROLE; RESET search_path"
+SAVE = "SELECT current_setting('role'), current_setting('search_path')"
+RESTORE = """SELECT set_config(name, value, false)
+    FROM (VALUES ('role', ?), ('search_path', ?)) AS saved(name, value)
+    WHERE current_setting(name) <> value"""
+
+
+def _fault(error: BaseException) -> Unavailable | None:
+    """None unless the database or its connection has caused the error."""
+    for cause in causes(error):
+        if not isinstance(cause, psycopg.Error):
+            continue
+        state = cause.sqlstate or (
+            "08" if isinstance(cause, psycopg.OperationalError) else "")
+        if state.startswith(TEMPORARY):
+            fault = Unavailable(f"PostgreSQL: {cause}")
+            fault.is_suspect = state.startswith(SUSPECT) or bool(
+                ROW_ADDRESS.search(cause.diag.context or ""))
+            return fault
+    return None
 
 
 class Postgresql(Database):
@@ -52,40 +84,94 @@ class Postgresql(Database):
             self._options: dict[str, Any] = DEFAULTS | conninfo_to_dict(url)
         except psycopg.Error:  # its text may quote the password
             raise Error("the PostgreSQL URL is not valid") from None
+        self._options["client_encoding"] = "UTF8"
+        self.name = " ".join(["PostgreSQL"] + [
+            f"{key}={self._options[key]}" for key in
+            ("service", "host", "port", "dbname") if key in self._options])
+        self._url = url
         self._connected = False
         self._types: dict[str, list[int]] = {}
+        self._saved: Row = ()
 
     @contextmanager
     def transaction(self, write: bool = True) -> Iterator[None]:
-        try:
-            if not self._connected:
+        if not self._connected or self._db.closed:
+            try:
                 self._db = psycopg.connect(autocommit=True, **self._options)
-                self._db.execute(SETTINGS)
-                self._connected = True
-            with self._db.transaction():
+            except psycopg.Error as error:
+                raise Unavailable(f"PostgreSQL: {error}") from error
+            self._connected = True
+        try:
+            with self.translate_errors(), self._db.transaction():
+                self._configure()
                 yield
         except Exception as error:
-            state = getattr(error, "sqlstate", None) or ""
-            if (not self._connected or self._db.broken
-                    or state.startswith(TEMPORARY)):
-                self.close()
-                raise Unavailable(f"PostgreSQL: {error}") from error
-            if self._db.closed:  # by the handler
-                self.close()
+            if self._db.broken and not isinstance(error, Unavailable):
+                fault = Unavailable(f"PostgreSQL: connection lost: {error}")
+                fault.is_suspect = True
+                raise fault from error
+            raise
+
+    @contextmanager
+    def translate_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except Unavailable:
+            raise
+        except Exception as error:
+            if fault := _fault(error):
+                self.close()  # the server may have become a standby
+                raise fault from error
             if isinstance(error, psycopg.Error):
                 raise Error(f"PostgreSQL: {error}") from error
             raise
 
+    @contextmanager
+    def borrow(self, connection: Any) -> Iterator[None]:
+        if not isinstance(connection, psycopg.Connection):
+            raise Error("it must yield a connection of psycopg 3")
+        own, self._db = self._db, connection
+        try:
+            self._configure()
+            if not self._is_in_transaction():
+                raise Error("it has not begun a transaction")
+            yield
+        finally:
+            self._db = own
+
+    def twin(self) -> Database:
+        return Postgresql(self._url)
+
+    def _configure(self) -> None:
+        # A pooler loses prepared statements, and a migration breaks them.
+        self._db.prepare_threshold = None
+        self._cursor().execute(
+            SETTINGS + LIMIT_LOCK_WAITS * self.limits_lock_waits)
+
+    def _cursor(self) -> psycopg.Cursor[Row]:
+        """Ignores the factories that an application has set."""
+        return psycopg.Cursor(self._db, row_factory=tuple_row)
+
+    def _is_in_transaction(self) -> bool:
+        return self._db.info.transaction_status == TransactionStatus.INTRANS
+
     def run(self, sql: str, *values: object) -> list[Row]:
-        # A plan that was prepared for an empty table would scan a full one.
-        cursor = self._db.cursor(row_factory=tuple_row).execute(
+        cursor = self._cursor().execute(
             sql.format_map(MACROS).replace("?", "%s"), values, prepare=False)
         return [] if cursor.rownumber is None else cursor.fetchall()
 
     def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
-        if not rows:
-            return
-        cursor, target = self._db.cursor(), f"{table}({columns})"
+        try:
+            if rows:
+                self._copy(table, columns, rows)
+        except psycopg.Error as error:
+            self._types.clear()
+            if (error.sqlstate or "").startswith("42"):  # a right or a table
+                raise Unavailable(f"PostgreSQL: {error}") from error
+            raise
+
+    def _copy(self, table: str, columns: str, rows: Sequence[Row]) -> None:
+        cursor, target = self._cursor(), f"{table}({columns})"
         if target not in self._types:
             cursor.execute(f"SELECT {columns} FROM {table} LIMIT 0")
             # JSON is already encoded.
@@ -97,16 +183,23 @@ class Postgresql(Database):
             for row in rows:
                 copy.write_row(row)
 
-    def call(self, handler: Handler, messages: Sequence[Message]) -> None:
+    def call(self, handler: Handler, messages: Iterable[Message]) -> None:
+        self._saved, = self.run(SAVE)
         self.run(FORBID_COMMIT)
         for message in messages:
             try:
                 handler(self._db, message)
             except psycopg.Rollback as error:  # would pass for a commit
                 raise Error("the handler has rolled back") from error
-            if self._db.info.transaction_status != TransactionStatus.INTRANS:
+            if self._db.broken:
+                raise psycopg.OperationalError("the connection is lost")
+            if not self._is_in_transaction():
                 raise Error("the handler has ended or aborted the transaction")
-        self.run(AFTER_HANDLER)
+        self.run("CLOSE postbag_guard")
+        self.restore_settings()
+
+    def restore_settings(self) -> None:
+        self.run(RESTORE, *self._saved)
 
     def try_lock(self, name: str) -> bool:
         return bool(self.run("SELECT pg_try_advisory_xact_lock(?)",

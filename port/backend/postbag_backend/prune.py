@@ -36,6 +36,13 @@ def step(db: Database, keep_days: int) -> None:
                    " WHERE number = ?", gateway)
 
 
+def tidy(db: Database) -> None:
+    """A foreign key would do this too, but would forbid TRUNCATE."""
+    with db.transaction():
+        db.run("DELETE FROM postbag_command_extra WHERE NOT EXISTS"
+               " (SELECT 1 FROM postbag_command WHERE number = command)")
+
+
 def forget(db: Database, name: str) -> None:
     with db.transaction():
         found = db.run("DELETE FROM postbag_gateway WHERE name = ?"
@@ -44,3 +51,8 @@ def forget(db: Database, name: str) -> None:
             raise Error(f"there is no gateway {name}")
         for table in ("postbag_id", "postbag_sequence"):
             db.run(f"DELETE FROM {table} WHERE gateway = ?", *found[0])
+        for table, key in (
+                ("postbag_report", found[0][0]), ("postbag_key", name),
+                ("postbag_floor", found[0][0]), ("postbag_gap", name)):
+            if db.has_table(table):
+                db.run(f"DELETE FROM {table} WHERE gateway = ?", key)

@@ -5,16 +5,36 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable
+from dataclasses import dataclass, replace
 
+from . import floors, ids
 from .database import Database
 from .gateways import Known
 from .model import Message, Publish, Question, Range
 
 # Other senders may use this attribute in another format.
 SEQUENCE = re.compile(r"([0-9a-f]{32})-([0-9]{20})")
+STREAMS = """{rows} CROSS JOIN postbag_sequence AS s
+WHERE gateway = CAST(value->>0 AS integer)
+  AND stream = CAST(value->>1 AS bigint)"""
+
+Stream = tuple[int, int]  # the gateway's number, and a hash
 
 
-def note(db: Database, known: Known, messages: Iterable[Message]) -> None:
+@dataclass
+class Asked:
+    message: Message
+    gateway: int
+    question: Question
+    have: list[Range]
+
+    def stream(self, consumer: str) -> Stream:
+        return self.gateway, _stream_key(
+            self.question.source, self.question.stream, consumer)
+
+
+def note(db: Database, known: Known, messages: Iterable[Message],
+         consumer: str) -> None:
     streams = defaultdict(list)
     for message in messages:
         parts = SEQUENCE.fullmatch(message.attributes.get("sequence", ""))
@@ -22,32 +42,79 @@ def note(db: Database, known: Known, messages: Iterable[Message]) -> None:
             streams[message.gateway, message.source, parts[1]].append(
                 (seq, seq))
     db.insert("postbag_sequence", "gateway, day, stream, low, high", [
-        (*known[gateway], _stream_key(source, stream), low, high)
+        (*known[gateway], _stream_key(source, stream, consumer), low, high)
         for (gateway, source, stream), ranges in streams.items()
         for low, high in _merge(ranges)])
 
 
-def answer(db: Database, known: Known, message: Message,
-           question: Question) -> Publish:
-    """Publish the result only after the commit."""
-    stream = (known[message.gateway][0],
-              _stream_key(question.source, question.stream))
-    stored = db.run("SELECT low, high FROM postbag_sequence"
-                    " WHERE gateway = ? AND stream = ?", *stream)
-    if any(high <= question.floor for _, high in stored):
-        db.run("DELETE FROM postbag_sequence WHERE gateway = ? AND stream = ?"
-               " AND high <= ?", *stream, question.floor)
-    asked = _merge(question.ask)
-    have = [(max(low, first), min(high, last))
-            for low, high in _merge((low, high) for low, high in stored)
-            for first, last in asked if low <= last and first <= high]
-    return Publish(message.topic.removesuffix("ask") + "answer", json.dumps(
-        {"stream": question.stream, "nonce": question.nonce, "have": have},
-        separators=(",", ":")).encode())
+def look_up(db: Database, known: Known,
+            questions: list[tuple[Message, Question]], consumer: str,
+            last_break: floors.Break | None) -> list[Asked]:
+    """Finds what this consumer has, and deletes it up to each floor."""
+    asked = [Asked(message, known[message.gateway][0], question, [])
+             for message, question in questions]
+    streams = [each.stream(consumer) for each in asked]
+    stored = _stored(db, streams)
+    highest: dict[Stream, int] = {}
+    for each, stream in zip(asked, streams):
+        each.have = _common(stored[stream], _merge(each.question.ask))
+        highest[stream] = max(highest.get(stream, 0), each.question.floor)
+    db.run("DELETE FROM postbag_sequence WHERE {row_id} IN (SELECT s.{row_id}"
+           f" FROM {STREAMS} AND high <= CAST(value->>2 AS bigint))",
+           json.dumps([(*stream, floor) for stream, floor in highest.items()]))
+    if last_break:
+        before = floors.advance(db, consumer, highest)
+        names = {each.gateway: each.message.gateway for each in asked}
+        for stream, floor in highest.items():
+            if missing := floors.first_missing(
+                    stored[stream], before.get(stream, 0), floor):
+                floors.note_gap(db, last_break, names[stream[0]], stream[0],
+                                missing)
+    return asked
 
 
-def _stream_key(source: str, stream: str) -> int:
-    digest = hashlib.sha256(f"{source}\0{stream}".encode()).digest()
+def agree(db: Database, asked: list[Asked], others: list[str]) -> list[Asked]:
+    """Keeps what all consumers have.
+
+    If this one lacks nothing but another does, that one answers when it gets
+    to the question. An earlier answer would resend what it has yet to read."""
+    stored = _stored(db, [each.stream(other)
+                          for each in asked for other in others])
+    agreed = []
+    for each in asked:
+        have = each.have
+        for other in others:
+            have = _common(have, stored[each.stream(other)])
+        if have == each.have or each.have != _merge(each.question.ask):
+            agreed.append(replace(each, have=have))
+    return agreed
+
+
+def answer(asked: Asked, worker: str) -> Publish:
+    """`by` lets the workers recognise the answers of another back end."""
+    members = {"stream": asked.question.stream, "nonce": asked.question.nonce,
+               "have": asked.have, "by": worker}
+    return Publish(asked.message.topic.removesuffix("ask") + "answer",
+                   json.dumps(members, separators=(",", ":")).encode())
+
+
+def _stored(db: Database, streams: list[Stream]) -> dict[Stream, list[Range]]:
+    found: dict[Stream, list[Range]] = {stream: [] for stream in streams}
+    for gateway, stream, low, high in db.run(
+            f"SELECT gateway, stream, low, high FROM {STREAMS}",
+            json.dumps(list(found))):
+        found[gateway, stream].append((low, high))
+    return {stream: _merge(ranges) for stream, ranges in found.items()}
+
+
+def _common(ranges: list[Range], others: list[Range]) -> list[Range]:
+    return [(max(low, first), min(high, last)) for low, high in ranges
+            for first, last in others if low <= last and first <= high]
+
+
+def _stream_key(source: str, stream: str, consumer: str) -> int:
+    name = f"{source}\0{stream}{ids.scope(consumer)}"
+    digest = hashlib.sha256(name.encode()).digest()
     return int.from_bytes(digest[:8], "big", signed=True)
 
 

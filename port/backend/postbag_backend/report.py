@@ -5,8 +5,9 @@ from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
 
+from . import dead
 from .database import Database
-from .model import Error
+from .model import DEFAULT_CONSUMER, Error
 
 Record = dict[str, Any]
 
@@ -25,21 +26,28 @@ GAUGES = {
 
 
 def fleet(db: Database, limit: int) -> list[Record]:
+    with db.transaction(write=False):
+        view = ("postbag_status" if db.has_table("postbag_status")
+                else "postbag_fleet")
     return [record | {"gateway": str(record["gateway"]),  # bytes in SQLite
                       "online": bool(record["online"]),
                       "problems": record["problems"].split()}
-            for record in _select(db, FLEET, "postbag_fleet", limit)]
+            for record in _select(db, FLEET, view, limit)]
 
 
-def dead_letters(db: Database, limit: int) -> list[Record]:
-    return _select(db, DEAD, "postbag_dead ORDER BY number", limit)
+def dead_letters(db: Database, limit: int,
+                 consumer: str = DEFAULT_CONSUMER) -> list[Record]:
+    table, own, values = dead.place(consumer)
+    return _select(db, DEAD, f"{table} WHERE {own} ORDER BY number", limit,
+                   *values)
 
 
-def _select(db: Database, columns: tuple[str, ...], source: str,
-            limit: int) -> list[Record]:
+def _select(db: Database, columns: tuple[str, ...], source: str, limit: int,
+            *values: object) -> list[Record]:
     with db.transaction(write=False):
         return [dict(zip(columns, row)) for row in db.run(
-            f"SELECT {', '.join(columns)} FROM {source} LIMIT ?", limit)]
+            f"SELECT {', '.join(columns)} FROM {source} LIMIT ?",
+            *values, limit)]
 
 
 def table(columns: tuple[str, ...], records: list[Record]) -> str:

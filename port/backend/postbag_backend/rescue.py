@@ -20,7 +20,7 @@ LINGER_S = 0.2
 def take_first(endpoint: Endpoint, subscription: broker.Subscription,
                intake: Intake, cause: broker.Unreadable) -> None:
     def set_aside(publish: Publish) -> None:
-        gateway, _ = intake.topics.split(publish.topic)
+        gateway, _ = intake.writer.topics.split(publish.topic)
         intake.commit([Arrival(
             Message(gateway, publish.topic, {}, publish.payload), live=False,
             error=f"stored without properties: {cause}", malformed=True)])
@@ -31,5 +31,5 @@ def take_first(endpoint: Endpoint, subscription: broker.Subscription,
         link.open(endpoint)
         while not link.received:
             link.poll(1)
-        link.acknowledge()
+        link.acknowledge(link.received)
         time.sleep(LINGER_S)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The verb `send`: queues a command, and waits for its outcome."""
 import contextlib
+import json
 import logging
 import math
 import os
@@ -10,6 +11,7 @@ import uuid
 from argparse import Namespace
 from pathlib import Path
 
+from . import commands
 from .database import Database, Unavailable
 from .model import Error
 
@@ -38,18 +40,43 @@ def _payload(args: Namespace) -> bytes:
     return Path(args.file).read_bytes()
 
 
+def _extra(args: Namespace) -> tuple[int | None, str | None]:
+    headers = json.dumps(dict(args.header)) if args.header else None
+    try:
+        commands.parse_headers(headers)
+    except ValueError as error:
+        raise Error(f"the command cannot be sent: {error}") from error
+    return args.key_version, headers
+
+
+def _stored_version(db: Database, command_id: str) -> object:
+    rows = db.has_table("postbag_command_extra") and db.run(
+        "SELECT version FROM postbag_command JOIN postbag_command_extra"
+        " ON command = number WHERE id = ?", command_id)
+    return rows[0][0] if rows else None
+
+
 def _queue(db: Database, command_id: str, args: Namespace) -> None:
     columns = "gateway, name, payload, content_type, key"
     values = (args.gateway, args.name, _payload(args), args.content_type,
               args.key)
+    extra = _extra(args)
     with db.transaction():
-        db.run(f"INSERT INTO postbag_command(id, {columns}, structured,"
-               " expires_ms) VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
-               " ON CONFLICT (id) DO NOTHING",
-               command_id, *values, args.structured,
-               args.ttl and db.now_ms() + int(args.ttl * 1000))
+        new = db.run(f"INSERT INTO postbag_command(id, {columns}, structured,"
+                     " expires_ms) VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
+                     " ON CONFLICT (id) DO NOTHING RETURNING number",
+                     command_id, *values, args.structured,
+                     args.ttl and db.now_ms() + int(args.ttl * 1000))
+        if extra != (None, None):
+            if not db.has_table("postbag_command_extra"):
+                raise Error("a version or a header needs today's tables;"
+                            " upgrade the workers first")
+            for number, in new:
+                db.run("INSERT INTO postbag_command_extra(command, version,"
+                       " headers) VALUES (?, ?, ?)", number, *extra)
         if db.run(f"SELECT {columns} FROM postbag_command WHERE id = ?",
-                  command_id) != [values]:
+                  command_id) != [values] or (
+                _stored_version(db, command_id) != args.key_version):
             raise Error(f"a different command has the id {command_id}")
         online = db.run("SELECT mqtt5 FROM postbag_presence"
                         " WHERE name = ? AND online", args.gateway)

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""The database in an SQLite file, for one worker."""
+"""The database in an SQLite file, for one worker per consumer."""
 import sqlite3
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any
 
-from .database import Database, Row, Unavailable
+from .database import Database, Row, Unavailable, causes
 from .model import Error, Handler, Message
 
 MACROS = {
@@ -16,7 +17,7 @@ MACROS = {
     "random_id": "lower(hex(randomblob(16)))",
     "key_only": "WITHOUT ROWID", "often_updated": ""}
 TEMPORARY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR,
-             sqlite3.SQLITE_PROTOCOL)
+             sqlite3.SQLITE_PROTOCOL, sqlite3.SQLITE_CORRUPT)
 
 
 def _text_or_bytes(stored: bytes) -> str | bytes:
@@ -31,13 +32,13 @@ class Sqlite(Database):
     def __init__(self, path: str) -> None:
         if sqlite3.sqlite_version_info < (3, 38):
             raise Error(f"SQLite {sqlite3.sqlite_version} is older than 3.38")
-        self._path = path
+        self.name = path
         self._open: sqlite3.Connection | None = None
 
     @property
     def _db(self) -> sqlite3.Connection:
         if self._open is None:
-            db = sqlite3.connect(self._path, isolation_level=None)
+            db = sqlite3.connect(self.name, isolation_level=None)
             db.execute("PRAGMA journal_mode = WAL")
             db.execute("PRAGMA synchronous = FULL")
             db.execute("PRAGMA foreign_keys = ON")
@@ -48,16 +49,50 @@ class Sqlite(Database):
 
     @contextmanager
     def transaction(self, write: bool = True) -> Iterator[None]:
-        try:
+        with self.translate_errors():
             self._db.execute("BEGIN IMMEDIATE" if write else "BEGIN")
             with self._db:
                 yield
-        except sqlite3.Error as error:
-            temporary = getattr(error, "sqlite_errorcode", 0) & 0xff \
-                in TEMPORARY
-            self.close()
-            raise (Unavailable if temporary else Error)(
-                f"{self._path}: {error}") from error
+
+    @contextmanager
+    def translate_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except Error:
+            raise
+        except Exception as error:
+            for cause in causes(error):
+                if getattr(cause, "sqlite_errorcode", 0) & 0xff in TEMPORARY:
+                    self.close()
+                    raise Unavailable(f"{self.name}: {cause}") from error
+            if isinstance(error, sqlite3.Error):
+                self.close()
+                raise Error(f"{self.name}: {error}") from error
+            raise
+
+    @contextmanager
+    def borrow(self, connection: Any) -> Iterator[None]:
+        if not isinstance(connection, sqlite3.Connection):
+            raise Error("it must yield a connection of sqlite3")
+        own, self._open = self._open, connection
+        try:
+            if self.run("PRAGMA synchronous")[0][0] < 2:
+                raise Error("it needs PRAGMA synchronous = FULL")
+            if not connection.in_transaction:  # sqlite3 begins lazily
+                self.run("BEGIN IMMEDIATE")
+            else:  # take the write lock
+                self.run("DELETE FROM postbag_name WHERE false")
+            yield
+        finally:
+            self._open = own
+
+    def twin(self) -> Database:
+        return Sqlite(self.name)
+
+    def interrupt(self) -> None:
+        if db := self._open:
+            with suppress(sqlite3.Error):
+                db.interrupt()
 
     def run(self, sql: str, *values: object) -> list[Row]:
         cursor = self._db.cursor()
@@ -73,7 +108,7 @@ class Sqlite(Database):
         self._db.executemany(
             f"INSERT INTO {table}({columns}) VALUES ({marks})", rows)
 
-    def call(self, handler: Handler, messages: Sequence[Message]) -> None:
+    def call(self, handler: Handler, messages: Iterable[Message]) -> None:
         db = self._db
         db.set_authorizer(
             lambda action, *_: sqlite3.SQLITE_DENY

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Decides what a PUBLISH contains, following docs/wire-format.md."""
 from dataclasses import replace
+from typing import Any
 
 from . import batches, control, structured
 from .model import Arrival, Message, Publish
@@ -39,6 +40,14 @@ def decode_again(topics: Topics, message: Message) -> list[Arrival]:
         attributes = {"datacontenttype": EVENT_TYPE}
     return decode(topics, Publish(message.topic, message.payload, attributes,
                                   retained=True))
+
+
+def answer(publish: Publish) -> dict[str, Any]:
+    """The members of an answer that was just published, or none."""
+    if publish.retained or not publish.topic.endswith("/answer"):
+        return {}
+    given = control.members(publish.payload)
+    return given if {"nonce", "have"} <= given.keys() else {}
 
 
 def _unpack(whole: Message, on_health_topic: bool) -> list[Arrival]:

@@ -2,15 +2,21 @@
 """The main loop: receive, commit, acknowledge, and do the periodic work."""
 import contextlib
 import logging
+import random
+import threading
 import time
+from collections import deque
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import broker, commands, dead, prune, rescue, schema, wire
-from .database import Database, Unavailable
+from . import (application, broker, commands, dead, postponed, prune, rescue,
+               schema, wire)
+from .database import Unavailable
 from .endpoint import Endpoint
-from .intake import Intake
-from .model import Arrival, Error, Handler, Publish
-from .topics import Topics
+from .heartbeat import Heartbeat
+from .intake import Backlog, Intake
+from .model import Error, Publish
+from .writer import Writer
 
 # A group is committed at the first of these limits.
 GROUP_MESSAGES = 500
@@ -20,7 +26,10 @@ GROUP_PAUSE_S = 0.01
 
 PERIOD_S = 0.25
 PERIODIC_SHARE = 0.2  # of the worker's time, at most
+TIDY_S = 3600
 RETRY_S = 1
+LONGEST_RECONNECT_S = 30
+STABLE_S = 60  # a connection that lasts this long resets the delay
 LOG_AGAIN_S = 60
 log = logging.getLogger(__name__)
 
@@ -31,110 +40,226 @@ class Stopped(BaseException):
 
 @dataclass
 class Worker:
-    db: Database
-    endpoint: Endpoint
+    writer: Writer
+    begin: application.Begin | None
+    endpoints: list[Endpoint]
     subscription: broker.Subscription
-    topics: Topics
-    handler: Handler | None
     resend_for_s: float
     keep_days: int
     max_command: int
 
     def __post_init__(self) -> None:
-        self._intake = Intake(self.db, self.topics, self.handler,
-                              self.subscription.group is not None, self._wait)
-        self._group: list[Arrival] = []
-        self._group_bytes = 0
-        self._stopping = False
+        self.db, self._watchdog = self.writer.db, self.writer.watchdog
+        self.db.limits_lock_waits = True
+        self.heartbeat = Heartbeat(self.writer.consumer)
+        self.writer.worker = self.heartbeat.id
+        self._intake = Intake(self.writer, self._wait, self.begin)
+        self.counters = self._intake.counters
+        self._link = broker.Connection(self.subscription, self._receive)
+        self._backlog = Backlog()
+        self._backlog_bytes = 0
+        # For each unacknowledged PUBLISH, `_arrived` after its last arrival.
+        self._ends: deque[int] = deque()
+        self._arrived = 0
+        self._failures = 0  # of connections, in a row
         self._blocked = False
+        self._tidy_at = 0.0
         self._logged = "", 0.0
 
-    def stop(self) -> None:
-        """Safe in a signal handler."""
-        self._stopping = True
-
     def run(self) -> None:
+        """Runs in the main thread, until SIGTERM or SIGINT."""
+        self._watchdog.start(lambda: self._link.keep_alive(),
+                             self.db.interrupt)
         with contextlib.suppress(Stopped):
-            while not self._stopping:
-                try:
-                    schema.create(self.db)
-                    commands.give_up(self.db, self.resend_for_s)
-                    self._connect()
-                except broker.Lost as error:
-                    self._intake.commit(self._take_group())
-                    self._wait(f"{self.endpoint.url}: {error}")
-                except Unavailable as error:
-                    self._wait(error)
+            self._prepare()
+            threading.Thread(target=self.heartbeat.stand_in, daemon=True,
+                             args=(self.db.twin(),)).start()
+            while not self._watchdog.stop_by:
+                self._try_broker()
+        self.heartbeat.end(self.db)
 
-    def _connect(self) -> None:
+    def _prepare(self) -> None:
+        while True:
+            try:
+                schema.create(self.db)
+                self.subscription.name = (self.subscription.name
+                                          or schema.default_name(self.db))
+                self.heartbeat.beat(self.db)
+                return
+            except Unavailable as error:
+                self._wait(error)
+
+    def _try_broker(self) -> None:
+        endpoint, began = self.endpoints[0], time.monotonic()
+        try:
+            if not self.writer.observe:
+                commands.give_up(self.db, self.resend_for_s)
+            self._connect(endpoint)
+        except Unavailable as error:
+            self._wait(error)
+        except broker.Lost as error:
+            self.counters.errors += 1
+            reason = f"{endpoint.url}: {error}"
+            if time.monotonic() > began + STABLE_S:
+                self._failures = 0
+            elif (self._failures and self._link.subscribed
+                  and not self.subscription.shared):
+                reason += (" again; another worker may have the client id"
+                           f" {self.subscription.client_id}")
+            self.endpoints.append(self.endpoints.pop(0))
+            while self._backlog.arrivals and not self._watchdog.stop_by:
+                self._step()
+            rounds = min(self._failures // len(self.endpoints), 20)
+            self._failures += 1
+            self._wait(reason, random.uniform(0.5, 1) * min(
+                RETRY_S * 1.5**rounds, LONGEST_RECONNECT_S))
+
+    def _connect(self, endpoint: Endpoint) -> None:
         was_blocked, self._blocked = self._blocked, False
+        self._ends.clear()
         self._link = broker.Connection(self.subscription, self._receive)
         with contextlib.closing(self._link):
-            self._link.open(self.endpoint)
+            self._link.open(endpoint)
             try:
                 self._serve()
                 return
             except broker.Unreadable as error:
                 cause = error
             self._warn(cause)
-            self._commit()
-            self._link.acknowledge()
+            self._commit_all()
+            self._acknowledge()
             time.sleep(rescue.LINGER_S)
         # If it comes first twice in a row, it is at the head of the session.
-        if self._link.received or self.subscription.group:
+        if self._link.received or self.subscription.shared:
             return
         self._blocked = not was_blocked
         if was_blocked:
-            rescue.take_first(self.endpoint, self.subscription, self._intake,
-                              cause)
+            rescue.take_first(endpoint, self.subscription, self._intake, cause)
 
     def _serve(self) -> None:
         due = time.monotonic() + PERIOD_S
-        while not self._stopping:
-            self._gather()
-            self._commit()
-            self._link.acknowledge()
+        while not self._watchdog.stop_by:
+            has_progressed = self._take_turn()
             began = time.monotonic()
-            if self._link.subscribed and began >= due:
+            # A session's backlog arrives before the SUBACK.
+            if (has_progressed and began >= due
+                    and (self._link.subscribed or self._link.received)):
                 self._do_periodic_work()
                 spent = min(time.monotonic() - began, 2)
                 due = began + max(PERIOD_S, spent / PERIODIC_SHARE)
+        if self.subscription.shared and self._link.subscribed:
+            self._drain()
+
+    def _drain(self) -> None:
+        """The broker discards what it has queued for a shared worker. It has
+        no more if nothing arrives between the last PUBACK and an UNSUBACK."""
+        before = None
+        while before != self._link.received:
+            while self._backlog.arrivals:
+                self._take_turn()
+            before = self._link.received
+            self._link.unsubscribe()
+            while self._link.is_unsubscribing:
+                self._take_turn()
+        while self._backlog.arrivals:
+            self._take_turn()
+
+    def _take_turn(self) -> bool:
+        """False if a transaction has failed."""
+        self._gather()
+        before = len(self._backlog.arrivals)
+        if before:
+            self._publish(self._step())
+        self._acknowledge()
+        return not before or len(self._backlog.arrivals) < before
 
     def _gather(self) -> None:
-        if not self._link.poll(PERIOD_S):
-            return
+        link, arrivals = self._link, self._backlog.arrivals
+        if not arrivals:
+            self._backlog_bytes = 0
+            if not link.poll(GROUP_PAUSE_S):
+                self.writer.caught_up = time.monotonic()
+                if not link.poll(PERIOD_S):
+                    return
+        # Do not pause between the transactions of a group that was split.
+        pause_s = 0 if self._backlog.groups else GROUP_PAUSE_S
         end = time.monotonic() + GROUP_S
-        while (len(self._group) < GROUP_MESSAGES
-               and self._group_bytes < GROUP_BYTES and time.monotonic() < end
-               and self._link.poll(GROUP_PAUSE_S)):
+        while (len(arrivals) < GROUP_MESSAGES
+               and self._backlog_bytes < GROUP_BYTES and time.monotonic() < end
+               and link.poll(pause_s)):
             pass
 
     def _receive(self, publish: Publish) -> None:
-        for arrival in wire.decode(self.topics, publish):
+        arrivals = wire.decode(self.writer.topics, publish)
+        for arrival in arrivals:
             message = arrival.message
-            self._group.append(arrival)
-            self._group_bytes += len(message.payload) + sum(
+            self._backlog_bytes += len(message.payload) + sum(
                 map(len, message.attributes.values()))
-        if not broker.CAN_DELAY_ACKS:
-            self._commit()
+        if not arrivals and not self.writer.observe:
+            self._note_answer(publish)
+        self._backlog.arrivals += arrivals
+        self._arrived += len(arrivals)
+        if broker.CAN_DELAY_ACKS:
+            self._ends.append(self._arrived)
+        else:
+            self._commit_all()
 
-    def _take_group(self) -> list[Arrival]:
-        group, self._group, self._group_bytes = self._group, [], 0
-        return group
+    def _note_answer(self, publish: Publish) -> None:
+        if answer := wire.answer(publish):
+            worker = answer.get("by")
+            self.heartbeat.note_answer(
+                worker if isinstance(worker, str) else None,
+                self.writer.topics.split(publish.topic)[0])
 
-    def _commit(self) -> None:
-        for answer in self._intake.commit(self._take_group()):
-            self._link.publish(answer, qos=0)  # the gateway asks again
+    @contextlib.contextmanager
+    def _busy(self) -> Iterator[None]:
+        self.heartbeat.busy_since = time.monotonic()
+        try:
+            yield
+        finally:
+            self.heartbeat.busy_since = None
+
+    def _step(self) -> list[Publish]:
+        with self._busy():
+            return self._intake.step(self._backlog)
+
+    def _commit_all(self) -> None:
+        while self._backlog.arrivals:
+            self._publish(self._step())
+
+    def _publish(self, answers: list[Publish]) -> None:
+        for answer in answers:
+            self._link.send_answer(answer)
+
+    def _acknowledge(self) -> None:
+        committed, count = self._arrived - len(self._backlog.arrivals), 0
+        while self._ends and self._ends[0] <= committed:
+            self._ends.popleft()
+            count += 1
+        self._link.acknowledge(count)
 
     def _do_periodic_work(self) -> None:
+        consumer = self.writer.consumer
+        self.heartbeat.resume()
         try:
-            for command in commands.take_due(
-                    self.db, self.topics, self.resend_for_s,
-                    self.subscription.mqtt5, self._check_size):
-                self._link.publish(command, qos=1)
-            self._intake.commit(dead.to_retry(self.db))
+            self.heartbeat.beat(self.db)
+            if not self.writer.observe and not self._link.has_unsent_commands:
+                self._link.send_commands(commands.take_due(
+                    self.db, self.writer.topics, self.resend_for_s,
+                    self.subscription.mqtt5, self._check_size))
+            with self._busy():
+                self._intake.retry(dead.to_retry(self.db, consumer), GROUP_S)
+                self._intake.retry(postponed.due(self.db, consumer), GROUP_S)
             prune.step(self.db, self.keep_days)
+            if time.monotonic() > self._tidy_at:
+                self._tidy_at = time.monotonic() + TIDY_S
+                prune.tidy(self.db)
+        except broker.Lost:
+            raise
         except Error as error:
+            self.counters.errors += 1
+            if isinstance(error, Unavailable):
+                self.writer.note_break()
             self._warn(error)
 
     def _check_size(self, command: Publish) -> None:
@@ -145,10 +270,13 @@ class Worker:
             raise ValueError(f"it has {len(command.payload)} bytes, and"
                              f" --max-command is {self.max_command}")
 
-    def _wait(self, reason: object) -> None:
+    def _wait(self, reason: object, seconds: float = RETRY_S) -> None:
         self._warn(reason)
-        time.sleep(RETRY_S)
-        if self._stopping:
+        self.heartbeat.stall(" ".join(str(reason).split()))
+        end = time.monotonic() + seconds
+        while time.monotonic() < end and not self._watchdog.stop_by:
+            time.sleep(0.05)
+        if self._watchdog.stop_by:
             raise Stopped
 
     def _warn(self, reason: object) -> None:

@@ -310,6 +310,9 @@ class Long(Case):
                 ("one line", *login, "lines"), ("one line", *login, "empty"),
                 ("UTF-16", *login, "wide"), ("65535 bytes", *login, "long"),
                 ("backend.db does not exist", "status"),
+                *(("a file name or", "init", f"--db={place}") for place in (
+                    "host=127.0.0.1 user=app", "service=prod", "$DB", "")),
+                ("need --handler", "run", url, "--consumer=a"),
                 ("not a database", "run", url, "--db=app.py"),
                 ("need a URL with mqtts", "run", url, "--ca-file=ca.pem"),
                 ("one level {gateway}", "run", url, "--topics=gw/#"),

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The tests on paho-mqtt 2, which Debian 12 lacks.
+"""The tests on paho-mqtt 2, a recent psycopg, Django and SQLAlchemy, which
+Debian 12 lacks.
 
 With POSTBAG_PROVE=1 the benchmark runs too.
 
@@ -13,14 +14,16 @@ from pathlib import Path
 import rig
 
 HERE = Path(__file__).resolve().parent
-PACKAGES = ("python>=3.12", "paho-mqtt>=2", "psycopg", "psycopg-c", "psycopg2")
+PACKAGES = ("python>=3.12", "paho-mqtt>=2", "psycopg", "psycopg-c", "psycopg2",
+            "django", "sqlalchemy>=2", "alembic")
 SCRIPTS = ("test_wire.py", "test_tables.py", "test_command.py",
-           "test_fleet.py", *["../../bench/backend.py"] * rig.PROVE)
+           "test_worker.py", "test_frameworks.py", "test_fleet.py",
+           *["../../bench/backend.py"] * rig.PROVE)
 
 if __name__ == "__main__":
     prefix = Path(os.environ.get("POSTBAG_RECENT_BACKEND")
                   or Path(os.environ["POSTBAG_BUILD"], "recent"))
-    if not prefix.exists():
+    if not (prefix / "bin/alembic").exists():
         rig.need("micromamba")
         subprocess.run(["micromamba", "create", "-y", "-p", prefix, "-c",
                         "conda-forge", *PACKAGES], check=True)

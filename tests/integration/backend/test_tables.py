@@ -16,11 +16,14 @@ from unittest import mock
 import backend
 import pages
 import rig
-from postbag_backend import commands, dead, prune, report, schema, wire
+from postbag_backend import (RetryLater, commands, consumers, dead, in_order,
+                             postponed, prune, report, schema, wire, writer)
 from postbag_backend.cli import open_database
+from postbag_backend.heartbeat import Heartbeat
 from postbag_backend.intake import Intake
 from postbag_backend.model import Error
 from postbag_backend.topics import Topics
+from postbag_backend.writer import Writer
 from samples import bare, event, health, message, question, reply
 
 DAY_S = 86400
@@ -52,9 +55,9 @@ class Rules:
     def count(self, table):
         return self.sql(f"SELECT count(*) FROM postbag_{table}")[0]
 
-    def intake(self, handler=None, db=None, wait=None):
-        return Intake(db or self.db, Topics(), handler, True,
-                      wait or self.fail)
+    def intake(self, handler=None, db=None, wait=None, **options):
+        return Intake(Writer(db or self.db, Topics(), handler, True,
+                             **options), wait or self.fail)
 
     def receive(self, *publishes, **options):
         """Returns `have` of each answer."""
@@ -271,6 +274,124 @@ class Rules:
             self.assertIn(f"\npostbag_backend_{line}\n",
                           report.metrics(self.db, 9))
 
+    def test_a_receipt_waits_for_each_consumer(self):
+        for name in "ab":
+            Heartbeat(name).beat(self.db)
+        a, b = ({"consumer": name, "handler": effect} for name in "ab")
+        both = message(1), message(2), question([1, 2])
+        self.assertEqual(self.receive(*both, **a), [])
+        self.assertEqual(self.receive(*both[1:], **b), [[[2, 2]]])
+        self.assertEqual(self.receive(*both, **b), [[[1, 2]]])
+        self.assertCountEqual(self.sql("SELECT n FROM effect"), [1, 1, 2, 2])
+
+        self.receive(message(3), consumer="b", handler=lambda *_: 1 / 0)
+        self.assertEqual([len(report.dead_letters(self.db, 9, name))
+                          for name in ("default", "a", "b")], [0, 0, 1])
+        self.assertEqual(report.fleet(self.db, 9)[0]["dead_letters"], 1)
+        with self.assertRaisesRegex(Error, "live worker"):
+            consumers.retire(self.db, "b")
+        self.sql("UPDATE postbag_worker SET heartbeat_ms = 0"
+                 " WHERE consumer = 'b'")
+        self.assertEqual(self.receive(question([1, 9]), **a), [])
+        self.assertRegex(str(consumers.problems(self.db)),
+                         "is dead.*consumer b has no running worker")
+        consumers.retire(self.db, "b")
+        self.assertEqual(self.receive(question([1, 9]), **a), [[[1, 2]]])
+        self.assertEqual(consumers.problems(self.db), [])
+
+    def test_the_guard_ignores_old_versions_and_shows_gaps(self):
+        seen = []
+
+        @in_order
+        def handler(db, given, last):
+            self.change_settings(db)
+            if given.payload:
+                raise ValueError
+            seen.append((given.attributes.get("keyversion"), last))
+
+        def update(seq, version, payload=b"", key="k", **more):
+            return message(seq, payload, partitionkey=key,
+                           keyversion=str(version), **more)
+
+        for each in (update(1, 2), update(2, 1), update(3, 2),
+                     update(4, 9, b"fails"), update(5, 5), message(6),
+                     update(7, 1, key="j"), update(8, 1, gateway="b")):
+            self.receive(each, handler=handler)
+        self.receive(update(1, 2), handler=handler, consumer="other")
+        self.assertEqual(seen, [("2", None), ("5", 2), (None, None),
+                                ("1", None), ("1", None), ("2", None)])
+
+    def test_a_handler_gets_later_attempts_up_to_its_limit(self):
+        def handler(db, given):
+            effect(db, given)
+            if given.id in failing:
+                raise RetryLater("no service", attempts=3)
+
+        failing = {"id1", "id2"}
+        self.assertEqual(self.receive(
+            *map(message, (1, 2, 3, 1)), question([1, 3]), handler=handler),
+            [[[1, 3]]])
+        self.assertIn("postponed", report.fleet(self.db, 1)[0]["problems"])
+        for left in (2, 0):
+            self.assertEqual(self.count("dead"), 0)
+            self.sql("UPDATE postbag_postponed SET due_ms = 0")
+            due = postponed.due(self.db, "default")
+            for _worker in range(2):
+                self.intake(handler).commit(due)
+            self.assertEqual(self.count("postponed"), left)
+            self.assertEqual(postponed.due(self.db, "default"), [])
+            failing = {"id1"}
+        self.assertCountEqual(self.sql("SELECT n FROM effect"), [2, 3])
+        self.assertEqual(self.sql("SELECT error FROM postbag_dead"),
+                         ["RetryLater: no service"])
+
+    def test_a_group_that_takes_too_long_is_committed_in_parts(self):
+        self.enterContext(mock.patch.object(writer, "HANDLERS_S", -1))
+        handler = mock.Mock(side_effect=effect)
+        self.assertEqual(self.receive(
+            message(1), message(1), message(2), question([1, 3]), message(3),
+            message(2), handler=handler), [[[1, 2]]])
+        self.assertEqual(self.sql("SELECT n FROM effect"), [1, 2, 3])
+        self.assertEqual(handler.call_count, 3)
+
+    def test_a_will_that_a_report_has_overtaken_does_not_count(self):
+        self.receive(health(), worker="1")
+        self.receive(health("offline"), worker="2")
+        self.assertEqual(self.count("presence WHERE online"), 1)
+        self.sql("UPDATE postbag_report SET reported_ms = reported_ms - 9000")
+        self.receive(health("offline"), worker="2")
+        self.assertEqual(self.count("presence WHERE online"), 0)
+
+    def test_a_floor_above_missing_numbers_is_reported_after_a_break(self):
+        def traffic(gateway, *numbers):
+            return [*(message(n, gateway=gateway) for n in numbers), question(
+                [numbers[-1]] * 2, gateway=gateway, floor=numbers[-1] - 1)]
+
+        running = self.intake()
+        for publish in (*traffic("lost", 5, 6), *traffic("whole", 5, 6),
+                        *traffic("skips", 1), *traffic("skips", 4)):
+            running.commit(wire.decode(Topics(), publish))
+        self.receive(*traffic("lost", 9), *traffic("whole", 1, 7, 8),
+                     *traffic("skips", 9))
+        self.assertEqual([row["gateway"] for row in report.fleet(self.db, 9)
+                          if "lost_confirmed" in row["problems"]], ["lost"])
+
+    def test_a_command_has_its_version_and_headers_or_is_rejected(self):
+        self.receive(health())
+        for name, headers in (("good", '{"traceparent":"t"}'), ("list", "[]"),
+                              ("reserved", '{"id":"x"}'),
+                              ("control", r'{"\u0001":""}')):
+            self.command(name, key=None)
+            self.sql("INSERT INTO postbag_command_extra SELECT number, 7, ?"
+                     " FROM postbag_command WHERE id = ?", headers, name)
+        sent, = self.due()
+        self.assertEqual((sent.properties["keyversion"],
+                          sent.properties["traceparent"]), ("7", "t"))
+        self.assertEqual(self.states(), ["waiting", *["rejected"] * 3])
+        self.sql("DELETE FROM postbag_command WHERE state = 'rejected'")
+        prune.tidy(self.db)
+        self.assertEqual(self.count("command_extra"), 1)
+
     def test_newer_tables_are_refused(self):
         self.sql("UPDATE postbag_version SET version = 2")
         with self.assertRaisesRegex(Error, "have version 2"):
@@ -327,6 +448,40 @@ class Postgresql(Rules, unittest.TestCase):
         self.receive(message(1), handler=handler, wait=waits.append)
         self.assertEqual((self.sql("SELECT n FROM effect"), len(waits),
                           self.count("dead")), ([1], 1, 0))
+
+    def test_a_locked_table_is_waited_out_and_a_locked_row_postponed(self):
+        def handler(db, given):
+            try:
+                db.execute("SET LOCAL lock_timeout = 10")
+                db.execute("UPDATE effect SET n = -n WHERE n = %s",
+                           [int(given.id[2:])])
+            except Exception as error:  # as a framework does
+                raise RuntimeError("wrapped") from error
+
+        self.sql("INSERT INTO effect(n) VALUES (1), (2), (3)")
+        other, waits = self.connect(), []
+        with contextlib.ExitStack() as migration:
+            migration.enter_context(other.transaction())
+            other.run("LOCK effect")
+            self.receive(message(1), handler=handler, wait=lambda error: (
+                waits.append(error), len(waits) == 5 and migration.close()))
+        self.assertEqual((len(waits), self.count("postponed")), (5, 0))
+        with other.transaction():
+            other.run("SELECT 1 FROM effect WHERE n = 2 FOR UPDATE")
+            self.receive(message(2), message(3), handler=handler,
+                         wait=waits.append)
+        self.assertCountEqual(self.sql("SELECT n FROM effect"), [-1, 2, -3])
+        self.assertEqual((self.count("postponed"), self.count("dead")), (1, 0))
+
+    def test_the_session_keeps_no_state(self):
+        state = ("SELECT name FROM pg_settings WHERE source = 'session'"
+                 " AND name <> 'transaction_isolation'"
+                 " UNION ALL SELECT name FROM pg_prepared_statements"
+                 " UNION ALL SELECT name FROM pg_cursors WHERE name <> ''")
+        self.db.limits_lock_waits = True
+        self.receive(*map(message, range(1, 20)),
+                     handler=lambda db, _: db.execute("SELECT * FROM effect"))
+        self.assertEqual(self.db.run(state), [])
 
     def test_two_workers_with_one_message_have_one_effect(self):
         self.receive(health())

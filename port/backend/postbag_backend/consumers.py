@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: MIT
+"""Lists and retires consumers, and names the back end's own problems."""
+from typing import Any
+
+from .database import Database
+from .model import Error
+
+WORKERS = ("consumer", "state", "id", "host", "version", "started_ms",
+           "heartbeat_ms", "stalled_ms", "reason")
+FOREIGN_ANSWER_MS = 15 * 60 * 1000
+
+
+def others(db: Database, consumer: str) -> dict[str, bool]:
+    """Whether each of the other consumers has a running worker."""
+    return {name: bool(is_running) for name, is_running in db.run(
+        "SELECT name, name IN (SELECT consumer FROM postbag_worker_state"
+        " WHERE state = 'running') FROM postbag_consumer WHERE name <> ?",
+        consumer)}
+
+
+def workers(db: Database) -> list[dict[str, Any]]:
+    """A consumer without a worker has a record with the state `absent`."""
+    with db.transaction(write=False):
+        if not db.has_table("postbag_consumer"):
+            return []
+        return [dict(zip(WORKERS, row)) for row in db.run(
+            "SELECT name, coalesce(state, 'absent'), id, host, version,"
+            " w.started_ms, heartbeat_ms, stalled_ms, stalled_reason"
+            " FROM postbag_consumer LEFT JOIN postbag_worker_state AS w"
+            " ON consumer = name ORDER BY name, w.started_ms")]
+
+
+def problems(db: Database) -> list[str]:
+    records = workers(db)
+    found = [f"worker {each['id']} on {each['host']} is {each['state']}: "
+             + ("it has no heartbeat" if each["state"] == "dead"
+                else each["reason"])
+             for each in records if each["state"] in ("dead", "stalled")]
+    idle = ({each["consumer"] for each in records} - {
+        each["consumer"] for each in records if each["state"] == "running"})
+    found += [f"consumer {name} has no running worker, so gateways get no"
+              " receipts and may be listed as away" for name in sorted(idle)]
+    with db.transaction(write=False):
+        if records and db.run(
+                "SELECT 1 FROM postbag_worker"
+                " WHERE foreign_answer_ms > {now} - ?", FOREIGN_ANSWER_MS):
+            found.append("another back end, or a worker of release 0.4.0,"
+                         " answers receipt questions")
+    return found
+
+
+def retire(db: Database, name: str) -> None:
+    """Its dead letters and postponed messages stay."""
+    with db.transaction():
+        if not (db.has_table("postbag_consumer") and db.run(
+                "DELETE FROM postbag_consumer WHERE name = ? RETURNING 1",
+                name)):
+            raise Error(f"there is no consumer {name}")
+        if db.run("SELECT 1 FROM postbag_worker_state"
+                  " WHERE consumer = ? AND state <> 'dead'", name):
+            raise Error(f"consumer {name} has a live worker; stop it first")
+        db.run("DELETE FROM postbag_worker WHERE consumer = ?", name)

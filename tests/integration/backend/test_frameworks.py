@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: MIT
+"""Django and SQLAlchemy projects, set up by the recipes of the manual.
+
+They need Django 4.2 and SQLAlchemy 2, so test_recent.py runs this.
+"""
+import os
+import sys
+from pathlib import Path
+from unittest import mock
+from urllib.parse import urlsplit
+
+import backend  # noqa: F401
+import pages
+import rig
+import workers
+
+RECIPE = "--alone", "--transaction=ingest:begin", "--handler=ingest:handle"
+SETTINGS = """
+SECRET_KEY = "test"
+INSTALLED_APPS = ["readings"]
+DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
+DATABASES = {"default": %r}
+"""
+DJANGO_MODEL = """
+from django.db import models
+class Reading(models.Model):
+    class Meta:
+        db_table = "reading"
+        constraints = [models.CheckConstraint(
+            name="positive", condition=models.Q(value__gte=0))]
+    gateway = models.TextField()
+    value = models.FloatField()
+"""
+# Django rolls back silently after the first, and has committed at the second.
+DJANGO_PITFALLS = """
+import ingest
+from django.db import transaction
+def handle(db, message):
+    ingest.handle(db, message)
+    if message.payload == b"2":
+        transaction.set_rollback(True)
+    if message.payload == b"3":
+        transaction.on_commit(lambda: 1 / 0)
+"""
+SQLALCHEMY_MODEL = """
+from sqlalchemy import CheckConstraint, Column, Float, Integer, Text, orm
+Base = orm.declarative_base()
+class Reading(Base):
+    __tablename__ = "reading"
+    __table_args__ = (CheckConstraint("value >= 0"),)
+    id = Column(Integer, primary_key=True)
+    gateway = Column(Text)
+    value = Column(Float)
+"""
+
+
+def recipe(name):
+    return pages.blocks(pages.section(
+        pages.read("port/backend/README.md"), f"#### {name}"), "python")
+
+
+class Project:
+    def module(self, *words):
+        return self.call(*words, program=[sys.executable, "-m"])
+
+    def test_each_message_is_stored_once(self):
+        def feed_100():
+            self.feed(*map(str, range(self.seq, self.seq + 100)))
+
+        url = self.pooler()
+        self.call("init", "--db", url)
+        self.create(url)
+        self.migrate()
+        worker = self.worker(*RECIPE, url=url)
+        worker.pause()
+        feed_100()
+        self.feed("no number", "-1")
+        feed_100()
+        worker.resume()
+        self.wait_count("reading", 200)
+
+        with open(self.MODELS, "a") as models:
+            models.write(self.NEW_COLUMN)
+        feed_100()
+        self.migrate()
+        feed_100()
+        self.server.stop()
+        feed_100()
+        self.server.start()
+        self.wait_count("reading WHERE unit IS NULL", 500)
+        self.assertEqual(
+            self.value("SELECT count(DISTINCT value) FROM reading"), 500)
+        self.assertEqual(self.count("postbag_dead"), 2)
+        self.assertEqual(worker.end(), 0)
+
+    def test_sqlite(self):
+        self.create(None)
+        self.migrate()
+        worker = self.worker(*RECIPE, url="backend.db")
+        worker.pause()
+        self.feed("1", "-1", "2")
+        worker.resume()
+        self.rows(1, "SELECT 1 FROM reading WHERE value = 2")
+        self.assertEqual(self.rows(2, "SELECT value FROM reading"),
+                         [(1,), (2,)])
+
+    def test_another_database_is_named_and_makes_no_dead_letter(self):
+        self.create(None)
+        worker = self.worker(*RECIPE)
+        self.feed("1")
+        worker.wait_err("--transaction: it must yield a connection of psycopg")
+        self.assertEqual(worker.end(), 0)
+        self.assertEqual(self.count("postbag_dead"), 0)
+
+
+class Django(Project, workers.Case):
+    MODELS = "readings/models.py"
+    NEW_COLUMN = "    unit = models.TextField(null=True)\n"
+
+    def create(self, url):
+        database = {"ENGINE": "django.db.backends.sqlite3",
+                    "NAME": "backend.db"}
+        if url:
+            database = {"ENGINE": "django.db.backends.postgresql",
+                        "NAME": "postgres", "USER": "app", "HOST": "127.0.0.1",
+                        "PORT": urlsplit(url).port}
+        for folder in "mysite", "readings":
+            os.mkdir(folder)
+            Path(folder, "__init__.py").touch()
+        Path("mysite/settings.py").write_text(SETTINGS % database)
+        Path(self.MODELS).write_text(DJANGO_MODEL)
+        Path("ingest.py").write_text(*recipe("Django"))
+
+    def migrate(self):
+        for verb in "makemigrations", "migrate":
+            self.module("django", verb, "readings",
+                        "--settings=mysite.settings")
+
+    def test_a_silent_rollback_and_a_failing_hook_lose_nothing(self):
+        self.create(self.pooler())
+        self.migrate()
+        Path("pitfalls.py").write_text(DJANGO_PITFALLS)
+        worker = self.worker(*RECIPE, "--handler=pitfalls:handle")
+        worker.pause()
+        self.feed(*"1234")
+        worker.resume()
+        self.wait_count("reading", 3)
+        self.assertEqual(self.value("SELECT payload FROM postbag_dead"), b"2")
+
+
+class Sqlalchemy(Project, workers.Case):
+    MODELS = "models.py"
+    NEW_COLUMN = "    unit = Column(Text)\n"
+
+    def create(self, url):
+        url = (url.replace("postgresql:", "postgresql+psycopg:") if url
+               else "sqlite:///backend.db")
+        self.enterContext(mock.patch.dict(os.environ, DATABASE_URL=url))
+        ingest, include_name = recipe("SQLAlchemy")
+        Path(self.MODELS).write_text(SQLALCHEMY_MODEL)
+        Path("ingest.py").write_text(ingest)
+        self.module("alembic", "init", "migrations")
+        env = Path("migrations/env.py")
+        env.write_text(include_name + env.read_text().replace(
+            "target_metadata = None",
+            f"config.set_main_option('sqlalchemy.url', {url!r})\n"
+            "import models\ntarget_metadata = models.Base.metadata").replace(
+            "connection=connection,",
+            "connection=connection, include_name=include_name,"))
+
+    def migrate(self):
+        self.module("alembic", "revision", "--autogenerate")
+        self.module("alembic", "upgrade", "head")
+
+
+if __name__ == "__main__":
+    rig.main()

@@ -1,0 +1,213 @@
+# SPDX-License-Identifier: MIT
+"""Workers beside other workers, slow handlers and strict brokers."""
+import contextlib
+import os
+import re
+import shutil
+import signal
+import sqlite3
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import backend
+import pages
+import psycopg
+import rig
+import workers
+
+STORE = "--handler=app:store"
+RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
+RELEASE = "8f005116"  # 0.4.0
+
+
+class Short(workers.Case):
+    def test_the_first_command_loses_nothing_at_a_restart(self):
+        first = pages.blocks(pages.read("port/backend/README.md"), "sh")[0]
+        mode = re.findall("--alone", first)
+        self.assertEqual(self.worker(*mode).end(), 0)
+        self.feed(*"x" * 50)
+        self.worker(*mode)
+        self.wait_count("postbag_message", 50)
+
+    def test_a_shared_worker_drains_before_it_ends(self):
+        worker = self.worker(STORE)
+        worker.pause()
+        self.feed(*"x" * 600)
+        worker.signal(signal.SIGTERM)
+        worker.resume()
+        self.assertEqual(worker.popen.wait(rig.WAIT_S), 0)
+        self.assertEqual(self.count("effect"), 600)
+        self.assertIn("LOSE MESSAGES", worker.err())
+        self.assertEqual([each["state"] for each in self.workers()],
+                         ["absent"])
+
+    def test_a_second_back_end_takes_nothing_and_is_reported(self):
+        first = self.worker("--alone")
+        second = self.worker(url="backend.db")
+        self.relay("a", self.mosquitto.uri(), [b"x"] * 20, RECEIPTS)
+        self.wait_count("postbag_message", 20)
+        self.rows(20, "SELECT 1 FROM postbag_message")
+        for each in first, second:
+            each.wait_err("another back end")
+
+    def test_commands_obey_the_limits_of_a_mock_broker_and_expire(self):
+        mock = self.fake_broker("recvmax=10", "hold=1")
+        self.worker("--alone", uri=mock.uri())
+        mock.tell("publish gw/a/data x")
+        self.server.sql(
+            "INSERT INTO postbag_command(gateway, name, expires_ms) SELECT"
+            " 'a', n, date_part('epoch', now()) * 1000 + 99000"
+            " FROM generate_series(1, 16) AS n")
+        mock.wait_log("< PUBLISH", 10)
+        mock.tell("set hold=")
+        mock.wait_log("< PUBLISH", 16)
+        self.assertEqual(
+            max(map(int, re.findall(r"inflight=(\d+)", mock.log()))), 10)
+        self.assertEqual(len(re.findall(r" 0x02=\d\d\b", mock.log())), 16)
+
+
+class Long(workers.Case):
+    def test_consumers_and_an_observer_each_get_every_message(self):
+        started = [self.worker(STORE, "--consumer=a"),
+                   self.worker(STORE, "--consumer=b", "--alone")]
+        self.worker("--observe", url="backend.db")
+        self.relay("a", self.mosquitto.uri(), [b"x"] * 300, RECEIPTS)
+        self.wait_confirmed(300)
+        self.assertEqual(self.count("effect"), 600)
+        self.rows(300, "SELECT 1 FROM postbag_message")
+        for each in started:
+            self.assertEqual(each.end(), 0)
+            self.assertNotIn("another back end", each.err())
+
+    def test_a_message_that_breaks_the_connection_stops_no_other(self):
+        self.worker(STORE, "--alone", url=self.url + "&options="
+                    "-cidle_in_transaction_session_timeout%3D500")
+        self.feed("sleep 0.8", *"x" * 49)
+        self.wait_count("effect", 49)
+        self.assertEqual(self.count("postbag_dead"), 0)
+        self.assertEqual(self.count("postbag_postponed"), 1)
+
+    def test_a_handler_that_hangs_is_interrupted(self):
+        self.worker(STORE, "--alone", "--handler-timeout=0.5")
+        self.feed("sleep 600", "query", "x")
+        self.wait_count("effect", 1)
+        self.assertEqual(self.count("postbag_postponed"), 2)
+
+    def test_a_slow_handler_keeps_the_connection_to_a_mock_broker(self):
+        mock = self.fake_broker("keepalive=1")
+        worker = self.worker(STORE, "--alone", uri=mock.uri())
+        mock.tell("publish gw/a/data sleep600")
+        rig.wait_for(Path("sleeping").exists, "the handler runs")
+        mock.wait_log("PINGREQ", mock.log().count("PINGREQ") + 3)
+        worker.signal(signal.SIGTERM)
+        self.assertEqual(worker.popen.wait(15), 0)
+        self.assertNotIn("< PUBACK", mock.log())
+
+    def test_a_command_does_not_wait_for_a_slow_backlog(self):
+        worker = self.worker(STORE, "--alone")
+        worker.pause()
+        self.feed(*["sleep 0.25"] * 480)
+        worker.resume()
+        rig.wait_for(Path("sleeping").exists, "the handler runs")
+        self.call("send", "a", "echo", "--db", self.url)
+        self.mosquitto.wait_err("'gw/a/cmd/echo'")
+        self.assertLess(self.count("effect"), 100)
+
+    def test_status_names_a_stall_and_a_migration_makes_no_dead_letter(self):
+        self.worker(STORE, "--alone")
+        self.feed(*"x" * 20)
+        self.wait_count("effect", 20)
+        with psycopg.connect(self.url) as migration:
+            migration.execute("ALTER TABLE effect ADD more text")
+            self.feed(*"x" * 20)
+            rig.wait_for(lambda: "lock timeout" in str(self.workers()),
+                         "the stall is listed")
+        self.wait_count("effect", 40)
+        rig.wait_for(lambda: self.workers()[0]["state"] == "running",
+                     "the stall has ended")
+        self.assertEqual(self.count("postbag_dead"), 0)
+
+    def test_workers_behind_pgbouncer(self):
+        url = self.pooler()
+        for _ in range(3):
+            self.worker(STORE, url=url)
+        log = len(self.server.output())
+        for turn in range(1, 11):
+            self.feed(*"x" * 50)
+            self.wait_count("effect", 50 * turn)
+        self.assertNotIn("ERROR", self.server.output()[log:])
+
+    def test_the_next_broker_and_websockets(self):
+        port = rig.free_port()
+        self.mosquitto = self.keep(rig.DefaultBroker(self.folder, "ws", (
+            f"listener {port} 127.0.0.1", "protocol websockets",
+            "socket_domain ipv4")))
+        self.worker("--alone",
+                    uri=f"{rig.nowhere()},ws://127.0.0.1:{port}/mqtt")
+        self.feed("x", "x" * 50000)
+        self.wait_count("postbag_message", 2)
+
+    def test_two_workers_with_one_client_id_are_told_so(self):
+        first = self.worker("--alone")
+        self.worker("--alone")
+        first.wait_err("another worker may have the client id")
+
+    def test_a_restored_database_is_reported(self):
+        def put(count):
+            with contextlib.closing(sqlite3.connect("a.db")) as db, db:
+                db.executemany("INSERT INTO outbox(topic, payload)"
+                               " VALUES ('gw/a/data', ?)", [[b"x"]] * count)
+
+        worker = self.worker(url="backend.db")
+        self.relay("a", self.mosquitto.uri(), [b"x"] * 5, RECEIPTS)
+        self.wait_confirmed(5)
+        self.call("backend.db", ".backup old.db", program=["sqlite3"])
+        put(5)
+        self.wait_confirmed(10)
+        self.assertNotIn("lost_confirmed", self.call("status"))
+        worker.end()
+        self.call("backend.db", ".restore old.db", program=["sqlite3"])
+        self.worker(url="backend.db")
+
+        def is_reported():
+            put(1)
+            time.sleep(1.5)  # the relay saves its floor in a pause
+            return "lost_confirmed" in self.call("status")
+        rig.wait_for(is_reported, "the loss is reported")
+
+    def test_workers_of_040_are_replaced_one_at_a_time(self):
+        archive = subprocess.run(
+            ["git", "-C", backend.ROOT, "archive", f"{RELEASE}:port/backend"],
+            capture_output=True)
+        if archive.returncode:
+            self.skipTest("release 0.4.0 is not in the git history")
+        os.mkdir("old")
+        subprocess.run(["tar", "-xC", "old"], input=archive.stdout, check=True)
+        shutil.copy("app.py", "old")
+        old = [self.keep(rig.Process(self.folder, f"old{number}", [
+            sys.executable, "-m", "postbag_backend", "run", STORE, "--db",
+            self.url, self.mosquitto.uri()], cwd="old")) for number in (1, 2)]
+        for each in old:
+            each.wait_err("subscribed")
+        self.assertEqual(self.workers(), [])
+        self.relay("a", self.mosquitto.uri(), [b"sleep 0.01"] * 600,
+                   RECEIPTS + "\nreceipt_window = 20")
+        for each in old:
+            self.worker(STORE)
+            before = self.count("effect")
+            rig.wait_for(lambda: self.count("effect") >= min(before + 50, 600),
+                         "both releases work")
+            self.assertEqual(each.end(), 0)
+        self.wait_confirmed(600)
+        self.assertEqual(self.value(
+            "SELECT ARRAY[count(*), count(DISTINCT id)] FROM effect"),
+            [600, 600])
+        self.assertEqual(self.value("SELECT name FROM postbag_name"),
+                         "postbag-backend")
+        self.assertEqual(self.count("postbag_gap WHERE lost"), 0)
+
+
+if __name__ == "__main__":
+    rig.main()
