@@ -56,7 +56,7 @@ class Reading(Base):
 
 def recipe(name):
     return pages.blocks(pages.section(
-        pages.read("port/backend/README.md"), f"#### {name}"), "python")
+        pages.read("port/backend/README.md"), f"#### {name}"), "py")
 
 
 class Project:

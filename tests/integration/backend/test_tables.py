@@ -473,6 +473,17 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertCountEqual(self.sql("SELECT n FROM effect"), [-1, 2, -3])
         self.assertEqual((self.count("postponed"), self.count("dead")), (1, 0))
 
+    def test_the_example_of_the_guard_keeps_the_newest_value(self):
+        self.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
+                 " PRIMARY KEY (gateway, key))")
+        example = {}
+        exec(pages.only_block("port/backend/README.md", "### Order", "py"),
+             example)
+        self.receive(*(message(n, b"%d" % n, partitionkey="k",
+                               keyversion=str(n)) for n in (1, 3, 2)),
+                     handler=example["handle"])
+        self.assertEqual(self.sql("SELECT value FROM setting"), [b"3"])
+
     def test_the_session_keeps_no_state(self):
         state = ("SELECT name FROM pg_settings WHERE source = 'session'"
                  " AND name <> 'transaction_isolation'"
