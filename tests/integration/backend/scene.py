@@ -8,6 +8,7 @@ from postbag_backend import wire
 from postbag_backend.cli import open_database
 from postbag_backend.intake import Intake
 from postbag_backend.topics import Topics
+from postbag_backend.writer import Writer
 from postbag_backend.web.server import serving
 from postbag_backend.web.site import Site
 from samples import bare, health, message, question
@@ -26,7 +27,7 @@ def receive(db, *publishes, error=None):
     def wait(reason):
         raise reason
     logging.disable(logging.WARNING)
-    Intake(db, Topics(), handler, False, wait).commit(
+    Intake(Writer(db, Topics(), handler, False), wait).commit(
         [each for publish in publishes
          for each in wire.decode(Topics(), publish)])
     logging.disable(logging.NOTSET)
