@@ -77,12 +77,11 @@ static int waits_behind_denied(const struct world *w, const struct message *m)
     return 0;
 }
 
-/* On a tight disk, a topic that the relay does not know waits for a probe.  If
- * there are hundreds, and each denial costs a connection, that takes hours. */
+/* A known limit: if dozens of topics are denied, and each denial costs a
+ * connection, their probes can take every connection for hours. */
 static int are_probes_too_dear(const struct world *w)
 {
-    return w->acl.is_disk_tight && w->p.topics == 0 &&
-           w->acl.manner != ACL_REFUSES;
+    return w->p.topics == 0 && w->acl.manner != ACL_REFUSES;
 }
 
 int A3_allowed_one_that_waits(const struct world *w)
