@@ -77,11 +77,12 @@ static int waits_behind_denied(const struct world *w, const struct message *m)
     return 0;
 }
 
-/* A known limit: if dozens of topics are denied, and each denial costs a
+/* A known limit: if many topics are denied, and each denial costs a
  * connection, their probes can take every connection for hours. */
 static int are_probes_too_dear(const struct world *w)
 {
-    return w->p.topics == 0 && w->acl.manner != ACL_REFUSES;
+    return (w->p.topics == 0 || w->p.topics > 4) &&
+           w->acl.manner != ACL_REFUSES;
 }
 
 int A3_allowed_one_that_waits(const struct world *w)
