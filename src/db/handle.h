@@ -40,7 +40,10 @@ struct db_guard {
 /* See statement.h.  A compiled statement takes 2 to 20 KiB. */
 enum { DB_CACHED_STATEMENTS = 32 };
 struct db_cache {
-    struct sqlite3_stmt *idle[DB_CACHED_STATEMENTS]; /* the last used is last */
+    struct db_idle {
+        struct sqlite3_stmt *handle;
+        uintptr_t address;
+    } idle[DB_CACHED_STATEMENTS]; /* the last used is last */
     unsigned count;
 };
 

@@ -70,6 +70,7 @@ static int start(struct db *db, struct stmt *s, const char *sql, va_list *args)
     while ((kind = va_arg(*args, int)) != SQL_END && kind != SQL_ARG_TO) {
         int rc = bind_argument(s->handle, &index, kind, args);
 
+        s->has_bindings = 1;
         if (rc != SQLITE_OK)
             return postbag__db_fault(db, rc);
     }

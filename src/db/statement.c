@@ -10,20 +10,23 @@
 
 static sqlite3_stmt *cache_remove(struct db_cache *c, unsigned at)
 {
-    sqlite3_stmt *handle = c->idle[at];
+    sqlite3_stmt *handle = c->idle[at].handle;
 
-    for (c->count--; at < c->count; at++)
-        c->idle[at] = c->idle[at + 1];
+    if (at < --c->count)
+        memmove(&c->idle[at], &c->idle[at + 1],
+            (c->count - at) * sizeof(c->idle[0]));
     return handle;
 }
 
+/* The address is quick to compare, but a built text may have changed there. */
 int postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
     struct db_cache *c = &db->cache;
 
-    *out = (struct stmt){.db = db};
+    *out = (struct stmt){.db = db, .address = (uintptr_t)sql};
     for (unsigned i = c->count; i-- > 0;) {
-        if (strcmp(sqlite3_sql(c->idle[i]), sql) == 0) {
+        if (c->idle[i].address == out->address &&
+            strcmp(sqlite3_sql(c->idle[i].handle), sql) == 0) {
             out->handle = cache_remove(c, i);
             return POSTBAG_OK;
         }
@@ -41,18 +44,28 @@ void postbag__finish(struct stmt *s)
         return;
     /* a step's error comes again here; it is already recorded */
     (void)sqlite3_reset(s->handle);
-    (void)sqlite3_clear_bindings(s->handle);
+    if (s->has_bindings)
+        (void)sqlite3_clear_bindings(s->handle);
     c = &s->db->cache;
     if (c->count == DB_CACHED_STATEMENTS)
         (void)sqlite3_finalize(cache_remove(c, 0));
-    c->idle[c->count++] = s->handle;
+    c->idle[c->count++] = (struct db_idle){s->handle, s->address};
     s->handle = NULL;
+}
+
+int postbag__precompile(struct db *db, const char *sql)
+{
+    struct stmt s;
+    int err = postbag__stmt_open(db, &s, sql);
+
+    postbag__finish(&s);
+    return err;
 }
 
 void postbag__stmt_cache_clear(struct db *db)
 {
     while (db->cache.count > 0)
-        (void)sqlite3_finalize(db->cache.idle[--db->cache.count]);
+        (void)sqlite3_finalize(db->cache.idle[--db->cache.count].handle);
 }
 
 /* ---- rows ---- */
@@ -105,8 +118,11 @@ int postbag__col_is(struct stmt *s, int col, const char *types)
         [SQLITE_TEXT] = 't',
         [SQLITE_BLOB] = 'b',
         [SQLITE_NULL] = 'n'};
+    char letter = letters[sqlite3_column_type(s->handle, col)];
 
-    return strchr(types, letters[sqlite3_column_type(s->handle, col)]) != NULL;
+    while (*types != '\0' && *types != letter)
+        types++;
+    return *types != '\0';
 }
 
 const char *postbag__col_text(struct stmt *s, int col)

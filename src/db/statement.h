@@ -4,9 +4,9 @@
  * starts statements.
  *
  * The cache holds only idle statements, reset and without bindings, and finds
- * them by their text.  A running statement is not in it, so the same text can
- * run twice at a time.  When the cache is full, the statement that was used
- * longest ago is freed.
+ * them by their text and its address.  A running statement is not in it, so the
+ * same text can run twice at a time.  When the cache is full, the statement that
+ * was used longest ago is freed.
  */
 #ifndef POSTBAG_SRC_DB_STATEMENT_H
 #define POSTBAG_SRC_DB_STATEMENT_H
@@ -17,6 +17,8 @@
 struct stmt {
     struct db *db;
     struct sqlite3_stmt *handle;
+    uintptr_t address; /* of its text */
+    int has_bindings;
 };
 
 /* Steps to the next row: 1, 0 at the end, or an error. */
@@ -47,6 +49,8 @@ POSTBAG_CHECK int postbag__exec_all(
     struct db *db, const char *const *sql, size_t count);
 #define POSTBAG__EXEC_ALL(db, list) \
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
+/* Puts a statement into the cache before its first use. */
+POSTBAG_CHECK int postbag__precompile(struct db *db, const char *sql);
 /* Compiles a statement anew, without running it.  For callers that take an error
  * of the statement for a damaged row, and must rule out the other causes. */
 POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);

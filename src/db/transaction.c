@@ -8,7 +8,7 @@
 #include "db/failed_commit.h"
 #include "db/fault.h"
 #include "db/guard.h"
-#include "db/statement.h"
+#include "db/query.h"
 
 int postbag__begin(struct db *db, enum db_sync sync)
 {
@@ -21,7 +21,7 @@ int postbag__begin(struct db *db, enum db_sync sync)
             return err;
         db->sync = sync;
     }
-    err = postbag__exec(db, "BEGIN IMMEDIATE");
+    err = SQL_RUN(db, "BEGIN IMMEDIATE");
     if (err == POSTBAG_OK)
         postbag__guard_note_write_lock(db);
     return err;
@@ -54,7 +54,7 @@ int postbag__commit(struct db *db)
     int err = postbag__guard_check(db);
 
     if (err == POSTBAG_OK)
-        err = commit_error(db, postbag__exec(db, "COMMIT"));
+        err = commit_error(db, SQL_RUN(db, "COMMIT"));
     db->commits++;
     if (err != POSTBAG_OK)
         postbag__rollback(db);

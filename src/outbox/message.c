@@ -13,17 +13,18 @@ enum { STRING_MAX = 65535 }; /* MQTT 5, 1.5.4 */
 static int check_text(
     const char *field, const char *text, struct postbag_fault *why)
 {
-    size_t len = text == NULL ? 0 : strlen(text);
+    size_t len = strlen(text);
 
     if (len > STRING_MAX)
         return postbag__fail(why, POSTBAG_EINVAL,
             "%s has %zu bytes, MQTT allows 65535", field, len);
-    if (text != NULL && !postbag__utf8_is_valid(text, len))
+    if (postbag_is_mqtt_text(text, len))
+        return POSTBAG_OK;
+    if (!postbag__utf8_is_valid(text, len))
         return postbag__fail(
             why, POSTBAG_EINVAL, "%s is not well-formed UTF-8", field);
     /* JSON may have line ends between its tokens */
-    if (text != NULL && strcmp(field, "headers") != 0 &&
-        !postbag_is_mqtt_text(text, len))
+    if (strcmp(field, "headers") != 0)
         return postbag__fail(
             why, POSTBAG_EINVAL, "%s has a control character", field);
     return POSTBAG_OK;
@@ -54,7 +55,9 @@ static int check_texts(
     };
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        int err = check_text(all[i].field, all[i].text, why);
+        int err = all[i].text == NULL
+                      ? POSTBAG_OK
+                      : check_text(all[i].field, all[i].text, why);
 
         if (err != POSTBAG_OK)
             return err;

@@ -19,6 +19,12 @@
 
 enum { BEGIN_TIMEOUT_MS = 5000, FIND_ROWS = 10000 };
 
+static const char insert_sql[] =
+    "INSERT INTO main.outbox(id, topic, payload, key, key_version, type,"
+    " content_type, headers, priority, retain, dest, ttl_ms, coalesce,"
+    " created_ms, boot, mono_ms) VALUES"
+    " (?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16)";
+
 /* ---- open and close ---- */
 
 static int set_up(struct postbag_writer *w)
@@ -31,9 +37,10 @@ static int set_up(struct postbag_writer *w)
     if (w->lacks_padding < 0)
         return w->lacks_padding;
     err = postbag__rollback_prepare(&w->db);
-    if (err == POSTBAG_OK) /* a missing table should not wait for a put */
-        err = postbag__check_compiles(
-            &w->db, "INSERT INTO main.outbox(topic, payload) VALUES ('', '')");
+    /* the first put should neither wait for the triggers to compile, nor be the
+       first to notice a missing table */
+    if (err == POSTBAG_OK)
+        err = postbag__precompile(&w->db, insert_sql);
     if (err == POSTBAG_OK)
         err = postbag__gauge_init(&w->gauge, &w->db, w->port);
     return err;
@@ -260,12 +267,8 @@ static int insert(struct postbag_writer *w, const struct postbag_message *m,
     int64_t wall_ms = port->wall_ms(port->ctx);
     int64_t mono_ms = port->mono_us(port->ctx) / 1000;
 
-    return SQL_RUN(&w->db,
-        "INSERT INTO main.outbox(id, topic, payload, key, key_version, type,"
-        " content_type, headers, priority, retain, dest, ttl_ms, coalesce,"
-        " created_ms, boot, mono_ms) VALUES"
-        " (?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16)",
-        SQL_BLOB(id->b, sizeof(id->b)), SQL_TEXT(m->topic),
+    return SQL_RUN(&w->db, insert_sql, SQL_BLOB(id->b, sizeof(id->b)),
+        SQL_TEXT(m->topic),
         SQL_TEXT_OR_BLOB(m->is_text, m->payload, m->payload_len),
         SQL_TEXT(m->key), SQL_INT_IF(m->key_version != 0, m->key_version),
         SQL_TEXT(m->type), SQL_TEXT(m->content_type), SQL_TEXT(m->headers),

@@ -6,6 +6,7 @@
 void postbag__marks_restore(
     struct crash_marks *m, int which, int64_t upto, int64_t seq, int crashes)
 {
+    m->is_in_use = 1;
     m->marks[which] = (struct crash_mark){
         .upto = upto, .seq = seq, .crashes = crashes, .is_open = 1};
 }
@@ -49,6 +50,7 @@ void postbag__marks_note_send(
         crashes = CRASHES_ISOLATE;
     if (crashes < CRASHES_ISOLATE && !is_first)
         return;
+    m->is_in_use = 1;
     mark->seq = seq;
     mark->crashes = crashes + counts;
     mark->is_flying = counts;

@@ -40,6 +40,7 @@ struct crash_marks {
     struct crash_mark marks[MARKS];
     uint32_t left;    /* rows still to be sent one at a time */
     int is_for_held;  /* a held row is the reason for that */
+    int is_in_use;    /* else all marks are empty */
     int did_isolate;  /* this process began with single sends */
     int syncs_cursor; /* those have not ended, so each result is synced */
 };

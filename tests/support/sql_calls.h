@@ -29,7 +29,13 @@ int __wrap_postbag__db_end(struct db *db, int err);
  * fault of db.  caller: where in the code it is made. */
 static int sql_call(struct db *db, const char *sql, const void *caller);
 
-#define SQL_CALL(db, sql) sql_call((db), (sql), __builtin_return_address(0))
+/* BEGIN and COMMIT count once, with their real caller. */
+static _Thread_local int is_counted;
+
+#define SQL_CALL(db, sql) \
+    (is_counted ? POSTBAG_OK \
+                : sql_call((db), (sql), __builtin_return_address(0)))
+#define COUNTED(call) (is_counted = 1, err = (call), is_counted = 0, err)
 
 int __wrap_postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
@@ -48,15 +54,9 @@ int __wrap_postbag__row(struct stmt *s)
     return err == POSTBAG_OK ? __real_postbag__row(s) : err;
 }
 
-/* The wrappers below have counted these, with their real caller. */
-static int is_transaction_call(const char *sql)
-{
-    return strcmp(sql, "BEGIN IMMEDIATE") == 0 || strcmp(sql, "COMMIT") == 0;
-}
-
 int __wrap_postbag__exec(struct db *db, const char *sql)
 {
-    int err = is_transaction_call(sql) ? POSTBAG_OK : SQL_CALL(db, sql);
+    int err = SQL_CALL(db, sql);
 
     return err == POSTBAG_OK ? __real_postbag__exec(db, sql) : err;
 }
@@ -65,7 +65,7 @@ int __wrap_postbag__begin(struct db *db, enum db_sync sync)
 {
     int err = SQL_CALL(db, "BEGIN");
 
-    return err == POSTBAG_OK ? __real_postbag__begin(db, sync) : err;
+    return err == POSTBAG_OK ? COUNTED(__real_postbag__begin(db, sync)) : err;
 }
 
 int __wrap_postbag__commit(struct db *db)
@@ -73,15 +73,16 @@ int __wrap_postbag__commit(struct db *db)
     int err = SQL_CALL(db, "COMMIT");
 
     if (err == POSTBAG_OK)
-        return __real_postbag__commit(db);
+        return COUNTED(__real_postbag__commit(db));
     postbag__rollback(db);
     return err;
 }
 
 int __wrap_postbag__db_end(struct db *db, int err)
 {
-    return __real_postbag__db_end(
-        db, err == POSTBAG_OK ? SQL_CALL(db, "COMMIT") : err);
+    if (err == POSTBAG_OK)
+        err = SQL_CALL(db, "COMMIT");
+    return COUNTED(__real_postbag__db_end(db, err));
 }
 
 #endif

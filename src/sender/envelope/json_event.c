@@ -426,7 +426,7 @@ int postbag__json_event_build(const struct json_event *j, const struct row *row,
 {
     char expiry[RFC3339_SIZE];
     const char *headers;
-    struct data data;
+    struct data data = {0};
     struct stmt s;
     int err = rename_headers(j, row->headers, &headers);
 

@@ -85,9 +85,9 @@ int postbag__retry_check_entry(struct retry *r, int lane, struct entry *e)
                      ? keep_key_order(r, lane, e)
                      : ATTEMPT_PROCEED;
 
-    return result == ATTEMPT_PROCEED
-               ? postbag__poison_check(&r->poison, lane, e)
-               : result;
+    if (result != ATTEMPT_PROCEED || !r->cursor->marks.is_in_use)
+        return result;
+    return postbag__poison_check(&r->poison, lane, e);
 }
 
 /* Returns 0 if the row must be parked by itself instead. */
@@ -104,8 +104,7 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     const struct row *row, int *may_batch)
 {
     const struct crash_marks *marks = &r->cursor->marks;
-    const struct evidence against = {
-        .crashes = postbag__marks_crashes(marks, lane, e->seq)};
+    struct evidence against = {0};
     enum admission admission = MAY_SEND;
     char error[HELD_ERROR_MAX + 1];
 
@@ -122,6 +121,9 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
+    if (!marks->is_in_use)
+        return ATTEMPT_PROCEED;
+    against.crashes = postbag__marks_crashes(marks, lane, e->seq);
     return postbag__poison_mark(&r->poison, lane, e->seq, &against);
 }
 
