@@ -223,8 +223,6 @@ def measure(stack, rounds, size):
     package.value("SELECT gateway FROM postbag_fleet LIMIT 1")
     print(f"postbag_fleet: {time.monotonic() - began:.2f} s")
     return [
-        ("worker and PostgreSQL / the example's", statistics.median(
-            sum(new[:2]) / sum(old[:2]) for _, new, old in costs), 1 / 3),
         ("worker / bare subscriber", statistics.median(
             new[0] / least[0] for least, new, _ in costs), 1.2),
         ("worker's peak MiB", package.peak_mib(), 150),

@@ -67,6 +67,18 @@ class Short(workers.Case):
             max(map(int, re.findall(r"inflight=(\d+)", mock.log()))), 10)
         self.assertEqual(len(re.findall(r" 0x02=\d\d\b", mock.log())), 16)
 
+    def test_send_gives_a_gateway_the_version_and_the_headers(self):
+        self.worker(url="backend.db")
+        self.relay("a", self.mosquitto.uri(), []).wait_err("subscribed")
+        send = "send", "a", "echo", "--id=1", "--header=correlationid=a=b"
+        self.call(*send, "--key-version=7", "--wait")
+        self.assertEqual(self.rows(1, "SELECT attributes->>'correlationid'"
+                                   " FROM postbag_message"), [("a=b",)])
+        self.assertEqual(self.call("a.db", "SELECT key_version FROM inbox",
+                                   program=["sqlite3"]), "7\n")
+        self.assertIn("different", self.call(*send, "--key-version=8", code=1))
+        self.assertIn("reserved", self.call(*send, "--header=id=2", code=1))
+
 
 class Long(workers.Case):
     def test_consumers_and_an_observer_each_get_every_message(self):
