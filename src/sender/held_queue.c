@@ -196,8 +196,8 @@ int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
         .state = is_dead               ? "dead"
                  : kind == HOLD_BEHIND ? "behind"
                                        : "retry",
-        .attempts = error != NULL && !is_suspect,
-        .due = kind == HOLD_RETRY || kind == HOLD_PARKED ? &due : NULL,
+        .attempts = error != NULL && !is_suspect && kind != HOLD_UNSENT,
+        .due = kind == HOLD_DUE || kind == HOLD_BEHIND ? NULL : &due,
         .error = error,
         .deaths = postbag__marks_crashes(&h->cursor->marks, lane, e->seq),
         .is_outdated = e->is_outdated,

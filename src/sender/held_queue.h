@@ -65,6 +65,7 @@ enum hold_kind {
     HOLD_DUE,    /* at once */
     HOLD_RETRY,  /* after a backoff */
     HOLD_PARKED, /* until a probe succeeds */
+    HOLD_UNSENT, /* parked without having been sent */
     HOLD_BEHIND, /* an older row of its key */
     HOLD_DEAD,
     HOLD_DEAD_FOR_NOW /* dead_requeue_s applies */

@@ -116,13 +116,20 @@ void postbag__probe_note_hang_up(struct probe *p, const struct slot *slot)
     postbag__topics_block(&p->topics, slot->topic);
     log_blocked(p, blocked);
     postbag__probe_note_waiting(p, slot->lane);
-    for (int i = 0; i < POSTBAG__LANES; i++) {
+    p->has_hung_up = 1;
+}
+
+void postbag__probe_link_up(struct probe *p)
+{
+    for (int i = 0; p->has_hung_up && i < POSTBAG__LANES; i++) {
         struct probe_round *r = &p->rounds[i];
 
         r->number = (uint32_t)greater(r->number, HANG_UP_ROUND);
+        r->probes = 2 * ROUND_PROBES;
         if (r->due_ms != INT64_MAX)
             schedule(p, r);
     }
+    p->has_hung_up = 0;
 }
 
 void postbag__probe_sweep(struct probe *p)

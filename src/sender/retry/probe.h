@@ -38,6 +38,7 @@ struct probe {
     uint32_t changes; /* lets others notice that topics were unblocked */
     int reason;       /* of the last refusal */
     int is_refusing;  /* no waiting row was accepted since the last refusal */
+    int has_hung_up;  /* the last connection ended over a refusal */
     int64_t end_ms;   /* all is forgotten then, if nothing is held */
 };
 
@@ -51,6 +52,8 @@ int postbag__probe_note_refusal(
     struct probe *p, const struct slot *slot, int reason, int is_new);
 /* Each refusal of this topic costs a connection: block it, and probe rarely. */
 void postbag__probe_note_hang_up(struct probe *p, const struct slot *slot);
+/* After such a hang-up, other topics have the connection for one backoff. */
+void postbag__probe_link_up(struct probe *p);
 void postbag__probe_note_puback(struct probe *p, const struct slot *slot);
 /* A row of the lane waits for a probe. */
 void postbag__probe_note_waiting(struct probe *p, int lane);

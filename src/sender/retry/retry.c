@@ -115,7 +115,8 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return ATTEMPT_SKIPPED;
     if (admission == MUST_WAIT) {
         postbag__describe_refusal(error, r->probe.reason, "");
-        return hold_now(r, lane, e, HOLD_PARKED, error);
+        return hold_now(
+            r, lane, e, e->was_refused ? HOLD_PARKED : HOLD_UNSENT, error);
     }
     /* a batch has more rows than the window that is isolated after crashes */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
@@ -401,6 +402,7 @@ int64_t postbag__retry_deadline(
 void postbag__retry_link_up(struct retry *r)
 {
     postbag__poison_link_up(&r->poison);
+    postbag__probe_link_up(&r->probe);
 }
 
 int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)

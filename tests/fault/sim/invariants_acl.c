@@ -56,43 +56,33 @@ static int waits(const struct world *w, const struct message *m)
            (m->is_stored && m->seq > w->seen.lanes[m->lane].acked);
 }
 
-/* A known limit: the probes of a round leave together, so one that ends the
- * connection takes the later ones with it.  A parked message then leaves only
- * if a round happens to start at it. */
-static int may_wait(const struct world *w, const struct message *m)
-{
-    return acl_denies(w, m) ||
-           (m->state != 0 && m->is_parked && w->acl.manner != ACL_REFUSES);
-}
-
 static int waits_behind_denied(const struct world *w, const struct message *m)
 {
     for (int i = 0; m->key != 0 && i < w->book.message_count; i++) {
         const struct message *older = &w->book.messages[i];
 
         if (older->key == m->key && older->lane == m->lane &&
-            older->seq < m->seq && waits(w, older) && may_wait(w, older))
+            older->seq < m->seq && waits(w, older) && acl_denies(w, older))
             return 1;
     }
     return 0;
 }
 
-/* A known limit: if many topics are denied, and each denial costs a
- * connection, their probes can take every connection for hours. */
-static int are_probes_too_dear(const struct world *w)
+/* A known limit: if each message has a topic of its own, and each denial costs
+ * a connection, then each denied message costs one. */
+static int are_denials_too_dear(const struct world *w)
 {
-    return (w->p.topics == 0 || w->p.topics > 4) &&
-           w->acl.manner != ACL_REFUSES;
+    return w->p.topics == 0 && w->acl.manner != ACL_REFUSES;
 }
 
 int A3_allowed_one_that_waits(const struct world *w)
 {
-    if (!has_default_limits(w) || are_probes_too_dear(w))
+    if (!has_default_limits(w) || are_denials_too_dear(w))
         return -1;
     for (int i = 0; i < w->book.message_count; i++) {
         const struct message *m = &w->book.messages[i];
 
-        if (m->acked == 0 && waits(w, m) && !may_wait(w, m) &&
+        if (m->acked == 0 && waits(w, m) && !acl_denies(w, m) &&
             !waits_behind_denied(w, m))
             return i;
     }
