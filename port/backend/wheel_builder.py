@@ -27,7 +27,9 @@ def metadata() -> bytes:
         *(f"Requires-Dist: {need}" for need in PROJECT["dependencies"]),
         *(f"Provides-Extra: {extra}" for extra in extras),
         *(f'Requires-Dist: {need}; extra == "{extra}"'
-          for extra in extras for need in extras[extra]))
+          for extra in extras for need in extras[extra]),
+        "Description-Content-Type: text/markdown", "",
+        Path("README.md").read_text("utf-8"))
 
 
 def record(name: str, data: bytes) -> str:
@@ -37,8 +39,19 @@ def record(name: str, data: bytes) -> str:
 
 def build_wheel(wheel_directory: str, config_settings: object = None,
                 metadata_directory: str | None = None) -> str:
+    return write_wheel(wheel_directory,
+                       {name: Path(name).read_bytes() for name in SOURCES})
+
+
+def build_editable(wheel_directory: str, config_settings: object = None,
+                   metadata_directory: str | None = None) -> str:
+    return write_wheel(wheel_directory,
+                       {"postbag_backend.pth": lines(str(Path.cwd()))})
+
+
+def write_wheel(wheel_directory: str, files: dict[str, bytes]) -> str:
     info = f"{NAME}.dist-info"
-    files = {name: Path(name).read_bytes() for name in SOURCES}
+    files[f"{info}/LICENSE"] = Path("LICENSE").read_bytes()
     files[f"{info}/METADATA"] = metadata()
     files[f"{info}/WHEEL"] = lines(
         "Wheel-Version: 1.0", "Generator: postbag", "Root-Is-Purelib: true",
@@ -59,7 +72,8 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
     path = Path(sdist_directory, f"{NAME}.tar.gz")
     with tarfile.open(path, "w:gz") as sdist:
-        for name in (*SOURCES, "wheel_builder.py", "pyproject.toml"):
+        for name in (*SOURCES, "wheel_builder.py", "pyproject.toml",
+                     "README.md", "LICENSE"):
             sdist.add(name, f"{NAME}/{name}")
         entry = tarfile.TarInfo(f"{NAME}/PKG-INFO")
         entry.size = len(metadata())

@@ -20,7 +20,7 @@ declare -A program=(
     [abigail-tools]=abidiff [postgresql]=psql [nodejs]=node [golang-go]=go
     [devscripts]=checkbashisms [tinyproxy-bin]=tinyproxy [opensc]=pkcs11-tool
     [softhsm2]=softhsm2-util [tpm2-tools]=tpm2_getcap [debhelper]=dh
-    [dh-python]=dh_python3
+    [dh-python]=dh_python3 [chromium-driver]=chromedriver
     [build-essential]=dpkg-buildpackage [systemd-container]=systemd-nspawn
     [qemu-system-x86]=qemu-system-x86_64 [qemu-user-static]=qemu-arm-static
     [lua-check]=luacheck [f2fs-tools]=mkfs.f2fs [llvm-14]=llvm-cov-14)

@@ -95,25 +95,52 @@ CREATE TABLE postbag_gap(
   first_missing bigint NOT NULL,
   lost boolean NOT NULL);
 
--- As postbag_fleet, with the problems from the tables above.
-CREATE VIEW postbag_status AS
-WITH more AS (
-  SELECT gateway, count(*) FILTER (WHERE kind = 'dead') AS dead,
+-- As postbag_fleet, with the problems from the tables above. It neither groups
+-- nor sorts the gateways, which makes it several times faster.
+CREATE VIEW postbag_judged AS
+WITH counts AS (
+  SELECT gateway, count(*) FILTER (WHERE kind = 'waiting') AS waiting,
+    count(*) FILTER (WHERE kind = 'unknown') AS unknown,
+    count(*) FILTER (WHERE kind = 'dead') AS dead,
     count(*) FILTER (WHERE kind = 'postponed') AS postponed,
     count(*) FILTER (WHERE kind = 'lost') AS lost
   FROM (
-    SELECT gateway, 'dead' AS kind FROM postbag_consumer_dead UNION ALL
-    SELECT gateway, 'postponed' FROM postbag_postponed UNION ALL
-    SELECT gateway, 'lost' FROM postbag_gap WHERE lost) AS things
-  GROUP BY gateway)
-SELECT f.gateway,
-  CASE WHEN severity = 0 AND more.gateway IS NOT NULL THEN 1
-    ELSE severity END AS severity,
-  online, contact_ms, backlog, waiting_commands, unknown_commands,
-  dead_letters + coalesce(dead, 0) AS dead_letters, trim(problems ||
-    CASE WHEN dead > 0 AND dead_letters = 0 THEN ' dead_letters' ELSE '' END ||
-    CASE WHEN postponed > 0 THEN ' postponed' ELSE '' END ||
-    CASE WHEN lost > 0 THEN ' lost_confirmed' ELSE '' END) AS problems, health
-FROM postbag_fleet AS f LEFT JOIN more ON more.gateway = f.gateway
-ORDER BY 2 DESC, online, coalesce(backlog, 0) DESC, waiting_commands DESC,
-  coalesce(contact_ms, 0), f.gateway;
+    SELECT gateway, state AS kind FROM postbag_command WHERE state = 'waiting'
+    UNION ALL SELECT gateway, state FROM postbag_command WHERE state = 'unknown'
+    UNION ALL SELECT gateway, 'dead' FROM postbag_dead
+    UNION ALL SELECT gateway, 'dead' FROM postbag_consumer_dead
+    UNION ALL SELECT gateway, 'postponed' FROM postbag_postponed
+    UNION ALL SELECT gateway, 'lost' FROM postbag_gap WHERE lost) AS things
+  GROUP BY gateway),
+facts AS (
+  SELECT name AS gateway, online, contact_ms, backlog, health, critical,
+    problems, unprotected_ms > {now} - 86400000 AS unprotected,
+    shared AND message_ms > coalesce(asked_ms, 0) + 86400000 AS no_receipts,
+    waiting, unknown, dead, postponed, lost
+  FROM postbag_presence LEFT JOIN counts ON gateway = name
+  UNION ALL
+  SELECT gateway, false, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+    waiting, unknown, dead, postponed, lost
+  FROM counts
+  WHERE NOT EXISTS (SELECT 1 FROM postbag_gateway WHERE name = gateway))
+SELECT gateway,
+  CASE WHEN critical THEN 2
+    WHEN NOT online OR dead + unknown + postponed + lost > 0 OR no_receipts
+      OR unprotected OR problems <> '' THEN 1 ELSE 0 END AS severity,
+  online, contact_ms, backlog, coalesce(waiting, 0) AS waiting_commands,
+  coalesce(unknown, 0) AS unknown_commands, coalesce(dead, 0) AS dead_letters,
+  trim(
+    CASE WHEN online THEN '' ELSE 'away ' END ||
+    CASE WHEN dead > 0 THEN 'dead_letters ' ELSE '' END ||
+    CASE WHEN unknown > 0 THEN 'unknown_commands ' ELSE '' END ||
+    CASE WHEN no_receipts THEN 'no_receipts ' ELSE '' END ||
+    CASE WHEN unprotected THEN 'unprotected ' ELSE '' END ||
+    CASE WHEN postponed > 0 THEN 'postponed ' ELSE '' END ||
+    CASE WHEN lost > 0 THEN 'lost_confirmed ' ELSE '' END ||
+    coalesce(problems, '')) AS problems, health
+FROM facts;
+
+CREATE VIEW postbag_status AS
+SELECT * FROM postbag_judged
+ORDER BY severity DESC, online, coalesce(backlog, 0) DESC,
+  waiting_commands DESC, coalesce(contact_ms, 0), gateway;

@@ -2,8 +2,10 @@
 """The syntax and help of the command line."""
 import os
 import re
-from argparse import ArgumentParser, Namespace
+import sys
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
 
+from . import __version__, environment, logs
 from .model import DEFAULT_CONSUMER
 
 UNITS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
@@ -15,6 +17,13 @@ def duration(text: str) -> float:
     if not parts or float(parts[1]) == 0:
         raise ValueError(text)
     return float(parts[1]) * UNITS[parts[2]]
+
+
+def retention(text: str) -> float:
+    """It needs a unit, so that 30 cannot delete what 30d was meant to keep."""
+    if not text[-1:].isalpha():
+        raise ArgumentTypeError(f"{text!r} needs a unit, as in 30d")
+    return duration(text)
 
 
 def count(text: str) -> int:
@@ -50,6 +59,10 @@ def address(text: str) -> tuple[str, int]:
     host, _, port = text.rpartition(":")
     if not 0 < int(port) < 65536:
         raise ValueError(text)
+    if host.startswith("[") and host.endswith("]"):
+        host = host[1:-1]
+    elif ":" in host:
+        raise ValueError(text)
     return host or "127.0.0.1", int(port)
 
 
@@ -57,6 +70,8 @@ def parse() -> Namespace:
     parser = ArgumentParser(
         prog="postbag-backend", description="Receive each message of Postbag"
         " gateways once, and send them commands.")
+    parser.add_argument("--version", action="version",
+                        version=f"%(prog)s {__version__}")
     verbs = parser.add_subparsers(dest="verb", required=True)
 
     def verb(name: str, summary: str) -> ArgumentParser:
@@ -97,6 +112,9 @@ def parse() -> Namespace:
 
 
 def _run(parser: ArgumentParser) -> None:
+    parser.epilog = ("Each option can come from the environment, as"
+                     " --keep-days from POSTBAG_BACKEND_KEEP_DAYS. The URL"
+                     " comes from POSTBAG_BACKEND_BROKER.")
     add = parser.add_argument
     add("broker", metavar="URL", help="mqtt://HOST[:PORT], or mqtts:// (TLS),"
         " ws:// or wss://; several of one cluster, separated by commas")
@@ -119,7 +137,20 @@ def _run(parser: ArgumentParser) -> None:
     add("--keep-days", type=count, default=90, metavar="N",
         help="remember an id for N days with new messages from its gateway"
         + DEFAULT)
-    add("-v", "--verbose", action="store_true", help="log handler tracebacks")
+
+    add = parser.add_argument_group("operation").add_argument
+    add("--listen", type=address, metavar="[HOST:]PORT", help="serve the"
+        " fleet page, /ready and /metrics, by default on 127.0.0.1")
+    add("--limit", type=count, default=1000, metavar="N",
+        help="name at most N gateways in /metrics, the worst first" + DEFAULT)
+    add("--keep-messages", type=retention, metavar="TIME",
+        help="delete stored messages after this time, such as 30d")
+    add("--keep-commands", type=retention, metavar="TIME",
+        help="delete commands this long after they are settled")
+    add("--log-level", choices=logs.LEVELS, default="info",
+        help="debug logs every traceback" + DEFAULT)
+    add("-v", "--verbose", action="store_true",
+        help="the same as --log-level debug")
 
     add = parser.add_argument_group("connection").add_argument
     add("--mqtt-version", choices=("5", "3.1.1"), default="5",
@@ -145,6 +176,8 @@ def _run(parser: ArgumentParser) -> None:
         help="within the gateways' reply_topics" + DEFAULT)
     add("--health", default="health", metavar="SUBTOPIC",
         help="the gateways' health_topic" + DEFAULT)
+    if sys.argv[1:2] == ["run"]:
+        environment.set_defaults(parser)
 
 
 def _send(parser: ArgumentParser) -> None:

@@ -11,19 +11,24 @@ import pkgutil
 import re
 import signal
 import sys
+import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
-from . import arguments, broker, consumers, dead, prune, report, schema
+from . import (arguments, broker, consumers, dead, logs, metrics, overview,
+               prune, report, schema)
 from .database import Database
 from .endpoint import Endpoint
 from .model import DEFAULT_CONSUMER, Error, Handler
+from .retention import Retention
 from .send import send
 from .sqlite import Sqlite
 from .topics import Topics
 from .watchdog import Watchdog
+from .web.server import serving
+from .web.site import MetricsSite, WorkerSite
 from .worker import Worker
 from .writer import Writer
 
@@ -35,7 +40,12 @@ log = logging.getLogger("postbag_backend")
 
 def main() -> int:
     args = arguments.parse()
-    logging.basicConfig(format="postbag-backend: %(message)s", level="INFO")
+    if args.verb == "run":
+        logs.for_worker("debug" if args.verbose else args.log_level)
+    else:
+        logs.for_command()
+    if os.getpid() == 1:  # as in a container, where SIGTERM has no default
+        signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     verbs = {"init": _init, "run": _run, "send": send, "status": _status,
              "metrics": _metrics, "dead": _dead, "forget": _forget,
              "retire": _retire}
@@ -89,7 +99,6 @@ def _retire(db: Database, args: Namespace) -> int:
 
 
 def _run(db: Database, args: Namespace) -> int:
-    log.setLevel("DEBUG" if args.verbose else "INFO")
     if args.name is not None and not re.fullmatch("[^/+#]+", args.name):
         raise Error("--name must not be empty, or contain /, + or #")
     ending = "" if args.consumer == DEFAULT_CONSUMER else f".{args.consumer}"
@@ -113,14 +122,17 @@ def _run(db: Database, args: Namespace) -> int:
     writer = Writer(db, topics, handler, shared, args.consumer,
                     observe=args.observe,
                     watchdog=Watchdog(args.handler_timeout))
+    retentions = [Retention(table, keep_s) for table, keep_s in (
+        ("postbag_message", args.keep_messages),
+        ("postbag_command", args.keep_commands)) if keep_s]
     worker = Worker(writer, begin, endpoints, subscription, args.resend_for,
-                    args.keep_days, args.max_command)
+                    args.keep_days, args.max_command, retentions)
     log.info("using %s", db.name)
     if args.resend_for >= GATEWAY_KEEPS_IDS_S:
         log.warning("a command can run twice unless the gateways'"
                     " inbox_keep_s (default 7d) exceeds --resend-for")
     if shared:
-        log.warning("WARNING: shared workers LOSE MESSAGES of gateways without"
+        log.warning("shared workers LOSE MESSAGES of gateways without"
                     " receipts, which `status` marks; otherwise use --alone")
     if not broker.CAN_DELAY_ACKS:
         log.info("paho-mqtt 1.6 needs a commit per message; 2 is faster")
@@ -128,6 +140,10 @@ def _run(db: Database, args: Namespace) -> int:
     with contextlib.ExitStack() as stack:
         if isinstance(db, Sqlite):
             stack.enter_context(_only_worker(args.db, ending))
+        if args.listen:
+            stack.enter_context(serving(args.listen, WorkerSite(
+                db, args.limit, args.consumer, worker.counters,
+                worker.is_ready)))
         worker.run()
     return 0
 
@@ -172,7 +188,7 @@ def _status(db: Database, args: Namespace) -> int:
     if args.workers:
         _show(args, consumers.WORKERS, consumers.workers(db)[:args.limit])
     else:
-        _show(args, report.FLEET, report.fleet(db, args.limit))
+        _show(args, overview.COLUMNS, report.fleet(db, args.limit))
     sys.stdout.flush()
     for problem in consumers.problems(db):
         log.warning("WARNING: %s", problem)
@@ -180,18 +196,21 @@ def _status(db: Database, args: Namespace) -> int:
 
 
 def _show(args: Namespace, columns: tuple[str, ...],
-          records: list[report.Record]) -> int:
+          records: list[overview.Record]) -> int:
     print(json.dumps(records) if args.output == "json"
           else report.table(columns, records))
     return 0
 
 
 def _metrics(db: Database, args: Namespace) -> int:
-    if args.listen:
-        report.serve_metrics(db, args.limit, args.listen)
-    else:
-        print(report.metrics(db, args.limit), end="")
-    return 0
+    if not args.listen:
+        print(metrics.of_database(db, args.limit), end="")
+        return 0
+    db.close()
+    # As in release 0.4.0, a scraper may use any host name.
+    with serving(args.listen, MetricsSite(db, args.limit), check_host=False):
+        while True:
+            time.sleep(60)
 
 
 def _dead(db: Database, args: Namespace) -> int:

@@ -41,12 +41,16 @@ def problems(db: Database) -> list[str]:
     found += [f"consumer {name} has no running worker, so gateways get no"
               " receipts and may be listed as away" for name in sorted(idle)]
     with db.transaction(write=False):
-        if records and db.run(
-                "SELECT 1 FROM postbag_worker"
-                " WHERE foreign_answer_ms > {now} - ?", FOREIGN_ANSWER_MS):
+        if records and has_rival(db):
             found.append("another back end, or a worker of release 0.4.0,"
                          " answers receipt questions")
     return found
+
+
+def has_rival(db: Database) -> bool:
+    return bool(db.run(
+        "SELECT 1 FROM postbag_worker WHERE foreign_answer_ms > {now} - ?",
+        FOREIGN_ANSWER_MS))
 
 
 def retire(db: Database, name: str) -> None:

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: MIT
 """What a worker has done since its start."""
 import time
+from bisect import bisect_left
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from .model import Message
+
+DELAY_BOUNDS_S = (0.1, 0.3, 1, 3, 10, 30, 60, 300, 900, 3600, 21600, 86400)
 
 
 @dataclass
@@ -18,7 +21,8 @@ class Counters:
     last_commit: float | None = None  # seconds since 1970
     # From put to commit, for the messages with a `time` in the past.
     delay_sum_s: float = 0
-    delay_count: int = 0
+    delays: list[int] = field(  # a count for each bound, and for the rest
+        default_factory=lambda: [0] * (len(DELAY_BOUNDS_S) + 1))
 
     def note_commit(self, applied: Iterable[Message]) -> None:
         now = self.last_commit = time.time()
@@ -30,4 +34,4 @@ class Counters:
                 continue
             if put.tzinfo and (delay := now - put.timestamp()) >= 0:
                 self.delay_sum_s += delay
-                self.delay_count += 1
+                self.delays[bisect_left(DELAY_BOUNDS_S, delay)] += 1

@@ -84,5 +84,10 @@ class Database(ABC):
     def interrupt(self) -> None:
         """From another thread, ends a statement that ignores signals."""
 
+    def peek(self, sql: str) -> Row:
+        """Outside a transaction, reads one row as cheaply as possible."""
+        with self.transaction(write=False):
+            return self.run(sql)[0]
+
     def now_ms(self) -> int:
         return int(self.run("SELECT {now}")[0][0])

@@ -43,6 +43,7 @@ class Intake:
     wait: Callable[[BaseException], None]  # before the database is tried again
     begin: application.Begin | None = None
     counters: Counters = field(default_factory=Counters)
+    _traced: set[type] = field(default_factory=set)
 
     def commit(self, arrivals: list[Arrival]) -> list[Publish]:
         """Returns the answers to publish, once every arrival is committed."""
@@ -63,12 +64,21 @@ class Intake:
             self._write(backlog.arrivals[:backlog.groups[0]], written)
         except BaseException as error:  # a handler can raise anything
             self.counters.errors += 1
-            log.debug("the transaction has failed", exc_info=error)
+            self._trace(error)
             self._recover(backlog, error, written.has_called)
             return []
         backlog.remove(written.count)
         self._count(written)
         return self.writer.answers(written)
+
+    def _trace(self, error: BaseException) -> None:
+        """The first traceback of each class of a handler's exceptions is a
+        warning."""
+        is_new = not (isinstance(error, Error | RetryLater | Overdue)
+                      or type(error) in self._traced)
+        self._traced.add(type(error))
+        log.log(logging.WARNING if is_new else logging.DEBUG,
+                "a transaction has failed", exc_info=error)
 
     def _write(self, group: list[Arrival], written: Written) -> None:
         writer = self.writer

@@ -93,14 +93,17 @@ class Postgresql(Database):
         self._types: dict[str, list[int]] = {}
         self._saved: Row = ()
 
-    @contextmanager
-    def transaction(self, write: bool = True) -> Iterator[None]:
+    def _connect(self) -> None:
         if not self._connected or self._db.closed:
             try:
                 self._db = psycopg.connect(autocommit=True, **self._options)
             except psycopg.Error as error:
                 raise Unavailable(f"PostgreSQL: {error}") from error
             self._connected = True
+
+    @contextmanager
+    def transaction(self, write: bool = True) -> Iterator[None]:
+        self._connect()
         try:
             with self.translate_errors(), self._db.transaction():
                 self._configure()
@@ -159,6 +162,15 @@ class Postgresql(Database):
         cursor = self._cursor().execute(
             sql.format_map(MACROS).replace("?", "%s"), values, prepare=False)
         return [] if cursor.rownumber is None else cursor.fetchall()
+
+    def peek(self, sql: str) -> Row:
+        """The statements of one query are one transaction."""
+        self._connect()
+        with self.translate_errors():
+            cursor = self._cursor().execute(
+                "SET LOCAL lock_timeout = 2000;" + sql, prepare=False)
+            cursor.nextset()
+            return cursor.fetchall()[0]
 
     def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
         try:

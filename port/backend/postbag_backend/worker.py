@@ -16,6 +16,7 @@ from .endpoint import Endpoint
 from .heartbeat import Heartbeat
 from .intake import Backlog, Intake
 from .model import Error, Publish
+from .retention import Retention
 from .writer import Writer
 
 # A group is committed at the first of these limits.
@@ -31,6 +32,17 @@ RETRY_S = 1
 LONGEST_RECONNECT_S = 30
 STABLE_S = 60  # a connection that lasts this long resets the delay
 LOG_AGAIN_S = 60
+READY_S = 20  # after the last periodic work
+# Whether there may be commands to send, messages to retry, and ids to prune.
+# Each `min` uses a partial index, whatever the statistics say.
+HAS_WORK = """SELECT
+  (SELECT min(gateway) FROM postbag_command WHERE state = 'waiting')
+    IS NOT NULL,
+  coalesce((SELECT min(number) FROM postbag_dead WHERE retry),
+    (SELECT min(number) FROM postbag_consumer_dead WHERE retry),
+    (SELECT min(number) FROM postbag_postponed)) IS NOT NULL,
+  (SELECT min(number) FROM postbag_gateway WHERE pruned_day < day)
+    IS NOT NULL"""
 log = logging.getLogger(__name__)
 
 
@@ -47,6 +59,7 @@ class Worker:
     resend_for_s: float
     keep_days: int
     max_command: int
+    retentions: list[Retention]
 
     def __post_init__(self) -> None:
         self.db, self._watchdog = self.writer.db, self.writer.watchdog
@@ -64,6 +77,7 @@ class Worker:
         self._failures = 0  # of connections, in a row
         self._blocked = False
         self._tidy_at = 0.0
+        self._ready_until = 0.0
         self._logged = "", 0.0
 
     def run(self) -> None:
@@ -77,6 +91,12 @@ class Worker:
             while not self._watchdog.stop_by:
                 self._try_broker()
         self.heartbeat.end(self.db)
+
+    def is_ready(self) -> bool:
+        """For any thread. Periodic work needs the broker and the database."""
+        return (time.monotonic() < self._ready_until
+                and not self.heartbeat.stalled()
+                and not self._watchdog.stop_by)
 
     def _prepare(self) -> None:
         while True:
@@ -239,18 +259,19 @@ class Worker:
         self._link.acknowledge(count)
 
     def _do_periodic_work(self) -> None:
-        consumer = self.writer.consumer
         self.heartbeat.resume()
         try:
             self.heartbeat.beat(self.db)
-            if not self.writer.observe and not self._link.has_unsent_commands:
-                self._link.send_commands(commands.take_due(
-                    self.db, self.writer.topics, self.resend_for_s,
-                    self.subscription.mqtt5, self._check_size))
-            with self._busy():
-                self._intake.retry(dead.to_retry(self.db, consumer), GROUP_S)
-                self._intake.retry(postponed.due(self.db, consumer), GROUP_S)
-            prune.step(self.db, self.keep_days)
+            has_commands, has_retries, has_old_ids = self.db.peek(HAS_WORK)
+            self._ready_until = time.monotonic() + READY_S
+            if has_commands:
+                self._send_commands()
+            if has_retries:
+                self._retry()
+            if has_old_ids:
+                prune.step(self.db, self.keep_days)
+            for retention in self.retentions:
+                retention.step(self.db)
             if time.monotonic() > self._tidy_at:
                 self._tidy_at = time.monotonic() + TIDY_S
                 prune.tidy(self.db)
@@ -259,8 +280,21 @@ class Worker:
         except Error as error:
             self.counters.errors += 1
             if isinstance(error, Unavailable):
+                self._ready_until = 0
                 self.writer.note_break()
             self._warn(error)
+
+    def _send_commands(self) -> None:
+        if not self.writer.observe and not self._link.has_unsent_commands:
+            self._link.send_commands(commands.take_due(
+                self.db, self.writer.topics, self.resend_for_s,
+                self.subscription.mqtt5, self._check_size))
+
+    def _retry(self) -> None:
+        consumer = self.writer.consumer
+        with self._busy():
+            self._intake.retry(dead.to_retry(self.db, consumer), GROUP_S)
+            self._intake.retry(postponed.due(self.db, consumer), GROUP_S)
 
     def _check_size(self, command: Publish) -> None:
         if not self._link.fits(command):

@@ -6,11 +6,12 @@ import logging
 import rig
 from postbag_backend import wire
 from postbag_backend.cli import open_database
+from postbag_backend.counters import Counters
 from postbag_backend.intake import Intake
 from postbag_backend.topics import Topics
-from postbag_backend.writer import Writer
 from postbag_backend.web.server import serving
-from postbag_backend.web.site import Site
+from postbag_backend.web.site import WorkerSite
+from postbag_backend.writer import Writer
 from samples import bare, health, message, question
 
 SECRET = b"4711-secret"
@@ -64,10 +65,11 @@ def ordinary(db):
     with db.transaction():
         db.run("UPDATE postbag_gateway SET contact_ms = contact_ms - CASE name"
                " WHEN 'meter-2210' THEN 11000000 ELSE number * 13000 END")
+        db.run("INSERT INTO postbag_consumer(name) VALUES ('default')")
         for host in "app-1", "app-2":
             db.run("INSERT INTO postbag_worker(id, consumer, host, version,"
-                   " started_ms, heartbeat_ms) VALUES (?, '', ?, '0.5.0',"
-                   " {now} - 300000000, {now})", host, host)
+                   " started_ms, heartbeat_ms) VALUES (?, 'default', ?,"
+                   " '0.5.0', {now} - 300000000, {now})", host, host)
 
 
 def odd(db):
@@ -81,8 +83,10 @@ def odd(db):
 
 
 @contextlib.contextmanager
-def served(place, host="127.0.0.1"):
+def served(place):
     """Yields the port."""
     port = rig.free_port()
-    with serving((host, port), Site(lambda: open_database(place, False))):
+    site = WorkerSite(open_database(place, False), 1000, "default", Counters(),
+                      lambda: True)
+    with serving(("127.0.0.1", port), site):
         yield port

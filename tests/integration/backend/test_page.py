@@ -75,9 +75,23 @@ class Contents:
             "meter-2305"])
         for query, names in (
                 ("show=away", ["meter-2210"]), ("q=+TANK", ["tank-0031"]),
-                ("show=dead", ["pump-0412", "tank-0031"]), ("q=%25", []),
+                ("show=dead_letters", ["pump-0412", "tank-0031"]),
+                ("q=%25", []),
                 ("q=refused", ["pump-0077"]), ("q=p_mp", []), ("q='", [])):
             self.assertEqual(self.names(f"/?{query}"), names)
+
+    def test_the_new_view_agrees_with_the_released_one(self):
+        crowd.add(self.db, 120)
+        scene.ordinary(self.db)
+        scene.command(self.db, "unheard", "reboot")
+        scene.command(self.db, "meter-1984", "reboot", "unknown")
+        self.sql("UPDATE postbag_gateway SET unprotected_ms = {now}"
+                 " WHERE name = 'gw-100050'")
+        self.sql("UPDATE postbag_gateway SET shared = true, message_ms = {now}"
+                 " WHERE name = 'gw-100051'")
+        with self.db.transaction(write=False):
+            self.assertEqual(self.db.run("SELECT * FROM postbag_status"),
+                             self.db.run("SELECT * FROM postbag_fleet"))
 
     def test_pages_list_each_gateway_once(self):
         crowd.add(self.db, 120)
@@ -109,8 +123,9 @@ class Contents:
                  " stalled_reason = 'disk full'")
         self.sql("UPDATE postbag_worker SET heartbeat_ms = 1"
                  " WHERE host = 'app-1'")
-        self.assertRegex(self.text("/"), "No worker is running.*"
-                         "app-2 stalled.*disk full.*app-1 dead")
+        for part in ("app-2 stalled", "disk full", "app-1 dead",
+                     "Consumer default has no running worker"):
+            self.assertIn(part, self.text("/"))
 
     def test_what_gateways_send_stays_text_and_payloads_stay_hidden(self):
         scene.odd(self.db)

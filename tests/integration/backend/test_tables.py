@@ -17,11 +17,13 @@ import backend
 import pages
 import rig
 from postbag_backend import (RetryLater, commands, consumers, dead, in_order,
-                             postponed, prune, report, schema, wire, writer)
+                             metrics, postponed, prune, report, schema, wire,
+                             writer)
 from postbag_backend.cli import open_database
 from postbag_backend.heartbeat import Heartbeat
 from postbag_backend.intake import Intake
 from postbag_backend.model import Error
+from postbag_backend.retention import Retention
 from postbag_backend.topics import Topics
 from postbag_backend.writer import Writer
 from samples import bare, event, health, message, question, reply
@@ -88,6 +90,27 @@ class Rules:
 
     def states(self):
         return self.sql("SELECT state FROM postbag_command ORDER BY number")
+
+    @mock.patch("postbag_backend.retention.STEP_ROWS", 2)
+    def test_retention_deletes_only_old_messages_and_settled_commands(self):
+        self.receive(*map(message, range(1, 8)))
+        self.sql("UPDATE postbag_message SET received_ms = 0"
+                 " WHERE id NOT IN ('id2', 'id7')")
+        for state in ("waiting", "waiting", "waiting", "answered", "unknown",
+                      "rejected"):
+            self.sql("INSERT INTO postbag_command(gateway, name, state,"
+                     " created_ms, settled_ms) VALUES ('a', 'n', ?, 0, 0)",
+                     state)
+        self.sql("UPDATE postbag_command SET settled_ms = {now}"
+                 " WHERE state = 'rejected'")
+        for table in "postbag_message", "postbag_command":
+            retention = Retention(table, DAY_S)
+            for _ in range(5):
+                retention.step(self.db)
+        self.receive(message(1))
+        self.assertCountEqual(self.sql("SELECT id FROM postbag_message"),
+                              ["id2", "id7"])
+        self.assertEqual(self.states(), ["waiting"] * 3 + ["rejected"])
 
     def test_duplicates_need_the_same_gateway_source_and_id(self):
         for _ in range(2):
@@ -272,7 +295,7 @@ class Rules:
                      r'waiting_commands{gateway="never\""} 1',
                      'problem{gateway="b",problem="no_receipts"} 1'):
             self.assertIn(f"\npostbag_backend_{line}\n",
-                          report.metrics(self.db, 9))
+                          metrics.of_database(self.db, 9))
 
     def test_a_receipt_waits_for_each_consumer(self):
         for name in "ab":
@@ -412,7 +435,7 @@ class Sqlite(Rules, unittest.TestCase):
         self.command("good")
         self.assertEqual([self.sent(), self.sent()], [["good"], []])
         self.assertEqual(self.count("command WHERE detail LIKE '%UTF-8%'"), 8)
-        self.assertIn(b"xe9", report.metrics(self.db, 9).encode())
+        self.assertIn(b"xe9", metrics.of_database(self.db, 9).encode())
 
     def new_database(self):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"

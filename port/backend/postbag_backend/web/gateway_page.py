@@ -4,7 +4,7 @@ from typing import Any
 
 from .. import control
 from ..database import Database
-from ..report import Record
+from ..overview import Record
 from . import queries
 from .layout import (badge, document, error_text, foreign, notice, section,
                      severity)
@@ -20,7 +20,7 @@ MEANINGS = {
     "unprotected": "It sends messages without an id, which can be applied"
     " twice.",
     "postponed": "A handler has asked to try some of its messages later.",
-    "lost_confirmed": "The database lacks messages that it has confirmed.",
+    "lost_confirmed": "The database may have lost messages that it confirmed.",
     "age": "A message has waited too long on the gateway.",
     "dead": "The gateway has given up on some messages.",
     "inbox": "The gateway has given up on some commands.",
@@ -39,12 +39,14 @@ TONES = {"answered": "ok", "unknown": "warning", "rejected": "critical"}
 
 def render(db: Database, query: Query) -> Response:
     name = query.get("name", "")
-    found = queries.gateway(db, name)
-    if not found:
-        return notice("No such gateway", foreign(name), 404)
-    row, now_ms = found[0], db.now_ms()
+    with db.transaction(write=False):
+        found = queries.gateway(db, name)
+        if not found:
+            return notice("No such gateway", foreign(name), 404)
+        row, now_ms = found[0], db.now_ms()
+        commands = queries.commands(db, name)
+        dead = queries.dead_letters(db, name)
     health = control.members((row["health"] or "").encode())
-    dead = queries.dead_letters(db, name)
     return document(
         name, now_ms,
         tag("h1", foreign(name or "(no name)"), severity(row["severity"])),
@@ -53,8 +55,7 @@ def render(db: Database, query: Query) -> Response:
                 f" {row['unknown_commands']:,} unknown",
                 ("Command", "State:state", "Id", "Created", "Expires",
                  "Settled", "Sends:number", "Detail:wide"),
-                [_command(each, now_ms)
-                 for each in queries.commands(db, name)],
+                [_command(each, now_ms) for each in commands],
                 "It has no open or recent commands."),
         section("Dead letters", f"the newest {len(dead)} of"
                 f" {row['dead_letters']:,}"

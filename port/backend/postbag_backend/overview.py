@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: MIT
+"""Reads the fleet's totals and its worst gateways."""
+from typing import Any
+
+from .database import Database
+
+Record = dict[str, Any]
+
+COLUMNS = ("gateway", "severity", "online", "contact_ms", "backlog",
+           "waiting_commands", "unknown_commands", "dead_letters", "problems")
+# Each total has a condition that selects its gateways, and an amount to sum.
+TOTALS = {
+    "gateways": ("true", "1"),
+    "critical": ("severity = 2", "1"),
+    "warning": ("severity = 1", "1"),
+    "away": ("NOT online", "1"),
+    "backlog": ("backlog > 0", "CAST(backlog AS double precision)"),
+    "waiting_commands": ("waiting_commands > 0", "waiting_commands"),
+    "dead_letters": ("dead_letters > 0", "dead_letters")}
+MATCHES = "lower(gateway || ' ' || problems) LIKE lower(?) ESCAPE '!'"
+WORST_FIRST = ("severity DESC, online, coalesce(backlog, 0) DESC,"
+               " waiting_commands DESC, coalesce(contact_ms, 0), gateway")
+
+
+def read(db: Database, limit: int, offset: int = 0, show: str = "gateways",
+         search: str = "") -> tuple[dict[str, int], list[Record]]:
+    """Returns the totals of all gateways, and the worst ones that match.
+
+    One statement reads both, so that the view is computed only once."""
+    sums = ", ".join(f"sum({amount}) FILTER (WHERE {condition})"
+                     for condition, amount in TOTALS.values())
+    pattern = "".join(f"!{char}" if char in "!%_" else char for char in search)
+    with db.transaction(write=False):
+        view = ("postbag_judged" if db.has_table("postbag_judged")
+                else "postbag_fleet")  # in a database of release 0.4.0
+        rows = db.run(f"""
+            WITH fleet AS MATERIALIZED (
+              SELECT {", ".join(COLUMNS)} FROM {view}),
+            matching AS (
+              SELECT * FROM fleet WHERE {TOTALS[show][0]}
+              AND (? OR {MATCHES}) ORDER BY {WORST_FIRST} LIMIT ? OFFSET ?)
+            SELECT * FROM (SELECT {sums} FROM fleet) AS totals
+            LEFT JOIN matching ON true ORDER BY {WORST_FIRST}""",
+                      not search, f"%{pattern}%", limit, offset)
+    found = (dict(zip(COLUMNS, row[len(TOTALS):])) for row in rows)
+    return ({name: int(total or 0) for name, total in zip(TOTALS, rows[0])},
+            [each | {"gateway": str(each["gateway"]),  # bytes in SQLite
+                     "online": bool(each["online"]),
+                     "problems": each["problems"].split()}
+             for each in found if each["gateway"] is not None])

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: MIT
+# Rules for the metrics of `postbag-backend run --listen`.  Scrape every worker
+# in a job named postbag-backend.  See port/backend/operations.md.
+groups:
+  - name: postbag-backend
+    rules:
+      - alert: PostbagBackendDown
+        expr: up{job="postbag-backend"} == 0 or absent(up{job="postbag-backend"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A worker does not answer
+
+      - alert: PostbagBackendStalled
+        expr: postbag_backend_worker_ready == 0 or postbag_backend_database_up == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A worker waits for the broker, the database or its handler
+
+      - alert: PostbagBackendNoWorker
+        expr: max without (instance, state) (postbag_backend_workers{state="running"}) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A consumer has no running worker, so receipts wait
+
+      - alert: PostbagBackendNotAlone
+        expr: max without (instance) (postbag_backend_foreign_answers) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Another back end answers receipts, so messages can be lost
+
+      - alert: PostbagBackendLostMessages
+        expr: max without (instance) (postbag_backend_fleet_lost_confirmed) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The database lacks messages that it has confirmed
+
+      - alert: PostbagBackendDeadLetters
+        expr: max without (instance) (postbag_backend_fleet_dead_letters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Some messages could not be applied
+
+      - alert: PostbagBackendCommandTooOld
+        expr: max without (instance) (postbag_backend_oldest_command_age_seconds) > 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A command has been waiting for more than an hour
+
+      - alert: PostbagBackendLate
+        expr: >-
+          histogram_quantile(0.5, sum without (instance)
+          (rate(postbag_backend_put_to_commit_seconds_bucket[10m]))) > 900
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Most messages are committed more than 15 minutes after their put
+
+      # Without a running worker, every gateway seems to be away.
+      - alert: PostbagGatewayDark
+        expr: >-
+          max without (instance) (postbag_backend_online) == 0
+          and on (job) postbag_backend_workers{state="running"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The gateway has been away for 15 minutes
+
+      - alert: PostbagGatewaysUnlisted
+        expr: >-
+          max without (instance) (postbag_backend_fleet_away
+          > (count without (gateway) (postbag_backend_online == 0)
+          or 0 * postbag_backend_fleet_away))
+          and on (job) postbag_backend_workers{state="running"} > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: More gateways are away than --limit lets the metrics name
+
+      - alert: PostbagGatewayCritical
+        expr: max without (instance) (postbag_backend_severity) == 2
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway reports a critical problem

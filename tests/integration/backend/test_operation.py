@@ -1,0 +1,261 @@
+# SPDX-License-Identifier: MIT
+"""What an operator uses: the probe, metrics, alerts, options, logs, retention,
+the unit and the wheel."""
+import contextlib
+import http.client
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+import tomllib
+import zipfile
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from unittest import mock
+
+import backend
+import pages
+import rig
+import workers
+from test_command import PROGRAM
+
+GUIDE = pages.read("port/backend/operations.md")
+DIST = backend.ROOT / "port/dist"
+RULES = DIST / "prometheus/postbag-backend.rules.yml"
+UNIT = DIST / "systemd/postbag-backend@.service"
+HANDLER = """
+def handle(db, message):
+    if message.payload.startswith(b"bad"):
+        raise ValueError(message.payload.decode())
+"""
+
+
+class Case(workers.Case):
+    def setUp(self):
+        super().setUp()
+        Path("app.py").write_text(HANDLER)
+        os.environ.pop("JOURNAL_STREAM", None)
+        self.port = rig.free_port()
+
+    def get(self, path, host="127.0.0.1"):
+        with contextlib.closing(http.client.HTTPConnection(
+                host, self.port, timeout=rig.WAIT_S)) as client, \
+                contextlib.suppress(ConnectionError):
+            client.request("GET", path)
+            response = client.getresponse()
+            return response.status, response.read().decode()
+        return None, ""
+
+    def wait_probe(self, status):
+        rig.wait_for(lambda: self.get("/ready")[0] == status,
+                     f"the probe returns {status}", interval=0.05)
+
+    def wait_metrics(self, *lines):
+        def scrape():
+            text = self.get("/metrics")[1]
+            return all(f"\npostbag_backend_{line}\n" in text
+                       for line in lines) and text
+        return rig.wait_for(scrape, str(lines), interval=0.1)
+
+    def need(self, program):
+        if not shutil.which(program):
+            self.skipTest(f"not installed: {program}")
+
+
+class Short(Case):
+    def test_metrics_page_and_log(self):
+        worker = self.worker(f"--listen={self.port}", "--alone",
+                             "--handler=app:handle")
+        self.wait_probe(200)
+        self.server.sql(
+            "INSERT INTO postbag_command(gateway, name, created_ms)"
+            " VALUES (E'dark\"\\\\\\n', 'n', 0)")
+        put = (datetime.now(UTC) - timedelta(seconds=100)).isoformat()
+        for payload in "good", "good", "bad\nforged", "bad 2":
+            self.publish(self.mosquitto, "gw/a/data", payload, *(
+                word for pair in (("id", repr(payload)), ("time", put))
+                for word in ("-D", "publish", "user-property", *pair)))
+        text = self.wait_metrics(
+            "worker_messages_total 1", "worker_duplicates_total 1",
+            "worker_dead_letters_total 2", "fleet_dead_letters 2",
+            'put_to_commit_seconds_bucket{le="60"} 0',
+            'put_to_commit_seconds_bucket{le="300"} 1',
+            'workers{consumer="default",state="running"} 1', "fleet_away 1",
+            r'online{gateway="dark\"\\\n"} 0', "worker_ready 1")
+        self.assertRegex(text, r"oldest_command_age_seconds \d{10}")
+        self.assertRegex(text, "worker_errors_total [1-9]")
+        self.assertIn("running", self.get("/")[1])
+        if shutil.which("promtool"):
+            subprocess.run(["promtool", "check", "metrics"], input=text,
+                           text=True, check=True)
+
+        names = set(re.findall(r"# TYPE postbag_backend_(\w+)", text))
+        self.assertEqual(names, {
+            name for row in pages.table(GUIDE, "Metric")
+            for name in pages.quoted(row[0])})
+        self.assertLessEqual(set(re.findall(
+            r"postbag_backend_(\w+?)(?:_bucket)?\b", RULES.read_text())),
+            names)
+        self.assertCountEqual(
+            re.findall(r"alert: (\w+)", RULES.read_text()),
+            re.findall(r"`(Postbag\w+)`", GUIDE))
+
+        self.assertEqual(worker.end(), 0)
+        self.assertEqual(worker.err().count("Traceback"), 1)
+        for line in worker.err().splitlines():
+            self.assertRegex(
+                line, r"^(\d{4}-\S+Z postbag-backend: (INFO|WARNING): |    )")
+
+    def test_the_guides_environment_file(self):
+        options = dict(re.findall(
+            "(.*?)=(.*)", *pages.blocks(GUIDE, "properties")))
+        Path("password").touch(0o600)
+        Path("password").write_text("secret\n")
+        options |= {
+            f"POSTBAG_BACKEND_{name}": value for name, value in dict(
+                BROKER=self.mosquitto.uri(), DB=self.url, HANDLER="",
+                PASSWORD_FILE="password", LISTEN=str(self.port), NAME="lost",
+                LOG_LEVEL="warning", OBSERVE="0", PORT="tcp://x").items()}
+        worker = self.keep(rig.Process(
+            self.folder, "worker", [*PROGRAM, "run", "--name=won"], options))
+        self.wait_probe(200)
+        self.assertRegex(self.mosquitto.err(), "as won .*u'backend'")
+        self.assertEqual(worker.err(), "")
+
+    def test_mistakes_are_named(self):
+        for name, value in (("ALONE", "maybe"), ("MQTT_VERSION", "4"),
+                            ("KEEP_MESSAGES", "30"), ("LISTEN", "::1")):
+            name = f"POSTBAG_BACKEND_{name}"
+            with mock.patch.dict(os.environ, {name: value}):
+                self.assertIn(f"error: {name}", self.call(
+                    "run", self.mosquitto.uri(), code=2))
+        self.assertIn("cannot listen", self.call(
+            "run", self.mosquitto.uri(), f"--listen={self.mosquitto.port}",
+            code=1))
+
+    def test_the_wheel_is_complete(self):
+        self.call("-c", f"import os; os.chdir({str(backend.PACKAGE)!r});"
+                  " import wheel_builder;"
+                  f" wheel_builder.build_wheel({self.folder!r})",
+                  program=["env", f"PYTHONPATH={backend.PACKAGE}",
+                           sys.executable, "-B"])
+        version = tomllib.loads(pages.read("port/backend/pyproject.toml"))[
+            "project"]["version"]
+        info = f"postbag_backend-{version}.dist-info"
+        with zipfile.ZipFile(*Path().glob("*.whl")) as wheel:
+            self.assertLessEqual(
+                {str(path) for path in Path("postbag_backend").rglob("*.*")
+                 if path.suffix != ".pyc"}, set(wheel.namelist()))
+            self.assertEqual(wheel.read(f"{info}/LICENSE").decode(),
+                             pages.read("LICENSE"))
+            self.assertIn(b"\n\n# postbag-backend\n",
+                          wheel.read(f"{info}/METADATA"))
+        self.assertEqual(self.call("--version"),
+                         f"postbag-backend {version}\n")
+
+    def test_rules(self):
+        self.need("promtool")
+        tests = RULES.with_suffix(".test.yml")
+        self.call("test", "rules", tests, program=["promtool"])
+        self.assertEqual(
+            set(re.findall(r"alert: (\w+)", RULES.read_text())),
+            set(re.findall(r"alertname: (\w+)", tests.read_text())))
+
+
+class Long(Case):
+    def test_the_probe_follows_the_database_and_the_broker(self):
+        self.worker(f"--listen={self.port}", "--alone")
+        self.wait_probe(200)
+        self.server.stop()
+        try:
+            self.wait_probe(503)
+            self.wait_metrics("database_up 0", "worker_ready 0")
+        finally:
+            self.server.start()
+        self.wait_probe(200)
+        self.mosquitto.kill()
+        self.wait_probe(503)
+        self.wait_metrics("database_up 1", "worker_ready 0")
+
+    def test_a_wrong_database_name_is_never_ready(self):
+        self.worker(f"--listen={self.port}", url=self.server.url("wrong"),
+                    until="does not exist")
+        self.assertEqual(self.get("/ready")[0], 503)
+
+    def test_retention_is_off_unless_set(self):
+        self.call("init", "--db", self.url)
+        self.server.sql(
+            "INSERT INTO postbag_command(gateway, name, state, created_ms,"
+            " settled_ms) VALUES ('a', 'n', 'answered', 0, 0)")
+        worker = self.worker("--alone", "--keep-messages=1s")
+        self.feed("x")
+        self.wait_count("postbag_message", 1)
+        rig.wait_for(lambda: self.count(
+            "postbag_message WHERE received_ms < date_part('epoch', now())"
+            " * 1000 - 1000"), "the message is old", interval=0.1)
+        self.assertEqual(worker.end(), 0)
+        worker = self.worker("--alone", "--keep-messages=1s")
+        rig.wait_for(lambda: not self.count("postbag_message"), "it is gone",
+                     interval=0.1)
+        self.assertEqual(self.count("postbag_command"), 1)
+        self.assertEqual(self.count("postbag_id"), 1)
+        self.assertEqual(worker.end(), 0)
+        self.worker("--alone", "--keep-commands=1d")
+        rig.wait_for(lambda: not self.count("postbag_command"), "it is gone",
+                     interval=0.1)
+
+    def test_an_idle_worker_sends_few_statements(self):
+        worker = self.worker(
+            "--alone", url=self.url + "&options=-clog_statement%3Dall")
+        before, began = len(self.server.output()), time.monotonic()
+        time.sleep(6)
+        statements = len(re.findall("LOG:|;", self.server.output()[before:]))
+        rate = statements / (time.monotonic() - began)
+        print(f"{rate:.0f} statements a second")
+        self.assertTrue(0 < rate < 15 and worker.is_running(), rate)
+
+    def test_metrics_listen_on_ipv6(self):
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            self.skipTest("no IPv6")
+        self.call("init")
+        self.start("metrics", f"--listen=[::1]:{self.port}", until="")
+        rig.wait_for(lambda: self.get("/any", "::1")[0] == 200, "it answers",
+                     10, 0.05)
+
+    def test_process_1_ends_at_sigterm(self):
+        unshare = ["unshare", "--map-root-user", "--pid", "--kill-child"]
+        if subprocess.run([*unshare, "true"], check=False).returncode:
+            self.skipTest("not permitted: unshare --pid")
+        self.call("init")
+        parent = self.keep(rig.Process(self.folder, "first", [
+            *unshare, *PROGRAM, "metrics", f"--listen={self.port}"]))
+        rig.wait_for(lambda: self.get("/")[0] == 200, "it answers")
+        os.kill(int(Path(f"/proc/{parent.pid}/task/{parent.pid}/children")
+                    .read_text()), signal.SIGTERM)
+        self.assertEqual(parent.popen.wait(10), 128 + signal.SIGTERM)
+
+    def test_an_editable_install(self):
+        self.call("-m", "venv", "--without-pip", "--system-site-packages",
+                  "venv", program=["/usr/bin/python3"])
+        self.call("-m", "pip", "install", "--no-index", "-e", backend.PACKAGE,
+                  program=["venv/bin/python"])
+        shutil.rmtree("postbag_backend")
+        self.call("init", program=["venv/bin/postbag-backend"])
+
+    def test_the_unit_is_valid(self):
+        self.need("systemd-analyze")
+        unit = Path("postbag-backend@main.service").absolute()
+        unit.write_text(re.sub("/opt/\\S+", "/bin/true", UNIT.read_text()))
+        done = subprocess.run(["systemd-analyze", "verify", unit],
+                              capture_output=True, text=True, check=True)
+        self.assertNotIn(unit.name, done.stderr)
+
+
+if __name__ == "__main__":
+    rig.main()
