@@ -55,10 +55,13 @@ LIMIT_LOCK_WAITS = """;
 FORBID_COMMIT = """DECLARE postbag_guard CURSOR WITH HOLD FOR
     SELECT CAST((SELECT text 'a handler must not commit') AS integer)"""
 # A handler may have switched to a schema or role without the worker's tables.
-SAVE = "SELECT current_setting('role'), current_setting('search_path')"
+SAVE = """SELECT pg_backend_pid(), current_setting('role'),
+    current_setting('search_path')"""
 RESTORE = """SELECT set_config(name, value, false)
     FROM (VALUES ('role', ?), ('search_path', ?)) AS saved(name, value)
     WHERE current_setting(name) <> value"""
+UNPREPARED_MESSAGES = 10  # of each transaction
+PREPARE_THRESHOLD = 5  # the default of psycopg
 
 
 def _fault(error: BaseException) -> Unavailable | None:
@@ -91,7 +94,8 @@ class Postgresql(Database):
         self._url = url
         self._connected = False
         self._types: dict[str, list[int]] = {}
-        self._saved: Row = ()
+        self._saved: Sequence[str] = ()
+        self._is_borrowed = False
 
     def _connect(self) -> None:
         if not self._connected or self._db.closed:
@@ -133,14 +137,14 @@ class Postgresql(Database):
     def borrow(self, connection: Any) -> Iterator[None]:
         if not isinstance(connection, psycopg.Connection):
             raise Error("it must yield a connection of psycopg 3")
-        own, self._db = self._db, connection
+        own, self._db, self._is_borrowed = self._db, connection, True
         try:
             self._configure()
             if not self._is_in_transaction():
                 raise Error("it has not begun a transaction")
             yield
         finally:
-            self._db = own
+            self._db, self._is_borrowed = own, False
 
     def twin(self) -> Database:
         return Postgresql(self._url)
@@ -156,7 +160,7 @@ class Postgresql(Database):
         return psycopg.Cursor(self._db, row_factory=tuple_row)
 
     def _is_in_transaction(self) -> bool:
-        return self._db.info.transaction_status == TransactionStatus.INTRANS
+        return self._db.pgconn.transaction_status == TransactionStatus.INTRANS
 
     def run(self, sql: str, *values: object) -> list[Row]:
         cursor = self._cursor().execute(
@@ -196,17 +200,28 @@ class Postgresql(Database):
                 copy.write_row(row)
 
     def call(self, handler: Handler, messages: Iterable[Message]) -> None:
-        self._saved, = self.run(SAVE)
+        """Prepares the handler's statements for this transaction only. After
+        an error, psycopg deallocates them outside of the transaction, where a
+        pooler may give it another session. A pooler invents the process id."""
+        (pid, *self._saved), = self.run(SAVE)
+        may_prepare = (pid == self._db.info.backend_pid
+                       and not self._is_borrowed)
         self.run(FORBID_COMMIT)
-        for message in messages:
+        for count, message in enumerate(messages):
+            if may_prepare and count == UNPREPARED_MESSAGES:
+                self._db.prepare_threshold = PREPARE_THRESHOLD
             try:
                 handler(self._db, message)
             except psycopg.Rollback as error:  # would pass for a commit
                 raise Error("the handler has rolled back") from error
-            if self._db.broken:
-                raise psycopg.OperationalError("the connection is lost")
             if not self._is_in_transaction():
+                if self._db.broken:
+                    raise psycopg.OperationalError("the connection is lost")
                 raise Error("the handler has ended or aborted the transaction")
+        if self._db.prepare_threshold is not None:
+            self._db.prepare_threshold = None
+            with self._db.transaction(force_rollback=True):
+                pass  # at any rollback, psycopg deallocates its statements
         self.run("CLOSE postbag_guard")
         self.restore_settings()
 
