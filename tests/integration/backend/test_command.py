@@ -299,6 +299,16 @@ class Long(Case):
         self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
                          [(b"bom",)])
 
+    def test_a_doubtful_db_makes_no_file(self):
+        before = set(Path().iterdir())
+        for place in "host=127.0.0.1 user=app", "service=prod", "$DB", "":
+            for program in ([*PROGRAM, "init", f"--db={place}"], [
+                    "env", f"POSTBAG_BACKEND_DB={place}", *PROGRAM, "init"]):
+                with self.subTest(program=program):
+                    self.assertIn("a file name or",
+                                  self.call(program=program, code=1))
+        self.assertEqual(set(Path().iterdir()), before)
+
     def test_mistakes_are_named(self):
         url = self.broker().uri()
         Path("wide").write_text("secret", encoding="utf-16")
@@ -310,8 +320,6 @@ class Long(Case):
                 ("one line", *login, "lines"), ("one line", *login, "empty"),
                 ("UTF-16", *login, "wide"), ("65535 bytes", *login, "long"),
                 ("backend.db does not exist", "status"),
-                *(("a file name or", "init", f"--db={place}") for place in (
-                    "host=127.0.0.1 user=app", "service=prod", "$DB", "")),
                 ("need --handler", "run", url, "--consumer=a"),
                 ("not a database", "run", url, "--db=app.py"),
                 ("need a URL with mqtts", "run", url, "--ca-file=ca.pem"),

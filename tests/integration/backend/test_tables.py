@@ -513,9 +513,37 @@ class Postgresql(Rules, unittest.TestCase):
                  " UNION ALL SELECT name FROM pg_prepared_statements"
                  " UNION ALL SELECT name FROM pg_cursors WHERE name <> ''")
         self.db.limits_lock_waits = True
-        self.receive(*map(message, range(1, 20)),
+        self.receive(*map(message, range(1, 40)),
                      handler=lambda db, _: db.execute("SELECT * FROM effect"))
         self.assertEqual(self.db.run(state), [])
+
+    def test_statements_are_prepared_for_one_transaction(self):
+        def handler(db, given):
+            db.execute("SELECT * FROM effect")
+            prepared.append(db.execute("SELECT 1 FROM pg_prepared_statements",
+                                       prepare=False).rowcount)
+            if given.payload:
+                raise ValueError
+
+        for first in 100, 200:
+            prepared = []
+            self.receive(*map(message, range(first, first + 30)),
+                         handler=handler)
+            self.assertEqual((len(prepared), prepared[0], prepared[-1]),
+                             (30, 0, 1))
+            self.sql(f"ALTER TABLE effect ADD more{first} text")
+        self.receive(*map(message, range(1, 30)), message(30, b"fails"),
+                     handler=handler)
+        self.assertEqual(self.count("dead"), 1)
+        self.assertEqual(self.sql("SELECT 1 FROM pg_prepared_statements"), [])
+
+    def test_a_new_column_makes_no_dead_letter(self):
+        for seq in range(1, 9):
+            if seq == 8:
+                self.sql("ALTER TABLE effect ADD more text")
+            self.receive(message(seq), handler=lambda db, _: db.execute(
+                "SELECT * FROM effect"))
+        self.assertEqual(self.count("dead"), 0)
 
     def test_two_workers_with_one_message_have_one_effect(self):
         self.receive(health())

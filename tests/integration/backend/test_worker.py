@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import sqlite3
 import subprocess
 import sys
@@ -51,6 +52,18 @@ class Short(workers.Case):
         self.rows(20, "SELECT 1 FROM postbag_message")
         for each in first, second:
             each.wait_err("another back end")
+
+    def test_shared_workers_of_two_databases_each_get_every_message(self):
+        self.server.sql("CREATE SCHEMA staging")
+        self.addCleanup(self.server.sql, "SET client_min_messages = warning;"
+                        "DROP SCHEMA staging CASCADE")
+        self.worker()
+        staging = self.worker(
+            url=self.url + "&options=-csearch_path%3Dstaging")
+        self.feed(*"x" * 20)
+        self.wait_count("postbag_message", 20)
+        self.wait_count("staging.postbag_message", 20)
+        staging.end()
 
     def test_commands_obey_the_limits_of_a_mock_broker_and_expire(self):
         mock = self.fake_broker("recvmax=10", "hold=1")
@@ -117,6 +130,31 @@ class Long(workers.Case):
         self.assertEqual(worker.popen.wait(15), 0)
         self.assertNotIn("< PUBACK", mock.log())
 
+    def test_a_second_signal_ends_a_stop_at_once(self):
+        worker = self.worker(STORE, "--alone")
+        self.feed("sleep 600")
+        rig.wait_for(Path("sleeping").exists, "the handler runs")
+        rig.wait_for(
+            lambda: worker.signal(signal.SIGTERM) or not worker.is_running(),
+            "it ends before the deadline of a stop", 5, interval=0.5)
+        self.assertEqual(worker.popen.wait(), 0)
+
+    def test_handlers_that_deadlock_in_a_backlog_apply_each_once(self):
+        self.server.sql("CREATE TABLE total AS SELECT 0 AS n,"
+                        " unnest(ARRAY['a', 'b']) AS name")
+        self.call("init", "--db", self.url)
+        # Otherwise the workers would wait in turn for the gateway's new row.
+        self.server.sql("INSERT INTO postbag_gateway(name) VALUES ('a')")
+        started = [self.worker("--handler=app:share") for _ in range(3)]
+        for each in started:
+            each.pause()
+        self.feed(*["a", "b"] * 150)
+        for each in started:
+            each.resume()
+        self.wait_count("effect", 300)
+        self.assertEqual(self.count("total WHERE n = 150"), 2)
+        self.assertEqual(self.count("postbag_dead"), 0)
+
     def test_a_command_does_not_wait_for_a_slow_backlog(self):
         worker = self.worker(STORE, "--alone")
         worker.pause()
@@ -151,6 +189,15 @@ class Long(workers.Case):
             self.wait_count("effect", 50 * turn)
         self.assertNotIn("ERROR", self.server.output()[log:])
 
+    def test_no_statement_is_prepared_behind_pgbouncer(self):
+        worker = self.worker("--handler=app:look", "--alone",
+                             url=self.pooler())
+        worker.pause()
+        self.feed(*"x" * 50)
+        worker.resume()
+        self.wait_count("effect", 50)
+        self.assertEqual(self.count("effect WHERE id <> '0'"), 0)
+
     def test_the_next_broker_and_websockets(self):
         port = rig.free_port()
         self.mosquitto = self.keep(rig.DefaultBroker(self.folder, "ws", (
@@ -160,6 +207,38 @@ class Long(workers.Case):
                     uri=f"{rig.nowhere()},ws://127.0.0.1:{port}/mqtt")
         self.feed("x", "x" * 50000)
         self.wait_count("postbag_message", 2)
+
+    def test_websockets_with_tls(self):
+        self.call(program=["sh", f"{rig.HERE}/certificates.sh"])
+        port = rig.free_port()
+        self.mosquitto = self.keep(rig.DefaultBroker(self.folder, "wss", (
+            f"listener {port} 127.0.0.1", "protocol websockets",
+            "socket_domain ipv4", "certfile server.pem",
+            "keyfile server.key")))
+        self.worker("--alone", "--ca-file=ca.pem",
+                    uri=f"wss://localhost:{port}/mqtt")
+        self.feed("x", "x" * 50000)
+        self.wait_count("postbag_message", 2)
+
+    def test_the_broker_keeps_back_a_packet_above_the_limit(self):
+        self.worker("--alone", "--max-packet=100000")
+        self.feed("x" * 200000, "x")
+        self.wait_count("postbag_message WHERE payload = 'x'", 1)
+        self.assertEqual(self.count("postbag_message"), 1)
+
+    def test_a_mock_broker_without_shared_subscriptions_is_named(self):
+        server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        server.settimeout(rig.WAIT_S)
+        worker = self.worker(
+            uri=f"mqtt://127.0.0.1:{server.getsockname()[1]}", until="")
+        link = self.enterContext(server.accept()[0])
+        link.sendall(b"\x20\5\0\0\2\x2a\0")  # CONNACK with that property
+        worker.wait_err("no shared subscriptions")
+
+    def test_the_log_names_the_database_without_its_password(self):
+        log = self.worker(url=self.url + "&password=4711-secret").err()
+        self.assertIn("dbname=postgres", log)
+        self.assertNotIn("4711-secret", log)
 
     def test_two_workers_with_one_client_id_are_told_so(self):
         first = self.worker("--alone")

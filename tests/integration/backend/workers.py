@@ -23,6 +23,13 @@ def store(db, message):
         db.execute("SELECT pg_sleep(600)")
     db.execute("SELECT * FROM effect LIMIT 1")
     db.execute("INSERT INTO effect(id) VALUES (%s)", [message.id])
+def look(db, message):
+    db.execute("INSERT INTO effect"
+               " SELECT count(*) FROM pg_prepared_statements")
+def share(db, message):
+    for name in message.payload.decode():
+        db.execute("UPDATE total SET n = n + 1 WHERE name = %s", [name])
+    store(db, message)
 """
 POOLER = """\
 [databases]
