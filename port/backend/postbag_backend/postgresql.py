@@ -94,7 +94,7 @@ class Postgresql(Database):
         self._url = url
         self._connected = False
         self._types: dict[str, list[int]] = {}
-        self._saved: Sequence[str] = ()
+        self._saved: list[str] = []
         self._is_borrowed = False
 
     def _connect(self) -> None:
@@ -203,10 +203,9 @@ class Postgresql(Database):
         """Prepares the handler's statements for this transaction only. After
         an error, psycopg deallocates them outside of the transaction, where a
         pooler may give it another session. A pooler invents the process id."""
-        (pid, *self._saved), = self.run(SAVE)
+        (pid, *self._saved), = self.run(f"{SAVE}; {FORBID_COMMIT}")
         may_prepare = (pid == self._db.info.backend_pid
                        and not self._is_borrowed)
-        self.run(FORBID_COMMIT)
         for count, message in enumerate(messages):
             if may_prepare and count == UNPREPARED_MESSAGES:
                 self._db.prepare_threshold = PREPARE_THRESHOLD
@@ -222,8 +221,9 @@ class Postgresql(Database):
             self._db.prepare_threshold = None
             with self._db.transaction(force_rollback=True):
                 pass  # at any rollback, psycopg deallocates its statements
-        self.run("CLOSE postbag_guard")
-        self.restore_settings()
+        (_, *settings), = self.run(f"{SAVE}; CLOSE postbag_guard")
+        if settings != self._saved:
+            self.restore_settings()
 
     def restore_settings(self) -> None:
         self.run(RESTORE, *self._saved)
