@@ -17,6 +17,7 @@ import pages
 import psycopg
 import rig
 import workers
+from postbag_backend.broker import CAN_DELAY_ACKS
 
 STORE = "--handler=app:store"
 RECEIPTS = "receipt_topic = gw/a/receipts\nreceipt_s = 1"
@@ -33,13 +34,15 @@ class Short(workers.Case):
         self.wait_count("postbag_message", 50)
 
     def test_a_shared_worker_drains_before_it_ends(self):
+        # Several groups. With paho-mqtt 1.6, each message is a group.
+        count = 600 if CAN_DELAY_ACKS else 100
         worker = self.worker(STORE)
         worker.pause()
-        self.feed(*"x" * 600)
+        self.feed(*"x" * count)
         worker.signal(signal.SIGTERM)
         worker.resume()
         self.assertEqual(worker.popen.wait(rig.WAIT_S), 0)
-        self.assertEqual(self.count("effect"), 600)
+        self.assertEqual(self.count("effect"), count)
         self.assertIn("LOSE MESSAGES", worker.err())
         self.assertEqual([each["state"] for each in self.workers()],
                          ["absent"])
