@@ -109,7 +109,8 @@ struct postbag_port {
     int (*replace_file)(
         void *ctx, const char *path, const void *buf, size_t len);
     /** Return POSTBAG_ESTORAGE if path, which need not exist, cannot hold a WAL
-        database because it is on a network file system. */
+        database because it is on a network file system.  Return POSTBAG_ESTATE
+        if it is a file that is mounted without its folder. */
     int (*storage_check)(void *ctx, const char *path);
     /** OPTIONAL with the next two, which together detect a copied database.
         Read the first size bytes at most of a small Postbag file (never a

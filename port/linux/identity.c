@@ -51,13 +51,25 @@ int postbag__linux_read_file(
     return err;
 }
 
-/* With a read-only root, systemd mounts a new id from a tmpfs at each boot. */
+static int is_set_by_kernel(void)
+{
+    char options[4096] = " ";
+    size_t len;
+
+    return postbag__linux_read_file(NULL, "/proc/cmdline", options + 1,
+               sizeof(options) - 2, &len) == POSTBAG_OK &&
+           strstr(options, " systemd.machine_id=") != NULL;
+}
+
+/* With a read-only root, systemd mounts the id from a tmpfs.  It is a new one at
+   each boot, unless the kernel's command line sets it. */
 static int is_transient(const char *path)
 {
     enum { TMPFS_TYPE = 0x01021994 };
     struct statfs info;
 
-    return statfs(path, &info) == 0 && info.f_type == TMPFS_TYPE;
+    return statfs(path, &info) == 0 && info.f_type == TMPFS_TYPE &&
+           !is_set_by_kernel();
 }
 
 /* 32 digits (machine-id(5)); without systemd D-Bus has one. */

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* The file system under a path: its type and its free space.  Any thread. */
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -46,19 +49,59 @@ static int stat_fs(const char *path, struct statfs *fs)
     return 0;
 }
 
-/* The same for the folder of path, which need not exist itself. */
+/* Returns 0 if the name is too long. */
+static int get_folder(const char *path, char folder[PATH_MAX])
+{
+    const char *slash = strrchr(path, '/');
+    int len = slash == NULL ? 0 : (int)(slash - path) + 1;
+    int put = slash == NULL ? snprintf(folder, PATH_MAX, ".")
+                            : snprintf(folder, PATH_MAX, "%.*s", len, path);
+
+    return put >= 0 && put < PATH_MAX;
+}
+
+/* As stat_fs, for the folder of path, which need not exist itself. */
 static int stat_folder_fs(const char *path, struct statfs *fs)
 {
     char folder[PATH_MAX];
-    const char *slash = strrchr(path, '/');
-    int len = slash == NULL ? 0 : (int)(slash - path) + 1;
-    int put = slash == NULL
-                  ? snprintf(folder, sizeof(folder), ".")
-                  : snprintf(folder, sizeof(folder), "%.*s", len, path);
 
-    if (put < 0 || (size_t)put >= sizeof(folder))
-        return ENAMETOOLONG;
-    return stat_fs(folder, fs);
+    return get_folder(path, folder) ? stat_fs(folder, fs) : ENAMETOOLONG;
+}
+
+/* The id of the mount that path is on; 0 if unknown, as without /proc.  Closing
+   an O_PATH descriptor does not drop SQLite's locks. */
+static long mount_id(const char *path)
+{
+    char name[48];
+    char info[128] = {0};
+    size_t len;
+    const char *id = NULL;
+    int fd = open(path, O_PATH | O_CLOEXEC);
+
+    if (fd < 0)
+        return 0;
+    (void)snprintf(name, sizeof(name), "/proc/self/fdinfo/%d", fd);
+    if (postbag__linux_read_file(NULL, name, info, sizeof(info) - 1, &len) ==
+        POSTBAG_OK)
+        id = strstr(info, "mnt_id:");
+    (void)close(fd);
+    return id == NULL ? 0 : strtol(id + strlen("mnt_id:"), NULL, 10);
+}
+
+/* Such a file gets a second -wal and -shm in this folder, which corrupts it. */
+static int is_mounted_alone(const char *path)
+{
+    char folder[PATH_MAX];
+    struct stat info;
+    long own;
+    long of_folder;
+
+    if (stat(path, &info) != 0 || !S_ISREG(info.st_mode) ||
+        !get_folder(path, folder))
+        return 0;
+    own = mount_id(path);
+    of_folder = mount_id(folder);
+    return own != 0 && of_folder != 0 && own != of_folder;
 }
 
 /* cause is the result of stat_fs. */
@@ -115,12 +158,8 @@ int postbag__linux_storage_check(void *ctx, const char *path)
     } while (err == 1 && ++links < MAX_LINKS);
     if (err != 0)
         return err < 0 ? err : postbag__linux_error(ELOOP);
-    if (access(real, F_OK) == 0) {
-        err = check_local(stat_fs(real, &fs), &fs);
-        if (err != POSTBAG_OK)
-            return err;
-    }
-    /* The WAL is in the folder, even if the file is mounted from elsewhere. */
+    if (is_mounted_alone(real))
+        return POSTBAG_ESTATE;
     return check_local(stat_folder_fs(real, &fs), &fs);
 }
 

@@ -298,8 +298,30 @@ const pragma = (db, name) =>
 /** @param {Connection} db */
 const hasFile = (db) => prepare(db, "PRAGMA database_list")({})[0].file !== "";
 
+/**
+ * Undefined if unknown, as without /proc.
+ * @type {(path: string) => string | undefined}
+ */
+function mountId(path) {
+  const O_PATH = 0o10000000; // closing such a descriptor keeps SQLite's locks
+  if (!fs.existsSync("/proc/self/fdinfo") || !fs.existsSync(path))
+    return undefined;
+  const fd = fs.openSync(path, O_PATH);
+  try {
+    return /mnt_id:\s*(\d+)/.exec(
+      fs.readFileSync(`/proc/self/fdinfo/${fd}`, "ascii"))?.[1];
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
 /** @param {Connection} db */
 function checkDatabase(db) {
+  const file = String(prepare(db, "PRAGMA database_list")({})[0].file);
+  const mount = mountId(file);
+  if (mount !== undefined && mount !== mountId(dirname(file)))
+    throw new PostbagError(`${file}: a database that is mounted alone gets`
+      + " corrupted: mount the folder");
   if (pragma(db, "table_info(outbox_meta)") === undefined)
     throw new PostbagError(
       "the database has no Postbag tables: run `postbag init`");

@@ -342,7 +342,26 @@ def _has_file(db: sqlite3.Connection) -> bool:
     return bool(_rows(db, "PRAGMA database_list")[0]["file"])
 
 
+def _mount_id(path: str) -> str:
+    fd = os.open(path, os.O_PATH)  # closing it keeps SQLite's locks
+    try:
+        info = Path(f"/proc/self/fdinfo/{fd}").read_text("ascii")
+    finally:
+        os.close(fd)
+    return info.partition("mnt_id:")[2].partition("\n")[0]
+
+
+def _check_mount(path: str) -> None:
+    path = os.path.realpath(path)
+    with contextlib.suppress(OSError, AttributeError):  # no /proc, no Linux
+        if _mount_id(path) != _mount_id(os.path.dirname(path)):
+            raise Error(f"{path}: a database that is mounted alone gets"
+                        " corrupted: mount the folder")
+
+
 def _check_database(db: sqlite3.Connection) -> None:
+    if _has_file(db):
+        _check_mount(_rows(db, "PRAGMA database_list")[0]["file"])
     if sqlite3.sqlite_version_info < (3, 37):
         raise Error(f"SQLite is {sqlite3.sqlite_version}; Postbag needs 3.37")
     if not _rows(db, "PRAGMA table_info(outbox_meta)"):

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/live_path.h"
 #include "base/mem.h"
+#include "base/side_file.h"
 #include "db/db.h"
 #include "db/write_turn.h"
 #include "disk/disk.h"
@@ -55,7 +56,7 @@ int postbag__admin_adopt(struct postbag_admin_config *to,
     }
     if (to->busy_ms == 0)
         to->busy_ms = BUSY_MS;
-    return POSTBAG_OK;
+    return postbag__mount_check(to->port, to->db_path, why);
 }
 
 /* ---- open and close ---- */

@@ -70,6 +70,22 @@ int postbag__side_read(const struct postbag_port *port, const char *path,
     return explain(why, err, "the file cannot be read", path);
 }
 
+static int fail_mounted(const char *db_path, struct postbag_fault *why)
+{
+    return postbag__fail_file(why, POSTBAG_ESTORAGE,
+        "a database that is mounted alone gets corrupted: mount the folder",
+        db_path, 0);
+}
+
+int postbag__mount_check(const struct postbag_port *port, const char *db_path,
+    struct postbag_fault *why)
+{
+    return port->storage_check != NULL &&
+                   port->storage_check(port->ctx, db_path) == POSTBAG_ESTATE
+               ? fail_mounted(db_path, why)
+               : POSTBAG_OK;
+}
+
 int postbag__storage_check(const struct postbag_port *port, const char *db_path,
     struct postbag_fault *why)
 {
@@ -79,6 +95,8 @@ int postbag__storage_check(const struct postbag_port *port, const char *db_path,
     err = port->storage_check(port->ctx, db_path);
     if (err == POSTBAG_OK)
         return err;
+    if (err == POSTBAG_ESTATE)
+        return fail_mounted(db_path, why);
     if (err == POSTBAG_ESTORAGE)
         return postbag__fail_file(why, err,
             "a network file system cannot hold an outbox", db_path, 0);

@@ -36,5 +36,9 @@ void postbag__side_inherit(
 /* As the port's storage_check, for the database itself. */
 POSTBAG_CHECK int postbag__storage_check(const struct postbag_port *port,
     const char *db_path, struct postbag_fault *why);
+/* Refuses only a file that is mounted without its folder.  Tools may still open
+ * a copy on a network file system. */
+POSTBAG_CHECK int postbag__mount_check(const struct postbag_port *port,
+    const char *db_path, struct postbag_fault *why);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/mem.h"
 #include "base/moment.h"
+#include "base/side_file.h"
 #include "db/db.h"
 #include "db/padding.h"
 #include "db/wal.h"
@@ -63,6 +64,9 @@ int postbag__writer_open(struct postbag_writer **out, struct sqlite3 *handle,
     if (err == POSTBAG_OK && shared != NULL && postbag__db_file(&w->db) == NULL)
         err = postbag__fail(&w->db.fault, POSTBAG_ESTORAGE,
             "an engine cannot read a database in memory");
+    if (err == POSTBAG_OK && postbag__db_file(&w->db) != NULL)
+        err =
+            postbag__mount_check(port, postbag__db_path(&w->db), &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag__db_demand_traits(&w->db, postbag__shared_traits(shared));
     if (err == POSTBAG_OK)

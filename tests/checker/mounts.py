@@ -4,7 +4,7 @@ import contextlib
 import ctypes
 
 CLONE_NEWNS = 0x20000
-MS_REC, MS_PRIVATE = 0x4000, 0x40000
+MS_BIND, MS_REC, MS_PRIVATE = 0x1000, 0x4000, 0x40000
 MNT_DETACH = 2
 libc = ctypes.CDLL(None, use_errno=True)
 

@@ -359,8 +359,18 @@ static int reload(struct relay *r)
 
 /* ---- until the end ----------------------------------------------------- */
 
+static int needs_restart(struct relay *r)
+{
+    for (int i = 0; i < r->count; i++)
+        if (r->codes[i] == CLI_OK && atomic_load(&r->served[i]->needs_restart))
+            return 1;
+    return 0;
+}
+
 static int outcome_of(struct relay *r, int i)
 {
+    if (needs_restart(r))
+        return CLI_ERROR;
     if (r->codes[i] == CLI_OK)
         return served_outcome(r->served[i]);
     return r->codes[i] == CLI_LOCKED ? SERVED_NOT_YET : r->codes[i];
@@ -423,6 +433,8 @@ static int wait_for_end(struct relay *r)
     while (code == CLI_OK && !r->must_end && !wait_and_retry(r, interval_ms)) {
         if (r->must_reload)
             code = reload(r);
+        if (needs_restart(r))
+            code = CLI_ERROR;
         feed_watchdog(r, interval_ms);
     }
     return code;

@@ -3,6 +3,7 @@
 #include "relay/served.h"
 
 #include <limits.h>
+#include <signal.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,6 +42,10 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
         atomic_store(&d->is_refused, 1);
     if (line->level <= POSTBAG_LOG_NOTICE || d->config.engine.log_attempts)
         say(d, line->level, line->text);
+    if (line->code == POSTBAG_ESTORAGE && line->level == POSTBAG_LOG_ERROR) {
+        atomic_store(&d->needs_restart, 1);
+        (void)kill(getpid(), SIGCHLD); /* only wakes the main thread */
+    }
 }
 
 /* ---- once -------------------------------------------------------------- */
@@ -364,6 +369,7 @@ static int open_engine(struct served *d)
     c->port = postbag_linux_port();
     c->log = log_line;
     c->log_ctx = d;
+    atomic_store(&d->needs_restart, 0);
     int is_new = access(c->db_path, F_OK) != 0;
     err = open_with_run_dir(d, &why);
     if (is_new)

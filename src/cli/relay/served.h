@@ -34,7 +34,8 @@ struct served {
     uint32_t delivered; /* unchanged since: */
     int64_t quiet_since_ms;
     atomic_int is_refused;
-    char waits_for[256]; /* why the last start failed, as it was logged */
+    atomic_int needs_restart; /* its files were replaced, or its locks lost */
+    char waits_for[256];      /* why the last start failed, as it was logged */
 };
 
 /* Start it, or change only what differs.  `c` is copied.

@@ -83,6 +83,15 @@ for (let i = 0; i < %d; i++)
   postbag.transaction(db, () => postbag.put(db, "t", %r));
 """
 
+    def test_a_file_that_is_mounted_without_its_folder_is_refused(self):
+        inside = Path(self.folder, "alone.db")
+        inside.touch()
+        mounts.mount(self.db_path, str(inside), flags=mounts.MS_BIND)
+        self.addCleanup(mounts.unmount, str(inside))
+        self.addCleanup(setattr, self, "db_path", self.db_path)
+        self.db_path = str(inside)
+        self.assertIn("mount the folder", self.put(1, "x", 1).err())
+
 
 if __name__ == "__main__":
     CAN_MOUNT = mounts.isolate()

@@ -177,6 +177,23 @@ static void test_writer_open_without_the_table_outbox_is_refused(void **state)
     assert_has(why.text, "no such table");
 }
 
+static int mock_mounted_alone(void *ctx, const char *path)
+{
+    (void)ctx;
+    (void)path;
+    return POSTBAG_ESTATE;
+}
+
+static void test_writer_open_on_a_file_mounted_alone_is_refused(void **state)
+{
+    struct desk *d = *state;
+    struct postbag_fault why;
+
+    d->sim.port.storage_check = mock_mounted_alone;
+    assert_int_equal(try_open(d, d->t.app, 0, &why), POSTBAG_ESTORAGE);
+    assert_has(why.text, "mount the folder");
+}
+
 static void test_writer_open_without_boot_id_fails(void **state)
 {
     struct desk *d = *state;
@@ -328,6 +345,7 @@ int main(void)
         TEST_IN(test_writer_open_on_an_unfit_database_is_refused),
         TEST_IN(test_writer_open_on_an_attached_outbox_is_refused),
         TEST_IN(test_writer_open_without_the_table_outbox_is_refused),
+        TEST_IN(test_writer_open_on_a_file_mounted_alone_is_refused),
         TEST_IN(test_writer_open_without_boot_id_fails),
         TEST_IN(test_writer_holds_the_gate_from_begin_to_commit),
         TEST_IN(test_writer_without_a_turn_begins_nothing),

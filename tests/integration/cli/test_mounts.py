@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: MIT
+"""Files and folders that containers and boots mount, in mount namespaces."""
+import os
+import pathlib
+import subprocess
+import sys
+import unittest
+
+from harness import DEADLINE_S, POSTBAG, RelayCase, wait_for
+
+PYTHON_CLIENT = pathlib.Path(__file__).parents[3] / "port/python"
+CAN_MOUNT = subprocess.run(["unshare", "--mount", "true"], check=False,
+                           stderr=subprocess.DEVNULL).returncode == 0
+
+
+def with_mounts(script, *command):
+    return subprocess.run(
+        ["unshare", "--mount", "sh", "-ec", script + '; exec "$@"', "sh",
+         *command], capture_output=True, text=True, timeout=DEADLINE_S,
+        check=False)
+
+
+@unittest.skipUnless(CAN_MOUNT, "needs a mount namespace")
+class MountedFile(RelayCase):
+    def setUp(self):
+        super().setUp()
+        os.mkdir(self.path("box"))
+        self.inside = self.write("box/gw.db", "")
+        self.mount = f"mount --bind {self.db} {self.inside}"
+
+    def assert_refused(self, *command):
+        before = pathlib.Path(self.db).read_bytes()
+        said = with_mounts(self.mount, *command)
+        self.assertEqual(said.returncode, 1, said.stderr)
+        self.assertIn("mount the folder", said.stderr)
+        self.assertEqual(os.listdir(self.path("box")), ["gw.db"])
+        self.assertEqual(pathlib.Path(self.db).read_bytes(), before)
+
+    def test_commands_refuse_it_before_they_write(self):
+        uri = f"tcp://127.0.0.1:{self.nowhere()}"
+        os.symlink(self.inside, self.path("link.db"))
+        for path in (self.inside, self.path("link.db")):
+            for name, *more in (["init"], ["status"], ["vacuum"],
+                                ["put", "t", "-m", "x"],
+                                ["relay", "--once", "--uri", uri]):
+                with self.subTest(path=path, command=name):
+                    self.assert_refused(POSTBAG, name, path, *more)
+
+    def test_the_python_client_refuses_it(self):
+        self.assert_refused(
+            "env", f"PYTHONPATH={PYTHON_CLIENT}", sys.executable, "-B", "-c",
+            f"import postbag; postbag.connect({self.inside!r})")
+
+    def test_a_mounted_folder_works(self):
+        os.mkdir(self.path("data"))
+        said = with_mounts(f"mount --bind {self.folder} {self.path('data')}",
+                           POSTBAG, "put", self.path("data/gw.db"), "t",
+                           "-m", "x")
+        self.assertEqual(said.returncode, 0, said.stderr)
+        self.assertEqual(self.status()["pending"], 1)
+
+
+@unittest.skipUnless(CAN_MOUNT and os.path.exists("/etc/machine-id"),
+                     "needs a mount namespace and /etc/machine-id")
+class MountedMachineId(RelayCase):
+    def check_config(self, kernel_options):
+        options = self.write("cmdline", kernel_options + "\n")
+        ram = self.path("ram")
+        os.makedirs(ram, exist_ok=True)
+        return with_mounts(
+            f"mount -t tmpfs none {ram}; echo {'a' * 32} >{ram}/id;"
+            f" mount --bind {ram}/id /etc/machine-id;"
+            " [ ! -d /var/lib/dbus ] || mount -t tmpfs none /var/lib/dbus;"
+            f" mount --bind {options} /proc/cmdline",
+            POSTBAG, "relay", "--check", "--config", self.config(
+                self.nowhere(), more="[variables]\ndevice = machine-id\n"))
+
+    def test_it_counts_if_the_kernel_sets_it(self):
+        for options in ("systemd.machine_id=" + "a" * 32,
+                        "ro systemd.machine_id=firmware quiet"):
+            said = self.check_config(options)
+            self.assertEqual(said.returncode, 0, said.stderr)
+
+    def test_otherwise_it_is_refused(self):
+        for options in ("ro quiet", "rd.systemd.machine_id=firmware"):
+            self.assertIn("changes at each boot",
+                          self.check_config(options).stderr)
+
+
+class ReplacedDatabase(RelayCase):
+    def test_the_relay_exits_so_that_it_is_restarted(self):
+        broker = self.broker()
+        relay = self.relay(broker.port)
+        wait_for(self.is_any_link_up, "the connection")
+        for end in ("", "-wal", "-shm"):
+            os.rename(self.db + end, self.path("old.db" + end))
+        self.init()
+        self.put("t", "x")
+        self.assertEqual(relay.process.wait(2 * DEADLINE_S), 1)
+        self.assertIn("moved, deleted or replaced", relay.err())
+        self.relay(broker.port)
+        self.wait_for_status(delivered=1)
+
+
+if __name__ == "__main__":
+    unittest.main()
