@@ -24,6 +24,11 @@ CREATE TABLE postbag_worker(
   -- Proves that a transaction of the application has committed.
   commit_token bigint);
 
+-- The last heartbeat of a worker without --observe. It stays after a stop.
+CREATE TABLE postbag_answering(
+  consumer text PRIMARY KEY,
+  heartbeat_ms bigint NOT NULL) {often_updated};
+
 CREATE VIEW postbag_worker_state AS
 SELECT id, consumer, host, version, started_ms, heartbeat_ms, stalled_ms,
   stalled_reason, foreign_answer_ms,

@@ -127,7 +127,8 @@ def _run(parser: ArgumentParser) -> None:
     add("--handler-timeout", type=duration, default="30s", metavar="TIME",
         help="interrupt a call of the handler after this time" + DEFAULT)
     add("--observe", action="store_true", help="get a copy of the messages,"
-        " but answer no receipt question and send no command")
+        " but answer no receipt question and send no command; it needs its"
+        " own database")
     add("--resend-for", type=duration, default="3d", metavar="TIME",
         help="resend a command this long after its first send; keep it below"
         " the gateways' inbox_keep_s" + DEFAULT)

@@ -22,6 +22,7 @@ from . import (arguments, broker, consumers, dead, logs, metrics, overview,
 from .database import Database
 from .endpoint import Endpoint
 from .model import DEFAULT_CONSUMER, Error, Handler
+from .observer import InUse
 from .retention import Retention
 from .send import send
 from .sqlite import Sqlite
@@ -59,6 +60,9 @@ def main() -> int:
         return 128 + signal.SIGPIPE
     except KeyboardInterrupt:
         return 128 + signal.SIGINT
+    except InUse as error:
+        log.error("%s", error)
+        return 2  # as for wrong options, so that systemd does not restart it
     except (Error, OSError, UnicodeError) as error:
         log.error("%s", error)
         return 1
@@ -213,7 +217,20 @@ def _metrics(db: Database, args: Namespace) -> int:
             time.sleep(60)
 
 
+def _check_owner(db: Database, consumer: str) -> None:
+    with db.transaction(write=False):
+        owners = dead.owners(db)
+        is_known = (consumer in (DEFAULT_CONSUMER, *owners)
+                    or consumers.exists(db, consumer))
+    if hints := [f"--consumer {name}" for name in owners if name != consumer]:
+        log.warning("other consumers have dead letters; use %s",
+                    " or ".join(hints))
+    if not is_known:
+        raise Error(f"there is no consumer {consumer}")
+
+
 def _dead(db: Database, args: Namespace) -> int:
+    _check_owner(db, args.consumer)
     if args.action == "list":
         return _show(args, report.DEAD,
                      report.dead_letters(db, args.limit, args.consumer))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Lists and retires consumers, and names the back end's own problems."""
+"""Adds, lists and retires consumers, and names the back end's own problems."""
+import logging
 from typing import Any
 
 from .database import Database
@@ -8,6 +9,22 @@ from .model import Error
 WORKERS = ("consumer", "state", "id", "host", "version", "started_ms",
            "heartbeat_ms", "stalled_ms", "reason")
 FOREIGN_ANSWER_MS = 15 * 60 * 1000
+log = logging.getLogger(__name__)
+
+
+def register(db: Database, name: str) -> None:
+    if db.run("INSERT INTO postbag_consumer(name) VALUES (?)"
+              " ON CONFLICT DO NOTHING RETURNING 1", name) and (
+            known := others(db, name)):
+        log.warning("consumer %s is new, beside %s. It applies each message"
+                    " too, and receipts wait for it. If that is a mistake,"
+                    " stop it and run `postbag-backend retire %s`",
+                    name, ", ".join(sorted(known)), name)
+
+
+def exists(db: Database, name: str) -> bool:
+    return db.has_table("postbag_consumer") and bool(
+        db.run("SELECT 1 FROM postbag_consumer WHERE name = ?", name))
 
 
 def others(db: Database, consumer: str) -> dict[str, bool]:

@@ -21,6 +21,16 @@ def place(consumer: str) -> tuple[str, str, Row]:
     return "postbag_consumer_dead", "consumer = ?", (consumer,)
 
 
+def owners(db: Database) -> list[str]:
+    """The consumers that have dead letters, retired ones too."""
+    rows = db.run("SELECT 1 FROM postbag_dead LIMIT 1")
+    names = [DEFAULT_CONSUMER] if rows else []
+    if db.has_table("postbag_consumer_dead"):
+        names += [name for name, in db.run(
+            "SELECT DISTINCT consumer FROM postbag_consumer_dead ORDER BY 1")]
+    return names
+
+
 def row(arrival: Arrival) -> Row:
     kept = arrival.message
     return (kept.gateway, kept.topic, json.dumps(kept.attributes),

@@ -8,7 +8,7 @@ import socket
 import threading
 import time
 
-from . import __version__
+from . import __version__, consumers
 from .database import Database
 from .model import Error, printable
 
@@ -25,6 +25,9 @@ ON CONFLICT (id) DO UPDATE SET heartbeat_ms = excluded.heartbeat_ms,
   stalled_ms = excluded.stalled_ms, stalled_reason = excluded.stalled_reason,
   foreign_answer_ms = coalesce(excluded.foreign_answer_ms, w.foreign_answer_ms)
 """
+ANSWERING = """
+INSERT INTO postbag_answering(consumer, heartbeat_ms) VALUES (?, {now})
+ON CONFLICT (consumer) DO UPDATE SET heartbeat_ms = excluded.heartbeat_ms"""
 # A dead worker is listed until it is replaced, or for a day beside others.
 REMOVE_DEAD = """
 DELETE FROM postbag_worker WHERE id IN (SELECT id FROM postbag_worker_state
@@ -39,9 +42,10 @@ def _age_ms(since: float) -> int:
 class Heartbeat:
     """The main loop beats. A thread does so while that loop is held up."""
 
-    def __init__(self, consumer: str) -> None:
+    def __init__(self, consumer: str, observe: bool = False) -> None:
         self.id = secrets.token_hex(4)
         self.consumer = consumer
+        self._observe = observe
         self.busy_since: float | None = None  # in a transaction
         self._waiting: tuple[float, str] | None = None
         self._started = time.monotonic()
@@ -99,12 +103,13 @@ class Heartbeat:
     def _write(self, db: Database) -> None:
         since, reason = self.stalled() or (None, None)
         with db.transaction():
-            db.run("INSERT INTO postbag_consumer(name) VALUES (?)"
-                   " ON CONFLICT DO NOTHING", self.consumer)
+            consumers.register(db, self.consumer)
             db.run(BEAT, self.id, self.consumer, socket.gethostname(),
                    __version__, _age_ms(self._started),
                    since and _age_ms(since), reason, self._has_rival(db))
             db.run(REMOVE_DEAD, self.consumer, _age_ms(self._started))
+            if not self._observe:
+                db.run(ANSWERING, self.consumer)
         self._due = time.monotonic() + PERIOD_S
 
     def _has_rival(self, db: Database) -> bool:

@@ -9,8 +9,8 @@ from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from . import (application, broker, commands, dead, postponed, prune, rescue,
-               schema, wire)
+from . import (application, broker, commands, dead, observer, postponed, prune,
+               rescue, schema, wire)
 from .database import Unavailable
 from .endpoint import Endpoint
 from .heartbeat import Heartbeat
@@ -64,7 +64,8 @@ class Worker:
     def __post_init__(self) -> None:
         self.db, self._watchdog = self.writer.db, self.writer.watchdog
         self.db.limits_lock_waits = True
-        self.heartbeat = Heartbeat(self.writer.consumer)
+        self.heartbeat = Heartbeat(self.writer.consumer, self.writer.observe)
+        self._guard: observer.Guard | None = None
         self.writer.worker = self.heartbeat.id
         self._intake = Intake(self.writer, self._wait, self.begin)
         self.counters = self._intake.counters
@@ -84,12 +85,17 @@ class Worker:
         """Runs in the main thread, until SIGTERM or SIGINT."""
         self._watchdog.start(lambda: self._link.keep_alive(),
                              self.db.interrupt)
-        with contextlib.suppress(Stopped):
+        try:
             self._prepare()
             threading.Thread(target=self.heartbeat.stand_in, daemon=True,
                              args=(self.db.twin(),)).start()
             while not self._watchdog.stop_by:
                 self._try_broker()
+        except Stopped:
+            pass
+        except observer.InUse:
+            self.heartbeat.end(self.db)
+            raise
         self.heartbeat.end(self.db)
 
     def is_ready(self) -> bool:
@@ -104,10 +110,20 @@ class Worker:
                 schema.create(self.db)
                 self.subscription.name = (self.subscription.name
                                           or schema.default_name(self.db))
+                if self.writer.observe:
+                    self._wait_for_quiet()
                 self.heartbeat.beat(self.db)
                 return
             except Unavailable as error:
                 self._wait(error)
+
+    def _wait_for_quiet(self) -> None:
+        self._guard = self._guard or observer.Guard(self.db)
+        while time.monotonic() < self._guard.quiet_at:
+            if self._watchdog.stop_by:
+                raise Stopped
+            time.sleep(PERIOD_S)
+            self._guard.check()
 
     def _try_broker(self) -> None:
         endpoint, began = self.endpoints[0], time.monotonic()
@@ -240,6 +256,12 @@ class Worker:
             self.heartbeat.busy_since = None
 
     def _step(self) -> list[Publish]:
+        try:
+            if self._guard:
+                self._guard.check()
+        except Unavailable as error:
+            self._wait(error)
+            return []
         with self._busy():
             return self._intake.step(self._backlog)
 
@@ -261,6 +283,8 @@ class Worker:
     def _do_periodic_work(self) -> None:
         self.heartbeat.resume()
         try:
+            if self._guard:
+                self._guard.check()
             self.heartbeat.beat(self.db)
             has_commands, has_retries, has_old_ids = self.db.peek(HAS_WORK)
             self._ready_until = time.monotonic() + READY_S

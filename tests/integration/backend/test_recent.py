@@ -18,7 +18,7 @@ PACKAGES = ("python>=3.12", "paho-mqtt>=2", "psycopg", "psycopg-c", "psycopg2",
             "django", "sqlalchemy>=2", "alembic")
 SCRIPTS = ("test_wire.py", "test_tables.py", "test_command.py",
            "test_worker.py", "test_frameworks.py", "test_fleet.py",
-           "test_operation.py",
+           "test_operation.py", "test_mistakes.py",
            *["../../bench/backend.py"] * rig.PROVE)
 
 if __name__ == "__main__":

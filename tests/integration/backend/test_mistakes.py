@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: MIT
+"""What a new user gets wrong, or pastes from the manual."""
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import backend
+import pages
+import rig
+import workers
+from test_command import PROGRAM
+
+STORE = "--handler=app:store"
+REFUSAL = "--observe needs its own database"
+RULES = backend.ROOT / "port/dist/prometheus/postbag-backend.rules.yml"
+
+
+class Case(workers.Case):
+    def stderr(self, *words):
+        return subprocess.run([*PROGRAM, *words, "--db", self.url], text=True,
+                              capture_output=True, check=True).stderr
+
+    def assert_refused(self, observer):
+        self.assertEqual(observer.popen.wait(rig.WAIT_S), 2)
+        self.assertIn(REFUSAL, observer.err())
+        self.assertNotIn("Traceback", observer.err())
+
+
+class Short(Case):
+    def test_an_observer_takes_nothing_while_production_restarts(self):
+        self.assertEqual(self.worker(STORE, "--alone").end(), 0)
+        observer = self.worker("--observe", "--alone", until="using")
+        rig.wait_for(lambda: re.search("subscribed|is a copy", observer.err()),
+                     "the observer has looked at the database")
+        self.feed(*"x" * 20)
+        self.worker(STORE, "--alone")
+        self.wait_count("effect", 20)
+        self.assert_refused(observer)
+        self.assertEqual(self.count("postbag_message"), 0)
+
+    def test_an_observer_runs_on_a_mock_copy_until_production_starts(self):
+        self.worker(STORE, "--alone").popen.kill()
+        # As in a copy, the worker's row stays, and no heartbeat follows.
+        self.server.sql("UPDATE postbag_answering"
+                        " SET heartbeat_ms = heartbeat_ms - 59000")
+        observer = self.worker("--observe", "--alone")
+        self.feed("x")
+        self.wait_count("postbag_message", 1)
+        self.worker(STORE, "--consumer=other")
+        self.feed(*"x" * 20)
+        self.wait_count("effect", 20)
+        self.assert_refused(observer)
+        self.assertEqual(self.count("postbag_message"), 1)
+
+    def test_the_example_of_in_order_accepts_a_message_without_a_key(self):
+        Path("example.py").write_text(
+            pages.only_block("port/backend/README.md", "### Order", "py"))
+        self.worker("--handler=example:handle", "--alone")
+        self.feed("x")
+        self.feed("x", subtopic="res/backend")
+        self.wait_count("postbag_id", 2)
+        self.assertEqual(self.count("postbag_dead"), 0)
+
+
+class Long(Case):
+    def test_a_mistyped_consumer_gets_a_warning(self):
+        first = self.worker(STORE, "--consumer=billing")
+        self.assertEqual(first.end(), 0)
+        self.assertNotIn("retire", first.err())
+        second = self.worker(STORE, "--consumer=biling")
+        self.assertRegex(second.err(), "billing.*retire biling")
+        self.assertEqual(second.end(), 0)
+        self.assertNotIn("retire",
+                         self.worker(STORE, "--consumer=billing").err())
+
+    def test_dead_names_the_other_consumers_with_dead_letters(self):
+        self.stderr("init")
+        self.assertEqual(self.stderr("dead", "list"), "")
+        self.server.sql(
+            "INSERT INTO postbag_consumer(name) VALUES ('idle');"
+            "INSERT INTO postbag_consumer_dead(consumer, gateway, topic,"
+            " attributes, payload, error, malformed)"
+            " VALUES ('retired', 'a', 't', '{}', '', 'e', false)")
+        hint = "--consumer retired"
+        self.assertIn(hint, self.stderr("dead", "list", "--consumer=idle"))
+        self.assertIn(hint, self.stderr("dead", "retry", "--all"))
+        self.assertEqual(self.stderr("dead", "list", "--consumer=retired"), "")
+        refusal = self.call("dead", "list", "--consumer=bb", "--db", self.url,
+                            code=1)
+        self.assertIn("there is no consumer bb", refusal)
+        self.assertIn(hint, refusal)
+
+    def test_an_alert_fires_for_the_metrics_of_an_absent_consumer(self):
+        if not shutil.which("promtool"):
+            self.skipTest("not installed: promtool")
+        self.assertEqual(self.worker().end(), 0)
+        samples = re.findall(r"(?m)^(\w\S+) (\S+)$",
+                             self.call("metrics", "--db", self.url))
+        Path("test.yml").write_text(json.dumps({
+            "rule_files": [str(RULES)], "tests": [{
+                "interval": "1m",
+                "input_series": [{"series": name, "values": f"{value}+0x10"}
+                                 for name, value in samples],
+                "promql_expr_test": [{
+                    "expr": 'count(ALERTS{alertstate="firing",consumer='
+                            '"default",alertname="PostbagBackendNoWorker"})',
+                    "eval_time": "6m", "exp_samples": [{"value": 1}]}]}]}))
+        self.call("test", "rules", "test.yml", program=["promtool"])
+
+
+if __name__ == "__main__":
+    rig.main()
