@@ -15,6 +15,7 @@ from .writer import Writer, Written
 
 SUSPECT_ATTEMPTS = 3
 OVERDUE_ATTEMPTS = 5
+OVERDUE_DELAY = 10  # times the handler's limit, which others have waited
 log = logging.getLogger(__name__)
 
 
@@ -98,6 +99,8 @@ class Intake:
             self.writer.db.close()  # it may be inside a statement
             error = RetryLater("the handler has exceeded --handler-timeout",
                                OVERDUE_ATTEMPTS)
+            first = replace(first, least_delay_ms=int(
+                OVERDUE_DELAY * self.writer.watchdog.handler_limit_s * 1000))
         elif isinstance(error, Unavailable):
             self.writer.note_break()
             is_suspect = has_called and error.is_suspect

@@ -91,5 +91,6 @@ class Arrival:
     dead_number: int | None = None  # the dead letter that this retries
     malformed: bool = False
     postpone: bool = False
+    least_delay_ms: int = 0  # if `postpone`
     postponed_number: int | None = None  # the postponed row that this retries
     attempts: int = 0  # after which it was postponed

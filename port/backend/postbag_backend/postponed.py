@@ -12,7 +12,8 @@ def add(db: Database, consumer: str, arrival: Arrival) -> None:
     delay = min(FIRST_DELAY_MS << min(arrival.attempts, 20), LONGEST_DELAY_MS)
     db.run(f"INSERT INTO postbag_postponed(consumer, {dead.COLUMNS}, attempts,"
            " due_ms) VALUES (?, ?, ?, ?, ?, ?, ?, ?, {now} + ?)",
-           consumer, *dead.row(arrival), arrival.attempts + 1, delay)
+           consumer, *dead.row(arrival), arrival.attempts + 1,
+           max(delay, arrival.least_delay_ms))
 
 
 def due(db: Database, consumer: str) -> list[Arrival]:

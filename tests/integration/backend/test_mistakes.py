@@ -65,6 +65,14 @@ class Short(Case):
 
 
 class Long(Case):
+    def test_a_message_that_hangs_waits_ten_times_as_long(self):
+        self.worker(STORE, "--alone", "--handler-timeout=0.5")
+        self.feed("sleep 600")
+        self.wait_count("postbag_postponed", 1)
+        self.assertGreater(self.value(
+            "SELECT due_ms - contact_ms"
+            " FROM postbag_postponed, postbag_gateway"), 4900)
+
     def test_a_mistyped_consumer_gets_a_warning(self):
         first = self.worker(STORE, "--consumer=billing")
         self.assertEqual(first.end(), 0)
