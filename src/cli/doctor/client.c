@@ -178,7 +178,8 @@ int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
 {
     const struct postbag_port *port = postbag_linux_port();
     struct postbag_fault why = {0};
-    int result, may_retry;
+    int result;
+    int may_retry;
 
     c->events = (struct postbag_transport_events){.ctx = c,
         .up = on_up,

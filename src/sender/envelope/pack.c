@@ -182,7 +182,7 @@ int postbag__envelope_escape(
     struct envelope *e, const struct row *row, struct postbag_frame *frame)
 {
     struct pack *p = &e->pack;
-    struct postbag_frame packed;
+    struct postbag_frame packed = {0};
     int err;
 
     if (e->kind != ENVELOPE_RAW || p->ctx->config->batch_max == 1 ||

@@ -75,6 +75,18 @@ int64_t postbag__expiry_deadline(const struct expiry *x)
 
 /* ---- the head of a lane ---- */
 
+/* 0 if the row has expired or was discarded; negative: an error. */
+static int64_t time_left_ms(
+    struct expiry *x, const struct row *row, int64_t now_us)
+{
+    int64_t left_ms = postbag__expiry_left_ms(x, row, now_us);
+    int is_discarded = left_ms > 0 ? expiry_is_discarded(x, row->seq) : 0;
+
+    if (is_discarded < 0)
+        return is_discarded;
+    return is_discarded ? 0 : left_ms;
+}
+
 /* Find the last row of the expired or discarded prefix; 0: none.  A long run of
  * rows for other destinations counts too, to get at what is behind it. */
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
@@ -97,20 +109,15 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         if (found.row.seq > x->cursor->newest)
             break; /* the next refresh plans a pass for newer rows */
         if (found.is_ours)
-            left_ms = postbag__expiry_left_ms(x, &found.row, now_us);
-        if (left_ms > 0) {
-            int is_discarded = expiry_is_discarded(x, found.row.seq);
-
-            if (is_discarded < 0)
-                err = is_discarded;
-            if (is_discarded != 1)
-                break;
-            left_ms = 0;
-        }
+            left_ms = time_left_ms(x, &found.row, now_us);
+        if (left_ms != 0)
+            break;
         if (found.is_ours || ++rows == LANE_ROWS)
             *last = found.row.seq;
     }
     postbag__finish(&s);
+    if (left_ms < 0)
+        err = (int)left_ms;
     if (lane == 0 && *last == 0 && err >= 0) {
         x->bulk_after = err == 1 ? found.row.seq - 1 : x->cursor->newest;
         x->bulk_others = rows;

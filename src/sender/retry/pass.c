@@ -327,6 +327,17 @@ static int read_fill(struct passing *p)
     return err;
 }
 
+/* For a row beyond the look-ahead, or before a size limit refuses puts. */
+static int must_all_leave(struct passing *p, int lane)
+{
+    const struct pass_lane *w = &p->lanes[lane];
+
+    if (w->next > p->cursor->lanes[lane].scanned && is_worth_passing(p, w))
+        return 1;
+    return p->is_filling &&
+           (p->held->limit.is_ample || p->probe->topics.accepts);
+}
+
 static int step_lane(struct passing *p, int lane, int64_t now_us, int force)
 {
     struct lane *l = &p->cursor->lanes[lane];
@@ -342,9 +353,7 @@ static int step_lane(struct passing *p, int lane, int64_t now_us, int force)
         err = search(p, lane);
     if (err != POSTBAG_OK)
         return err;
-    if (is_up && ((w->next > l->scanned && is_worth_passing(p, w)) ||
-                     (p->is_filling && (p->held->limit.is_ample ||
-                                           p->probe->topics.accepts))))
+    if (is_up && must_all_leave(p, lane))
         count = l->count;
     if (count == 0) {
         if (l->count == 0)
