@@ -18,7 +18,7 @@
  * slash. */
 #define TOPIC_IS_WITHIN(parent) \
     "instr(topic || '/', " parent " || iif(" parent " GLOB '*/', '', '/')) = " \
-                                                    "1"
+    "1"
 
 struct discard_plan {
     const char *parent; /* of the topics */
