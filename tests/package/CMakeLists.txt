@@ -50,8 +50,9 @@ endif()
 if(TARGET postbag_cli)
   package_test(services ${Python3_EXECUTABLE} -B ${here}/test_services.py
     ${PROJECT_BINARY_DIR}/postbag-relay@.service
-    ${PROJECT_SOURCE_DIR}/port/dist/openwrt/postbag.init
     $<TARGET_FILE:postbag_cli>)
+  add_test(NAME package_init_scripts COMMAND ${Python3_EXECUTABLE} -B
+    ${here}/test_init_scripts.py $<TARGET_FILE:postbag_cli>)
   package_test(boards ${Python3_EXECUTABLE} -B ${here}/test_boards.py
     ${PROJECT_BINARY_DIR}/postbag-relay@.service $<TARGET_FILE:postbag_cli>)
   set_tests_properties(package_services package_boards PROPERTIES

@@ -160,6 +160,18 @@ class Unit(unittest.TestCase):
         self.assertIn("colour", self.journal("a"))
         self.assert_relays("firmware", "/data/gw/a.db")
 
+    def test_a_relay_that_cannot_start_is_tried_less_often(self):
+        self.configure("a", "/data/a.db", "RestartSec=0", "colour = red")
+        self.assertNotEqual(
+            guest.attempt("systemctl start postbag-relay@a")[0], 0)
+        wait_for("the pause", lambda: "sleep 240" in guest.run("ps"), 120)
+        self.assertEqual(guest.run(
+            "systemctl show --value -p NRestarts postbag-relay@a"), "12")
+        self.configure("a", "/data/a.db")
+        guest.run("timeout 120 systemctl restart postbag-relay@a;"
+                  "test ! -e /run/postbag-a.starts")
+        self.assert_relays("root", "/data/a.db")
+
     def test_busybox_handler_may_chown_but_gains_no_rights(self):
         self.assertEqual(self.handle(
             "cd /data/gw; touch f; chown firmware f\n"

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The files for service managers: systemd takes the unit and finds it closed;
-procd is told of one relay for each configuration.
+"""systemd takes the unit, and finds it closed.
 
-    test_services.py UNIT INIT POSTBAG
+    test_services.py UNIT POSTBAG
 """
 import os
 import re
@@ -12,14 +11,6 @@ import sys
 import tempfile
 import unittest
 
-# What OpenWrt's rc.common gives a script, which says what it is asked for.
-RC_COMMON = """
-for name in open_instance set_param close_instance; do
-    eval "procd_$name() { echo $name \\"\\$@\\"; }"
-done
-. "$1"
-start_service
-"""
 # of 100; systemd calls up to 20 "safe"
 MOST_EXPOSED = 20
 
@@ -114,35 +105,9 @@ class Systemd(unittest.TestCase):
                                    r"/etc/postbag/%i\.ini$")
 
 
-class Procd(unittest.TestCase):
-    def asked(self, *names):
-        folder = tempfile.mkdtemp(prefix="postbag-init-")
-        self.addCleanup(shutil.rmtree, folder)
-        for name in names:
-            with open(os.path.join(folder, name), "w", encoding="utf-8"):
-                pass
-        done = subprocess.run(
-            ["sh", "-eu", "-c", RC_COMMON, "rc.common", INIT], check=True,
-            capture_output=True, text=True, timeout=60,
-            env={**os.environ, "POSTBAG": POSTBAG, "POSTBAG_CONFIGS": folder})
-        return folder, done.stdout.splitlines()
-
-    def test_procd_starts_a_relay_for_each_configuration(self):
-        folder, lines = self.asked("a.ini", "b.ini", "b.ini.old")
-        for name in ("a", "b"):
-            self.assertIn(f"open_instance {name}", lines)
-            self.assertIn(f"set_param command {POSTBAG} relay --config"
-                          f" {folder}/{name}.ini", lines)
-        self.assertEqual(lines.count("set_param term_timeout 30"), 2)
-        self.assertEqual(lines.count("close_instance"), 2)
-
-    def test_procd_starts_nothing_where_nothing_is_configured(self):
-        self.assertEqual(self.asked()[1], [])
-
-
 if __name__ == "__main__":
     if not shutil.which("systemd-analyze"):
         print("SKIP: systemd-analyze is missing")
         sys.exit(77)
-    UNIT, INIT, POSTBAG = sys.argv[1:4]
-    unittest.main(argv=sys.argv[:1] + sys.argv[4:])
+    UNIT, POSTBAG = sys.argv[1:3]
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:])

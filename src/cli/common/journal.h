@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The relay's log, on standard error: journald and procd take the level from
- * <N>, people see words.  Warnings and notices are limited, since a log may be
- * on flash; errors are rare by themselves, and debug lines were asked for.
+ * The relay's log, on standard error: journald and our init scripts take the
+ * level from <N>, people see words.  Warnings and notices are limited, since a
+ * log may be on flash; errors are rare, and debug lines were asked for.
  * Lines go through stderr_queue.h; those that it drops are counted.
  */
 #ifndef POSTBAG_CLI_JOURNAL_H

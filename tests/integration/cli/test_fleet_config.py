@@ -209,6 +209,10 @@ class Production(Case):
     def test_the_cellular_file_has_none(self):
         self.assert_no_warning(PRODUCTION.with_name("cellular.ini"))
 
+    def test_the_openwrt_file_has_none(self):
+        self.write("name", "gw1\n")
+        self.assert_no_warning(PRODUCTION.parent / "openwrt/postbag.ini")
+
     def assert_no_warning(self, file):
         self.assert_text_has_none(file.read_text())
         self.assert_text_has_none(
@@ -217,6 +221,7 @@ class Production(Case):
     def assert_text_has_none(self, text):
         text = text.replace("= machine-id", "= hostname")
         text = text.replace("/var/lib/postbag/gateway.db", self.db)
+        text = text.replace("/srv/postbag/gateway.db", self.db)
         self.write("ca.pem", "")
         self.write("password", "secret", 0o600)
         result = self.run_cli("relay", "--check", "--config", self.write(

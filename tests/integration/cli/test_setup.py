@@ -80,6 +80,12 @@ class File(SetupCase):
             self.assertEqual(
                 ours, options(pages.read(f"port/dist/{name}.ini")))
 
+    def test_the_openwrt_file_differs_only_in_name_place_and_size(self):
+        ours, usual = (options(pages.read(f"port/dist/{name}.ini")).items()
+                       for name in ("openwrt/postbag", "production"))
+        self.assertEqual({key for key, _ in ours ^ usual},
+                         {"device", "db", "max_bytes", "inbox_max_bytes"})
+
     def test_receipts_are_off_unless_asked_for_and_it_says_so(self):
         out = self.setup("--name", "gw1")
         self.assertNotRegex(self.text(), "(?m)^receipt")
