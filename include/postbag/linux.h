@@ -22,8 +22,10 @@ POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
 POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);
 /** @copydoc postbag_linux_port_v2 */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v4(void);
+/** @copydoc postbag_linux_port_v2 */
+POSTBAG_API const struct postbag_port *postbag_linux_port_v5(void);
 /** @cond */
-#define postbag_linux_port postbag_linux_port_v4
+#define postbag_linux_port postbag_linux_port_v5
 /** @endcond */
 
 #ifdef __cplusplus

@@ -170,6 +170,9 @@ struct postbag_port {
         only occupies disk space.  0 deletes it; a negative size changes
         nothing.  Returns its size afterwards, also after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
+    /** OPTIONAL, for systems where asking SQLite for a file's size makes the
+        next write cost more.  Must not open the file. */
+    int (*file_size)(void *ctx, const char *path, int64_t *out);
 };
 
 #ifdef __cplusplus

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Which machine is this, and which file, and what did we note of both?  A
- * database is only looked at by name: closing a descriptor of it would drop
- * SQLite's locks.  Any thread.
+ * Which machine is this, and what did we note of it?  Any thread.
  */
 #include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
 
@@ -97,17 +94,5 @@ int postbag__linux_machine_id(void *ctx, uint8_t out[16])
             return POSTBAG_ENOTFOUND;
         out[i / 2] = (uint8_t)(out[i / 2] << 4 | (digit - digits));
     }
-    return POSTBAG_OK;
-}
-
-int postbag__linux_file_id(void *ctx, const char *path, uint64_t *out)
-{
-    struct stat info;
-
-    (void)ctx;
-    if (stat(path, &info) != 0)
-        return errno == ENOENT ? POSTBAG_ENOTFOUND
-                               : postbag__linux_error(errno);
-    *out = (uint64_t)info.st_ino;
     return POSTBAG_OK;
 }

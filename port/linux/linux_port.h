@@ -86,7 +86,10 @@ int postbag__linux_make_parent(const char *path, const char *from);
 int postbag__linux_read_file(
     void *ctx, const char *path, void *buf, size_t size, size_t *len_out);
 int postbag__linux_machine_id(void *ctx, uint8_t out[16]);
+
+/* inode.c */
 int postbag__linux_file_id(void *ctx, const char *path, uint64_t *out);
+int postbag__linux_file_size(void *ctx, const char *path, int64_t *out);
 
 /* storage.c */
 int postbag__linux_storage_check(void *ctx, const char *path);

@@ -59,17 +59,31 @@ static const struct postbag_port v3 = {
     V3_FUNCTIONS,
 };
 
+#define V4_FUNCTIONS \
+    V3_FUNCTIONS, .process_id = postbag__linux_process_id, \
+                  .guard_new = postbag__linux_guard_new, \
+                  .guard_check = postbag__linux_guard_check, \
+                  .guard_free = postbag__linux_guard_free, \
+                  .in_handler = postbag__linux_in_handler, \
+                  .resize_spare = postbag__linux_resize_spare
+
 static const struct postbag_port v4 = {
-    .struct_size = sizeof(v4),
-    V3_FUNCTIONS,
-    .process_id = postbag__linux_process_id,
-    .guard_new = postbag__linux_guard_new,
-    .guard_check = postbag__linux_guard_check,
-    .guard_free = postbag__linux_guard_free,
-    .in_handler = postbag__linux_in_handler,
-    .resize_spare = postbag__linux_resize_spare,
+    .struct_size = offsetof(struct postbag_port, file_size),
+    V4_FUNCTIONS,
 };
 
+static const struct postbag_port v5 = {
+    .struct_size = sizeof(v5),
+    V4_FUNCTIONS,
+    .file_size = postbag__linux_file_size,
+};
+
+const struct postbag_port *postbag_linux_port_v5(void)
+{
+    return &v5;
+}
+
+/* For binaries that were compiled against release 0.4.0. */
 const struct postbag_port *postbag_linux_port_v4(void)
 {
     return &v4;

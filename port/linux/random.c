@@ -3,6 +3,7 @@
  * Random bytes and UUIDs.  Early in boot both wait until the kernel has
  * entropy, so that two devices never produce the same values.  Any thread.
  */
+#include <stdatomic.h>
 #include <sys/random.h>
 #include <uuid/uuid.h>
 
@@ -38,11 +39,16 @@ int postbag__linux_random(void *ctx, void *buf, size_t len)
  */
 int postbag__linux_uuid(void *ctx, uint8_t out[16])
 {
-    uint8_t probe;
-    int err = postbag__linux_random(ctx, &probe, sizeof(probe));
+    static atomic_int has_entropy; /* the kernel never loses it again */
 
-    if (err != POSTBAG_OK)
-        return err;
+    if (!has_entropy) {
+        uint8_t probe;
+        int err = postbag__linux_random(ctx, &probe, sizeof(probe));
+
+        if (err != POSTBAG_OK)
+            return err;
+        has_entropy = 1;
+    }
     uuid_generate_random(out);
     return POSTBAG_OK;
 }

@@ -7,6 +7,7 @@
  * wait() and wake_watch(): the one thread that waits.
  */
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <time.h>
@@ -17,7 +18,8 @@
 #include "watch.h"
 
 struct postbag_wake {
-    int bell; /* eventfd */
+    int bell;            /* eventfd */
+    atomic_int has_rung; /* since the last wait: further rings need no write */
     struct watch watch;
     struct network network;
 };
@@ -29,6 +31,7 @@ int postbag__linux_wake_new(void *ctx, struct postbag_wake **out)
     (void)ctx;
     if (w == NULL)
         return POSTBAG_ENOMEM;
+    atomic_init(&w->has_rung, 0);
     postbag__linux_watch_init(&w->watch);
     w->network = (struct network){.routes = -1, .resumes = -1};
     w->bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -65,17 +68,22 @@ void postbag__linux_wake(void *ctx, struct postbag_wake *w)
     ssize_t put;
 
     (void)ctx;
+    if (atomic_exchange(&w->has_rung, 1))
+        return;
     /* Fails only when the counter is at its end: then it rings already. */
     put = write(w->bell, &one, sizeof(one));
     (void)put;
 }
 
-/* true: it rang since the last time. */
-static bool silence(struct postbag_wake *w)
+/* true: it rang since the last time.  The read comes first: after the exchange
+ * it could consume the write of a new ring. */
+static bool silence(struct postbag_wake *w, bool is_readable)
 {
     uint64_t rings;
+    ssize_t got = is_readable ? read(w->bell, &rings, sizeof(rings)) : 0;
 
-    return read(w->bell, &rings, sizeof(rings)) == sizeof(rings);
+    (void)got;
+    return atomic_exchange(&w->has_rung, 0);
 }
 
 /* Sleep for left_us at most; returns what ended it, 0 for nothing. */
@@ -98,7 +106,7 @@ static unsigned sleep_once(struct postbag_wake *w, int64_t left_us)
     if (ppoll(fds, sizeof(fds) / sizeof(fds[0]), &left, NULL) < 0)
         return 0;
     why = postbag__linux_network_resumed(&w->network, fds[3].revents != 0);
-    if (fds[0].revents != 0 && silence(w))
+    if (silence(w, fds[0].revents != 0))
         why |= POSTBAG_WOKEN;
     if (fds[1].revents != 0 && postbag__linux_watch_drain(&w->watch))
         why |= POSTBAG_FILE_CHANGED;

@@ -45,8 +45,6 @@ static int explain(struct db *db, int err)
 
 int postbag__guard_open(struct db *db, const struct postbag_port *port)
 {
-    const volatile uint32_t *index;
-
     if (postbag__db_file(db) == NULL) /* in memory */
         return POSTBAG_OK;
     db->guard.port = port;
@@ -56,8 +54,7 @@ int postbag__guard_open(struct db *db, const struct postbag_port *port)
     /* the port's locks would keep SQLite from taking an exclusive one */
     if (!POSTBAG__PORT_HAS(port, guard_new) || postbag__db_is_exclusive(db))
         return POSTBAG_OK;
-    index = postbag__db_wal_index(db);
-    db->guard.version = index == NULL ? NULL : index + INDEX_CHECKSUM;
+    db->guard.index = postbag__db_wal_index(db);
     return explain(
         db, port->guard_new(port->ctx, postbag__db_path(db), &db->guard.locks));
 }
@@ -83,8 +80,8 @@ int postbag__guard_check_process(struct db *db)
 
 void postbag__guard_note_write_lock(struct db *db)
 {
-    if (db->guard.version != NULL)
-        db->guard.seen = *db->guard.version;
+    if (db->guard.index != NULL)
+        db->guard.seen = db->guard.index[INDEX_CHECKSUM];
 }
 
 static int is_writing(const struct db *db)
@@ -94,8 +91,8 @@ static int is_writing(const struct db *db)
 
 int postbag__guard_is_overtaken(const struct db *db)
 {
-    return db->guard.version != NULL && is_writing(db) &&
-           *db->guard.version != db->guard.seen;
+    return db->guard.index != NULL && is_writing(db) &&
+           db->guard.index[INDEX_CHECKSUM] != db->guard.seen;
 }
 
 int postbag__guard_check(struct db *db)
@@ -110,7 +107,9 @@ int postbag__guard_check(struct db *db)
             "the database was moved, deleted or replaced: open it again");
     if (g->locks != NULL)
         err = g->port->guard_check(g->port->ctx, g->locks,
-            is_writing(db) ? g->version : NULL, g->seen);
+            g->index != NULL && is_writing(db) ? g->index + INDEX_CHECKSUM
+                                               : NULL,
+            g->seen);
     if (g->wal_id != 0 && wal_id(db) != g->wal_id)
         err = POSTBAG_ESTORAGE;
     return explain(db, err);

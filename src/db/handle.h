@@ -32,9 +32,9 @@ struct db_guard {
     const struct postbag_port *port; /* NULL: not guarded */
     struct postbag_guard *locks;     /* NULL: the port has none */
     int64_t process;
-    uint64_t wal_id;                  /* 0: unknown */
-    const volatile uint32_t *version; /* the WAL index's checksum, or NULL */
-    uint32_t seen; /* its value when we last had the write lock */
+    uint64_t wal_id;                /* 0: unknown */
+    const volatile uint32_t *index; /* the WAL index's header, or NULL */
+    uint32_t seen; /* its checksum when we last had the write lock */
 };
 
 /* See statement.h.  A compiled statement takes 2 to 20 KiB. */

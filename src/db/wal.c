@@ -358,12 +358,18 @@ int postbag__db_check_room_to_drain(
     return check_room(db, port, bytes, 1);
 }
 
+/* SQLite's xFileSize also asks for the file's times: see port/linux/inode.c. */
 int postbag__wal_bytes(struct db *db, int64_t *out)
 {
+    const struct postbag_port *port = db->guard.port;
     sqlite3_file *wal = postbag__db_wal(db);
     sqlite3_int64 size = 0;
     int rc = SQLITE_OK;
 
+    if (wal != NULL && port != NULL && POSTBAG__PORT_HAS(port, file_size) &&
+        port->file_size(port->ctx, sqlite3_filename_wal(postbag__db_path(db)),
+            out) == POSTBAG_OK)
+        return POSTBAG_OK;
     if (wal != NULL)
         rc = wal->pMethods->xFileSize(wal, &size);
     *out = size;
@@ -371,15 +377,18 @@ int postbag__wal_bytes(struct db *db, int64_t *out)
 }
 
 /* Does frame i (from 0) carry the header's salts?  A reused WAL keeps stale
- * frames after the current ones (SQLite's file format, 4.2). */
+ * frames after the current ones (SQLite's file format, 4.2).  1, 0, or -1 if it
+ * cannot be read. */
 static int is_current_frame(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t i)
 {
     unsigned char frame[24];
     int64_t at = 32 + i * ((int64_t)page_size + 24);
+    int rc = wal->pMethods->xRead(wal, frame, sizeof(frame), at);
 
-    return wal->pMethods->xRead(wal, frame, sizeof(frame), at) == SQLITE_OK &&
-           memcmp(frame + 8, header + 16, 8) == 0;
+    if (rc != SQLITE_OK)
+        return rc == SQLITE_IOERR_SHORT_READ ? 0 : -1;
+    return memcmp(frame + 8, header + 16, 8) == 0;
 }
 
 /* Binary search for the first stale frame among `count`. */
@@ -392,7 +401,7 @@ static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
     while (low < high) {
         int64_t middle = low + (high - low) / 2;
 
-        if (is_current_frame(wal, header, page_size, middle))
+        if (is_current_frame(wal, header, page_size, middle) == 1)
             low = middle + 1;
         else
             high = middle;
@@ -400,25 +409,50 @@ static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
     return low;
 }
 
+static int is_page_size(uint32_t size)
+{
+    return size >= 512 && size <= 65536;
+}
+
+int postbag__wal_ends_with_commit(struct db *db)
+{
+    sqlite3_file *wal = postbag__db_wal(db);
+    unsigned char header[32];
+    uint32_t committed;
+
+    if (wal == NULL || db->guard.index == NULL)
+        return 0;
+    committed = db->guard.index[INDEX_MAX_FRAME];
+    return wal->pMethods->xRead(wal, header, sizeof(header), 0) == SQLITE_OK &&
+           is_page_size(big_endian(header + 8)) &&
+           is_current_frame(wal, header, big_endian(header + 8), committed) ==
+               0;
+}
+
 int postbag__wal_frames(struct db *db, int64_t *out)
 {
     sqlite3_file *wal = postbag__db_wal(db);
     unsigned char header[32];
-    sqlite3_int64 size = 0;
+    int64_t size = 0;
     uint32_t page_size;
+    int err;
     int rc;
 
     *out = 0;
     if (wal == NULL)
         return POSTBAG_OK;
-    rc = wal->pMethods->xFileSize(wal, &size);
-    if (rc != SQLITE_OK || size < (sqlite3_int64)sizeof(header))
-        return postbag__db_fault(db, rc);
+    if (postbag__wal_ends_with_commit(db)) {
+        *out = db->guard.index[INDEX_MAX_FRAME];
+        return POSTBAG_OK;
+    }
+    err = postbag__wal_bytes(db, &size);
+    if (err != POSTBAG_OK || size < (int64_t)sizeof(header))
+        return err;
     rc = wal->pMethods->xRead(wal, header, sizeof(header), 0);
     if (rc != SQLITE_OK)
         return postbag__db_fault(db, rc);
     page_size = big_endian(header + 8);
-    if (page_size >= 512 && page_size <= 65536)
+    if (is_page_size(page_size))
         *out = count_frames(
             wal, header, page_size, (size - 32) / ((int64_t)page_size + 24));
     return POSTBAG_OK;

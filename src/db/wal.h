@@ -72,6 +72,10 @@ POSTBAG_CHECK int postbag__db_check_room_to_drain(
 /* Frames written since the WAL last restarted, committed or not; 0 without a
  * WAL.  An estimate, because writers keep running. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
+/* 1 if no frame follows the last visible commit, so that any further commit must
+ * first write to the WAL.  0 if one does, or if that is unknown, as it is
+ * without a guard. */
+int postbag__wal_ends_with_commit(struct db *db);
 
 /* Allocates the blocks of the -shm file for a WAL of so many frames, or returns
  * ENOSPC.  SQLite extends the mapped file by one byte in 4096, which leaves

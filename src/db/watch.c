@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "db/wal.h"
 #include "postbag/port.h"
 
 enum { FIRST_STEP_US = 200, LAST_STEP_US = 100 * 1000, SEARCH_US = 1000000 };
@@ -45,6 +46,9 @@ int postbag__watch_step(
     } else if (!(reasons & POSTBAG_WOKEN) && now_us < w->next_us) {
         return POSTBAG_OK;
     }
+    /* first, so that the version includes a commit that ends in between */
+    if (now_us < w->until_us && postbag__wal_ends_with_commit(w->db))
+        w->until_us = 0;
     err = SQL_GET_ROW(w->db, &w->version_pragma, "PRAGMA data_version");
     if (err != POSTBAG_OK)
         return err;

@@ -6,7 +6,8 @@
  * watch on the -wal file, but that event is the write, and the commit becomes
  * visible only after its fsync, with no event of its own.  So after an event
  * PRAGMA data_version is read again and again, first after 0.2 ms, then at
- * doubling distances, until it moves or a second has passed.
+ * doubling distances, until it moves or a second has passed.  The search also
+ * ends when the WAL has no frame after the last visible commit.
  */
 #ifndef POSTBAG_SRC_WATCH_H
 #define POSTBAG_SRC_WATCH_H

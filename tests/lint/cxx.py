@@ -74,7 +74,8 @@ class Cxx(unittest.TestCase):
         names, asked = self.asked_for("c++17")
         self.assertEqual(names - asked,
                          {"postbag_linux_port", "postbag_linux_port_v2",
-                          "postbag_linux_port_v3", "postbag_linux_port_v4"})
+                          "postbag_linux_port_v3", "postbag_linux_port_v4",
+                          "postbag_linux_port_v5"})
 
 
 if __name__ == "__main__":

@@ -16,6 +16,10 @@ postbag_add_test(port_linux_storage test_linux_storage.c)
 target_sources(port_linux_storage PRIVATE contract_support.c)
 target_include_directories(port_linux_storage PRIVATE ${PROJECT_SOURCE_DIR}/port/linux)
 
+postbag_add_test(port_linux_inode test_linux_inode.c)
+target_sources(port_linux_inode PRIVATE contract_support.c)
+target_include_directories(port_linux_inode PRIVATE ${PROJECT_SOURCE_DIR}/port/linux)
+
 postbag_add_test(port_linux_resume test_linux_resume.c postbag::uuid)
 target_include_directories(port_linux_resume PRIVATE ${PROJECT_SOURCE_DIR}/port/linux)
 

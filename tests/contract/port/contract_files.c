@@ -309,6 +309,20 @@ static void test_file_id_lasts_and_a_copy_has_another(void **state)
     assert_true(first == second);
 }
 
+static void test_file_size_follows_the_file(void **state)
+{
+    const char *path = in_folder(*state, "file");
+    int64_t size = -1;
+
+    if (port->struct_size <= offsetof(struct postbag_port, file_size) ||
+        port->file_size == NULL)
+        skip();
+    assert_int_not_equal(port->file_size(port->ctx, path, &size), POSTBAG_OK);
+    write_file(path, "12345");
+    assert_int_equal(port->file_size(port->ctx, path, &size), POSTBAG_OK);
+    assert_int_equal(size, 5);
+}
+
 static void test_machine_id_lasts(void **state)
 {
     uint8_t first[16];
@@ -440,6 +454,7 @@ int run_file_contract(void)
         TEST_IN_FOLDER(test_read_what_was_replaced),
         TEST_IN_FOLDER(test_read_a_folder_is_an_error),
         TEST_IN_FOLDER(test_file_id_lasts_and_a_copy_has_another),
+        TEST_IN_FOLDER(test_file_size_follows_the_file),
         cmocka_unit_test(test_machine_id_lasts),
         TEST_IN_FOLDER(test_storage_local_folder_is_fine),
         TEST_IN_FOLDER(test_storage_folder_missing_is_another_error),

@@ -63,6 +63,10 @@ static int act_texts(struct torture *t)
         "an old port has grown");
     EXPECT(t,
         NOTE_BARE(t, postbag_linux_port_v4)->struct_size ==
+            offsetof(struct postbag_port, file_size),
+        "an old port has grown");
+    EXPECT(t,
+        NOTE_BARE(t, postbag_linux_port_v5)->struct_size ==
             sizeof(struct postbag_port),
         "the newest port has another size");
     return act_init_sql(t);

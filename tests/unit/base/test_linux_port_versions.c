@@ -23,6 +23,10 @@ static void test_old_binaries_get_the_table_of_their_release(void **state)
     assert_non_null(port->room);
     assert_int_equal(postbag_linux_port_v2()->struct_size,
         offsetof(struct postbag_port, deflate) + sizeof(port->deflate));
+    assert_int_equal(postbag_linux_port_v4()->struct_size,
+        offsetof(struct postbag_port, resize_spare) +
+            sizeof(port->resize_spare));
+    assert_non_null(postbag_linux_port_v4()->resize_spare);
 }
 
 int main(void)

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 #include <sys/stat.h>
 
+#include "postbag/linux.h"
 #include "store_world.h"
 
 static int set_up(void **state)
@@ -125,6 +126,45 @@ static void test_wal_measure_bytes_are_the_size_of_the_file(void **state)
     assert_true(size > 20 * 3000);
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): the type of xFileSize */
+static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
+{
+    (void)file;
+    (void)out;
+    return SQLITE_IOERR_FSTAT;
+}
+
+/* SQLite would ask for the WAL's times too. */
+static void test_wal_measure_with_a_guard_takes_the_size_from_the_port(
+    void **state)
+{
+    struct world *w = *state;
+    sqlite3_file *wal = postbag__db_wal(&w->db);
+    const sqlite3_io_methods *real = wal->pMethods;
+    sqlite3_io_methods methods = *real;
+    int64_t committed;
+
+    methods.xFileSize = refuse_size;
+    assert_ok(postbag__guard_open(&w->db, postbag_linux_port()));
+    wal->pMethods = &methods;
+    test_wal_measure_frames_are_those_that_sqlite_counts(state);
+    test_wal_measure_bytes_are_the_size_of_the_file(state);
+    committed = frames(&w->db);
+    sql_run(w->t.app, "PRAGMA cache_size = 2; BEGIN");
+    put(w->t.app, 100);
+    assert_true(frames(&w->db) > committed + 50);
+    sql_run(w->t.app, "COMMIT");
+    wal->pMethods = real;
+}
+
+static void test_wal_measure_with_an_older_port(void **state)
+{
+    struct world *w = *state;
+
+    assert_ok(postbag__guard_open(&w->db, postbag_linux_port_v4()));
+    test_wal_measure_bytes_are_the_size_of_the_file(state);
+}
+
 /* ---- sync ---- */
 
 static unsigned syncs;
@@ -210,6 +250,8 @@ int main(void)
         cmocka_unit_test(test_wal_measure_frames_of_any_page_size),
         cmocka_unit_test(test_wal_measure_without_a_wal_there_is_nothing),
         TEST_IN(test_wal_measure_bytes_are_the_size_of_the_file),
+        TEST_IN(test_wal_measure_with_a_guard_takes_the_size_from_the_port),
+        TEST_IN(test_wal_measure_with_an_older_port),
         TEST_IN(test_sync_wal_syncs_it_once),
         TEST_IN(test_sync_wal_that_fails_is_an_error),
         cmocka_unit_test(test_sync_wal_without_one_has_nothing_to_do),

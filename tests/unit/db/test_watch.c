@@ -2,9 +2,12 @@
 /* When the relay looks whether somebody else has committed. */
 #include "db/watch.h"
 
+#include <fcntl.h>
+#include <sqlite3.h>
 #include <stdlib.h>
+#include <unistd.h>
 
-#include "postbag/port.h"
+#include "postbag/linux.h"
 #include "tempdb.h"
 #include "unit.h"
 
@@ -141,6 +144,81 @@ static void test_watch_event_beside_a_commit_keeps_searching(void **state)
     assert_int_equal(postbag__watch_deadline(&p->w) - p->now_us, 200);
 }
 
+/* The guard provides the WAL index. */
+static void test_watch_event_of_a_visible_commit_needs_no_search(void **state)
+{
+    struct post *p = *state;
+
+    assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
+    commit(p);
+    assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 1);
+    assert_int_equal(wake_ups(p, POLL_MS - 1), 0);
+    assert_ok(
+        postbag__exec(&p->db, "UPDATE outbox_dest SET epoch = epoch + 1"));
+    assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 0);
+    assert_int_equal(wake_ups(p, POLL_MS - 1), 0);
+}
+
+static struct {
+    struct post *post;
+    const sqlite3_io_methods *real;
+    int loses_locks;
+} syncing;
+
+/* The relay takes the last event while the writer syncs. */
+static int step_and_sync(sqlite3_file *wal, int flags)
+{
+    struct post *p = syncing.post;
+    char shm[sizeof(p->t.path) + 4];
+
+    (void)snprintf(shm, sizeof(shm), "%s-shm", p->t.path);
+    if (syncing.loses_locks)
+        assert_ok(close(open(shm, O_RDONLY)));
+    (void)step(p, POSTBAG_FILE_CHANGED);
+    return syncing.real->xSync(wal, flags);
+}
+
+static void assert_found_at_the_first_poll(struct post *p, const char *sql)
+{
+    sqlite3_io_methods methods;
+    sqlite3_file *wal = NULL;
+
+    assert_ok(sqlite3_file_control(
+        p->t.app, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal));
+    syncing.post = p;
+    syncing.real = wal->pMethods;
+    methods = *wal->pMethods;
+    methods.xSync = step_and_sync;
+    wal->pMethods = &methods;
+    sql_run(p->t.app, "%s", sql);
+    wal->pMethods = syncing.real;
+    assert_int_equal(postbag__watch_deadline(&p->w) - p->now_us, 200);
+    p->now_us += 200;
+    assert_int_equal(step(p, 0), 1);
+    assert_int_equal(wake_ups(p, POLL_MS - 1), 0);
+}
+
+static void test_watch_searches_while_a_commit_is_synced(void **state)
+{
+    struct post *p = *state;
+
+    assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
+    sql_run(p->t.app, "PRAGMA synchronous = FULL; PRAGMA cache_size = 2");
+    commit(p);
+    assert_int_equal(step(p, POSTBAG_WOKEN), 1);
+    assert_found_at_the_first_poll(p, "CREATE TABLE t(x)");
+    /* it spills its pages, and then overwrites their frames */
+    assert_found_at_the_first_poll(p,
+        "BEGIN; INSERT INTO t SELECT randomblob(3000) FROM sqlite_master;"
+        " UPDATE t SET x = randomblob(3000); COMMIT");
+    /* it restarts the WAL, over frames with other salts */
+    sql_run(p->t.app, "PRAGMA wal_checkpoint(RESTART)");
+    (void)step(p, POSTBAG_WOKEN);
+    assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (1)");
+    syncing.loses_locks = 1;
+    assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (2)");
+}
+
 static void test_watch_own_commits_are_no_news(void **state)
 {
     struct post *p = *state;
@@ -174,6 +252,8 @@ int main(void)
         TEST_IN(test_watch_event_searches_until_the_commit_is_seen),
         TEST_IN(test_watch_event_without_a_commit_ends_after_a_second),
         TEST_IN(test_watch_event_beside_a_commit_keeps_searching),
+        TEST_IN(test_watch_event_of_a_visible_commit_needs_no_search),
+        TEST_IN(test_watch_searches_while_a_commit_is_synced),
         TEST_IN(test_watch_own_commits_are_no_news),
         TEST_IN(test_watch_forgotten_news_is_news_again),
     };

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT */
+/* The port's inode.c, with the kernel's statx and with a mock that refuses. */
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "contract_support.h"
+
+static int refusal; /* an errno; 0: none */
+
+#define syscall(...) \
+    (refusal != 0 ? (errno = refusal, -1) : syscall(__VA_ARGS__))
+#include "inode.c" /* NOLINT(bugprone-suspicious-include) */
+
+static void test_answers_are_those_of_stat(void **state)
+{
+    static const int refusals[] = {0, ENOSYS, EPERM, ENOENT};
+    const char *path = in_folder(*state, "file");
+    struct stat info;
+
+    write_file(path, "12345");
+    assert_int_equal(stat(path, &info), 0);
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+        uint64_t id = 0;
+        int64_t size = 0;
+
+        refusal = refusals[i];
+        assert_int_equal(postbag__linux_file_id(NULL, path, &id), POSTBAG_OK);
+        assert_int_equal(id, info.st_ino);
+        assert_int_equal(
+            postbag__linux_file_size(NULL, path, &size), POSTBAG_OK);
+        assert_int_equal(size, 5);
+        assert_int_equal(
+            postbag__linux_file_id(NULL, "", &id), POSTBAG_ENOTFOUND);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST_IN_FOLDER(test_answers_are_those_of_stat),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
