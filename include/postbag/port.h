@@ -47,7 +47,7 @@ struct postbag_room {
     int64_t free_bytes;
     int64_t size_bytes; /**< of the whole file system */
     int64_t free_files; /**< free inodes; -1: unlimited */
-    int is_in_ram;      /**< 1: known to be volatile (tmpfs, ramfs) */
+    int is_in_ram;      /**< 1: known to be volatile, like a tmpfs */
 };
 
 /** The functions of a port. */

@@ -221,6 +221,7 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
     X(wal, 16 << 20, 64 << 20) \
     X(pressure, 800, 1000) \
     X(room, 1, 0) \
+    X(ram, 1, 0) \
     X(inbox, 1, 100) \
     X(command_age, 300, 3600) \
     X(replies, 300, 3600) \

@@ -4,7 +4,7 @@
  * for each member of struct postbag_port, and the few helpers they share.
  * The comments of postbag/port.h say what each must do.
  *
- * The port keeps no state of its own: ctx is NULL and unused everywhere.
+ * ctx is NULL and unused everywhere.
  */
 #ifndef POSTBAG_LINUX_PORT_H
 #define POSTBAG_LINUX_PORT_H
@@ -95,6 +95,12 @@ int postbag__linux_file_size(void *ctx, const char *path, int64_t *out);
 int postbag__linux_storage_check(void *ctx, const char *path);
 int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out);
 int postbag__linux_is_copy_on_write(void *ctx, const char *path);
+
+/* ram.c */
+struct statfs;
+int postbag__linux_is_in_ram(const struct statfs *fs);
+/* The machine's memory; 0 if unknown. */
+int64_t postbag__linux_ram_bytes(void);
 
 /* clock_state.c */
 int postbag__linux_is_clock_unsynced(void *ctx);

@@ -13,8 +13,6 @@
 
 /* The kernel's limit for a chain of symbolic links. */
 #define MAX_LINKS 40
-#define TMPFS 0x01021994u
-#define RAMFS 0x858458F6u
 #define OVERLAY 0x794C7630u
 
 static const uint32_t network_magic[] = {
@@ -177,8 +175,9 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
     out->free_bytes = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
     out->size_bytes = (int64_t)fs.f_blocks * (int64_t)fs.f_frsize;
     out->free_files = fs.f_files == 0 ? -1 : (int64_t)fs.f_ffree;
-    out->is_in_ram =
-        (uint32_t)fs.f_type == TMPFS || (uint32_t)fs.f_type == RAMFS;
+    out->is_in_ram = postbag__linux_is_in_ram(&fs);
+    if (out->is_in_ram && fs.f_blocks == 0) /* it has no limit of its own */
+        out->free_bytes = out->size_bytes = postbag__linux_ram_bytes();
     return POSTBAG_OK;
 }
 

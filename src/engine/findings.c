@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/abi.h"
+#include "base/chosen_ram.h"
 #include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/gauge.h"
@@ -100,6 +102,18 @@ static int read_inbox(
     return err < 0 ? err : POSTBAG_OK;
 }
 
+static int is_in_ram_by_mistake(const struct engine_context *ctx)
+{
+    const struct postbag_port *port = ctx->port;
+    const char *written = ctx->config->db_path;
+    const char *real = postbag__db_path(ctx->db);
+    struct postbag_room room = {0};
+
+    return !is_ram_chosen(written[0] == '/' ? written : real) &&
+           POSTBAG__PORT_HAS(port, room) &&
+           port->room(port->ctx, real, &room) == POSTBAG_OK && room.is_in_ram;
+}
+
 static int read_file(struct findings *f, const struct engine_context *ctx,
     const struct moment *now)
 {
@@ -125,6 +139,7 @@ static int read_file(struct findings *f, const struct engine_context *ctx,
     postbag__findings_set(f, FINDING_pressure,
         greater(d.disk_fill, greater(p.rows_fill, p.bytes_fill)));
     postbag__findings_set(f, FINDING_room, d.lacks_room && d.disk_fill < 1000);
+    postbag__findings_set(f, FINDING_ram, is_in_ram_by_mistake(ctx));
     postbag__findings_set(f, FINDING_replies, d.kept_reply_age_ms / 1000);
     return err;
 }

@@ -304,7 +304,7 @@ static void warn_of_disk(
         return;
     if (room.is_in_ram)
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_ESTORAGE,
-            "the database is in RAM (tmpfs): a reboot loses queued messages");
+            "the database is in RAM: a reboot loses queued messages");
     if (postbag__wal_bytes(ctx->db, &space) != POSTBAG_OK)
         return;
     space += room.free_bytes + postbag__db_file_bytes(ctx->db) +

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Measures how full the outbox is: what waits and for how long, and the room on
- * the file system.  This is apart from limit_store.c, so that a program that only
- * puts does not link the texts of the triggers.  Any thread, on its own connection.
+ * Measures how full the outbox is: what waits and for how long, and the free
+ * space on the file system.  This is apart from limit_store.c, so that a program
+ * that only puts does not link the texts of the triggers.  Any thread, on its own
+ * connection.
  */
 #ifndef POSTBAG_SRC_GAUGE_H
 #define POSTBAG_SRC_GAUGE_H

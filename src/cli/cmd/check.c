@@ -13,9 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/chosen_ram.h"
 #include "cmd/cmd.h"
 #include "common/mark.h"
 #include "common/when.h"
+#include "postbag/linux.h"
+#include "postbag/port.h"
 #include "state/problems.h"
 
 /* In the order of how bad it is. */
@@ -64,7 +67,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[11 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[13 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -204,6 +207,21 @@ static void check_dest(struct check *c, const struct report *r)
     c->bulk_waits |= report_bulk_waits(r);
 }
 
+/* A relative path counts from the current folder as the shell names it. */
+static int is_in_ram_by_mistake(const char *path)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_room room = {0};
+    char *folder = path[0] == '/' ? NULL : get_current_dir_name();
+    char written[PATH_MAX];
+
+    (void)snprintf(
+        written, sizeof(written), "%s/", folder == NULL ? path : folder);
+    free(folder);
+    return !is_ram_chosen(written) &&
+           port->room(port->ctx, path, &room) == POSTBAG_OK && room.is_in_ram;
+}
+
 static void check_all(struct check *c)
 {
     const struct survey *s = &c->survey;
@@ -224,6 +242,8 @@ static void check_all(struct check *c)
     GRADE(c, room, d->lacks_room && d->disk_fill < 1000,
         "the disk has no room for a message of max_payload (%s)",
         words_bytes(&w, d->max_payload));
+    GRADE(c, ram, is_in_ram_by_mistake(s->args->words[0]),
+        "the database is in RAM: a reboot loses queued messages");
     GRADE(c, inbox, d->inbox_dead, "dead commands: %lld",
         (long long)d->inbox_dead);
     GRADE(c, command_age, d->oldest_due_age_ms / 1000,

@@ -5,11 +5,9 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "cmd/check.h"
@@ -20,10 +18,12 @@
 #include "doctor/probe.h"
 #include "doctor/relay_steps.h"
 #include "postbag/admin.h"
+#include "postbag/linux.h"
+#include "postbag/port.h"
 #include "state/report.h"
 
 struct storage_probe {
-    int is_in_ram;   /* tmpfs: a power cut loses everything */
+    int is_in_ram;   /* a power cut loses everything */
     int64_t sync_us; /* median time to write and sync one page */
     int cause;       /* errno; 0: it was measured */
 };
@@ -63,15 +63,16 @@ static void probe_storage(const char *db_path, struct storage_probe *out)
 {
     char real[PATH_MAX];
     char path[PATH_MAX + 16];
-    struct statfs fs = {0};
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_room room = {0};
     int fd = -1;
 
-    if (realpath(db_path, real) != NULL && statfs(real, &fs) == 0) {
+    if (realpath(db_path, real) != NULL &&
+        port->room(port->ctx, real, &room) == POSTBAG_OK) {
         (void)snprintf(path, sizeof(path), "%s-doctor-XXXXXX", real);
         fd = mkostemp(path, O_CLOEXEC);
     }
-    *out = (struct storage_probe){
-        .is_in_ram = fs.f_type == TMPFS_MAGIC, .cause = errno};
+    *out = (struct storage_probe){.is_in_ram = room.is_in_ram, .cause = errno};
     if (fd < 0)
         return;
     (void)unlink(path);
@@ -224,7 +225,7 @@ static void machine_plain(const struct storage_probe *s)
 
     mark_line(s->is_in_ram || s->cause != 0 ? MARK_WARN : MARK_OK);
     if (s->is_in_ram)
-        (void)puts("fsync: no effect: the database is in RAM (tmpfs), so a "
+        (void)puts("fsync: no effect: the database is in RAM, so a "
                    "power cut loses ALL data");
     else if (s->cause != 0)
         (void)printf("fsync: not measured: %s\n", why_not(s));

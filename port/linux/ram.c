@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Decides whether a file system is in RAM.  Any thread.
+ *
+ * An overlay reports the figures of its upper layer, but not its type, and a
+ * file system on zram looks like any other.  Both are recognized by a mount
+ * that is known to be in RAM and has the same figures.
+ */
+#include <mntent.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/sysinfo.h>
+#include <sys/vfs.h>
+
+#include "linux_port.h"
+
+#define TMPFS 0x01021994u
+#define RAMFS 0x858458F6u
+#define OVERLAY 0x794C7630u
+
+static int is_overlay(const struct statfs *fs)
+{
+    return (uint32_t)fs->f_type == OVERLAY;
+}
+
+/* Whether fs is on the mount m, and that is in RAM. */
+static int is_on_ram_mount(const struct statfs *fs, const struct mntent *m)
+{
+    int is_tmpfs = strcmp(m->mnt_type, "tmpfs") == 0;
+    int is_ram_disk = strncmp(m->mnt_fsname, "/dev/zram", 9) == 0 ||
+                      strncmp(m->mnt_fsname, "/dev/ram", 8) == 0;
+    struct statfs other;
+
+    if (!(is_ram_disk || (is_tmpfs && is_overlay(fs))) ||
+        statfs(m->mnt_dir, &other) != 0 || other.f_blocks != fs->f_blocks)
+        return 0;
+    if (is_tmpfs) /* unless another mount covers it */
+        return (uint32_t)other.f_type == TMPFS && other.f_files == fs->f_files;
+    /* a partition can have the same size */
+    return is_overlay(fs)
+               ? other.f_ffree == fs->f_ffree
+               : memcmp(&other.f_fsid, &fs->f_fsid, sizeof(fs->f_fsid)) == 0;
+}
+
+static int has_ram_mount(const struct statfs *fs)
+{
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    struct mntent m;
+    char line[1024];
+    int is_found = 0;
+
+    if (mounts == NULL)
+        return 0;
+    /* musl also returns NULL for a line that is too long */
+    while (!is_found && !feof(mounts) && !ferror(mounts))
+        is_found = getmntent_r(mounts, &m, line, sizeof(line)) != NULL &&
+                   is_on_ram_mount(fs, &m);
+    (void)endmntent(mounts);
+    return is_found;
+}
+
+int64_t postbag__linux_ram_bytes(void)
+{
+    struct sysinfo info;
+
+    return sysinfo(&info) == 0 ? (int64_t)info.totalram * info.mem_unit : 0;
+}
+
+/* For an upper layer that an initramfs or a container's host has mounted out of
+ * sight.  A ramfs has no size.  A tmpfs reserves no blocks, and by default has
+ * one inode for every two pages of RAM. */
+static int has_figures_of_ram(const struct statfs *fs)
+{
+    int64_t ram = postbag__linux_ram_bytes();
+    int64_t implied = 2 * (int64_t)fs->f_files * (int64_t)fs->f_bsize;
+
+    return fs->f_blocks == 0 || (fs->f_bfree == fs->f_bavail &&
+                                    implied > ram - ram / 8 && implied <= ram);
+}
+
+/* FNV-1a of the fields that identify a file system.  Even, and never 0. */
+static unsigned key_of(const struct statfs *fs)
+{
+    uint32_t words[4] = {
+        (uint32_t)fs->f_type, is_overlay(fs) ? (uint32_t)fs->f_blocks : 0};
+    unsigned key = 2166136261u;
+
+    memcpy(words + 2, &fs->f_fsid, sizeof(fs->f_fsid));
+    for (size_t i = 0; i < sizeof(words); i++)
+        key = (key ^ ((const unsigned char *)words)[i]) * 16777619u;
+    return key << 2 | 2u;
+}
+
+/* Puts ask for the free space often, so the answers are cached. */
+int postbag__linux_is_in_ram(const struct statfs *fs)
+{
+    enum { SLOTS = 13 };
+    static atomic_uint answers[SLOTS]; /* a key, plus 1 if it is in RAM */
+    unsigned key = key_of(fs);
+    unsigned answer = answers[key % SLOTS];
+
+    if ((uint32_t)fs->f_type == TMPFS || (uint32_t)fs->f_type == RAMFS)
+        return 1;
+    if ((answer & ~1u) != key) {
+        answer = key + (unsigned)((is_overlay(fs) && has_figures_of_ram(fs)) ||
+                                  has_ram_mount(fs));
+        answers[key % SLOTS] = answer;
+    }
+    return (int)(answer & 1u);
+}

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/* A database in RAM is a finding only if its path looks like lasting storage. */
+#ifndef POSTBAG_SRC_CHOSEN_RAM_H
+#define POSTBAG_SRC_CHOSEN_RAM_H
+
+#include <string.h>
+
+/* Whether the path, as written, is below a folder that is known to be volatile. */
+static inline int is_ram_chosen(const char *path)
+{
+    return (strncmp(path, "/tmp/", 5) == 0 || strncmp(path, "/run/", 5) == 0 ||
+               strncmp(path, "/dev/shm/", 9) == 0) &&
+           strstr(path, "/../") == NULL;
+}
+
+#endif
