@@ -45,36 +45,18 @@ int postbag__held_exists(const struct dest *d, int64_t seq)
         SQL_TEXT(d->name), SQL_INT(seq));
 }
 
-int postbag__held_is_live(const struct dest *d, int64_t seq)
+int postbag__held_info(const struct dest *d, int64_t seq, struct held_info *out)
 {
+    *out = (struct held_info){0};
     return SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND state <> 'dead'",
-        SQL_TEXT(d->name), SQL_INT(seq));
-}
-
-int postbag__held_is_parked(const struct dest *d, int64_t seq)
-{
-    return SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND deaths = 0 AND " HELD_IS_PARKED,
-        SQL_TEXT(d->name), SQL_INT(seq));
-}
-
-int postbag__held_is_suspect(const struct dest *d, int64_t seq)
-{
-    return SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND " HELD_IS_LINK_SUSPECT,
-        SQL_TEXT(d->name), SQL_INT(seq));
-}
-
-int postbag__held_was_turned_down(const struct dest *d, int64_t seq)
-{
-    return SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = ?2"
-        " AND " HELD_WAS_TURNED_DOWN,
-        SQL_TEXT(d->name), SQL_INT(seq));
+        "SELECT attempts, deaths, state <> 'dead',"
+        " deaths = 0 AND " HELD_IS_PARKED ", " HELD_IS_LINK_SUSPECT
+        ", " HELD_HAS_MET_OUTAGE ", " HELD_WAS_TURNED_DOWN
+        " FROM outbox_held WHERE dest = ?1 AND seq = ?2",
+        SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&out->attempts),
+        SQL_TO(&out->crashes), SQL_TO(&out->is_live), SQL_TO(&out->is_parked),
+        SQL_TO(&out->is_suspect), SQL_TO(&out->has_met_outage),
+        SQL_TO(&out->was_turned_down));
 }
 
 int postbag__held_is_refused(const struct dest *d, int64_t seq)
@@ -98,6 +80,21 @@ int postbag__held_before(const struct dest *d, int64_t seq, uint32_t most)
         SQL_TEXT(d->name), SQL_INT(seq), SQL_INT(most), SQL_TO(&rows));
 
     return err == POSTBAG_OK ? (int)rows : err;
+}
+
+/* 170 bytes are the other columns and the indexes.  The second term is the
+ * unused end of a page. */
+int postbag__held_row_overhead(
+    const struct dest *d, int64_t page_size, int64_t *out)
+{
+    return SQL_GET(d->db,
+        "SELECT avg(more + iif(n < ?2, ?2 / (?2 / n) - n, ?2 / 2)) FROM"
+        " (SELECT more, more + bytes AS n FROM"
+        " (SELECT length(topic) + length(payload) AS bytes,"
+        " 170 + length(printf('%s%s%s%s%s%s%s',"
+        " key, key, type, content_type, headers, coalesce, error)) AS more"
+        " FROM outbox_held WHERE dest = ?1 ORDER BY seq DESC LIMIT 16))",
+        SQL_TEXT(d->name), SQL_INT(page_size), SQL_TO(out));
 }
 
 /* ---- holding and rescheduling ---- */
@@ -142,28 +139,19 @@ int postbag__held_hold(
         SQL_TEXT(d->name), SQL_INT(seq));
 }
 
-int postbag__held_again(
-    const struct dest *d, int64_t seq, const struct due *due, const char *error)
-{
-    char text[HELD_ERROR_MAX + 1];
-
-    return SQL_RUN(d->db,
-        "UPDATE outbox_held SET attempts = attempts + 1, deaths = 0,"
-        " due_boot = ?3, due_ms = ?4, error = ?5 WHERE dest = ?1 AND seq = ?2",
-        SQL_TEXT(d->name), SQL_INT(seq), SQL_DUE(due),
-        SQL_TEXT(printable(text, error)));
-}
-
-int postbag__held_postpone(
-    const struct dest *d, int64_t seq, const struct due *due, const char *error)
+int postbag__held_reschedule(const struct dest *d, int64_t seq,
+    const struct due *due, const char *error, enum attempts attempts)
 {
     char text[HELD_ERROR_MAX + 1];
 
     return SQL_RUN(d->db,
         "UPDATE outbox_held SET due_boot = ?3, due_ms = ?4,"
-        " error = ifnull(?5, error) WHERE dest = ?1 AND seq = ?2",
+        " error = ifnull(?5, error), attempts = iif(?7, 0, attempts + ?6),"
+        " deaths = iif(?6, 0, deaths)"
+        " WHERE dest = ?1 AND seq = ?2 AND (state = 'retry' OR NOT ?7)",
         SQL_TEXT(d->name), SQL_INT(seq), SQL_DUE(due),
-        SQL_TEXT(printable(text, error)));
+        SQL_TEXT(printable(text, error)), SQL_INT(attempts == ATTEMPTS_COUNT),
+        SQL_INT(attempts == ATTEMPTS_RESET));
 }
 
 /* ---- delivering, dropping and dead-lettering ---- */
@@ -369,35 +357,33 @@ int postbag__held_revive(
 /* ---- rows that are due ---- */
 
 /* The columns that read_held expects. */
-#define SELECT_HELD \
-    "SELECT seq, attempts, " ROW_COLUMNS ", replay FROM outbox_held"
+#define SELECT_HELD "SELECT seq, " ROW_COLUMNS ", replay FROM outbox_held"
 
 /* Copies the row that `s` has found, if any, and finishes it. */
-static int read_held(struct stmt *s, int found, struct arena *arena,
-    struct row *out, int *attempts_out)
+static int read_held(
+    struct stmt *s, int found, struct arena *arena, struct row *out)
 {
     int err = POSTBAG_OK;
 
     out->is_damaged = 0;
     if (found == 1) {
-        err = postbag__row_read(s, 2, arena, out);
+        err = postbag__row_read(s, 1, arena, out);
         out->seq = postbag__col_i64(s, 0);
-        out->is_replay = postbag__col_i64(s, 2 + ROW_COLUMN_COUNT) != 0;
-        *attempts_out = (int)postbag__col_i64(s, 1);
+        out->is_replay = postbag__col_i64(s, 1 + ROW_COLUMN_COUNT) != 0;
     }
     postbag__finish(s);
     return err == POSTBAG_OK ? found : err;
 }
 
-int postbag__held_fetch(const struct dest *d, int64_t seq, struct arena *arena,
-    struct row *out, int *attempts_out)
+int postbag__held_fetch(
+    const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {
     struct stmt s;
     int found =
         SQL_SELECT(d->db, &s, SELECT_HELD " WHERE dest = ?1 AND seq = ?2",
             SQL_TEXT(d->name), SQL_INT(seq));
 
-    return read_held(&s, found, arena, out, attempts_out);
+    return read_held(&s, found, arena, out);
 }
 
 /* The retries of lane ?2.  Each use below adds one range of the index on due
@@ -409,7 +395,6 @@ int postbag__held_due(const struct dest *d, int lane, int64_t skip,
     const struct due *now, struct arena *arena, struct row *out)
 {
     struct stmt s;
-    int attempts;
     /* clang-format off */
     int found = SQL_SELECT(d->db, &s,
         SELECT_HELD " WHERE dest = ?1 AND seq = (SELECT seq FROM ("
@@ -424,7 +409,7 @@ int postbag__held_due(const struct dest *d, int lane, int64_t skip,
         SQL_INT(now->ms), SQL_INT(now->furthest_ms), SQL_INT(skip));
     /* clang-format on */
 
-    return read_held(&s, found, arena, out, &attempts);
+    return read_held(&s, found, arena, out);
 }
 
 /* Lowers *earliest to the next due time of the lane. */

@@ -32,7 +32,17 @@ POSTBAG_CHECK int postbag__held_stats(
     const struct dest *d, struct held_stats *out);
 /* 1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
-POSTBAG_CHECK int postbag__held_is_live(const struct dest *d, int64_t seq);
+/* What the retry rules need to know of a row; see held_state.h. */
+struct held_info {
+    int64_t attempts, crashes;
+    int64_t is_live;
+    int64_t is_parked;                  /* with no crash counted against it */
+    int64_t is_suspect, has_met_outage; /* of ending connections */
+    int64_t was_turned_down;            /* its last refusal was temporary */
+};
+/* 1, 0 with all zeros if the row is not held, or an error. */
+POSTBAG_CHECK int postbag__held_info(
+    const struct dest *d, int64_t seq, struct held_info *out);
 /* How many retry and behind rows of this row's key and lane precede it in the
  * log?  No more than `most`, or an error. */
 POSTBAG_CHECK int postbag__held_before(
@@ -41,15 +51,10 @@ POSTBAG_CHECK int postbag__held_before(
 /* Does one of those rows have an error text?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_is_refused(const struct dest *d, int64_t seq);
 
-/* Did the link drop while this row was in flight? */
-POSTBAG_CHECK int postbag__held_is_suspect(const struct dest *d, int64_t seq);
-
-/* Is it parked, with no crash counted against it? */
-POSTBAG_CHECK int postbag__held_is_parked(const struct dest *d, int64_t seq);
-
-/* Was its last refusal a temporary one (0x97, 0x91)? */
-POSTBAG_CHECK int postbag__held_was_turned_down(
-    const struct dest *d, int64_t seq);
+/* About how much of the file a held row takes beyond its topic and payload,
+ * judged by the newest ones. */
+POSTBAG_CHECK int postbag__held_row_overhead(
+    const struct dest *d, int64_t page_size, int64_t *out);
 
 /* Most bytes of a stored error text, which is always made printable. */
 enum { HELD_ERROR_MAX = 200 };
@@ -69,12 +74,11 @@ struct hold {
 /* Copy a row of the log. */
 POSTBAG_CHECK int postbag__held_hold(const struct dest *d, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
-typedef int held_planner(const struct dest *d, int64_t seq,
-    const struct due *due, const char *error);
-/* Counts another attempt, and clears `deaths`: the broker answered. */
-POSTBAG_CHECK held_planner postbag__held_again;
-/* Sets the due time without counting an attempt.  error NULL: keep the text. */
-POSTBAG_CHECK held_planner postbag__held_postpone;
+/* Counting an attempt also clears `deaths`, since the broker has answered. */
+enum attempts { ATTEMPTS_KEEP, ATTEMPTS_COUNT, ATTEMPTS_RESET };
+/* error NULL: keep the text. */
+POSTBAG_CHECK int postbag__held_reschedule(const struct dest *d, int64_t seq,
+    const struct due *due, const char *error, enum attempts attempts);
 
 /* These three make the next row of the same key due.  They do nothing if an
  * operator has removed the row. */
@@ -112,8 +116,8 @@ POSTBAG_CHECK int postbag__held_due(const struct dest *d, int lane,
 /* When the next row is due, in ms of this boot; INT64_MAX: none. */
 POSTBAG_CHECK int postbag__held_next_due(
     const struct dest *d, const struct due *now, int64_t *out);
-/* A held row by seq: attempts and key.  1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_fetch(const struct dest *d, int64_t seq,
-    struct arena *arena, struct row *out, int *attempts_out);
+/* A held row by seq: 1, 0 or an error. */
+POSTBAG_CHECK int postbag__held_fetch(
+    const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
 
 #endif

@@ -23,15 +23,13 @@ static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
 {
     struct row row;
     int64_t seq = 0;
-    int attempts;
     int err;
 
     while ((err = postbag__coalesce_older_held(&a->ctx->dest, e->seq, &seq)) ==
            1) {
         if (postbag__held_queue_is_pinned(a->held, lane, seq))
             return ATTEMPT_SKIPPED;
-        err = postbag__held_fetch(
-            &a->ctx->dest, seq, &a->ctx->arena, &row, &attempts);
+        err = postbag__held_fetch(&a->ctx->dest, seq, &a->ctx->arena, &row);
         if (err == 1)
             err = postbag__held_queue_drop(a->held, &seq, 1, "coalesced");
         if (err != POSTBAG_OK)

@@ -156,16 +156,6 @@ int postbag__marks_load(struct crash_marks *m, const struct dest *d,
     return err;
 }
 
-int postbag__marks_stored(const struct dest *d, int64_t seq)
-{
-    int64_t crashes = 0;
-    int found = SQL_FIND(d->db,
-        "SELECT deaths FROM outbox_held WHERE dest = ?1 AND seq = ?2",
-        SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&crashes));
-
-    return found < 0 ? found : (int)crashes;
-}
-
 static int write_held(const struct crash_mark *mark, const struct dest *d,
     const struct due *retry)
 {

@@ -70,8 +70,6 @@ void postbag__marks_note_saved(struct crash_marks *m);
 /* Restores the stored marks.  lanes: as just loaded. */
 POSTBAG_CHECK int postbag__marks_load(struct crash_marks *m,
     const struct dest *d, const struct lane lanes[POSTBAG__LANES]);
-/* The stored count of a held row, 0 if it is gone, or an error. */
-POSTBAG_CHECK int postbag__marks_stored(const struct dest *d, int64_t seq);
 /* In the cursors' transaction.  retry: when a suspect may be tried again. */
 POSTBAG_CHECK int postbag__marks_write(
     const struct crash_marks *m, const struct dest *d, const struct due *retry);

@@ -4,7 +4,7 @@
 #include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/drop_store.h"
-#include "outbox/parked_store.h"
+#include "outbox/held_store.h"
 #include "schema/fragments.h"
 #include "schema/meta_keys.h"
 

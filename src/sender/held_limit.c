@@ -2,7 +2,6 @@
 #include "sender/held_limit.h"
 
 #include "base/lesser.h"
-#include "outbox/parked_store.h"
 
 enum { DEFAULT_ROWS = 10000, DEFAULT_BYTES = 16777216, DEFAULT_PER_KEY = 1000 };
 enum { FEW_BYTES = 256 * 1024 };

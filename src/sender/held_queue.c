@@ -6,7 +6,6 @@
 #include "base/backoff.h"
 #include "base/lesser.h"
 #include "outbox/outbox_store.h"
-#include "outbox/parked_store.h"
 
 enum {
     STEP_MS = 60000, /* a step may set a due time this long after its start */
@@ -365,28 +364,18 @@ void postbag__held_queue_abandon(struct held_queue *h)
     h->delivered_count = 0;
 }
 
-static int reschedule(struct held_queue *h, int64_t seq, enum db_sync sync,
-    const struct due *due, const char *error, held_planner *plan)
+int postbag__held_queue_reschedule(struct held_queue *h, int64_t seq,
+    const struct due *due, const char *error, enum attempts attempts,
+    enum db_sync sync)
 {
+    const struct due later =
+        sender_due_in(h->ctx, h->ctx->config->retry_cap_ms);
     int err = postbag__lease_begin(h->ctx->lease, sync);
 
     if (err != POSTBAG_OK)
         return err;
-    return finish(h, plan(&h->ctx->dest, seq, due, error));
-}
-
-int postbag__held_queue_reschedule(struct held_queue *h, int64_t seq,
-    const struct due *due, const char *error, held_planner *plan)
-{
-    return reschedule(h, seq, DB_NORMAL, due, error, plan);
-}
-
-int postbag__held_queue_postpone(struct held_queue *h, int64_t seq,
-    enum db_sync sync, const char *error, held_planner *plan)
-{
-    const struct due due = sender_due_in(h->ctx, h->ctx->config->retry_cap_ms);
-
-    return reschedule(h, seq, sync, &due, error, plan);
+    return finish(h, postbag__held_reschedule(&h->ctx->dest, seq,
+                         due != NULL ? due : &later, error, attempts));
 }
 
 int postbag__held_queue_dead_letter(
@@ -465,6 +454,17 @@ int postbag__held_queue_must_trim(const struct held_queue *h)
                h->stats.dead_bytes > h->ctx->config->dead_max_bytes);
 }
 
+/* Ends a transaction that has dropped so many rows.  Returns that, or an error. */
+static int finish_drops(struct held_queue *h, int dropped)
+{
+    int err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
+
+    if (err != POSTBAG_OK)
+        return err;
+    postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
+    return dropped;
+}
+
 int postbag__held_queue_trim(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
@@ -476,15 +476,26 @@ int postbag__held_queue_trim(struct held_queue *h)
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    dropped = postbag__held_trim_dead(&ctx->dest, ctx->config->dead_max_rows,
-        ctx->config->dead_max_bytes, sender_wall_ms(ctx));
-    err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
+    dropped = finish_drops(
+        h, postbag__held_trim_dead(&ctx->dest, ctx->config->dead_max_rows,
+               ctx->config->dead_max_bytes, sender_wall_ms(ctx)));
+    if (dropped < 0)
+        return dropped;
     h->may_trim = dropped != 0;
     h->trim_saves = h->cursor->saves;
     return POSTBAG_OK;
+}
+
+/* The oldest bulk or urgent row after *seq that is neither dead nor a replay, and
+ * which the saved cursor has passed: 1, 0 or an error. */
+static int oldest_waiting(const struct dest *d, int is_urgent, int64_t *seq)
+{
+    return SQL_FIND(d->db,
+        "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
+        " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead' AND NOT replay"
+        " AND c.dest = ?1 AND lane = priority AND seq <= acked"
+        " AND (priority > 0) = ?3 ORDER BY seq",
+        SQL_TEXT(d->name), SQL_INT(*seq), SQL_INT(is_urgent), SQL_TO(seq));
 }
 
 /* Returns how many it has dropped, or an error. */
@@ -498,7 +509,7 @@ static int shed(struct held_queue *h, int most)
         postbag__held_trim_dead(store, (uint32_t)keep, UINT32_MAX, wall_ms);
 
     for (int is_urgent = 0; is_urgent <= 1 && count >= 0 && count < most;) {
-        int err = postbag__oldest_waiting(store, is_urgent, &seq);
+        int err = oldest_waiting(store, is_urgent, &seq);
 
         if (err == 0) {
             is_urgent++;
@@ -516,17 +527,11 @@ static int shed(struct held_queue *h, int most)
 
 int postbag__held_queue_shed(struct held_queue *h)
 {
-    int dropped;
     int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
 
     if (err != POSTBAG_OK)
         return err;
-    dropped = shed(h, (int)lesser(h->limit.excess, SHED_ROWS));
-    err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
-    return dropped;
+    return finish_drops(h, shed(h, (int)lesser(h->limit.excess, SHED_ROWS)));
 }
 
 int64_t postbag__held_queue_deadline(const struct held_queue *h)

@@ -97,11 +97,10 @@ POSTBAG_CHECK int postbag__held_queue_save(
     struct held_queue *h, int64_t now_us, int force);
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h);
 void postbag__held_queue_abandon(struct held_queue *h);
+/* due NULL: after retry_cap_ms, when others have had a turn. */
 POSTBAG_CHECK int postbag__held_queue_reschedule(struct held_queue *h,
-    int64_t seq, const struct due *due, const char *error, held_planner *plan);
-/* Retry after retry_cap_ms, when others have had a turn. */
-POSTBAG_CHECK int postbag__held_queue_postpone(struct held_queue *h,
-    int64_t seq, enum db_sync sync, const char *error, held_planner *plan);
+    int64_t seq, const struct due *due, const char *error,
+    enum attempts attempts, enum db_sync sync);
 /* is_retryable: requeue it once, after dead_requeue_s. */
 POSTBAG_CHECK int postbag__held_queue_dead_letter(
     struct held_queue *h, int64_t seq, const char *error, int is_retryable);

@@ -100,6 +100,13 @@ static void ease_link(struct poison *p)
         aside > 0 ? aside : 1, "the suspected message was set aside");
 }
 
+static int postpone(
+    struct poison *p, int64_t seq, const char *error, enum attempts attempts)
+{
+    return postbag__held_queue_reschedule(
+        p->held, seq, NULL, error, attempts, DB_FULL);
+}
+
 static int set_aside(struct poison *p, int64_t seq, const char *error)
 {
     int lane;
@@ -109,8 +116,7 @@ static int set_aside(struct poison *p, int64_t seq, const char *error)
     if (e != NULL && e->state == ENTRY_READY)
         err = postbag__held_queue_add(p->held, lane, e, HOLD_RETRY, error);
     else /* already held for another reason */
-        err = postbag__held_queue_postpone(
-            p->held, seq, DB_FULL, error, postbag__held_postpone);
+        err = postpone(p, seq, error, ATTEMPTS_KEEP);
     if (err != POSTBAG_OK)
         return err;
     log_set_aside(p, seq, error);
@@ -118,24 +124,11 @@ static int set_aside(struct poison *p, int64_t seq, const char *error)
     return POSTBAG_OK;
 }
 
-/* Count an attempt against a suspect; beyond `allowed` it is dead. */
-static int count_attempt(
-    struct poison *p, int64_t seq, enum suspicion_end end, int allowed)
+static int dead_letter(struct poison *p, int64_t seq, enum suspicion_end end)
 {
-    struct row row;
-    int attempts;
-    int err = postbag__held_fetch(
-        &p->ctx->dest, seq, &p->ctx->arena, &row, &attempts);
-
-    if (err != 1)
-        return err; /* 0: an operator removed it */
-    if (attempts < allowed)
-        return postbag__held_queue_postpone(p->held, seq, DB_FULL,
-            end == SUSPICION_QUOTA ? errors_of(end)->suspect
-                                   : HELD_OUTAGE_SUSPECT,
-            postbag__held_again);
-    err =
+    int err =
         postbag__held_queue_dead_letter(p->held, seq, errors_of(end)->dead, 0);
+
     if (err == POSTBAG_OK)
         ease_link(p);
     return err;
@@ -153,31 +146,6 @@ static int blocks_others(struct poison *p, int64_t seq)
     return e != NULL && postbag__lane_has_follower(&p->cursor->lanes[lane], e);
 }
 
-static int restart_attempts(
-    const struct dest *h, int64_t seq, const struct due *due, const char *error)
-{
-    int err = SQL_RUN(h->db,
-        "UPDATE outbox_held SET attempts = 0"
-        " WHERE dest = ?1 AND seq = ?2 AND state = 'retry'",
-        SQL_TEXT(h->name), SQL_INT(seq));
-
-    if (err != POSTBAG_OK || postbag__changes(h->db) == 0)
-        return err;
-    return postbag__held_postpone(h, seq, due, error);
-}
-
-static int read_suspect(const struct dest *h, int64_t seq, struct disconnect *d)
-{
-    d->is_suspect = postbag__held_is_suspect(h, seq);
-    if (d->is_suspect != 1)
-        return d->is_suspect;
-    d->has_met_outage = SQL_FIND(h->db,
-        "SELECT 1 FROM outbox_held"
-        " WHERE dest = ?1 AND seq = ?2 AND " HELD_HAS_MET_OUTAGE,
-        SQL_TEXT(h->name), SQL_INT(seq));
-    return d->has_met_outage;
-}
-
 /* On MQTT 3.1.1, a broker can refuse a topic only by hanging up. */
 static void note_suspect(struct poison *p)
 {
@@ -193,12 +161,15 @@ static int judge(struct poison *p, enum suspicion_end end)
 {
     struct suspicion *s = &p->suspicion;
     int64_t seq = s->oldest;
-    struct disconnect d = {.now_us = sender_now_us(p->ctx),
+    struct held_info row = {0};
+    int err = s->lost == 1 ? postbag__held_info(&p->ctx->dest, seq, &row) : 0;
+    const struct disconnect d = {.now_us = sender_now_us(p->ctx),
+        .is_suspect = row.is_suspect != 0,
+        .has_met_outage = row.has_met_outage != 0,
         .is_outage = p->ctx->link->is_outage,
         .transfer = p->flow->transfer.state,
         .is_slow = p->flow->transfer.packet > p->flow->bulk.bytes,
         .blocks_others = blocks_others(p, seq)};
-    int err = s->lost == 1 ? read_suspect(&p->ctx->dest, seq, &d) : POSTBAG_OK;
 
     if (err < 0)
         return err;
@@ -210,18 +181,19 @@ static int judge(struct poison *p, enum suspicion_end end)
             d.now_us < s->unreliable_until_us ? HELD_OUTAGE_SUSPECT
                                               : errors_of(end)->suspect);
     case SUSPICION_RETRY:
-        return postbag__held_queue_postpone(
-            p->held, seq, DB_FULL, NULL, postbag__held_postpone);
+        return postpone(p, seq, NULL, ATTEMPTS_KEEP);
     case SUSPICION_OUTAGE:
-        return postbag__held_queue_postpone(
-            p->held, seq, DB_FULL, HELD_OUTAGE_SUSPECT, restart_attempts);
+        return postpone(p, seq, HELD_OUTAGE_SUSPECT, ATTEMPTS_RESET);
     case SUSPICION_COUNT:
         if (s->is_provisional) /* before an outage would be over */
             ease_link(p);
-        return count_attempt(
-            p, seq, end, SUSPICION_FAILURES - (end == SUSPICION_QUOTA));
+        if (row.attempts >= SUSPICION_FAILURES - (end == SUSPICION_QUOTA))
+            return dead_letter(p, seq, end);
+        return postpone(p, seq,
+            end == SUSPICION_QUOTA ? HELD_QUOTA_SUSPECT : HELD_OUTAGE_SUSPECT,
+            ATTEMPTS_COUNT);
     case SUSPICION_DEAD:
-        return count_attempt(p, seq, end, 0);
+        return dead_letter(p, seq, end);
     case SUSPICION_NONE:
         break;
     }
@@ -248,7 +220,7 @@ static int park_lost(struct poison *p)
     postbag__describe_refusal(error, REASON_NOT_AUTHORIZED, "");
     if (is_suspect)
         err = postbag__held_queue_reschedule(p->held, slot->seq,
-            &postbag__parked, error, postbag__held_postpone);
+            &postbag__parked, error, ATTEMPTS_KEEP, DB_NORMAL);
     else if (e != NULL && e->state == ENTRY_READY)
         err =
             postbag__held_queue_add(p->held, slot->lane, e, HOLD_PARKED, error);
@@ -333,30 +305,22 @@ static int dead_letter_crasher(struct poison *p, int64_t seq, int deaths)
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }
 
-/* Crashes with this held row in flight, or an error. */
-static int crashes_of(struct poison *p, int64_t seq)
-{
-    const struct crash_marks *m = &p->cursor->marks;
-    int crashes = postbag__marks_stored(&p->ctx->dest, seq);
-
-    /* marked but not sent: the stored count is one too high */
-    return crashes >= 0 && m->marks[MARK_HELD].seq == seq
-               ? postbag__marks_crashes(m, MARK_HELD, seq)
-               : crashes;
-}
-
 int postbag__poison_check_held(
     struct poison *p, int64_t seq, int64_t now_us, struct evidence *out)
 {
     const struct postbag_config *config = p->ctx->config;
     int64_t age_us = now_us - p->ctx->link->up_us;
+    const struct crash_marks *marks = &p->cursor->marks;
+    struct held_info row;
+    int err = postbag__held_info(&p->ctx->dest, seq, &row);
 
-    out->is_suspect = postbag__held_is_suspect(&p->ctx->dest, seq);
-    if (out->is_suspect < 0)
-        return out->is_suspect;
-    out->crashes = crashes_of(p, seq);
-    if (out->crashes < 0)
-        return out->crashes;
+    if (err < 0)
+        return err;
+    out->is_suspect = row.is_suspect != 0;
+    /* marked but not sent: the stored count is one too high */
+    out->crashes = marks->marks[MARK_HELD].seq == seq
+                       ? postbag__marks_crashes(marks, MARK_HELD, seq)
+                       : (int)row.crashes;
     if (out->crashes - CRASHES_SUSPECT >=
         (int)max_attempts_of(config->max_attempts))
         return dead_letter_crasher(p, seq, out->crashes);

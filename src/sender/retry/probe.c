@@ -4,7 +4,6 @@
 #include "base/lesser.h"
 #include "outbox/held_state.h"
 #include "outbox/outbox_store.h"
-#include "outbox/parked_store.h"
 
 enum {
     UNSPECIFIED_ERROR = 0x80,
@@ -22,13 +21,35 @@ static int64_t now_ms(const struct probe *p)
     return sender_now_us(p->ctx) / 1000;
 }
 
+/* How many refused rows wait for a retry, or have died within a day?  Returns
+ * more than FIRST_REFUSALS if one is parked, or an error. */
+static int count_refused(const struct probe *p)
+{
+    const struct dest *d = &p->ctx->dest;
+    int64_t count = 0;
+    int err;
+
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        err = SQL_FIND(
+            d->db, "SELECT 1" HELD_PARKED_ROWS, SQL_TEXT(d->name), SQL_INT(i));
+        if (err != 0)
+            return err < 0 ? err : FIRST_REFUSALS + 1;
+    }
+    err = SQL_GET(d->db,
+        "SELECT min(count(*), ?2) FROM (SELECT error FROM (SELECT error"
+        " FROM outbox_held WHERE dest = ?1 AND state = 'retry' LIMIT ?2)"
+        " UNION ALL SELECT error FROM (SELECT error, dead_ms FROM outbox_held"
+        " WHERE dest = ?1 AND state = 'dead' ORDER BY seq DESC LIMIT ?2)"
+        " WHERE dead_ms >= ?3) WHERE " HELD_WAS_REFUSED_THOUGH_VALID,
+        SQL_TEXT(d->name), SQL_INT(FIRST_REFUSALS + 1),
+        SQL_INT(sender_wall_ms(p->ctx) - DAY_MS), SQL_TO(&count));
+    return err == POSTBAG_OK ? (int)count : err;
+}
+
 int postbag__probe_load(struct probe *p)
 {
     const struct held_stats *held = &p->held->stats;
-    int count = held->live + held->dead == 0
-                    ? 0
-                    : postbag__count_refused(&p->ctx->dest, FIRST_REFUSALS + 1,
-                          sender_wall_ms(p->ctx) - DAY_MS);
+    int count = held->live + held->dead == 0 ? 0 : count_refused(p);
 
     if (count < 0)
         return count;
@@ -243,7 +264,11 @@ static int begin_round(struct probe *p, int lane)
     uint32_t bits = 0;
     int64_t first = 0;
     int64_t last = 0;
-    int err = postbag__parked_range(&p->ctx->dest, lane, &first, &last);
+    int err = SQL_GET(p->ctx->db,
+        "SELECT (SELECT min(seq)" HELD_PARKED_ROWS "),"
+        " (SELECT max(seq)" HELD_PARKED_ROWS ")",
+        SQL_TEXT(p->ctx->dest.name), SQL_INT(lane), SQL_TO(&first),
+        SQL_TO(&last));
 
     if (err != POSTBAG_OK)
         return err;
@@ -319,12 +344,11 @@ static int find_next(struct probe *p, int lane)
 int postbag__probe_next(struct probe *p, int lane, struct row *out)
 {
     struct probe_round *r = &p->rounds[lane];
-    int attempts;
     int result = find_next(p, lane);
 
     if (result == 1)
         return postbag__held_fetch(
-            &p->ctx->dest, r->offered, &p->ctx->arena, out, &attempts);
+            &p->ctx->dest, r->offered, &p->ctx->arena, out);
     if (result == POSTBAG_EAGAIN) {
         postbag__flow_note_more(p->flow);
         return 0;

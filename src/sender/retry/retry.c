@@ -146,7 +146,7 @@ static int check_topic(struct retry *r, int lane, const struct row *row)
     postbag__probe_note_waiting(&r->probe, lane);
     postbag__describe_refusal(error, r->probe.reason, "");
     err = postbag__held_queue_reschedule(
-        r->held, row->seq, &postbag__parked, error, postbag__held_postpone);
+        r->held, row->seq, &postbag__parked, error, ATTEMPTS_KEEP, DB_NORMAL);
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }
 
@@ -277,87 +277,75 @@ static int record_log_row(
 
 /* An accepted parked row shows that the broker's rules have changed, also if its
  * topic is forgotten. */
-static int deliver_held(struct retry *r, const struct slot *slot)
+static int deliver_held(
+    struct retry *r, const struct slot *slot, const struct held_info *row)
 {
     const struct probe_round *round = &r->probe.rounds[slot->lane];
-    int is_parked = round->due_ms == INT64_MAX || round->is_sweep
-                        ? 0
-                        : postbag__held_is_parked(&r->ctx->dest, slot->seq);
 
-    if (is_parked < 0)
-        return is_parked;
-    if (is_parked)
+    if (row->is_parked && round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(&r->probe);
     return postbag__held_queue_deliver(r->held, slot->seq);
 }
 
-static int settle_held(
-    struct retry *r, struct slot *slot, const struct settled *result)
+static int refuse_held(struct retry *r, struct slot *slot,
+    const struct settled *result, const struct held_info *row)
 {
-    int64_t seq = slot->seq;
     char error[HELD_ERROR_MAX + 1];
-    struct row row;
     struct due due = postbag__parked;
-    int attempts = 0;
-    int is_parked;
-    int err = postbag__held_fetch(
-        &r->ctx->dest, seq, &r->ctx->arena, &row, &attempts);
+    int attempts = (int)row->attempts + 1;
 
-    if (err != 1)
-        return err; /* 0: an operator removed it */
-    if (result->err == POSTBAG_OK)
-        return deliver_held(r, slot);
-    is_parked = postbag__held_is_parked(&r->ctx->dest, seq);
-    if (is_parked < 0)
-        return is_parked;
     postbag__describe_refusal(error, result->reason, result->text);
-    if (waits_for_probe(r, slot, result, attempts <= is_parked)) {
-        if (is_parked)
+    if (waits_for_probe(r, slot, result, row->attempts <= row->is_parked)) {
+        if (row->is_parked)
             return POSTBAG_OK;
-    } else if (is_final(r, result, attempts + 1)) {
+    } else if (is_final(r, result, attempts)) {
         return postbag__held_queue_dead_letter(
-            r->held, seq, error, may_succeed_later(result));
+            r->held, slot->seq, error, may_succeed_later(result));
     } else {
-        due = postbag__held_queue_backoff(r->held, attempts + 1);
+        due = postbag__held_queue_backoff(r->held, attempts);
     }
     return postbag__held_queue_reschedule(
-        r->held, seq, &due, error, postbag__held_again);
+        r->held, slot->seq, &due, error, ATTEMPTS_COUNT, DB_NORMAL);
 }
 
-/* Does a turn-down count as an attempt?  It does if the row is held for being
- * turned down, or now proves to be the cause.  One row at a time is watched for
- * that.  Returns 1, 0 or an error. */
-static int counts_as_attempt(struct retry *r, int64_t seq)
+/* Does a held row now prove to be the cause of its turn-downs?  One row at a
+ * time is watched for that.  Returns 1, 0 or an error. */
+static int watch(struct retry *r, int64_t seq)
 {
-    const struct dest *d = &r->ctx->dest;
-    int result = postbag__held_was_turned_down(d, seq);
+    struct held_info other;
 
-    if (result != 0)
-        return result;
-    if (r->watched.seq != seq && r->watched.seq != 0)
-        result = postbag__held_is_live(d, r->watched.seq);
-    if (result != 0)
-        return result < 0 ? result : 0;
-    if (r->watched.seq != seq)
+    if (r->watched.seq != seq) {
+        int err = postbag__held_info(&r->ctx->dest, r->watched.seq, &other);
+
+        if (err < 0 || other.is_live)
+            return err < 0 ? err : 0;
         r->watched = (struct entry){.seq = seq};
+    }
     return is_the_cause(r->flow, &r->watched);
 }
 
 int postbag__retry_record(
     struct retry *r, struct slot *slot, const struct settled *result)
 {
+    struct held_info row;
     int err;
 
     if (!slot->is_held)
         return record_log_row(r, slot, result);
     if (!is_answer(result))
         return POSTBAG_OK;
-    err = is_turned_down(result) ? counts_as_attempt(r, slot->seq) : 1;
+    err = postbag__held_info(&r->ctx->dest, slot->seq, &row);
+    if (err != 1)
+        return err; /* 0: an operator removed it */
+    /* a turn-down uses an attempt only if the row is its cause */
+    if (is_turned_down(result) && !row.was_turned_down)
+        err = watch(r, slot->seq);
     if (err == 0)
-        return postbag__held_queue_postpone(
-            r->held, slot->seq, DB_NORMAL, NULL, postbag__held_postpone);
+        return postbag__held_queue_reschedule(
+            r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP, DB_NORMAL);
     if (err == 1)
-        err = settle_held(r, slot, result);
+        err = result->err == POSTBAG_OK ? deliver_held(r, slot, &row)
+                                        : refuse_held(r, slot, result, &row);
     if (err == POSTBAG_OK && r->watched.seq == slot->seq)
         r->watched.seq = 0;
     return err;

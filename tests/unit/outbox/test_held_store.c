@@ -32,14 +32,13 @@ static void test_held_copy_outlives_the_log(void **state)
 
     hold(s, 1, "retry", 500);
     sql_run(s->t.app, "DELETE FROM outbox WHERE seq = 1");
-    assert_int_equal(
-        postbag__held_fetch(&s->h, 1, &s->arena, &s->row, &s->attempts), 1);
+    assert_int_equal(postbag__held_fetch(&s->h, 1, &s->arena, &s->row), 1);
     assert_string_equal(s->row.topic, "1");
     assert_memory_equal(s->row.payload, "p1", 2);
     assert_string_equal(s->row.key, "a");
-    assert_int_equal(s->attempts, 1);
-    assert_int_equal(
-        postbag__held_fetch(&s->h, 9, &s->arena, &s->row, &s->attempts), 0);
+    assert_int_equal(postbag__held_info(&s->h, 1, &s->info), 1);
+    assert_int_equal(s->info.attempts, 1);
+    assert_int_equal(postbag__held_fetch(&s->h, 9, &s->arena, &s->row), 0);
 }
 
 static void test_held_twice_is_held_once(void **state)
@@ -184,7 +183,8 @@ static void test_held_again_charges_and_plans(void **state)
     int64_t ms;
 
     hold(s, 1, "retry", 500);
-    assert_ok(postbag__held_again(&s->h, 1, &later, "still no"));
+    assert_ok(
+        postbag__held_reschedule(&s->h, 1, &later, "still no", ATTEMPTS_COUNT));
     assert_string_equal(states(s), "1|retry|2");
     assert_string_equal(
         sql_text(s->t.app, "SELECT error FROM outbox_held"), "still no");

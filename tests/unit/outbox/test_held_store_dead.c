@@ -109,10 +109,11 @@ static void test_held_error_is_short_and_printable(void **state)
     }
     assert_int_equal(sql_get(s->t.app, is_sound), 1);
     hold(s, 3, "retry", 1);
-    assert_ok(postbag__held_again(&s->h, 3, &due, hostile));
+    assert_ok(
+        postbag__held_reschedule(&s->h, 3, &due, hostile, ATTEMPTS_COUNT));
     assert_int_equal(sql_get(s->t.app, is_sound), 2);
     hold(s, 4, "retry", 1);
-    assert_ok(postbag__held_postpone(&s->h, 4, &due, hostile));
+    assert_ok(postbag__held_reschedule(&s->h, 4, &due, hostile, ATTEMPTS_KEEP));
     assert_int_equal(sql_get(s->t.app, is_sound), 3);
     hold(s, 5, "retry", 1);
     assert_ok(postbag__held_bury(&s->h, 5, hostile, 88, NULL));

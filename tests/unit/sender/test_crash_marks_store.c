@@ -69,6 +69,14 @@ static const char *held(struct shelf *s, int64_t seq)
         (long long)seq);
 }
 
+static int64_t stored_crashes(const struct dest *d, int64_t seq)
+{
+    struct held_info row;
+
+    assert_true(postbag__held_info(d, seq, &row) >= 0);
+    return row.crashes;
+}
+
 static void test_crash_marks_store_mark_of_a_lane_comes_back(void **state)
 {
     struct shelf *s = *state;
@@ -110,9 +118,9 @@ static void test_crash_marks_store_held_rows_count_until_they_are_suspects(
     save(s, MARK_HELD, 4, 3);
     load(s);
     assert_int_equal(s->trial.marks[MARK_HELD].crashes, 3);
-    assert_int_equal(postbag__marks_stored(&s->s, 4), 3);
-    assert_int_equal(postbag__marks_stored(&s->s, 5), 5);
-    assert_int_equal(postbag__marks_stored(&s->s, 99), 0);
+    assert_int_equal(stored_crashes(&s->s, 4), 3);
+    assert_int_equal(stored_crashes(&s->s, 5), 5);
+    assert_int_equal(stored_crashes(&s->s, 99), 0);
 }
 
 static void test_crash_marks_store_suspect_is_put_off_and_says_why(void **state)
@@ -153,8 +161,8 @@ static void test_crash_marks_store_end_forgets_all_but_suspects(void **state)
         sql_text(s->t.app, "SELECT sent_hi, tried, deaths FROM outbox_cursor"
                            " WHERE dest = 'main' AND lane < 2 ORDER BY lane"),
         "6|0|0 7|0|0");
-    assert_int_equal(postbag__marks_stored(&s->s, 4), 0);
-    assert_int_equal(postbag__marks_stored(&s->s, 5), 5);
+    assert_int_equal(stored_crashes(&s->s, 4), 0);
+    assert_int_equal(stored_crashes(&s->s, 5), 5);
 }
 
 int main(void)
