@@ -215,7 +215,8 @@ static void test_one_refusal_does_not_cost_the_backlog_of_its_key(void **state)
     dev.is_offline = 0;
     dev.denied = "bad";
     run_ms(300 * 1000);
-    assert_true(query("SELECT count(*) FROM outbox_held") > 1000);
+    /* the others wait in the log, where they take no more space */
+    assert_in_range(query("SELECT count(*) FROM outbox_held"), 1, 200);
     assert_recovers();
     assert_int_equal(lost("*"), 0);
 }
