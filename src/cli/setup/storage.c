@@ -16,13 +16,15 @@
 
 enum { KIB = 1024, MIB = KIB * KIB };
 
-/* A backlog takes up to 2.2 times its bytes in the file, if messages have 50
+/* A backlog takes up to 2.3 times its bytes in the file, if messages have 50
  * bytes or more, so a quarter of the free space leaves room for the rest. */
 enum { OUTBOX_SHARE = 4, OUTBOX_MIN = 256 * KIB, OUTBOX_MAX = 1024 * MIB };
 /* At most the option's default. */
 enum { INBOX_SHARE = 16, INBOX_MIN = 128 * KIB, INBOX_MAX = 64 * MIB };
 /* The disk of a fleet's devices is unknown; this is production.ini's value. */
 enum { FLEET_OUTBOX_BYTES = 100 * MIB };
+/* A commit writes whole pages, so small ones wear the flash less. */
+enum { NEW_PAGE_BYTES = KIB };
 
 /* Cuts the last level off an absolute path. */
 static void go_up(char *path)
@@ -174,7 +176,10 @@ static void warn_of_database(const char *path)
 
 int storage_make_database(const struct plan *p)
 {
-    const struct args args = {.words = {p->db}};
+    struct stat info;
+    int is_new = stat(p->db, &info) != 0 || info.st_size == 0;
+    const struct args args = {
+        .words = {p->db}, .page_size = is_new ? NEW_PAGE_BYTES : 0};
     const struct postbag_admin_config config = cli_config(&args, 1);
     struct postbag_fault why = {0};
     int code = check_folder(

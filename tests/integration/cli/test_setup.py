@@ -195,12 +195,20 @@ class Database(SetupCase):
             self.assertEqual(os.stat(path).st_mode & 0o777, 0o600, path)
         self.assertEqual(self.ok("verify", self.db).split()[-1], "sound")
 
+    def test_a_new_one_has_small_pages(self):
+        self.setup("--name", "gw1")
+        self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
+        self.db, self.ini = self.write("empty.db", ""), self.path("empty.ini")
+        self.setup("--name", "gw1")
+        self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
+
     def test_an_existing_one_keeps_its_data(self):
         self.db = self.path("gw.db")
         self.sql("CREATE TABLE mine AS SELECT 42")
         message = self.put("t", "x")
         self.assertIn("kept", self.setup("--name", "gw1"))
         self.assertEqual(self.sql("SELECT * FROM mine"), [(42,)])
+        self.assertEqual(self.sql("PRAGMA page_size"), [(4096,)])
         self.assertEqual([row["id"] for row in self.json("ls", self.db)],
                          [message])
 
@@ -275,6 +283,7 @@ class Database(SetupCase):
                  "t", "-m", "x"], pass_fds=[program.fileno()], check=True,
                 user=nobody.pw_uid, group=nobody.pw_gid, extra_groups=[],
                 capture_output=True)
+        self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
 
     @needs_root
     def test_the_owner_gets_a_new_folder_that_has_the_file_too(self):
