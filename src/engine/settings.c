@@ -383,6 +383,25 @@ static int store_profile(struct settings *s)
     return err == POSTBAG_OK ? check_profile(s) : err;
 }
 
+/* A checkpoint of one small page endangers the others in its sector, and the WAL
+ * has no copy of those. */
+static int warn_of_small_pages(const struct engine_context *ctx)
+{
+    enum { SECTOR_BYTES = 4096 };
+    int64_t bytes = SECTOR_BYTES;
+    int err = (ctx->db->traits & DB_PADDED) == 0
+                  ? POSTBAG_OK
+                  : postbag__db_pragma(ctx->db, "main.page_size", &bytes);
+
+    if (err == POSTBAG_OK && bytes < SECTOR_BYTES)
+        postbag__log(ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "sector_padding needs pages of 4096 bytes, but the database has "
+            "%lld: a damaged sector can still corrupt it; create it with "
+            "postbag init",
+            (long long)bytes);
+    return err;
+}
+
 int postbag__settings_store(struct settings *s)
 {
     int64_t max_payload = 0;
@@ -397,6 +416,8 @@ int postbag__settings_store(struct settings *s)
         err = store_profile(s);
     if (err == POSTBAG_OK)
         err = postbag__padding_store(s->ctx->db);
+    if (err == POSTBAG_OK)
+        err = warn_of_small_pages(s->ctx);
     return err == POSTBAG_OK ? store_limits(s->ctx) : err;
 }
 
