@@ -15,6 +15,7 @@
 #include "common/when.h"
 #include "config/config_read.h"
 #include "config/databases.h"
+#include "doctor/lazytime.h"
 #include "doctor/probe.h"
 #include "doctor/relay_steps.h"
 #include "postbag/admin.h"
@@ -340,6 +341,7 @@ static int tell_plain(struct doctor *d, const struct args *args)
     }
     if (d->survey.has_database)
         files_plain(&d->survey.database);
+    lazytime_advise(args->words[0]);
     machine_plain(&d->storage);
     if (mark_is_shown()) {
         sqlite_plain();

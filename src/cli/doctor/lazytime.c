@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+/* See lazytime.h.  Each write changes the WAL's time stamp, and without
+ * lazytime ext4 writes that change to its journal. */
+#include "doctor/lazytime.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
+
+#include "base/lesser.h"
+#include "common/mark.h"
+
+enum {
+    JOURNAL_BLOCKS = 3, /* a descriptor, the inode and a commit block */
+    DEFAULT_COMMIT_S = 5,
+    EXAMPLE_PAUSE_S = 10,
+    DAY_S = 86400
+};
+
+/* Only the driver of ext3 and ext4 has this file. */
+static int has_journal(dev_t device)
+{
+    char path[PATH_MAX + 32];
+    char real[PATH_MAX];
+
+    (void)snprintf(path, sizeof(path), "/sys/dev/block/%u:%u", major(device),
+        minor(device));
+    if (realpath(path, real) == NULL)
+        return 0;
+    (void)snprintf(
+        path, sizeof(path), "/sys/fs/ext4%s/journal_task", strrchr(real, '/'));
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return 0;
+    int first = fgetc(file); /* of a process id, or of "<none>" */
+    (void)fclose(file);
+    return first != EOF && first != '<';
+}
+
+/* The seconds between two journal commits; 0 with lazytime, or if the mount is
+ * not listed.  A line's third field is the device, and its last the options. */
+static long commit_interval_s(dev_t device)
+{
+    FILE *file = fopen("/proc/self/mountinfo", "re");
+    char wanted[32];
+    char *line = NULL;
+    size_t size = 0;
+    long seconds = 0;
+
+    if (file == NULL)
+        return 0;
+    (void)snprintf(
+        wanted, sizeof(wanted), "%u:%u", major(device), minor(device));
+    while (getline(&line, &size, file) > 0) {
+        char found[sizeof(wanted)];
+
+        if (sscanf(line, "%*s %*s %31s", found) != 1 ||
+            strcmp(found, wanted) != 0)
+            continue;
+        const char *options = strrchr(line, ' ');
+        const char *commit = strstr(options, ",commit=");
+        if (strstr(options, ",lazytime") == NULL)
+            seconds = commit == NULL
+                          ? DEFAULT_COMMIT_S
+                          : strtol(strchr(commit, '=') + 1, NULL, 10);
+        break;
+    }
+    free(line);
+    (void)fclose(file);
+    return seconds;
+}
+
+void lazytime_advise(const char *path)
+{
+    struct stat info;
+    struct statvfs disk;
+
+    if (stat(path, &info) != 0 || statvfs(path, &disk) != 0 ||
+        !has_journal(info.st_dev))
+        return;
+    long interval_s = commit_interval_s(info.st_dev);
+    if (interval_s == 0)
+        return;
+    double bytes = (double)JOURNAL_BLOCKS * (double)disk.f_bsize /
+                   (double)greater(interval_s, EXAMPLE_PAUSE_S);
+    mark_line(MARK_NONE);
+    (void)printf("lazytime: off; at one message every %d s, this mount option "
+                 "would save about %.0f kB of writes per message, or %.0f MB a "
+                 "day\n",
+        EXAMPLE_PAUSE_S, bytes * EXAMPLE_PAUSE_S / 1e3, bytes * DAY_S / 1e6);
+}

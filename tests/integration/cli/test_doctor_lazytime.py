@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: MIT
+"""What postbag doctor says about lazytime, on real file systems."""
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import unittest
+
+from harness import CliTest
+
+sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
+import mounts  # noqa: E402
+
+
+class Lazytime(CliTest):
+    def saving(self, options="noatime", block=4096, features="has_journal"):
+        """kB per message and MB a day, or None."""
+        disk = self.path(f"a disk,lazytime {options} {block} {features}")
+        image = self.path("image")
+        if not CAN_MOUNT or not os.access("/dev/loop-control", os.W_OK):
+            self.skipTest("not permitted: mount")
+        os.mkdir(disk)
+        subprocess.run(["/sbin/mkfs.ext4", "-qF", "-b", str(block), "-O",
+                        features, image, "32M"],
+                       check=True, capture_output=True)
+        if subprocess.run(["mount", "-o", f"loop,{options}", image, disk],
+                          check=False, capture_output=True).returncode != 0:
+            self.skipTest("not permitted: mount")
+        self.addCleanup(mounts.unmount, disk)
+        os.unlink(image)
+        self.ok("init", f"{disk}/gw.db")
+        found = re.search(r"(?m)^lazytime: .* (\d+) kB .* (\d+) MB a day$",
+                          self.ok("doctor", f"{disk}/gw.db"))
+        return found and tuple(map(int, found.groups()))
+
+    def test_the_saving_follows_the_blocks_and_the_commit_interval(self):
+        self.assertEqual(self.saving(), (12, 106))
+        self.assertEqual(self.saving(block=1024), (3, 27))
+        self.assertEqual(self.saving("commit=60"), (2, 18))
+
+    def test_it_is_silent_with_lazytime_or_without_a_journal(self):
+        self.assertIsNone(self.saving("lazytime"))
+        self.assertIsNone(self.saving(features="^has_journal"))
+
+
+if __name__ == "__main__":
+    CAN_MOUNT = mounts.isolate()
+    unittest.main()
