@@ -146,21 +146,64 @@ static void advise_of_systemd(const struct plan *p)
     (void)printf("    systemctl enable --now postbag-relay@%.*s\n", len, name);
 }
 
+static void advise_of_script(const struct plan *p)
+{
+    const char *script = p->init == INIT_BUSYBOX ? "/etc/init.d/S60postbag"
+                                                 : "/etc/init.d/postbag";
+
+    (void)puts("\nOr, as root, start it as a service. Postbag's static archive "
+               "has the script:\n");
+    if (access("/usr/bin/postbag", F_OK) != 0)
+        (void)puts("    cp postbag /usr/bin/");
+    (void)printf("    cp %s %s\n",
+        p->init == INIT_PROCD ? "openwrt/postbag.init" : "busybox/S60postbag",
+        script);
+    if (p->owner.name[0] != '\0') {
+        (void)fputs("    echo ", stdout);
+        put_word(p->owner.name);
+        (void)printf(" >%.*suser\n", (int)(strlen(p->config) - strlen("ini")),
+            p->config);
+    }
+    if (p->init == INIT_PROCD)
+        (void)printf("    %s enable\n", script);
+    if (p->init == INIT_SYSV)
+        (void)puts("    update-rc.d postbag defaults");
+    (void)printf("    %s restart\n", script);
+    if (p->init == INIT_PROCD)
+        (void)puts("\nList these files, " PLAN_CONFIG_FOLDER " and the "
+                   "database's folder in /etc/sysupgrade.conf,\nor a firmware "
+                   "upgrade deletes them.");
+    if (p->init == INIT_OTHER)
+        (void)printf("\nLet your init run `%s start` at each boot.\n", script);
+}
+
 static void advise_of_start(const struct plan *p)
 {
+    int is_other_user =
+        p->owner.name[0] != '\0' && (p->is_fleet || p->owner.uid != geteuid());
+
     (void)fputs("\nFirmware that calls postbag_app_open_file runs the relay "
                 "itself.\nOtherwise, start the relay:\n\n    ",
         stdout);
-    if (p->owner.name[0] != '\0' &&
-        (p->is_fleet || p->owner.uid != geteuid())) {
-        (void)fputs("runuser -u ", stdout);
+    if (is_other_user) { /* BusyBox has no runuser, and OpenWrt no su */
+        (void)fputs(p->init == INIT_SYSTEMD
+                        ? "runuser -u "
+                        : "start-stop-daemon -S -p /dev/null -c ",
+            stdout);
         put_word(p->owner.name);
-        (void)fputs(" -- ", stdout);
+        (void)fputs(
+            p->init == INIT_SYSTEMD ? " -- postbag" : " -x /usr/bin/postbag --",
+            stdout);
+    } else {
+        (void)fputs("postbag", stdout);
     }
-    (void)fputs("postbag relay --config ", stdout);
+    (void)fputs(" relay --config ", stdout);
     put_word(p->config);
     (void)putchar('\n');
-    advise_of_systemd(p);
+    if (p->init == INIT_SYSTEMD)
+        advise_of_systemd(p);
+    else if (instance_len(p->config) > 0)
+        advise_of_script(p);
 }
 
 static void advise_of_image(const struct plan *p)
@@ -169,12 +212,13 @@ static void advise_of_image(const struct plan *p)
 
     (void)snprintf(folder, sizeof(folder), "%.*s",
         (int)(strrchr(p->db, '/') + 1 - p->db), p->db);
-    (void)fputs(
-        "\nSet max_bytes in the file to suit the devices' disk. In the image, "
-        "leave\n/etc/machine-id empty, and let the relay's user read the file. "
-        "Each device\ncreates its own database, and needs a private folder for "
-        "it:\n\n    install -d -m 700 -o ",
-        stdout);
+    (void)printf("\nSet max_bytes in the file to suit the devices' disk. %s, "
+                 "and let the "
+                 "relay's user read the file. Each device\ncreates its own "
+                 "database, and "
+                 "needs a private folder for it:\n\n    install -d -m 700 -o ",
+        p->has_name_file ? "Write each device's name\nto " PLAN_NAME_FILE
+                         : "In the image, leave\n/etc/machine-id empty");
     put_word(p->owner.name[0] != '\0' ? p->owner.name : "root");
     (void)putchar(' ');
     put_word(folder);

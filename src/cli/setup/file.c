@@ -109,7 +109,13 @@ static void put_head(FILE *to, const struct plan *p)
                 "# `postbag doctor --config FILE --end-to-end`.  All keys: "
                 "man 5 postbag-relay\n\n",
         to);
-    if (p->is_fleet)
+    if (p->has_name_file)
+        (void)fputs("[variables]\n"
+                    "# It must be unique, never change, and be the name by "
+                    "which the broker knows the device.\n"
+                    "device = file:" PLAN_NAME_FILE "\n\n",
+            to);
+    else if (p->is_fleet)
         (void)fputs("[variables]\n"
                     "# Or env:NAME or file:PATH.  It must be unique, never "
                     "change, and be the name by which\n"
@@ -337,7 +343,7 @@ int file_try(const struct plan *p, struct config *out)
     /* The machine that builds a fleet's image may have no machine id. */
     if (p->is_fleet)
         (void)snprintf(draft.name, sizeof(draft.name), "device");
-    draft.is_fleet = 0;
+    draft.is_fleet = draft.has_name_file = 0;
     int code = write_draft(&draft, path);
     if (code != CLI_OK)
         return code;

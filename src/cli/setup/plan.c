@@ -11,6 +11,7 @@
 #include "common/out.h"
 #include "postbag/linux.h"
 #include "postbag/transport.h"
+#include "setup/storage.h"
 #include "text.h"
 
 /* The longest topic that setup makes of it must fit into 255 bytes. */
@@ -37,6 +38,41 @@ static int set_text(char *out, size_t size, const char *flag, const char *text)
     if (code == CLI_OK)
         memcpy(out, text, strlen(text) + 1);
     return code;
+}
+
+/* ---- the system --------------------------------------------------------- */
+
+static int exists(const char *path)
+{
+    return access(path, F_OK) == 0;
+}
+
+/* A container without any init may be building an image, so it counts as
+ * systemd. */
+static enum init find_init(void)
+{
+    if (exists("/run/systemd/system"))
+        return INIT_SYSTEMD;
+    if (exists("/etc/rc.common"))
+        return INIT_PROCD;
+    if (exists("/etc/inittab") && exists("/etc/rc2.d"))
+        return INIT_SYSV;
+    if (exists("/etc/init.d/rcS"))
+        return INIT_BUSYBOX;
+    return exists("/etc/inittab") ? INIT_OTHER : INIT_SYSTEMD;
+}
+
+/* Such a system builds no images, so a fleet's devices are like itself. */
+static int is_embedded(const struct plan *p)
+{
+    return p->init == INIT_PROCD || p->init == INIT_BUSYBOX;
+}
+
+static int read_machine_id(uint8_t id[16])
+{
+    const struct postbag_port *port = postbag_linux_port();
+
+    return port->machine_id(port->ctx, id) == POSTBAG_OK;
 }
 
 /* ---- paths -------------------------------------------------------------- */
@@ -114,15 +150,28 @@ static int set_name(struct plan *p, const char *origin, const char *name)
     return code;
 }
 
+static int ask_for_name(struct plan *p)
+{
+    static const char why[] = "the device has no certificate, user name or "
+                              "lasting machine id to take its name from";
+    char line[2 * NAME_MAX_BYTES];
+
+    if (!cli_can_ask())
+        return cli_complain(CLI_USAGE, "%s; give it a unique --name", why);
+    (void)cli_complain(CLI_OK, "%s", why);
+    (void)fputs("A name that no other device has: ", stderr);
+    if (fgets(line, sizeof(line), stdin) == NULL)
+        line[0] = '\0';
+    line[strcspn(line, "\r\n")] = '\0';
+    return set_name(p, "the name", line);
+}
+
 static int set_machine_name(struct plan *p)
 {
-    const struct postbag_port *port = postbag_linux_port();
     uint8_t id[16];
 
-    if (port->machine_id(port->ctx, id) != POSTBAG_OK)
-        return cli_complain(CLI_USAGE,
-            "the device has no certificate, user name or lasting machine id to "
-            "take its name from; give it a unique --name");
+    if (!read_machine_id(id))
+        return ask_for_name(p);
     (void)hex_of(p->name, sizeof(p->name), id, sizeof(id));
     return CLI_OK;
 }
@@ -153,10 +202,12 @@ static int choose_name(struct plan *p, const struct args *args)
 static int set_identity(struct plan *p, const struct args *args)
 {
     int code = choose_name(p, args);
+    uint8_t id[16];
 
     if (code != CLI_OK)
         return code;
     p->is_fleet = strcmp(p->name, PLAN_FLEET_NAME) == 0;
+    p->has_name_file = p->is_fleet && is_embedded(p) && !read_machine_id(id);
     if (p->is_fleet && !args->offline)
         return cli_complain(CLI_USAGE,
             "the name " PLAN_FLEET_NAME " is for a fleet's image, and needs "
@@ -206,11 +257,14 @@ int plan_make(struct plan *p, const struct args *args)
     int code = check_text("URL", args->words[0], PATH_MAX);
 
     p->url = args->words[0];
+    p->init = find_init();
     p->is_metered = args->metered;
     p->has_receipts = args->receipts;
     if (code == CLI_OK)
         code = set_paths(p, args);
     if (code == CLI_OK)
         code = set_identity(p, args);
+    if (code == CLI_OK && args->db == NULL && (!p->is_fleet || is_embedded(p)))
+        storage_choose_lasting(p->db);
     return code == CLI_OK ? set_owner(p, args->owner) : code;
 }

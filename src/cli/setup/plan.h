@@ -14,6 +14,10 @@
 #define PLAN_DB_FOLDER "/var/lib/postbag"
 /* The name in a file for a whole fleet. */
 #define PLAN_FLEET_NAME "${device}"
+/* Where a device without a machine id keeps that name. */
+#define PLAN_NAME_FILE PLAN_CONFIG_FOLDER "/name"
+
+enum init { INIT_SYSTEMD, INIT_PROCD, INIT_BUSYBOX, INIT_SYSV, INIT_OTHER };
 
 /* Texts that are not used are empty. */
 struct plan {
@@ -32,7 +36,9 @@ struct plan {
         uid_t uid;
         gid_t gid;
     } owner;
+    enum init init;
     int is_fleet, is_metered, has_receipts;
+    int has_name_file; /* the fleet uses PLAN_NAME_FILE */
     /* Not set by plan_make. */
     int64_t max_bytes, inbox_max_bytes;
 };

@@ -182,8 +182,9 @@ static int create_file(const struct setup *s)
         return code;
     mark_print(MARK_OK, s->has_color);
     (void)printf("configuration: wrote %s%s\n", s->plan.config,
-        s->plan.is_fleet ? "; each device takes its machine id as its name"
-                         : "");
+        s->plan.is_fleet && !s->plan.has_name_file
+            ? "; each device takes its machine id as its name"
+            : "");
     (void)fflush(stdout);
     if (!s->plan.is_fleet)
         ini_warn_of_files(&s->config);

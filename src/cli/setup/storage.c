@@ -69,6 +69,32 @@ int storage_check(const char *path, const char *flag)
     return check_folder(path, flag, "run setup as root, or ");
 }
 
+static int is_lasting(const char *path)
+{
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_room room = {0};
+    char folder[PATH_MAX];
+    struct statvfs disk;
+
+    nearest_folder(path, folder);
+    return statvfs(folder, &disk) == 0 && (disk.f_flag & ST_RDONLY) == 0 &&
+           port->room(port->ctx, folder, &room) == POSTBAG_OK &&
+           !room.is_in_ram;
+}
+
+void storage_choose_lasting(char db[PATH_MAX])
+{
+    static const char in_data[] = "/data/postbag/gateway.db";
+    static const char in_srv[] = "/srv/postbag/gateway.db";
+
+    if (access(db, F_OK) == 0 || is_lasting(db))
+        return;
+    if (access("/data", F_OK) == 0 && is_lasting(in_data))
+        memcpy(db, in_data, sizeof(in_data));
+    else if (is_lasting(in_srv))
+        memcpy(db, in_srv, sizeof(in_srv));
+}
+
 int storage_has_receipts(const char *db)
 {
     const struct args args = {.words = {db}};

@@ -9,6 +9,10 @@
  * one that names it. */
 int storage_check(const char *path, const char *flag);
 
+/* Replaces the default path if it is in RAM or read-only, unless the database
+ * exists or no usual folder is better. */
+void storage_choose_lasting(char db[PATH_MAX]);
+
 /* Does this database exist, and have receipts switched on?  1 or 0. */
 int storage_has_receipts(const char *db);
 

@@ -3,10 +3,12 @@
 import configparser
 import glob
 import os
+import pty
 import pwd
 import re
 import shlex
 import subprocess
+import tempfile
 import unittest
 
 from harness import ERROR, LOCKED, OK, POSTBAG, USAGE, RelayCase
@@ -14,6 +16,11 @@ from harness import ERROR, LOCKED, OK, POSTBAG, USAGE, RelayCase
 import pages
 
 URL = "tcp://127.0.0.1:1"
+# A system without init, machine id and lasting storage.
+BARE = """for folder in /etc /run /var/lib /srv /data; do
+    [ ! -d $folder ] || mount -t tmpfs none $folder
+done; mkdir /etc/init.d
+"""
 needs_root = unittest.skipUnless(os.geteuid() == 0, "not permitted: chown")
 
 
@@ -48,7 +55,7 @@ class SetupCase(RelayCase):
         self.refused(code, word, *self.words(*flags, **more))
         self.assertEqual(glob.glob(glob.escape(self.ini) + "*"), [])
 
-    def in_mount_namespace(self, script):
+    def in_mount_namespace(self, script, **streams):
         """With the command as "$0"."""
         command = ["unshare", "--map-root-user", "--mount"]
         if subprocess.run([*command, "true"], capture_output=True,
@@ -56,7 +63,7 @@ class SetupCase(RelayCase):
             self.skipTest("not permitted: unshare --mount")
         return subprocess.run([*command, "sh", "-ec", script, POSTBAG],
                               cwd=self.folder, text=True, check=False,
-                              capture_output=True)
+                              **(streams or {"capture_output": True}))
 
 
 class File(SetupCase):
@@ -254,8 +261,7 @@ class Database(SetupCase):
 
     def test_the_default_places_are_those_of_the_service(self):
         done = self.in_mount_namespace(
-            "mount -t tmpfs none /etc; mount -t tmpfs none /var/lib;"
-            f'"$0" setup {URL} --offline --name a;'
+            f'{BARE} "$0" setup {URL} --offline --name a;'
             "ls /etc/postbag/*.ini /var/lib/postbag/*.db;"
             f'"$0" setup {URL} --offline --name a --db /var/lib/x/a.db'
             " -c /etc/postbag/b.ini;"
@@ -299,6 +305,65 @@ class Database(SetupCase):
         os.mkdir(self.path("data"))
         self.fails(ERROR, f"{self.path('data')}: Permission denied",
                    "--name", "gw1", "--owner", "nobody")
+
+
+class Systems(SetupCase):
+    def on(self, system, *flags):
+        done = self.in_mount_namespace(
+            f'{BARE} {system}; "$0" setup {URL} --offline {shlex.join(flags)};'
+            " cat /etc/postbag/gateway.ini")
+        self.assertEqual(done.returncode, OK, done.stderr)
+        return done.stdout
+
+    def flash(self):
+        """A command that gives /srv lasting storage."""
+        folder = self.enterContext(
+            tempfile.TemporaryDirectory(dir=os.path.dirname(POSTBAG)))
+        if subprocess.check_output(["stat", "-fc%T", folder]) == b"tmpfs\n":
+            self.skipTest("the build folder is in RAM")
+        return f"mount --bind {shlex.quote(folder)} /srv"
+
+    def test_the_database_avoids_ram_and_read_only_folders(self):
+        for var, db in (("true", "/srv"),
+                        ("mount --bind /srv /var/lib", "/var/lib"),
+                        ("mount --bind -o ro /srv /var/lib", "/srv")):
+            self.assertIn(f"\ndb = {db}/postbag/gateway.db\n",
+                          self.on(f"{self.flash()}; {var}", "--name=a"))
+
+    def test_the_advice_names_the_init_script_of_the_system(self):
+        for system, lines in {
+            "touch /etc/inittab /etc/rc.common":
+                "openwrt/postbag.init /etc/init.d/postbag\n"
+                "    /etc/init.d/postbag enable\n",
+            "touch /etc/inittab /etc/init.d/rcS":
+                "busybox/S60postbag /etc/init.d/S60postbag\n",
+            "touch /etc/inittab /etc/init.d/rcS /etc/rc2.d":
+                "busybox/S60postbag /etc/init.d/postbag\n    update-rc.d ",
+            "touch /etc/inittab": "postbag start` at each boot",
+            "touch /etc/inittab; mkdir -p /run/systemd/system": "systemctl",
+        }.items():
+            out = self.on(system, "--name=a")
+            self.assertIn(lines, out)
+            self.assertEqual("systemctl" in out, "systemd" in system)
+
+    def test_a_fleet_of_openwrt_needs_no_machine_id(self):
+        out = self.on(f"touch /etc/rc.common; {self.flash()}", "--owner=fw")
+        self.assertIn("\ndevice = file:/etc/postbag/name\n", out)
+        self.assertIn("\ndb = /srv/postbag/gateway.db\n", out)
+        self.assertIn("echo fw >/etc/postbag/gateway.user\n", out)
+        self.assertNotRegex(out, "machine.id|runuser")
+
+    def test_a_missing_name_is_asked_for(self):
+        script = (f'{BARE} "$0" setup tcp://127.0.0.1:{self.broker().port};'
+                  " cat /etc/postbag/gateway.ini")
+        self.assertIn("unique --name", self.in_mount_namespace(script).stderr)
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        os.write(keyboard, b"pump7\n")
+        self.assertIn("\nclient_id = pump7\n", self.in_mount_namespace(
+            script, stdin=terminal, stderr=terminal,
+            stdout=subprocess.PIPE).stdout)
 
 
 if __name__ == "__main__":
