@@ -48,6 +48,8 @@ _STORAGE = re.compile(
     "|attempt to write a readonly|database disk image is malformed"
     "|unable to open database|locking protocol")
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+_JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False,
+                         ensure_ascii=False)
 _RESERVED = ("specversion id source type sequence partitionkey keyversion"
              " replay datacontenttype data data_base64").split()
 
@@ -134,19 +136,18 @@ SELECT min(j.value = 'exec') FROM outbox_meta AS m,
 WHERE m.key > 'consumers/' AND m.key < 'consumers0' AND j.key = :consumer"""
 _META = """
 SELECT value FROM outbox_meta WHERE key = :key"""
-_PUT = """
-INSERT INTO outbox(id, topic, payload, key, key_version, type, content_type,
- headers, priority, retain, dest, ttl_ms, coalesce, boot, mono_ms)
-VALUES (:id, :topic, :payload, :key, :key_version, :type, :content_type,
- :headers, :priority, :retain, :dest, :ttl_ms, :coalesce, :boot, :mono_ms)"""
 # SQL can set last_insert_rowid only by an insert.  A table in the file would
 # cost a page per commit, and creating a TEMP table aborts running SELECTs.
 _ATTACH = "ATTACH ':memory:' AS postbag_client"
-_CREATE_ROWID = "CREATE TABLE postbag_client.postbag_rowid(one UNIQUE)"
-_SET_ROWID = "REPLACE INTO postbag_client.postbag_rowid(rowid, one) "
-_SAVE_ROWID = _SET_ROWID + "VALUES (last_insert_rowid(), 1)"
-_RESTORE_ROWID = _SET_ROWID + (
-    "VALUES ((SELECT rowid FROM postbag_client.postbag_rowid), 1)")
+_CREATE_ROWID = (
+    "CREATE TABLE postbag_client.postbag_rowid(one UNIQUE)",
+    "CREATE TABLE postbag_client.postbag_saved(one PRIMARY KEY, saved)"
+    " WITHOUT ROWID")
+_SAVE_ROWID = """
+REPLACE INTO postbag_client.postbag_saved VALUES (1, last_insert_rowid())"""
+_RESTORE_ROWID = """
+REPLACE INTO postbag_client.postbag_rowid(rowid, one)
+VALUES ((SELECT saved FROM postbag_client.postbag_saved), 1)"""
 
 
 class Error(Exception):
@@ -230,20 +231,28 @@ def _clock_probe() -> Callable[[], bool]:
     return lambda: bool(adjtimex(timex()) == time_error)
 
 
-def _boot_columns() -> dict[str, Any]:
+@functools.lru_cache(maxsize=1)  # the puts of one millisecond share the result
+def _boot_mark(is_unsynchronized: Callable[[], bool],
+               mono_ms: int) -> tuple[bytearray, int]:
     """A ninth byte of 0 asks the triggers to check the disk's room.  A tenth
-    says that the clock is synchronized."""
+    says that the clock is synchronized.  A bytearray binds fastest."""
+    mark = bytes(1 if is_unsynchronized() else 2)
+    return bytearray(_boot_id()[:8] + mark), mono_ms
+
+
+def _boot_columns() -> tuple[bytearray | None, int | None]:
+    """Return boot and mono_ms."""
     try:
-        boot = _boot_id()
+        _boot_id()
     except OSError:  # without /proc, the row is like one from plain SQL
-        return dict(boot=None, mono_ms=None)
-    return dict(boot=boot[:8] + bytes(1 if _clock_probe()() else 2),
-                mono_ms=_mono_ms())
+        return None, None
+    return _boot_mark(_clock_probe(), _mono_ms())
 
 
 def _unwrap(db: Any) -> Any:
     """Return the driver's connection behind one of Django or SQLAlchemy."""
-    if inspect.iscoroutinefunction(getattr(db, "commit", None)):
+    if type(db) in (sqlite3.Connection, _Padded) or (
+            inspect.iscoroutinefunction(getattr(db, "commit", None))):
         return db
     if hasattr(db, "in_atomic_block"):  # Django
         db.ensure_connection()
@@ -313,12 +322,13 @@ def _succeeds(db: sqlite3.Connection, sql: str, expected_error: str) -> bool:
 
 
 def _save_rowid(db: sqlite3.Connection) -> bool:
-    """False if the application forbids the table that this needs."""
+    """False if the application forbids the tables that this needs."""
     if _succeeds(db, _SAVE_ROWID, "no such table|not authorized"):
         return True
-    # A rollback can remove the table, but the database stays attached.
+    # A rollback can remove the tables, but the database stays attached.
     _succeeds(db, _ATTACH, "already in use|too many attached|not authorized")
-    _succeeds(db, _CREATE_ROWID, "unknown database|exists|not authorized")
+    for sql in _CREATE_ROWID:
+        _succeeds(db, sql, "unknown database|exists|not authorized")
     return _succeeds(db, _SAVE_ROWID, "no such table|not authorized")
 
 
@@ -498,15 +508,14 @@ def _integer(name: str, value: object, least: int, most: int) -> int:
 
 def _json(name: str, value: object) -> str:
     try:
-        return json.dumps(value, separators=(",", ":"), allow_nan=False,
-                          ensure_ascii=False)
+        return _JSON.encode(value)
     except (TypeError, ValueError) as error:
         raise TypeError(f"{name} cannot be sent as JSON: {error}") from None
 
 
 def _content(payload: object, content_type: object,
              headers: object) -> dict[str, Any]:
-    """The columns that messages and replies share."""
+    """The columns that messages and replies share, if they have a value."""
     if payload is None:
         raise TypeError("payload must not be None")
     if isinstance(payload, (bytes, bytearray, memoryview)):
@@ -515,8 +524,9 @@ def _content(payload: object, content_type: object,
         payload = _json("payload", payload)
         if content_type is None:
             content_type = "application/json"
+    columns = {"payload": payload}
     if content_type is not None:
-        _text("content_type", content_type)
+        columns["content_type"] = _text("content_type", content_type)
     if headers is not None:
         if not isinstance(headers, Mapping):
             raise TypeError("headers must be a dict")
@@ -525,19 +535,33 @@ def _content(payload: object, content_type: object,
                 raise ValueError(f"headers must not have the name {name}")
             if not isinstance(value, (int, float)):
                 _text(f"headers[{name!r}]", value)
-        headers = _json("headers", dict(headers))
-    return dict(payload=payload, content_type=content_type, headers=headers)
+        columns["headers"] = _json("headers", dict(headers))
+    return columns
 
 
-def _uuid(value: object) -> uuid.UUID:
-    if value is None:
-        return uuid.uuid4()
+def _id_bytes(value: object) -> bytes | bytearray:
+    if value is None:  # uuid.uuid4(), without the cost of a UUID object
+        new = bytearray(os.urandom(16))
+        new[6], new[8] = new[6] & 0x0f | 0x40, new[8] & 0x3f | 0x80
+        return new
     if isinstance(value, bytes) and len(value) == 16:
-        return uuid.UUID(bytes=value)
+        return bytes(value)
     if isinstance(value, (str, uuid.UUID)):
         with contextlib.suppress(ValueError):
-            return uuid.UUID(str(value))
+            return uuid.UUID(str(value)).bytes
     raise ValueError("id must be a UUID, as a string or as 16 bytes")
+
+
+def _id_text(value: bytes | bytearray) -> str:
+    x = value.hex()
+    return f"{x[:8]}-{x[8:12]}-{x[12:16]}-{x[16:20]}-{x[20:]}"
+
+
+@functools.cache
+def _insert(*columns: str) -> str:
+    """Binding NULL is slow, so a put names only the columns that it sets."""
+    return (f"INSERT INTO outbox({', '.join(columns)}, boot, mono_ms)"
+            f" VALUES ({'?, ' * len(columns)}?, ?)")
 
 
 def put(db: Any, topic: str, payload: object, *,
@@ -557,21 +581,29 @@ def put(db: Any, topic: str, payload: object, *,
     `db` is a connection of sqlite3, Django or SQLAlchemy, or a Session.
     A str or bytes payload is sent as it is, and any other value as JSON.
     """
-    texts = dict(key=key, type=type, dest=dest, coalesce=coalesce)
-    for name, value in texts.items():
-        if value is not None:
-            _text(name, value)
+    row: dict[str, object] = {}
+    if key is not None:
+        row["key"] = _text("key", key)
+    if type is not None:
+        row["type"] = _text("type", type)
+    if dest is not None:
+        row["dest"] = _text("dest", dest)
+    if coalesce is not None:
+        row["coalesce"] = _text("coalesce", coalesce)
     if key_version is not None:
-        _integer("key_version", key_version, -2**63, 2**63 - 1)
+        row["key_version"] = _integer("key_version", key_version,
+                                      -2**63, 2**63 - 1)
     if ttl_ms is not None:
-        _integer("ttl_ms", ttl_ms, 1, 2**63 - 1)
+        row["ttl_ms"] = _integer("ttl_ms", ttl_ms, 1, 2**63 - 1)
     if not isinstance(retain, bool):
         raise TypeError("retain must be a bool")
-    message_id = _uuid(id)
-    row = dict(_content(payload, content_type, headers), **texts,
-               id=message_id.bytes, topic=_text("topic", topic),
-               key_version=key_version, ttl_ms=ttl_ms, retain=retain,
-               priority=_integer("priority", priority, 0, 3))
+    if retain:
+        row["retain"] = 1
+    row["id"] = message_id = _id_bytes(id)
+    row |= _content(payload, content_type, headers)
+    row["topic"] = _text("topic", topic)
+    if _integer("priority", priority, 0, 3):
+        row["priority"] = priority
     db = _unwrap(db)
     _check_connection(db)
     if not db.in_transaction and not _begins_implicitly(db):
@@ -579,7 +611,7 @@ def put(db: Any, topic: str, payload: object, *,
                     " one `with postbag.transaction(db):`")
     is_saved = _save_rowid(db)
     try:
-        db.execute(_PUT, row | _boot_columns())
+        db.execute(_insert(*row), (*row.values(), *_boot_columns()))
     except sqlite3.IntegrityError as error:
         kind = OutboxFull if str(error).startswith(_FULL) else Error
         raise kind(str(error)) from error
@@ -589,7 +621,7 @@ def put(db: Any, topic: str, payload: object, *,
         raise
     if is_saved:
         db.execute(_RESTORE_ROWID)
-    return str(message_id)
+    return _id_text(message_id)
 
 
 def _is_temporary(error: BaseException | None) -> bool:

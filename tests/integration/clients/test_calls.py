@@ -67,6 +67,12 @@ class Python(languages.Case):
             list(zip((uuid.UUID(id).bytes for id in ids),
                      ("text", b"", b"\xff", "21.5"))))
 
+    def test_new_ids_are_random_uuids(self):
+        with postbag.transaction(self.own):
+            ids = {postbag.put(self.own, "t", "x") for _ in range(64)}
+        self.assertEqual(len(ids), 64)
+        self.assertEqual(ids, {str(uuid.UUID(id, version=4)) for id in ids})
+
     def test_other_values_are_refused_by_name(self):
         for name, values in dict(
                 topic=[5, "a/#", "", "a\0"], key=[5, b"k", "\ud800"],

@@ -141,6 +141,16 @@ class Sqlite3(Case):
         self.assertEqual(db.execute("SELECT state FROM inbox, outbox")
                          .fetchall(), [("done",)])
 
+    def test_put_works_on_a_mock_of_a_system_that_is_not_linux(self):
+        subprocess.check_output([
+            *self.PROGRAM, "-c", "import pathlib, postbag, sys, time\n"
+            "pathlib.Path.read_text = lambda *_: open('')\n"
+            "del time.CLOCK_BOOTTIME\n"
+            "with postbag.transaction(postbag.connect(sys.argv[1])) as db:"
+            " postbag.put(db, 't', 'x')", self.db_path], env=self.env)
+        self.assertEqual(self.db.rows("SELECT boot, mono_ms FROM outbox"),
+                         [(None, None)])
+
     def test_boot_time_is_as_in_c_under_any_seccomp_filter(self):
         os.environ["POSTBAG"] = rig.COMMAND
         import test_boot_state as boot
