@@ -19,6 +19,11 @@ from targets import ROOT, run
 ATOMIC = "keeps state and message, together"
 APART = "keeps what it stored; one may fall between"
 LOSES = "loses what waits"
+# The chart's heading, its colour and that of the bars.
+GROUPS = {ATOMIC: ("A power cut loses no message", "black", "#57606a"),
+          APART: ("A power cut may lose one message", "#9a6700", "#e3c88a"),
+          LOSES: ("A power cut loses the backlog", "#cf222e", "#f0b4b8")}
+TEXTBOOK = "textbook outbox"
 
 
 def plainly(system):
@@ -63,7 +68,7 @@ STORES = (("Paho, file persistence", paho), ("mosquitto bridge", bridge),
           ("MQTT.js, level store", mqtt_js))
 PEERS = (
     ("Postbag", ATOMIC, plainly("postbag")),
-    ("textbook outbox", ATOMIC, plainly("textbook")),
+    (TEXTBOOK, ATOMIC, plainly("textbook")),
     ("INSERT, publish, wait, UPDATE", ATOMIC, plainly("habit")),
     *((f"{name}, made to sync", APART, functools.partial(peer, syncs=True))
       for name, peer in STORES),
@@ -127,27 +132,37 @@ def table(lab):
 
 
 def plot(lines):
-    """As SVG: two bars for each, pale for those that lose messages."""
-    height = 24 * len(lines) + 64
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="860" height='
-             f'"{height}" font-family="sans-serif" font-size="13">',
-             '<rect width="100%" height="100%" fill="white"/>']
+    """As SVG: two bars for each system, grouped by what a power cut does."""
+    columns = ((270, 2, "Messages a second (more is better)"),
+               (570, 4, "Device bytes each (less is better)"))
+    parts, y = [], 32
 
-    def text(x, y, words):
-        parts.append(f'<text x="{x:.0f}" y="{y}">{words}</text>')
-    for x, column, title in ((270, 2, "messages a second (more is better)"),
-                             (570, 4, "device bytes each (less is better)")):
-        text(x, 20, title)
-        most = max(line[column] or 1 for line in lines)
-        for i, line in enumerate(lines):
+    def text(x, y, words, style=""):
+        parts.append(f'<text x="{x:.0f}" y="{y}"{style}>{words}</text>')
+
+    def bars(line, colour):
+        for x, column, _ in columns:
+            most = max(other[column] or 1 for other in lines)
             width = 220 * (line[column] or 0) / most
-            colour = "#1f6feb" if i == 0 else \
-                "#d0d7de" if line[1] == LOSES else "#57606a"
-            parts.append(f'<rect x="{x}" y="{32 + 24 * i}" height="16" '
+            parts.append(f'<rect x="{x}" y="{y}" height="16" '
                          f'width="{width:.0f}" fill="{colour}"/>')
-            text(x + width + 5, 45 + 24 * i,
+            text(x + width + 5, y + 13,
                  f"{line[column]:,.0f}" if line[column] else "not measured")
-    for i, line in enumerate(lines):
-        text(8, 45 + 24 * i, line[0])
-    text(270, height - 10, f"pale: at a power cut it {LOSES}")
-    return "\n".join([*parts, "</svg>", ""])
+
+    for x, _, title in columns:
+        text(x, 20, title)
+    for durability, (heading, ink, colour) in GROUPS.items():
+        parts.append(f'<path d="M8 {y}H852" stroke="#8c959f"/>')
+        text(8, y + 20, heading, f' font-weight="bold" fill="{ink}"')
+        y += 30
+        for line in (line for line in lines if line[1] == durability):
+            text(20, y + 13, line[0] + " *" * (line[0] == TEXTBOOK))
+            bars(line, "#1f6feb" if line is lines[0] else colour)
+            y += 24
+        y += 6
+    text(8, y + 12, "* The textbook outbox sends nothing until 64 rows wait.")
+    return "\n".join([
+        '<svg xmlns="http://www.w3.org/2000/svg" width="860" height='
+        f'"{y + 24}" font-family="sans-serif" font-size="13">',
+        '<rect width="100%" height="100%" fill="white"/>',
+        *parts, "</svg>", ""])
