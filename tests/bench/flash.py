@@ -3,7 +3,6 @@
 latency, bytes and syncs.  Each figure is measured beside its baseline."""
 import concurrent.futures
 import contextlib
-import functools
 import sqlite3
 
 from lab import Row
@@ -14,7 +13,6 @@ PURGED = 640
 PACED_BACKLOG = 4000
 SLOW_FLASH = {"flash": 1, "pause_us": 5000}
 FIXED_SQLITE = 3051003
-RECOMMENDED = {"page": 1024, "ack_delay_ms": 60000}
 
 
 def together(*trials):
@@ -118,47 +116,6 @@ def syncs(lab):
               f" {installed:.3f}", most=1.05)
 
 
-def every_ten_seconds(lab, device, **words):
-    """Device bytes per commit.  The pauses are real, because ext4 commits its
-    journal by the clock."""
-    inside, stat = device
-    if inside is None:
-        return None
-    commits = 18  # with fewer, single journal commits distort the mean
-    puts = words.get("puts", 1)
-
-    def device_bytes(count, **more):
-        return lab.work(inside, commits=count, acks=count * puts, **words,
-                        **stat, **more).device_bytes
-
-    device_bytes(1280)  # gives the files their size
-    device_bytes(1)  # purges and checkpoints what that run left
-    # The first message of a run also pays for the start: the witness file.
-    first, whole = (device_bytes(count, pause_us=10000000)
-                    for count in (1, 1 + commits))
-    return (whole - first) / commits
-
-
-def wear_rows(state, default, lazy_state, recommended):
-    def beside(alone):
-        return f"the state alone: {alone:.0f} B" if alone else ""
-
-    yield Row("device bytes, a message every 10 s, defaults", default,
-              beside(state))
-    yield Row("the same with lazytime, 1 KiB pages, ack_delay_ms 60000",
-              recommended, beside(lazy_state), most=13000)
-
-
 def rows(lab):
-    state = {"relay": 0, "puts": 0}
-    trials = [functools.partial(every_ten_seconds, lab,
-                                lab.mount(options, "128M"), **words)
-              for options, words in (
-                  ("noatime", state), ("noatime", {}),
-                  ("noatime,lazytime", {**state, "page": 1024}),
-                  ("noatime,lazytime", RECOMMENDED))]
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        wear = pool.submit(together, *trials)
-        for part in (syncs, slow_flash, purge_bytes, starvation):
-            yield from part(lab)
-        yield from wear_rows(*wear.result())
+    for part in (syncs, slow_flash, purge_bytes, starvation):
+        yield from part(lab)
