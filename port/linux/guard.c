@@ -41,7 +41,11 @@ struct postbag_guard {
        Two may pick the same one, so each check locks it again. */
     off_t byte;
     pid_t process;
+    unsigned freed; /* freed_guards when it last locked the -shm file */
 };
+
+/* Counts from 1.  Only freeing a guard can remove the lock on a -shm file. */
+static atomic_uint freed_guards = 1;
 
 /* What this process has open of one database. */
 struct open_files {
@@ -161,6 +165,16 @@ static int retake_write_lock(
     return POSTBAG_EBUSY;
 }
 
+static int keep_shm_lock(struct postbag_guard *g)
+{
+    unsigned freed = freed_guards;
+
+    if (g->freed != freed && !set_lock(g->shm.fd, F_RDLCK, SHM_IN_USE))
+        return 0;
+    g->freed = freed;
+    return 1;
+}
+
 int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
     const volatile uint32_t *version, uint32_t expected)
 {
@@ -172,7 +186,7 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
                    ? POSTBAG_OK
                    : POSTBAG_ESTORAGE;
     if (!set_lock(g->db.fd, F_RDLCK, g->byte) || links(&g->shm) <= 0 ||
-        !set_lock(g->shm.fd, F_RDLCK, SHM_IN_USE))
+        !keep_shm_lock(g))
         return POSTBAG_ESTORAGE;
     return version != NULL &&
                    has_write_lock(g->shm.fd, SHM_WRITER, g->process) == 0
@@ -194,6 +208,7 @@ void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
         fcntl(g->db.fd, F_GETLK, &others) == 0 && others.l_type == F_UNLCK &&
         g->shm.fd >= 0 && links(&g->shm) >= 0)
         (void)set_lock(g->shm.fd, F_UNLCK, SHM_IN_USE);
+    freed_guards++;
     free(g);
 }
 
@@ -219,7 +234,7 @@ int postbag__linux_guard_new(
         return POSTBAG_ENOMEM;
     *g = (struct postbag_guard){f.db, f.shm,
         SHARED_FIRST + (off_t)(((unsigned)process + count++) % SHARED_BYTES),
-        process};
+        process, 0};
     err = postbag__linux_guard_check(ctx, g, NULL, 0);
     if (err == POSTBAG_OK)
         *out = g;

@@ -174,17 +174,26 @@ void postbag__writer_committed(struct postbag_writer *w, int is_full)
     w->newest = 0;
 }
 
-/* Was the commit that just returned on disk?  The level is the
- * application's and may change at any time, so it is read each time. */
+/* Will this commit be on disk?  The level is the application's and may change at
+ * any time, so FULL is never assumed.  A steady lower level is read less often:
+ * SQLite compiles the PRAGMA each time, and a wrong 0 only makes the relay sync. */
 static int commits_full(struct postbag_writer *w)
 {
+    enum { STEADY_READS = 16, REFRESH_US = 10 * 1000 };
     int64_t level = 0;
+    int64_t now_us;
 
     if (w->newest == 0 || w->shared == NULL)
         return 0;
-    return SQL_GET(&w->db, "PRAGMA main.synchronous", SQL_TO(&level)) ==
-               POSTBAG_OK &&
-           level >= DB_FULL;
+    now_us = w->port->mono_us(w->port->ctx);
+    if (w->level.low_reads >= STEADY_READS && now_us < w->level.refresh_us)
+        return 0;
+    if (SQL_GET(&w->db, "PRAGMA main.synchronous", SQL_TO(&level)) !=
+        POSTBAG_OK)
+        return 0;
+    w->level.low_reads = level < DB_FULL ? w->level.low_reads + 1 : 0;
+    w->level.refresh_us = now_us + REFRESH_US;
+    return level >= DB_FULL;
 }
 
 int postbag_commit(struct postbag_writer *w)

@@ -26,6 +26,10 @@ struct postbag_writer {
     void *result;             /* of the last claim; NULL: none */
     struct arena pulled;      /* the last command's texts */
     struct pull_bookmarks *bookmarks; /* NULL before the first pull */
+    struct {
+        unsigned low_reads; /* in a row, below FULL */
+        int64_t refresh_us;
+    } level; /* of `synchronous` */
 };
 
 /* Where a connection of ours is used (the worker's).  Takes no gate and

@@ -159,6 +159,29 @@ static void test_closing_leaves_the_locks_as_they_were(void **state)
         sql_text(t.app, "PRAGMA journal_mode=DELETE"), "delete");
 }
 
+/* Guards pick one of 510 bytes, so one of these frees the writer's locks too. */
+static void test_locks_return_after_other_guards_were_freed(void **state)
+{
+    struct flock in_use = {
+        .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = 128, .l_len = 1};
+    int shm;
+
+    (void)state;
+    assert_ok(open_writer(&w));
+    assert_ok(commit_one());
+    for (int i = 0; i < 510; i++) {
+        struct postbag_guard *other;
+
+        assert_ok(port->guard_new(port->ctx, t.path, &other));
+        port->guard_free(port->ctx, other);
+    }
+    assert_ok(commit_one());
+    shm = open(path_with("-shm"), O_RDONLY);
+    assert_ok(fcntl(shm, F_GETLK, &in_use));
+    assert_int_equal(in_use.l_type, F_RDLCK);
+    assert_ok(close(shm));
+}
+
 static void test_connection_that_has_lost_its_wal_is_refused(void **state)
 {
     (void)state;
@@ -400,6 +423,7 @@ int main(void)
         TEST_IN(test_commits_last_after_the_files_were_read),
         TEST_IN(test_an_engine_protects_plain_sql),
         TEST_IN(test_closing_leaves_the_locks_as_they_were),
+        TEST_IN(test_locks_return_after_other_guards_were_freed),
         TEST_IN(test_connection_that_has_lost_its_wal_is_refused),
         TEST_IN(test_older_port_notices_the_lost_wal),
         TEST_IN(test_write_lock_is_taken_again),

@@ -311,6 +311,28 @@ static void test_writer_commit_is_durable_only_with_synchronous_full(
     assert_int_equal(postbag__is_durable(shared, 3), 0);
 }
 
+static int commit_is_durable(struct desk *d)
+{
+    assert_ok(postbag_begin(d->w));
+    put(d->w);
+    assert_ok(postbag_commit(d->w));
+    return postbag__is_durable(postbag__engine_shared(d->engine), rows(d));
+}
+
+static void test_writer_never_assumes_full_and_soon_notices_it(void **state)
+{
+    struct desk *d = *state;
+
+    for (int i = 0; i < 40; i++)
+        assert_false(commit_is_durable(d));
+    sql_run(d->t.app, "PRAGMA synchronous=FULL");
+    d->sim.mono_us += 10 * 1000;
+    for (int i = 0; i < 40; i++)
+        assert_true(commit_is_durable(d));
+    sql_run(d->t.app, "PRAGMA synchronous=NORMAL");
+    assert_false(commit_is_durable(d));
+}
+
 static int veto(void *ctx)
 {
     (void)ctx;
@@ -353,6 +375,7 @@ int main(void)
         TEST_IN(test_writer_leaves_the_gate_of_a_transaction_ended_by_sql),
         TEST_IN(test_writer_commit_wakes_the_relay_if_something_was_put),
         TEST_IN(test_writer_commit_is_durable_only_with_synchronous_full),
+        TEST_IN(test_writer_never_assumes_full_and_soon_notices_it),
         TEST_IN(test_writer_commit_that_fails_is_neither_durable_nor_told),
     };
 
