@@ -1,12 +1,18 @@
 # SPDX-License-Identifier: MIT
 """Bytes, syncs, instructions, memory: the same however busy the machine is."""
+import pathlib
 import re
+import statistics
+import time
 
+import rig
 import sizes
+import timed
 from lab import KIB, WORK, Row
 from targets import NAMED, ROOT, run
 
 COMMITS = 2048
+LONE_S = 2.5  # until a message is sent, saved and in the live state
 OFFLINE = {"system": "stepped", "offline": 1}
 
 
@@ -54,6 +60,66 @@ def of_a_delivery(lab):
                   ours / least if least else None,
                   f"{ours} B / {least} B; textbook {theirs} B", most=1.1,
                   own=ours)
+
+
+def trace(lab, folder, **words):
+    """The system calls of all threads, with the paths of their descriptors."""
+    lab.work(folder, program=("strace", "-fqy", "-s0", "-o", "trace", WORK),
+             **words)
+    return pathlib.Path(folder, "trace").read_text()
+
+
+def asks_for_wal_times(call):
+    if re.search(r" statx\(.*-wal", call):
+        return bool(re.search(r"TIME|BASIC|ALL", call.split("{")[0]))
+    return bool(re.search(r" \w*stat(at)?(64)?\(.*-wal", call))
+
+
+def system_calls(lab):
+    with lab.empty() as folder:
+        commits = trace(lab, folder, relay=0, commits=200).split(" fdatasync(")
+    # The room is measured by the clock, so its statfs is left out.
+    yield Row("system calls of the writer for a commit", statistics.median(
+        len(re.findall(r"(?m)^\d+ +(?!statfs)\w+\(", one)) for one in commits))
+
+    # On a small disk, whose budget needs the WAL's size.
+    def times(commits):
+        with lab.empty(lab.device[0]) as folder:
+            return sum(map(asks_for_wal_times, trace(
+                lab, folder, system="stepped", commits=commits,
+                acks=commits).splitlines()))
+    yield Row("requests for the WAL's times, put to purge",
+              (times(640) - times(128)) / 512,
+              "each can add a device write, depending on kernel and timing",
+              most=0)
+
+
+def lone_message(lab):
+    """By plain SQL from another process, less the wake-ups of an idle relay.
+    In RAM, because the relay polls for as long as the writer syncs."""
+    put = "INSERT INTO outbox(topic, payload) VALUES ('t', 'x')"
+
+    def wake_ups(sql):
+        before = timed.wake_ups(relay.pid)
+        db.execute(sql)
+        time.sleep(LONE_S)
+        return [a - b for a, b in zip(timed.wake_ups(relay.pid), before)]
+
+    with lab.empty("/dev/shm") as folder:
+        lab.fill(folder, 250)
+        with timed.relay_process(lab, folder) as (relay, db):
+            rig.wait_for(lambda: db.execute(
+                "SELECT 1 FROM outbox_cursor WHERE acked = 250").fetchall(),
+                "all is delivered")
+            time.sleep(LONE_S)
+            rounds = [(wake_ups("SELECT 1"), wake_ups(put)) for _ in range(3)]
+    engine, others = (
+        statistics.median(busy[i] - idle[i] for idle, busy in rounds)
+        for i in (0, 1))
+    # The count varies by more than 5 %, so the budget takes 12 at least.
+    yield Row("wake-ups of the relay for a lone message", engine + others,
+              f"{engine} of them the engine's", most=15,
+              own=max(engine + others, 12))
 
 
 def instructions(lab, folder, **words):
@@ -108,5 +174,6 @@ def on_armhf(lab):
 
 
 def rows(lab):
-    for part in (of_a_put, of_a_delivery, hot_paths, on_armhf):
+    for part in (of_a_put, of_a_delivery, system_calls, lone_message,
+                 hot_paths, on_armhf):
         yield from part(lab)

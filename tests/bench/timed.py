@@ -9,10 +9,34 @@ import sqlite3
 import statistics
 import time
 
+import peers
 import rig
 from lab import KIB, POSTBAG, WORK, Row
 
 MESSAGES = 8000
+
+
+def durable_rate(lab, system):
+    with lab.empty() as folder:
+        return peers.live(lab, folder, system=system).rate
+
+
+def cpu_in_ram(lab, system):
+    with lab.empty("/dev/shm") as folder:
+        figures = lab.steady(folder, 2048, system=system, synchronous="NORMAL")
+    return figures.cpu_us / figures.acks
+
+
+def against_textbook(lab):
+    def row(name, trial, unit, **bound):
+        (theirs, _), (ours, ratio) = lab.by_turns(
+            lambda: trial(lab, "textbook"), lambda: trial(lab, "postbag"),
+            rounds=15)
+        return Row(f"{name} / the textbook outbox", ratio,
+                   f"{ours:.0f} / {theirs:.0f} {unit}", **bound)
+
+    yield row("rate with state and FULL", durable_rate, "a second", least=1)
+    yield row("CPU a message in RAM with NORMAL", cpu_in_ram, "us", most=1.15)
 
 
 def drain_rates(lab):
@@ -125,25 +149,32 @@ def system_calls(folder, pid, seconds):
     return int(strace.err().splitlines()[-1].split()[3])
 
 
-def idle(lab):
-    seconds = lab.size(15, 5)
-    with lab.backlog(1000) as folder, contextlib.ExitStack() as stack:
-        pathlib.Path(folder, "ini").write_text(
-            f"[postbag]\ndb = {folder}/db\nrun_dir = {folder}\n"
-            f"[mqtt]\nuri = {lab.broker.uri()}\nclient_id = idle\n")
+@contextlib.contextmanager
+def relay_process(lab, folder):
+    """`postbag relay` on that folder's database, and a connection to it."""
+    pathlib.Path(folder, "ini").write_text(
+        f"[postbag]\ndb = {folder}/db\nrun_dir = {folder}\n"
+        f"[mqtt]\nuri = {lab.broker.uri()}\nclient_id = idle\n")
+    with contextlib.ExitStack() as stack:
         relay = rig.Process(folder, "relay",
                             [POSTBAG, "relay", "--config", f"{folder}/ini"])
         stack.callback(relay.clean_up)
-        db = sqlite3.connect(f"{folder}/db")
+        db = sqlite3.connect(f"{folder}/db", isolation_level=None)
         stack.callback(db.close)
+        yield relay, db
 
+
+def idle(lab):
+    seconds = lab.size(15, 5)
+    with lab.backlog(1000) as folder, \
+            relay_process(lab, folder) as (relay, db):
         def counts():
             return [*wake_ups(relay.pid),
                     db.execute("PRAGMA data_version").fetchone()[0]]
         rig.wait_for(lambda: db.execute(
             "SELECT 1 FROM outbox_cursor WHERE acked = 1000").fetchall(),
             "all is delivered")
-        time.sleep(2)  # after a write it looks for more for a second
+        time.sleep(2)  # for the purge and the live state
         before = counts()
         time.sleep(seconds)
         ours, others, commits = (a - b for a, b in zip(counts(), before))
@@ -156,5 +187,6 @@ def idle(lab):
 
 
 def rows(lab):
-    for part in (drain_rates, backlogs, commit_p99, latency, idle):
+    for part in (against_textbook, drain_rates, backlogs, commit_p99, latency,
+                 idle):
         yield from part(lab)
