@@ -11,7 +11,6 @@
 #include "common/out.h"
 #include "postbag/linux.h"
 #include "postbag/transport.h"
-#include "setup/storage.h"
 #include "text.h"
 
 /* The longest topic that setup makes of it must fit into 255 bytes. */
@@ -264,7 +263,6 @@ int plan_make(struct plan *p, const struct args *args)
         code = set_paths(p, args);
     if (code == CLI_OK)
         code = set_identity(p, args);
-    if (code == CLI_OK && args->db == NULL && (!p->is_fleet || is_embedded(p)))
-        storage_choose_lasting(p->db);
+    p->may_move_db = args->db == NULL && (!p->is_fleet || is_embedded(p));
     return code == CLI_OK ? set_owner(p, args->owner) : code;
 }

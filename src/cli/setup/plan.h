@@ -39,6 +39,7 @@ struct plan {
     enum init init;
     int is_fleet, is_metered, has_receipts;
     int has_name_file; /* the fleet uses PLAN_NAME_FILE */
+    int may_move_db;   /* db is the default, for a system like this one */
     /* Not set by plan_make. */
     int64_t max_bytes, inbox_max_bytes;
 };

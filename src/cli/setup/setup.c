@@ -135,6 +135,8 @@ static int prepare(struct setup *s, const struct args *args)
 {
     int code = plan_make(&s->plan, args);
 
+    if (code == CLI_OK && s->plan.may_move_db)
+        storage_choose_lasting(s->plan.db);
     if (code == CLI_OK)
         code = check_places(&s->plan, args);
     /* Without receipts, a relay would stop keeping the unconfirmed messages. */
