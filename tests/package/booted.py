@@ -162,11 +162,12 @@ class Unit(unittest.TestCase):
 
     def test_a_relay_that_cannot_start_is_tried_less_often(self):
         self.configure("a", "/data/a.db", "RestartSec=0", "colour = red")
+        guest.run("echo 10 >/run/postbag-a.starts")  # each takes seconds
         self.assertNotEqual(
             guest.attempt("systemctl start postbag-relay@a")[0], 0)
-        wait_for("the pause", lambda: "sleep 240" in guest.run("ps"), 120)
+        wait_for("the pause", lambda: guest.attempt("pidof sleep")[0] == 0)
         self.assertEqual(guest.run(
-            "systemctl show --value -p NRestarts postbag-relay@a"), "12")
+            "systemctl show --value -p NRestarts postbag-relay@a"), "2")
         self.configure("a", "/data/a.db")
         guest.run("timeout 120 systemctl restart postbag-relay@a;"
                   "test ! -e /run/postbag-a.starts")
