@@ -83,7 +83,8 @@ def parse() -> Namespace:
         return added
 
     verb("init", "Create the tables; run does this too.")
-    _run(verb("run", "Run a worker until SIGTERM or SIGINT."))
+    run = verb("run", "Run a worker until SIGTERM or SIGINT.")
+    _run(run)
     _send(verb("send", "Queue a command for a gateway."))
     status = verb("status", "List the gateways, the worst first.")
     status.add_argument("--workers", action="store_true",
@@ -108,6 +109,7 @@ def parse() -> Namespace:
                           help="show only the first N")
     for each in (status, dead):
         each.add_argument("-o", "--output", choices=("text", "json"))
+    parser.set_defaults(warnings=list(environment.unknown(run)))
     return parser.parse_args()
 
 
@@ -150,8 +152,8 @@ def _run(parser: ArgumentParser) -> None:
         help="delete commands this long after they are settled")
     add("--log-level", choices=logs.LEVELS, default="info",
         help="debug logs every traceback" + DEFAULT)
-    add("-v", "--verbose", action="store_true",
-        help="the same as --log-level debug")
+    add("-v", "--verbose", action="store_const", dest="log_level",
+        const="debug", help="the same as --log-level debug")
 
     add = parser.add_argument_group("connection").add_argument
     add("--mqtt-version", choices=("5", "3.1.1"), default="5",

@@ -42,9 +42,11 @@ log = logging.getLogger("postbag_backend")
 def main() -> int:
     args = arguments.parse()
     if args.verb == "run":
-        logs.for_worker("debug" if args.verbose else args.log_level)
+        logs.for_worker(args.log_level)
     else:
         logs.for_command()
+    for warning in args.warnings:
+        log.warning("%s", warning)
     if os.getpid() == 1:  # as in a container, where SIGTERM has no default
         signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     verbs = {"init": _init, "run": _run, "send": send, "status": _status,

@@ -27,6 +27,13 @@ GUIDE = pages.read("port/backend/operations.md")
 DIST = backend.ROOT / "port/dist"
 RULES = DIST / "prometheus/postbag-backend.rules.yml"
 UNIT = DIST / "systemd/postbag-backend@.service"
+PREFIX = "POSTBAG_BACKEND_"
+SHOW_LEVEL = """
+import logging
+from postbag_backend import cli
+cli.main()
+print(logging.getLevelName(cli.log.level))
+"""
 HANDLER = """
 def handle(db, message):
     if message.payload.startswith(b"bad"):
@@ -116,7 +123,7 @@ class Short(Case):
         Path("password").touch(0o600)
         Path("password").write_text("secret\n")
         options |= {
-            f"POSTBAG_BACKEND_{name}": value for name, value in dict(
+            PREFIX + name: value for name, value in dict(
                 BROKER=self.mosquitto.uri(), DB=self.url, HANDLER="",
                 PASSWORD_FILE="password", LISTEN=str(self.port), NAME="lost",
                 LOG_LEVEL="warning", OBSERVE="0", PORT="tcp://x").items()}
@@ -129,13 +136,59 @@ class Short(Case):
     def test_mistakes_are_named(self):
         for name, value in (("ALONE", "maybe"), ("MQTT_VERSION", "4"),
                             ("KEEP_MESSAGES", "30"), ("LISTEN", "::1")):
-            name = f"POSTBAG_BACKEND_{name}"
+            name = PREFIX + name
             with mock.patch.dict(os.environ, {name: value}):
                 self.assertIn(f"error: {name}", self.call(
                     "run", self.mosquitto.uri(), code=2))
         self.assertIn("cannot listen", self.call(
             "run", self.mosquitto.uri(), f"--listen={self.mosquitto.port}",
             code=1))
+
+    def test_an_invalid_variable_lists_the_choices(self):
+        for name, choices in (("LOG_LEVEL", "debug, info, warning, error"),
+                              ("MQTT_VERSION", "5, 3.1.1"),
+                              ("ALONE", "1, true, yes, 0, false, no")):
+            with mock.patch.dict(os.environ, {PREFIX + name: "loud"}):
+                self.assertIn(f"'loud' is not one of {choices}\n", self.call(
+                    "run", self.mosquitto.uri(), code=2))
+
+    def test_a_misspelt_variable_gets_a_warning(self):
+        typos = {"HANDELR": "HANDLER", "PASSWORD": "PASSWORD_FILE",
+                 "DBB": "DB", "keep_days": "KEEP_DAYS"}
+        of_kubernetes = {
+            "PORT": "tcp://127.0.0.1:80", "SERVICE_HOST": "127.0.0.1",
+            "PORT_80_TCP_PROTO": "tcp", "DB_SERVICE_PORT_SQL": "5432"}
+        given = dict.fromkeys(typos, "secret") | of_kubernetes | {"ALONE": "1"}
+        self.enterContext(mock.patch.dict(os.environ, {
+            PREFIX + name: value for name, value in given.items()}))
+        done = subprocess.run([*PROGRAM, "init"], capture_output=True,
+                              text=True, check=True)
+        self.assertEqual(done.stdout, "")
+        for log in done.stderr, self.worker().err():
+            self.assertEqual(
+                dict(re.findall(rf"{PREFIX}(\w+) .*{PREFIX}(\w+)", log)),
+                typos)
+            self.assertNotIn("secret", log)
+
+    def test_a_flag_overrides_both_variables_of_the_log_level(self):
+        for variables, flags, level in (
+                ({"VERBOSE": "1"}, ["--log-level=error"], "error"),
+                ({"LOG_LEVEL": "error"}, ["-v"], "debug"),
+                ({"LOG_LEVEL": "error", "VERBOSE": "0"}, [], "error"),
+                ({"LOG_LEVEL": "error", "VERBOSE": "1"}, [], "debug"),
+                ({}, [], "info")):
+            with mock.patch.dict(os.environ, {
+                    PREFIX + name: text for name, text in variables.items()}):
+                self.assertEqual(self.call(
+                    "-c", SHOW_LEVEL, "run", "wrong", *flags,
+                    program=[sys.executable]), f"{level.upper()}\n")
+
+    def test_the_unit_restarts_slowly_and_never_gives_up(self):
+        for wrong in ["htp://x"], [self.mosquitto.uri(), "--handler=no:such"]:
+            self.call("run", *wrong, code=1)
+        unit = dict(re.findall(r"(?m)^(\w+)=(.*)", UNIT.read_text()))
+        self.assertGreaterEqual(int(unit["RestartSec"]), 30)
+        self.assertEqual(unit["StartLimitIntervalSec"], "0")
 
     def test_the_wheel_is_complete(self):
         self.call("-c", f"import os; os.chdir({str(backend.PACKAGE)!r});"
