@@ -2,6 +2,7 @@
 """Workers beside other workers, slow handlers and strict brokers."""
 import contextlib
 import os
+import random
 import re
 import shutil
 import signal
@@ -143,19 +144,27 @@ class Long(workers.Case):
         self.assertEqual(worker.popen.wait(), 0)
 
     def test_handlers_that_deadlock_in_a_backlog_apply_each_once(self):
-        self.server.sql("CREATE TABLE total AS SELECT 0 AS n,"
-                        " unnest(ARRAY['a', 'b']) AS name")
+        """Each group would outlast deadlock_timeout. Workers that repeat
+        such groups abort each other in turn, and rarely commit."""
+        self.server.sql("CREATE TABLE total AS SELECT 0 AS n, name"
+                        " FROM generate_series(0, 999) AS name")
         self.call("init", "--db", self.url)
         # Otherwise the workers would wait in turn for the gateway's new row.
         self.server.sql("INSERT INTO postbag_gateway(name) VALUES ('a')")
         started = [self.worker("--handler=app:share") for _ in range(3)]
         for each in started:
             each.pause()
-        self.feed(*["a", "b"] * 150)
+        names = random.Random(1).choices(range(1000), k=900)
+        self.feed(*map(str, names))
         for each in started:
             each.resume()
-        self.wait_count("effect", 300)
-        self.assertEqual(self.count("total WHERE n = 150"), 2)
+        for count in 1, 300, 600:
+            rig.wait_for(lambda: self.count("effect") >= count,
+                         f"{count} effects", interval=0.2)
+        self.wait_count("effect", 900)
+        self.assertEqual(
+            self.value("SELECT array_agg(n ORDER BY name) FROM total"),
+            [names.count(name) for name in range(1000)])
         self.assertEqual(self.count("postbag_dead"), 0)
 
     def test_a_command_does_not_wait_for_a_slow_backlog(self):

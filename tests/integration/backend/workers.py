@@ -27,8 +27,9 @@ def look(db, message):
     db.execute("INSERT INTO effect"
                " SELECT count(*) FROM pg_prepared_statements")
 def share(db, message):
-    for name in message.payload.decode():
-        db.execute("UPDATE total SET n = n + 1 WHERE name = %s", [name])
+    db.execute("UPDATE total SET n = n + 1 WHERE name = %s",
+               [int(message.payload)])
+    time.sleep(0.02)
     store(db, message)
 """
 POOLER = """\
