@@ -34,6 +34,11 @@ def causes(error: BaseException | None) -> Iterator[BaseException]:
         error = error.__cause__ or error.__context__
 
 
+def insert_sql(table: str, columns: str) -> str:
+    marks = "?" + ", ?" * columns.count(",")
+    return f"INSERT INTO {table}({columns}) VALUES ({marks})"
+
+
 class Database(ABC):
     name: str  # for the log, without a password
     limits_lock_waits = False

@@ -52,9 +52,10 @@ SET worker = excluded.worker, reported_ms = excluded.reported_ms"""
 
 def register(db: Database, names: set[str]) -> Known:
     """Locks no existing row, so that the workers' handlers run in parallel."""
-    known = {name: (number, day) for name, number, day in db.run(
-        "SELECT name, number, day FROM postbag_gateway WHERE name {among}",
-        json.dumps(list(names)))}
+    find = "SELECT name, number, day FROM postbag_gateway WHERE name"
+    rows = (db.run(find + " = ?", *names) if len(names) == 1  # a cheaper plan
+            else db.run(find + " {among}", json.dumps(list(names))))
+    known = {name: (number, day) for name, number, day in rows}
     if new := names - known.keys():
         known |= {name: (number, day) for name, number, day in db.run(
             "INSERT INTO postbag_gateway(name) SELECT value->>0 FROM {rows}"

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Commits arrivals in groups, and isolates those that fail."""
 import logging
+import sys
 import time
 from collections import deque
 from collections.abc import Callable
@@ -45,6 +46,7 @@ class Intake:
     begin: application.Begin | None = None
     counters: Counters = field(default_factory=Counters)
     _traced: set[type] = field(default_factory=set)
+    _largest_group: int = sys.maxsize
 
     def commit(self, arrivals: list[Arrival]) -> list[Publish]:
         """Returns the answers to publish, once every arrival is committed."""
@@ -60,14 +62,19 @@ class Intake:
         savepoint, because a deferred constraint fails only at the commit."""
         if not backlog.groups:
             backlog.groups.append(len(backlog.arrivals))
-        written = Written()
+        if (excess := backlog.groups[0] - self._largest_group) > 0:
+            backlog.split(self._largest_group, excess)
+        size, written = backlog.groups[0], Written()
         try:
-            self._write(backlog.arrivals[:backlog.groups[0]], written)
+            self._write(backlog.arrivals[:size], written)
         except BaseException as error:  # a handler can raise anything
             self.counters.errors += 1
             self._trace(error)
             self._recover(backlog, error, written.has_called)
             return []
+        # A slow handler cuts a group short, and the rest is claimed in vain.
+        if written.count < size or size == self._largest_group:
+            self._largest_group = 2 * written.count
         backlog.remove(written.count)
         self._count(written)
         return self.writer.answers(written)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The database in PostgreSQL, for any number of workers."""
+import functools
 import re
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -11,7 +12,7 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
 
-from .database import Database, Row, Unavailable, causes
+from .database import Database, Row, Unavailable, causes, insert_sql
 from .model import Error, Handler, Message
 
 MACROS = {
@@ -64,6 +65,11 @@ UNPREPARED_MESSAGES = 10  # of each transaction
 PREPARE_THRESHOLD = 5  # the default of psycopg
 
 
+@functools.lru_cache
+def _expand(sql: str) -> bytes:
+    return sql.format_map(MACROS).replace("?", "%s").encode()
+
+
 def _fault(error: BaseException) -> Unavailable | None:
     """None unless the database or its connection has caused the error."""
     for cause in causes(error):
@@ -95,6 +101,7 @@ class Postgresql(Database):
         self._connected = False
         self._types: dict[str, list[int]] = {}
         self._saved: list[str] = []
+        self._last_cursor: psycopg.Cursor[Row] | None = None
         self._is_borrowed = False
 
     def _connect(self) -> None:
@@ -157,14 +164,15 @@ class Postgresql(Database):
 
     def _cursor(self) -> psycopg.Cursor[Row]:
         """Ignores the factories that an application has set."""
-        return psycopg.Cursor(self._db, row_factory=tuple_row)
+        if not self._last_cursor or self._last_cursor.connection != self._db:
+            self._last_cursor = psycopg.Cursor(self._db, row_factory=tuple_row)
+        return self._last_cursor
 
     def _is_in_transaction(self) -> bool:
         return self._db.pgconn.transaction_status == TransactionStatus.INTRANS
 
     def run(self, sql: str, *values: object) -> list[Row]:
-        cursor = self._cursor().execute(
-            sql.format_map(MACROS).replace("?", "%s"), values, prepare=False)
+        cursor = self._cursor().execute(_expand(sql), values, prepare=False)
         return [] if cursor.rownumber is None else cursor.fetchall()
 
     def peek(self, sql: str) -> Row:
@@ -178,7 +186,9 @@ class Postgresql(Database):
 
     def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
         try:
-            if rows:
+            if len(rows) == 1:  # COPY takes a second round trip
+                self.run(insert_sql(table, columns), *rows[0])
+            elif rows:
                 self._copy(table, columns, rows)
         except psycopg.Error as error:
             self._types.clear()
@@ -237,6 +247,7 @@ class Postgresql(Database):
                              " AND pg_table_is_visible(oid)", name))
 
     def close(self) -> None:
+        self._last_cursor = None  # it holds its last result
         if self._connected:
             self._db.close()
             self._connected = False

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from .database import Database, Row, Unavailable, causes
+from .database import Database, Row, Unavailable, causes, insert_sql
 from .model import Error, Handler, Message
 
 MACROS = {
@@ -104,9 +104,8 @@ class Sqlite(Database):
             self._db.text_factory = before
 
     def insert(self, table: str, columns: str, rows: Sequence[Row]) -> None:
-        marks = "?" + ", ?" * columns.count(",")
-        self._db.executemany(
-            f"INSERT INTO {table}({columns}) VALUES ({marks})", rows)
+        if rows:
+            self._db.executemany(insert_sql(table, columns), rows)
 
     def call(self, handler: Handler, messages: Iterable[Message]) -> None:
         db = self._db

@@ -86,11 +86,13 @@ class Writer:
             group, _ = _cut(group, good[done])
             new, rest = _cut(new, good[done])
             ids.release(db, rest, self.consumer)
-        written.duplicates += len(_valid(group)) - len(new)
+            valid = _valid(group)
+        written.duplicates += len(valid) - len(new)
         receipts.note(db, known, (each.message for each in group),
                       self.consumer)
-        self._set_aside([each for each in new if each.error]
-                        + [each for each in group if each.malformed], written)
+        if failed := ([each for each in new if each.error]
+                      + [each for each in group if each.malformed]):
+            self._set_aside(failed, written)
         lag_s = min(time.monotonic() - self.caught_up, MOST_LAG_S)
         gateways.note_contact(db, known, group, new, self.shared)
         gateways.note_health(db, known, group, self.worker,

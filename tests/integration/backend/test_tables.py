@@ -377,6 +377,23 @@ class Rules:
         self.assertEqual(self.sql("SELECT n FROM effect"), [1, 2, 3])
         self.assertEqual(handler.call_count, 3)
 
+    def test_ids_are_not_claimed_in_vain_for_a_slow_mock_handler(self):
+        claim = self.enterContext(
+            mock.patch.object(writer.ids, "claim", wraps=writer.ids.claim))
+
+        def sizes(numbers):
+            claim.reset_mock()
+            running.commit([each for n in numbers
+                            for each in wire.decode(Topics(), message(n))])
+            return [len(call.args[2]) for call in claim.call_args_list]
+
+        running = self.intake(handler=effect)
+        with mock.patch.object(writer, "HANDLERS_S", -1):
+            self.assertLess(sum(sizes(range(1, 21))), 60)
+        with mock.patch.object(writer, "HANDLERS_S", 600):
+            self.assertEqual(sizes(range(21, 51)), [2, 4, 8, 16])
+        self.assertEqual(self.sql("SELECT n FROM effect"), [*range(1, 51)])
+
     def test_a_will_that_a_report_has_overtaken_does_not_count(self):
         self.receive(health(), worker="1")
         self.receive(health("offline"), worker="2")
