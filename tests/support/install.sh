@@ -10,6 +10,7 @@
 #   test   what tests/run needs
 #   full   what tests/run --full needs on top
 #   debs   what port/dist/debs needs
+#   static what port/dist/static needs
 #   prove  what tests/run --prove and --search need on top of all these
 #   bench  what tests/bench/run needs on top of demo
 #   qemu   what boards/qemu needs on top of demo
@@ -35,6 +36,8 @@ full=(clang flake8 mypy python3-typeshed shellcheck devscripts zsh fish doxygen
 fleet=(postgresql python3-psycopg python3-paho-mqtt)
 full+=("${fleet[@]}")
 debs=("${demo[@]}" build-essential debhelper dh-python scdoc)
+static=(gcc libc6-dev make cmake ninja-build pkg-config perl tcl dpkg-dev
+    xz-utils debian-archive-keyring)
 prove=(clang-14 libclang-rt-14-dev llvm-14 rabbitmq-server
     golang-go golang-github-mattn-go-sqlite3-dev
     cargo librust-rusqlite-dev lua5.4 lua-sql-sqlite3 lua-check prometheus
@@ -70,7 +73,8 @@ for word; do
     test) wanted+=("${test[@]}") ;;
     fleet) wanted+=("${fleet[@]}") ;;
     debs) wanted+=("${debs[@]}") ;;
-    prove) wanted+=("${prove[@]}" "${qemu[@]}") ;;
+    static) wanted+=("${static[@]}") ;;
+    prove) wanted+=("${prove[@]}" "${qemu[@]}" "${static[@]}") ;;
     bench) wanted+=("${bench[@]}") ;;
     qemu) wanted+=("${qemu[@]}") ;;
     full) wanted+=("${full[@]}") ;;

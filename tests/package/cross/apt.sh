@@ -2,10 +2,12 @@
 # An apt that works in a folder of its own: the machine's package system is not
 # touched, and root is not needed.  To be sourced.
 
-# own_apt FOLDER deb|deb-src CPU RELEASE; afterwards: apt-get "${own_apt[@]}" ...
+# own_apt FOLDER deb|deb-src CPU RELEASE [SECURITY_MIRROR]
+# Afterwards: apt-get "${own_apt[@]}" ...
 #
 # From the mirror of this machine; only the release itself, since the mix of its
-# updates is not the same for every CPU at every moment.
+# updates is not the same for every CPU at every moment.  Security updates are
+# added if their mirror is named.
 own_apt() {
     local folder=$1 kind=$2 cpu=$3 release=$4 ours mirror
     local keys=/usr/share/keyrings/debian-archive-keyring.gpg
@@ -23,6 +25,8 @@ own_apt() {
     : >"$folder/status"
     echo "$kind [arch=$cpu signed-by=$keys] $mirror $release main" \
         >"$folder/etc/sources.list"
+    [ -z "${5-}" ] || echo "$kind [arch=$cpu signed-by=$keys] $5" \
+        "$release-security main" >>"$folder/etc/sources.list"
     own_apt=(-q -y -o "Dir::Etc=$folder/etc" -o Dir::Etc::sourceparts=-
         -o "Dir::State=$folder/state" -o "Dir::Cache=$folder/cache"
         -o "Dir::State::status=$folder/status" -o "APT::Architecture=$cpu"
