@@ -43,12 +43,21 @@ set_property(TARGET ${sqlite} APPEND PROPERTY INTERFACE_LINK_LIBRARIES m)
 target_link_options(postbag_build INTERFACE
   $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-static>)
 
+if(NOT POSTBAG_WITH_PAHO)
+  return()
+endif()
+postbag_find_paho(${POSTBAG_WITH_TLS})
+
 # Paho's archive has functions with the names of libuuid's (docs/porting.md,
-# "Build options"): a copy that hides them is linked.
-if(POSTBAG_WITH_PAHO)
-  postbag_find_paho(${POSTBAG_WITH_TLS})
+# "Build options"): a copy that hides them is linked.  It keeps the name, which
+# goes into postbag.pc.  A target of the firmware's own is linked as it is.
+get_target_property(type postbag::mqtt TYPE)
+get_target_property(aliased postbag::mqtt ALIASED_TARGET)
+if(type STREQUAL UNKNOWN_LIBRARY AND NOT aliased)
   get_target_property(archive postbag::mqtt IMPORTED_LOCATION)
-  set(copy ${PROJECT_BINARY_DIR}/libpaho-without-uuid.a)
+  get_filename_component(name ${archive} NAME)
+  set(copy ${PROJECT_BINARY_DIR}/without-uuid/${name})
+  file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/without-uuid)
   execute_process(COMMAND ${CMAKE_OBJCOPY} --localize-symbol=uuid_generate
     --localize-symbol=uuid_unparse ${archive} ${copy} RESULT_VARIABLE failed)
   if(failed)
