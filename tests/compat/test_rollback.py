@@ -175,6 +175,16 @@ class SmallDisk(Case):
         self.put_some()
 
 
+class SmallPages(SmallDisk):
+    def begin(self):
+        subprocess.run(
+            [rig.COMMAND, "setup", rig.nowhere(), "--offline", "--name", "gw",
+             "--db", self.db_path, "--config", f"{self.folder}/setup.ini"],
+            check=True, capture_output=True)
+        super().begin()
+        self.assertEqual(self.db.value("PRAGMA page_size"), 1024)
+
+
 class SmallDisk030(SmallDisk):
     version = "0.3.0"
     frees_spare_file = False
