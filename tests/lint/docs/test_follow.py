@@ -35,11 +35,11 @@ class Short(Guide):
     def test_monitoring_without_prometheus(self):
         self.follow("monitoring", end="## With Prometheus")
 
-    def file_bytes(self, size):
+    def file_bytes(self, size, page=4096):
         """Per message, for copies of a real put after a year of uptime."""
         count = min(2000, 2_000_000 // size)
-        self.db = self.path(f"{size}.db")
-        self.init()
+        self.db = self.path(f"{size}-{page}.db")
+        self.init("--page-size", str(page))
         self.put("t", "x" * (size - 1))
         with contextlib.closing(sqlite3.connect(self.db)) as db:
             before, = db.execute("PRAGMA page_count").fetchone()
@@ -48,14 +48,14 @@ class Short(Guide):
                 " topic, payload, boot, 1 << 35 FROM outbox WHERE seq = 1",
                 [()] * count)
             after, = db.execute("PRAGMA page_count").fetchone()
-        return (after - before) * 4096 / count
+        return (after - before) * page / count
 
     def test_disk_table_and_formula_match_the_file(self):
         text = pages.read("docs/guides/disk.md")
         overhead = int(re.search(r"plus (\d+) bytes", text)[1])
         for cells in pages.table(text, "Topic and payload")[1:]:
-            size, stated, factor = (float(cell.replace(",", ""))
-                                    for cell in cells)
+            size, stated, factor, small, small_factor = (
+                float(cell.replace(",", "")) for cell in cells)
             row = size + overhead
             formula = 4096 / (4088 // row) if row <= 4000 else row + 2100
             with self.subTest(size):
@@ -63,6 +63,9 @@ class Short(Guide):
                 self.assertAlmostEqual(measured / stated, 1, delta=0.05)
                 self.assertAlmostEqual(stated / size, factor, delta=0.06)
                 self.assertLessEqual(measured, formula * 1.02)
+                self.assertAlmostEqual(
+                    self.file_bytes(int(size), 1024) / small, 1, delta=0.05)
+                self.assertAlmostEqual(small / size, small_factor, delta=0.06)
 
 
 class Long(Guide):
