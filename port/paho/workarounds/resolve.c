@@ -80,16 +80,26 @@ static void say(int error, int cause, char *out, size_t size)
     (void)snprintf(out, size, "%s%s", gai_strerror(error), number);
 }
 
+static int query(const char *host, int family, struct addrinfo **list)
+{
+    const struct addrinfo hints = {
+        .ai_family = family, .ai_socktype = SOCK_STREAM};
+    return getaddrinfo(host, NULL, &hints, list);
+}
+
 /* host does not change while is_asking. */
 static void *look_up(void *arg)
 {
     struct resolver *r = arg;
-    const struct addrinfo hints = {
-        .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
     char why[TEXT_BYTES];
-    int error = getaddrinfo(r->host, NULL, &hints, &list);
+    int error = query(r->host, AF_UNSPEC, &list);
     say(error, errno, why, sizeof(why));
+#ifndef __GLIBC__
+    /* musl discards a good A answer if the AAAA query fails. */
+    if (error != 0)
+        error = query(r->host, AF_INET, &list);
+#endif
     pthread_mutex_lock(&r->lock);
     r->is_asking = 0;
     if (r->answer != NULL)
