@@ -28,6 +28,7 @@ add_executable(postbag_cli main.c paho_hooks.c)
 set_target_properties(postbag_cli PROPERTIES OUTPUT_NAME postbag)
 target_link_libraries(postbag_cli PRIVATE postbag_cli_parts ${CMAKE_DL_LIBS}
   postbag_build)
+target_link_options(postbag_cli PRIVATE LINKER:--wrap=SSL_read) # see paho_hooks.c
 if(NOT POSTBAG_INSTALL)
   return()
 endif()

@@ -18,6 +18,19 @@ struct ssl_st;
 
 REPLACEMENT int SSL_read(struct ssl_st *ssl, void *bytes, int size);
 
+/* Where the original wins, the linker's --wrap sends the calls here. */
+int __real_SSL_read(struct ssl_st *ssl, void *bytes, int size);
+int __wrap_SSL_read(struct ssl_st *ssl, void *bytes, int size);
+
+int __wrap_SSL_read(struct ssl_st *ssl, void *bytes, int size)
+{
+    int len = __real_SSL_read(ssl, bytes, size);
+
+    if (len > 0)
+        postbag_paho_note_read(bytes, (size_t)len);
+    return len;
+}
+
 static int (*real_ssl_read)(struct ssl_st *ssl, void *bytes, int size);
 
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
