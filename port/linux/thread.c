@@ -22,7 +22,8 @@
 #include "signals.h"
 
 #define STACK_BYTES ((size_t)256 * 1024)
-#define GUARD_BYTES ((size_t)64 * 1024) /* a multiple of the page size */
+#define USUAL_BYTES ((size_t)8 * 1024 * 1024) /* of ulimit -s */
+#define GUARD_BYTES ((size_t)64 * 1024)       /* a multiple of the page size */
 
 struct postbag_thread {
     pthread_t id;
@@ -65,13 +66,26 @@ static void *run_thread(void *arg)
     return NULL;
 }
 
-/* A stack of the default size, of which mlockall() pins only STACK_BYTES. */
-static int map_stack(struct postbag_thread *t, pthread_attr_t *attr)
+/* glibc takes the default from ulimit -s.  musl ignores that, and has 128 KiB. */
+static size_t default_stack_bytes(const pthread_attr_t *attr)
 {
     size_t bytes = 0;
 
     (void)pthread_attr_getstacksize(attr, &bytes);
-    bytes = bytes > STACK_BYTES ? bytes : STACK_BYTES;
+#ifndef __GLIBC__
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_STACK, &limit) != 0 || limit.rlim_cur > USUAL_BYTES)
+        limit.rlim_cur = USUAL_BYTES;
+    if (limit.rlim_cur > bytes)
+        bytes = (size_t)limit.rlim_cur / GUARD_BYTES * GUARD_BYTES;
+#endif
+    return bytes > STACK_BYTES ? bytes : STACK_BYTES;
+}
+
+/* A stack of the default size, of which mlockall() pins only STACK_BYTES. */
+static int map_stack(struct postbag_thread *t, pthread_attr_t *attr)
+{
+    size_t bytes = default_stack_bytes(attr);
     char *mapping = mmap(NULL, GUARD_BYTES + bytes, PROT_NONE,
         MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
     if (mapping == MAP_FAILED) /* as under a low RLIMIT_MEMLOCK */
