@@ -75,7 +75,8 @@ set(POSTBAG_TEST_FOLDERS
   integration integration/cli integration/clients integration/consumers
   integration/backend checker
   fault/bridge fault/crash fault/kernel fault/mutants fault/sim fault/stress
-  fault/torture fuzz compat package package/cross bench lint lint/docs
+  fault/torture fuzz compat package package/cross package/musl bench lint
+  lint/docs
   CACHE STRING "Folders of tests/ that are built")
 foreach(dir ${POSTBAG_TEST_FOLDERS})
   get_filename_component(CMAKE_DIRECTORY_LABELS ${dir} NAME)

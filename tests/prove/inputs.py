@@ -24,6 +24,8 @@ RUNNER = ("tests/prove/", "tests/run", ".ci/")
 ALSO = {"docs_": r".*\.md$",
         "package_debian": r".*\.md$|tests/package/test_debs",
         "cross_": "tests/(unit|contract/port|fault/sim)/",
+        "musl_": "tests/package/cross/apt",
+        "musl_suite": r"tests/(unit|contract)/|README\.md|docs/schema",
         "bench_budget": "tests/package/(cross/|writer)"}
 FILE_NAME = re.compile(
     r"^\s*(?:from|import) (\w+)|([\w-]+\.(?:py|md))\b", re.MULTILINE)

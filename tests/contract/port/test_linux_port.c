@@ -108,7 +108,7 @@ static void look(void *arg)
     pthread_attr_t attr;
 
     s->niceness = getpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid));
-    s->policy = sched_getscheduler(0);
+    s->policy = (int)syscall(SYS_sched_getscheduler, 0); /* musl has a stub */
     (void)pthread_getname_np(pthread_self(), s->name, sizeof(s->name));
     if (pthread_getattr_np(pthread_self(), &attr) != 0)
         return;

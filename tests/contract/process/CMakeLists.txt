@@ -11,6 +11,9 @@ foreach(target process_firmware process_plugin)
   target_link_libraries(${target} PRIVATE
     postbag_paho postbag_linux postbag_build OpenSSL::SSL Threads::Threads)
 endforeach()
+add_executable(process_plugin_host plugin_host.c)
+target_link_libraries(process_plugin_host PRIVATE
+  postbag_build OpenSSL::SSL ${CMAKE_DL_LIBS})
 add_library(process_mock_paho MODULE mock_paho.c)
 target_link_libraries(process_mock_paho PRIVATE
   postbag::mqtt postbag_build ${CMAKE_DL_LIBS})
@@ -24,5 +27,6 @@ foreach(class Threads Exit Libraries)
     POSTBAG_COMMAND=$<TARGET_FILE:postbag_cli>
     POSTBAG_FIRMWARE=$<TARGET_FILE:process_firmware>
     POSTBAG_PLUGIN=$<TARGET_FILE:process_plugin>
+    POSTBAG_PLUGIN_HOST=$<TARGET_FILE:process_plugin_host>
     POSTBAG_MOCK_PAHO=$<TARGET_FILE:process_mock_paho>)
 endforeach()

@@ -32,6 +32,13 @@ static void say(const char *text)
     (void)!write(STDOUT_FILENO, text, strlen(text));
 }
 
+/* Not getchar: musl's exit waits for a thread that is in it. */
+static int read_step(void)
+{
+    unsigned char step;
+    return read(STDIN_FILENO, &step, 1) == 1 ? step : EOF;
+}
+
 static void must(int err, const char *text)
 {
     if (err == 0)
@@ -113,7 +120,7 @@ static void destructor(void)
         return;
     say("exiting\n");
     if (has("linger"))
-        (void)getchar();
+        (void)read_step();
     if (has("stop")) {
         (void)!postbag_stop(engine, 100);
         postbag_close(engine);
@@ -149,13 +156,13 @@ void plugin_run(void)
 {
     open_engine();
     must(postbag_start(engine), "start");
-    (void)getchar();
+    (void)read_step();
     postbag_close(engine);
 }
 
 static void take_steps(const sigset_t *term)
 {
-    for (int step, number; (step = getchar()) != 'q' && step != EOF;) {
+    for (int step, number; (step = read_step()) != 'q' && step != EOF;) {
         if (step == 'b')
             (void)pthread_sigmask(SIG_BLOCK, term, NULL);
         if (step == 'w')
@@ -168,6 +175,12 @@ static void take_steps(const sigset_t *term)
             (void)wait(NULL);
         say("stepped\n");
     }
+}
+
+static int set_policy(int policy, int priority)
+{
+    const struct sched_param parameters = {.sched_priority = priority};
+    return pthread_setschedparam(pthread_self(), policy, &parameters);
 }
 
 int main(void)
@@ -186,9 +199,8 @@ int main(void)
     if (has("block_before"))
         (void)pthread_sigmask(SIG_BLOCK, &term, NULL);
     /* Without privileges, another policy stands in for a real-time one. */
-    if (has("realtime") &&
-        sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){1}) != 0)
-        (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
+    if (has("realtime") && set_policy(SCHED_FIFO, 1) != 0)
+        must(set_policy(SCHED_BATCH, 0), "set_policy");
     if (has("mlockall"))
         must(mlockall(MCL_FUTURE), "mlockall");
     open_engine();

@@ -6,7 +6,6 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 from pathlib import Path
 
 import rig
@@ -15,16 +14,7 @@ FIRMWARE = os.environ["POSTBAG_FIRMWARE"]
 MOCK_PAHO = os.environ["POSTBAG_MOCK_PAHO"]
 FAULTS = {signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL,
           signal.SIGTRAP, signal.SIGSYS, signal.SIGABRT}
-PLUGIN_HOST = """
-import _ctypes, ctypes, os, ssl
-for _ in range(2):
-    plugin = ctypes.CDLL(os.environ["POSTBAG_PLUGIN"])
-    plugin.plugin_run()
-    _ctypes.dlclose(plugin._handle)
-    ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).wrap_bio(
-        ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
-    print("unloaded", flush=True)
-"""
+PLUGIN_HOST = os.environ["POSTBAG_PLUGIN_HOST"], os.environ["POSTBAG_PLUGIN"]
 
 
 def masks(text):
@@ -243,7 +233,7 @@ class Exit(Case):
         self.assertEqual(self.mosquitto.err().count("Sending CONNACK"), 1)
 
     def test_plugin_is_unloaded_and_loaded_again(self):
-        app = self.start("", self.tls, (sys.executable, "-c", PLUGIN_HOST))
+        app = self.start("", self.tls, PLUGIN_HOST)
         for count in (1, 2):
             self.mosquitto.wait_err("Sending CONNACK", count)
             app.popen.stdin.write(b".")

@@ -273,8 +273,6 @@ static void test_db_rollback_needs_no_memory(void **state)
 {
     struct desk *d = *state;
 
-    (void)sqlite3_db_config(
-        d->db.handle, SQLITE_DBCONFIG_LOOKASIDE, NULL, 0, 0);
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
     (void)sqlite3_hard_heap_limit64(1);
     assert_int_equal(postbag__commit(&d->db), POSTBAG_ENOMEM);
@@ -346,5 +344,8 @@ int main(void)
         TEST_IN(test_db_denied_statements_cannot_end_the_transaction),
     };
 
+    /* Lookaside memory would escape the heap limit. */
+    if (sqlite3_config(SQLITE_CONFIG_LOOKASIDE, 0, 0) != SQLITE_OK)
+        return 1;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
