@@ -3,9 +3,13 @@
  * The two clocks, and the name of this boot.
  *
  * CLOCK_BOOTTIME, not CLOCK_MONOTONIC: a lease or a TTL must go on running
- * while the device sleeps.  Any thread.
+ * while the device sleeps.  The processes of a database compare its values, so
+ * the offset of a time namespace is taken off.  Any thread.
  */
 #include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 #include <uuid/uuid.h>
@@ -31,12 +35,37 @@ int64_t postbag__linux_wall_ms(void *ctx)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
+static int64_t namespace_offset_us;
+
+/* The second line is "boottime SECONDS NANOSECONDS".  A kernel without time
+   namespaces has no such file. */
+static void read_namespace_offset(void)
+{
+    char text[128] = {0};
+    char *at = NULL;
+    size_t len;
+    int old_errno = errno;
+
+    if (postbag__linux_read_file(NULL, "/proc/self/timens_offsets", text,
+            sizeof(text) - 1, &len) == POSTBAG_OK)
+        at = strchr(text, '\n');
+    if (at != NULL) {
+        namespace_offset_us = strtoll(at + strcspn(at, " "), &at, 10) * 1000000;
+        namespace_offset_us += strtoll(at, NULL, 10) / 1000;
+    }
+    errno = old_errno;
+}
+
 int64_t postbag__linux_mono_us(void *ctx)
 {
-    struct timespec now = read_clock(CLOCK_BOOTTIME);
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    struct timespec now;
 
     (void)ctx;
-    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    (void)pthread_once(&once, read_namespace_offset);
+    now = read_clock(CLOCK_BOOTTIME);
+    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000 -
+           namespace_offset_us;
 }
 
 int64_t postbag__linux_left_us(int64_t until_us)

@@ -201,8 +201,19 @@ def _boot_id() -> bytes:
         Path("/proc/sys/kernel/random/boot_id").read_text().strip()).bytes
 
 
+@functools.cache
+def _namespace_offset_s() -> float:
+    """How far a time namespace sets CLOCK_BOOTTIME ahead of the host's."""
+    try:
+        words = Path("/proc/self/timens_offsets").read_text().split()
+        return int(words[4]) + int(words[5]) / 1e9
+    except (OSError, IndexError):  # a kernel without time namespaces
+        return 0
+
+
 def _mono_ms() -> int:
-    return int(time.clock_gettime(time.CLOCK_BOOTTIME) * 1000)
+    return int((time.clock_gettime(time.CLOCK_BOOTTIME)
+                - _namespace_offset_s()) * 1000)
 
 
 @functools.cache

@@ -297,6 +297,7 @@ static void report(struct engine *e, int64_t now_us)
         is_inbound_starting ? 0 : facts.inbound_down_ms;
     if (!e->lease.is_owner || e->live.is_off || now_us < e->live.next_us)
         return;
+    memcpy(facts.lease_owner, e->lease.owner, sizeof(facts.lease_owner));
     postbag__losses_stats(&e->losses, &facts.stats);
     report_traffic(&e->out.link, now_us, &facts);
     report_traffic(&e->in.link, now_us, &facts);

@@ -92,6 +92,17 @@ static void describe_waits(struct live *l, const struct live_facts *f)
         f->health == NULL ? "" : f->health, f->has_refused);
 }
 
+/* By this key, a tool that sees the database at another path finds the file. */
+static void describe_owner(struct live *l, const struct live_facts *f)
+{
+    size_t len = strlen(l->text);
+    char hex[2 * sizeof(f->lease_owner) + 1];
+
+    (void)postbag__hex_encode(hex, f->lease_owner, sizeof(f->lease_owner));
+    (void)snprintf(
+        l->text + len, sizeof(l->text) - len, "lease_owner=%s\n", hex);
+}
+
 static void append(
     struct live *l, const char *before, uint64_t number, const char *behind)
 {
@@ -232,6 +243,7 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     measure_rate(l, now_us, facts->stats.delivered);
     describe(l, facts);
     describe_stats(l, facts->stats);
+    describe_owner(l, facts);
     describe_inbound(l, facts);
     describe_waits(l, facts);
     if (strcmp(l->text, l->last) == 0 &&

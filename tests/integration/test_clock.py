@@ -195,8 +195,10 @@ class Clock(rig.Case):
     def test_F24_uptime_that_begins_again_holds_nothing_up(self):
         """The boot is the same, its clock is not: as in a container that is
         moved.  A lease that ends in twelve days is not believed."""
-        ahead = ("unshare", "-T", "--monotonic", "1000000", "--boottime",
-                 "1000000")
+        # The offset is hidden, or the relay would take it off.
+        ahead = ("unshare", "-mT", "--monotonic", "1000000", "--boottime",
+                 "1000000", "sh", "-ec", "mount --bind /dev/null"
+                 ' /proc/$$/timens_offsets; exec "$@"', "sh")
         if subprocess.run([*ahead, "true"], check=False,
                           stderr=subprocess.DEVNULL).returncode != 0:
             self.skipTest("not permitted: unshare -T")

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/hash.h"
@@ -327,11 +328,21 @@ void run_lock_release(struct run_lock *l)
 
 /* ---- a run ------------------------------------------------------------- */
 
+/* Unlike when_boot_ms, it includes the offset of a time namespace, as the start
+ * times in /proc do. */
+static int64_t proc_time_ms(void)
+{
+    struct timespec now = {0};
+
+    (void)clock_gettime(CLOCK_BOOTTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 const char *run_lock_prepare(struct run_lock *l, uint32_t timeout_ms)
 {
     struct run *run = &l->run;
 
-    run->before_ms = when_boot_ms();
+    run->before_ms = proc_time_ms();
     run->timeout_ms = timeout_ms;
     (void)snprintf(run->id, sizeof(run->id), "%lx-%llx",
         (unsigned long)syscall(SYS_gettid), (unsigned long long)run->before_ms);
@@ -343,7 +354,7 @@ int run_lock_note_start(void *lock)
     struct run_lock *l = lock;
 
     l->run.session = getpid();
-    l->run.after_ms = when_boot_ms();
+    l->run.after_ms = proc_time_ms();
     errno = write_run(l->fd, &l->run);
     return errno == 0 ? 0 : -1;
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "common/out.h"
 #include "postbag/linux.h"
 
@@ -31,6 +32,8 @@ static const struct {
     { \
         key, offsetof(struct live, name), sizeof(((struct live *)0)->name) \
     }
+    TEXT("boot", boot),
+    TEXT("lease_owner", lease_owner),
     TEXT("link", link),
     TEXT("inbound", inbound),
     TEXT("error", error),
@@ -127,14 +130,43 @@ static void take(struct live *out, const char *key, const char *value)
     }
 }
 
+static struct {
+    struct postbag_port port; /* boot_id NULL: none was adopted */
+    uint8_t boot[16];
+} adopted;
+
+static int adopted_boot_id(void *ctx, uint8_t out[16])
+{
+    (void)ctx;
+    memcpy(out, adopted.boot, sizeof(adopted.boot));
+    return POSTBAG_OK;
+}
+
+const struct postbag_port *live_port(void)
+{
+    return adopted.port.boot_id == NULL ? postbag_linux_port() : &adopted.port;
+}
+
 static int is_this_boot(const char *text)
 {
-    const struct postbag_port *port = postbag_linux_port();
+    const struct postbag_port *port = live_port();
     uint8_t boot[16];
     char hex[33];
 
     return port->boot_id(port->ctx, boot) == POSTBAG_OK &&
            strcmp(hex_of(hex, sizeof(hex), boot, sizeof(boot)), text) == 0;
+}
+
+int live_adopt_boot(const char *boot)
+{
+    uint8_t id[sizeof(adopted.boot)];
+
+    if (is_this_boot(boot) || !postbag__hex_decode(id, boot, sizeof(id)))
+        return 0;
+    memcpy(adopted.boot, id, sizeof(id));
+    adopted.port = *postbag_linux_port();
+    adopted.port.boot_id = adopted_boot_id;
+    return 1;
 }
 
 /* O_NONBLOCK, here and below: a FIFO in a file's place must not stop us. */
@@ -154,8 +186,7 @@ void live_read(struct live *out, const char *path)
     char line[512];
     int is_owner = 0;
 
-    *out =
-        (struct live){.session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN};
+    *out = (struct live){LIVE_UNKNOWN};
     if (file == NULL)
         return;
     while (fgets(line, sizeof(line), file) != NULL) {
@@ -165,15 +196,40 @@ void live_read(struct live *out, const char *path)
         if (value == NULL)
             continue;
         *value++ = '\0';
-        if (strcmp(line, "boot") == 0)
-            out->is_known = is_this_boot(value);
-        else if (strcmp(line, "role") == 0)
+        if (strcmp(line, "role") == 0)
             is_owner = strcmp(value, "owner") == 0;
         else
             take(out, line, value);
     }
     (void)fclose(file);
-    out->is_known = out->is_known && is_owner;
+    out->is_known = is_owner && is_this_boot(out->boot);
+}
+
+int live_find(const char *folder, const char *lease_owner, char *path,
+    size_t size, char boot[33])
+{
+    DIR *all = opendir(folder);
+    const struct dirent *entry;
+    struct live live;
+    int is_found = 0;
+
+    if (all == NULL)
+        return 0;
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is this thread's */
+    while (!is_found && (entry = readdir(all)) != NULL) {
+        const char *suffix = strrchr(entry->d_name, '.');
+
+        if (suffix == NULL || strcmp(suffix, ".state") != 0 ||
+            (size_t)snprintf(path, size, "%s/%s", folder, entry->d_name) >=
+                size)
+            continue;
+        live_read(&live, path);
+        is_found = strcmp(live.lease_owner, lease_owner) == 0;
+    }
+    (void)closedir(all);
+    if (is_found)
+        memcpy(boot, live.boot, sizeof(live.boot));
+    return is_found;
 }
 
 static int state_of_lock(const char *db, const char *middle, const char *dest)

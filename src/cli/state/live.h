@@ -6,17 +6,23 @@
 #ifndef POSTBAG_CLI_LIVE_H
 #define POSTBAG_CLI_LIVE_H
 
+#include <stddef.h>
 #include <stdint.h>
 
+#include "postbag/port.h"
 #include "postbag/stats.h"
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
 /* Relays up to release 0.4.0 do not write asked_ms. */
 #define LIVE_ASKED_UNKNOWN INT64_MIN
+/* An initializer of struct live. */
+#define LIVE_UNKNOWN .session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN
 
 struct live {
-    int is_known; /* the file is there, of this boot, of the owner */
+    int is_known;         /* the file is there, of this boot, of the owner */
+    char boot[33];        /* in hex */
+    char lease_owner[33]; /* likewise; "": the relay is of 0.4.0 or older */
     int64_t written_ms;
     int64_t heartbeat_ms; /* it is rewritten at least this often; 0: unknown */
     int64_t put_seq;      /* the newest message that the relay has seen */
@@ -50,6 +56,17 @@ struct live {
 
 /* Without a file, or with one that cannot be read, is_known is 0. */
 void live_read(struct live *out, const char *path);
+
+/* Search folder for the state of this lease owner, whatever the file's name and
+ * boot id.  Returns 1 and fills path and boot if it is there. */
+int live_find(const char *folder, const char *lease_owner, char *path,
+    size_t size, char boot[33]);
+
+/* Some containers have a boot id of their own.  From now on, use that of a relay
+ * that is known to run.  Returns 1 if it differs from the one used so far. */
+int live_adopt_boot(const char *boot);
+/* The Linux port, with the adopted boot id. */
+const struct postbag_port *live_port(void);
 
 /* Does a process own the destination?  Asks for the lock without taking it. */
 int live_relay(const char *db_path, const char *dest);

@@ -312,16 +312,26 @@ static int read_due_age(struct survey *s, struct report *r)
     return err;
 }
 
-/* An earlier relay may have left a file elsewhere, so the newest one wins. */
-static int read_live_in(struct survey *s, struct report *r, const char *folder)
+/* Read the file of this lease owner or, with NULL, the one that is named after
+ * the database's path.  An earlier relay may have left a file elsewhere, so the
+ * newest one wins. */
+static int read_live_in(
+    struct survey *s, struct report *r, const char *owner, const char *folder)
 {
     char path[sizeof(r->live_path)];
     struct live live;
-    int err =
-        postbag_admin_live_path(s->admin, folder, r->dest, path, sizeof(path));
 
-    if (err != POSTBAG_OK)
-        return err;
+    if (owner == NULL) {
+        int err = postbag_admin_live_path(
+            s->admin, folder, r->dest, path, sizeof(path));
+
+        if (err != POSTBAG_OK)
+            return err;
+    } else if (live_find(folder, owner, path, sizeof(path), live.boot)) {
+        s->has_adopted_boot |= live_adopt_boot(live.boot);
+    } else {
+        return POSTBAG_OK;
+    }
     live_read(&live, path);
     if (!r->live.is_known ||
         (live.is_known && live.written_ms > r->live.written_ms)) {
@@ -331,29 +341,56 @@ static int read_live_in(struct survey *s, struct report *r, const char *folder)
     return POSTBAG_OK;
 }
 
-static int read_live_of(struct survey *s, struct report *r, uid_t user)
+static int read_live_of(
+    struct survey *s, struct report *r, const char *owner, uid_t user)
 {
     char folder[RUN_DIR_BYTES];
     int err = POSTBAG_OK;
 
     for (int i = 0;
          err == POSTBAG_OK && postbag__run_dir_of_user(user, i, folder); i++)
-        err = read_live_in(s, r, folder);
+        err = read_live_in(s, r, owner, folder);
     return err;
 }
 
-static int read_live(struct survey *s, struct report *r)
+static int read_live(struct survey *s, struct report *r, const char *owner)
 {
     struct stat db;
-    int err = read_live_in(s, r, report_run_dir(r));
+    int err = read_live_in(s, r, owner, report_run_dir(r));
 
     if (err != POSTBAG_OK || s->args->run_dir != NULL)
         return err;
-    err = read_live_of(s, r, geteuid());
+    err = read_live_of(s, r, owner, geteuid());
     if (err == POSTBAG_OK && stat(s->args->words[0], &db) == 0 &&
         db.st_uid != geteuid())
-        err = read_live_of(s, r, db.st_uid);
+        err = read_live_of(s, r, owner, db.st_uid);
     return err;
+}
+
+/* Read the live state and then the status, which must not be the older one.
+ *
+ * In another container, the relay may know the database by another path, and our
+ * path may be that of another relay's database.  So the lease decides. */
+static int read_live_and_status(struct survey *s, struct report *r)
+{
+    const char *found = r->live.lease_owner;
+    char owner[sizeof(r->live.lease_owner)];
+    int err = read_live(s, r, NULL);
+
+    if (err == POSTBAG_OK)
+        err = postbag_admin_status(s->admin, r->dest, &r->status);
+    if (err != POSTBAG_OK || r->relay != RELAY_RUNS ||
+        r->status.lease == POSTBAG_LEASE_NONE)
+        return err;
+    (void)hex_of(
+        owner, sizeof(owner), r->status.owner, sizeof(r->status.owner));
+    if (r->live.is_known && (found[0] == '\0' || strcmp(found, owner) == 0))
+        return POSTBAG_OK;
+    r->live = (struct live){LIVE_UNKNOWN};
+    err = read_live(s, r, owner);
+    return err == POSTBAG_OK && r->live.is_known
+               ? postbag_admin_status(s->admin, r->dest, &r->status)
+               : err;
 }
 
 static int is_hung(const struct report *r)
@@ -475,11 +512,8 @@ static int read_report(struct survey *s, struct report *r)
     r->relay = live_relay(s->args->words[0], r->dest);
     if (s->admin == NULL)
         return POSTBAG_OK;
-    err = read_live(s, r);
-    if (err != POSTBAG_OK)
-        return err;
+    err = read_live_and_status(s, r);
     r->is_hung = is_hung(r);
-    err = postbag_admin_status(s->admin, r->dest, &r->status);
     r->has_status = err == POSTBAG_OK;
     if (r->has_status)
         err = read_due_age(s, r);
@@ -520,12 +554,13 @@ static int read_database(struct survey *s)
     return err < 0 ? survey_note(s, err) : CLI_OK;
 }
 
-int survey_take(struct survey *s, const struct args *args)
+static int take_once(struct survey *s, const struct args *args)
 {
-    const struct postbag_admin_config config = cli_config(args, 0);
+    struct postbag_admin_config config = cli_config(args, 0);
     struct postbag_fault why = {0};
     int code = cli_find(args);
 
+    config.port = live_port();
     memset(s, 0, sizeof(*s));
     s->args = args;
     s->database.struct_size = sizeof(s->database);
@@ -538,6 +573,16 @@ int survey_take(struct survey *s, const struct args *args)
     for (int i = 0; i < s->count && code == CLI_OK; i++)
         code = survey_note(s, read_report(s, &s->dests[i]));
     return code;
+}
+
+int survey_take(struct survey *s, const struct args *args)
+{
+    int code = take_once(s, args);
+
+    if (code != CLI_OK || !s->has_adopted_boot)
+        return code;
+    survey_end(s);
+    return take_once(s, args);
 }
 
 void report_take(

@@ -47,6 +47,7 @@ struct survey {
     char damage[280]; /* what was said of it; "": all could be read */
     struct report dests[SURVEY_DESTS];
     int count, has_more;
+    int has_adopted_boot; /* after admin was opened; see live_adopt_boot */
     /* The newest command with an error, after survey_take_failed; 0: none. */
     int64_t failed_arrival;
     char failed_consumer[65], failed_error[256];
