@@ -84,7 +84,8 @@ foreach(dir ${POSTBAG_TEST_FOLDERS})
 endforeach()
 
 # What the tests in Python start.
-foreach(program postbag_cli test_gateway test_ids test_killpoint test_putter)
+foreach(program postbag_cli test_gateway test_ids test_killpoint test_putter
+    test_mock_adjtimex)
   foreach(label ${built_labels})
     if(TARGET ${program})
       add_dependencies(${label}_tests ${program})

@@ -16,7 +16,7 @@
 #include "linux_port.h"
 
 enum { UNTRIED, SAFE, UNSAFE };
-enum { STACK_BYTES = 16384 };
+enum { STACK_BYTES = 16384, NO_ESTIMATE_US = 16000000 };
 
 static int try_call(void *unused)
 {
@@ -43,6 +43,15 @@ static int child_survives(void)
     return ended > 0 && status == 0;
 }
 
+/* BusyBox's ntpd sets STA_PLL once it follows a server, but no error estimates,
+ * so the kernel restores STA_UNSYNC a second after each update.  Other daemons
+ * that set STA_PLL also set STA_NANO or an estimate. */
+static int is_kept_by_busybox(const struct timex *state)
+{
+    return (state->status & (STA_PLL | STA_NANO)) == STA_PLL &&
+           state->esterror >= NO_ESTIMATE_US;
+}
+
 int postbag__linux_is_clock_unsynced(void *ctx)
 {
     static atomic_int call;
@@ -54,5 +63,5 @@ int postbag__linux_is_clock_unsynced(void *ctx)
                    ? SAFE
                    : UNSAFE;
     return call == SAFE && adjtimex(&state) >= 0 &&
-           (state.status & STA_UNSYNC) != 0;
+           (state.status & STA_UNSYNC) != 0 && !is_kept_by_busybox(&state);
 }

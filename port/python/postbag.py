@@ -227,7 +227,8 @@ def _clock_probe() -> Callable[[], bool]:
         return lambda: False
     get_dumpable, set_dumpable, get_seccomp = 3, 4, 21
     time_error, wait_all = 5, 0x40000000
-    timex = ctypes.c_int64 * 64  # all zero: only read the state
+    pll, nano, no_estimate_us = 0x1, 0x2000, 16000000
+    timex = ctypes.c_long * 128  # all zero: only read the state
     if libc.prctl(get_seccomp, 0, 0, 0, 0) > 0:
         # The filter may kill for this call, so a child tries it first.  The
         # child runs no Python, sends no SIGCHLD and leaves no core dump.
@@ -239,7 +240,17 @@ def _clock_probe() -> Callable[[], bool]:
         if child < 0 or not 0 <= os.waitstatus_to_exitcode(
                 os.waitpid(child, wait_all)[1]) <= time_error:
             return lambda: False
-    return lambda: bool(adjtimex(timex()) == time_error)
+
+    def is_unsynced() -> bool:
+        state = timex()
+        if adjtimex(state) != time_error:
+            return False
+        # BusyBox's ntpd, as in port/linux/clock_state.c.  After five words
+        # comes the status, and the last of them is the estimated error.
+        status = ctypes.c_int.from_buffer(
+            state, 5 * ctypes.sizeof(ctypes.c_long)).value
+        return bool(status & (pll | nano) != pll or state[4] < no_estimate_us)
+    return is_unsynced
 
 
 @functools.lru_cache(maxsize=1)  # the puts of one millisecond share the result

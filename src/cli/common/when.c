@@ -153,8 +153,9 @@ int when_is_set(void)
 
 int when_is_synchronized(void)
 {
-    struct timex question = {.status = STA_UNSYNC};
+    const struct postbag_port *port = postbag_linux_port();
+    struct timex state = {0};
 
-    (void)adjtimex(&question); /* where it fails, that stands */
-    return (question.status & STA_UNSYNC) == 0;
+    /* the port also returns 0 if the state cannot be read */
+    return adjtimex(&state) >= 0 && !port->is_clock_unsynced(port->ctx);
 }

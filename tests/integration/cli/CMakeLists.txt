@@ -23,6 +23,13 @@ foreach(name ${tests})
   endif()
 endforeach()
 
+if(NOT POSTBAG_SANITIZE)
+  add_library(test_mock_adjtimex MODULE ${support}/mock_adjtimex.c)
+  target_link_libraries(test_mock_adjtimex PRIVATE postbag_build)
+  set_property(TEST cli_boot_state APPEND PROPERTY ENVIRONMENT
+    "POSTBAG_MOCK_ADJTIMEX=$<TARGET_FILE:test_mock_adjtimex>")
+endif()
+
 set_tests_properties(cli_forward_kill cli_forward_rules PROPERTIES TIMEOUT 1800)
 postbag_label(quick cli_commands)
 postbag_label(asan cli_config cli_status)

@@ -7,6 +7,7 @@ import os
 import platform
 import struct
 import subprocess
+import sys
 import unittest
 
 from forwarding import ForwardCase
@@ -85,6 +86,32 @@ class Clock(ForwardCase):
                  "unreadable": None, "fatal": None, "sql": None})
             self.assertTrue(all("time" in one for one in events.values()))
             self.assertIn("sound", self.ok("verify", self.db))
+
+    @unittest.skipUnless("POSTBAG_MOCK_ADJTIMEX" in os.environ, "a sanitizer")
+    def test_busybox_ntpd_synchronizes_the_clock(self):
+        states = {  # a mock kernel's status and estimated error, and the mark
+            "boot": ("0x40 16000000", "unsynced"),
+            "busybox-at-first": ("0xc1 16000000", None),
+            "busybox": ("0x41 16000000", None),
+            "ntpd-without-server": ("0x41 16", "unsynced"),
+            "timesyncd-and-date": ("0x2041 16000000", "unsynced")}
+        script = ("import sys, postbag; db = postbag.connect(sys.argv[1])\n"
+                  "with postbag.transaction(db):\n"
+                  "    postbag.put(db, sys.argv[2], 'x')")
+        for name, (state, mark) in states.items():
+            env = {"LD_PRELOAD": os.environ["POSTBAG_MOCK_ADJTIMEX"],
+                   "MOCK_TIMEX": state, "PYTHONPATH": os.path.join(
+                       os.path.dirname(__file__), "../../../port/python")}
+            self.ok("put", self.db, name, "-m", "x", env=env)
+            subprocess.run([sys.executable, "-Bc", script, self.db,
+                            name + "/py"], env=env, check=True)
+            self.assertRegex(self.ok("metrics", self.db, env=env),
+                             rf"clock_synchronized\S* {int(not mark)}\n", name)
+        self.assertEqual(
+            {topic: one.get("timequality")
+             for topic, one in self.events(5).items()},
+            {name + end: mark for name, (_, mark) in states.items()
+             for end in ("", "/py")})
 
 
 @unittest.skipUnless(

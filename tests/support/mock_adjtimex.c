@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT */
+/* Preloaded: a mock of adjtimex that reports MOCK_TIMEX="STATUS ESTERROR". */
+#include <stdlib.h>
+#include <sys/timex.h>
+
+int adjtimex(struct timex *state)
+{
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): nothing sets it */
+    char *text = getenv("MOCK_TIMEX");
+
+    if (text == NULL)
+        return -1;
+    state->status = (int)strtol(text, &text, 0);
+    state->esterror = strtol(text, NULL, 0);
+    return state->status & STA_UNSYNC ? TIME_ERROR : TIME_OK;
+}
