@@ -73,6 +73,7 @@ static void on_alert(struct tls *s, int alert)
     record_error(s, text);
 }
 
+#ifndef OPENSSL_NO_PSK
 static unsigned on_psk(SSL *ssl, const char *hint, char *identity,
     unsigned identity_size, unsigned char *key, unsigned key_size)
 {
@@ -85,6 +86,7 @@ static unsigned on_psk(SSL *ssl, const char *hint, char *identity,
     memcpy(key, s->psk, s->psk_len);
     return (unsigned)s->psk_len;
 }
+#endif
 
 /* SNI is for names only (RFC 6066, 3). */
 static unsigned set_name(SSL *ssl, struct tls *s)
@@ -118,7 +120,9 @@ static unsigned set_psk(SSL *ssl, const struct tls *s)
 {
     if (s->psk_len == 0)
         return 1;
+#ifndef OPENSSL_NO_PSK
     SSL_set_psk_client_callback(ssl, on_psk);
+#endif
     return SSL_set_max_proto_version(ssl, TLS1_2_VERSION) == 1 &&
            SSL_set_cipher_list(ssl, "kECDHEPSK:kDHEPSK:kPSK") == 1;
 }
@@ -143,7 +147,7 @@ static void on_done(SSL *ssl, struct tls *s)
 {
     const unsigned char *alpn = NULL;
     unsigned alpn_len = 0;
-    X509 *server = SSL_get_peer_certificate(ssl);
+    X509 *server = SSL_get1_peer_certificate(ssl);
     int64_t end = server != NULL ? postbag__paho_tls_end_of(server) : 0;
     X509_free(server);
     SSL_get0_alpn_selected(ssl, &alpn, &alpn_len);

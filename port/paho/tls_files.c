@@ -336,6 +336,10 @@ static int load_psk(struct tls *s, const struct postbag_paho_config *c,
     struct bytes hex;
     if (c->psk_identity == NULL)
         return POSTBAG_OK;
+#ifdef OPENSSL_NO_PSK
+    return postbag__paho_refuse(why, POSTBAG_ELINK,
+        "psk_identity: OpenSSL was built without pre-shared keys (no-psk)");
+#endif
     (void)snprintf(
         s->psk_identity, sizeof(s->psk_identity), "%s", c->psk_identity);
     int err = postbag__paho_secret_read(&hex, "psk_file", c->psk_file, why);
