@@ -10,6 +10,7 @@ if(POSTBAG_WITH_ZLIB)
   target_compile_definitions(postbag_linux PRIVATE POSTBAG_WITH_ZLIB)
   target_link_libraries(postbag_linux PRIVATE postbag::zlib)
   if(NOT BUILD_SHARED_LIBS) # see port_linux.c
-    target_link_options(postbag_linux INTERFACE LINKER:-u,postbag__linux_deflate)
+    # Not LINKER:, which Meson passes on as it is from a CMake subproject.
+    target_link_options(postbag_linux INTERFACE -Wl,-u,postbag__linux_deflate)
   endif()
 endif()

@@ -62,16 +62,46 @@ function(postbag_import target header library)
     INTERFACE_INCLUDE_DIRECTORIES "${${name}_INCLUDE_DIR}")
 endfunction()
 
+# Let `target` stand for the first of the other targets that the project has.
+# POSTBAG_STATIC takes only an archive that the project builds.
+function(postbag_adopt target)
+  foreach(name ${ARGN})
+    if(TARGET ${target} OR NOT TARGET ${name})
+      continue()
+    endif()
+    get_target_property(type ${name} TYPE)
+    get_target_property(is_imported ${name} IMPORTED)
+    if(POSTBAG_STATIC AND (is_imported OR NOT type STREQUAL STATIC_LIBRARY))
+      continue()
+    endif()
+    message(STATUS "Postbag links this project's target ${name}")
+    add_library(${target} INTERFACE IMPORTED GLOBAL)
+    target_link_libraries(${target} INTERFACE ${name})
+  endforeach()
+endfunction()
+
 macro(postbag_find_uuid)
   postbag_import(postbag::uuid uuid/uuid.h uuid)
 endmacro()
 
 macro(postbag_find_zlib)
+  postbag_adopt(postbag::zlib ZLIB::ZLIB)
   postbag_import(postbag::zlib zlib.h z)
 endmacro()
 
-# Debian's CMake package of Paho misreports its version, so the header and the
-# library are looked up by name.
+# Debian's CMake package of Paho misreports its version.  So unless the project
+# has a target, the header and the library are looked up by name.
+function(postbag_choose_paho library)
+  postbag_adopt(postbag::mqtt ${library} ${library}-static
+    eclipse-paho-mqtt-c::${library} eclipse-paho-mqtt-c::${library}-static)
+  if(NOT TARGET postbag::mqtt AND (TARGET paho-mqtt3a OR TARGET paho-mqtt3a-static))
+    message(WARNING "Postbag links the system's ${library}, because this "
+      "project's Paho has no such library that fits.  POSTBAG_WITH_TLS needs "
+      "PAHO_WITH_SSL, and POSTBAG_STATIC needs PAHO_BUILD_STATIC.")
+  endif()
+  postbag_import(postbag::mqtt MQTTAsync.h ${library})
+endfunction()
+
 macro(postbag_find_paho with_tls)
   if(${with_tls})
     if(NOT TARGET OpenSSL::SSL)
@@ -79,8 +109,8 @@ macro(postbag_find_paho with_tls)
       set_target_properties(OpenSSL::SSL OpenSSL::Crypto
         PROPERTIES IMPORTED_GLOBAL TRUE)
     endif()
-    postbag_import(postbag::mqtt MQTTAsync.h paho-mqtt3as)
+    postbag_choose_paho(paho-mqtt3as)
   else()
-    postbag_import(postbag::mqtt MQTTAsync.h paho-mqtt3a)
+    postbag_choose_paho(paho-mqtt3a)
   endif()
 endmacro()
