@@ -30,7 +30,8 @@ TREE = DIST / "buildroot"
 os.environ["BR2_EXTERNAL_POSTBAG_PATH"] = str(TREE)
 
 OURS = "BR2_PACKAGE_POSTBAG"
-TOOLCHAIN = ("BR2_USE_MMU", "BR2_TOOLCHAIN_HAS_THREADS")
+TOOLCHAIN = ("BR2_USE_MMU", "BR2_TOOLCHAIN_HAS_THREADS",
+             "BR2_TOOLCHAIN_HEADERS_AT_LEAST_4_2")
 SHELL = re.compile(r"^do_[\w:]+\(\) \{\n(.*?)^\}$", re.MULTILINE | re.DOTALL)
 STATEMENT = re.compile(
     r'|#.*|inherit [\w -]+|[A-Z][\w:${}-]*(\[\w+\])? (\?\?|[?:+.])?= "[^"]*"')
@@ -149,8 +150,14 @@ class Buildroot(unittest.TestCase):
                          ["/var/lib/postbag", "d", "2775", "root", "postbag"])
         self.assertEqual(words("POSTBAG_USERS"), [])
 
-    def test_toolchain_without_threads_is_not_offered_it(self):
-        self.assertNotIn(OURS, self.configure("BR2_USE_MMU", OURS))
+    def test_toolchain_that_lacks_something_is_not_offered_it(self):
+        for lacking in TOOLCHAIN:
+            self.assertNotIn(
+                OURS, self.configure(*set(TOOLCHAIN) - {lacking}, OURS))
+
+    def test_uclibc_is_not_offered_it(self):
+        self.assertNotIn(OURS, self.configure(
+            *TOOLCHAIN, "BR2_TOOLCHAIN_USES_UCLIBC", OURS))
 
     def test_sqlite_that_does_not_sync_is_refused(self):
         done = make("POSTBAG_SITE", OURS, "BR2_PACKAGE_SQLITE_NO_SYNC")
