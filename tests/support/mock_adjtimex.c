@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/timex.h>
 
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 int adjtimex(struct timex *state)
 {
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): nothing sets it */
