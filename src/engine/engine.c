@@ -298,6 +298,7 @@ static void report(struct engine *e, int64_t now_us)
     if (!e->lease.is_owner || e->live.is_off || now_us < e->live.next_us)
         return;
     memcpy(facts.lease_owner, e->lease.owner, sizeof(facts.lease_owner));
+    facts.is_ram_chosen = postbag__findings_is_ram_chosen(&e->ctx);
     postbag__losses_stats(&e->losses, &facts.stats);
     report_traffic(&e->out.link, now_us, &facts);
     report_traffic(&e->in.link, now_us, &facts);

@@ -102,14 +102,21 @@ static int read_inbox(
     return err < 0 ? err : POSTBAG_OK;
 }
 
+int postbag__findings_is_ram_chosen(const struct engine_context *ctx)
+{
+    const char *written = ctx->config->db_path;
+
+    return is_ram_chosen(
+        written[0] == '/' ? written : postbag__db_path(ctx->db));
+}
+
 static int is_in_ram_by_mistake(const struct engine_context *ctx)
 {
     const struct postbag_port *port = ctx->port;
-    const char *written = ctx->config->db_path;
     const char *real = postbag__db_path(ctx->db);
     struct postbag_room room = {0};
 
-    return !is_ram_chosen(written[0] == '/' ? written : real) &&
+    return !postbag__findings_is_ram_chosen(ctx) &&
            POSTBAG__PORT_HAS(port, room) &&
            port->room(port->ctx, real, &room) == POSTBAG_OK && room.is_in_ram;
 }

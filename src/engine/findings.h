@@ -38,4 +38,7 @@ POSTBAG_CHECK int postbag__findings_read(struct findings *f,
 char *postbag__findings_describe(
     const struct findings *f, struct postbag_stats *stats, char *out);
 
+/* Whether the database's path says that it is meant to be in RAM. */
+int postbag__findings_is_ram_chosen(const struct engine_context *ctx);
+
 #endif

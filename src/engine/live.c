@@ -92,15 +92,15 @@ static void describe_waits(struct live *l, const struct live_facts *f)
         f->health == NULL ? "" : f->health, f->has_refused);
 }
 
-/* By this key, a tool that sees the database at another path finds the file. */
+/* For a tool that sees the database at another path. */
 static void describe_owner(struct live *l, const struct live_facts *f)
 {
     size_t len = strlen(l->text);
     char hex[2 * sizeof(f->lease_owner) + 1];
 
     (void)postbag__hex_encode(hex, f->lease_owner, sizeof(f->lease_owner));
-    (void)snprintf(
-        l->text + len, sizeof(l->text) - len, "lease_owner=%s\n", hex);
+    (void)snprintf(l->text + len, sizeof(l->text) - len,
+        "lease_owner=%s\nram_chosen=%d\n", hex, f->is_ram_chosen);
 }
 
 static void append(

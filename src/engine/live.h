@@ -20,6 +20,7 @@
 struct live_facts {
     int is_owner;
     uint8_t lease_owner[16];    /* this relay's id in outbox_dest */
+    int is_ram_chosen;          /* by the path in the relay's options */
     int is_held_full;           /* held_max_rows or held_max_bytes is reached */
     const char *link, *inbound; /* names of states */
     const char *error;          /* of the link; "" for none */
@@ -46,7 +47,7 @@ struct live_facts {
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 3376 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 3392 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

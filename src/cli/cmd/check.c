@@ -207,9 +207,11 @@ static void check_dest(struct check *c, const struct report *r)
     c->bulk_waits |= report_bulk_waits(r);
 }
 
-/* A relative path counts from the current folder as the shell names it. */
-static int is_in_ram_by_mistake(const char *path)
+/* A running relay's path counts too, since a container may have another.  A
+ * relative path counts from the current folder as the shell names it. */
+static int is_in_ram_by_mistake(const struct report *r)
 {
+    const char *path = r->args->words[0];
     const struct postbag_port *port = postbag_linux_port();
     struct postbag_room room = {0};
     char *folder = path[0] == '/' ? NULL : get_current_dir_name();
@@ -219,6 +221,7 @@ static int is_in_ram_by_mistake(const char *path)
         written, sizeof(written), "%s/", folder == NULL ? path : folder);
     free(folder);
     return !is_ram_chosen(written) &&
+           !(report_link_is_known(r) && r->live.ram_chosen) &&
            port->room(port->ctx, path, &room) == POSTBAG_OK && room.is_in_ram;
 }
 
@@ -242,7 +245,7 @@ static void check_all(struct check *c)
     GRADE(c, room, d->lacks_room && d->disk_fill < 1000,
         "the disk has no room for a message of max_payload (%s)",
         words_bytes(&w, d->max_payload));
-    GRADE(c, ram, is_in_ram_by_mistake(s->args->words[0]),
+    GRADE(c, ram, is_in_ram_by_mistake(s->dests),
         "the database is in RAM: a reboot loses queued messages");
     GRADE(c, inbox, d->inbox_dead, "dead commands: %lld",
         (long long)d->inbox_dead);

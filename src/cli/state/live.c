@@ -51,6 +51,7 @@ static const struct {
     NUMBER("mono_ms", written_ms),
     NUMBER("heartbeat_ms", heartbeat_ms),
     NUMBER("server", server),
+    NUMBER("ram_chosen", ram_chosen),
     TEXT("refusal", refusal),
     NUMBER("refusal_ms", refusal_ms),
     NUMBER("has_refused", has_refused),

@@ -23,6 +23,7 @@ struct live {
     int is_known;         /* the file is there, of this boot, of the owner */
     char boot[33];        /* in hex */
     char lease_owner[33]; /* likewise; "": the relay is of 0.4.0 or older */
+    int64_t ram_chosen;   /* by the relay's path of the database */
     int64_t written_ms;
     int64_t heartbeat_ms; /* it is rewritten at least this often; 0: unknown */
     int64_t put_seq;      /* the newest message that the relay has seen */

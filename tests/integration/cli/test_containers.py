@@ -7,6 +7,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 import uuid
 
@@ -112,6 +113,16 @@ class Containers(RelayCase):
             pathlib.Path(self.run_dir).glob("*.state")) == 2, "both states")
         self.assertIn('"link":"up"', self.output(
             POSTBAG, "status", *self.place, "-o", "json").replace(" ", ""))
+
+    def test_the_relays_path_says_whether_ram_was_chosen(self):
+        ram = tempfile.mkdtemp(dir="/dev/shm")
+        self.addCleanup(shutil.rmtree, ram)
+        self.db = ram + "/gw.db"
+        self.init()
+        self.start_relay()
+        self.assertIn("POSTBAG OK", self.output(
+            POSTBAG, "check", "/mnt/gw.db", "--run-dir", self.run_dir,
+            script=f"mount --bind {ram} /mnt"))
 
     def test_messages_keep_their_age_across_time_namespaces(self):
         self.put("t", "x", "--ttl", "1h")
