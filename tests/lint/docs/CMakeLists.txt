@@ -35,6 +35,14 @@ if(POSTBAG_INSTALL AND POSTBAG_WITH_TLS)
     ENVIRONMENT "${environment};CMAKE=${CMAKE_COMMAND}")
 endif()
 
+if(POSTBAG_WITH_TLS)
+  add_test(NAME docs_follow_containers COMMAND ${Python3_EXECUTABLE} -B
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_container_guide.py)
+  set_tests_properties(docs_follow_containers PROPERTIES
+    TIMEOUT 120 ENVIRONMENT "${environment}")
+  postbag_label(prove docs_follow_containers)
+endif()
+
 # It is installed for tests/run --full.
 find_program(POSTBAG_DOXYGEN doxygen)
 if(POSTBAG_DOXYGEN OR "$ENV{POSTBAG_FULL}" STREQUAL "1")
