@@ -141,9 +141,10 @@ static void test_wal_measure_with_a_guard_takes_the_size_from_the_port(
     struct world *w = *state;
     sqlite3_file *wal = postbag__db_wal(&w->db);
     const sqlite3_io_methods *real = wal->pMethods;
-    sqlite3_io_methods methods = *real;
+    static sqlite3_io_methods methods;
     int64_t committed;
 
+    methods = *real;
     methods.xFileSize = refuse_size;
     assert_ok(postbag__guard_open(&w->db, postbag_linux_port()));
     wal->pMethods = &methods;

@@ -180,7 +180,7 @@ static int step_and_sync(sqlite3_file *wal, int flags)
 
 static void assert_found_at_the_first_poll(struct post *p, const char *sql)
 {
-    sqlite3_io_methods methods;
+    static sqlite3_io_methods methods;
     sqlite3_file *wal = NULL;
 
     assert_ok(sqlite3_file_control(
