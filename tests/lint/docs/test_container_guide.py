@@ -86,7 +86,8 @@ class Guide(harness.CliTest):
             mounts += [f"mount -o bind,{mode} {source} {root}{path}"]
         return [*UNSHARE, "sh", "-ec",
                 "; ".join([*script, *mounts, 'exec "$@"']),
-                "sh", "env", *map("=".join, self.env.items()),
+                "sh", "env", "-i", "PATH=/usr/sbin:/usr/bin",
+                *map("=".join, self.env.items()),
                 "chroot", "--userspec", instruction("USER"), root, *command]
 
     def prepare_host(self, port):
