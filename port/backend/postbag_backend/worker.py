@@ -65,7 +65,6 @@ class Worker:
         self.db, self._watchdog = self.writer.db, self.writer.watchdog
         self.db.limits_lock_waits = True
         self.heartbeat = Heartbeat(self.writer.consumer, self.writer.observe)
-        self._guard: observer.Guard | None = None
         self.writer.worker = self.heartbeat.id
         self._intake = Intake(self.writer, self._wait, self.begin)
         self.counters = self._intake.counters
@@ -111,19 +110,11 @@ class Worker:
                 self.subscription.name = (self.subscription.name
                                           or schema.default_name(self.db))
                 if self.writer.observe:
-                    self._wait_for_quiet()
+                    observer.check(self.db)
                 self.heartbeat.beat(self.db)
                 return
             except Unavailable as error:
                 self._wait(error)
-
-    def _wait_for_quiet(self) -> None:
-        self._guard = self._guard or observer.Guard(self.db)
-        while time.monotonic() < self._guard.quiet_at:
-            if self._watchdog.stop_by:
-                raise Stopped
-            time.sleep(PERIOD_S)
-            self._guard.check()
 
     def _try_broker(self) -> None:
         endpoint, began = self.endpoints[0], time.monotonic()
@@ -257,8 +248,8 @@ class Worker:
 
     def _step(self) -> list[Publish]:
         try:
-            if self._guard:
-                self._guard.check()
+            if self.writer.observe:
+                observer.check(self.db)
         except Unavailable as error:
             self._wait(error)
             return []
@@ -283,8 +274,8 @@ class Worker:
     def _do_periodic_work(self) -> None:
         self.heartbeat.resume()
         try:
-            if self._guard:
-                self._guard.check()
+            if self.writer.observe:
+                observer.check(self.db)
             self.heartbeat.beat(self.db)
             has_commands, has_retries, has_old_ids = self.db.peek(HAS_WORK)
             self._ready_until = time.monotonic() + READY_S

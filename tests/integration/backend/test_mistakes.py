@@ -29,22 +29,21 @@ class Case(workers.Case):
 
 
 class Short(Case):
-    def test_an_observer_takes_nothing_while_production_restarts(self):
+    def test_an_observer_takes_nothing_while_production_is_stopped(self):
         self.assertEqual(self.worker(STORE, "--alone").end(), 0)
-        observer = self.worker("--observe", "--alone", until="using")
-        rig.wait_for(lambda: re.search("subscribed|is a copy", observer.err()),
-                     "the observer has looked at the database")
+        self.server.sql("UPDATE postbag_answering"
+                        " SET heartbeat_ms = heartbeat_ms - 3600000")
         self.feed(*"x" * 20)
+        self.assert_refused(self.worker("--observe", "--alone", until="using"))
         self.worker(STORE, "--alone")
         self.wait_count("effect", 20)
-        self.assert_refused(observer)
         self.assertEqual(self.count("postbag_message"), 0)
 
     def test_an_observer_runs_on_a_mock_copy_until_production_starts(self):
         self.worker(STORE, "--alone").popen.kill()
-        # As in a copy, the worker's row stays, and no heartbeat follows.
-        self.server.sql("UPDATE postbag_answering"
-                        " SET heartbeat_ms = heartbeat_ms - 59000")
+        refused = self.worker("--observe", "--alone", until="using")
+        self.assert_refused(refused)
+        self.server.sql(re.search("`(DELETE.*)`", refused.err())[1])
         observer = self.worker("--observe", "--alone")
         self.feed("x")
         self.wait_count("postbag_message", 1)
