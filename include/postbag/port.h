@@ -173,6 +173,10 @@ struct postbag_port {
     /** OPTIONAL, for systems where asking SQLite for a file's size makes the
         next write cost more.  Must not open the file. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
+    /** OPTIONAL, with is_copy_on_write.  Create the -shm file of the database at
+        path so that it is overwritten in place, if the file system can do that.
+        An existing one may be opened and emptied only if is_unused. */
+    void (*prepare_shm)(void *ctx, const char *path, int is_unused);
 };
 
 #ifdef __cplusplus

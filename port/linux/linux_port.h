@@ -109,6 +109,9 @@ int postbag__linux_is_clock_unsynced(void *ctx);
 int postbag__linux_deflate(
     void *ctx, const void *in, size_t len, void *out, size_t *out_len);
 
+/* shm.c */
+void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused);
+
 /* pages.c */
 int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len);
 

@@ -76,6 +76,7 @@ static const struct postbag_port v5 = {
     .struct_size = sizeof(v5),
     V4_FUNCTIONS,
     .file_size = postbag__linux_file_size,
+    .prepare_shm = postbag__linux_prepare_shm,
 };
 
 const struct postbag_port *postbag_linux_port_v5(void)

@@ -196,6 +196,7 @@ static int storage_check(void *ctx, const char *path)
    is_copy_on_write  without it the database's free pages always count as room
    is_clock_unsynced without it no message gets timequality=unsynced
    resize_spare  without it a WAL that fills the disk may need a larger disk
+   prepare_shm   without it a full btrfs can end the process (SIGBUS)
    file_size     without it SQLite is asked for the WAL's size
    process_id    without it the use of a handle after a fork is not refused
    guard_new     without these three, lost file locks are noticed only once the

@@ -22,7 +22,8 @@ struct shared {
        synchronous=FULL returned after it.  32 bits, because some targets have
        no 64-bit atomics; compared modulo 2^32 (see postbag__is_durable). */
     atomic_uint durable;
-    atomic_uint is_full; /* see postbag__note_full */
+    atomic_uint is_full;   /* see postbag__note_full */
+    atomic_uint neighbors; /* other databases of this relay on the same disk */
     struct meter meter;
     unsigned traits; /* that each connection must have: enum db_trait */
 };

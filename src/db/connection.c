@@ -9,6 +9,7 @@
 
 #include "base/abi.h"
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/fault.h"
 #include "db/guard.h"
 #include "db/last_close.h"
@@ -224,13 +225,25 @@ static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
     return err;
 }
 
+static int may_prepare_shm(struct db *db, const struct postbag_port *port)
+{
+    return POSTBAG__PORT_HAS(port, prepare_shm) &&
+           POSTBAG__PORT_HAS(port, is_copy_on_write) &&
+           (db->traits & DB_SINGLE) == 0 && postbag__db_file(db) != NULL &&
+           sqlite3_db_readonly(db->handle, "main") == 0 &&
+           port->is_copy_on_write(port->ctx, postbag__db_path(db));
+}
+
 /* Allocates the -shm file before the database is switched to WAL mode. */
 static int enter_wal(struct db *db, const struct postbag_port *port)
 {
     int err = POSTBAG_OK;
 
-    if (port != NULL && !postbag__db_says_wal(db))
+    if (port != NULL && !postbag__db_says_wal(db)) {
+        if (may_prepare_shm(db, port))
+            port->prepare_shm(port->ctx, postbag__db_path(db), 0);
         err = postbag__shm_back(db, port, 0);
+    }
     if (err != POSTBAG_OK)
         return err;
     return require_pragma(db, "PRAGMA journal_mode=WAL", "wal",
@@ -254,7 +267,16 @@ static int join_wal(struct db *db, const struct postbag_port *port)
         return postbag__fail(&db->fault, err,
             "database is locked: another process has it open, and one of"
             " the two needs exclusive access (single_process or vacuum)");
-    return err == POSTBAG_OK ? postbag__shm_back(db, port, 0) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    /* Like SQLite's close, this takes the exclusive lock as proof that no other
+       connection uses the -shm file. */
+    if (may_prepare_shm(db, port)) {
+        rc = file->pMethods->xLock(file, SQLITE_LOCK_EXCLUSIVE);
+        port->prepare_shm(port->ctx, postbag__db_path(db), rc == SQLITE_OK);
+        (void)file->pMethods->xUnlock(file, SQLITE_LOCK_SHARED);
+    }
+    return postbag__shm_back(db, port, 0);
 }
 
 void postbag__db_defend(struct db *db, int is_on)
@@ -349,23 +371,52 @@ static int configure(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_OK ? postbag__guard_open(db, port) : err;
 }
 
-/* Closes a connection that failed to open.  SQLite reports a lack of inodes as
- * it reports a lack of permission, so the port is asked. */
-static int fail_open(
+/* SQLite reports a lack of inodes as it reports a lack of permission, and likewise
+ * a lack of space for a new -wal or -shm file.  So the port is asked. */
+static int explain_open(
     struct db *db, const struct postbag_port *port, const char *path, int err)
 {
     struct postbag_room room;
 
-    if (err == POSTBAG_EIO && port != NULL && POSTBAG__PORT_HAS(port, room) &&
-        port->room(port->ctx, path, &room) == POSTBAG_OK &&
-        room.free_files == 0)
-        err = postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
+    if (err != POSTBAG_EIO || port == NULL || !POSTBAG__PORT_HAS(port, room) ||
+        port->room(port->ctx, path, &room) != POSTBAG_OK)
+        return err;
+    if (room.free_files == 0)
+        return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
             "storage is full: no inode is left for another file", path, ENOSPC);
+    if (room.free_bytes < DB_AHEAD_BYTES &&
+        (db->fault.cause & 0xff) == SQLITE_CANTOPEN &&
+        postbag__db_file(db) != NULL)
+        return postbag__fail_file(&db->fault, POSTBAG_ENOSPC,
+            "storage is full: no room for another file", path, ENOSPC);
+    return err;
+}
+
+/* SQLite frees the -shm file's blocks at the first open or the last close, and
+ * another program may take them.  Returns 1 if a part of the spare file was freed
+ * instead.  Many parts may be needed, if root has used its reserved blocks. */
+static int free_spare_space(struct db *db, const struct postbag_port *port)
+{
+    const char *path;
+    int64_t bytes;
+
+    if (port == NULL || !POSTBAG__PORT_HAS(port, resize_spare) ||
+        postbag__db_file(db) == NULL)
+        return 0;
+    path = postbag__db_path(db);
+    bytes = port->resize_spare(port->ctx, path, -1);
+    return bytes > 0 && port->resize_spare(port->ctx, path,
+                            greater(bytes - DB_AHEAD_BYTES, 0)) < bytes;
+}
+
+static int fail_open(struct db *db, int err)
+{
     postbag__db_close(db);
     return err;
 }
 
-static int open_as(struct db *db, const struct postbag_port *port,
+/* Returns 1 if it should be tried again. */
+static int try_open(struct db *db, const struct postbag_port *port,
     const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
 {
     enum db_open_mode mode = (enum db_open_mode)(how & ~(unsigned)DB_TRAITS);
@@ -382,7 +433,21 @@ static int open_as(struct db *db, const struct postbag_port *port,
     err = connect_as(db, path, mode);
     if (err == POSTBAG_OK)
         err = configure(db, port, mode, sync);
-    return err == POSTBAG_OK ? err : fail_open(db, port, path, err);
+    err = explain_open(db, port, path, err);
+    if (err == POSTBAG_ENOSPC && mode != DB_READ && free_spare_space(db, port))
+        err = 1;
+    return err == POSTBAG_OK ? err : fail_open(db, err);
+}
+
+static int open_as(struct db *db, const struct postbag_port *port,
+    const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
+{
+    int result;
+
+    do
+        result = try_open(db, port, path, how, sync, busy_ms);
+    while (result == 1);
+    return result;
 }
 
 int postbag__db_open_backed(struct db *db, const struct postbag_port *port,
@@ -427,7 +492,7 @@ int postbag__db_open_damaged(
         err = connect_reader(db, path, is_frozen ? "?immutable=1" : "");
     if (err == POSTBAG_OK)
         err = tolerate_corruption(db);
-    return err == POSTBAG_OK ? err : fail_open(db, NULL, path, err);
+    return err == POSTBAG_OK ? err : fail_open(db, err);
 }
 
 /* Is the file with this suffix missing beside the database (symbolic links
@@ -481,7 +546,7 @@ int postbag__db_open_copy(struct db *db, const char *path, int is_damaged)
     if (err == POSTBAG_OK)
         err = is_damaged ? tolerate_corruption(db)
                          : configure(db, NULL, DB_READ, DB_FULL);
-    return err == POSTBAG_OK ? err : fail_open(db, NULL, path, err);
+    return err == POSTBAG_OK ? err : fail_open(db, err);
 }
 
 void postbag__db_give_back(struct db *db)

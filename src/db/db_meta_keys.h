@@ -10,7 +10,7 @@
 #define META_PADDING "padding"
 /* The WAL size given to postbag_prepare.  db/wal.c */
 #define META_WAL_PREPARED_BYTES "wal_prepared_bytes"
-/* The number of attempts to cut an oversized WAL.  db/wal.c */
+/* Counts the commits that only cut the WAL or test the storage.  db/wal.c */
 #define META_WAL_CUTS "wal_cuts"
 
 #endif

@@ -191,6 +191,21 @@ static int find_refused(struct reason *r, int skip_database)
     return 0;
 }
 
+int postbag__db_check_access(struct db *db)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    struct reason r = {.db_path = postbag__db_path(db)};
+
+    for (int i = 0; i < 3; i++) {
+        set_path(&r, suffixes[i]);
+        r.errnum = access_error(r.path);
+        if (r.errnum == EACCES || r.errnum == EPERM || r.errnum == EROFS)
+            return postbag__fail_file(&db->fault, POSTBAG_EIO,
+                "the database cannot be written", r.path, r.errnum);
+    }
+    return POSTBAG_OK;
+}
+
 /* A file keeps its last errno forever, so require it to match errnum. */
 static int has_failed_with(sqlite3_file *file, int errnum)
 {

@@ -15,5 +15,7 @@ int postbag__db_last(struct db *db);
 /* Adds the affected file and the system's reason to db->fault, whose cause must
  * be SQLite's extended code.  errnum: errno as SQLite left it. */
 void postbag__db_name_file(struct db *db, const char *path, int errnum);
+/* EIO if a new connection would not be allowed to write. */
+POSTBAG_CHECK int postbag__db_check_access(struct db *db);
 
 #endif

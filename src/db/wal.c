@@ -81,8 +81,16 @@ static int limit_wal(struct db *db, int64_t bytes)
     return postbag__exec(db, sql);
 }
 
-/* SQLite applies the limit in the commit that restarts the WAL.  It writes no
- * page whose content stays the same, hence a counter. */
+/* SQLite writes no page whose content stays the same, hence a counter. */
+int postbag__db_touch(struct db *db)
+{
+    return postbag__exec(db,
+        "INSERT INTO main.outbox_meta(key, value)"
+        " VALUES ('" META_WAL_CUTS "', 1)"
+        " ON CONFLICT(key) DO UPDATE SET value = value + 1");
+}
+
+/* SQLite applies the limit in the commit that restarts the WAL. */
 int postbag__wal_cut(struct db *db, int64_t bytes)
 {
     int err = limit_wal(db, bytes);
@@ -90,10 +98,7 @@ int postbag__wal_cut(struct db *db, int64_t bytes)
     if (err == POSTBAG_OK)
         err = postbag__begin(db, DB_NORMAL);
     if (err == POSTBAG_OK)
-        err = postbag__exec(db,
-            "INSERT INTO main.outbox_meta(key, value)"
-            " VALUES ('" META_WAL_CUTS "', 1)"
-            " ON CONFLICT(key) DO UPDATE SET value = value + 1");
+        err = postbag__db_touch(db);
     if (err == POSTBAG_OK)
         err = postbag__commit(db);
     if (err == POSTBAG_OK)
@@ -293,13 +298,13 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 }
 
 /* By how much the database file is too small to have `bytes` unused. */
-static int file_shortfall(struct db *db, int64_t bytes, int64_t *out)
+static int file_shortfall(
+    struct db *db, int64_t page_size, int64_t bytes, int64_t *out)
 {
     sqlite3_file *file = postbag__db_file(db);
     sqlite3_int64 size = 0;
     int64_t free_pages = 0;
     int64_t pages = 0;
-    int64_t page_size = 0;
     int err;
 
     if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK)
@@ -307,8 +312,6 @@ static int file_shortfall(struct db *db, int64_t bytes, int64_t *out)
     err = SQL_GET(db, "PRAGMA main.freelist_count", SQL_TO(&free_pages));
     if (err == POSTBAG_OK)
         err = SQL_GET(db, "PRAGMA main.page_count", SQL_TO(&pages));
-    if (err == POSTBAG_OK)
-        err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&page_size));
     *out = pages * page_size - size;
     if (bytes > free_pages * page_size)
         *out += bytes - free_pages * page_size;
@@ -319,8 +322,8 @@ static int check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes, int is_drain)
 {
     enum { DRAIN_BYTES = 32 * 1024, PLENTY_BYTES = 16 * 1024 * 1024 };
-    /* pages and frames have headers */
-    int64_t wanted = bytes + bytes / 64 + (is_drain ? 0 : DRAIN_BYTES);
+    int64_t wanted;
+    int64_t page_size = 0;
     struct postbag_room room = {0};
     int64_t shortfall = 0;
     int64_t wal = 0;
@@ -329,9 +332,14 @@ static int check_room(
 
     if (!POSTBAG__PORT_HAS(port, room) ||
         port->room(port->ctx, postbag__db_path(db), &room) != POSTBAG_OK ||
-        room.free_bytes >= 3 * wanted + PLENTY_BYTES)
+        room.free_bytes >= 4 * bytes + PLENTY_BYTES)
         return POSTBAG_OK;
-    err = file_shortfall(db, wanted, &shortfall);
+    err = SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&page_size));
+    if (err != POSTBAG_OK)
+        return err;
+    wanted = bytes + db_header_bytes(bytes, page_size) +
+             (is_drain ? 0 : db_scale(DRAIN_BYTES, page_size));
+    err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
     /* The WAL grows first, by all that the transaction has added, and again if

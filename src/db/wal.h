@@ -29,6 +29,8 @@ POSTBAG_CHECK int postbag__checkpoint(
 /* TRUNCATE checkpoint, which empties the -wal file.  EBUSY while another
  * connection reads from it or writes. */
 POSTBAG_CHECK int postbag__wal_truncate(struct db *db);
+/* Changes one page in the open transaction, so that its commit writes. */
+POSTBAG_CHECK int postbag__db_touch(struct db *db);
 /* Shrinks a fully checkpointed WAL to `bytes`, by a small commit that restarts
  * it.  A reader can prevent the restart; the size then stays. */
 POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
@@ -36,6 +38,22 @@ POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
 POSTBAG_CHECK int postbag__wal_prepared(struct db *db, int64_t *bytes_out);
 POSTBAG_CHECK int postbag__wal_set_prepared(struct db *db, int64_t bytes);
 enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
+
+/* Margins are given for SQLite's default page size. */
+enum { DB_USUAL_PAGE_BYTES = 4096 };
+/* A margin that stands for a number of pages grows with them. */
+static inline int64_t db_scale(int64_t bytes, int64_t page_size)
+{
+    return page_size > DB_USUAL_PAGE_BYTES
+               ? bytes * (page_size / DB_USUAL_PAGE_BYTES)
+               : bytes;
+}
+
+/* More than the headers of the pages and frames that hold so many bytes. */
+static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
+{
+    return bytes / (page_size < DB_USUAL_PAGE_BYTES ? page_size / 64 : 64);
+}
 
 /* The database file is kept larger than its pages.  Otherwise the WAL could take
  * all free space, and the checkpoint that would shrink it could never run.

@@ -17,6 +17,7 @@
  *     spare.h       keeps space from the WAL for the time when none does
  *
  * The last two are needed because nothing limits the application's own tables.
+ * A relay with several databases on one disk gives each an equal part of both.
  * docs/caveats.md lists the cases that remain.
  *
  * Other folders include only this header.  They may read the measurements in
@@ -36,7 +37,7 @@ enum {
     ROOM_REFRESH_US = 10 * 1000,
     /* With this much beyond min_free_bytes, no commit is likely to matter. */
     ROOM_AMPLE_BYTES = 16 * 1024 * 1024,
-    /* With this much, there is no reserve, and the spare file is ignored. */
+    /* With this much, there is no reserve and no spare file. */
     ROOM_VAST_BYTES = 512 * 1024 * 1024
 };
 
@@ -45,6 +46,8 @@ struct room {
     const struct postbag_port *port;
     int64_t page_size;
     int is_copy_on_write, is_in_ram;
+    int64_t
+        databases; /* that divide the spare file and the growth; at least 1 */
     int64_t refresh_us; /* when the figures below are too old for a put */
     int64_t min_free_bytes, max_payload;
     int64_t disk_free_bytes; /* -1: unknown, and so is `bytes` */
@@ -113,6 +116,7 @@ struct spare {
     int gives_all; /* for an operator: all of the rest at once, if it is needed */
     int64_t release_us; /* the earliest time for the next part of the rest */
     int64_t pause_us;
+    int is_deleted;  /* since the file was last of use */
     int64_t grow_us; /* the next try after the file could not grow */
 };
 
@@ -169,6 +173,8 @@ POSTBAG_CHECK int postbag__disk_space_resize_spare(
 /* Does the database file hold space that a clean stop should move to the spare
  * file? */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
+/* Moves it there, after a checkpoint. */
+POSTBAG_CHECK int postbag__disk_space_fill_spare(struct disk_space *s);
 
 /* Updates the trigger that limits plain SQL, by the last measurement.
  * has_changed: the database or its room has. */

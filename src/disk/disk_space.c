@@ -66,9 +66,10 @@ static int64_t file_share(
 {
     const struct room *r = &s->room;
     int64_t half =
-        (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2;
-    int64_t unused = ahead + r->bytes - r->bulk_floor - r->min_free_bytes / 8 -
-                     DB_AHEAD_BYTES - SLACK_BYTES;
+        (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2 /
+        r->databases;
+    int64_t unused = ahead + r->bytes - r->bulk_floor -
+                     postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
@@ -85,7 +86,7 @@ static void limit_wal(struct disk_space *s, int64_t capacity)
     int64_t bytes = least_wal_bytes(s);
 
     if (s->level < SPACE_LOW)
-        bytes = greater(bytes, (capacity - r->bulk_floor) / 2);
+        bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
     s->wal_frames = greater(lesser(bytes, capacity) / 2 / r->page_size, 1);
     if (s->prepared_wal_bytes == 0)
         bytes = lesser(bytes, greater(capacity, LEAST_WAL_BYTES / 2));
@@ -99,10 +100,6 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     int64_t ahead = r->ahead_bytes + r->spare_share;
     int64_t share;
 
-    /* without its share, the disk would not be short */
-    if (r->disk_free_bytes + ahead - DB_AHEAD_BYTES >=
-        r->min_free_bytes + ROOM_AMPLE_BYTES)
-        return;
     s->bulk_bytes = r->bytes - r->bulk_floor +
                     greater(ahead - (int64_t)2 * DB_AHEAD_BYTES, 0);
     s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);
@@ -129,12 +126,24 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     limit_wal(s, r->disk_free_bytes + r->wal_bytes + ahead - share);
 }
 
+/* The file's share does not count, since it is there only while space is short. */
+static int is_short(const struct room *r)
+{
+    return postbag__room_is_short(r) &&
+           r->disk_free_bytes + r->ahead_bytes + r->spare_share -
+                   DB_AHEAD_BYTES <
+               r->min_free_bytes + ROOM_AMPLE_BYTES;
+}
+
 int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
 {
-    /* each change of this level is a write, so it stays for an eighth longer */
-    int64_t stay = s->level == SPACE_FULL ? s->room.min_free_bytes / 8 : 0;
-    int err = postbag__room_measure(&s->room);
+    /* each change of this level is a write, so it stays a little longer */
+    int64_t stay =
+        s->level == SPACE_FULL ? postbag__room_hysteresis(&s->room) : 0;
+    int err;
 
+    s->room.databases = 1 + (int64_t)atomic_load(&s->shared->neighbors);
+    err = postbag__room_measure(&s->room);
     if (err != POSTBAG_OK)
         return err;
     s->level = SPACE_AMPLE;
@@ -142,7 +151,7 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     s->file_bytes = 0;
     s->sure_bytes = -1;
     s->wal_bytes = s->wal_frames = INT64_MAX;
-    if (postbag__room_is_short(&s->room))
+    if (is_short(&s->room) || postbag__room_is_below(&s->room, stay))
         divide_space(s, now_us);
     /* a quota, or a port that cannot measure */
     if (s->level == SPACE_AMPLE && now_us < s->low_until_us) {
@@ -192,4 +201,13 @@ int postbag__disk_space_holds_spare_share(const struct disk_space *s)
 
     return s->spare.has_no_share && r->spare_bytes > 0 &&
            r->ahead_bytes > 2 * SPARE_AHEAD_BYTES(r);
+}
+
+int postbag__disk_space_fill_spare(struct disk_space *s)
+{
+    int err = postbag__room_measure(&s->room);
+
+    if (err == POSTBAG_OK)
+        err = postbag__spare_step(&(struct spare){0}, &s->room, NULL, 0);
+    return err < 0 ? err : POSTBAG_OK;
 }

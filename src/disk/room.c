@@ -47,6 +47,7 @@ int postbag__room_init(
         .is_copy_on_write =
             POSTBAG__PORT_HAS(port, is_copy_on_write) &&
             port->is_copy_on_write(port->ctx, postbag__db_path(db)),
+        .databases = 1,
         .disk_free_bytes = -1,
         .bytes = -1};
     return SQL_GET(db, "PRAGMA main.page_size", SQL_TO(&r->page_size));
@@ -65,7 +66,8 @@ int64_t postbag__room_last_spare(const struct room *r)
 {
     return r->disk_size_bytes < 8 * r->max_payload
                ? 0
-               : lesser(r->disk_size_bytes / 16, (int64_t)2 * MIB);
+               : lesser(r->disk_size_bytes / 16, (int64_t)2 * MIB) /
+                     r->databases;
 }
 
 /* The reserve follows what is stored, so it never shuts out an empty outbox. */
@@ -95,7 +97,9 @@ static int measure_files(struct room *r)
  * outbox_held.  Both are limited to a share of Postbag's space. */
 static void leave_working_space(struct room *r)
 {
-    int64_t hold = r->max_payload + r->max_payload / 32 + DRAIN_BYTES;
+    int64_t hold = r->max_payload +
+                   2 * db_header_bytes(r->max_payload, r->page_size) +
+                   db_scale(DRAIN_BYTES, r->page_size);
     int64_t wal = hold + ROUNDING_BYTES;
     int64_t all =
         r->disk_free_bytes + r->page_bytes + r->ahead_bytes + r->wal_bytes;
@@ -165,6 +169,11 @@ int postbag__room_is_below(const struct room *r, int64_t extra)
 {
     return r->min_free_bytes != 0 && r->bytes >= 0 &&
            r->bytes <= r->bulk_floor + extra;
+}
+
+int64_t postbag__room_hysteresis(const struct room *r)
+{
+    return lesser(r->min_free_bytes / 8, MIB);
 }
 
 int postbag__room_is_short(const struct room *r)

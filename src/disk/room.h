@@ -33,6 +33,8 @@
 
 /* The part of the spare file that messages never get. */
 int64_t postbag__room_last_spare(const struct room *r);
+/* How much more room ends a refusal of plain SQL than began it. */
+int64_t postbag__room_hysteresis(const struct room *r);
 /* Is less than ROOM_AMPLE_BYTES of the disk free, beyond min_free_bytes? */
 int postbag__room_is_short(const struct room *r);
 

@@ -10,20 +10,25 @@
 enum {
     BLOCK_BYTES = 4096,
     STEP_BYTES = 128 * 1024,
-    /* More than a WAL of SQLite's default length can add to the file. */
-    SHARE_BYTES = 5 * 1024 * 1024,
     GROW_RETRY_US = 60 * 1000 * 1000,
     FIRST_PAUSE_US = 2 * 1000 * 1000,
     LONGEST_PAUSE_US = 1800 * 1000 * 1000
 };
+
+/* More than a WAL of SQLite's default length can add to the file. */
+static int64_t share_bytes(const struct room *r)
+{
+    return db_scale((int64_t)5 * 1024 * 1024, r->page_size);
+}
 
 /* Half of what is left, unless that brings a refusal nearer. */
 static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
-    int64_t most = greater(SHARE_BYTES, r->is_in_ram ? 0 : left / 16);
-    int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 -
+    int64_t most =
+        greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
+    int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
@@ -81,8 +86,9 @@ static int64_t wanted_size(
         return greater(r->spare_bytes - STEP_BYTES, 0);
     /* a long WAL gives its own space back first */
     if (r->spare_bytes > 0 &&
-        (r->ahead_bytes < 0 ||
-            r->wal_bytes > r->disk_free_bytes + r->spare_bytes + SHARE_BYTES))
+        (r->ahead_bytes < 0 || r->wal_bytes > r->disk_free_bytes +
+                                                  r->spare_bytes +
+                                                  share_bytes(r)))
         return r->spare_bytes;
     return usual_size(s, r);
 }
@@ -110,8 +116,15 @@ int postbag__spare_step(struct spare *s, const struct room *r,
 {
     int64_t size;
 
-    if (r->bytes < 0 || r->page_bytes == 0 || r->is_copy_on_write)
+    if (r->bytes < 0)
         return 0;
+    if (r->page_bytes == 0 || r->is_copy_on_write) {
+        if (!s->is_deleted && postbag__resize_spare(r->port, r->db, -1) > 0)
+            (void)postbag__resize_spare(r->port, r->db, 0);
+        s->is_deleted = 1;
+        return 0;
+    }
+    s->is_deleted = 0;
     size = wanted_size(s, r, now_us) / BLOCK_BYTES * BLOCK_BYTES;
     if (size < r->spare_bytes && r->ahead_bytes < 0)
         return lend(r, shared, size);
@@ -128,7 +141,7 @@ int postbag__spare_step(struct spare *s, const struct room *r,
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;
-    int64_t wal = lesser(open, SHARE_BYTES);
+    int64_t wal = lesser(open, share_bytes(r));
 
     return r->spare_bytes < wal ? r->spare_bytes + open - wal : 0;
 }

@@ -20,8 +20,9 @@
  * The housekeeper takes a step after a measurement.  Without a relay, only
  * administrative calls such as setup and purge do, so the size can be stale.
  * The file can be too small for a long WAL; see postbag__spare_growth_limit.
- * A step does nothing on a copy-on-write file system, or if the free space is
- * vast or unknown: a file that exists then keeps its size.
+ * A step deletes the file on a copy-on-write file system, or if the free space
+ * is vast.  It does nothing if the free space is unknown.  Opening the database
+ * for writing takes from the file if the -shm file has no room (db/connection.c).
  *
  * Tests: unit_test_disk_budget, cli_small_disk.
  */

@@ -74,11 +74,12 @@ void postbag__sql_guard_forget(struct disk_space *space)
     space->guard = GUARD_UNKNOWN;
 }
 
-/* Each change is a write, so it stays closed for an eighth longer. */
+/* Each change is a write, so it stays closed a little longer. */
 static enum guard_state wanted_state(const struct disk_space *space)
 {
     const struct room *r = &space->room;
-    int64_t stay = space->guard == GUARD_CLOSED ? r->min_free_bytes / 8 : 0;
+    int64_t stay =
+        space->guard == GUARD_CLOSED ? postbag__room_hysteresis(r) : 0;
 
     if (space->level != SPACE_FULL)
         return space->sure_bytes >= 0 ? GUARD_METERED : GUARD_OFF;
@@ -94,7 +95,8 @@ static int is_metered(enum guard_state state)
 /* As with postbag_put, only the last bulk row may reach into the reserve. */
 static int64_t allowance(const struct disk_space *space)
 {
-    return lesser(space->sure_bytes - SLACK_BYTES,
+    return lesser(
+        space->sure_bytes - db_scale(SLACK_BYTES, space->room.page_size),
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
@@ -136,12 +138,16 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
+    /* With larger pages only the bound for small rows holds.  It is at most twice
+       the other. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
-        " ?1 + iif(column1 = '" META_ROOM_SMALL "', small, large)"
+        " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"
         " FROM " PAGE_BOUNDS ", (VALUES ('" META_ROOM_SMALL "'),"
         " ('" META_ROOM_LARGE "'))",
-        SQL_INT(allowed_bytes));
+        SQL_INT(allowed_bytes),
+        SQL_INT(space->room.page_size > DB_USUAL_PAGE_BYTES ? allowed_bytes / 2
+                                                            : allowed_bytes));
 }
 
 /* The allowance is right only if it is measured under the write lock. */

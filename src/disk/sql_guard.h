@@ -13,9 +13,10 @@
  *
  *     allowance <= sure_bytes - 16 KiB.
  *
- * A row's charge is an upper estimate of its space, for pages of up to 4 KiB.
- * The 16 KiB cover the last row's overhead and other tables; rows of priority 1
- * to 3 may use half.  Rows of postbag_put are charged for topic and payload,
+ * A row's charge is an upper estimate of its space.
+ * The 16 KiB (four pages, if that is more) cover the last row's overhead and
+ * other tables; rows of priority 1 to 3 may use 8 KiB.
+ * Rows of postbag_put are charged for topic and payload,
  * but never refused.  Too large an allowance lets the WAL take rows that no
  * checkpoint can store.  Too small a one refuses inserts that would fit.
  *

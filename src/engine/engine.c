@@ -504,6 +504,9 @@ static int maintain(
             postbag__redelivery_needs_wal(&e->inbound.redelivery, now_us)};
     err = postbag__housekeeper_step(&e->housekeeper, now_us, &news);
     handle_error(e, now_us, "housekeeping", err);
+    if (!news.is_damaged && postbag__storage_test_writes(&e->storage, now_us,
+                                e->housekeeper.lock_path, changed))
+        postbag__housekeeper_note_full(&e->housekeeper, now_us);
     reclaim(e, now_us, &news);
     handle_error(e, now_us, "read the outbox's fill level",
         postbag__alarm_step(&e->alarm, now_us, changed));

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/storage_state.h"
 
+#include "db/write_test.h"
+
 enum {
     FILE_CHECK_US = 10 * 1000000,
+    WRITE_TEST_US = 4 * 1000000,
+    MAX_COMMIT_PAUSE_US = 600 * 1000000,
     LOG_US = 10 * 1000000,
     /* Corruption is permanent, so log and retry less often. */
     LOG_DAMAGE_US = 60 * 1000000,
@@ -29,6 +33,61 @@ int postbag__storage_check_file(struct storage_state *s, int64_t now_us)
         postbag__log(s->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
             "the database is back in its place");
     return s->has_moved;
+}
+
+static int write_error(const struct storage_state *s)
+{
+    return s->access_error != POSTBAG_OK ? s->access_error : s->commit_error;
+}
+
+/* Even a commit that fails can wear the flash, so the pause doubles. */
+static int test_commit(struct storage_state *s, int64_t now_us)
+{
+    struct db *db = s->ctx->db;
+    uint32_t frame = postbag__uncommitted_frame(db);
+    int is_retry = s->commit_error != POSTBAG_OK;
+    int err;
+
+    if (is_retry ? now_us < s->commit_test_us
+                 : frame == 0 || frame == s->harmless_frame)
+        return 0;
+    err = postbag__test_commit(db, s->ctx->shared, is_retry);
+    if (err == POSTBAG_OK) {
+        s->commit_error = POSTBAG_OK;
+        s->harmless_frame = postbag__uncommitted_frame(db);
+    }
+    if (err != POSTBAG_EIO && err != POSTBAG_ENOSPC)
+        return 0;
+    s->commit_error = err;
+    s->commit_pause_us =
+        is_retry ? earlier(2 * s->commit_pause_us, MAX_COMMIT_PAUSE_US)
+                 : WRITE_TEST_US;
+    s->commit_test_us = now_us + s->commit_pause_us;
+    return 1;
+}
+
+int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
+    const char *lock_path, int has_changed)
+{
+    const struct engine_context *ctx = s->ctx;
+    int was_failing = write_error(s) != POSTBAG_OK;
+    int has_failed = 0;
+
+    if (has_changed) /* not a proof, since it may not have been synced */
+        s->commit_test_us = 0;
+    if (now_us < s->write_test_us)
+        return 0;
+    s->write_test_us = now_us + WRITE_TEST_US;
+    s->access_error = postbag__test_access(ctx->db, ctx->port, lock_path);
+    if (s->access_error == POSTBAG_OK)
+        has_failed = test_commit(s, now_us);
+    if (write_error(s) != POSTBAG_OK && !was_failing)
+        postbag__log_fault(
+            ctx->log, POSTBAG_LOG_ERROR, "puts fail", &ctx->db->fault);
+    else if (write_error(s) == POSTBAG_OK && was_failing)
+        postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the database can be written again");
+    return has_failed;
 }
 
 void postbag__storage_note_writes(
@@ -106,6 +165,8 @@ const char *postbag__storage_stall_reason(
         return "replaced";
     if (postbag__storage_is_damaged(s, now_us))
         return "corrupt";
+    if (write_error(s) != POSTBAG_OK)
+        return write_error(s) == POSTBAG_ENOSPC ? "full" : "failing";
     return postbag__write_stall_name(&s->stall);
 }
 

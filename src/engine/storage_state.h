@@ -22,10 +22,20 @@ struct storage_state {
     int64_t damage_pause_us;
     int64_t file_check_us; /* next check of has_moved */
     int has_moved;         /* the files or their locks are gone */
+
+    /* The results of db/write_test.h. */
+    int access_error, commit_error;
+    int64_t write_test_us; /* the next test */
+    int64_t commit_test_us, commit_pause_us;
+    uint32_t harmless_frame; /* that was left after a commit had succeeded */
 };
 
 /* Update has_moved if a check is due.  Returns 1 if the file has just moved. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us);
+/* Test whether puts can be written, if that is due.  has_changed: there was a
+ * commit.  Returns 1 if a commit has failed, which a checkpoint may cure. */
+int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
+    const char *lock_path, int has_changed);
 /* After each step: its result, and whether it committed anything. */
 void postbag__storage_note_writes(
     struct storage_state *s, int64_t now_us, int err, int has_written);

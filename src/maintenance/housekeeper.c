@@ -75,7 +75,7 @@ static int move_share_to_spare(struct housekeeper *h)
         return err;
     err = postbag__checkpointer_run(&h->checkpointer, 0);
     postbag__turn_release(h->db, h->shared);
-    return err == 1 ? postbag__spare_adjust(h->db, h->shared->port, 0) : err;
+    return err == 1 ? postbag__disk_space_fill_spare(&h->space) : err;
 }
 
 int postbag__housekeeper_shut(struct housekeeper *h)

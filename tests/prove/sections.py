@@ -86,7 +86,8 @@ ROUNDS = (
              "the other tests, with forwarding, upgrade and rollback",
              share="unit_test_(lane|held_queue_requeue|poison_crash_counts"
              "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
-             "|cli_(forward|kept_replies|runs|small_disk)|clients_relay")),
+             "|cli_(forward|in_ram|kept_replies|runs|small_disk)"
+             "|clients_relay")),
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 

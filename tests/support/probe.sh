@@ -16,6 +16,7 @@ declare -A header=(
 declare -A program=(
     [gcc]=${compiler%% *} [ninja-build]=ninja [mosquitto-clients]=mosquitto_sub
     [procps]=ps [iproute2]=ip [nftables]=nft [e2fsprogs]=mkfs.ext4
+    [btrfs-progs]=mkfs.btrfs
     [xfsprogs]=mkfs.xfs [util-linux]=unshare [systemd]=systemd-analyze
     [abigail-tools]=abidiff [postgresql]=psql [nodejs]=node [golang-go]=go
     [devscripts]=checkbashisms [tinyproxy-bin]=tinyproxy [opensc]=pkcs11-tool

@@ -11,6 +11,8 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/chosen_ram.h"
@@ -150,6 +152,35 @@ static void check_receipts(struct check *c, const struct report *r)
         (long long)r->status.unconfirmed, words_span(&w, age_ms));
 }
 
+/* Whether the file system itself is read-only, and not only this mount of it.  A
+ * relay cannot say so if its run_dir is there too. */
+static int is_file_system_read_only(const char *path)
+{
+    FILE *mounts = fopen("/proc/self/mountinfo", "re");
+    struct stat info;
+    char wanted[32] = "";
+    char device[32];
+    char options[256];
+    char *line = NULL;
+    size_t size = 0;
+    int is_read_only = 0;
+
+    if (mounts == NULL)
+        return 0;
+    if (stat(path, &info) == 0)
+        (void)snprintf(wanted, sizeof(wanted), "%u:%u", major(info.st_dev),
+            minor(info.st_dev));
+    while (getline(&line, &size, mounts) > 0)
+        if (sscanf(line, "%*s %*s %31s", device) == 1 &&
+            strcmp(device, wanted) == 0 &&
+            sscanf(strrchr(line, ' '), "%255s", options) == 1)
+            is_read_only = strncmp(options, "ro", 2) == 0 ||
+                           strstr(options, ",emergency_ro") != NULL;
+    free(line);
+    (void)fclose(mounts);
+    return is_read_only;
+}
+
 static void check_live(struct check *c, const struct report *r)
 {
     const struct live *l = &r->live;
@@ -173,6 +204,8 @@ static void check_live(struct check *c, const struct report *r)
         GRADE(c, stalled, 1, "stalled (%s)", l->stalled);
     else if (r->is_hung)
         GRADE(c, stalled, 1, HUNG_TEXT);
+    else if (is_file_system_read_only(c->survey.args->words[0]))
+        GRADE(c, stalled, 1, "stalled (the file system is read-only)");
     if (l->stats.takeovers > 0 && taken_s < POSTBAG_PROBLEM_RECENT_S)
         GRADE(c, lease, 1,
             "taken over %s ago from a relay that did not shut down cleanly",
@@ -377,7 +410,8 @@ int cli_check(const struct args *args)
         check_all(&c);
     } else {
         c.survey.has_database = 0;
-        find(&c, UNKNOWN, "database", "%s", cli_last_complaint());
+        find(&c, c.survey.is_full ? CRITICAL : UNKNOWN, "database", "%s",
+            cli_last_complaint());
     }
     survey_end(&c.survey);
     if (args->format == FORMAT_TABLE)

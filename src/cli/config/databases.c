@@ -51,19 +51,37 @@ static int has_outbox(const struct config *c, const char *path)
     return cli_complain(0, "%s: skipped: %s", path, why.text);
 }
 
-static void add(struct databases *out, const struct config *c, const char *path)
+/* Returns 1 if it has added it. */
+static int add(struct databases *out, const struct config *c, const char *path)
 {
     const char *pattern = c->engine.db_path;
     size_t before = strcspn(pattern, "*");
     size_t len = strlen(path) + 1 - strlen(pattern);
 
     if (len == 0 || len >= DATABASE_NAME || out->count == DATABASES_MOST)
-        (void)cli_complain(CLI_OK,
+        return cli_complain(0,
             "%s: skipped: a * must match 1 to %d bytes, and at most %d "
             "databases",
             path, DATABASE_NAME - 1, DATABASES_MOST);
-    else if (has_outbox(c, path))
-        memcpy(out->names[out->count++], path + before, len);
+    if (!has_outbox(c, path))
+        return 0;
+    memcpy(out->names[out->count++], path + before, len);
+    return 1;
+}
+
+static void add_all(
+    struct databases *out, const struct config *c, const glob_t *found)
+{
+    dev_t disks[DATABASES_MOST] = {0};
+    struct stat info;
+
+    for (size_t i = 0; i < found->gl_pathc; i++)
+        if (add(out, c, found->gl_pathv[i]) &&
+            stat(found->gl_pathv[i], &info) == 0)
+            disks[out->count - 1] = info.st_dev;
+    for (int i = 0; i < out->count; i++)
+        for (int j = 0; j < out->count; j++)
+            out->neighbors[i] += i != j && disks[i] == disks[j];
 }
 
 int databases_find(const struct config *c, struct databases *out)
@@ -80,8 +98,7 @@ int databases_find(const struct config *c, struct databases *out)
         return CLI_USAGE;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
     if (glob(pattern, GLOB_NOESCAPE, NULL, &found) == 0)
-        for (size_t i = 0; i < found.gl_pathc; i++)
-            add(out, c, found.gl_pathv[i]);
+        add_all(out, c, &found);
     globfree(&found);
     if (out->count == 0)
         return cli_complain(

@@ -13,6 +13,7 @@ enum { DATABASES_MOST = 32, DATABASE_NAME = 65 };
 
 /* Sorted, zeros behind each and all; without a * there is one, "". */
 struct databases {
+    unsigned neighbors[DATABASES_MOST]; /* others on the same disk */
     int count;
     char names[DATABASES_MOST][DATABASE_NAME];
 };

@@ -106,11 +106,30 @@ static void feed_watchdog(struct relay *r, int interval_ms)
 
 /* ---- wait -------------------------------------------------------------- */
 
+/* SQLite maps the -shm file, so a write to it cannot return an error.  Exiting
+ * here is as safe as a crash.  Any other SIGBUS takes its default action. */
+static void explain_bus_error(int number, siginfo_t *info, void *context)
+{
+    static const char text[] = "postbag relay: the -shm file cannot be used: "
+                               "the disk is full, read-only or failing\n";
+
+    (void)context;
+    if (info->si_code == BUS_ADRERR) {
+        (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
+        _exit(CLI_ERROR);
+    }
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
+}
+
 /* Before any thread starts, so that all of them have the signals blocked. */
 static int catch_signals(struct relay *r)
 {
+    const struct sigaction on_bus_error = {
+        .sa_sigaction = explain_bus_error, .sa_flags = SA_SIGINFO};
     sigset_t set;
 
+    (void)sigaction(SIGBUS, &on_bus_error, NULL);
     (void)sigemptyset(&set);
     (void)sigaddset(&set, SIGTERM);
     (void)sigaddset(&set, SIGINT);
@@ -119,6 +138,7 @@ static int catch_signals(struct relay *r)
     (void)sigaddset(&set, SIGHUP);
     (void)sigaddset(&set, SIGCHLD);
     (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGXFSZ, SIG_IGN);
     (void)signal(SIGCHLD, SIG_DFL); /* if ignored, exit codes are lost */
     if (pthread_sigmask(SIG_BLOCK, &set, NULL) == 0)
         r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -238,6 +258,7 @@ static void follow_plan(struct relay *r)
     r->count = all->count;
     for (int i = 0; i < r->count; i++) {
         r->served[i] = slot_for(r, all->names[i]);
+        served_share_disk(r->served[i], all->neighbors[i]);
         r->codes[i] = served_apply(r->served[i], &r->plan->config);
     }
     notify_set_waiting(0);

@@ -20,6 +20,7 @@
 #include "config/forward_check.h"
 #include "config/rules.h"
 #include "config/transports.h"
+#include "engine/postbag.h"
 #include "ini/production.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
@@ -411,11 +412,19 @@ static void close_engine(struct served *d)
     d->postbag = NULL;
 }
 
+void served_share_disk(struct served *d, unsigned neighbors)
+{
+    d->neighbors = neighbors;
+    if (d->postbag != NULL)
+        atomic_store(&postbag__engine_shared(d->postbag)->neighbors, neighbors);
+}
+
 int served_retry(struct served *d)
 {
     int code = open_engine(d);
 
     if (code == CLI_OK) {
+        served_share_disk(d, d->neighbors);
         config_warn_of_programs(&d->config, d->name);
         production_warn_of_replies(&d->config);
         code =

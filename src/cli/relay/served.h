@@ -25,6 +25,7 @@ struct served {
     struct config config;        /* that the engine was opened with */
     struct postbag *postbag;     /* NULL: it does not run */
     struct postbag_admin *admin; /* with --once */
+    unsigned neighbors;          /* see served_share_disk */
     int has_run;                 /* so its next start is a reload */
     struct exec_handler *handlers;
     struct bridge *bridge; /* stays while the engine restarts */
@@ -42,6 +43,8 @@ struct served {
  * CLI_LOCKED: it cannot be written now, which has been logged; call retry. */
 int served_apply(struct served *d, const struct config *c);
 int served_retry(struct served *d);
+/* So many other databases of this relay are on its disk. */
+void served_share_disk(struct served *d, unsigned neighbors);
 /* In order, if it runs. */
 void served_stop(struct served *d);
 

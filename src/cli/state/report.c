@@ -250,6 +250,7 @@ static int note(struct survey *s, int err, const struct postbag_fault *why)
 {
     if (err == POSTBAG_OK)
         return CLI_OK;
+    s->is_full = err == POSTBAG_ENOSPC;
     /* of an outbox that could be opened: one of its tables is not as it was */
     if (err != POSTBAG_ECORRUPT && !cli_is_no_database(why) &&
         (err != POSTBAG_ESCHEMA || s->admin == NULL))

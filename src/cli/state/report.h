@@ -44,6 +44,7 @@ struct survey {
     struct postbag_database database;
     int has_database; /* else it cannot be read */
     int may_be_encrypted;
+    int is_full;      /* the disk has no room to open it */
     char damage[280]; /* what was said of it; "": all could be read */
     struct report dests[SURVEY_DESTS];
     int count, has_more;

@@ -9,6 +9,7 @@ import sys
 import tempfile
 import unittest
 
+from forwarding import LONG
 from harness import RelayCase, need, wait_for
 
 sys.path.append(str(pathlib.Path(__file__).parents[2] / "checker"))
@@ -75,6 +76,7 @@ class InRam(RelayCase):
         self.assertEqual(health.get("problems", {}), wanted)
         self.assertEqual("is in RAM" in relay.log_text(), in_ram)
 
+    @LONG
     def test_a_tmpfs(self):
         self.expect(self.mount("data", "tmpfs"))
 
@@ -92,6 +94,7 @@ class InRam(RelayCase):
                  self.run_dir], cwd=folder, env={"PWD": shell_says},
                 capture_output=True, check=False).returncode, code)
 
+    @LONG
     def test_a_path_below_dev_shm_is_chosen(self):
         folder = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, folder)
@@ -100,18 +103,22 @@ class InRam(RelayCase):
     def test_an_overlay_on_a_tmpfs(self):
         self.expect(self.overlay(self.mount("r w", "tmpfs", "nr_inodes=999")))
 
+    @LONG
     def test_an_overlay_whose_tmpfs_is_out_of_sight(self):
         upper = self.mount("rw", "tmpfs", "size=77m")
         folder = self.overlay(upper)
         mounts.unmount(upper)
         self.expect(folder)
 
+    @LONG
     def test_a_mock_zram(self):
         self.expect(self.ext4("zram0"))
 
+    @LONG
     def test_an_overlay_on_a_mock_zram(self):
         self.expect(self.overlay(self.ext4("zram0")))
 
+    @LONG
     def test_an_overlay_on_a_disk_lasts(self):
         self.ext4("zram0")  # of the same size
         self.expect(self.overlay(self.ext4("mmcblk0")), in_ram=False)

@@ -131,6 +131,98 @@ static void test_bursts_of_large_headers_leave_room(void **state)
     assert_bursts_leave_room(*state, IN_HEADERS, 60000, 5);
 }
 
+static struct bench *with_pages_of(struct bench *b, int bytes)
+{
+    sql_run(b->w.t.app,
+        "PRAGMA journal_mode = DELETE; PRAGMA page_size = %d; VACUUM;"
+        "PRAGMA journal_mode = WAL",
+        bytes);
+    assert_int_equal(sql_get(b->w.t.app, "PRAGMA page_size"), bytes);
+    return b;
+}
+
+static void test_bursts_leave_room_with_small_pages(void **state)
+{
+    assert_bursts_leave_room(with_pages_of(*state, 1024), IN_PAYLOAD, 60000, 5);
+}
+
+static void test_half_page_rows_leave_room_with_large_pages(void **state)
+{
+    assert_bursts_leave_room(
+        with_pages_of(*state, 32768), IN_PAYLOAD, 16500, 1);
+}
+
+static void test_spare_file_goes_when_the_disk_has_grown(void **state)
+{
+    struct bench *b = *state;
+
+    relay_run_ms(start_on_disk(b, 64 * MIB), 100);
+    assert_true(disk.spare_bytes > 0);
+    b->w.sim.room.size_bytes = 1024 * MIB;
+    relay_run_ms(&b->r, 11000);
+    assert_int_equal(disk.spare_bytes, 0);
+}
+
+static void test_guard_follows_a_large_minimum(void **state)
+{
+    struct bench *b = *state;
+
+    b->r.options.min_free_bytes = 400 * MIB;
+    relay_run_ms(start_on_disk(b, 399 * MIB), 100);
+    assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
+    b->w.sim.room.size_bytes = 430 * MIB;
+    relay_run_ms(&b->r, 5000);
+    assert_int_equal(plain_put(b), SQLITE_OK);
+}
+
+/* ---- storage that refuses writes ---- */
+
+static const char *stall(struct bench *b)
+{
+    return postbag__storage_stall_reason(&b->r.e.storage, b->w.sim.mono_us);
+}
+
+static int is_over_quota;
+
+/* A mock quota: the free space looks vast, and a write ends in mid-frame. */
+static int write_within_quota(
+    sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
+{
+    return is_over_quota && len > 32 ? SQLITE_FULL
+                                     : write_wal(file, buf, len, at);
+}
+
+static void test_refused_writes_of_others_are_reported(void **state)
+{
+    struct bench *b = *state;
+
+    relay_run_ms(start_on_disk(b, 1024 * MIB), 20000);
+    is_over_quota = 1;
+    assert_int_equal(plain_put(b), SQLITE_FULL);
+    relay_run_ms(&b->r, 5000);
+    assert_string_equal(stall(b), "full");
+    is_over_quota = 0;
+    relay_run_ms(&b->r, 20000);
+    assert_string_equal(stall(b), "");
+}
+
+static void test_large_rollback_costs_one_commit(void **state)
+{
+    struct bench *b = *state;
+    int64_t commits;
+
+    relay_run_ms(start_on_disk(b, 1024 * MIB), 20000);
+    commits = commit_count(b);
+    sql_run(b->w.t.app,
+        "PRAGMA cache_size = 8; BEGIN;"
+        "CREATE TABLE big AS SELECT zeroblob(500000); ROLLBACK");
+    relay_idle_ms(&b->r, 600000);
+    assert_string_equal(stall(b), "");
+    assert_int_equal(commit_count(b), commits + 1);
+}
+
+/* ---- the allowance ---- */
+
 static void test_clean_stop_lifts_the_allowance(void **state)
 {
     struct bench *b = *state;
@@ -463,6 +555,12 @@ int main(void)
         TEST_IN(test_bursts_of_large_rows_leave_room),
         TEST_IN(test_bursts_of_small_headers_leave_room),
         TEST_IN(test_bursts_of_large_headers_leave_room),
+        TEST_IN(test_bursts_leave_room_with_small_pages),
+        TEST_IN(test_half_page_rows_leave_room_with_large_pages),
+        TEST_IN(test_spare_file_goes_when_the_disk_has_grown),
+        TEST_IN(test_guard_follows_a_large_minimum),
+        TEST_IN(test_refused_writes_of_others_are_reported),
+        TEST_IN(test_large_rollback_costs_one_commit),
         TEST_IN(test_clean_stop_lifts_the_allowance),
         TEST_IN(test_large_rows_leave_an_allowance_for_small_ones),
         TEST_IN(test_no_put_is_refused_while_the_broker_answers),
@@ -484,5 +582,6 @@ int main(void)
     };
 
     install_limited_disk();
+    hooked_wal.hooks.xWrite = write_within_quota;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Turns copy-on-write off for SQLite's -shm file on btrfs.  Otherwise each of its
+ * mapped pages needs new space after every writeback, and on a full disk a write
+ * to it raises SIGBUS.  Only an empty file can take the flag.  Any thread.
+ */
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/fs.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "linux_port.h"
+
+#define BTRFS 0x9123683Eu
+#define OVERLAY 0x794C7630u
+
+/* SQLite's first connection discards the content anyway. */
+static void set_no_cow(int fd)
+{
+    int flags = 0;
+
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0 ||
+        ftruncate(fd, 0) != 0)
+        return;
+    /* btrfs cannot compress such a file */
+    flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
+    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
+void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused)
+{
+    char name[PATH_MAX];
+    struct statfs fs;
+    struct stat database;
+    struct stat shm;
+    int fd;
+
+    (void)ctx;
+    if (statfs(path, &fs) != 0 ||
+        ((uint32_t)fs.f_type != BTRFS && (uint32_t)fs.f_type != OVERLAY) ||
+        stat(path, &database) != 0 ||
+        snprintf(name, sizeof(name), "%s-shm", path) >= PATH_MAX)
+        return;
+    fd = open(name,
+        O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC |
+            (is_unused ? 0 : O_EXCL),
+        database.st_mode & 0666);
+    if (fd < 0)
+        return;
+    /* Root must not cut a file that was linked into the directory. */
+    if (fstat(fd, &shm) == 0 && S_ISREG(shm.st_mode) && shm.st_nlink == 1) {
+        if (shm.st_size == 0)
+            postbag__linux_copy_access(fd, &database);
+        set_no_cow(fd);
+    }
+    (void)close(fd);
+}
