@@ -6,6 +6,8 @@
 
 enum {
     QUEUE_MS = 1000,
+    LONG_MS = 3500,
+    GIVEN_UP_MS = 1750,
     MIN_BYTES = 6144, /* TCP needs a few segments to repair a loss quickly */
     START_BYTES = 8192,
     MAX_BYTES = 1 << 28,
@@ -28,6 +30,13 @@ static void measure(
         return;
     if (b->trip_packet == 0) {
         b->trip_packet = packet;
+        /* A lost segment also makes it long, so measure once more. */
+        b->is_in_doubt = !b->is_in_doubt && b->trip_ms != 0 &&
+                         delay_ms > QUEUE_MS && delay_ms > b->trip_ms * 3 / 2;
+        if (b->is_in_doubt) {
+            b->is_draining = 1;
+            return;
+        }
         if (b->trip_ms != 0 && delay_ms > 2 * b->trip_ms) { /* another path */
             b->path_ms = 0;
             b->has_queued = 0;
@@ -38,8 +47,20 @@ static void measure(
 }
 
 /* A PUBACK can take four round trips without any queue: one more if the broker
- * uses Nagle's algorithm, as mosquitto does, and two to repair a loss.  The
- * transport's round trip excludes the time on the wire, but may be a proxy's. */
+ * uses Nagle's algorithm, as mosquitto does, and two to repair a loss.  Where
+ * that is long, as on GPRS, a part of the repair is given up: it costs little
+ * goodput, and alarms wait that much less. */
+static uint32_t unqueued_ms(uint32_t path_ms)
+{
+    uint32_t ms = 4 * path_ms;
+
+    if (ms <= LONG_MS)
+        return ms;
+    return ms - (uint32_t)lesser(ms - LONG_MS, GIVEN_UP_MS);
+}
+
+/* The transport's round trip excludes the time on the wire, but may be a
+ * proxy's. */
 static uint32_t target_ms(const struct bulk_limit *b)
 {
     uint32_t trip_ms = b->trip_ms;
@@ -48,7 +69,7 @@ static uint32_t target_ms(const struct bulk_limit *b)
     if (path_ms <= trip_ms / 16)
         path_ms = trip_ms * 3 / 4;
     trip_ms += path_ms > QUEUE_MS ? path_ms : QUEUE_MS;
-    return trip_ms > 4 * path_ms ? trip_ms : 4 * path_ms;
+    return trip_ms > unqueued_ms(path_ms) ? trip_ms : unqueued_ms(path_ms);
 }
 
 /* A longer round trip looks like a queue, and a large packet hides one, until

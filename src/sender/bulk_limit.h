@@ -20,6 +20,7 @@ struct bulk_limit {
     uint32_t large;  /* one packet in flight that exceeds the limit, or 0 */
     int has_queued;  /* until then the limit grows fast */
     int is_draining; /* to measure the round trip with an empty queue */
+    int is_in_doubt; /* the last drain measured a much longer one */
     int64_t measured_us;
 };
 

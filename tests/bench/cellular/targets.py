@@ -56,7 +56,7 @@ def bounds(results):
             if size >= 16000:
                 yield f"{case}: cost", r["cost"], 1.5
             if profile == "gprs" and size <= 2000:
-                yield f"{case}: alarm", r["alarm_s"], 4
+                yield f"{case}: alarm", r["alarm_s"], 3
     yield "windows, route", 95, used_percent(results, "default", "route")
     yield (
         "windows, silent",

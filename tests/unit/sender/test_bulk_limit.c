@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: MIT */
+/* The limit on a mock of GPRS: a packet takes a second, as does the round trip. */
+#include "sender/bulk_limit.h"
+
+#include "unit.h"
+
+enum { PACKET = 2300, PATH_MS = 1250, SECOND = 1000 * 1000, RING = 64 };
+
+struct path {
+    struct bulk_limit limit;
+    struct window window;
+    struct slot slots[RING];
+    int64_t puback_us[RING];
+    int64_t now_us, free_us;
+    unsigned sent, answered;
+};
+
+/* Sends what the limit allows, with this extra delay, and takes one PUBACK. */
+static void step(struct path *p, int64_t extra_s)
+{
+    unsigned at;
+
+    while (bulk_limit_allows(&p->limit, &p->window)) {
+        at = p->sent++ % RING;
+        p->window.packets += PACKET;
+        p->slots[at] = (struct slot){.packet = PACKET,
+            .sent_us = p->now_us,
+            .flight = (uint32_t)p->window.packets};
+        p->free_us = (p->free_us > p->now_us ? p->free_us : p->now_us) + SECOND;
+        p->puback_us[at] = p->free_us + (1 + extra_s) * SECOND;
+        bulk_limit_take(&p->limit, PACKET, PATH_MS);
+    }
+    at = p->answered++ % RING;
+    if (p->puback_us[at] > p->now_us)
+        p->now_us = p->puback_us[at];
+    postbag__bulk_limit_update(&p->limit, &p->slots[at], p->now_us);
+    bulk_limit_release(&p->limit, PACKET);
+    p->window.packets -= PACKET;
+}
+
+/* Ends when the round trip is about to be measured again. */
+static void run_until_drained(struct path *p)
+{
+    postbag__bulk_limit_restart(&p->limit, 5 * SECOND);
+    do
+        step(p, 0);
+    while (p->limit.trip_packet != 0);
+}
+
+static void test_bulk_limit_is_four_packets_on_gprs(void **state)
+{
+    struct path p = {0};
+
+    (void)state;
+    run_until_drained(&p);
+    assert_in_range(p.limit.bytes, 3 * PACKET + 1, 4 * PACKET);
+}
+
+static void test_bulk_limit_takes_one_loss_for_no_longer_path(void **state)
+{
+    struct path p = {0};
+
+    (void)state;
+    run_until_drained(&p);
+    step(&p, 4);
+    for (int i = 0; i < 40; i++) {
+        step(&p, 0);
+        assert_in_range(p.limit.bytes, 0, 4 * PACKET);
+    }
+}
+
+static void test_bulk_limit_follows_a_path_that_stays_longer(void **state)
+{
+    struct path p = {0};
+
+    (void)state;
+    run_until_drained(&p);
+    for (int i = 0; i < 40; i++)
+        step(&p, 4);
+    assert_true(p.limit.bytes > 6 * PACKET);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_bulk_limit_is_four_packets_on_gprs),
+        cmocka_unit_test(test_bulk_limit_takes_one_loss_for_no_longer_path),
+        cmocka_unit_test(test_bulk_limit_follows_a_path_that_stays_longer),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
