@@ -351,6 +351,8 @@ int postbag__paho_socket_adopt(struct paho *t, int fd);
 int postbag__paho_socket_ready(struct paho *t);
 /* Afterwards nothing is sent on this connection, in particular no PUBACK. */
 void postbag__paho_socket_shut(struct paho *t);
+/* Nagle's algorithm.  Turning it off sends the bytes that wait. */
+void postbag__paho_socket_gather(struct paho *t, unsigned is_on);
 void postbag__paho_socket_close(struct paho *t);
 
 /* path.c.  Call end after destroying the handle, and before closing sockets. */

@@ -247,6 +247,9 @@ static int build(struct builder *b, const struct postbag_frame *f)
  * for all their work.  The engine's thread would sleep on it for each message,
  * whereas a callback holds it already.  tests/bench/README.md has figures.
  *
+ * Nagle's algorithm is on meanwhile, because Paho writes each packet alone and
+ * a TCP segment for each costs more CPU time than the write.
+ *
  * Order is kept: only the engine's thread appends, one thread at a time
  * flushes, and a message stays in the queue until Paho has it.
  */
@@ -366,6 +369,7 @@ void postbag__paho_cork(struct postbag_transport *base, unsigned is_on)
 {
     struct paho *t = postbag__paho_of(base);
     t->is_corked = is_on;
+    postbag__paho_socket_gather(t, is_on);
     if (!is_on)
         flush(t);
 }
@@ -402,7 +406,8 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
 /*
  * Poll the socket first, so that a stalled or dead link gets no new messages.
  * Paho queues unwritten data without limit and resumes a second late (issues
- * 721, 1153).  For a failed write, see workarounds/write_guard.c.
+ * 721, 1153).  For a failed write, see workarounds/write_guard.c.  Messages that
+ * join the cork's queue share the polls of its first message and of flush.
  *
  * Before 1.3.15, destroying a handle leaks the topic and payload of its queued
  * messages: at most window_bytes.  At full speed on loopback 17 were queued on
@@ -423,7 +428,7 @@ int postbag__paho_send(struct postbag_transport *base,
         err = build(&b, f);
     if (err == POSTBAG_OK)
         err = check_size(t, f, &b.list);
-    if (err == POSTBAG_OK)
+    if (err == POSTBAG_OK && (!t->is_corked || is_empty(t)))
         err = postbag__paho_socket_ready(t);
     if (err == POSTBAG_OK)
         err = postbag__paho_link_admit(t, f->payload_len);

@@ -107,6 +107,16 @@ int postbag__paho_socket_ready(struct paho *t)
     return err;
 }
 
+void postbag__paho_socket_gather(struct paho *t, unsigned is_on)
+{
+    int no_delay = !is_on;
+    pthread_mutex_lock(&t->lock);
+    if (t->fd >= 0)
+        (void)setsockopt(
+            t->fd, IPPROTO_TCP, TCP_NODELAY, &no_delay, sizeof(no_delay));
+    pthread_mutex_unlock(&t->lock);
+}
+
 void postbag__paho_socket_close(struct paho *t)
 {
     pthread_mutex_lock(&t->lock);

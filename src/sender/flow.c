@@ -302,6 +302,14 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
+/* Is an urgent message overtaking bulk?  A drain of urgent rows is no alarm. */
+static int has_alarm(const struct flow *f)
+{
+    uint32_t urgent = f->window.used - f->bulk.in_flight;
+
+    return urgent > 0 && urgent <= f->bulk.in_flight;
+}
+
 /* The transport may hold frames back until the next PUBACK only while PUBACKs
  * come so fast that the CPU limits the rate, and not the link. */
 void postbag__flow_cork(struct flow *f, int64_t now_us)
@@ -314,7 +322,7 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
     if (f->cork.delivered != f->delivered)
         f->cork.until_us = now_us + CORK_US;
     f->cork.delivered = f->delivered;
-    is_on = is_dense && now_us < f->cork.until_us;
+    is_on = is_dense && now_us < f->cork.until_us && !has_alarm(f);
     if (is_on == f->cork.is_on || !POSTBAG__TRANSPORT_HAS(transport->ops, cork))
         return;
     f->cork.is_on = is_on;

@@ -67,6 +67,8 @@ int postbag__transmit_frame(struct transmit *x, const struct turn *t,
     err = postbag__flow_take(x->flow, t, message, token_out);
     if (err != POSTBAG_OK)
         return err;
+    if (t->lane > 0) /* an alarm ends the cork before it is sent */
+        postbag__flow_cork(x->flow, t->now_us);
     err = publish(ctx, frame, *token_out);
     ctx->link->was_used = 1;
     if (err != POSTBAG_OK) {

@@ -4,8 +4,11 @@
  * that we see what Paho has, and can stop or fail the thread that gives it.
  */
 #include <MQTTAsync.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "paho_test.h"
@@ -111,6 +114,25 @@ static void test_paho_cork_pulled_lets_all_go_without_a_puback(void **state)
     assert_true(broker_wait(rig->broker, " < PUBLISH", 4));
 }
 
+static int count_no_delay_sockets(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 256; fd++) {
+        int on = 0;
+        socklen_t len = sizeof(on);
+        count += getsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, &len) == 0 && on;
+    }
+    return count;
+}
+
+static void test_paho_cork_nagle_ends_with_it(void **state)
+{
+    struct rig *rig = begin(state, "x");
+    int while_corked = count_no_delay_sockets();
+    cork(rig, 0);
+    assert_true(count_no_delay_sockets() > while_corked);
+}
+
 static void test_paho_cork_nobody_overtakes_a_thread_that_flushes(void **state)
 {
     struct rig *rig = begin(state, "x");
@@ -192,6 +214,7 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_cork_frame_is_copied_and_leaves_with_a_puback),
     TEST(test_paho_cork_refusal_is_as_good_as_a_puback),
     TEST(test_paho_cork_pulled_lets_all_go_without_a_puback),
+    TEST(test_paho_cork_nagle_ends_with_it),
     TEST(test_paho_cork_nobody_overtakes_a_thread_that_flushes),
     TEST(test_paho_cork_what_paho_does_not_take_ends_the_link),
     TEST(test_paho_cork_last_puback_of_a_dead_link_sends_nothing),

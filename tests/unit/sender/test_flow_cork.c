@@ -68,6 +68,40 @@ static void test_cork_is_pulled_where_the_lease_cannot_be_renewed(void **state)
     assert_false(r->out->is_corked);
 }
 
+static void put_urgent(struct bench *b, int count)
+{
+    sql_run(b->w.t.app,
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)"
+        " INSERT INTO outbox(topic, payload, priority)"
+        " SELECT 'alarm', '', 1 FROM n",
+        count);
+}
+
+static void test_cork_is_pulled_while_an_alarm_overtakes_bulk(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    assert_true(corked_trips(b, 4000) > 0);
+    assert_true(r->out->is_corked);
+    put_urgent(b, 1);
+    relay_step(r);
+    assert_int_equal(fake_count(r->out, "alarm"), 1);
+    assert_false(r->out->is_corked);
+    (void)fake_settle_all(r->out, 0);
+    relay_step(r);
+    assert_true(r->out->is_corked);
+}
+
+static void test_cork_stays_in_a_drain_of_urgent_rows(void **state)
+{
+    struct bench *b = *state;
+
+    (void)bench_up(b);
+    put_urgent(b, 1500);
+    assert_in_range(corked_trips(b, 4000), 15, 20);
+}
+
 static void test_cork_is_not_asked_of_an_older_transport(void **state)
 {
     static struct postbag_transport_ops older;
@@ -86,6 +120,8 @@ int main(void)
         BENCH(test_cork_is_for_links_that_are_near),
         BENCH(test_cork_is_pulled_a_millisecond_after_the_last_puback),
         BENCH(test_cork_is_pulled_where_the_lease_cannot_be_renewed),
+        BENCH(test_cork_is_pulled_while_an_alarm_overtakes_bulk),
+        BENCH(test_cork_stays_in_a_drain_of_urgent_rows),
         BENCH(test_cork_is_not_asked_of_an_older_transport),
     };
 
