@@ -27,18 +27,24 @@ int postbag__oversize_mask(struct db *db, int64_t seq)
     return mask;
 }
 
+int postbag__oversize_limit(struct db *db)
+{
+    int before = postbag__db_limit_values(db, -1);
+
+    if (before > COLUMN_MAX) /* never raise the limit */
+        (void)postbag__db_limit_values(db, COLUMN_MAX);
+    return before;
+}
+
 /* Measuring is slow, so only a row that hits the limit is measured.  It may
  * turn out to be a large payload, which max_payload has allowed. */
 int postbag__fetch_unless_oversize(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {
-    int before = postbag__db_limit_values(d->db, -1);
+    int before = postbag__oversize_limit(d->db);
+    int err = postbag__outbox_fetch(d, seq, arena, out);
     int mask;
-    int err;
 
-    if (before > COLUMN_MAX) /* never raise the limit */
-        (void)postbag__db_limit_values(d->db, COLUMN_MAX);
-    err = postbag__outbox_fetch(d, seq, arena, out);
     (void)postbag__db_limit_values(d->db, before);
     if (err != POSTBAG_ETOOBIG)
         return err;

@@ -25,6 +25,10 @@
 /* The mask of this outbox row's oversized columns.  Negative: an error. */
 POSTBAG_CHECK int postbag__oversize_mask(struct db *db, int64_t seq);
 
+/* Makes the read of such a value fail.  Returns the previous limit, which the
+ * caller restores with postbag__db_limit_values. */
+int postbag__oversize_limit(struct db *db);
+
 /* As postbag__outbox_fetch.  EINVAL: the fault names an oversized column. */
 POSTBAG_CHECK int postbag__fetch_unless_oversize(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);

@@ -2,6 +2,7 @@
 /* See attempt.h. */
 #include "sender/attempt.h"
 
+#include "base/lesser.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/held_store.h"
 #include "outbox/outbox_store.h"
@@ -112,14 +113,27 @@ static int send_log_row(
     return err;
 }
 
+/* Reads ahead as far as the window has room.  A batch reads its own rows. */
+static int fetch(struct attempt *a, int lane, int64_t seq, struct row *out)
+{
+    int64_t room = (int64_t)a->flow->allowed - a->flow->window.used;
+    struct row_range range = {.lane = lane,
+        .seq = seq,
+        .upto = lesser(a->cursor->lanes[lane].sent_hi, seq + room - 1)};
+
+    if (a->ctx->config->batch_max > 1)
+        range.upto = seq;
+    return postbag__read_ahead_fetch(
+        &a->read_ahead, &a->ctx->dest, range, &a->ctx->arena, out);
+}
+
 /* Reads the row, and makes the checks that need its content. */
 static int fetch_and_send(
     struct attempt *a, const struct turn *t, struct entry *e)
 {
     struct row row;
     int may_batch = 0;
-    int result = postbag__fetch_unless_oversize(
-        &a->ctx->dest, e->seq, &a->ctx->arena, &row);
+    int result = fetch(a, t->lane, e->seq, &row);
 
     if (result == POSTBAG_EINVAL)
         return dead_letter(a, t->lane, e);

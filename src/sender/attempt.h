@@ -17,6 +17,7 @@
 
 #include "outbox/dest.h"
 #include "outbox/lane.h"
+#include "outbox/read_ahead.h"
 #include "outbox/row.h"
 #include "sender/batch/batch.h"
 #include "sender/context.h"
@@ -40,6 +41,7 @@ struct attempt {
     struct retry *retry;
 
     struct dest coalesce;
+    struct read_ahead read_ahead;
 };
 
 /* These return an attempt_result (flow.h) or an error. */

@@ -251,6 +251,7 @@ int postbag__dispatch_step(struct dispatch *d, int64_t now_us)
     err = postbag__lease_verify(d->ctx->lease, now_us);
     if (err != POSTBAG_OK)
         return err;
+    read_ahead_forget(&d->attempt->read_ahead);
     postbag__worst_note(&r.worst, postbag__held_queue_requeue(d->held, now_us));
     /* With one slot, or on a new connection, a row that was turned down would
        always be first.  It goes only if no other row can. */

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT */
+/* Rows that are read several at a time are sent as if each were read alone. */
+#include "sender/sender.h"
+
+#include <stdio.h>
+
+#include "relay.h"
+#include "unit.h"
+
+enum { ROWS = 40 };
+
+/* Row i has topic t/i, key k/i, and the payload p/i with `padding` blanks. */
+static void put(struct bench *b, const char *padding, const char *type)
+{
+    sql_run(b->w.t.app,
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d)"
+        " INSERT INTO outbox(topic, key, payload, type) SELECT 't/' || i,"
+        " 'k/' || i, 'p/' || i || printf('%%*s', %s, ''), %s FROM n",
+        ROWS, padding, type);
+}
+
+static void test_read_ahead_sends_rows_of_mixed_sizes_intact(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    put(b, "iif(i % 13 = 0, 7000, i * 30)", "NULL");
+    relay_step(r);
+    while (fake_settle_all(r->out, 0) > 0)
+        relay_step(r);
+    assert_int_equal(r->out->count, ROWS);
+    for (size_t k = 0; k < ROWS; k++) {
+        const struct fake_sent *s = &r->out->sent[k];
+        int i = (int)s->seq;
+        char text[16];
+        int len = snprintf(text, sizeof(text), "p/%d ", i);
+
+        assert_int_equal(fake_count(r->out, s->topic), 1);
+        assert_memory_equal(s->payload, text, (size_t)len);
+        assert_int_equal(s->payload_len, len - 1 + (i % 13 ? i * 30 : 7000));
+        (void)snprintf(text, sizeof(text), "t/%d", i);
+        assert_string_equal(s->topic, text);
+        text[0] = 'k';
+        assert_string_equal(s->key, text);
+    }
+}
+
+static void test_read_ahead_blames_only_the_oversized_row(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    put(b, "0", "iif(i = 10, hex(zeroblob(4200000)), NULL)");
+    r->out->auto_settle = 1;
+    relay_step(r);
+    relay_run_ms(r, 100);
+    assert_int_equal(r->out->count, ROWS - 1);
+    assert_int_equal(
+        sql_get(b->w.t.app, "SELECT seq FROM outbox_held WHERE state = 'dead'"),
+        10);
+}
+
+static void test_read_ahead_keeps_no_copy_beyond_its_step(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = bench_up(b);
+
+    put(b, "0", "NULL");
+    r->out->send_err = POSTBAG_EAGAIN;
+    r->out->send_accepts = 9;
+    relay_step(r);
+    assert_int_equal(r->out->count, 9);
+    sql_run(b->w.t.app, "DELETE FROM outbox WHERE seq = 11");
+    r->out->send_err = POSTBAG_OK;
+    relay_run_ms(r, 100);
+    assert_int_equal(fake_count(r->out, "t/11"), 0);
+    assert_int_equal(fake_count(r->out, "t/12"), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BENCH(test_read_ahead_sends_rows_of_mixed_sizes_intact),
+        BENCH(test_read_ahead_blames_only_the_oversized_row),
+        BENCH(test_read_ahead_keeps_no_copy_beyond_its_step),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
