@@ -8,8 +8,11 @@
 
 enum { LARGE_BYTES = 500000 };
 
+static int is_over_quota;
+
 static int set_up(void **state)
 {
+    is_over_quota = 0;
     disk = (struct limited_disk){0};
     return bench_set_up(state);
 }
@@ -181,8 +184,6 @@ static const char *stall(struct bench *b)
 {
     return postbag__storage_stall_reason(&b->r.e.storage, b->w.sim.mono_us);
 }
-
-static int is_over_quota;
 
 /* A mock quota: the free space looks vast, and a write ends in mid-frame. */
 static int write_within_quota(
