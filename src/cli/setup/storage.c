@@ -82,6 +82,16 @@ static int is_lasting(const char *path)
            !room.is_in_ram;
 }
 
+/* An empty mount point would hide the database once its partition comes. */
+static int has_data_partition(void)
+{
+    struct stat root;
+    struct stat data;
+
+    return stat("/", &root) == 0 && stat("/data", &data) == 0 &&
+           root.st_dev != data.st_dev;
+}
+
 void storage_choose_lasting(char db[PATH_MAX])
 {
     static const char in_data[] = "/data/postbag/gateway.db";
@@ -89,7 +99,7 @@ void storage_choose_lasting(char db[PATH_MAX])
 
     if (access(db, F_OK) == 0 || is_lasting(db))
         return;
-    if (access("/data", F_OK) == 0 && is_lasting(in_data))
+    if (has_data_partition() && is_lasting(in_data))
         memcpy(db, in_data, sizeof(in_data));
     else if (is_lasting(in_srv))
         memcpy(db, in_srv, sizeof(in_srv));
