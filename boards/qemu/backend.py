@@ -80,12 +80,14 @@ class Backend:
         wait_for(f"a subscription to {topic}", lambda:
                  f" {topic}\n" in (self.folder / "broker.log").read_text())
 
-    def send_command(self, topic: str, name: str, payload: str) -> None:
-        """The reply comes on TOPIC/res, with `name` as correlation data."""
+    def send_command(self, topic: str, name: str, payload: str,
+                     reply_topic: str = "") -> None:
+        """The reply has `name` as correlation data, and comes on TOPIC/res
+        by default."""
         subprocess.run(
             ["mosquitto_pub", *self.client, "-t", topic, "-m", payload,
              "-D", "publish", "user-property", "id", name,
-             "-D", "publish", "response-topic", f"{topic}/res",
+             "-D", "publish", "response-topic", reply_topic or f"{topic}/res",
              "-D", "publish", "correlation-data", name], check=True)
 
     def received(self, prefix: str) -> list[dict[str, Any]]:

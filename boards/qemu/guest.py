@@ -16,6 +16,7 @@ MACHINES = {
     "armhf": ("qemu-system-arm -M virt,highmem=off -cpu cortex-a15",
               "ttyAMA0"),
     "amd64": ("qemu-system-x86_64 -M pc", "ttyS0"),
+    "mipsel": ("qemu-system-mipsel -M malta -cpu 24Kf", "ttyS0"),
 }
 
 
@@ -77,7 +78,9 @@ class Guest:
             *drive(image / "root.img", ",readonly=on"), *drive(disk),
             "-netdev", f"user,id=net,restrict=on,ipv6=off{forwards}",
             "-device", "virtio-net-pci,netdev=net,romfile=",
-            "-device", "virtio-rng-pci", "-device", "virtio-serial-pci",
+            # On Malta, only these two slots and four more have an interrupt.
+            "-device", "virtio-rng-pci,addr=0b.0",
+            "-device", "virtio-serial-pci,addr=0c.0",
             "-chardev", f"socket,id=shell,fd={shell.fileno()}",
             "-device", "virtserialport,chardev=shell",
             "-chardev", f"socket,id=monitor,fd={monitor.fileno()}",
