@@ -125,6 +125,7 @@ class Trail:
     options: list = field(default_factory=list)  # (since, options)
     rewinds: list = field(default_factory=list)  # times of restore or clone
     started_at: float = 0  # the relay's last start or reload
+    connected_at: float = 0  # the relay's last CONNECT
     answered_at: float = 0  # the consumer's last answer
     kills: int = 0
 

@@ -500,14 +500,20 @@ def limit_drops(view):
 
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
-    """verdict: of a check that warns of messages put before that time."""
+    """verdict: of a check that warns of waits that began before that time.
+    A wait for a receipt begins with the question, which follows the PUBACK
+    and needs a connection."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")
     for m in view.known:
         is_lost = (view.state.confirmed and view.had(m, "lost")
                    and not (m.ttl_ms or m.coalesce or view.has_arrived(m)))
-        if (m.put_by < before and (m.lane or not bulk_waits)
+        acked = [send.at for send in view.trail.sent(m)
+                 if send.acked and not send.replay]
+        since = (max(*acked, view.trail.connected_at) + options.RECEIPT_S
+                 if acked else m.put_by)
+        if (since < before and (m.lane or not bulk_waits)
                 and (m.seq in view.state.pending
                      or is_lost and view.state.is_unfinished(m))):
             yield view.describe(m)

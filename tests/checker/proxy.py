@@ -105,7 +105,7 @@ class Proxy(faultproxy.Proxy):
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's; None during a reload
         self.sends = []
-        self.answered_at = 0
+        self.connected_at = self.answered_at = 0
         self.is_subscribed = False  # to commands
         self.filters = set()  # (client id, filter) that the broker has granted
         self.closed_at = []  # when each connection ended
@@ -151,6 +151,7 @@ class Proxy(faultproxy.Proxy):
     def to_broker(self, link, first, body, whole):
         """Returns the bytes for the broker."""
         if first >> 4 == CONNECT:
+            self.connected_at = time.time()
             link.version = body[6]
             link.is_for_commands = b"-commands" in body
             link.client_id = link.after_properties(body, 10).text()

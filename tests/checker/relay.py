@@ -163,3 +163,4 @@ class Relay:
             if message:
                 self.trail.sends.setdefault(message, []).append(send)
         self.trail.answered_at = self.proxy.answered_at
+        self.trail.connected_at = self.proxy.connected_at

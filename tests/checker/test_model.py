@@ -190,6 +190,15 @@ class Controls(unittest.TestCase):
         self.state.paused = True
         self.assertFalse(model.held_up(self.view()))
 
+    def test_a_lost_message_is_overdue_from_the_question(self):
+        self.now = 100
+        send = self.send(self.put(), "lost")
+        self.state.confirmed = dict.fromkeys(LANES, 0)
+        self.assertFalse(model.overdue(self.view(), "OK", send.at))
+        self.assertTrue(model.overdue(self.view(), "OK", send.at + 2))
+        self.trail.connected_at = send.at + 2
+        self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
+
     def test_check_reports_a_lapse_and_nothing_else(self):
         report = {"findings": [
             {"state": "WARNING", "check": "receipts_expired", "text": ""}]}
