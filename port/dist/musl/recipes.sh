@@ -113,7 +113,7 @@ build_zlib() {
 
 # With the extensions that an application's tables and triggers commonly use.
 build_sqlite() {
-    [ -e sqlite3.c ] || { ./configure --disable-tcl && make sqlite3.c; }
+    [ -e sqlite3.c ] || { ./configure --disable-tcl && make sqlite3.c TOP=.; }
     "$cc" -c -Os sqlite3.c -DSQLITE_OMIT_LOAD_EXTENSION -DUSE_PREAD \
         -DHAVE_{USLEEP,FDATASYNC,POSIX_FALLOCATE,LOCALTIME_R,GMTIME_R} \
         -DSQLITE_ENABLE_{JSON1,FTS4,FTS5,RTREE,MATH_FUNCTIONS,DBSTAT_VTAB}

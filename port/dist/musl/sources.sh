@@ -49,6 +49,7 @@ unpack() {
     if [ -v "folder_of[$1]" ]; then
         cp -a "${folder_of[$1]}" "$2"
         chmod -R u+w "$2"
+        find "$2" -name '*.[ao]' -delete # of a build for another system
         echo "The builder's own sources: ${folder_of[$1]##*/}"
     else
         # apt has checked the files.
