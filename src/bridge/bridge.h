@@ -8,6 +8,9 @@
  *
  * Site and uplink each use their link through an endpoint.  A bridge outlives a
  * restart of the engine.  One thread calls these functions.
+ *
+ * No Local works per connection, so the way in shares the engine's connection.
+ * Each section has a link of its own.
  */
 #ifndef POSTBAG_SRC_BRIDGE_BRIDGE_H
 #define POSTBAG_SRC_BRIDGE_BRIDGE_H

@@ -8,6 +8,9 @@
  *
  * After a QoS 1 message that cannot be stored, no later one is acknowledged.
  * The broker keeps them all and sends them again on the next connection.
+ *
+ * After a group, the intake waits a moment for more messages, and longer after
+ * a large group, because each commit rewrites whole pages.
  */
 #ifndef POSTBAG_SRC_BRIDGE_INTAKE_H
 #define POSTBAG_SRC_BRIDGE_INTAKE_H

@@ -8,6 +8,8 @@
  * PRAGMA data_version is read again and again, first after 0.2 ms, then at
  * doubling distances, until it moves or a second has passed.  The search also
  * ends when the WAL has no frame after the last visible commit.
+ *
+ * Watching the folder instead would wake the relay for every other file.
  */
 #ifndef POSTBAG_SRC_WATCH_H
 #define POSTBAG_SRC_WATCH_H

@@ -6,6 +6,10 @@
  *
  * lock_ms is the longest wait for another process during the turn; 0 leaves
  * the connection's own.  After an error, such as EBUSY, nothing is held.
+ *
+ * If the engine finds the database locked, it tries again with backoff.  If
+ * others have committed meanwhile, it polls the lock briefly to meet the gap
+ * between two commits.  Reserving more rows instead would mean more duplicates.
  */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H

@@ -11,6 +11,13 @@
  * An error in one part of a step does not keep the others from running.  No
  * transaction is open while a transport is called: its callbacks write to the
  * same database while they hold the transport's lock.
+ *
+ * Above 1000 puts per second the engine pauses between steps, which saves CPU
+ * time per message.
+ *
+ * A program links whole files.  So the engine calls the inbox only through
+ * struct inbound_ops, and the writer calls nothing in the engine; the test
+ * package_linked checks both.
  */
 #ifndef POSTBAG_SRC_ENGINE_H
 #define POSTBAG_SRC_ENGINE_H

@@ -11,6 +11,9 @@
  * retained.h covers MQTT retained messages, which can return after that.
  *
  * Every call is part of the caller's write transaction.
+ *
+ * A repeat raises the column `seen`.  An empty transaction would not sync, so
+ * the PUBACK could leave before the first copy was on disk.
  */
 #ifndef POSTBAG_SRC_DUPLICATES_H
 #define POSTBAG_SRC_DUPLICATES_H

@@ -2,6 +2,20 @@
 /*
  * Runs the handler of one command in one write transaction.  Each worker has a
  * struct handling, with a database connection of its own, used by one thread.
+ *
+ * The command is chosen under the write lock, so two workers never run the same
+ * one.  A storage error can end the transaction inside SQLite, after which each
+ * statement would commit alone; a commit hook turns those into rollbacks.
+ *
+ * A handler that crashes cannot record that, so the attempt is counted first,
+ * in a FULL commit.  To save syncs, this happens only for retries and until the
+ * consumer's handler has returned once.  A storage error undoes the count.
+ *
+ * A slow part runs on a copy of the command, since an open statement would pin
+ * the WAL.  Afterwards the worker checks that the command is still due, but not
+ * whether it has expired, since the work is done.  There is no "running" mark,
+ * which a crash would leave behind.  A slow part with an outside effect is
+ * always counted first, and its result stays in memory until it commits.
  */
 #ifndef POSTBAG_SRC_HANDLING_H
 #define POSTBAG_SRC_HANDLING_H

@@ -3,6 +3,9 @@
  * How much of the inbox is open (due, deferred or claimed), and how
  * much may be: table inbox_sum, whose counters the triggers of
  * schema/ddl.c keep.  Kept replies (reply_store.h) count as open.
+ *
+ * Done commands have a limit of their own, or remembered ids would fill the
+ * inbox.
  */
 #ifndef POSTBAG_SRC_INBOX_LIMIT_H
 #define POSTBAG_SRC_INBOX_LIMIT_H

@@ -8,6 +8,10 @@
  * commits back to back would otherwise starve it, and then waits for SQLite's
  * lock.  Both waits together last at most accept_ms, because the transport may
  * hold a lock of its own.
+ *
+ * A command that can never be handled is stored as dead and acknowledged, or
+ * the broker would deliver it for ever.  For the same reason a repeat is
+ * acknowledged even if its reply cannot be queued.
  */
 #ifndef POSTBAG_SRC_RECEIVER_H
 #define POSTBAG_SRC_RECEIVER_H

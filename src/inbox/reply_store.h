@@ -9,6 +9,9 @@
  *   on first use, here or by boards/host/examples/replies.sql.
  *
  * Calls that write are part of the caller's transaction.
+ *
+ * Kept replies have a table of their own because an older release would purge
+ * them with their done command.
  */
 #ifndef POSTBAG_SRC_REPLY_STORE_H
 #define POSTBAG_SRC_REPLY_STORE_H

@@ -6,6 +6,10 @@
  * <db>-witness and with the machine and file ids recorded in it.  On a mismatch
  * it gets a new stream id, so that no value of the `sequence` attribute names
  * two messages.  Nothing else changes.  Engine thread.
+ *
+ * The inode alone would not do, since some file systems renumber inodes at each
+ * mount.  The witness is written after a WAL sync, so it is never ahead of the
+ * database.
  */
 #ifndef POSTBAG_SRC_WITNESS_H
 #define POSTBAG_SRC_WITNESS_H

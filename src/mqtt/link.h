@@ -9,6 +9,21 @@
  * Events and hints come from any thread and only set flags.  Each attempt has a
  * generation number, so events of an earlier one are ignored.  Everything else
  * runs on the engine thread.  A link failure never counts against a message.
+ *
+ * Delays use full jitter, since plain doubling would keep a fleet in step after
+ * a power cut.  The backoff resets after a stable connection.  That needs a
+ * PUBACK only if something was sent, or a quiet device would back off further
+ * with each outage.
+ *
+ * - A redirect is followed at once, but only once in a row.
+ * - A stable connection that breaks is retried at the same server, because the
+ *   fault is probably local. "Session taken over" neither resets the backoff
+ *   nor changes the server.
+ * - A network hint or a clock change ends a wait, but not the first one after
+ *   the start: a fleet gets power, network and time together.
+ * - A hint that the network is gone lasts for reconnect_cap_ms at most, since
+ *   the opposite hint may be lost.
+ * - A planned reconnect waits for open PUBACKs, and counts as no failure.
  */
 #ifndef POSTBAG_SRC_LINK_H
 #define POSTBAG_SRC_LINK_H

@@ -2,6 +2,8 @@
 /*
  * What the broker's reason codes mean, and what they are called: a
  * PUBACK's for the message, a CONNACK's or DISCONNECT's for the link.
+ *
+ * An unknown PUBACK code is retryable, because brokers send unlisted ones.
  */
 #ifndef POSTBAG_SRC_VERDICT_H
 #define POSTBAG_SRC_VERDICT_H

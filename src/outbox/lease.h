@@ -14,6 +14,10 @@
  *
  * To spare the flash, the owner renews its deadline only while messages wait
  * and a standby exists.  Engine thread.
+ *
+ * The lock is taken before the epoch is raised, or two starting relays could
+ * both send.  Fencing cannot recall a PUBLISH, so a paused owner can send
+ * duplicates.
  */
 #ifndef POSTBAG_SRC_LEASE_H
 #define POSTBAG_SRC_LEASE_H

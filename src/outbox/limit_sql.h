@@ -6,6 +6,10 @@
  * The backlog is what was put, less what the slowest destination has settled.
  * Both are known without a scan.  A refused put undoes only its own statement,
  * not the application's transaction.
+ *
+ * The limits are literals, since a lookup would cost more than the check.
+ * Under drop_oldest a put frees only what it needs, so one transaction never
+ * pays for a lowered limit.
  */
 #ifndef POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
 #define POSTBAG_SRC_OUTBOX_LIMIT_SQL_H

@@ -8,6 +8,10 @@
  * stored options (receipt_options.h) select those that need a receipt.
  *
  * Functions that write run in the caller's fenced transaction.
+ *
+ * An unconfirmed row is also copied there once most rows behind it are settled,
+ * so that the purge goes on.  It is marked before the purge can take a row that
+ * coalesces it.
  */
 #ifndef POSTBAG_SRC_RECEIPT_STORE_H
 #define POSTBAG_SRC_RECEIPT_STORE_H

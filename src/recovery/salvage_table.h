@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Copies the readable rows of one table of a damaged database into another
- * database.  An unreadable page loses only its own rows.  Runs on the caller's
- * thread, with two connections. */
+/*
+ * Copies the readable rows of one table of a damaged database into another
+ * database. An unreadable page loses only its own rows. Runs on the caller's
+ * thread, with two connections.
+ *
+ * It walks the table from both ends and bisects the ranges in between, so it
+ * can miss sparse keys next to a bad page.  SQLite's .recover fails on Debian
+ * 12, and .dump stops at the first bad page.
+ */
 #ifndef POSTBAG_SRC_SALVAGE_TABLE_H
 #define POSTBAG_SRC_SALVAGE_TABLE_H
 

@@ -3,6 +3,17 @@
  * These texts are stored in users' databases, and `postbag verify` compares
  * them byte for byte, so they never change, not even by a space.  The triggers
  * for limits and profiles are in outbox/.  docs/schema.sql shows all of them.
+ *
+ * A put pays for nothing that it does not use: indexes are partial, and byte
+ * totals are written every 256 rows.  These would not do:
+ *
+ * - CHECK constraints: INSERT OR IGNORE would skip the message and commit the
+ *   application's state.
+ * - json_valid in a trigger: SQLite 3.40 forbids it under trusted_schema=OFF.
+ * - NOT IN (...) in a trigger: it builds a table on each call.
+ * - No index inbox_order: finding the next command would take quadratic time
+ *   while many wait for a retry.  An index on retry times would cost a page per
+ *   retry.
  */
 #include "schema/ddl.h"
 

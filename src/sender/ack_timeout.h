@@ -4,6 +4,9 @@
  * PUBACK, a first send, or bytes that the peer's kernel took, since a large
  * message on a slow link is no fault.  Bytes are compared at half time and at
  * the end, so a silent broker is still noticed at the end.  Pure.
+ *
+ * Brokers acknowledge in order, so a message that was overtaken one timeout ago
+ * was skipped.  The relay then reconnects.
  */
 #ifndef POSTBAG_SRC_ACK_TIMEOUT_H
 #define POSTBAG_SRC_ACK_TIMEOUT_H

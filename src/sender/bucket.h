@@ -3,6 +3,9 @@
  * A token bucket: what is taken in any second is at most the rate
  * and an eighth of it (at least one), which is the burst after a pause.  Whole
  * millionths of a token are counted: rounding wins and loses nothing.  Pure.
+ *
+ * It starts empty, so a restart causes no burst.  It may go into debt, so a
+ * message larger than the bucket still leaves.
  */
 #ifndef POSTBAG_SRC_BUCKET_H
 #define POSTBAG_SRC_BUCKET_H

@@ -12,6 +12,10 @@
  * The reservation (sent_hi) is committed before any row above it is sent,
  * dropped or passed.  Triggers drop and count rows only above it, so no row is
  * settled twice.
+ *
+ * The reservation is lowered while the link is down, so that triggers can drop
+ * more.  With receipts it is synced before bulk is sent, so that a power cut
+ * exposes no unconfirmed row to drop_oldest.
  */
 #ifndef POSTBAG_SRC_SENDER_CURSOR_H
 #define POSTBAG_SRC_SENDER_CURSOR_H

@@ -6,6 +6,9 @@
  * from the oldest unsettled row, alternating with its held rows that are due.
  * It remembers the keys that it has met: a row whose key was met has an older
  * row unsettled, and waits.  Resends for receipts go first.
+ *
+ * If the lane whose turn it is finds no room, the pass ends.  Otherwise small
+ * messages would take every freed byte and starve a large one.
  */
 #ifndef POSTBAG_SRC_SENDER_DISPATCH_H
 #define POSTBAG_SRC_SENDER_DISPATCH_H

@@ -2,6 +2,10 @@
 /*
  * Flow control of the connection: how much may be in flight, when the next
  * message may leave, and when to stop waiting for the broker.  No SQL.
+ *
+ * At high rates the transport's mutex becomes the limit.  The transport is then
+ * corked: it passes packets on from its next PUBACK callback, where it already
+ * holds that mutex.
  */
 #ifndef POSTBAG_SRC_SENDER_FLOW_H
 #define POSTBAG_SRC_SENDER_FLOW_H

@@ -6,6 +6,10 @@
  *
  * Commits that deliver, drop or dead-letter a row are FULL, because they let
  * the next row of its key go.  Each commit is followed by a refresh.
+ *
+ * A trigger picks the oldest held row of a key, because after a crash rows can
+ * be held out of order.  A replay is a held row too, and follows the same
+ * rules.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_QUEUE_H
 #define POSTBAG_SRC_SENDER_HELD_QUEUE_H

@@ -12,6 +12,7 @@
  * calls only through the header of the folder's name:
  *
  *   envelope/   encodes a row as an MQTT message
+ *   retry/      handles what the broker does not accept
  *   expiry/     drops messages whose TTL is over
  *   batch/      sends several rows in one message
  *   receipts/   keeps a message until the consumer confirms it

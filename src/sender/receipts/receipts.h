@@ -15,6 +15,11 @@
  *   unconfirmed.c  the list of unconfirmed rows and their states (pure)
  *   options.c      checks the options, and inherits those of the last relay
  *   setup.c        switches receipts on and off in the database
+ *
+ * Lost rows are resent straight from the log, since a held copy would cost far
+ * more flash.  Saving `confirmed` costs a page, so it waits for a window of
+ * rows or a pause.  A row is not lost while older missing rows still turn up,
+ * because a worker is then catching up.
  */
 #ifndef POSTBAG_SRC_SENDER_RECEIPTS_H
 #define POSTBAG_SRC_SENDER_RECEIPTS_H
