@@ -101,7 +101,8 @@ class Case(CliTest):
     def simulate(self, text, back_end, *numbers):
         text = re.sub(r"(?m)= (/etc/postbag|/data|/usr/lib/gateway)/",
                       f"= {self.folder}/", text)
-        text = text.replace("= machine-id", "= env:DEVICE")
+        text = re.sub("= (machine-id|file:/etc/postbag/name)", "= env:DEVICE",
+                      text)
         with tempfile.TemporaryDirectory(dir=self.folder) as own:
             db = re.search(r"(?m)^db = (.*)", text)[1]
             if db.startswith(self.folder) and os.path.exists(db):
