@@ -288,21 +288,24 @@ class FakeBroker(Process):
         self.folder, self.settings = folder, settings
         self.log_path = os.path.join(folder, "fake.log")
         self.port = free_port()
-        self._start(1)
+        self._start()
 
-    def _start(self, starts):
+    def _start(self):
+        # Each start adds a line, also that of another mock in this folder.
+        out = os.path.join(self.folder, "fake.out")
+        earlier = self._read(out).count("\n") if os.path.exists(out) else 0
         super().__init__(
             self.folder, "fake",
             [sys.executable, os.path.join(HERE, "fakebroker.py"),
              self.log_path, f"port={self.port}", *self.settings],
             stdin=subprocess.PIPE, text=True)
-        self.wait_out("\n", starts)
+        self.wait_out("\n", earlier + 1)
 
     def restart(self):
         """The same port and settings; sessions are forgotten."""
         FakeBroker.clean_up(self)
         self.popen.wait()
-        self._start(self.out().count("\n") + 1)
+        self._start()
 
     def log(self):
         return self._read(self.log_path)
