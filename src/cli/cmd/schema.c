@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/cmd.h"
+#include "common/fstab.h"
 #include "postbag/admin.h"
 #include "postbag/stats.h"
 
@@ -47,12 +48,18 @@ int cli_init(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 1);
     struct postbag_fault why = {0};
+    char point[PATH_MAX];
 
     if (args->sql)
         return print_sql(args);
     if (args->dest != NULL && args->profile == NULL)
         return cli_complain(CLI_USAGE, "--dest needs --profile; to add a "
                                        "destination, use postbag dest add");
+    /* no error, since an image may be built before its partitions exist */
+    if (fstab_is_unmounted(config.db_path, point))
+        (void)cli_complain(CLI_OK,
+            "warning: %s is not mounted, and its mount will hide this database",
+            point);
     if (postbag_admin_init(&config, (uint32_t)args->max_payload, &why) !=
         POSTBAG_OK)
         return cli_fail(config.db_path, &why);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "common/fstab.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
 
@@ -35,6 +36,7 @@ struct postbag_admin_config cli_config(
 
 int cli_find(const struct args *args)
 {
+    char point[PATH_MAX];
     struct stat s;
 
     if (stat(args->words[0], &s) == 0)
@@ -43,6 +45,10 @@ int cli_find(const struct args *args)
                                         args->words[0]);
     if (errno != ENOENT)
         return cli_errno(CLI_ERROR, args->words[0]);
+    if (fstab_is_unmounted(args->words[0], point))
+        return cli_complain(CLI_NOT_FOUND,
+            "%s: No such file or directory; %s is not mounted", args->words[0],
+            point);
     return cli_complain(CLI_NOT_FOUND,
         "%s: No such file or directory; postbag init creates a database",
         args->words[0]);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/error.h"
+#include "common/fstab.h"
 #include "config/transports.h"
 #include "doctor/probe.h"
 #include "ini/check.h"
@@ -91,6 +92,7 @@ static int make_database(const struct setup *s)
 
 static int check_places(const struct plan *p, const struct args *args)
 {
+    char point[PATH_MAX];
     struct stat info;
 
     if (lstat(p->config, &info) == 0)
@@ -103,6 +105,11 @@ static int check_places(const struct plan *p, const struct args *args)
             "a relay is running on %s, and the test could disconnect it; stop "
             "it, or add --offline",
             p->db);
+    if (!p->is_fleet && fstab_is_unmounted(p->db, point))
+        return cli_complain(CLI_ERROR,
+            "%s is not mounted, and its mount would hide the database; mount "
+            "it, or choose another folder with --db",
+            point);
     int code = storage_check(p->config, "--config");
     return code == CLI_OK && !p->is_fleet ? storage_check(p->db, "--db") : code;
 }

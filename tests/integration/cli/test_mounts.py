@@ -20,6 +20,36 @@ def with_mounts(script, *command):
         check=False)
 
 
+@unittest.skipUnless(CAN_MOUNT and os.path.exists("/etc/fstab"),
+                     "needs a mount namespace and /etc/fstab")
+class UnmountedPartition(RelayCase):
+    def setUp(self):
+        super().setUp()
+        self.point = self.path("my data")
+        os.mkdir(self.point)
+        self.new = f"{self.point}/gw.db"
+        escaped = self.point.replace(" ", "\\040")
+        fstab = self.write("fstab", f"none {escaped}/ tmpfs nofail 0 0\n")
+        self.listed = f"mount --bind {fstab} /etc/fstab"
+
+    def test_commands_name_it(self):
+        setup = ["setup", "tcp://127.0.0.1:1", "--offline", "--name", "gw1",
+                 "--config", self.path("new.ini"), "--db", self.new]
+        for code, *words in ((3, "put", self.new, "t", "-m", "x"),
+                             (1, *setup), (0, "init", self.new)):
+            with self.subTest(words[0]):
+                self.assertEqual(os.listdir(self.point), [])
+                said = with_mounts(self.listed, POSTBAG, *words)
+                self.assertEqual(said.returncode, code, said.stderr)
+                self.assertIn(f"{self.point} is not mounted", said.stderr)
+                self.assertNotIn("init creates", said.stderr)
+
+    def test_a_mounted_one_gets_no_warning(self):
+        said = with_mounts(f"{self.listed}; mount '{self.point}'", POSTBAG,
+                           "init", self.new)
+        self.assertEqual((said.returncode, said.stderr), (0, ""))
+
+
 @unittest.skipUnless(CAN_MOUNT, "needs a mount namespace")
 class MountedFile(RelayCase):
     def setUp(self):

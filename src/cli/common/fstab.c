@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+/* See fstab.h. */
+#include "common/fstab.h"
+
+#include <mntent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The longest mount point above the path in this table, or "". */
+static void find_point(const char *table, const char *path, char out[PATH_MAX])
+{
+    FILE *file = setmntent(table, "re");
+    struct mntent m;
+    char line[PATH_MAX];
+
+    out[0] = '\0';
+    if (file == NULL)
+        return;
+    while (!feof(file) && !ferror(file)) {
+        if (getmntent_r(file, &m, line, sizeof(line)) == NULL)
+            continue; /* musl also says so of a line that is too long */
+        size_t len = strlen(m.mnt_dir);
+
+        while (len > 0 && m.mnt_dir[len - 1] == '/')
+            len--;
+        if (len > strlen(out) && strncmp(path, m.mnt_dir, len) == 0 &&
+            path[len] == '/')
+            (void)snprintf(out, PATH_MAX, "%.*s", (int)len, m.mnt_dir);
+    }
+    (void)endmntent(file);
+}
+
+int fstab_is_unmounted(const char *path, char point[PATH_MAX])
+{
+    char real[PATH_MAX + 1];
+    char mounted[PATH_MAX];
+
+    find_point("/etc/fstab", path, point);
+    if (point[0] == '\0')
+        return 0;
+    if (realpath(point, real) == NULL)
+        return 1;
+    size_t len = strlen(real);
+    memcpy(real + len, "/", 2);
+    find_point("/proc/self/mounts", real, mounted);
+    return strlen(mounted) != len;
+}

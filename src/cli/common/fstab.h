@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: MIT */
+/* A partition that is mounted late hides whatever was created in its folder. */
+#ifndef POSTBAG_CLI_FSTAB_H
+#define POSTBAG_CLI_FSTAB_H
+
+#include <limits.h>
+
+/* Is this absolute path on a partition that /etc/fstab lists, but that is not
+ * mounted?  Then `point` is its mount point. */
+int fstab_is_unmounted(const char *path, char point[PATH_MAX]);
+
+#endif
