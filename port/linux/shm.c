@@ -8,8 +8,8 @@
 #include <limits.h>
 #include <linux/fs.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -18,17 +18,18 @@
 #define BTRFS 0x9123683Eu
 #define OVERLAY 0x794C7630u
 
-/* SQLite's first connection discards the content anyway. */
+/* SQLite's first connection discards the content anyway.  musl's ioctl takes an
+ * int, which these requests overflow. */
 static void set_no_cow(int fd)
 {
     int flags = 0;
 
-    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0 ||
-        ftruncate(fd, 0) != 0)
+    if (syscall(SYS_ioctl, fd, FS_IOC_GETFLAGS, &flags) != 0 ||
+        (flags & FS_NOCOW_FL) != 0 || ftruncate(fd, 0) != 0)
         return;
     /* btrfs cannot compress such a file */
     flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
-    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+    (void)syscall(SYS_ioctl, fd, FS_IOC_SETFLAGS, &flags);
 }
 
 void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused)
