@@ -8,7 +8,7 @@ A part runs from one of these lines to the next <!-- end -->:
 
     <!-- include PATH -->          a source file, as a code block
     <!-- options NAME GLOB ... --> a table of these options
-    <!-- commands -->              the help texts of all commands
+    <!-- commands -->              all commands and their flags
 """
 import collections
 import fnmatch
@@ -25,7 +25,12 @@ from option_rows import output  # noqa: E402
 PART = re.compile(
     r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
-SHARED_FROM = 4  # a flag that so many commands have is described once
+SHARED_FROM = 3  # a flag that so many commands have is described once
+# The page has only the first line of a description, except for commands
+# that can lose data, or have their own exit codes or signals.
+DESCRIBED_IN_FULL = {"check", "relay", "dead-discard", "dest-remove",
+                     "inbox-next", "inbox-discard", "purge", "archive",
+                     "vacuum"}
 
 
 def table(*rows):
@@ -55,6 +60,8 @@ def read_help(postbag, command):
         r"(.*?)\n\n(.*?)\n\n( +-.*)",
         output(postbag, *command.split("-"), "--help"), re.DOTALL).groups()
     usage = re.match(r"Usage: (.*?)( \[options\])?$", head, re.MULTILINE)[1]
+    if command not in DESCRIBED_IN_FULL:
+        description = description.splitlines()[0]
     flags = re.sub(r"\n {9,}", " ", flags)  # join wrapped lines
     return (usage, " ".join(description.split()),
             [flag for flag in re.findall(
@@ -66,9 +73,11 @@ def takers(helps, flag):
     """The commands with this flag, or those without it if they are fewer."""
     have, lack = [], []
     for usage, _, flags in helps:
-        if flags:
-            name = re.match(r"postbag ([a-z ]*[a-z])", usage)[1]
-            (have if flag in dict(flags) else lack).append(f"`{name}`")
+        name = re.match(r"postbag ([a-z ]*[a-z])", usage)[1]
+        if flag in flags:
+            have.append(f"`{name}`")
+        elif flags and flag[0] not in dict(flags):
+            lack.append(f"`{name}`")
     if len(have) <= len(lack):
         return ", ".join(have)
     return "all except " + ", ".join(lack) if lack else "all"
@@ -78,22 +87,19 @@ def commands(postbag):
     helps = [read_help(postbag, command) for command in re.findall(
         r"^postbag-(.*)\.1$", output(postbag, "manual"), re.MULTILINE)]
     uses = collections.Counter(flag for *_, flags in helps for flag in flags)
-    shared = {}
-    for (name, meaning), count in uses.most_common():
-        if count >= SHARED_FROM:
-            shared.setdefault(name, meaning)
-    text = ("\n## Shared flags\n\nA command lists one of these again only if"
-            " its meaning differs. Commands that only print\nhelp or the"
-            " version take none.\n\n")
+    shared = sorted((flag for flag in uses if uses[flag] >= SHARED_FROM),
+                    key=lambda flag: flag[0].partition("--")[2])
+    text = ("\n## Shared flags\n\nA command's own list takes precedence."
+            " `completion`, `manual` and `version` take no flags.\n\n")
     text += table(("Flag", "Meaning", "Commands"),
-                  *((f"`{name}`", meaning, takers(helps, name))
-                    for name, meaning in shared.items()))
+                  *((f"`{name}`", meaning, takers(helps, (name, meaning)))
+                    for name, meaning in shared))
     text += "\n## Commands\n"
     for usage, description, flags in helps:
         description = description.replace("*", r"\*")
         text += f"\n### `{usage}`\n\n{description}\n"
         lines = [f"- `{name}`: {meaning}\n" for name, meaning in flags
-                 if shared.get(name) != meaning]
+                 if (name, meaning) not in shared]
         if lines:
             text += "\n" + "".join(lines)
     return text + "\n"

@@ -36,6 +36,8 @@ ROW = re.compile(r"\| `(\w+)` \| `?(.*?)`? \| (`?)(\d+)\.\.(\d+)`? (.*?) \| "
                  r"(.*) \|")
 STORED_CLAUSE = re.compile(r"; (stored in|unset( or 0)?: keep) the .*")
 DEFAULT_CLAUSE = re.compile(r"; (?:unset|0): ([^;]*)")
+OVERRIDE = re.compile(r"^overrides option \w+")
+BARE_CHOICES = re.compile(r": (\w+, )*\w+ or \w+$")  # as in the values' column
 
 
 def output(*command):
@@ -124,19 +126,19 @@ def spelled(option, value):
 
 def default_and_meaning(option, stored):
     """What the help text says about the default moves to that column."""
-    text = option.help
+    text = BARE_CHOICES.sub("", STORED_CLAUSE.sub("", option.help))
     if is_stored(option):
         value = stored[option.name]
         return (spelled(option, value) if value else "`unlimited`",
-                STORED_CLAUSE.sub("", text) + " ([stored](#stored-options))")
+                text + " ([stored](#stored-options))")
     if is_switch(option):
-        text = re.sub(r"(^|; )0:", r"\1no:", re.sub("^1:", "yes:", text))
+        text = re.sub(r"(^|; )0:", r"\1no:", re.sub("^1: ", "", text))
         return spelled(option, option.default), text
     if option.default in ("", "0"):
         if clause := DEFAULT_CLAUSE.search(text):
             return clause[1], text.replace(clause[0], "")
-        if text.startswith("overrides option"):
-            return "as in `[postbag]`", text
+        if OVERRIDE.match(text):
+            return "inherited", OVERRIDE.sub("overrides `[postbag]`", text)
         if re.search("^required: |; required$", text):
             return "required", re.sub("^required: |; required$", "", text)
     return spelled(option, option.default) if option.default else "", text
@@ -145,7 +147,7 @@ def default_and_meaning(option, stored):
 def allowed_values(postbag, folder, option):
     if option.unit == TEXT:
         if option.high > MAX_CHOICE_BYTES:
-            return f"text, up to {option.high} bytes"
+            return f"text ({option.high})"
         return ", ".join(f"`{word}`"
                          for word in choices(postbag, folder, option.name))
     low, high = spelled(option, option.low), spelled(option, option.high)
