@@ -197,7 +197,8 @@ class Links(ScriptedBroker):
         self.check_delivered(1)
 
     def test_each_server_disconnect_is_named_and_survived(self):
-        self.start()
+        # After 0x87, the topic is probed with the backoff of a refusal.
+        self.start(words=(*QUICK, "retry_base_ms=10", "retry_cap_ms=50"))
         for turn, code in enumerate(DISCONNECTS, 1):
             self.fake.tell(f"set discafter=1:{code}")
             self.own.put(f"{turn}")

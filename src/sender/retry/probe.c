@@ -140,12 +140,15 @@ void postbag__probe_note_hang_up(struct probe *p, const struct slot *slot)
     p->has_hung_up = 1;
 }
 
+/* Each probe costs a connection.  The first follows soon if it disturbs no
+ * backlog, since the broker may have hung up over an expired token. */
 void postbag__probe_link_up(struct probe *p)
 {
     for (int i = 0; p->has_hung_up && i < POSTBAG__LANES; i++) {
         struct probe_round *r = &p->rounds[i];
 
-        r->number = (uint32_t)greater(r->number, HANG_UP_ROUND);
+        if (r->number != 0 || postbag__cursor_has_backlog(p->cursor))
+            r->number = (uint32_t)greater(r->number, HANG_UP_ROUND);
         r->probes = 2 * ROUND_PROBES;
         if (r->due_ms != INT64_MAX)
             schedule(p, r);

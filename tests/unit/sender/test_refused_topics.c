@@ -432,6 +432,28 @@ static void test_broker_that_disconnects_with_the_reason(void **state)
     keep_forbidding(*state);
 }
 
+/* A broker also ends a connection with this reason when a token expires. */
+static void test_single_disconnect_delays_a_message_by_seconds(void **state)
+{
+    struct bench *b = *state;
+
+    broker.manner = DISCONNECTS;
+    relay_open(&b->r);
+    for (int turn = 1; turn <= 10; turn++) {
+        broker.denied = "alarm";
+        put(b, 1, "'alarm', NULL, 3");
+        while (broker.refusals < turn) {
+            b->w.sim.mono_us += 100000;
+            relay_step(&b->r);
+            serve(b->r.out);
+        }
+        broker.denied = NULL;
+        run_seconds(b, 5);
+        assert_int_equal(broker.accepted, turn);
+        run_seconds(b, 3600);
+    }
+}
+
 /* At first, this looks like so many poison messages. */
 static void test_broker_that_hangs_up_without_a_word(void **state)
 {
@@ -504,6 +526,7 @@ int main(int argc, char **argv)
         TEST_IN(test_suspect_of_a_forbidden_topic_does_not_die),
         TEST_IN(test_broker_that_refuses_and_hangs_up),
         TEST_IN(test_broker_that_disconnects_with_the_reason),
+        TEST_IN(test_single_disconnect_delays_a_message_by_seconds),
         TEST_IN(test_broker_that_hangs_up_without_a_word),
         TEST_IN(test_everything_is_forbidden_in_each_manner),
         TEST_IN(test_batches_are_split_and_then_wait),
