@@ -8,7 +8,11 @@
  * Every function receives the table's ctx.  Unless noted, it may be called on
  * any thread and returns POSTBAG_OK or a negative error.  Functions marked
  * OPTIONAL may be NULL.  A file function that fails may set errno, which
- * Postbag adds to the error text.
+ * Postbag adds to the error text.  Keep POSTBAG_ENOSPC and POSTBAG_ENOMEM apart
+ * from POSTBAG_EIO.
+ *
+ * A port keeps no global state, uses no atomics wider than 32 bits, and does
+ * not change the environment, signal handlers, limits or locale.
  */
 #ifndef POSTBAG_PORT_H
 #define POSTBAG_PORT_H
@@ -55,29 +59,34 @@ struct postbag_port {
     size_t struct_size;
     void *ctx;
 
-    /** Time since 1970 UTC.  May jump, so it is never used for deadlines. */
+    /** Time since 1970 UTC.  May jump, so it is never used for deadlines.
+        Stays below POSTBAG_CLOCK_IS_SET_MS while the clock is not set. */
     int64_t (*wall_ms)(void *ctx);
     /** Monotonic time since boot, including suspend (CLOCK_BOOTTIME). */
     int64_t (*mono_us)(void *ctx);
-    /** 16 bytes whose first 8 differ between boots of this machine. */
+    /** 16 bytes whose first 8 change exactly when mono_us restarts. */
     int (*boot_id)(void *ctx, uint8_t out[16]);
     int (*random)(void *ctx, void *buf, size_t len);
     /** A random (version 4) UUID. */
     int (*uuid)(void *ctx, uint8_t out[16]);
 
     /** Create an event for one thread to wait on.  A wake() between two waits
-        is not lost, but several may merge into one. */
+        is not lost, but several may merge into one.  A new event is unset.
+        Here and for a gate, freeing NULL is allowed. */
     int (*wake_new)(void *ctx, struct postbag_wake **out);
     void (*wake_free)(void *ctx, struct postbag_wake *w);
     /** OPTIONAL.  Make any write to path, which need not exist yet, end a wait
         with POSTBAG_FILE_CHANGED.  Replaces an earlier watch.  Must not open
         the file: closing a database descriptor drops SQLite's locks.  On error
-        the caller polls.  Not called while a thread waits on w. */
+        the caller polls.  Not called while a thread waits on w.  Must still
+        work after the file is deleted or renamed.  Lost notifications count
+        as a change. */
     int (*wake_watch)(void *ctx, struct postbag_wake *w, const char *path);
     /** Signal the event.  Must not block. */
     void (*wake)(void *ctx, struct postbag_wake *w);
     /** Sleep until an event or until mono_us reaches until_us.  Returns the
-        reason bits, or 0 on timeout.  One waiting thread per event. */
+        reason bits, or 0 on timeout, never on a signal.  One waiting thread
+        per event. */
     unsigned (*wait)(void *ctx, struct postbag_wake *w, int64_t until_us);
 
     /** Create a first-come, first-served lock, so that a thread that commits
@@ -101,16 +110,19 @@ struct postbag_port {
 
     /** Lock a small Postbag file (never a database) exclusively, also against
         this process.  The lock ends when the process dies.  Returns
-        POSTBAG_EBUSY at once if it is held. */
+        POSTBAG_EBUSY at once if it is held.  Closing another descriptor must
+        not end the lock.  The file is never deleted. */
     int (*lock_file)(void *ctx, const char *path, struct postbag_lock **out);
     void (*unlock_file)(void *ctx, struct postbag_lock *l);
     /** Replace a file's content atomically, creating the last directory of path
-        if it is missing.  Need not be durable. */
+        if it is missing.  Need not be durable.  A failure leaves no temporary
+        file. */
     int (*replace_file)(
         void *ctx, const char *path, const void *buf, size_t len);
     /** Return POSTBAG_ESTORAGE if path, which need not exist, cannot hold a WAL
         database because it is on a network file system.  Return POSTBAG_ESTATE
-        if it is a file that is mounted without its folder. */
+        if it is a file that is mounted without its folder.  Follows
+        symlinks. */
     int (*storage_check)(void *ctx, const char *path);
     /** OPTIONAL with the next two, which together detect a copied database.
         Read the first size bytes at most of a small Postbag file (never a
@@ -126,6 +138,7 @@ struct postbag_port {
     void (*hook)(void *ctx, const char *point);
     /** OPTIONAL.  Allocate disk blocks for len bytes of a shared, page-aligned
         file mapping, without changing its content while others write to it.
+        Must not write to the pages, not even the same bytes.
         POSTBAG_ENOSPC: a write to these pages may raise SIGBUS. */
     int (*reserve_pages)(void *ctx, volatile void *at, size_t len);
     /** OPTIONAL.  Report the space available to an unprivileged process on the
@@ -164,14 +177,17 @@ struct postbag_port {
     void (*guard_free)(void *ctx, struct postbag_guard *g);
     /** OPTIONAL.  Called with 1 before a handler or slow part, and with 0 after
         it, on its thread.  In between, a POSTBAG_WORKER_THREAD should block
-        only the signals that the application blocks. */
+        only the signals that the application blocks.  Does nothing on a
+        thread of the application. */
     void (*in_handler)(void *ctx, int is_inside);
     /** OPTIONAL.  Resize the spare file beside the database at `path`, which
         only occupies disk space.  0 deletes it; a negative size changes
-        nothing.  Returns its size afterwards, also after a failure. */
+        nothing.  Allocates blocks without writing them.  Returns its size
+        afterwards, also after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
     /** OPTIONAL, for systems where asking SQLite for a file's size makes the
-        next write cost more.  Must not open the file. */
+        next write cost more, as stat does since Linux 6.13.  Must not open
+        the file. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
     /** OPTIONAL, with is_copy_on_write.  Create the -shm file of the database at
         path so that it is overwritten in place, if the file system can do that.

@@ -10,6 +10,9 @@
  * the real name into Host it must resolve that name, under its global mutex.
  * It waits up to 10 s for a proxy under that mutex, and drops the status code.
  *
+ * Other connections avoid the tunnel: it drains up to a quarter slower, and
+ * cannot connect with `lo` down or filtered.
+ *
  * The thread never calls Paho and raises no event.  After any failure it ends
  * the stream to Paho, whose callbacks report the loss as usual.  It discards
  * what Paho still writes, so no write of Paho fails (workarounds/write_guard.c).

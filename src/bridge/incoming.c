@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See incoming.h.  docs/database-format.md describes the rows. */
+/* See incoming.h.  The rows are commands of the consumer forward/NAME.  Their
+ * headers are postbag.retain, postbag.text and the user properties as N:name. */
 #include "bridge/incoming.h"
 
 #include <string.h>

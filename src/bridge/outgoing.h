@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Turns a PUBLISH from the local broker into an outbox message that leaves as
- * it came.  docs/wire-format.md describes its headers.  Needs the store's lock. */
+ * it came.  outbox/wire_form.c describes its headers.  Needs the store's lock. */
 #ifndef POSTBAG_SRC_BRIDGE_OUTGOING_H
 #define POSTBAG_SRC_BRIDGE_OUTGOING_H
 

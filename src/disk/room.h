@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Measures the room, and decides whether postbag_put may store a message.
- * disk.h explains how the disk budget's parts work together.
+ * disk.h explains how the disk budget's parts work together.  max_page_count
+ * would not do: it is per connection, ignores the WAL and rolls back the whole
+ * transaction.
  *
  * The room (`bytes`) is at most the file system's free space plus the
  * database's free pages.  A copy-on-write file system needs new space to reuse

@@ -7,6 +7,12 @@
  *
  * If the file really is in RAM, it is also rewritten as a heartbeat, in steps
  * that the engine takes anyway.
+ *
+ * The file (base/live_path.h) is valid only if its `boot` is current and the
+ * relay's lock is held.  It has the values of struct live_facts, and then those
+ * of stats.h.  A histogram is its sum in milliseconds and its buckets, and a
+ * problem is its count and last_s.  Times in ms are boot times, except for
+ * last_puback_ms, which is the wall clock.
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H

@@ -3,6 +3,9 @@
  * Adds the meter's counts of losses to the stored totals: the first at once,
  * further ones in batches.  While a loss is recent its age is saved too, so that
  * the alarm also ends on a device that reboots without a clock.  Engine thread.
+ *
+ * Across a reboot, the wall clock counts if it is set when the engine starts.
+ * Otherwise the uptime counts, of which a power cut can forget up to an hour.
  */
 #ifndef POSTBAG_SRC_LOSSES_H
 #define POSTBAG_SRC_LOSSES_H

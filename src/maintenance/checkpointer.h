@@ -14,6 +14,9 @@
  * The protection begins with the first pin, a few milliseconds after the start.
  * checkpoint_frames defaults to less than SQLite's 1000, so that other
  * connections rarely checkpoint at all.
+ *
+ * RESTART or TRUNCATE with a busy timeout would block writers while it waits
+ * for a reader.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
 #define POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H

@@ -6,7 +6,8 @@
 
 #include "base/topicfilter.h"
 
-/* The first header of a forwarded message (docs/wire-format.md). */
+/* The first header of a forwarded message, with the value "own id" or "no id".
+ * Its user properties follow as N:name. */
 #define FORWARDED "{\"postbag.forwarded\":"
 
 /* What follows `start` in the text; NULL if the text starts otherwise. */

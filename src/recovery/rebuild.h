@@ -9,6 +9,9 @@
  * filled like ours.  The old pages are not freed, since a damaged tree may
  * point to pages of other tables: they stay unused until a VACUUM.
  *
+ * A damaged interior page hides all rows below it, and they count as lost.  No
+ * trigger fires during the copy.
+ *
  * The damaged table is read through a second connection, because SQLite lets
  * no transaction commit that has met a damaged page.
  */

@@ -36,6 +36,10 @@ static const char outbox_tables[] =
 
     POSTBAG__INSERT_META ";"
 
+    /* epoch rises with each takeover and detach.  owner is 16 random bytes of
+       the relay, or NULL after a clean stop; boot and lease_until are its
+       deadline.  Rows below first_seq count as passed, and those up to archived
+       are in an archive.  A NULL profile means "any". */
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"
     " epoch INTEGER NOT NULL DEFAULT 0,"
@@ -47,7 +51,15 @@ static const char outbox_tables[] =
     ") STRICT, WITHOUT ROWID;"
 
     /* one row per lane; the counters are beside the cursor, so that settling a
-       batch dirties one page */
+       batch dirties one page.
+       acked            all rows of the lane up to here are settled
+       sent_hi          no row above this was sent
+       tried, deaths    the row watched after a crash, and its crash count
+       settled_*        all rows that are delivered, held, dropped or passed
+       held_*, dead_*   the totals of outbox_held
+       replayed         copies queued by a replay, and unconfirmed messages that
+                        became held, dead or dropped
+       losses           in lane 0: the exact entries of outbox_lost */
     "CREATE TABLE outbox_cursor("
     " dest TEXT NOT NULL,"
     " lane INTEGER NOT NULL,"
@@ -86,18 +98,21 @@ static const char outbox_tables[] =
 
     "CREATE INDEX outbox_urgent ON outbox(priority, seq) WHERE priority > 0;"
 
+    /* the running total of topic and payload bytes up to seq */
     "CREATE TABLE outbox_sum("
     " seq INTEGER PRIMARY KEY, bytes INTEGER NOT NULL"
     ") STRICT;"
 
     "INSERT INTO outbox_sum VALUES (0, 0);"
 
+    /* with keep_s or keep_rows: when the lane's cursor moved to upto */
     "CREATE TABLE outbox_acks("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, upto INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
     " PRIMARY KEY(dest, lane, upto)"
     ") STRICT, WITHOUT ROWID;"
 
+    /* the delivery of a row that had been held */
     "CREATE TABLE outbox_late("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, attempts INTEGER NOT NULL,"
@@ -218,6 +233,9 @@ static const char check_trigger[] =
 
 /* ---- held messages ---- */
 
+/* outbox/held_state.h explains the states.  attempts counts failures since the
+ * last requeue.  revived is 1 if the row gets no further automatic requeue,
+ * deaths is its crash count, and replay is 1 for an operator's replay. */
 static const char held_table[] =
     "CREATE TABLE outbox_held("
     " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
@@ -372,6 +390,7 @@ _Static_assert(
     POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in POSTBAG__UNSTAMPED");
 
 static const char expiry[] =
+    /* when a relay first saw the rows up to seq (sender/expiry/first_seen.h) */
     "CREATE TABLE outbox_seen("
     " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL, wall_ms INTEGER NOT NULL,"
@@ -427,6 +446,7 @@ static const char inbox_tables[] =
     "CREATE INDEX inbox_discarded ON inbox(consumer, key, key_version)"
     " WHERE state = 'done' AND error = 'discarded';"
 
+    /* the last version accepted for each key, and that command's arrival */
     "CREATE TABLE inbox_key("
     " consumer TEXT NOT NULL, key TEXT NOT NULL,"
     " last_version INTEGER NOT NULL, arrival INTEGER NOT NULL,"

@@ -4,6 +4,10 @@
  * has it only while a destination uses receipts.  Programs that know only
  * schema 1 may go on using it: the triggers protect the rows from them.
  *
+ * In outbox_receipt, no row up to `confirmed` waits for a receipt, and `epoch`
+ * is that of the last relay with receipts.  extra_rows and extra_bytes were
+ * settled since then by a relay without them.
+ *
  *   outbox_receipt_keep   makes a DELETE skip rows between confirmed and acked
  *   outbox_receipt_owe    copies a delivered held row to outbox_owed
  *   outbox_receipt_extra  counts the rows that a relay without receipts settles

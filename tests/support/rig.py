@@ -43,8 +43,8 @@ GATEWAY = os.environ.get("POSTBAG_GATEWAY")
 COMMAND = os.environ.get("POSTBAG_COMMAND")
 MOSQUITTO = os.environ.get("MOSQUITTO", "mosquitto")
 # A message that is in flight at five kills in a row is set aside as what may
-# have killed, with its key behind it, for minutes (docs/architecture.md,
-# "Poison messages").  Options of the lives that are killed, and of the one
+# have killed, with its key behind it, for minutes (see crash_marks.h in
+# src/sender).  Options of the lives that are killed, and of the one
 # that shall deliver it:
 OFTEN_KILLED = ("retry_base_ms=10", "retry_cap_ms=100")
 LAST_LIFE = (*OFTEN_KILLED, "stable_ms=100")
