@@ -418,6 +418,11 @@ class KilledFrom010To030(KilledFrom010):
 
 class KilledFrom020(From020):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom020To020(KilledFrom020):
+    rollback_to = "0.2.0"
 
 
 class KilledFrom020To030(KilledFrom020):
@@ -426,10 +431,11 @@ class KilledFrom020To030(KilledFrom020):
 
 class KilledFrom030(From030):
     is_killed = True
+    rollback_to = released.LAST
 
 
-class KilledFrom030To040(KilledFrom030):
-    rollback_to = "0.4.0"
+class KilledFrom030To030(KilledFrom030):
+    rollback_to = "0.3.0"
 
 
 class KilledFrom040(From040):
@@ -437,8 +443,8 @@ class KilledFrom040(From040):
 
 
 load_tests = released.only_in_proof(
-    From010, From020, From030, KilledFrom010To030, KilledFrom020To030,
-    KilledFrom030To040)
+    From010, From020, From030, KilledFrom010To030, KilledFrom020To020,
+    KilledFrom020To030, KilledFrom030To030)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")
