@@ -24,42 +24,9 @@ NONE = "$"
 
 # One ctest runs the sections of a round together, so that tests that wait
 # share the cores with tests that compute.  Compilers get a round of their own,
-# because they would starve the low-priority relays.
+# because they would starve the low-priority relays.  The round in which a change
+# most often fails comes first.
 ROUNDS = (
-    (Section("kernel", "kernel_",
-             "power cuts and full disks on real file systems, in qemu"),
-     Section("gateway", "gateway_",
-             "a booted armhf gateway: its demo, and the unit under systemd",
-             is_searched=False),
-     Section("packages", "package_",
-             "installing and linking; Debian packages on a clean system",
-             is_searched=False),
-     Section("cpus", "cross_", "other CPUs under qemu"),
-     Section("musl", "musl_",
-             "unit and contract tests on musl; the static command",
-             is_searched=False),
-     Section("mutants", "mutants",
-             "code with one guarantee broken must fail a test",
-             is_searched=False),
-     Section("tidy", "clang_analyzer", "clang-tidy with the static analyzer",
-             is_searched=False),
-     Section("budget", "bench_budget",
-             "the benchmark's counted figures against their budget",
-             is_searched=False),
-     Section("fuzz", "fuzzers", "libFuzzer on each target", share=NONE),
-     Section("paho", "paho_builds",
-             "the transport contract on the builds in POSTBAG_PAHO_BUILDS",
-             share=NONE)),
-    (Section("asan", "", "tests under ASan and UBSan", ASAN,
-             "sim_(episodes|bridge)$|torture_own_memory|test_paho_(cuts|tls)"
-             "|crash_(kill|power_cut_outbox)$|compat_(databases|state)"
-             "|integration_(basics|commands_kill|lanes|refusals)$"
-             "|cli_(commands|check|relay_once|forward_kill|setup|end_to_end"
-             "|terminal)$"),),
-    (Section("tsan", "", "tests with threads under TSan", TSAN,
-             "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
-             "|integration_(basics|commands_kill|commands_pull|lanes"
-             "|writers)$"),),
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),
      Section("power_cuts", "crash_power_cut_",
              "power cuts on an in-memory disk"),
@@ -88,6 +55,40 @@ ROUNDS = (
              "|puback|quarantine)|test_paho_.*(resets|attempts)|fuzz_"
              "|cli_(forward|in_ram|kept_replies|runs|small_disk)"
              "|clients_relay")),
+    (Section("asan", "", "tests under ASan and UBSan", ASAN,
+             "sim_(episodes|bridge)$|torture_own_memory|test_paho_(cuts|tls)"
+             "|crash_(kill|power_cut_outbox)$|compat_(databases|state)"
+             "|integration_(basics|commands_kill|lanes|refusals)$"
+             "|cli_(commands|check|relay_once|forward_kill|setup|end_to_end"
+             "|terminal)$"),),
+    (Section("tsan", "", "tests with threads under TSan", TSAN,
+             "test_paho_(cuts|mosquitto)|crash_(kill|sigkill_firmware)$"
+             "|integration_(basics|commands_kill|commands_pull|lanes"
+             "|writers)$"),),
+    (Section("kernel", "kernel_",
+             "power cuts and full disks on real file systems, in qemu"),
+     Section("gateway", "gateway_",
+             "a booted armhf gateway: its demo, and the unit under systemd",
+             is_searched=False),
+     Section("packages", "package_",
+             "installing and linking; Debian packages on a clean system",
+             is_searched=False),
+     Section("cpus", "cross_", "other CPUs under qemu"),
+     Section("musl", "musl_",
+             "unit and contract tests on musl; the static command",
+             is_searched=False),
+     Section("mutants", "mutants",
+             "code with one guarantee broken must fail a test",
+             is_searched=False),
+     Section("tidy", "clang_analyzer", "clang-tidy with the static analyzer",
+             is_searched=False),
+     Section("budget", "bench_budget",
+             "the benchmark's counted figures against their budget",
+             is_searched=False),
+     Section("fuzz", "fuzzers", "libFuzzer on each target", share=NONE),
+     Section("paho", "paho_builds",
+             "the transport contract on the builds in POSTBAG_PAHO_BUILDS",
+             share=NONE)),
 )
 SECTIONS = {section.name: section for group in ROUNDS for section in group}
 
