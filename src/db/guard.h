@@ -3,6 +3,9 @@
  * Makes sure that a commit lasts.  SQLite reports success even if it writes to
  * a deleted WAL, or without the locks that it believes it holds.  A process
  * loses those when it forks, or closes any descriptor of the files.
+ *
+ * It cannot detect a lock that is lost during the COMMIT itself, during a
+ * checkpoint, or with locking_mode=EXCLUSIVE.
  */
 #ifndef POSTBAG_SRC_DB_GUARD_H
 #define POSTBAG_SRC_DB_GUARD_H

@@ -7,7 +7,8 @@
  * that bounds both the flash writes and the duplicates after the process dies.
  * Unsaved rows count towards a size limit, so a quarter of one is saved too.
  * A save is not synced, so a power cut can undo several.  Cursors and crash
- * marks commit together.
+ * marks commit together.  Between two saves, a lane sends at most
+ * 2 * window + 1 new rows, or more with batches.
  *
  * The reservation (sent_hi) is committed before any row above it is sent,
  * dropped or passed.  Triggers drop and count rows only above it, so no row is

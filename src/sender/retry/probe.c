@@ -11,7 +11,7 @@ enum {
     ROUND_PROBES = 12,   /* bounds the traffic if there are many topics */
     ROUND_SKIPS = 16384, /* bounds the reads */
     STEP_SKIPS = 1024,
-    HANG_UP_ROUND = 7, /* its backoff is up to a minute by default */
+    HANG_UP_ROUND = 7, /* its backoff is 13 to 128 s by default */
     IDLE_ROUNDS = 16,
     POLL_US = 200 * 1000
 };
