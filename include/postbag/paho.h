@@ -26,7 +26,8 @@
  *   same copy of OpenSSL, or no broker is trusted.
  *
  * A connection uses two descriptors: Paho's socket and a duplicate.  WebSocket
- * and option proxy add three more, a thread and a loopback connection.
+ * and option proxy add three more, a thread and a loopback connection.  So
+ * does a path that drops large packets.  The loopback connection has no TLS.
  *
  * Each attempt resolves the host name on a temporary thread (at most one per
  * transport, 128 KiB of stack), so a hung resolver delays only that attempt.
