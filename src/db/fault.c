@@ -195,8 +195,9 @@ int postbag__db_check_access(struct db *db)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
     struct reason r = {.db_path = postbag__db_path(db)};
+    int count = (db->traits & DB_SINGLE) != 0 ? 2 : 3;
 
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < count; i++) {
         set_path(&r, suffixes[i]);
         r.errnum = access_error(r.path);
         if (r.errnum == EACCES || r.errnum == EPERM || r.errnum == EROFS)
