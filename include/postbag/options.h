@@ -85,7 +85,7 @@
     X(U32, dead_max_bytes, 16777216, 1, 4000000000, "bytes", \
         "like dead_max_rows, for topic and payload bytes") \
     X(U32, dead_requeue_s, 0, 0, 31536000, "s", \
-        "automatically requeue messages this long after they died of " \
+        "requeue a message once, this long after it died of " \
         "refusals that may be temporary; 0: never") \
     X(U32, lease_ms, 30000, 1000, 3600000, "ms", \
         "another relay may take over the destination after its owner has " \
