@@ -50,5 +50,5 @@ add_test(NAME cli_day_whole COMMAND ${Python3_EXECUTABLE} -B
   ${CMAKE_CURRENT_SOURCE_DIR}/test_day.py WholeDay)
 set_property(TEST cli_day cli_day_whole APPEND PROPERTY ENVIRONMENT
   "POSTBAG=$<TARGET_FILE:postbag_cli>" "POSTBAG_DAY=$<TARGET_FILE:test_day>")
-set_tests_properties(cli_day_whole PROPERTIES TIMEOUT 3600)
+set_tests_properties(cli_day_whole PROPERTIES TIMEOUT 3600 COST 1000)
 postbag_label(prove cli_day_whole)

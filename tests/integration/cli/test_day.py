@@ -96,7 +96,8 @@ class Case(CliTest):
                 "--db", self.path(f"setup{n}.db"), "--config", file,
                 *filter(None, flags))
             self.assertEqual(result.returncode, 0, result.err)
-            yield " ".join(("setup", name, *flags)), file.read_text()
+            yield (" ".join(("setup", name, *filter(None, flags))),
+                   file.read_text())
 
     def simulate(self, text, back_end, *numbers):
         text = re.sub(r"(?m)= (/etc/postbag|/data|/usr/lib/gateway)/",
@@ -138,9 +139,16 @@ class Case(CliTest):
 
 
 class WholeDay(Case):
+    # A file takes half a minute of CPU time, so only the search has all.
+    IN_THE_GATE = ("port/dist/production.ini", "cellular.ini with receipts",
+                   "setup gw1 --receipts", "setup ${device} --metered")
+
     def test_a_busy_a_sparse_and_an_idle_gateway(self):
-        for (name, text), reading_s in itertools.product(
-                self.files(), (MINUTE, HOUR, IDLE)):
+        files = dict(self.files())
+        names = (files if os.environ.get("POSTBAG_PROVE") == "1"
+                 else self.IN_THE_GATE)
+        for name, reading_s in itertools.product(names, (MINUTE, HOUR, IDLE)):
+            text = files[name]
             with self.subTest(name, reading_s=reading_s):
                 check_s = 59 if reading_s == MINUTE else 239
                 run = self.stays_ok(text, reading_s, check_s, 24 * HOUR)
