@@ -28,11 +28,14 @@ class Storage(rig.Case):
         self.link.wait_err("Sending SUBACK to gateway-in\n")
         self.firmware.wait_err("outbound link: connected")
         self.own = self.database()
-        self.send("before")
+        self.commands = 0
+        self.send(1)
         self.wait_effects(1)
 
-    def send(self, *names):
+    def send(self, count):
         """Done when the broker has them."""
+        names = [f"c{self.commands + i}" for i in range(count)]
+        self.commands += count
         subprocess.run(
             ["mosquitto_pub", "-h", "127.0.0.1", "-p", str(self.link.port),
              "-q", "1", "-t", "cmd/1", "-l"], check=True, text=True,
@@ -65,19 +68,19 @@ class Storage(rig.Case):
             time.sleep(0.02)
 
     def check(self, since):
-        self.wait_effects(COMMANDS + 1)
-        rig.wait_for(lambda: self.acknowledged() >= COMMANDS + 1,
+        self.wait_effects(self.commands)
+        rig.wait_for(lambda: self.acknowledged() >= self.commands,
                      "all are acknowledged")
         self.own.wait_settled()
         self.assertEqual(self.proxy.early, [])
         self.assertEqual(
             self.firmware.err().count("outbound link: connected"), 1)
-        self.assertEqual(self.effects(), COMMANDS + 1)
+        self.assertEqual(self.effects(), self.commands)
         self.assertEqual(
             self.own.value("SELECT count(DISTINCT command) FROM effect"),
-            COMMANDS + 1)
+            self.commands)
         print(f"  {since}; {self.proxy.delivered} deliveries of"
-              f" {COMMANDS + 1} commands", flush=True)
+              f" {self.commands} commands", flush=True)
 
     def test_locked_database_delays_commands_and_not_messages(self):
         """What is reserved leaves without the lock."""
@@ -87,7 +90,7 @@ class Storage(rig.Case):
         begun, sent = time.monotonic(), self.proxy.published
         acknowledged = self.acknowledged()
         self.link.resume()
-        self.send(*(f"c{i}" for i in range(COMMANDS)))
+        self.send(COMMANDS)
         self.firmware.wait_err("inbound link: could not store an incoming", 2)
         rig.wait_for(lambda: self.proxy.published > sent, "more leave")
         self.wait_out(begun)
@@ -109,11 +112,16 @@ class Storage(rig.Case):
         volume.fill(0)
         begun = time.monotonic()
         self.link.resume()
-        self.send(*(f"c{i}" for i in range(COMMANDS)))
-        # a WAL that is drained is cut, which would end the trouble
-        rig.wait_for(lambda: volume.fill(0) or
-                     "could not be stored" in self.firmware.err(),
-                     "a command finds no room")
+        self.send(COMMANDS)
+
+        def is_refused():
+            # a WAL that is drained is cut, which would end the trouble
+            volume.fill(0)
+            if self.effects() == self.commands:  # the handler has kept up
+                self.send(COMMANDS)
+            return "could not be stored" in self.firmware.err()
+
+        rig.wait_for(is_refused, "a command finds no room")
         self.wait_out(begun, lambda: volume.fill(0))
         left = self.own.counts()["delivered"]
         stored = self.own.value("SELECT count(*) FROM inbox")
