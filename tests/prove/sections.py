@@ -24,8 +24,8 @@ NONE = "$"
 
 # One ctest runs the sections of a round together, so that tests that wait
 # share the cores with tests that compute.  Compilers get a round of their own,
-# because they would starve the low-priority relays.  The round in which a change
-# most often fails comes first.
+# because they would starve the low-priority relays.  The round in which a
+# change most often fails comes first.
 ROUNDS = (
     (Section("simulation", "sim_", "simulated device lifetimes with faults"),
      Section("power_cuts", "crash_power_cut_",
