@@ -26,8 +26,9 @@
  *   same copy of OpenSSL, or no broker is trusted.
  *
  * A connection uses two descriptors: Paho's socket and a duplicate.  WebSocket
- * and option proxy add three more, a thread and a loopback connection.  So
- * does a path that drops large packets.  The loopback connection has no TLS.
+ * and option proxy add three more, a thread and a loopback connection without
+ * TLS.  Other connections get these too after a stall, which may mean that the
+ * path drops large packets.
  *
  * Each attempt resolves the host name on a temporary thread (at most one per
  * transport, 128 KiB of stack), so a hung resolver delays only that attempt.

@@ -491,7 +491,7 @@ typedef enum postbag_outcome (*postbag_handler)(
  * Each consumer that matches a message gets its own inbox row.
  *
  * Storing a command waits at most inbox_accept_ms for the write lock.  None is
- * received while you run longer transactions back to back (docs/commands.md).
+ * received while you run longer transactions back to back (docs/caveats.md).
  * @param consumer  1..64 bytes, part of a command's identity; copied
  * @param filter    MQTT topic filter, wildcards allowed; copied
  * @param handler   NULL: commands are stored and acknowledged, and you pull

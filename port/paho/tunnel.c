@@ -10,8 +10,8 @@
  * the real name into Host it must resolve that name, under its global mutex.
  * It waits up to 10 s for a proxy under that mutex, and drops the status code.
  *
- * Other connections avoid the tunnel: it drains up to a quarter slower, and
- * cannot connect with `lo` down or filtered.
+ * Other connections use the tunnel only after a stall (segments.c).  It drains
+ * up to a quarter slower, and cannot connect with `lo` down or filtered.
  *
  * The thread never calls Paho and raises no event.  After any failure it ends
  * the stream to Paho, whose callbacks report the loss as usual.  It discards

@@ -337,8 +337,8 @@ static int configure(struct db *db, const struct postbag_port *port,
     if (err == POSTBAG_OK && port != NULL && postbag__db_says_wal(db))
         err = join_wal(db, port);
     /* An untrusted schema is "malformed" if it calls a function of the
-       application or, in some versions of SQLite, a JSON function.  With
-       mmap, an I/O error would be a SIGBUS. */
+       application or, in some versions of SQLite, a JSON function.
+       mmap is off because it would turn an I/O error into a SIGBUS. */
     if (err == POSTBAG_OK)
         err = postbag__exec(db, "PRAGMA trusted_schema=ON;"
                                 "PRAGMA cache_size=-64;"

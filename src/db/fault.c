@@ -195,6 +195,7 @@ int postbag__db_check_access(struct db *db)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
     struct reason r = {.db_path = postbag__db_path(db)};
+    /* single_process uses no -shm file */
     int count = (db->traits & DB_SINGLE) != 0 ? 2 : 3;
 
     for (int i = 0; i < count; i++) {

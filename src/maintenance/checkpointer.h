@@ -15,8 +15,8 @@
  * checkpoint_frames defaults to less than SQLite's 1000, so that other
  * connections rarely checkpoint at all.
  *
- * RESTART or TRUNCATE with a busy timeout would block writers while it waits
- * for a reader.
+ * Never use RESTART or TRUNCATE with a busy timeout here.  Such a checkpoint
+ * blocks all writers while it waits for a reader.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
 #define POSTBAG_SRC_MAINTENANCE_CHECKPOINTER_H
