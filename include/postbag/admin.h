@@ -678,8 +678,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_discard(
 struct postbag_verify {
     size_t struct_size;
     void *ctx;
-    /** A violation, at most 10 per rule.  check is the rule's name
-        (docs/database-format.md), dest may be NULL, and text is one line. */
+    /** A violation, at most 10 per rule.  check is the rule's name,
+        such as "ledger", dest may be NULL, and text is one line. */
     int (*finding)(
         void *ctx, const char *check, const char *dest, const char *text);
     /** After all findings: each destination's ledger, in name order. */

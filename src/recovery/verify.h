@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Does the database hold what must hold?  The ledger of each
- * destination, and what the tables say of each other (see
- * docs/database-format.md).  Only reads; any thread, on its own connection.
+ * destination, and what the tables say of each other.
+ * Only reads; any thread, on its own connection.
  */
 #ifndef POSTBAG_SRC_VERIFY_H
 #define POSTBAG_SRC_VERIFY_H
