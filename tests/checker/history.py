@@ -123,6 +123,7 @@ class Trail:
     messages: dict = field(default_factory=dict)
     sends: dict = field(default_factory=dict)  # Message: [Send]
     options: list = field(default_factory=list)  # (since, options)
+    commands: list = field(default_factory=list)  # payloads, with repeats
     rewinds: list = field(default_factory=list)  # times of restore or clone
     started_at: float = 0  # the relay's last start or reload
     connected_at: float = 0  # the relay's last CONNECT

@@ -405,7 +405,10 @@ def repeated(view):
     for message in view.known:
         taken = [send for send in view.trail.sent(message)
                  if send.fate != "refused"]
-        if (len(taken) > 1 + message.replays + sum(s.doubted for s in taken)
+        # a command that arrives again gets the same reply again
+        firsts = max(1, view.trail.commands.count(message.payload))
+        if (len(taken) > firsts + message.replays
+                + sum(send.doubted for send in taken)
                 and not message.rewound and not view.may_need_receipt(message)
                 # without an id, a forwarded duplicate looks like a repeat
                 and (taken[0].id == message.id or twins[message.payload] < 2)):
@@ -429,10 +432,14 @@ def wrong_limit(puts, has_small_disk):
 
     for limits, before, after, accepted, refusal in puts:
         lane = max((message.lane for message in accepted), default=0)
-        last = max((len(m.topic) + len(m.payload) for m in accepted),
-                   default=0)
+        sizes = [len(m.topic) + len(m.payload) for m in accepted]
+        excess = max(sizes, default=0)
+        if limits["overflow"] == "drop_oldest":
+            # a put frees at most the limit, even if it is larger itself
+            excess += sum(max(0, size - limit_of(limits, "bytes", m.lane))
+                          for size, m in zip(sizes, accepted))
         if (after.rows > max(before.rows, limit_of(limits, "rows", lane))
-                or after.bytes > last + max(
+                or after.bytes > excess + max(
                     before.bytes, limit_of(limits, "bytes", lane))):
             yield f"accepted from {before} to {after} with {limits}"
         if refusal and not has_small_disk:

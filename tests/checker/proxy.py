@@ -105,6 +105,7 @@ class Proxy(faultproxy.Proxy):
         self.lose = self.refuse = Trouble()
         self.options = {}  # the relay's; None during a reload
         self.sends = []
+        self.commands = []  # each payload that was passed to the relay
         self.connected_at = self.answered_at = 0
         self.is_subscribed = False  # to commands
         self.filters = set()  # (client id, filter) that the broker has granted
@@ -214,8 +215,12 @@ class Proxy(faultproxy.Proxy):
         if first >> 4 == PUBACK:
             link.unanswered[int.from_bytes(body[:2], "big")][1] = whole
             return b""
-        if first >> 4 == PUBLISH and Reader(body).text().endswith("/answer"):
-            self.answered_at = time.time()
+        if first >> 4 == PUBLISH:
+            topic, _, _, payload = Reader(body).publish(first, link.version)
+            if topic.endswith("/answer"):
+                self.answered_at = time.time()
+            if topic.startswith("command/"):
+                self.commands.append(payload)
         if first >> 4 == CONNACK and not body[0] & SESSION_PRESENT:
             self.no_session_at = time.time()
         elif first >> 4 == CONNACK:

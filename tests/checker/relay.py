@@ -162,5 +162,6 @@ class Relay:
                        or self.device.by_name.get(send.payload or 0))
             if message:
                 self.trail.sends.setdefault(message, []).append(send)
+        self.trail.commands = self.proxy.commands[:]
         self.trail.answered_at = self.proxy.answered_at
         self.trail.connected_at = self.proxy.connected_at

@@ -171,10 +171,29 @@ class Controls(unittest.TestCase):
         first.doubted = True
         self.expect()
 
+    def test_a_repeated_command_repeats_its_reply(self):
+        reply = self.put("act/reply", b"c1")
+        self.send(reply)
+        self.send(reply)
+        self.trail.commands = [b"c1", b"c2", b"c2"]
+        self.expect("repeated")
+        self.trail.commands.append(b"c1")
+        self.expect()
+
+    def test_a_put_frees_at_most_the_limit(self):
+        def put(overflow, size, growth):
+            return [({"max_rows": 0, "max_bytes": 80, "overflow": overflow},
+                     Backlog(9, 900), Backlog(9, 900 + growth),
+                     [self.put("t", bytes(size - 1))] * 9, None)]
+        self.assertFalse(model.wrong_limit(put("drop_oldest", 90, 270), False))
+        self.assertTrue(model.wrong_limit(put("drop_oldest", 90, 271), False))
+        self.assertTrue(model.wrong_limit(put("drop_oldest", 70, 71), False))
+        self.assertTrue(model.wrong_limit(put("reject", 90, 91), False))
+
     def test_limits(self):
         def put(rows):
-            return [({"max_rows": 80, "max_bytes": 0}, Backlog(0, 0),
-                     Backlog(rows, 0), [self.put()], None)]
+            return [({"max_rows": 80, "max_bytes": 0, "overflow": "reject"},
+                     Backlog(0, 0), Backlog(rows, 0), [self.put()], None)]
         self.assertFalse(model.wrong_limit(put(70), False))
         self.assertTrue(model.wrong_limit(put(71), False))
         self.assertFalse(model.unbounded_log([self.trail], self.state))
