@@ -180,6 +180,15 @@ raise SystemExit(1)""")
         self.call("gate.py", code=1)
         self.assertEqual(self.notes(), [f"b2 FULL=1 PROVE=1 SEED={seed}"])
 
+    def test_each_seed_that_fails_in_one_run_joins_the_gate(self):
+        self.call("gate.py")
+        self.append("tests/two/test_b2.py", "for seed in 7, 9:\n"
+                    "    print(f'  repeat: POSTBAG_SEED={seed} run')\n"
+                    "raise SystemExit(1)")
+        self.call("search.py", "0.1", "b", code=1)
+        self.assertEqual((self.root / "tests/prove/seeds").read_text(),
+                         "b b2 7\nb b2 9\n")
+
     def test_a_failure_counts_although_its_test_is_stopped(self):
         self.call("gate.py")
         self.append("tests/two/test_b2.py", "import signal\n"

@@ -34,13 +34,16 @@ FAILURE = re.compile(r"\[  FAILED  \]|^seed \d+: FAILED|^repeat with "
                      r"|: broken \(exit", re.MULTILINE)
 
 
-def failing_seed(output):
-    """The last seed before cmocka's first failure, or else the last one."""
+def failing_seeds(output):
+    """All that the checker names.  Of other tests, the last seed before
+    cmocka's first failure, or else the last one."""
+    if seeds := re.findall(r"repeat: POSTBAG_SEED=(\d+)", output):
+        return seeds
     before = re.split(r"\[  (?:FAILED |ERROR  ) \]", output)[0]
     for text in before, output:
         if seeds := re.findall(r"POSTBAG_SEED=(\d+)", text):
-            return seeds[-1]
-    return None
+            return seeds[-1:]
+    return []
 
 
 def add_to_gate(section, result):
@@ -50,12 +53,13 @@ def add_to_gate(section, result):
             (CORPUS / target).mkdir(exist_ok=True)
             shutil.move(path, CORPUS / target / name)
             print(f"    added to the corpus: {CORPUS / target / name}")
-    elif seed := failing_seed(result.output):
-        line = [section.name, result.name, seed]
-        if line not in gate.found_seeds():
-            with open(gate.SEEDS, "a", encoding="utf-8") as file:
-                print(*line, file=file)
-        print(f"    added to {gate.SEEDS}:", *line)
+    elif seeds := failing_seeds(result.output):
+        for seed in seeds:
+            line = [section.name, result.name, seed]
+            if line not in gate.found_seeds():
+                with open(gate.SEEDS, "a", encoding="utf-8") as file:
+                    print(*line, file=file)
+            print(f"    added to {gate.SEEDS}:", *line)
     else:
         print("    it names no seed, so the gate does not repeat it")
 
