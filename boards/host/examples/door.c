@@ -26,6 +26,6 @@ int main(int argc, char **argv)
     if (postbag_app_open(&app, "gateway.db", uri, "gw1", NULL))
         return 1;
     int err = door_opened(app->writer, "gw/gw1/evt/door");
-    /* Wait up to 5 s for delivery.  The next run sends what is left. */
+    /* Fails if not delivered in 5 s.  The next run sends what is left. */
     return postbag_app_close(app, 5000) || err;
 }
