@@ -194,10 +194,11 @@ class Site(Checks):
         view = View(self.path)
         try:
             put, = view.one("SELECT ifnull(max(seq), 0) FROM outbox")
-            self.settled_rows, = view.one(
-                "SELECT sum(settled_rows) FROM outbox_cursor")
-            alive, = view.one("SELECT count(*) FROM outbox_held")
-            return put == self.settled_rows and not alive
+            passed, = view.one("SELECT sum(settled_rows) FROM outbox_cursor")
+            held, = view.one("SELECT count(*) FROM outbox_held")
+            # thousands can be held behind a suspect, and leave one by one
+            self.settled_rows = passed - held
+            return put == passed and not held
         finally:
             view.close()
 
