@@ -45,6 +45,11 @@ const char *certificate_name(
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
+#if OPENSSL_VERSION_MAJOR == 3
+    /* Only its first user can turn off OpenSSL's cleanup at exit, which races
+       with Paho's threads (port/paho/tls_exit.c). */
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+#endif
     X509 *certificate = PEM_read_X509(file, NULL, NULL, NULL);
     (void)fclose(file);
     if (certificate != NULL)

@@ -41,6 +41,12 @@ postbag_label(prove cli_relay_several cli_relay_locked cli_no_quiet_loss
 postbag_add_test(cli_config_spellings config_spellings.c postbag_cli_parts)
 postbag_label(asan cli_config_spellings cli_inputs)
 
+if(POSTBAG_WITH_TLS)
+  postbag_add_test(cli_certificate_exit certificate_exit.c postbag_cli_parts
+    OpenSSL::Crypto)
+  set_tests_properties(cli_certificate_exit PROPERTIES SKIP_RETURN_CODE 77)
+endif()
+
 # cli_day runs its gateways in this program, and cli_day_whole does for 24 hours.
 add_executable(test_day day.c ${support}/fake_transport.c)
 target_include_directories(test_day PRIVATE ${support})

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT */
+/* OpenSSL's cleanup at exit races with Paho's threads, so the command must
+ * turn it off even if it reads a certificate before it connects. */
+#include <openssl/crypto.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "doctor/certificate.h"
+
+#if OPENSSL_VERSION_MAJOR == 3
+static void on_cleanup(void)
+{
+    _exit(EXIT_FAILURE);
+}
+
+static void test_no_cleanup_runs_after_reading_a_certificate(void **state)
+{
+    char name[CERTIFICATE_NAME_BYTES];
+    int status = -1;
+    pid_t child = fork();
+
+    (void)state;
+    if (child == 0) {
+        (void)certificate_name("/proc/self/comm", name);
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe) */
+        exit(OPENSSL_atexit(on_cleanup) ? EXIT_SUCCESS : EXIT_FAILURE);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_no_cleanup_runs_after_reading_a_certificate),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
+#else
+int main(void)
+{
+    return 77; /* skipped: as in tls_exit.c, only version 3 is affected */
+}
+#endif
