@@ -22,9 +22,11 @@ class Stingy(Link):
     grant = None    # the code of each SUBACK
     connack = None  # the properties of each CONNACK
     forgets = False  # the session, at the next CONNECT
+    answers_after = 0  # refusals wait until so many messages have come
 
     def __init__(self, broker):
         self.published = []
+        self.unanswered = []
         super().__init__(broker)
 
     def from_client(self, link, first, body):
@@ -35,6 +37,11 @@ class Stingy(Link):
             return True
         if first >> 4 == PUBLISH:
             self.published.append(content(body)[2].decode())
+            if len(self.published) < self.answers_after:
+                self.unanswered.append((link, first, body))
+                return True
+            while self.unanswered:
+                super().from_client(*self.unanswered.pop(0))
         return super().from_client(link, first, body)
 
     def from_broker(self, link, first, body):
@@ -124,9 +131,11 @@ class WayIn(Case):
         self.assertEqual(relay.log_text().count("too large, or retained"), 1)
         self.assertEqual(self.local.err().count(" as postbag-"), 1)
 
-    def test_a_passing_refusal_is_retried_up_to_max_attempts(self):
+    def assert_attempts(self, expected, **broker):
+        """The local broker refuses a to d, and accepts e."""
         self.begin()
         near = self.stingy(self.local)
+        vars(near).update(broker)
         near.refusals = {"a": UNSPECIFIED, "b": IMPLEMENTATION, "c": QUOTA,
                          "d": NOT_AUTHORIZED}
         self.bridge("cmd in", local=near.uri(),
@@ -135,9 +144,18 @@ class WayIn(Case):
         wait_for(lambda: self.waiting("dead") == 4, "all have died")
         self.assert_crossed(back=on("cmd", "e"))
         self.assertEqual([row[:2] for row in self.dead()],
-                         [("a", 3), ("b", 3), ("c", 3), ("d", 2)])
+                         list(zip("abcd", expected)))
         self.assertEqual([near.published.count(one) for one in "abcd"],
-                         [3, 3, 3, 2])
+                         expected)
+
+    def test_a_passing_refusal_is_retried_up_to_max_attempts(self):
+        """All five are in flight together, so e is accepted at once, and the
+        next refusal of d is final."""
+        self.assert_attempts([3, 3, 3, 2], answers_after=5)
+
+    def test_a_probe_uses_an_attempt_if_max_attempts_is_set(self):
+        """With a Receive Maximum of 1, e waits until d has been probed."""
+        self.assert_attempts([3, 3, 3, 3], connack=b"\x21\0\1")
 
     def refuse_the_first(self):
         self.begin()
