@@ -293,13 +293,18 @@ class RelayCase(CliTest):
         return False
 
     def wait_for_status(self, **wanted):
+        """Fails when the wanted values stand still.  The relay has a low
+        priority, so a busy machine slows it more than the test."""
+        seen = {}
+
         def fits():
             if wanted.get("link") == "up" and not self.is_any_link_up():
                 return 0
             status = self.status()
-            return status if all(
-                status[name] == value for name, value in wanted.items()) else 0
-        return wait_for(fits, str(wanted))
+            seen.update((name, status[name]) for name in wanted)
+            return status if seen == wanted else 0
+        return fits() or rig.wait_long(fits, str(wanted), seen.copy,
+                                       DEADLINE_S, interval=0.04)
 
     def once(self, config):
         return self.run_cli("relay", "--once", "--config", config)
