@@ -74,8 +74,9 @@ class Wear(gateways.Case):
         targets = {gateway: gateway.committed + count for gateway in group}
         marks = {}
         while len(marks) < len(group):
-            self.wait("commits", lambda: any(
-                g.committed >= targets[g] for g in group if g not in marks))
+            total = sum(g.committed for g in group)
+            self.wait("a commit", lambda total=total: total < sum(
+                g.committed for g in group))
             for g in group:
                 if g not in marks and g.committed >= targets[g]:
                     written = g.medium.written(self.guest)
@@ -112,7 +113,9 @@ class Wear(gateways.Case):
         fast = {}
         for gateway in group:
             fast.update(self.measure([gateway], 0, warm_up=300, count=600))
-        slow = self.measure(group, 10000, warm_up=4, count=24)
+        # UBIFS writes only two or three flash pages per message, so in a
+        # short run a few background writes change the result.
+        slow = self.measure(group, 10000, warm_up=4, count=72)
         print(f"\nback to back: {fast}\nevery 10 s: {slow}", flush=True)
         for name in "ext4", "f2fs", "ubifs":
             for figures in fast, slow:
