@@ -68,8 +68,9 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
     const struct dest d = {.db = db, .name = dest};
     int err = find_discardable(db, dest, id, &seq);
 
-    return err == POSTBAG_OK ? postbag__held_drop(&d, seq, "discarded", wall_ms)
-                             : err;
+    return err == POSTBAG_OK
+               ? postbag__held_remove(&d, seq, "discarded", wall_ms)
+               : err;
 }
 
 /* ---- replay ---- */

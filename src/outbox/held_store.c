@@ -59,15 +59,6 @@ int postbag__held_info(const struct dest *d, int64_t seq, struct held_info *out)
         SQL_TO(&out->was_turned_down));
 }
 
-int postbag__held_is_refused(const struct dest *d, int64_t seq)
-{
-    return SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_held h JOIN outbox o ON o.seq = ?2"
-        " WHERE h.dest = ?1 AND h.key = o.key AND h.priority = o.priority"
-        " AND h.state <> 'dead' AND h.seq < ?2 AND h.error IS NOT NULL",
-        SQL_TEXT(d->name), SQL_INT(seq));
-}
-
 int postbag__held_before(const struct dest *d, int64_t seq, uint32_t most)
 {
     int64_t rows = 0;
@@ -162,14 +153,6 @@ int postbag__held_reschedule(const struct dest *d, int64_t seq,
     " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay"
 enum { KEY, LANE, BYTES, IS_REPLAY };
 
-/* 1 with `row` on those columns, 0 or an error.  Finish `row` in every case. */
-static int remove_row(const struct dest *d, int64_t seq, struct stmt *row)
-{
-    return SQL_SELECT(d->db, row,
-        "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2" RETURNING_ROW,
-        SQL_TEXT(d->name), SQL_INT(seq));
-}
-
 /* Makes the oldest live row of the same key due at once, if it is 'behind'. */
 static int release_next(const struct dest *d, struct stmt *row)
 {
@@ -219,26 +202,6 @@ static int note_late(const struct dest *d, int64_t seq, int64_t wall_ms)
         SQL_TEXT(d->name), SQL_INT(seq), SQL_INT(wall_ms));
 }
 
-int postbag__held_deliver(const struct dest *d, int64_t seq, int64_t wall_ms)
-{
-    struct stmt row;
-    int err = note_late(d, seq, wall_ms);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = remove_row(d, seq, &row);
-    if (err == 1) {
-        err = SQL_RUN(d->db,
-            "UPDATE outbox_cursor SET delivered = delivered + 1"
-            " WHERE dest = ?1 AND lane = ?2",
-            SQL_TEXT(d->name), SQL_INT(postbag__col_i64(&row, LANE)));
-        if (err == POSTBAG_OK)
-            err = release_next(d, &row);
-    }
-    postbag__finish(&row);
-    return err;
-}
-
 static int record_drop(const struct dest *d, int64_t seq, struct stmt *row,
     const char *reason, int64_t wall_ms)
 {
@@ -247,27 +210,33 @@ static int record_drop(const struct dest *d, int64_t seq, struct stmt *row,
         .n = 1,
         .bytes = postbag__col_i64(row, BYTES),
         .is_replay = postbag__col_i64(row, IS_REPLAY) != 0};
-    int err = SQL_RUN(d->db,
-        "UPDATE outbox_cursor SET dropped = dropped + 1"
-        " WHERE dest = ?1 AND lane = ?2",
-        SQL_TEXT(d->name), SQL_INT(postbag__col_i64(row, LANE)));
+    int err = postbag__lost_note(d, &lost, reason, wall_ms);
 
-    if (err == POSTBAG_OK)
-        err = postbag__lost_note(d, &lost, reason, wall_ms);
     /* the trigger that keeps delivered rows has kept this one too */
     if (err == POSTBAG_OK && postbag__has_receipts(d->db))
         err = postbag__receipt_forget(d, seq);
     return err;
 }
 
-int postbag__held_drop(
-    const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms)
+int postbag__held_remove(
+    const struct dest *d, int64_t seq, const char *loss, int64_t wall_ms)
 {
     struct stmt row;
-    int err = remove_row(d, seq, &row);
+    int err = loss == NULL ? note_late(d, seq, wall_ms) : POSTBAG_OK;
 
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_SELECT(d->db, &row,
+        "DELETE FROM outbox_held WHERE dest = ?1 AND seq = ?2" RETURNING_ROW,
+        SQL_TEXT(d->name), SQL_INT(seq));
     if (err == 1) {
-        err = record_drop(d, seq, &row, reason, wall_ms);
+        err = SQL_RUN(d->db,
+            "UPDATE outbox_cursor SET delivered = delivered + (NOT ?3),"
+            " dropped = dropped + ?3 WHERE dest = ?1 AND lane = ?2",
+            SQL_TEXT(d->name), SQL_INT(postbag__col_i64(&row, LANE)),
+            SQL_INT(loss != NULL));
+        if (err == POSTBAG_OK && loss != NULL)
+            err = record_drop(d, seq, &row, loss, wall_ms);
         if (err == POSTBAG_OK)
             err = release_next(d, &row);
     }
@@ -275,115 +244,52 @@ int postbag__held_drop(
     return err;
 }
 
-/* Drops the oldest dead row if there are too many: 1, 0, or an error. */
-static int trim_one(const struct dest *d, uint32_t max_rows, uint32_t max_bytes,
-    int64_t wall_ms)
-{
-    struct held_stats stats;
-    int64_t seq = 0;
-    int err = postbag__held_stats(d, &stats);
-
-    if (err != POSTBAG_OK ||
-        (stats.dead <= max_rows && stats.dead_bytes <= max_bytes))
-        return err;
-    /* only rows that the saved cursor has passed: without its copy, another
-     * would be sent after the next start and counted twice */
-    err = SQL_FIND(d->db,
-        "SELECT h.seq FROM outbox_held h JOIN outbox_cursor c"
-        " ON c.dest = h.dest AND c.lane = h.priority AND c.acked >= h.seq"
-        " WHERE h.dest = ?1 AND h.state = 'dead' ORDER BY h.seq LIMIT 1",
-        SQL_TEXT(d->name), SQL_TO(&seq));
-    if (err != 1)
-        return err;
-    err = postbag__held_drop(d, seq, "dead_overflow", wall_ms);
-    return err == POSTBAG_OK ? 1 : err;
-}
-
 int postbag__held_trim_dead(const struct dest *d, uint32_t max_rows,
     uint32_t max_bytes, int64_t wall_ms)
 {
-    int dropped = 0;
-    int err = 1;
+    for (int dropped = 0; dropped < MOST_DROPS; dropped++) {
+        int64_t seq = 0;
+        /* Only rows that the saved cursor has passed: another would be sent after
+         * the next start, and counted twice.  LIMIT is 0 once the limits hold. */
+        int err = SQL_FIND(d->db,
+            "SELECT h.seq FROM outbox_held h JOIN outbox_cursor c"
+            " ON c.dest = h.dest AND c.lane = h.priority AND c.acked >= h.seq"
+            " WHERE h.dest = ?1 AND h.state = 'dead' ORDER BY h.seq"
+            " LIMIT (SELECT total(dead_rows) > ?2 OR total(dead_bytes) > ?3"
+            "  FROM outbox_cursor WHERE dest = ?1)",
+            SQL_TEXT(d->name), SQL_INT(max_rows), SQL_INT(max_bytes),
+            SQL_TO(&seq));
 
-    while (dropped < MOST_DROPS && err == 1) {
-        err = trim_one(d, max_rows, max_bytes, wall_ms);
-        dropped += err == 1;
+        if (err == 0)
+            return dropped;
+        if (err == 1)
+            err = postbag__held_remove(d, seq, "dead_overflow", wall_ms);
+        if (err != POSTBAG_OK)
+            return err;
     }
-    return err < 0 ? err : dropped;
-}
-
-/* ---- automatic requeue of dead rows ---- */
-
-#define AWAITS_REQUEUE "dest = ?1 AND state = 'dead' AND due_ms IS NOT NULL"
-
-int postbag__held_has_old_plans(const struct dest *d, const struct due *due)
-{
-    return SQL_FIND(d->db,
-        "SELECT 1 FROM outbox_held WHERE " AWAITS_REQUEUE
-        " AND (due_boot IS NOT ?2 OR due_ms > ?3) LIMIT 1",
-        SQL_TEXT(d->name), SQL_DUE(due));
-}
-
-int postbag__held_plan_anew(const struct dest *d, const struct due *due)
-{
-    return SQL_RUN(d->db,
-        "UPDATE outbox_held SET due_boot = ?2, due_ms = ?3"
-        " WHERE " AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)",
-        SQL_TEXT(d->name), SQL_DUE(due));
-}
-
-int postbag__held_next_revival(const struct dest *d, int64_t *ms)
-{
-    return SQL_GET(d->db,
-        "SELECT ifnull(min(due_ms), 9223372036854775807) FROM outbox_held"
-        " WHERE " AWAITS_REQUEUE,
-        SQL_TEXT(d->name), SQL_TO(ms));
-}
-
-int postbag__held_revive(
-    const struct dest *d, int64_t now_ms, int64_t most, int64_t *count_out)
-{
-    int err = SQL_RUN(d->db,
-        "UPDATE outbox_held SET state = 'retry', attempts = 0,"
-        " due_boot = NULL, due_ms = NULL, dead_ms = NULL, revived = 1"
-        " WHERE dest = ?1 AND seq IN (SELECT seq FROM outbox_held"
-        "  WHERE " AWAITS_REQUEUE " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)",
-        SQL_TEXT(d->name), SQL_INT(now_ms), SQL_INT(most));
-
-    *count_out = postbag__changes(d->db);
-    return err;
+    return MOST_DROPS;
 }
 
 /* ---- rows that are due ---- */
-
-/* The columns that read_held expects. */
-#define SELECT_HELD "SELECT seq, " ROW_COLUMNS ", replay FROM outbox_held"
-
-/* Copies the row that `s` has found, if any, and finishes it. */
-static int read_held(
-    struct stmt *s, int found, struct arena *arena, struct row *out)
-{
-    int err = POSTBAG_OK;
-
-    out->is_damaged = 0;
-    if (found == 1) {
-        err = postbag__row_read(s, 1, arena, out);
-        out->seq = postbag__col_i64(s, 0);
-        out->is_replay = postbag__col_i64(s, 1 + ROW_COLUMN_COUNT) != 0;
-    }
-    postbag__finish(s);
-    return err == POSTBAG_OK ? found : err;
-}
 
 int postbag__held_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {
     struct stmt s;
-    int found =
-        SQL_SELECT(d->db, &s, SELECT_HELD " WHERE dest = ?1 AND seq = ?2",
-            SQL_TEXT(d->name), SQL_INT(seq));
+    int err = POSTBAG_OK;
+    int found = SQL_SELECT(d->db, &s,
+        "SELECT replay, " ROW_COLUMNS " FROM outbox_held"
+        " WHERE dest = ?1 AND seq = ?2",
+        SQL_TEXT(d->name), SQL_INT(seq));
 
-    return read_held(&s, found, arena, out);
+    out->is_damaged = 0;
+    if (found == 1) {
+        err = postbag__row_read(&s, 1, arena, out);
+        out->seq = seq;
+        out->is_replay = postbag__col_i64(&s, 0) != 0;
+    }
+    postbag__finish(&s);
+    return err == POSTBAG_OK ? found : err;
 }
 
 /* The retries of lane ?2.  Each use below adds one range of the index on due
@@ -392,56 +298,41 @@ int postbag__held_fetch(
     " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2"
 
 int postbag__held_due(const struct dest *d, int lane, int64_t skip,
-    const struct due *now, struct arena *arena, struct row *out)
+    const struct due *now, int64_t *seq_out)
 {
-    struct stmt s;
     /* clang-format off */
-    int found = SQL_SELECT(d->db, &s,
-        SELECT_HELD " WHERE dest = ?1 AND seq = (SELECT seq FROM ("
+    return SQL_FIND(d->db,
         "SELECT seq" RETRIES " AND due_boot IS NULL UNION ALL"
         " SELECT seq" RETRIES " AND due_boot < ?3"
         "  AND " HELD_HAS_REAL_BOOT " UNION ALL"
         " SELECT seq" RETRIES " AND due_boot > ?3 UNION ALL"
         " SELECT seq" RETRIES " AND due_boot = ?3 AND due_ms > ?5 UNION ALL"
-        " SELECT seq" RETRIES " AND due_boot = ?3 AND due_ms <= ?4)"
-        " LIMIT 1 OFFSET ?6)",
+        " SELECT seq" RETRIES " AND due_boot = ?3 AND due_ms <= ?4"
+        " LIMIT 1 OFFSET ?6",
         SQL_TEXT(d->name), SQL_INT(lane), SQL_BLOB(now->boot, 16),
-        SQL_INT(now->ms), SQL_INT(now->furthest_ms), SQL_INT(skip));
+        SQL_INT(now->ms), SQL_INT(now->furthest_ms), SQL_INT(skip),
+        SQL_TO(seq_out));
     /* clang-format on */
-
-    return read_held(&s, found, arena, out);
-}
-
-/* Lowers *earliest to the next due time of the lane. */
-static int next_due(
-    const struct dest *d, int lane, const struct due *now, int64_t *earliest)
-{
-    int64_t ms = INT64_MAX;
-    /* clang-format off */
-    int err = SQL_GET(d->db,
-        "SELECT CASE WHEN EXISTS (SELECT 1" RETRIES " AND due_boot IS NULL)"
-        " OR EXISTS (SELECT 1" RETRIES " AND due_boot < ?3"
-        "  AND " HELD_HAS_REAL_BOOT ")"
-        " OR EXISTS (SELECT 1" RETRIES " AND due_boot > ?3)"
-        " OR EXISTS (SELECT 1" RETRIES " AND due_boot = ?3 AND due_ms > ?5)"
-        " THEN ?4 ELSE ifnull((SELECT min(due_ms)" RETRIES
-        "  AND due_boot = ?3), 9223372036854775807) END",
-        SQL_TEXT(d->name), SQL_INT(lane), SQL_BLOB(now->boot, 16),
-        SQL_INT(now->ms), SQL_INT(now->furthest_ms), SQL_TO(&ms));
-    /* clang-format on */
-
-    if (ms < *earliest)
-        *earliest = ms;
-    return err;
 }
 
 int postbag__held_next_due(
     const struct dest *d, const struct due *now, int64_t *out)
 {
-    int err = POSTBAG_OK;
-
     *out = INT64_MAX;
-    for (int i = now->first_lane; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
-        err = next_due(d, i, now, out);
-    return err;
+    for (int i = now->first_lane; i < POSTBAG__LANES && *out != 0; i++) {
+        int64_t seq = 0;
+        int found = postbag__held_due(d, i, 0, now, &seq);
+
+        if (found == 1)
+            *out = 0;
+        if (found == 0)
+            found = SQL_FIND(d->db,
+                "SELECT due_ms" RETRIES " AND due_boot = ?3 AND due_ms < ?4"
+                " ORDER BY due_ms",
+                SQL_TEXT(d->name), SQL_INT(i), SQL_BLOB(now->boot, 16),
+                SQL_INT(*out), SQL_TO(out));
+        if (found < 0)
+            return found;
+    }
+    return POSTBAG_OK;
 }

@@ -48,9 +48,6 @@ POSTBAG_CHECK int postbag__held_info(
 POSTBAG_CHECK int postbag__held_before(
     const struct dest *d, int64_t seq, uint32_t most);
 
-/* Does one of those rows have an error text?  1, 0 or an error. */
-POSTBAG_CHECK int postbag__held_is_refused(const struct dest *d, int64_t seq);
-
 /* About how much of the file a held row takes beyond its topic and payload,
  * judged by the newest ones. */
 POSTBAG_CHECK int postbag__held_row_overhead(
@@ -80,40 +77,26 @@ enum attempts { ATTEMPTS_KEEP, ATTEMPTS_COUNT, ATTEMPTS_RESET };
 POSTBAG_CHECK int postbag__held_reschedule(const struct dest *d, int64_t seq,
     const struct due *due, const char *error, enum attempts attempts);
 
-/* These three make the next row of the same key due.  They do nothing if an
+/* These two make the next row of the same key due.  They do nothing if an
  * operator has removed the row. */
 /* Dead-letters it.  again: when to requeue it (only once); NULL: never. */
 POSTBAG_CHECK int postbag__held_bury(const struct dest *d, int64_t seq,
     const char *error, int64_t wall_ms, const struct due *again);
-/* Delivered: remove the row, count it, record the time in outbox_late. */
-POSTBAG_CHECK int postbag__held_deliver(
-    const struct dest *d, int64_t seq, int64_t wall_ms);
-/* Dropped: remove the row, count it, record it in outbox_lost. */
-POSTBAG_CHECK int postbag__held_drop(
-    const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms);
+/* Removes and counts it.  loss: the reason for outbox_lost; NULL: it was
+ * delivered, and the time goes to outbox_late. */
+POSTBAG_CHECK int postbag__held_remove(
+    const struct dest *d, int64_t seq, const char *loss, int64_t wall_ms);
 
 /* Drops the oldest dead rows that the cursor has passed, at most 256, until the
  * limits hold.  Returns how many, or an error. */
 POSTBAG_CHECK int postbag__held_trim_dead(const struct dest *d,
     uint32_t max_rows, uint32_t max_bytes, int64_t wall_ms);
 
-/* Is a requeue scheduled by another boot's clock, or for later than `due`?  1,
- * 0 or an error.  plan_anew moves those to `due`. */
-POSTBAG_CHECK int postbag__held_has_old_plans(
-    const struct dest *d, const struct due *due);
-POSTBAG_CHECK int postbag__held_plan_anew(
-    const struct dest *d, const struct due *due);
-/* When the next dead row is requeued, in ms of this boot; INT64_MAX: none. */
-POSTBAG_CHECK int postbag__held_next_revival(const struct dest *d, int64_t *ms);
-/* Requeues up to `most` dead rows that are due. */
-POSTBAG_CHECK int postbag__held_revive(
-    const struct dest *d, int64_t now_ms, int64_t most, int64_t *count_out);
-
-/* One of the rows of a lane that are due, after `skip` others of them: 1 and
- * the row, 0, or an error. */
+/* One of the rows of a lane that are due, after `skip` others of them: 1, 0 or
+ * an error. */
 POSTBAG_CHECK int postbag__held_due(const struct dest *d, int lane,
-    int64_t skip, const struct due *now, struct arena *arena, struct row *out);
-/* When the next row is due, in ms of this boot; INT64_MAX: none. */
+    int64_t skip, const struct due *now, int64_t *seq_out);
+/* When the next row is due, in ms of this boot; 0: now; INT64_MAX: never. */
 POSTBAG_CHECK int postbag__held_next_due(
     const struct dest *d, const struct due *now, int64_t *out);
 /* A held row by seq: 1, 0 or an error. */

@@ -60,10 +60,11 @@ int postbag__lane_has_older(struct lane *l, uint32_t i)
 {
     uint32_t key = postbag__lane_at(l, i)->key;
 
-    for (uint32_t k = 0; k < i; k++) {
-        const struct entry *e = postbag__lane_at(l, k);
+    while (i-- > 0) {
+        const struct entry *e = postbag__lane_at(l, i);
 
-        if (e->key == key && e->state != ENTRY_SETTLED)
+        if (e->key == key && e->state != ENTRY_SETTLED &&
+            e->batch != ENTRY_NEXT_BATCH)
             return 1;
     }
     return 0;

@@ -25,7 +25,7 @@ enum entry_state {
     ENTRY_READY,
     ENTRY_FLYING,
     ENTRY_SETTLED,
-    ENTRY_REFUSED /* its topic is blocked: see sender/retry/probe.h */
+    ENTRY_REFUSED /* its topic is blocked: see sender/retry/probe.c */
 };
 /* How a row was settled. */
 enum outcome {
@@ -98,7 +98,8 @@ struct entry *postbag__lane_push(
     struct lane *l, int64_t seq, uint32_t bytes, uint32_t key);
 /* The i-th entry from the head, i < count. */
 struct entry *postbag__lane_at(struct lane *l, uint32_t i);
-/* Is one of the entries before the i-th of its key, and not settled? */
+/* Is an entry before the i-th of its key, and neither settled nor in the batch
+ * that is being put together? */
 int postbag__lane_has_older(struct lane *l, uint32_t i);
 /* Does one that is not settled wait in the ring for this one's key? */
 int postbag__lane_has_follower(struct lane *l, const struct entry *e);

@@ -32,7 +32,7 @@ static int drop_older_held(struct attempt *a, int lane, const struct entry *e)
             return ATTEMPT_SKIPPED;
         err = postbag__held_fetch(&a->ctx->dest, seq, &a->ctx->arena, &row);
         if (err == 1)
-            err = postbag__held_queue_drop(a->held, &seq, 1, "coalesced");
+            err = postbag__held_queue_remove(a->held, &seq, 1, "coalesced");
         if (err != POSTBAG_OK)
             return err;
     }
@@ -196,7 +196,7 @@ int postbag__attempt_log_row(
 
 static int drop_held(struct attempt *a, int64_t seq, const char *reason)
 {
-    int err = postbag__held_queue_drop(a->held, &seq, 1, reason);
+    int err = postbag__held_queue_remove(a->held, &seq, 1, reason);
 
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }

@@ -3,14 +3,6 @@
 
 #include "outbox/held_state.h"
 
-void postbag__marks_restore(
-    struct crash_marks *m, int which, int64_t upto, int64_t seq, int crashes)
-{
-    m->is_in_use = 1;
-    m->marks[which] = (struct crash_mark){
-        .upto = upto, .seq = seq, .crashes = crashes, .is_open = 1};
-}
-
 void postbag__marks_begin(struct crash_marks *m, uint32_t window)
 {
     m->is_for_held = m->marks[MARK_HELD].crashes >= CRASHES_ISOLATE;
@@ -50,7 +42,6 @@ void postbag__marks_note_send(
         crashes = CRASHES_ISOLATE;
     if (crashes < CRASHES_ISOLATE && !is_first)
         return;
-    m->is_in_use = 1;
     mark->seq = seq;
     mark->crashes = crashes + counts;
     mark->is_flying = counts;
@@ -143,7 +134,10 @@ int postbag__marks_load(struct crash_marks *m, const struct dest *d,
             SQL_TO(&seq), SQL_TO(&crashes));
         if (err != POSTBAG_OK)
             return err;
-        postbag__marks_restore(m, i, lanes[i].begun, seq, (int)crashes);
+        m->marks[i] = (struct crash_mark){.upto = lanes[i].begun,
+            .seq = seq,
+            .crashes = (int)crashes,
+            .is_open = 1};
     }
     err = SQL_GET(d->db,
         "SELECT (SELECT max(seq) FROM outbox_held WHERE dest = ?1),"
@@ -152,7 +146,8 @@ int postbag__marks_load(struct crash_marks *m, const struct dest *d,
         SQL_TEXT(d->name), SQL_INT(CRASHES_SUSPECT), SQL_TO(&seq),
         SQL_TO(&crashes));
     if (err == POSTBAG_OK)
-        postbag__marks_restore(m, MARK_HELD, seq, 0, (int)crashes);
+        m->marks[MARK_HELD] = (struct crash_mark){
+            .upto = seq, .crashes = (int)crashes, .is_open = 1};
     return err;
 }
 

@@ -11,7 +11,7 @@
  *                        sends would cost 64 syncs after each power cut.
  *   After two to four    Rows are marked and sent one at a time, for at most
  *                        one window.
- *   After five           The row is a suspect (retry/poison.h).
+ *   After five           The row is a suspect (retry/poison.c).
  *
  * When in doubt, nothing is counted: a power cut must never cost a message.  A
  * lane's mark is stored beside its cursor and a held row's in the row, so no
@@ -40,15 +40,11 @@ struct crash_marks {
     struct crash_mark marks[MARKS];
     uint32_t left;    /* rows still to be sent one at a time */
     int is_for_held;  /* a held row is the reason for that */
-    int is_in_use;    /* else all marks are empty */
     int did_isolate;  /* this process began with single sends */
     int syncs_cursor; /* those have not ended, so each result is synced */
 };
 
-/* After a crash: rows up to `upto` may have been in flight, and the last process
- * stored seq and crashes.  Then call _begin. */
-void postbag__marks_restore(
-    struct crash_marks *m, int which, int64_t upto, int64_t seq, int crashes);
+/* After a crash, once the marks are loaded. */
 void postbag__marks_begin(struct crash_marks *m, uint32_t window);
 /* Must rows be sent one at a time? */
 int postbag__marks_isolate(const struct crash_marks *m);

@@ -118,7 +118,7 @@ static int ends_lane(int result)
 
 static int try_held(struct dispatch *d, const struct turn *t, struct pass *p)
 {
-    struct row row;
+    struct row row = {0};
     int result = postbag__held_queue_next(d->held, t, p->held_skip, &row);
 
     if (result == 0) {

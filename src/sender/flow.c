@@ -198,7 +198,6 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     slot->packet = message->packet;
     slot->topic = message->topic;
     slot->is_retained = message->is_retained;
-    slot->is_counted = 0;
     slot->more = message->more;
     f->window.more += slot->more;
     f->window.bytes += slot->bytes;
@@ -402,5 +401,5 @@ int64_t postbag__flow_deadline(
         return earlier(at, not_before);
     if (f->has_more)
         return now_us;
-    return earlier(at, later(earlier(f->paced_us, due_us), not_before));
+    return earlier(at, later(earlier(f->paced_us, due_us), now_us));
 }

@@ -35,34 +35,13 @@ static uint32_t limit_of(uint32_t option, int has_default, uint32_t value)
     return has_default ? value : UINT32_MAX;
 }
 
-static void set_limits(
-    struct held_limit *l, const struct postbag_config *c, int has_defaults)
-{
-    l->max_rows = limit_of(c->held_max_rows, has_defaults, DEFAULT_ROWS);
-    l->max_bytes = limit_of(c->held_max_bytes, has_defaults, DEFAULT_BYTES);
-    l->max_per_key =
-        limit_of(c->held_max_per_key, has_defaults, DEFAULT_PER_KEY);
-}
-
-static int is_set(const struct postbag_config *c)
-{
-    return c->held_max_rows != 0 || c->held_max_bytes != 0;
-}
-
-void postbag__held_limit_init(
-    struct held_limit *l, const struct postbag_config *config)
-{
-    *l = (struct held_limit){
-        .is_fixed = is_set(config), .measured_rows = INT64_MAX};
-    set_limits(l, config, l->is_fixed);
-}
-
 static int64_t beyond(int64_t amount, int64_t limit, int64_t least)
 {
     return limit == 0 ? 0 : amount - greater(limit, least);
 }
 
-/* Only growth can exceed the share: a full disk alone costs no message. */
+/* Only growth can exceed the share: a full disk alone costs no message, also
+ * not at the start. */
 static int measure(struct held_limit *l, struct sender_context *ctx,
     int64_t rows, int64_t bytes)
 {
@@ -92,7 +71,7 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
             beyond(bytes, ctx->config->max_bytes, DEFAULT_BYTES) /
                 (bytes / rows + 1)));
     l->is_ample = excess == 0 && taken < (taken + unused) / 8;
-    if (rows > l->measured_rows || l->excess > 0)
+    if ((l->measured_rows != 0 && rows > l->measured_rows) || l->excess > 0)
         l->excess = l->is_fixed ? 0 : excess;
     return POSTBAG_OK;
 }
@@ -100,19 +79,25 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
 int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     const struct held_stats *held, int gives_way)
 {
+    const struct postbag_config *c = ctx->config;
     int64_t rows = held->live + held->dead;
+    int is_set = c->held_max_rows != 0 || c->held_max_bytes != 0;
+    int has_defaults;
     int err = POSTBAG_OK;
 
-    if (held->live <= HELD_FEW && held->live_bytes < FEW_BYTES) {
-        l->is_fixed = is_set(ctx->config);
+    if (is_set || (held->live <= HELD_FEW && held->live_bytes < FEW_BYTES)) {
+        l->is_fixed = is_set;
         l->is_ample = 1;
         l->excess = 0;
-    } else if (!is_set(ctx->config) &&
-               (rows > l->measured_rows || !l->is_ample)) {
+    } else if (rows > l->measured_rows || !l->is_ample) {
         err = measure(l, ctx, rows, held->live_bytes + held->dead_bytes);
     }
     l->measured_rows = rows;
-    set_limits(l, ctx->config, l->is_fixed || (l->excess > 0 && !gives_way));
+    has_defaults = l->is_fixed || (l->excess > 0 && !gives_way);
+    l->max_rows = limit_of(c->held_max_rows, has_defaults, DEFAULT_ROWS);
+    l->max_bytes = limit_of(c->held_max_bytes, has_defaults, DEFAULT_BYTES);
+    l->max_per_key =
+        limit_of(c->held_max_per_key, has_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)
         l->is_ample = !is_at(l, held->live, held->live_bytes, 4);
     return err;

@@ -8,7 +8,7 @@
  * Otherwise the queue has a share of the disk: three quarters of what it and the
  * free room take together, and at least an eighth of the disk.  max_rows and
  * max_bytes cap the share, but not below the default limits.  Beyond the share,
- * refused messages give way (retry/pass.h), or else the default limits apply.
+ * refused messages give way (retry/pass.c), or else the default limits apply.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
@@ -27,8 +27,6 @@ struct held_limit {
     int64_t measured_rows; /* live and dead ones at the last update */
 };
 
-void postbag__held_limit_init(
-    struct held_limit *l, const struct postbag_config *config);
 /* gives_way: rows beyond the share are dropped, or the queue does not grow. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held, int gives_way);

@@ -7,18 +7,15 @@
 #include "base/lesser.h"
 #include "outbox/outbox_store.h"
 
+#define AWAITS_REQUEUE "dest = ?1 AND state = 'dead' AND due_ms IS NOT NULL"
+#define OLD_PLANS AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)"
+
 enum {
     STEP_MS = 60000, /* a step may set a due time this long after its start */
     POLL_MS = 200,
     REQUEUE_ROWS = 64,
     SHED_ROWS = 64
 };
-
-void postbag__held_queue_init(struct held_queue *h)
-{
-    postbag__held_limit_init(&h->limit, h->ctx->config);
-    h->retry_ms = h->requeue_ms = INT64_MAX;
-}
 
 static struct due due_now(const struct held_queue *h, int64_t now_us)
 {
@@ -62,14 +59,17 @@ int postbag__held_queue_load(struct held_queue *h)
     h->may_trim = 1; /* the limit may be lower than it was */
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
-    err = postbag__held_has_old_plans(&ctx->dest, &due);
+    err = SQL_FIND(ctx->db, "SELECT 1 FROM outbox_held WHERE " OLD_PLANS,
+        SQL_TEXT(ctx->dest.name), SQL_BLOB(due.boot, 16), SQL_INT(due.ms));
     if (err != 1)
         return err;
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
-    return postbag__lease_end(
-        ctx->lease, postbag__held_plan_anew(&ctx->dest, &due));
+    err = SQL_RUN(ctx->db,
+        "UPDATE outbox_held SET due_boot = ?2, due_ms = ?3 WHERE " OLD_PLANS,
+        SQL_TEXT(ctx->dest.name), SQL_BLOB(due.boot, 16), SQL_INT(due.ms));
+    return postbag__lease_end(ctx->lease, err);
 }
 
 static void watch_limit(struct held_queue *h)
@@ -105,13 +105,15 @@ int postbag__held_queue_refresh(struct held_queue *h)
             postbag__held_limit_update(&h->limit, ctx, &h->stats, h->gives_way);
     if (err == POSTBAG_OK)
         watch_limit(h);
-    h->requeue_ms = INT64_MAX;
+    h->requeue_ms = h->retry_ms = INT64_MAX;
     if (err == POSTBAG_OK && ctx->config->dead_requeue_s != 0)
-        err = postbag__held_next_revival(&ctx->dest, &h->requeue_ms);
+        err = SQL_GET(ctx->db,
+            "SELECT ifnull(min(due_ms), ?2) FROM outbox_held "
+            "WHERE " AWAITS_REQUEUE,
+            SQL_TEXT(ctx->dest.name), SQL_INT(INT64_MAX),
+            SQL_TO(&h->requeue_ms));
     if (err == POSTBAG_OK && h->stats.live > 0)
         err = postbag__held_next_due(&ctx->dest, &now, &h->retry_ms);
-    else
-        h->retry_ms = INT64_MAX;
     if (err == POSTBAG_OK)
         h->is_stale = 0;
     return err;
@@ -150,14 +152,13 @@ static int finish(struct held_queue *h, int err)
     return err;
 }
 
-/* ---- rows of the log ---- */
-
-int postbag__held_queue_before(struct held_queue *h, int64_t seq)
+/* A power cut must not make the relay forget a suspect. */
+static enum db_sync sync_for(const char *error)
 {
-    return postbag__held_before(&h->ctx->dest, seq,
-        h->limit.max_per_key == UINT32_MAX ? h->cursor->lanes[0].size + 1
-                                           : h->limit.max_per_key);
+    return error != NULL && held_error_is_suspect(error) ? DB_FULL : DB_NORMAL;
 }
+
+/* ---- rows of the log ---- */
 
 /* Held rows that cannot be sent, because the cursor has not passed them. */
 static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
@@ -184,39 +185,45 @@ int postbag__held_queue_has_room(
            h->stats.live <= ahead_of_cursor(lanes);
 }
 
+int postbag__held_queue_copy(struct held_queue *h, int lane,
+    const struct entry *e, enum hold_kind kind, const char *error)
+{
+    struct due due;
+    struct hold hold = {.state = kind == HOLD_BEHIND ? "behind" : "retry",
+        .attempts = error != NULL && !held_error_is_suspect(error),
+        .error = error,
+        .deaths = postbag__marks_crashes(&h->cursor->marks, lane, e->seq),
+        .is_outdated = e->is_outdated};
+
+    if (kind == HOLD_RETRY) {
+        due = postbag__held_queue_backoff(h, 1);
+        hold.due = &due;
+    } else if (kind == HOLD_PARKED) {
+        hold.attempts = e->was_refused;
+        hold.due = &postbag__parked;
+    } else if (kind >= HOLD_DEAD) {
+        hold.state = "dead";
+        hold.due = requeue_time(h->ctx, kind == HOLD_DEAD_FOR_NOW, &due);
+    }
+    return postbag__held_hold(
+        &h->ctx->dest, e->seq, &hold, sender_wall_ms(h->ctx));
+}
+
 int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
     enum hold_kind kind, const char *error)
 {
     struct sender_context *ctx = h->ctx;
-    int is_dead = kind == HOLD_DEAD || kind == HOLD_DEAD_FOR_NOW;
-    int is_suspect = error != NULL && held_error_is_suspect(error);
-    struct due due = postbag__parked;
-    struct hold hold = {
-        .state = is_dead               ? "dead"
-                 : kind == HOLD_BEHIND ? "behind"
-                                       : "retry",
-        .attempts = error != NULL && !is_suspect && kind != HOLD_UNSENT,
-        .due = kind == HOLD_DUE || kind == HOLD_BEHIND ? NULL : &due,
-        .error = error,
-        .deaths = postbag__marks_crashes(&h->cursor->marks, lane, e->seq),
-        .is_outdated = e->is_outdated,
-    };
+    enum db_sync sync = kind >= HOLD_DEAD ? DB_FULL : sync_for(error);
     /* each retry of a copy that fails halfway would wear the flash */
     int err = postbag__db_check_room_to_drain(ctx->db, ctx->port, e->bytes);
 
-    if (kind == HOLD_RETRY)
-        due = postbag__held_queue_backoff(h, 1);
-    if (is_dead)
-        hold.due = requeue_time(ctx, kind == HOLD_DEAD_FOR_NOW, &due);
     if (err == POSTBAG_OK)
-        err = postbag__lease_begin(
-            ctx->lease, is_dead || is_suspect ? DB_FULL : DB_NORMAL);
+        err = postbag__lease_begin(ctx->lease, sync);
     if (err == POSTBAG_OK)
-        err = finish(h,
-            postbag__held_hold(&ctx->dest, e->seq, &hold, sender_wall_ms(ctx)));
+        err = finish(h, postbag__held_queue_copy(h, lane, e, kind, error));
     if (err == POSTBAG_OK)
         postbag__cursor_settle(h->cursor, lane, e, OUTCOME_HELD);
-    if (err == POSTBAG_OK && is_dead)
+    if (err == POSTBAG_OK && kind >= HOLD_DEAD)
         postbag__delivery_log_dead(h->log, error);
     return err;
 }
@@ -225,7 +232,8 @@ int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
 static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
 {
     struct sender_context *ctx = h->ctx;
-    uint32_t limit = h->limit.max_per_key;
+    uint32_t most =
+        (uint32_t)lesser(h->limit.max_per_key, h->cursor->lanes[lane].size);
     struct row row;
     int before;
     int err = postbag__outbox_fetch(&ctx->dest, e->seq, &ctx->arena, &row);
@@ -240,12 +248,9 @@ static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
     }
     if (err != POSTBAG_OK || !postbag__held_queue_has_room(h, lane, e))
         return err;
-    before = postbag__held_queue_before(h, e->seq);
-    if (before < 0)
-        return before;
-    if ((uint32_t)before >= limit ||
-        (uint32_t)before >= h->cursor->lanes[lane].size)
-        return 0;
+    before = postbag__held_before(&ctx->dest, e->seq, most);
+    if (before < 0 || (uint32_t)before == most)
+        return before < 0 ? before : 0;
     err = postbag__held_queue_add(h, lane, e, HOLD_DUE, NULL);
     return err == POSTBAG_OK ? 1 : err;
 }
@@ -286,9 +291,12 @@ int postbag__held_queue_next(
     struct held_queue *h, const struct turn *t, int64_t skip, struct row *out)
 {
     const struct due now = due_now(h, t->now_us);
+    int64_t seq = 0;
+    int found = postbag__held_due(&h->ctx->dest, t->lane, skip, &now, &seq);
 
-    return postbag__held_due(
-        &h->ctx->dest, t->lane, skip, &now, &h->ctx->arena, out);
+    return found == 1
+               ? postbag__held_fetch(&h->ctx->dest, seq, &h->ctx->arena, out)
+               : found;
 }
 
 int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
@@ -296,12 +304,12 @@ int postbag__held_queue_plan(struct held_queue *h, int64_t now_us)
     const struct due now = due_now(h, now_us);
     int err = postbag__held_next_due(&h->ctx->dest, &now, &h->retry_ms);
 
-    if (err == POSTBAG_OK && h->retry_ms < now.ms + POLL_MS)
-        h->retry_ms = now.ms + POLL_MS;
+    h->retry_ms = greater(h->retry_ms, now.ms + POLL_MS);
     return err;
 }
 
-static int deliver(struct held_queue *h, const int64_t seqs[], int count)
+int postbag__held_queue_remove(
+    struct held_queue *h, const int64_t seqs[], int count, const char *loss)
 {
     int64_t wall_ms = sender_wall_ms(h->ctx);
     int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
@@ -309,20 +317,29 @@ static int deliver(struct held_queue *h, const int64_t seqs[], int count)
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < count && err == POSTBAG_OK; i++)
-        err = postbag__held_deliver(&h->ctx->dest, seqs[i], wall_ms);
-    return finish(h, err);
+        err = postbag__held_remove(&h->ctx->dest, seqs[i], loss, wall_ms);
+    err = finish(h, err);
+    if (err != POSTBAG_OK || loss == NULL)
+        return err;
+    if (strcmp(loss, "ttl") == 0)
+        postbag__delivery_log_count(h->log, LOSS_EXPIRED, count);
+    if (strcmp(loss, "damaged") == 0)
+        postbag__delivery_log_count(h->log, LOSS_DAMAGED, count);
+    return POSTBAG_OK;
 }
 
 /* After an error the rows stay noted: removing one twice does no harm. */
 static int remove_delivered(struct held_queue *h)
 {
-    int err = deliver(h, h->delivered, h->delivered_count);
+    int err =
+        postbag__held_queue_remove(h, h->delivered, h->delivered_count, NULL);
 
     if (err == POSTBAG_OK)
         h->delivered_count = 0;
     /* a small WAL may still take one row */
     if (err == POSTBAG_ENOSPC && h->delivered_count > 1 &&
-        deliver(h, &h->delivered[h->delivered_count - 1], 1) == POSTBAG_OK)
+        postbag__held_queue_remove(
+            h, &h->delivered[h->delivered_count - 1], 1, NULL) == POSTBAG_OK)
         h->delivered_count--;
     return err;
 }
@@ -334,7 +351,7 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
         postbag__flow_isolates(h->cursor->flow) ||
         (h->delivered_count >= lesser(HELD_GROUP, h->ctx->config->ack_batch) &&
             remove_delivered(h) != POSTBAG_OK))
-        return deliver(h, &seq, 1);
+        return postbag__held_queue_remove(h, &seq, 1, NULL);
     if (h->delivered_count == 0)
         h->delivered_us = sender_now_us(h->ctx);
     h->delivered[h->delivered_count++] = seq;
@@ -365,12 +382,11 @@ void postbag__held_queue_abandon(struct held_queue *h)
 }
 
 int postbag__held_queue_reschedule(struct held_queue *h, int64_t seq,
-    const struct due *due, const char *error, enum attempts attempts,
-    enum db_sync sync)
+    const struct due *due, const char *error, enum attempts attempts)
 {
     const struct due later =
         sender_due_in(h->ctx, h->ctx->config->retry_cap_ms);
-    int err = postbag__lease_begin(h->ctx->lease, sync);
+    int err = postbag__lease_begin(h->ctx->lease, sync_for(error));
 
     if (err != POSTBAG_OK)
         return err;
@@ -387,31 +403,11 @@ int postbag__held_queue_dead_letter(
 
     if (err != POSTBAG_OK)
         return err;
-    err = finish(
-        h, postbag__held_bury(&ctx->dest, seq, error, sender_wall_ms(ctx),
-               requeue_time(ctx, is_retryable, &due)));
-    if (err != POSTBAG_OK)
-        return err;
-    postbag__delivery_log_dead(h->log, error);
-    h->may_trim = 1; /* the cursor passed this row long ago */
-    return POSTBAG_OK;
-}
-
-int postbag__held_queue_drop(
-    struct held_queue *h, const int64_t seqs[], int count, const char *reason)
-{
-    int64_t wall_ms = sender_wall_ms(h->ctx);
-    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    for (int i = 0; i < count && err == POSTBAG_OK; i++)
-        err = postbag__held_drop(&h->ctx->dest, seqs[i], reason, wall_ms);
-    err = finish(h, err);
-    if (err == POSTBAG_OK && strcmp(reason, "ttl") == 0)
-        postbag__delivery_log_count(h->log, LOSS_EXPIRED, count);
-    if (err == POSTBAG_OK && strcmp(reason, "damaged") == 0)
-        postbag__delivery_log_count(h->log, LOSS_DAMAGED, count);
+    err = postbag__held_bury(&ctx->dest, seq, error, sender_wall_ms(ctx),
+        requeue_time(ctx, is_retryable, &due));
+    err = postbag__lease_end(ctx->lease, err);
+    if (err == POSTBAG_OK)
+        postbag__held_queue_note_dead(h, error);
     return err;
 }
 
@@ -421,24 +417,30 @@ void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
 {
     postbag__held_queue_try_refresh(h);
     postbag__delivery_log_dead(h->log, error);
-    h->may_trim = 1;
+    h->may_trim = 1; /* the cursor passed this row long ago */
 }
 
 int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
 {
     struct sender_context *ctx = h->ctx;
     int64_t room = (int64_t)h->limit.max_rows / 8 * 7 - h->stats.live;
-    int64_t count = 0;
+    int64_t count;
     int err;
 
     if (h->requeue_ms > now_us / 1000 || h->limit.is_reached)
         return POSTBAG_OK;
-    if (room > REQUEUE_ROWS)
-        room = REQUEUE_ROWS;
     err = postbag__lease_begin(ctx->lease, DB_FULL);
-    if (err == POSTBAG_OK)
-        err = finish(h, postbag__held_revive(&ctx->dest, now_us / 1000,
-                            room > 0 ? room : 1, &count));
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_RUN(ctx->db,
+        "UPDATE outbox_held SET state = 'retry', attempts = 0,"
+        " due_boot = NULL, due_ms = NULL, dead_ms = NULL, revived = 1"
+        " WHERE dest = ?1 AND seq IN (SELECT seq FROM outbox_held"
+        "  WHERE " AWAITS_REQUEUE " AND due_ms <= ?2 ORDER BY due_ms LIMIT ?3)",
+        SQL_TEXT(ctx->dest.name), SQL_INT(now_us / 1000),
+        SQL_INT(greater(1, lesser(room, REQUEUE_ROWS))));
+    count = postbag__changes(ctx->db);
+    err = finish(h, err);
     if (err == POSTBAG_OK)
         postbag__log(ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
             "%lld dead messages are requeued (dead_requeue_s)",
@@ -454,84 +456,69 @@ int postbag__held_queue_must_trim(const struct held_queue *h)
                h->stats.dead_bytes > h->ctx->config->dead_max_bytes);
 }
 
-/* Ends a transaction that has dropped so many rows.  Returns that, or an error. */
-static int finish_drops(struct held_queue *h, int dropped)
+/* Drops a batch of the dead letters beyond these limits.  Returns how many, or an
+ * error. */
+static int trim_to(struct held_queue *h, int64_t rows, uint32_t bytes)
 {
-    int err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
+    int dropped;
+    int err = postbag__lease_begin(h->ctx->lease, DB_NORMAL);
 
     if (err != POSTBAG_OK)
         return err;
+    dropped = postbag__held_trim_dead(
+        &h->ctx->dest, (uint32_t)rows, bytes, sender_wall_ms(h->ctx));
+    err = finish(h, dropped < 0 ? dropped : POSTBAG_OK);
+    if (err != POSTBAG_OK)
+        return err;
     postbag__delivery_log_count(h->log, LOSS_TRIMMED, dropped);
+    h->may_trim = dropped != 0;
+    h->trim_saves = h->cursor->saves;
     return dropped;
 }
 
 int postbag__held_queue_trim(struct held_queue *h)
 {
-    struct sender_context *ctx = h->ctx;
-    int dropped;
-    int err;
+    const struct postbag_config *c = h->ctx->config;
+    int dropped = 0;
 
-    if (!postbag__held_queue_must_trim(h))
-        return POSTBAG_OK;
-    err = postbag__lease_begin(ctx->lease, DB_NORMAL);
-    if (err != POSTBAG_OK)
-        return err;
-    dropped = finish_drops(
-        h, postbag__held_trim_dead(&ctx->dest, ctx->config->dead_max_rows,
-               ctx->config->dead_max_bytes, sender_wall_ms(ctx)));
-    if (dropped < 0)
-        return dropped;
-    h->may_trim = dropped != 0;
-    h->trim_saves = h->cursor->saves;
-    return POSTBAG_OK;
+    if (postbag__held_queue_must_trim(h))
+        dropped = trim_to(h, c->dead_max_rows, c->dead_max_bytes);
+    return dropped < 0 ? dropped : POSTBAG_OK;
 }
 
-/* The oldest bulk or urgent row after *seq that is neither dead nor a replay, and
- * which the saved cursor has passed: 1, 0 or an error. */
-static int oldest_waiting(const struct dest *d, int is_urgent, int64_t *seq)
-{
-    return SQL_FIND(d->db,
-        "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
-        " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead' AND NOT replay"
-        " AND c.dest = ?1 AND lane = priority AND seq <= acked"
-        " AND (priority > 0) = ?3 ORDER BY seq",
-        SQL_TEXT(d->name), SQL_INT(*seq), SQL_INT(is_urgent), SQL_TO(seq));
-}
-
-/* Returns how many it has dropped, or an error. */
-static int shed(struct held_queue *h, int most)
-{
-    const struct dest *store = &h->ctx->dest;
-    int64_t wall_ms = sender_wall_ms(h->ctx);
-    int64_t keep = h->stats.dead > most ? h->stats.dead - most : 0;
-    int64_t seq = 0;
-    int count =
-        postbag__held_trim_dead(store, (uint32_t)keep, UINT32_MAX, wall_ms);
-
-    for (int is_urgent = 0; is_urgent <= 1 && count >= 0 && count < most;) {
-        int err = oldest_waiting(store, is_urgent, &seq);
-
-        if (err == 0) {
-            is_urgent++;
-            seq = 0;
-        }
-        if (err == 1 && !is_unsettled(h, seq)) {
-            err = postbag__held_drop(store, seq, "dead_overflow", wall_ms);
-            count++;
-        }
-        if (err < 0)
-            return err;
-    }
-    return count;
-}
-
+/* Replays stay, and so do rows that the saved cursor has not passed. */
 int postbag__held_queue_shed(struct held_queue *h)
 {
-    int err = postbag__lease_begin(h->ctx->lease, DB_FULL);
+    int64_t most = lesser(h->limit.excess, SHED_ROWS);
+    int64_t seqs[SHED_ROWS];
+    int count = 0;
+    int err = h->stats.dead == 0
+                  ? 0
+                  : trim_to(h, greater(h->stats.dead - most, 0), UINT32_MAX);
 
+    if (err != 0)
+        return err;
+    for (int is_urgent = 0; is_urgent <= 1 && err >= 0; is_urgent++) {
+        int64_t seq = 0;
+
+        for (err = 1; err == 1 && count < most;) {
+            err = SQL_FIND(h->ctx->db,
+                "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
+                " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead'"
+                " AND NOT replay AND c.dest = ?1 AND lane = priority"
+                " AND seq <= acked AND (priority > 0) = ?3 ORDER BY seq",
+                SQL_TEXT(h->ctx->dest.name), SQL_INT(seq), SQL_INT(is_urgent),
+                SQL_TO(&seq));
+            if (err == 1 && !is_unsettled(h, seq))
+                seqs[count++] = seq;
+        }
+    }
+    if (err >= 0)
+        err = postbag__held_queue_remove(h, seqs, count, "dead_overflow");
     if (err != POSTBAG_OK)
         return err;
-    return finish_drops(h, shed(h, (int)lesser(h->limit.excess, SHED_ROWS)));
+    postbag__delivery_log_count(h->log, LOSS_TRIMMED, count);
+    return count;
 }
 
 int64_t postbag__held_queue_deadline(const struct held_queue *h)

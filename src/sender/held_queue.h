@@ -42,7 +42,6 @@ struct held_queue {
     uint32_t trim_saves;  /* ... as it may when cursor->saves has left this */
 };
 
-void postbag__held_queue_init(struct held_queue *h);
 POSTBAG_CHECK int postbag__held_queue_load(struct held_queue *h);
 /* Read the newest seq, the pause and the state of the queue, in this order. */
 POSTBAG_CHECK int postbag__held_queue_refresh(struct held_queue *h);
@@ -59,24 +58,23 @@ struct due postbag__held_queue_backoff(
 
 /* Rows of the log. */
 
-/* How many rows of its key are held before it?  It counts no further than
- * max_per_key or the size of the look-ahead needs.  Negative: an error. */
-POSTBAG_CHECK int postbag__held_queue_before(struct held_queue *h, int64_t seq);
 /* Is there room for this row, should it have to be held? */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
 enum hold_kind {
     HOLD_DUE,    /* at once */
     HOLD_RETRY,  /* after a backoff */
-    HOLD_PARKED, /* until a probe succeeds */
-    HOLD_UNSENT, /* parked without having been sent */
+    HOLD_PARKED, /* until a probe succeeds; e->was_refused is its attempt */
     HOLD_BEHIND, /* an older row of its key */
-    HOLD_DEAD,
+    HOLD_DEAD,   /* this and all later kinds */
     HOLD_DEAD_FOR_NOW /* dead_requeue_s applies */
 };
 /* Settles the row by copying it to the queue. */
 POSTBAG_CHECK int postbag__held_queue_add(struct held_queue *h, int lane,
     struct entry *e, enum hold_kind kind, const char *error);
+/* Only the copy, in the caller's transaction. */
+POSTBAG_CHECK int postbag__held_queue_copy(struct held_queue *h, int lane,
+    const struct entry *e, enum hold_kind kind, const char *error);
 /* At a clean stop: hold the rows that delivered ones have overtaken, as far as
  * there is room, so that the cursor passes the delivered ones. */
 POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
@@ -104,17 +102,17 @@ void postbag__held_queue_abandon(struct held_queue *h);
 /* due NULL: after retry_cap_ms, when others have had a turn. */
 POSTBAG_CHECK int postbag__held_queue_reschedule(struct held_queue *h,
     int64_t seq, const struct due *due, const char *error,
-    enum attempts attempts, enum db_sync sync);
+    enum attempts attempts);
 /* is_retryable: requeue it once, after dead_requeue_s. */
 POSTBAG_CHECK int postbag__held_queue_dead_letter(
     struct held_queue *h, int64_t seq, const char *error, int is_retryable);
-/* reason: as in outbox_lost. */
-POSTBAG_CHECK int postbag__held_queue_drop(
-    struct held_queue *h, const int64_t seqs[], int count, const char *reason);
+/* loss: the reason for outbox_lost; NULL: they were delivered. */
+POSTBAG_CHECK int postbag__held_queue_remove(
+    struct held_queue *h, const int64_t seqs[], int count, const char *loss);
 
 /* Dead letters. */
 
-/* After another part has committed one. */
+/* After one is committed. */
 void postbag__held_queue_note_dead(struct held_queue *h, const char *error);
 POSTBAG_CHECK int postbag__held_queue_requeue(
     struct held_queue *h, int64_t now_us);

@@ -59,7 +59,13 @@ static void connect_send_path(struct sender *s)
         &s->receipts, &s->cursor, &s->held, &s->expiry, &s->transmit);
     postbag__batch_init(&s->batch, &s->cursor, &s->held, &s->expiry,
         &s->transmit, &s->receipts);
-    postbag__retry_init(&s->retry, &s->held, &s->expiry, &s->transmit);
+    s->retry = (struct retry){.ctx = ctx,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held,
+        .expiry = &s->expiry,
+        .transmit = &s->transmit,
+        .passing.due_us = INT64_MAX};
     s->puback = (struct puback){.ctx = ctx,
         .log = &s->log,
         .flow = &s->flow,
@@ -135,7 +141,6 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     ctx->profile = setup->profile;
     connect_state(s);
     connect_send_path(s);
-    postbag__held_queue_init(&s->held);
     err = check_tables(ctx->db);
     if (err == POSTBAG_OK)
         err = postbag__room_init(&ctx->room, ctx->db, ctx->port);

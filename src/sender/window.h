@@ -32,7 +32,6 @@ struct slot {
     uint8_t needs_receipt;
     uint8_t is_retained;
     uint8_t is_answered; /* what the answer means is not written yet */
-    uint8_t is_counted;  /* as a refused message of the episode */
 };
 
 struct window {

@@ -52,7 +52,7 @@ static int drop_held(struct discards *d, struct held_queue *held)
             seqs[count++] = seq;
     }
     if (err >= 0 && count > 0)
-        err = postbag__held_queue_drop(held, seqs, count, "discarded");
+        err = postbag__held_queue_remove(held, seqs, count, "discarded");
     return err < 0 ? err : seq != d->held_after;
 }
 

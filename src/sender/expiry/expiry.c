@@ -209,8 +209,9 @@ static int expire_held(struct expiry *x, int64_t now_us)
         x->held_after = 0;
     if (err < 0)
         return err;
-    return count > 0 ? postbag__held_queue_drop(x->held, expired, count, "ttl")
-                     : POSTBAG_OK;
+    return count > 0
+               ? postbag__held_queue_remove(x->held, expired, count, "ttl")
+               : POSTBAG_OK;
 }
 
 /* ---- first-seen times, for rows without a usable timestamp ---- */

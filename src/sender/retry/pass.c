@@ -1,5 +1,24 @@
 /* SPDX-License-Identifier: MIT */
-#include "sender/retry/pass.h"
+/*
+ * Lets other messages pass those that wait in the log for a probe or for a held
+ * row of their key.
+ *
+ * The cursor is a prefix, so a row can be passed only by copying it to the held
+ * queue, where it takes over twice the space.  Waiting rows are copied, a
+ * look-ahead per commit, only for one of these reasons:
+ *
+ *   - a later row of the look-ahead is delivered or held, or blocks its key
+ *     until it can be dropped;
+ *   - the look-ahead is full, and a row beyond it need not wait;
+ *   - max_rows or max_bytes is half used.
+ *
+ * Unless the broker is known to accept the other message, the copies stop while
+ * the queue is still small (held_limit.h).  That message is then sent from where
+ * it stands, as a probe, and again when the cursor gets there.  If the broker
+ * does accept it, the queue may fill its share.  Beyond that, dead letters are
+ * dropped, and then the oldest waiting messages, bulk first.
+ */
+#include "sender/retry/retry.h"
 
 #include "base/lesser.h"
 #include "outbox/gauge.h"
@@ -14,80 +33,62 @@ enum {
     RETRY_US = 200 * 1000
 };
 
-int postbag__pass_wait(struct passing *p, int lane, const struct entry *e)
+int postbag__retry_load(struct retry *r)
 {
-    if (e->seq <= p->lanes[lane].alone_to)
+    r->passing = (struct passing){.due_us = INT64_MAX};
+    return postbag__probe_load(r);
+}
+
+int postbag__pass_wait(struct retry *r, int lane, const struct entry *e)
+{
+    if (e->seq <= r->passing.lanes[lane].alone_to)
         return 0;
-    if (p->lanes[lane].since_us == 0)
-        p->lanes[lane].since_us = sender_now_us(p->ctx);
+    if (r->passing.lanes[lane].since_us == 0)
+        r->passing.lanes[lane].since_us = sender_now_us(r->ctx);
     return 1;
 }
 
 /* ---- copying a group ---- */
 
-/* Does an older row of the k-th row's key stay in the log? */
-static int has_older(struct lane *l, uint32_t k)
-{
-    uint32_t key = postbag__lane_at(l, k)->key;
-
-    while (key != 0 && k-- > 0) {
-        const struct entry *e = postbag__lane_at(l, k);
-
-        if (e->key == key && e->state != ENTRY_SETTLED &&
-            e->batch != ENTRY_NEXT_BATCH)
-            return 1;
-    }
-    return 0;
-}
-
 /* Returns 1 if the k-th row is copied, 0 if it stays, or an error. */
-static int copy_row(struct passing *p, int lane, uint32_t k)
+static int copy_row(struct retry *r, int lane, uint32_t k)
 {
-    struct sender_context *ctx = p->ctx;
-    struct lane *l = &p->cursor->lanes[lane];
+    struct lane *l = &r->cursor->lanes[lane];
     const struct entry *e = postbag__lane_at(l, k);
-    uint32_t most = p->held->limit.max_per_key;
-    int is_refused = e->state == ENTRY_REFUSED;
-    struct hold hold = {.state = "behind", .is_outdated = e->is_outdated};
+    uint32_t most = r->held->limit.max_per_key;
     char error[HELD_ERROR_MAX + 1];
+    int is_refused = e->state == ENTRY_REFUSED;
     int before = 0;
     int err;
 
-    if (!is_refused &&
-        (e->state != ENTRY_READY || e->coalesces || has_older(l, k)))
+    if (!is_refused && (e->state != ENTRY_READY || e->coalesces ||
+                           e->key == 0 || postbag__lane_has_older(l, k)))
         return 0;
     if (e->key != 0)
         before = postbag__held_before(
-            &ctx->dest, e->seq, most == UINT32_MAX ? 1 : most);
-    if (before < 0)
+            &r->ctx->dest, e->seq, most == UINT32_MAX ? 1 : most);
+    if (before < 0 || (!is_refused && before == 0))
         return before;
-    if (!is_refused && before == 0)
-        return 0;
     if ((uint32_t)before >= most && !e->was_refused)
         return 0;
-    hold.deaths = postbag__marks_crashes(&p->cursor->marks, lane, e->seq);
-    if (is_refused) {
+    if (is_refused)
         postbag__describe_refusal(error, (int)e->reason, "");
-        hold.state = "retry";
-        hold.attempts = e->was_refused;
-        hold.due = &postbag__parked;
-        hold.error = error;
-    }
-    err = postbag__held_hold(&ctx->dest, e->seq, &hold, sender_wall_ms(ctx));
+    err = postbag__held_queue_copy(r->held, lane, e,
+        is_refused ? HOLD_PARKED : HOLD_BEHIND, is_refused ? error : NULL);
     return err == POSTBAG_OK ? 1 : err;
 }
 
 /* Copies the waiting rows among the first `count`, and marks them with
  * ENTRY_NEXT_BATCH.  Returns how many, or an error. */
-static int copy_group(struct passing *p, int lane, uint32_t count)
+static int copy_group(struct retry *r, int lane, uint32_t count)
 {
-    struct sender_context *ctx = p->ctx;
-    const struct held_stats *held = &p->held->stats;
-    struct lane *l = &p->cursor->lanes[lane];
+    struct sender_context *ctx = r->ctx;
+    const struct held_stats *held = &r->held->stats;
+    struct lane *l = &r->cursor->lanes[lane];
     int64_t bytes = 0;
     int rows = 0;
     int err = postbag__cursor_reserve(
-        p->cursor, lane, postbag__lane_at(l, count - 1)->seq);
+        r->cursor, lane, postbag__lane_at(l, count - 1)->seq);
 
     if (err == POSTBAG_OK)
         err = postbag__lease_begin(ctx->lease, DB_NORMAL);
@@ -98,10 +99,10 @@ static int copy_group(struct passing *p, int lane, uint32_t count)
         struct entry *e = postbag__lane_at(l, k);
 
         if (bytes + (int64_t)rows * ROW_BYTES >= GROUP_BYTES ||
-            !postbag__held_limit_allows(&p->held->limit, held->live + rows,
+            !postbag__held_limit_allows(&r->held->limit, held->live + rows,
                 held->live_bytes + bytes, lane == 0))
             break;
-        err = copy_row(p, lane, k);
+        err = copy_row(r, lane, k);
         if (err == 1) {
             e->batch = ENTRY_NEXT_BATCH;
             bytes += e->bytes;
@@ -117,10 +118,10 @@ static int copy_group(struct passing *p, int lane, uint32_t count)
 
 /* If the group cannot be stored, as on a full disk or with a damaged row, its
  * rows are held one by one. */
-static int hold_group(struct passing *p, int lane, uint32_t count)
+static int hold_group(struct retry *r, int lane, uint32_t count)
 {
-    struct lane *l = &p->cursor->lanes[lane];
-    int rows = copy_group(p, lane, count);
+    struct lane *l = &r->cursor->lanes[lane];
+    int rows = copy_group(r, lane, count);
 
     /* backwards, since the look-ahead moves when its first row is settled */
     for (uint32_t k = count; k-- > 0;) {
@@ -130,50 +131,48 @@ static int hold_group(struct passing *p, int lane, uint32_t count)
             continue;
         e->batch = 0;
         if (rows > 0)
-            postbag__cursor_settle(p->cursor, lane, e, OUTCOME_HELD);
+            postbag__cursor_settle(r->cursor, lane, e, OUTCOME_HELD);
     }
     if (rows < 0 && rows != POSTBAG_EBUSY) {
-        p->lanes[lane].alone_to = l->scanned;
+        r->passing.lanes[lane].alone_to = l->scanned;
         postbag__lane_reconsider(l);
     }
-    if (rows != 0)
-        postbag__flow_note_more(p->flow);
-    if (rows > 0)
-        postbag__held_queue_try_refresh(p->held);
-    if (rows < 0)
-        postbag__held_queue_invalidate(p->held);
+    if (rows != 0) {
+        postbag__flow_note_more(r->flow);
+        postbag__held_queue_try_refresh(r->held);
+    }
     return rows;
 }
 
 /* ---- the row beyond the look-ahead ---- */
 
 /* Does an older row of its key wait?  1, 0 or an error. */
-static int is_behind_its_key(struct passing *p, int lane, int64_t seq)
+static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
 {
-    int before = postbag__held_before(&p->ctx->dest, seq, 1);
+    int before = postbag__held_before(&r->ctx->dest, seq, 1);
 
     if (before != 0)
         return before;
-    return SQL_FIND(p->ctx->db,
+    return SQL_FIND(r->ctx->db,
         "SELECT 1 FROM outbox n CROSS JOIN outbox o WHERE n.seq = ?1"
         " AND n.key NOTNULL AND o.seq > ?2 AND o.seq < ?1 AND o.seq <> ?3"
         " AND o.key = n.key AND o.priority = n.priority"
         " AND (o.dest IS NULL OR o.dest = ?4) ORDER BY o.seq DESC",
-        SQL_INT(seq), SQL_INT(p->cursor->lanes[lane].acked),
-        SQL_INT(p->lanes[lane].accepted), SQL_TEXT(p->ctx->dest.name));
+        SQL_INT(seq), SQL_INT(r->cursor->lanes[lane].acked),
+        SQL_INT(r->passing.lanes[lane].accepted), SQL_TEXT(r->ctx->dest.name));
 }
 
 /* Must the row that `s` is on wait?  1, 0 or an error. */
-static int must_wait(struct passing *p, int lane, struct stmt *s)
+static int must_wait(struct retry *r, int lane, struct stmt *s)
 {
-    struct pass_lane *w = &p->lanes[lane];
+    struct pass_lane *w = &r->passing.lanes[lane];
 
     w->topic = postbag__outbox_hash(postbag__col_string(s, 1));
-    if (postbag__probe_is_blocked(p->probe, w->topic))
+    if (postbag__probe_is_blocked(r, w->topic))
         return 1;
     return postbag__col_is_null(s, 2)
                ? 0
-               : is_behind_its_key(p, lane, postbag__col_i64(s, 0));
+               : is_behind_its_key(r, lane, postbag__col_i64(s, 0));
 }
 
 #define FOR_DEST \
@@ -181,19 +180,19 @@ static int must_wait(struct passing *p, int lane, struct stmt *s)
     " AND (dest IS NULL OR dest = ?1)"
 
 /* Continues the search for w->next. */
-static int search(struct passing *p, int lane)
+static int search(struct retry *r, int lane)
 {
-    const struct dest *d = &p->ctx->dest;
-    struct pass_lane *w = &p->lanes[lane];
-    int64_t scanned = p->cursor->lanes[lane].scanned;
+    const struct dest *d = &r->ctx->dest;
+    struct pass_lane *w = &r->passing.lanes[lane];
+    int64_t scanned = r->cursor->lanes[lane].scanned;
     int waits = 1;
     struct stmt s;
     int found;
 
-    if (w->next <= scanned || postbag__probe_is_blocked(p->probe, w->topic))
+    if (w->next <= scanned || postbag__probe_is_blocked(r, w->topic))
         w->next = 0;
     w->searched = greater(w->searched, greater(scanned, w->accepted));
-    if (w->next != 0 || w->searched >= p->cursor->newest)
+    if (w->next != 0 || w->searched >= r->cursor->newest)
         return POSTBAG_OK;
     found =
         lane == 0
@@ -203,7 +202,7 @@ static int search(struct passing *p, int lane)
                   FOR_DEST " AND priority = ?3 AND priority > 0 ORDER BY seq",
                   SQL_TEXT(d->name), SQL_INT(w->searched), SQL_INT(lane));
     for (int i = 0; found == 1 && i < SEARCH_ROWS; i++) {
-        waits = must_wait(p, lane, &s);
+        waits = must_wait(r, lane, &s);
         if (waits != 1)
             break;
         w->searched = postbag__col_i64(&s, 0);
@@ -215,67 +214,69 @@ static int search(struct passing *p, int lane)
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
     if (found == 0)
-        w->searched = greater(w->searched, p->cursor->newest);
-    else if (waits == 1 || p->flow->window.used == 0)
-        postbag__flow_note_more(p->flow); /* to go on, or to probe the row */
+        w->searched = greater(w->searched, r->cursor->newest);
+    else if (waits == 1 || r->flow->window.used == 0)
+        postbag__flow_note_more(r->flow); /* to go on, or to probe the row */
     return POSTBAG_OK;
 }
 
-/* May waiting rows be copied for the sake of w->next? */
-static int is_worth_passing(struct passing *p, const struct pass_lane *w)
+/* May waiting rows be copied, although no other message is sure to gain? */
+static int may_copy(const struct retry *r)
 {
-    struct topics *topics = &p->probe->topics;
-    const struct topic *known = postbag__topics_find(topics, w->topic);
+    return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
+}
 
-    return p->held->limit.is_ample || !postbag__probe_is_refusing(p->probe) ||
-           (topics->accepts && known != NULL && known->refusals == 0);
+/* May they be copied for the sake of w->next? */
+static int is_worth_passing(struct retry *r, const struct pass_lane *w)
+{
+    return may_copy(r) || postbag__probe_is_accepted(r, w->topic);
 }
 
 /* The row is not in the look-ahead, so its result only teaches the topics.  It
  * is sent again later, and only then with RETAIN.  Returns an attempt_result or
  * an error. */
-static int send_ahead(struct passing *p, const struct turn *t, int64_t seq)
+static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
 {
-    struct sender_context *ctx = p->ctx;
+    struct sender_context *ctx = r->ctx;
     struct row row;
-    int err = is_behind_its_key(p, t->lane, seq);
+    int err = is_behind_its_key(r, t->lane, seq);
 
     if (err == 0)
-        err = expiry_is_discarded(p->expiry, seq);
+        err = expiry_is_discarded(r->expiry, seq);
     if (err != 0)
         return err < 0 ? err : ATTEMPT_SKIPPED;
     err = postbag__fetch_unless_oversize(&ctx->dest, seq, &ctx->arena, &row);
     if (err != POSTBAG_OK ||
-        postbag__expiry_left_ms(p->expiry, &row, t->now_us) == 0)
+        postbag__expiry_left_ms(r->expiry, &row, t->now_us) == 0)
         return err;
     row.retain = 0;
-    err = postbag__flow_admit(p->flow, t, postbag__row_bytes(&row), 0);
+    err = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
     if (err == ATTEMPT_PROCEED)
-        err = postbag__cursor_sync(p->cursor, t->lane, seq);
+        err = postbag__cursor_sync(r->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
-        err = postbag__transmit_row(p->transmit, t, &row, 0, 0);
+        err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
     return err;
 }
 
-void postbag__pass_note_puback(struct passing *p, const struct slot *slot)
+void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
 {
-    if (!slot->is_held && slot->seq > p->cursor->lanes[slot->lane].scanned)
-        p->lanes[slot->lane].accepted = slot->seq;
+    if (!slot->is_held && slot->seq > r->cursor->lanes[slot->lane].scanned)
+        r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
-int postbag__pass_probe(struct passing *p, int64_t now_us)
+int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
-    for (int i = p->held->pauses->bulk_waits; i < POSTBAG__LANES; i++) {
+    for (int i = r->held->pauses->bulk_waits; i < POSTBAG__LANES; i++) {
         const struct turn t = {.lane = i, .now_us = now_us};
-        struct pass_lane *w = &p->lanes[i];
+        struct pass_lane *w = &r->passing.lanes[i];
         int64_t seq = w->next;
         int err;
 
-        if (seq <= p->cursor->lanes[i].scanned || w->since_us == 0 ||
-            p->flow->window.used != 0 || is_worth_passing(p, w) ||
-            !postbag__probe_take(p->probe, i))
+        if (seq <= r->cursor->lanes[i].scanned || w->since_us == 0 ||
+            r->flow->window.used != 0 || is_worth_passing(r, w) ||
+            !postbag__probe_take(r, i))
             continue;
-        err = send_ahead(p, &t, seq);
+        err = send_ahead(r, &t, seq);
         if (err == ATTEMPT_END_LANE || err == ATTEMPT_END_STEP)
             continue;
         w->searched = seq; /* whatever becomes of it, the search goes on */
@@ -291,10 +292,8 @@ int postbag__pass_probe(struct passing *p, int64_t now_us)
 /* How many rows at the head of the look-ahead a later one needs out of its way.
  * *passed_out: the number of such later ones. */
 static uint32_t rows_in_the_way(
-    const struct passing *p, struct lane *l, uint32_t *passed_out)
+    const struct retry *r, struct lane *l, uint32_t *passed_out)
 {
-    int has_room =
-        p->held->limit.is_ample || !postbag__probe_is_refusing(p->probe);
     uint32_t count = 0;
 
     for (uint32_t k = 0; k < l->count; k++) {
@@ -305,7 +304,7 @@ static uint32_t rows_in_the_way(
 
         must_leave |= e->state == ENTRY_REFUSED && e->was_refused;
         if ((is_settled && e->outcome == OUTCOME_DELIVERED) ||
-            (must_leave && has_room)) {
+            (must_leave && may_copy(r))) {
             count = k + 1;
             ++*passed_out;
         }
@@ -313,47 +312,47 @@ static uint32_t rows_in_the_way(
     return count;
 }
 
-static int read_fill(struct passing *p)
+static int read_fill(struct retry *r)
 {
     struct postbag_pressure fill = {0};
     int err;
 
-    if (p->refreshes == p->held->refreshes + p->cursor->saves)
+    if (r->passing.refreshes == r->held->refreshes + r->cursor->saves)
         return POSTBAG_OK;
-    p->refreshes = p->held->refreshes + p->cursor->saves;
-    err = postbag__pressure_read(p->ctx->db, &fill);
-    p->is_filling =
+    r->passing.refreshes = r->held->refreshes + r->cursor->saves;
+    err = postbag__pressure_read(r->ctx->db, &fill);
+    r->passing.is_filling =
         greater(fill.rows_fill, fill.bytes_fill) >= FILLING_PER_MILLE;
     return err;
 }
 
 /* For a row beyond the look-ahead, or before a size limit refuses puts. */
-static int must_all_leave(struct passing *p, int lane)
+static int must_all_leave(struct retry *r, int lane)
 {
-    const struct pass_lane *w = &p->lanes[lane];
+    const struct pass_lane *w = &r->passing.lanes[lane];
 
-    if (w->next > p->cursor->lanes[lane].scanned && is_worth_passing(p, w))
+    if (w->next > r->cursor->lanes[lane].scanned && is_worth_passing(r, w))
         return 1;
-    return p->is_filling &&
-           (p->held->limit.is_ample || p->probe->topics.accepts);
+    return r->passing.is_filling &&
+           (r->held->limit.is_ample || r->probe.accepts);
 }
 
-static int step_lane(struct passing *p, int lane, int64_t now_us, int force)
+static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
 {
-    struct lane *l = &p->cursor->lanes[lane];
-    struct pass_lane *w = &p->lanes[lane];
-    int64_t due_us = w->since_us + (int64_t)p->ctx->config->ack_delay_ms * 1000;
-    int is_stuck = postbag__lane_is_full(l) && p->flow->window.used == 0;
+    struct lane *l = &r->cursor->lanes[lane];
+    struct pass_lane *w = &r->passing.lanes[lane];
+    int64_t due_us = w->since_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
+    int is_stuck = postbag__lane_is_full(l) && r->flow->window.used == 0;
     uint32_t passed = 0;
-    uint32_t count = rows_in_the_way(p, l, &passed);
-    int is_up = p->ctx->link->state == LINK_UP; /* else nothing can pass */
-    int err = is_up ? read_fill(p) : POSTBAG_OK;
+    uint32_t count = rows_in_the_way(r, l, &passed);
+    int is_up = r->ctx->link->state == LINK_UP; /* else nothing can pass */
+    int err = is_up ? read_fill(r) : POSTBAG_OK;
 
     if (err == POSTBAG_OK && count == 0 && is_up && postbag__lane_is_full(l))
-        err = search(p, lane);
+        err = search(r, lane);
     if (err != POSTBAG_OK)
         return err;
-    if (is_up && must_all_leave(p, lane))
+    if (is_up && must_all_leave(r, lane))
         count = l->count;
     if (count == 0) {
         if (l->count == 0)
@@ -361,35 +360,36 @@ static int step_lane(struct passing *p, int lane, int64_t now_us, int force)
         return POSTBAG_OK;
     }
     if (!force && !is_stuck && passed < HELD_GROUP && now_us < due_us) {
-        p->due_us = lesser(p->due_us, due_us);
+        r->passing.due_us = lesser(r->passing.due_us, due_us);
         return POSTBAG_OK;
     }
-    err = hold_group(p, lane, count);
+    err = hold_group(r, lane, count);
     if (err == POSTBAG_EBUSY)
-        p->due_us = lesser(p->due_us, now_us + RETRY_US);
+        r->passing.due_us = lesser(r->passing.due_us, now_us + RETRY_US);
     else
         w->since_us = err > 0 ? now_us : 0;
     return err < 0 ? err : POSTBAG_OK;
 }
 
-int postbag__pass_step(struct passing *p, int64_t now_us, int force)
+int postbag__retry_save(struct retry *r, int64_t now_us, int force)
 {
     int result = 0;
 
-    p->due_us = INT64_MAX;
-    if (p->held->limit.excess > 0 && postbag__probe_is_refusing(p->probe) &&
-        p->probe->topics.accepts)
-        result = postbag__held_queue_shed(p->held);
-    if (result > 0 && p->ctx->link->state == LINK_UP) {
-        p->due_us = now_us;
+    r->passing.due_us = INT64_MAX;
+    postbag__held_queue_set_gives_way(r->held, postbag__probe_is_refusing(r));
+    if (r->held->limit.excess > 0 && postbag__probe_is_refusing(r) &&
+        r->probe.accepts)
+        result = postbag__held_queue_shed(r->held);
+    if (result > 0 && r->ctx->link->state == LINK_UP) {
+        r->passing.due_us = now_us;
         return POSTBAG_OK;
     }
     for (int i = 0; i < POSTBAG__LANES && result >= 0; i++) {
-        if (p->changes != p->probe->changes)
-            p->lanes[i].searched = p->lanes[i].next = 0;
-        if (p->lanes[i].since_us != 0)
-            result = step_lane(p, i, now_us, force);
+        if (r->passing.changes != r->probe.changes)
+            r->passing.lanes[i].searched = r->passing.lanes[i].next = 0;
+        if (r->passing.lanes[i].since_us != 0)
+            result = step_lane(r, i, now_us, force);
     }
-    p->changes = p->probe->changes;
+    r->passing.changes = r->probe.changes;
     return result < 0 ? result : POSTBAG_OK;
 }

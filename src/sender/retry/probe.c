@@ -1,11 +1,24 @@
 /* SPDX-License-Identifier: MIT */
-#include "sender/retry/probe.h"
+/*
+ * Keeps the messages of refused topics from being sent, and probes those topics.
+ *
+ * A topic is *blocked* after three refused messages in a row, if those used no
+ * attempts.  Topics are known by their hash.  If the table forgets one, its next
+ * message is simply sent again.
+ *
+ * A blocked topic's message waits in the log, as ENTRY_REFUSED, or in the held
+ * queue, where it is *parked*: it has no retry time of its own.  After each backoff
+ * a lane has a *round*, in which it sends one waiting message per topic.  A probe
+ * uses no attempt.  Once the broker accepts one, a *sweep* sends all parked rows.
+ */
+#include "sender/retry/retry.h"
 
 #include "base/lesser.h"
-#include "outbox/held_state.h"
 #include "outbox/outbox_store.h"
 
 enum {
+    IN_A_ROW = 3,
+    FIRST_REFUSALS = 100, /* use their attempts before the broker is blamed */
     UNSPECIFIED_ERROR = 0x80,
     DAY_MS = 86400000,
     ROUND_PROBES = 12,   /* bounds the traffic if there are many topics */
@@ -16,366 +29,460 @@ enum {
     POLL_US = 200 * 1000
 };
 
-static int64_t now_ms(const struct probe *p)
-{
-    return sender_now_us(p->ctx) / 1000;
-}
-
 /* How many refused rows wait for a retry, or have died within a day?  Returns
  * more than FIRST_REFUSALS if one is parked, or an error. */
-static int count_refused(const struct probe *p)
+static int count_refused(const struct sender_context *ctx)
 {
-    const struct dest *d = &p->ctx->dest;
     int64_t count = 0;
-    int err;
-
-    for (int i = 0; i < POSTBAG__LANES; i++) {
-        err = SQL_FIND(
-            d->db, "SELECT 1" HELD_PARKED_ROWS, SQL_TEXT(d->name), SQL_INT(i));
-        if (err != 0)
-            return err < 0 ? err : FIRST_REFUSALS + 1;
-    }
-    err = SQL_GET(d->db,
-        "SELECT min(count(*), ?2) FROM (SELECT error FROM (SELECT error"
+    int err = SQL_GET(ctx->db,
+        "SELECT iif(EXISTS (SELECT 1 FROM outbox_held WHERE dest = ?1"
+        " AND state = 'retry' AND " HELD_IS_PARKED "), ?2, min(count(*), ?2))"
+        " FROM (SELECT error FROM (SELECT error"
         " FROM outbox_held WHERE dest = ?1 AND state = 'retry' LIMIT ?2)"
         " UNION ALL SELECT error FROM (SELECT error, dead_ms FROM outbox_held"
         " WHERE dest = ?1 AND state = 'dead' ORDER BY seq DESC LIMIT ?2)"
         " WHERE dead_ms >= ?3) WHERE " HELD_WAS_REFUSED_THOUGH_VALID,
-        SQL_TEXT(d->name), SQL_INT(FIRST_REFUSALS + 1),
-        SQL_INT(sender_wall_ms(p->ctx) - DAY_MS), SQL_TO(&count));
+        SQL_TEXT(ctx->dest.name), SQL_INT(FIRST_REFUSALS + 1),
+        SQL_INT(sender_wall_ms(ctx) - DAY_MS), SQL_TO(&count));
+
     return err == POSTBAG_OK ? (int)count : err;
 }
 
-int postbag__probe_load(struct probe *p)
+/* Continues where the last relay stopped. */
+int postbag__probe_load(struct retry *r)
 {
-    const struct held_stats *held = &p->held->stats;
-    int count = held->live + held->dead == 0 ? 0 : count_refused(p);
+    const struct held_stats *held = &r->held->stats;
+    int count = held->live + held->dead == 0 ? 0 : count_refused(r->ctx);
 
     if (count < 0)
         return count;
-    p->topics = (struct topics){.refusals = (uint32_t)count};
-    p->end_ms = now_ms(p) + DAY_MS;
-    p->reason = UNSPECIFIED_ERROR;
+    r->probe = (struct probe){.refusals = (uint32_t)count,
+        .reason = UNSPECIFIED_ERROR,
+        .end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS};
     for (int i = 0; i < POSTBAG__LANES; i++)
-        p->rounds[i] = (struct probe_round){
-            .due_ms = count > FIRST_REFUSALS ? 0 : INT64_MAX};
+        r->probe.rounds[i].due_ms = count > FIRST_REFUSALS ? 0 : INT64_MAX;
     return POSTBAG_OK;
 }
 
 /* At a limit that the user has set, parked rows would keep all others in the log
  * for ever.  They use their attempts instead. */
-static int may_park(const struct probe *p)
+static int may_park(const struct retry *r)
 {
-    const struct held_limit *limit = &p->held->limit;
+    const struct held_limit *limit = &r->held->limit;
 
     return !limit->is_fixed ||
            (!limit->is_reached && limit->max_rows > FIRST_REFUSALS);
 }
 
-static void schedule(struct probe *p, struct probe_round *r)
+static void schedule(struct retry *r, struct probe_round *round)
 {
-    r->due_ms =
-        postbag__held_queue_backoff(p->held, (int)lesser(r->number + 1, 32)).ms;
+    int failures = (int)lesser(round->number + 1, 32);
+
+    round->due_ms = postbag__held_queue_backoff(r->held, failures).ms;
 }
 
-void postbag__probe_note_waiting(struct probe *p, int lane)
+void postbag__probe_note_waiting(struct retry *r, int lane)
 {
-    if (p->rounds[lane].due_ms == INT64_MAX)
-        schedule(p, &p->rounds[lane]);
+    if (r->probe.rounds[lane].due_ms == INT64_MAX)
+        schedule(r, &r->probe.rounds[lane]);
 }
 
-/* ---- results ---- */
+/* ---- the table of topics ---- */
 
-static void forget_if_over(struct probe *p)
+/* NULL if nothing is known of the topic. */
+static struct topic *find(struct probe *p, uint32_t hash)
 {
-    if (p->held->stats.live == 0 && now_ms(p) >= p->end_ms)
-        p->topics = (struct topics){0};
+    for (uint32_t i = 0; i < p->known; i++)
+        if (p->topics[i].hash == hash)
+            return &p->topics[i];
+    return NULL;
 }
 
-static void log_blocked(const struct probe *p, uint32_t blocked_before)
+/* Replaces a blocked topic only if all are blocked. */
+static struct topic *find_or_add(struct probe *p, uint32_t hash)
 {
-    if (blocked_before == 0 && p->topics.blocked != 0)
-        postbag__log(p->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+    struct topic *topic = find(p, hash);
+
+    if (topic != NULL)
+        return topic;
+    if (p->known < KNOWN_TOPICS) {
+        topic = &p->topics[p->known++];
+    } else {
+        do
+            topic = &p->topics[p->next_to_replace++ % KNOWN_TOPICS];
+        while (topic->is_blocked && p->blocked < KNOWN_TOPICS);
+        p->blocked -= topic->is_blocked;
+    }
+    *topic = (struct topic){.hash = hash};
+    return topic;
+}
+
+static void block(struct retry *r, struct topic *topic)
+{
+    topic->is_idle = 0;
+    if (topic->is_blocked)
+        return;
+    topic->is_blocked = 1;
+    topic->refusals = IN_A_ROW;
+    topic->accepted = 0;
+    topic->probed = UINT8_MAX;
+    r->probe.accepts = 0;
+    if (r->probe.blocked++ == 0)
+        postbag__log(r->ctx->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the broker keeps refusing a topic: its messages wait until it"
             " accepts them");
 }
 
-int postbag__probe_is_denial(const struct probe *p, int reason)
+/* One more refusal blocks it again. */
+static void unblock(struct probe *p, struct topic *topic)
 {
-    return reason == REASON_NOT_AUTHORIZED && p->ctx->config->max_attempts == 0;
+    if (!topic->is_blocked)
+        return;
+    topic->is_blocked = 0;
+    topic->refusals = IN_A_ROW - 1;
+    topic->refused = 0;
+    p->blocked--;
+}
+
+static void forget_if_over(struct retry *r)
+{
+    struct probe *p = &r->probe;
+
+    if (r->held->stats.live != 0 || sender_now_us(r->ctx) / 1000 < p->end_ms)
+        return;
+    p->known = p->blocked = p->refusals = 0;
+    p->accepts = 0;
+}
+
+/* ---- results ---- */
+
+int postbag__probe_is_denial(const struct retry *r, int reason)
+{
+    return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
+}
+
+/* A denied message uses its attempts only if a later one of its topic has passed,
+ * or one attempt if the topic was passing until now.  Other refused messages use
+ * theirs unless there are many. */
+static int is_topics_fault(
+    struct retry *r, struct topic *topic, int is_denial, int is_new)
+{
+    int are_many = r->probe.refusals > FIRST_REFUSALS;
+
+    if (topic->refusals == IN_A_ROW ? are_many || is_denial
+                                    : are_many && topic->accepted == 0)
+        block(r, topic);
+    return topic->is_blocked ||
+           (is_denial && topic->refused > topic->accepted &&
+               !(is_new && topic->accepted != 0));
 }
 
 int postbag__probe_note_refusal(
-    struct probe *p, const struct slot *slot, int reason, int is_new)
+    struct retry *r, const struct slot *slot, int reason, int is_new)
 {
-    enum refusal refusal = REFUSAL_UNCLEAR;
-    uint32_t blocked;
+    struct probe *p = &r->probe;
+    struct topic *topic;
     int waits;
 
-    if (!may_park(p))
-        refusal = REFUSAL_OF_MESSAGE;
-    else if (postbag__probe_is_denial(p, reason))
-        refusal = REFUSAL_OF_TOPIC;
-    forget_if_over(p);
-    blocked = p->topics.blocked;
-    waits = postbag__topics_note_refusal(
-        &p->topics, slot->topic, slot->seq, refusal, is_new);
-    p->end_ms = now_ms(p) + DAY_MS;
+    forget_if_over(r);
+    p->accepts &= find(p, slot->topic) != NULL;
+    topic = find_or_add(p, slot->topic);
+    is_new = is_new && topic->refused != slot->seq;
+    if (is_new) {
+        p->accepts &= topic->refusals != 0;
+        p->refusals += p->refusals <= FIRST_REFUSALS;
+        topic->refusals = (uint8_t)lesser(topic->refusals + 1, IN_A_ROW);
+    }
+    topic->refused = slot->seq;
+    topic->is_idle = 0;
+    waits = may_park(r) && is_topics_fault(r, topic,
+                               postbag__probe_is_denial(r, reason), is_new);
+    p->end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS;
     p->reason = reason;
     /* a single message that uses its attempts dies by itself */
-    p->is_refusing = waits || p->topics.refusals > 1;
+    p->is_refusing = waits || p->refusals > 1;
     if (waits)
-        postbag__probe_note_waiting(p, slot->lane);
-    log_blocked(p, blocked);
+        postbag__probe_note_waiting(r, slot->lane);
     return waits;
 }
 
-void postbag__probe_note_hang_up(struct probe *p, const struct slot *slot)
+void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
 {
-    uint32_t blocked = p->topics.blocked;
-
-    postbag__topics_block(&p->topics, slot->topic);
-    log_blocked(p, blocked);
-    postbag__probe_note_waiting(p, slot->lane);
-    p->has_hung_up = 1;
+    block(r, find_or_add(&r->probe, slot->topic));
+    postbag__probe_note_waiting(r, slot->lane);
+    r->probe.has_hung_up = 1;
 }
 
-/* Each probe costs a connection.  The first follows soon if it disturbs no
- * backlog, since the broker may have hung up over an expired token. */
-void postbag__probe_link_up(struct probe *p)
+/* After a hang-up, other topics have the connection for one backoff, since each
+ * probe costs a connection.  The first follows soon if it disturbs no backlog,
+ * since the broker may have hung up over an expired token. */
+void postbag__probe_link_up(struct retry *r)
 {
-    for (int i = 0; p->has_hung_up && i < POSTBAG__LANES; i++) {
-        struct probe_round *r = &p->rounds[i];
+    for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
+        struct probe_round *round = &r->probe.rounds[i];
 
-        if (r->number != 0 || postbag__cursor_has_backlog(p->cursor))
-            r->number = (uint32_t)greater(r->number, HANG_UP_ROUND);
-        r->probes = 2 * ROUND_PROBES;
-        if (r->due_ms != INT64_MAX)
-            schedule(p, r);
+        if (round->number != 0 || postbag__cursor_has_backlog(r->cursor))
+            round->number = (uint32_t)greater(round->number, HANG_UP_ROUND);
+        round->probes = 2 * ROUND_PROBES;
+        if (round->due_ms != INT64_MAX)
+            schedule(r, round);
     }
-    p->has_hung_up = 0;
+    r->probe.has_hung_up = 0;
 }
 
-void postbag__probe_sweep(struct probe *p)
+void postbag__probe_sweep(struct retry *r)
 {
+    struct probe *p = &r->probe;
+
     p->end_ms = 0;
     p->is_refusing = 0;
     for (int i = 0; i < POSTBAG__LANES; i++) {
         if (p->rounds[i].due_ms == INT64_MAX)
             continue;
         p->rounds[i] = (struct probe_round){.is_walking = 1, .is_sweep = 1};
-        postbag__lane_reconsider(&p->cursor->lanes[i]);
+        postbag__lane_reconsider(&r->cursor->lanes[i]);
     }
 }
 
-void postbag__probe_note_puback(struct probe *p, const struct slot *slot)
+/* If the topic was blocked, the broker's rules have changed, so every blocked
+ * topic gets another try. */
+void postbag__probe_note_puback(struct retry *r, const struct slot *slot)
 {
-    if (p->topics.refusals == 0 && p->topics.count == 0)
+    struct probe *p = &r->probe;
+    struct topic *topic;
+
+    if (p->refusals == 0 && p->known == 0)
         return;
-    if (postbag__topics_note_accepted(&p->topics, slot->topic, slot->seq)) {
-        postbag__log(p->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+    topic = find_or_add(p, slot->topic);
+    if (topic->is_blocked) {
+        postbag__log(r->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
             "the broker accepts a refused topic again");
-        postbag__probe_sweep(p);
+        for (uint32_t i = 0; i < p->known; i++)
+            unblock(p, &p->topics[i]);
+        postbag__probe_sweep(r);
         p->changes++;
     }
-    if (slot->is_held)
-        p->is_refusing = 0;
-    forget_if_over(p);
+    topic->refusals = 0;
+    topic->accepted = greater(topic->accepted, slot->seq);
+    p->accepts = 1;
+    p->is_refusing &= !slot->is_held;
+    forget_if_over(r);
 }
 
 /* ---- which rows may be sent ---- */
 
-int postbag__probe_is_refusing(const struct probe *p)
+int postbag__probe_is_refusing(const struct retry *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
-        if (p->rounds[i].is_sweep && p->rounds[i].is_walking)
+        if (r->probe.rounds[i].is_sweep && r->probe.rounds[i].is_walking)
             return 0;
-    return p->is_refusing || p->topics.blocked != 0;
+    return r->probe.is_refusing || r->probe.blocked != 0;
 }
 
-int postbag__probe_is_blocked(struct probe *p, uint32_t topic)
+int postbag__probe_is_blocked(struct retry *r, uint32_t topic)
 {
     const struct topic *known =
-        p->topics.blocked == 0 ? NULL : postbag__topics_find(&p->topics, topic);
+        r->probe.blocked == 0 ? NULL : find(&r->probe, topic);
 
-    return known != NULL && known->is_blocked && may_park(p);
+    return known != NULL && known->is_blocked && may_park(r);
 }
 
-int postbag__probe_is_waiting(struct probe *p, const struct slot *slot)
+int postbag__probe_is_accepted(struct retry *r, uint32_t topic)
 {
-    const struct topic *known = postbag__topics_find(&p->topics, slot->topic);
+    const struct topic *known = find(&r->probe, topic);
 
-    return known != NULL && may_park(p) &&
+    return r->probe.accepts && known != NULL && known->refusals == 0;
+}
+
+int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
+{
+    const struct topic *known = find(&r->probe, slot->topic);
+
+    return known != NULL && may_park(r) &&
            (known->is_blocked ||
-               (postbag__probe_is_denial(p, REASON_NOT_AUTHORIZED) &&
+               (postbag__probe_is_denial(r, REASON_NOT_AUTHORIZED) &&
                    slot->seq > known->accepted));
 }
 
 /* An unknown topic costs one of the round's probes where trying all would be
  * dear: among the parked rows, and when refused rows would fill the disk. */
-static enum admission judge(
-    struct probe *p, int lane, uint32_t topic, int is_parked)
+static enum admission admission_of(
+    struct retry *r, int lane, const struct topic *known, int is_parked)
 {
-    const struct probe_round *r = &p->rounds[lane];
-    const struct topic *known = postbag__topics_find(&p->topics, topic);
-    int is_dear = is_parked ? !r->is_sweep
-                            : p->topics.blocked != 0 && !p->topics.accepts &&
-                                  !p->held->limit.is_ample;
+    const struct probe *p = &r->probe;
+    const struct probe_round *round = &p->rounds[lane];
+    int is_dear =
+        is_parked ? !round->is_sweep
+                  : p->blocked != 0 && !p->accepts && !r->held->limit.is_ample;
 
-    if (!may_park(p) || (known != NULL ? !known->is_blocked : !is_dear))
+    if (!may_park(r) || (known != NULL ? !known->is_blocked : !is_dear))
         return MAY_SEND;
-    if ((r->is_sweep && r->is_walking) || r->probes >= ROUND_PROBES ||
+    if ((round->is_sweep && round->is_walking) ||
+        round->probes >= ROUND_PROBES ||
         (known != NULL && (known->probed >> lane & 1) != 0))
         return MUST_WAIT;
     return MAY_PROBE;
 }
 
 enum admission postbag__probe_admit(
-    struct probe *p, int lane, int64_t seq, uint32_t topic)
+    struct retry *r, int lane, int64_t seq, uint32_t topic)
 {
-    struct probe_round *r = &p->rounds[lane];
-    enum admission admission = judge(p, lane, topic, seq == r->offered);
-    struct topic *known;
+    struct probe_round *round = &r->probe.rounds[lane];
+    struct topic *known = find(&r->probe, topic);
+    enum admission admission =
+        admission_of(r, lane, known, seq == round->offered);
 
     if (admission == MAY_SEND)
         return MAY_SEND;
-    postbag__probe_note_waiting(p, lane);
-    if (admission == MUST_WAIT || seq <= r->from)
+    postbag__probe_note_waiting(r, lane);
+    if (admission == MUST_WAIT || seq <= round->from)
         return MUST_WAIT;
-    known = postbag__topics_find(&p->topics, topic);
     if (known != NULL)
         known->probed |= (uint8_t)(1u << lane);
-    r->probes++;
+    round->probes++;
     return MAY_PROBE;
 }
 
-int postbag__probe_take(struct probe *p, int lane)
+int postbag__probe_take(struct retry *r, int lane)
 {
-    postbag__probe_note_waiting(p, lane);
-    return p->rounds[lane].probes++ < 2 * ROUND_PROBES;
+    postbag__probe_note_waiting(r, lane);
+    return r->probe.rounds[lane].probes++ < 2 * ROUND_PROBES;
 }
 
 /* ---- rounds ---- */
 
+/* Lets each topic have another probe.  One whose messages lie beyond the
+ * look-ahead gets none, so it is unblocked after many rounds without a refusal. */
+static void renew_topics(struct probe *p, int lane)
+{
+    int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
+
+    for (struct topic *t = p->topics; t < p->topics + p->known; t++) {
+        t->probed &= (uint8_t) ~(1u << lane);
+        if (forgets && t->is_idle)
+            unblock(p, t);
+        t->is_idle |= (uint8_t)forgets;
+    }
+    p->changes += (uint32_t)forgets;
+}
+
 /* Two rounds in three start at a random row.  The first ones may be bad in
  * themselves, and a round does not reach the end of a long backlog. */
-static int begin_round(struct probe *p, int lane)
+static int begin_round(struct retry *r, int lane)
 {
-    const struct postbag_port *port = p->ctx->port;
-    struct probe_round *r = &p->rounds[lane];
-    struct lane *l = &p->cursor->lanes[lane];
+    const struct postbag_port *port = r->ctx->port;
+    struct probe_round *round = &r->probe.rounds[lane];
+    struct lane *l = &r->cursor->lanes[lane];
     uint32_t bits = 0;
     int64_t first = 0;
     int64_t last = 0;
-    int err = SQL_GET(p->ctx->db,
+    int err = SQL_GET(r->ctx->db,
         "SELECT (SELECT min(seq)" HELD_PARKED_ROWS "),"
         " (SELECT max(seq)" HELD_PARKED_ROWS ")",
-        SQL_TEXT(p->ctx->dest.name), SQL_INT(lane), SQL_TO(&first),
+        SQL_TEXT(r->ctx->dest.name), SQL_INT(lane), SQL_TO(&first),
         SQL_TO(&last));
 
     if (err != POSTBAG_OK)
         return err;
     if (last == 0 && l->count == 0) {
-        *r = (struct probe_round){.due_ms = INT64_MAX};
+        *round = (struct probe_round){.due_ms = INT64_MAX};
         return POSTBAG_OK;
     }
-    *r = (struct probe_round){.number = r->number + 1, .is_walking = last != 0};
+    *round = (struct probe_round){
+        .number = round->number + 1, .is_walking = last != 0};
     if (last == 0)
         first = l->acked + 1;
-    if (r->number % 3 != 1 && may_park(p))
+    if (round->number % 3 != 1 && may_park(r))
         (void)port->random(port->ctx, &bits, sizeof(bits));
     last = greater(last, l->count == 0 ? 0 : l->scanned);
-    r->after = r->from = first - 1 + bits % greater(last - first + 1, 1);
-    schedule(p, r);
-    for (uint32_t i = 0; i < p->topics.count; i++)
-        p->topics.all[i].probed &= (uint8_t) ~(1u << lane);
-    /* a topic whose messages lie beyond the look-ahead gets no probe */
-    if (r->number % IDLE_ROUNDS == 0) {
-        postbag__topics_forget_idle(&p->topics);
-        p->changes++;
-    }
+    round->after = round->from =
+        first - 1 + bits % greater(last - first + 1, 1);
+    schedule(r, round);
+    renew_topics(&r->probe, lane);
     postbag__lane_reconsider(l);
     return POSTBAG_OK;
 }
 
-int postbag__probe_begin(struct probe *p, int64_t now_us)
+int postbag__retry_begin_sends(struct retry *r, int64_t now_us)
 {
     int lanes = 0;
 
-    for (int i = p->held->pauses->bulk_waits; i < POSTBAG__LANES; i++) {
-        const struct probe_round *r = &p->rounds[i];
-        int err = r->is_walking || r->due_ms > now_us / 1000
-                      ? POSTBAG_OK
-                      : begin_round(p, i);
+    for (int i = r->held->pauses->bulk_waits; i < POSTBAG__LANES; i++) {
+        const struct probe_round *round = &r->probe.rounds[i];
+        int is_due = !round->is_walking && round->due_ms <= now_us / 1000;
+        int err = is_due ? begin_round(r, i) : POSTBAG_OK;
 
         if (err != POSTBAG_OK)
             return err;
-        lanes |= r->is_walking << i;
+        lanes |= round->is_walking << i;
     }
     return lanes;
 }
 
-/* Sets r->offered to the next parked row that may be sent.  Returns 1, 0 at the
- * end of the walk, EAGAIN to go on in the next step, or an error. */
-static int find_next(struct probe *p, int lane)
+/* Sets round->offered to the next parked row that may be sent.  Returns 1, 0 at
+ * the end of the walk, EAGAIN to go on in the next step, or an error. */
+static int find_next(struct retry *r, int lane)
 {
-    struct probe_round *r = &p->rounds[lane];
+    struct probe_round *round = &r->probe.rounds[lane];
     struct stmt s;
     int found;
 
-    if (!r->is_sweep && (r->probes >= ROUND_PROBES || r->skips >= ROUND_SKIPS))
+    if (!round->is_sweep &&
+        (round->probes >= ROUND_PROBES || round->skips >= ROUND_SKIPS))
         return 0;
-    found = SQL_SELECT(p->ctx->db, &s,
+    found = SQL_SELECT(r->ctx->db, &s,
         "SELECT seq, topic" HELD_PARKED_ROWS " AND seq > ?3 ORDER BY seq",
-        SQL_TEXT(p->ctx->dest.name), SQL_INT(lane), SQL_INT(r->after));
-    for (; found == 1; found = postbag__row(&s)) {
+        SQL_TEXT(r->ctx->dest.name), SQL_INT(lane), SQL_INT(round->after));
+    while (found == 1) {
         uint32_t topic = postbag__outbox_hash(postbag__col_string(&s, 1));
 
-        r->offered = postbag__col_i64(&s, 0);
-        if (judge(p, lane, topic, 1) != MUST_WAIT)
+        round->offered = postbag__col_i64(&s, 0);
+        if (admission_of(r, lane, find(&r->probe, topic), 1) != MUST_WAIT)
             break;
-        r->after = r->offered;
-        if (++r->skips % STEP_SKIPS == 0) {
-            found = POSTBAG_EAGAIN;
-            break;
-        }
+        round->after = round->offered;
+        found = ++round->skips % STEP_SKIPS == 0 ? POSTBAG_EAGAIN
+                                                 : postbag__row(&s);
     }
     postbag__finish(&s);
     return found;
 }
 
-int postbag__probe_next(struct probe *p, int lane, struct row *out)
+int postbag__retry_next_parked(struct retry *r, int lane, struct row *out)
 {
-    struct probe_round *r = &p->rounds[lane];
-    int result = find_next(p, lane);
+    struct probe_round *round = &r->probe.rounds[lane];
+    int result = find_next(r, lane);
 
     if (result == 1)
         return postbag__held_fetch(
-            &p->ctx->dest, r->offered, &p->ctx->arena, out);
+            &r->ctx->dest, round->offered, &r->ctx->arena, out);
     if (result == POSTBAG_EAGAIN) {
-        postbag__flow_note_more(p->flow);
+        postbag__flow_note_more(r->flow);
         return 0;
     }
-    r->is_walking = 0;
-    r->offered = 0;
-    schedule(p, r);
+    round->is_walking = 0;
+    round->offered = 0;
+    schedule(r, round);
     return result;
 }
 
-void postbag__probe_note_tried(struct probe *p, int lane, int64_t seq)
+void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq)
 {
-    p->rounds[lane].after = seq;
-    p->rounds[lane].offered = 0;
+    r->probe.rounds[lane].after = seq;
+    r->probe.rounds[lane].offered = 0;
 }
 
 /* A walk waits for room in the window. */
-int64_t postbag__probe_deadline(const struct probe *p, int64_t now_us)
+int64_t postbag__retry_deadline(
+    const struct retry *r, int64_t now_us, int64_t *send_us)
 {
+    const struct probe_round *rounds = r->probe.rounds;
     int64_t ms = INT64_MAX;
 
-    for (int i = p->held->pauses->bulk_waits; i < POSTBAG__LANES; i++)
-        ms = lesser(ms, p->rounds[i].is_walking ? 0 : p->rounds[i].due_ms);
+    for (int i = r->held->pauses->bulk_waits; i < POSTBAG__LANES; i++)
+        ms = lesser(ms, rounds[i].is_walking ? 0 : rounds[i].due_ms);
     if (ms == INT64_MAX)
-        return ms;
-    return ms * 1000 > now_us ? ms * 1000 : now_us + POLL_US;
+        *send_us = ms;
+    else
+        *send_us = ms * 1000 > now_us ? ms * 1000 : now_us + POLL_US;
+    return r->ctx->lease->is_owner ? r->passing.due_us : INT64_MAX;
 }

@@ -3,9 +3,8 @@
  * Decides what becomes of a message that the broker does not accept.
  * docs/concepts.md has the rules as users see them.
  *
- *   retry.c      a single refused message: its attempts, and its key's order
- *   topics.c     tells a refused topic from a refused message (pure)
- *   probe.c      keeps a blocked topic's messages back, and probes the topic
+ *   message.c    a single message: its attempts, and its key's order
+ *   probe.c      keeps a refused topic's messages back, and probes the topic
  *   pass.c       lets other messages pass those that wait in the log
  *   poison.c     a message that ends the connection or the process
  *   suspicion.c  tells such a message from a bad link (pure)
@@ -15,22 +14,9 @@
 #ifndef POSTBAG_SRC_SENDER_RETRY_H
 #define POSTBAG_SRC_SENDER_RETRY_H
 
-#include "sender/retry/pass.h"
-#include "sender/retry/poison.h"
+#include "sender/retry/parts.h"
 
-struct retry {
-    struct sender_context *ctx;
-    struct flow *flow;
-    struct cursor *cursor;
-    struct held_queue *held;
-
-    struct probe probe;
-    struct passing passing;
-    struct poison poison;
-    struct entry watched; /* counts one held row's turn-downs; seq 0: none */
-};
-
-/* ---- before a send; these return an attempt_result or an error ---- */
+/* ---- before a send (message.c): an attempt_result or an error ---- */
 
 /* A reserved row of the log, before it is read: is an older row of its key held,
  * or has it crashed the process? */
@@ -43,7 +29,7 @@ POSTBAG_CHECK int postbag__retry_admit(struct retry *r, int lane,
 POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
     const struct turn *t, const struct row *row, int *is_alone);
 
-/* ---- a result ---- */
+/* ---- a result (message.c) ---- */
 
 /* Once for each result, also of a batch. */
 void postbag__retry_note_result(struct retry *r, const struct slot *slot,
@@ -51,9 +37,9 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
 /* Records any result of a held row, or a failure of a row of the log.  It may be
  * called again after an error. */
 POSTBAG_CHECK int postbag__retry_record(
-    struct retry *r, struct slot *slot, const struct settled *result);
+    struct retry *r, const struct slot *slot, const struct settled *result);
 
-/* ---- a step, in this order ---- */
+/* ---- a step, in this order (probe.c and pass.c) ---- */
 
 /* Returns the lanes, as bits, with parked rows to try, or an error. */
 POSTBAG_CHECK int postbag__retry_begin_sends(struct retry *r, int64_t now_us);
@@ -69,11 +55,8 @@ POSTBAG_CHECK int postbag__retry_save(
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us);
 
-/* ---- for sender.c ---- */
+/* ---- the start (pass.c) and the connection (poison.c) ---- */
 
-/* Also borrows the held queue's context, cursor and flow. */
-void postbag__retry_init(struct retry *r, struct held_queue *held,
-    const struct expiry *expiry, struct transmit *transmit);
 /* After the held queue's refresh. */
 POSTBAG_CHECK int postbag__retry_load(struct retry *r);
 void postbag__retry_link_up(struct retry *r);

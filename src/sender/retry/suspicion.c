@@ -2,8 +2,6 @@
 /* See suspicion.h. */
 #include "sender/retry/suspicion.h"
 
-#include <string.h>
-
 enum { UNRELIABLE_US = 15 * 60 * 1000000, OTHER_LANES_ROWS = 32 };
 
 void postbag__suspicion_link_up(struct suspicion *s)
@@ -12,14 +10,7 @@ void postbag__suspicion_link_up(struct suspicion *s)
     s->is_provisional = 0;
     s->answered = 0;
     s->was_acked = 0;
-    s->has_deferred = 0;
     s->lost = 0;
-}
-
-static void settle_one(struct suspicion *s)
-{
-    if (s->to_isolate > 0)
-        s->to_isolate--;
 }
 
 void postbag__suspicion_answered(
@@ -32,7 +23,7 @@ void postbag__suspicion_answered(
         s->disconnects = 0;
         s->set_aside = 0;
     }
-    settle_one(s);
+    s->to_isolate -= s->to_isolate > 0;
 }
 
 void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth)
@@ -46,47 +37,24 @@ void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth)
 
 /* ---- the records ---- */
 
-/* The index of this row's record, or else of the oldest record. */
-static int find(const struct suspicion *s, int64_t seq)
-{
-    int at = 0;
-
-    while (at < SUSPICION_ROWS - 1 && s->records[at].seq != seq)
-        at++;
-    return at;
-}
-
-static void move_to_front(struct suspicion *s, int at)
-{
-    struct suspicion_record found = s->records[at];
-
-    memmove(&s->records[1], s->records, (size_t)at * sizeof(found));
-    s->records[0] = found;
-}
-
 /* A new record replaces the oldest. */
 static struct suspicion_record *record_of(struct suspicion *s, int64_t seq)
 {
-    int at = find(s, seq);
+    struct suspicion_record *r = s->records;
 
-    if (s->records[at].seq != seq)
-        s->records[at] = (struct suspicion_record){.seq = seq};
-    move_to_front(s, at);
-    return &s->records[0];
+    for (; r < s->records + SUSPICION_ROWS; r++)
+        if (r->seq == seq)
+            return r;
+    r = &s->records[s->recorded++ % SUSPICION_ROWS];
+    *r = (struct suspicion_record){.seq = seq};
+    return r;
 }
 
 void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 {
-    int at;
-
-    if (s->records[0].seq == 0) /* no records, as for nearly every PUBACK */
-        return;
-    at = find(s, seq);
-    if (s->records[at].seq != seq)
-        return;
-    memmove(&s->records[at], &s->records[at + 1],
-        (size_t)(SUSPICION_ROWS - 1 - at) * sizeof(s->records[0]));
-    s->records[SUSPICION_ROWS - 1].seq = 0;
+    for (uint32_t i = 0; i < s->recorded && i < SUSPICION_ROWS; i++)
+        if (s->records[i].seq == seq)
+            s->records[i].seq = 0;
 }
 
 /* ---- isolating and setting aside ---- */
@@ -95,16 +63,16 @@ void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 static void count_disconnect(
     struct suspicion *s, uint32_t lost, enum suspicion_end end)
 {
+    uint32_t shared = lost > 1 ? ++record_of(s, s->oldest)->shared_failures : 0;
+
     if (!s->was_acked)
         s->disconnects++;
-    if ((lost > 1 &&
-            ++record_of(s, s->oldest)->shared_failures >= SUSPICION_FAILURES) ||
-        end != SUSPICION_HANG_UP)
+    if (shared >= SUSPICION_FAILURES || end != SUSPICION_HANG_UP)
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
     /* other lanes have used up the last isolation before it had its turn */
-    if (lost > 1 && s->records[0].shared_failures > SUSPICION_FAILURES)
+    if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
@@ -113,7 +81,7 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
         return SUSPICION_NONE;
-    settle_one(s);
+    s->to_isolate -= s->to_isolate > 0;
     s->set_aside++;
     return SUSPICION_SET_ASIDE;
 }
@@ -180,8 +148,7 @@ enum suspicion_verdict postbag__suspicion_disconnect(
     if (end != SUSPICION_NO_ROWS &&
         (!s->is_up || d->is_outage || d->transfer == TRANSFER_CUT))
         s->unreliable_until_us = d->now_us + UNRELIABLE_US;
-    s->deferrals += (uint32_t)s->has_deferred;
-    s->is_up = s->is_provisional = s->has_deferred = 0;
+    s->is_up = s->is_provisional = 0;
     s->lost = 0;
     if (was_provisional)
         return SUSPICION_OUTAGE;

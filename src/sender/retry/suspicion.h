@@ -24,8 +24,7 @@
 enum {
     SUSPICION_DISCONNECTS = 2, /* in a row, before isolating */
     SUSPICION_FAILURES = 3,    /* of one message, before it is set aside */
-    /* The first log row and the first held row of each lane. */
-    SUSPICION_ROWS = 8
+    SUSPICION_ROWS = 32 /* lanes and their held rows take turns in failing */
 };
 
 /* What to do with the message `oldest`. */
@@ -60,16 +59,15 @@ struct suspicion {
     uint32_t disconnects; /* in a row, with messages in flight and no success */
     uint32_t to_isolate;  /* messages still to be sent one at a time */
     uint32_t set_aside;   /* since the last success */
-    uint32_t deferrals;   /* connections that ended while a suspect waited */
     int64_t unreliable_until_us; /* an outage is recent until then */
     int is_provisional; /* the last COUNT is void if the reconnect fails */
-    struct suspicion_record records[SUSPICION_ROWS]; /* the latest first */
+    struct suspicion_record records[SUSPICION_ROWS];
+    uint32_t recorded; /* since the start */
 
     /* This connection.  Its sends are numbered from 1. */
     int is_up;
     uint64_t answered; /* the highest answered send; 0: none */
     int was_acked;     /* an answer was a success */
-    int has_deferred;  /* a suspect is due, but may not be sent yet */
     uint32_t lost;     /* messages in flight at its end */
     int64_t oldest;    /* seq of the first of them */
     uint64_t nth;      /* and the number of its send */
@@ -90,22 +88,6 @@ enum suspicion_verdict postbag__suspicion_disconnect(
 static inline int suspicion_isolates(const struct suspicion *s)
 {
     return s->to_isolate > 0;
-}
-
-static inline void suspicion_defer(struct suspicion *s)
-{
-    s->has_deferred = 1;
-}
-
-static inline void suspicion_tried(struct suspicion *s)
-{
-    s->deferrals = 0;
-}
-
-/* Must a deferred suspect be tried now? */
-static inline int suspicion_is_overdue(const struct suspicion *s)
-{
-    return s->deferrals >= SUSPICION_FAILURES;
 }
 
 #endif

@@ -135,7 +135,8 @@ static void send_all(struct db *db)
         "UPDATE outbox_cursor SET delivered = delivered - 1 WHERE lane = 0");
     assert_ok(postbag__commit(db));
     assert_ok(postbag__begin(db, DB_FULL));
-    assert_ok(postbag__db_end(db, postbag__held_deliver(&held, REFUSED, 1)));
+    assert_ok(
+        postbag__db_end(db, postbag__held_remove(&held, REFUSED, NULL, 1)));
 }
 
 static void confirm_and_purge(struct db *db)

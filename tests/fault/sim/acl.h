@@ -32,7 +32,7 @@ void acl_step(struct world *w);
 void acl_correct(struct world *w);
 int acl_denies(const struct world *w, const struct message *m);
 /* On a tight disk, a message far behind waiting ones may be sent as a probe.  It
- * is then sent once more (sender/retry/pass.h). */
+ * is then sent once more (sender/retry/pass.c). */
 int acl_may_be_probe(const struct world *w, const struct message *m);
 /* Answers a packet that it denies, before that joins the wire's flights. */
 void acl_answer(struct wire *wire, struct flight *flight);

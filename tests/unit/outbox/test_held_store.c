@@ -16,8 +16,7 @@ static const char *due_at(struct shelf *s, const struct due *now)
     int err;
 
     out[0] = '\0';
-    while ((err = postbag__held_due(&s->h, 0, skip, now, &s->arena, &s->row)) ==
-           1) {
+    while ((err = postbag__held_due(&s->h, 0, skip, now, &s->row.seq)) == 1) {
         skip++;
         used += (size_t)snprintf(out + used, sizeof(out) - used, "%s%d",
             used == 0 ? "" : " ", (int)s->row.seq);
@@ -135,7 +134,7 @@ static void test_held_next_due_is_the_earliest(void **state)
     assert_ok(postbag__held_next_due(&s->h, &now, &ms));
     assert_int_equal(ms, 400);
     assert_ok(postbag__held_next_due(&s->h, &rebooted, &ms));
-    assert_int_equal(ms, 1); /* now */
+    assert_int_equal(ms, 0); /* now */
 }
 
 static void test_held_deadline_that_was_never_set_so_far_has_come(void **state)
@@ -149,7 +148,7 @@ static void test_held_deadline_that_was_never_set_so_far_has_come(void **state)
     hold(s, 3, "retry", 1101);
     assert_string_equal(due_at(s, &now), "3");
     assert_ok(postbag__held_next_due(&s->h, &now, &ms));
-    assert_int_equal(ms, 100);
+    assert_int_equal(ms, 0);
     now = at(101);
     assert_ok(postbag__held_next_due(&s->h, &now, &ms));
     assert_int_equal(ms, 1100);
@@ -169,16 +168,18 @@ static void test_held_looks_for_what_is_due_are_seeks(void **state)
     const struct due now = at(100);
     int64_t ms;
 
-    assert_int_equal(
-        postbag__held_due(&s->h, 0, 0, &now, &s->arena, &s->row), 0);
+    assert_int_equal(postbag__held_due(&s->h, 0, 0, &now, &s->row.seq), 0);
     assert_seeks_due_times(last_plan(&s->db));
     assert_ok(postbag__held_next_due(&s->h, &now, &ms));
-    assert_seeks_due_times(last_plan(&s->db));
+    assert_has(last_plan(&s->db),
+        "(dest=? AND priority=? AND due_boot=? AND due_ms<?)");
+    assert_null(strstr(last_plan(&s->db), "TEMP B-TREE"));
 }
 
 static void test_held_again_charges_and_plans(void **state)
 {
     struct shelf *s = *state;
+    const struct due now = at(600);
     const struct due later = at(900);
     int64_t ms;
 
@@ -188,7 +189,7 @@ static void test_held_again_charges_and_plans(void **state)
     assert_string_equal(states(s), "1|retry|2");
     assert_string_equal(
         sql_text(s->t.app, "SELECT error FROM outbox_held"), "still no");
-    assert_ok(postbag__held_next_due(&s->h, &later, &ms));
+    assert_ok(postbag__held_next_due(&s->h, &now, &ms));
     assert_int_equal(ms, 900);
 }
 
@@ -200,12 +201,12 @@ static int bury(struct shelf *s, int64_t seq)
 
 static int deliver(struct shelf *s, int64_t seq)
 {
-    return postbag__held_deliver(&s->h, seq, 88);
+    return postbag__held_remove(&s->h, seq, NULL, 88);
 }
 
 static int drop(struct shelf *s, int64_t seq)
 {
-    return postbag__held_drop(&s->h, seq, "ttl", 88);
+    return postbag__held_remove(&s->h, seq, "ttl", 88);
 }
 
 static void test_held_end_of_a_wait_wakes_the_oldest_behind(void **state)
@@ -255,10 +256,10 @@ static void test_held_deliver_removes_and_counts_once(void **state)
         "SELECT delivered FROM outbox_cursor WHERE lane = 1";
 
     hold(s, 4, "retry", 500);
-    assert_ok(postbag__held_deliver(&s->h, 4, 88));
+    assert_ok(postbag__held_remove(&s->h, 4, NULL, 88));
     assert_string_equal(states(s), "");
     assert_int_equal(sql_get(s->t.app, counted), 1);
-    assert_ok(postbag__held_deliver(&s->h, 4, 88));
+    assert_ok(postbag__held_remove(&s->h, 4, NULL, 88));
     assert_int_equal(sql_get(s->t.app, counted), 1);
 }
 
@@ -268,7 +269,7 @@ static void test_held_drop_removes_counts_and_records_once(void **state)
 
     hold(s, 4, "dead", 0);
     for (int i = 0; i < 2; i++) {
-        assert_ok(postbag__held_drop(&s->h, 4, "ttl", 90 + i));
+        assert_ok(postbag__held_remove(&s->h, 4, "ttl", 90 + i));
         assert_string_equal(states(s), "");
         assert_string_equal(
             sql_text(s->t.app,
@@ -292,8 +293,7 @@ static void test_held_rows_of_other_destinations_are_not_seen(void **state)
     assert_int_equal(stats.live, 0);
     assert_int_equal(postbag__held_exists(&cloud, 1), 0);
     assert_int_equal(postbag__held_before(&cloud, 2, 9), 0);
-    assert_int_equal(
-        postbag__held_due(&cloud, 0, 0, &now, &s->arena, &s->row), 0);
+    assert_int_equal(postbag__held_due(&cloud, 0, 0, &now, &s->row.seq), 0);
 }
 
 int main(void)

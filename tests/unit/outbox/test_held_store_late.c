@@ -59,7 +59,7 @@ static void test_late_has_time_and_attempts_of_what_was_held(void **state)
     struct shelf *s = *state;
 
     hold(s, 1);
-    assert_ok(postbag__held_deliver(&s->h, 1, 70));
+    assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
     assert_string_equal(late(s), "main|1|1|70|4");
     assert_string_equal(sql_text(s->t.app, "SELECT seq, published_at, attempts"
                                            " FROM outbox_status ORDER BY seq"),
@@ -73,7 +73,7 @@ static void test_late_knows_no_row_that_did_not_leave(void **state)
     hold(s, 1);
     hold(s, 2);
     assert_ok(postbag__held_bury(&s->h, 1, "no", 70, NULL));
-    assert_ok(postbag__held_drop(&s->h, 2, "ttl", 70));
+    assert_ok(postbag__held_remove(&s->h, 2, "ttl", 70));
     assert_string_equal(late(s), "");
 }
 
@@ -83,7 +83,7 @@ static void test_late_is_empty_where_no_times_are_kept(void **state)
     struct shelf *s = *state;
 
     hold(s, 3);
-    assert_ok(postbag__held_deliver(&s->h, 3, 70));
+    assert_ok(postbag__held_remove(&s->h, 3, NULL, 70));
     assert_string_equal(late(s), "");
 }
 
@@ -93,7 +93,7 @@ static void test_late_is_empty_where_the_row_is_purged(void **state)
 
     hold(s, 1);
     sql_run(s->t.app, "DELETE FROM outbox WHERE seq = 1");
-    assert_ok(postbag__held_deliver(&s->h, 1, 70));
+    assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
     assert_string_equal(late(s), "");
 }
 
@@ -102,12 +102,12 @@ static void test_late_stays_with_the_first_delivery(void **state)
     struct shelf *s = *state;
 
     hold(s, 1);
-    assert_ok(postbag__held_deliver(&s->h, 1, 70));
+    assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
     hold(s, 1);
     hold(s, 2);
     sql_run(s->t.app, "UPDATE outbox_held SET replay = 1");
-    assert_ok(postbag__held_deliver(&s->h, 1, 90));
-    assert_ok(postbag__held_deliver(&s->h, 2, 90));
+    assert_ok(postbag__held_remove(&s->h, 1, NULL, 90));
+    assert_ok(postbag__held_remove(&s->h, 2, NULL, 90));
     assert_string_equal(late(s), "main|1|1|70|4");
 }
 

@@ -61,8 +61,8 @@ enum held_end { DELIVER, DROP };
 static void end_held(struct temp_db *t, int64_t seq, enum held_end how)
 {
     const struct dest held = {.db = &t->db, .name = "main"};
-    assert_ok(how == DELIVER ? postbag__held_deliver(&held, seq, now_ms)
-                             : postbag__held_drop(&held, seq, "ttl", now_ms));
+    assert_ok(how == DELIVER ? postbag__held_remove(&held, seq, NULL, now_ms)
+                             : postbag__held_remove(&held, seq, "ttl", now_ms));
 }
 
 /* A row that `deliver` has counted was refused instead. */

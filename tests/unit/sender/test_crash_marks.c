@@ -14,7 +14,8 @@ static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
     struct crash_marks t;
 
     memset(&t, 0, sizeof(t));
-    postbag__marks_restore(&t, LANE, upto, seq, deaths);
+    t.marks[LANE] = (struct crash_mark){
+        .upto = upto, .seq = seq, .crashes = deaths, .is_open = 1};
     postbag__marks_begin(&t, WINDOW);
     return t;
 }
@@ -150,7 +151,8 @@ static void test_crash_marks_by_a_held_row_is_not_over_with_the_lanes(
 
     (void)state;
     memset(&t, 0, sizeof(t));
-    postbag__marks_restore(&t, MARK_HELD, 9, 0, 2);
+    t.marks[MARK_HELD] =
+        (struct crash_mark){.upto = 9, .crashes = 2, .is_open = 1};
     postbag__marks_begin(&t, WINDOW);
     postbag__marks_note_cursor(&t, LANE, 100);
     assert_int_equal(postbag__marks_isolate(&t), 1);

@@ -166,6 +166,40 @@ static void test_look_after_an_expiry_fails_and_it_is_dropped_once(void **state)
     assert_string_equal(cursor(b), "1|0|1");
 }
 
+static int64_t slow_clock_us(void *sim)
+{
+    return ((struct sim_port *)sim)->mono_us += 1000;
+}
+
+/* Each step then reads the held rows later than it has read the clock. */
+static void test_steady_puts_on_a_slow_device_delay_no_retry(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = holding(b, 1000);
+
+    r->out->auto_settle = 1;
+    b->w.sim.port.mono_us = slow_clock_us;
+    for (int i = 0; i < 30; i++) {
+        relay_put(r, "u", 1);
+        sim_pass_ms(&b->w.sim, 100);
+        relay_step(r);
+    }
+    assert_string_equal(held(b), "");
+}
+
+/* A time long past would look like a stalled engine to a watchdog. */
+static void test_retry_that_is_due_asks_for_a_step_now(void **state)
+{
+    struct bench *b = *state;
+    struct relay *r = holding(b, 5000);
+
+    relay_idle_ms(r, 3000);
+    sim_pass_ms(&b->w.sim, 3000);
+    postbag__sender_refresh_after_commit(r->sender);
+    assert_int_equal(postbag__sender_deadline(r->sender, b->w.sim.mono_us),
+        b->w.sim.mono_us);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +209,8 @@ int main(void)
         BENCH(test_look_after_a_death_fails_and_it_is_told_once),
         BENCH(test_look_after_a_revival_fails_and_it_is_sent_once),
         BENCH(test_look_after_an_expiry_fails_and_it_is_dropped_once),
+        BENCH(test_steady_puts_on_a_slow_device_delay_no_retry),
+        BENCH(test_retry_that_is_due_asks_for_a_step_now),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -362,6 +362,28 @@ static void test_oldest_bulk_gives_way_to_an_accepted_topic(void **state)
         5 + total(b, "dropped"));
 }
 
+/* The held rows exceed their share only because another program took the room. */
+static void test_restart_on_a_disk_that_has_filled_drops_nothing(void **state)
+{
+    struct bench *b = *state;
+
+    put(b, 15001, "iif(i = 15001, 'ok', 'no/a'), NULL, 0");
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    assert_int_equal(total(b, "held_rows"), 15000);
+    relay_close(&b->r);
+    sql_run(b->w.t.app, "VACUUM; PRAGMA wal_checkpoint(TRUNCATE)");
+    limit_disk(&b->w.sim, b->w.t.path,
+        4096 * sql_get(b->w.t.app, "PRAGMA page_count") + MIB);
+    relay_init(&b->r, &b->w);
+    relay_open(&b->r);
+    run_seconds(b, 600);
+    put(b, 1, "'ok', NULL, 1");
+    run_seconds(b, 600);
+    assert_int_equal(broker.accepted, 2);
+    assert_int_equal(total(b, "dropped"), 0);
+}
+
 static void test_size_limit_does_not_refuse_other_topics(void **state)
 {
     struct bench *b = *state;
@@ -522,6 +544,7 @@ int main(int argc, char **argv)
         TEST_IN(test_expired_message_behind_a_waiting_one_frees_its_key),
         TEST_IN(test_disconnect_beside_a_writer_strands_no_message),
         TEST_IN(test_oldest_bulk_gives_way_to_an_accepted_topic),
+        TEST_IN(test_restart_on_a_disk_that_has_filled_drops_nothing),
         TEST_IN(test_size_limit_does_not_refuse_other_topics),
         TEST_IN(test_suspect_of_a_forbidden_topic_does_not_die),
         TEST_IN(test_broker_that_refuses_and_hangs_up),

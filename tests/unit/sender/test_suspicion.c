@@ -181,31 +181,6 @@ static void test_suspicion_refusal_clears_no_connection(void **state)
     assert_int_equal(hang_up_after(&s, 1, 'c', 1), SUSPICION_DEAD);
 }
 
-static enum suspicion_verdict die_again(struct suspicion *s)
-{
-    return postbag__suspicion_disconnect(
-        s, SUSPICION_HANG_UP, &(struct disconnect){0});
-}
-
-static void test_suspicion_is_owed_a_try_when_denied_three_times(void **state)
-{
-    struct suspicion s = {0};
-
-    (void)state;
-    for (int i = 0; i < 3; i++) {
-        assert_int_equal(suspicion_is_overdue(&s), 0);
-        postbag__suspicion_link_up(&s);
-        suspicion_defer(&s);
-        suspicion_defer(&s);
-        assert_int_equal(die_again(&s), SUSPICION_NONE);
-        /* nor do attempts that come to nothing deny */
-        assert_int_equal(die_again(&s), SUSPICION_NONE);
-    }
-    assert_int_equal(suspicion_is_overdue(&s), 1);
-    suspicion_tried(&s);
-    assert_int_equal(suspicion_is_overdue(&s), 0);
-}
-
 /* ---- no PUBACK in time ---- */
 
 /* The broker answers what was sent after this row, then we give up. */
@@ -410,7 +385,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_suspicion_refusal_clears_no_connection),
-        cmocka_unit_test(test_suspicion_is_owed_a_try_when_denied_three_times),
         cmocka_unit_test(test_suspicion_two_deaths_without_an_answer_isolate),
         cmocka_unit_test(test_alarms_do_not_shield_a_bad_message),
         cmocka_unit_test(test_suspicion_answer_begins_the_count_of_deaths_anew),

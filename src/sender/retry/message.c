@@ -1,52 +1,16 @@
 /* SPDX-License-Identifier: MIT */
+/* What becomes of a single message before a send, and after its result. */
 #include "sender/retry/retry.h"
-
-#include <string.h>
 
 #include "base/config.h"
 #include "mqtt/verdict.h"
 #include "outbox/outbox_store.h"
 
-void postbag__retry_init(struct retry *r, struct held_queue *held,
-    const struct expiry *expiry, struct transmit *transmit)
-{
-    struct sender_context *ctx = r->ctx = held->ctx;
-    struct cursor *cursor = r->cursor = held->cursor;
-    struct flow *flow = r->flow = cursor->flow;
-
-    r->held = held;
-    r->probe = (struct probe){
-        .ctx = ctx, .flow = flow, .cursor = cursor, .held = held};
-    r->passing = (struct passing){.ctx = ctx,
-        .flow = flow,
-        .cursor = cursor,
-        .held = held,
-        .probe = &r->probe,
-        .expiry = expiry,
-        .transmit = transmit,
-        .due_us = INT64_MAX};
-    r->poison = (struct poison){.ctx = ctx,
-        .flow = flow,
-        .cursor = cursor,
-        .held = held,
-        .probe = &r->probe};
-}
-
-int postbag__retry_load(struct retry *r)
-{
-    memset(r->passing.lanes, 0, sizeof(r->passing.lanes));
-    r->watched.seq = 0;
-    return postbag__probe_load(&r->probe);
-}
-
 /* ---- before a send ---- */
 
-/* The row leaves the look-ahead, so the walk of its lane starts anew. */
-static int hold_now(struct retry *r, int lane, struct entry *e,
-    enum hold_kind kind, const char *error)
+/* After a row has left the look-ahead, the walk of its lane starts anew. */
+static int restart_lane(struct retry *r, int err)
 {
-    int err = postbag__held_queue_add(r->held, lane, e, kind, error);
-
     postbag__flow_note_more(r->flow);
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
@@ -56,44 +20,51 @@ static int hold_now(struct retry *r, int lane, struct entry *e,
  * leave soon.  If they may wait for long, it stays until it is in the way. */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
-    const struct held_limit *limit = &r->held->limit;
+    uint32_t most = r->held->limit.max_per_key;
     uint32_t few = r->cursor->lanes[lane].size;
-    int before = postbag__held_queue_before(r->held, e->seq);
+    int before = postbag__held_before(
+        &r->ctx->dest, e->seq, most == UINT32_MAX ? few + 1 : most);
     int is_long = r->held->stats.live > HELD_FEW ||
                   r->probe.rounds[lane].due_ms != INT64_MAX;
 
     if (before <= 0)
         return before;
-    if ((uint32_t)before >= limit->max_per_key)
+    if ((uint32_t)before >= most)
         return ATTEMPT_SKIPPED;
     if ((uint32_t)before <= few) {
-        int is_refused = postbag__held_is_refused(&r->ctx->dest, e->seq);
+        int is_refused = SQL_FIND(r->ctx->db,
+            "SELECT 1 FROM outbox_held h JOIN outbox o ON o.seq = ?2"
+            " WHERE h.dest = ?1 AND h.key = o.key AND h.priority = o.priority"
+            " AND h.state <> 'dead' AND h.seq < ?2 AND h.error IS NOT NULL",
+            SQL_TEXT(r->ctx->dest.name), SQL_INT(e->seq));
 
         if (is_refused <= 0)
             return is_refused < 0 ? is_refused : ATTEMPT_SKIPPED;
     }
-    if (is_long && limit->max_per_key == UINT32_MAX && !e->coalesces &&
-        !postbag__flow_isolates(r->flow) &&
-        postbag__pass_wait(&r->passing, lane, e))
+    if (is_long && most == UINT32_MAX && !e->coalesces &&
+        !postbag__flow_isolates(r->flow) && postbag__pass_wait(r, lane, e))
         return ATTEMPT_SKIPPED;
-    return hold_now(r, lane, e, HOLD_BEHIND, NULL);
+    return restart_lane(
+        r, postbag__held_queue_add(r->held, lane, e, HOLD_BEHIND, NULL));
 }
 
 int postbag__retry_check_entry(struct retry *r, int lane, struct entry *e)
 {
-    int result = e->key != 0 && r->held->stats.live > 0
-                     ? keep_key_order(r, lane, e)
-                     : ATTEMPT_PROCEED;
+    int crashes = postbag__marks_crashes(&r->cursor->marks, lane, e->seq);
+    int result = ATTEMPT_PROCEED;
 
-    if (result != ATTEMPT_PROCEED || !r->cursor->marks.is_in_use)
+    if (e->key != 0 && r->held->stats.live > 0)
+        result = keep_key_order(r, lane, e);
+    if (result != ATTEMPT_PROCEED || crashes < CRASHES_SUSPECT)
         return result;
-    return postbag__poison_check(&r->poison, lane, e);
+    return restart_lane(
+        r, postbag__poison_set_aside(r, lane, e->seq, HELD_CRASH_SUSPECT));
 }
 
 /* Returns 0 if the row must be parked by itself instead. */
 static int wait_in_log(struct retry *r, int lane, struct entry *e)
 {
-    if (!postbag__pass_wait(&r->passing, lane, e))
+    if (!postbag__pass_wait(r, lane, e))
         return 0;
     e->state = ENTRY_REFUSED;
     e->reason = (uint32_t)r->probe.reason;
@@ -104,28 +75,26 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     const struct row *row, int *may_batch)
 {
     const struct crash_marks *marks = &r->cursor->marks;
-    struct evidence against = {0};
+    struct held_info against = {0};
     enum admission admission = MAY_SEND;
     char error[HELD_ERROR_MAX + 1];
 
-    if (r->probe.topics.blocked != 0)
+    if (r->probe.blocked != 0)
         admission = postbag__probe_admit(
-            &r->probe, lane, e->seq, postbag__outbox_hash(row->topic));
+            r, lane, e->seq, postbag__outbox_hash(row->topic));
     if (admission == MUST_WAIT && wait_in_log(r, lane, e))
         return ATTEMPT_SKIPPED;
     if (admission == MUST_WAIT) {
         postbag__describe_refusal(error, r->probe.reason, "");
-        return hold_now(
-            r, lane, e, e->was_refused ? HOLD_PARKED : HOLD_UNSENT, error);
+        return restart_lane(
+            r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
     /* a batch has more rows than the window that is isolated after crashes */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
-    if (!marks->is_in_use)
-        return ATTEMPT_PROCEED;
     against.crashes = postbag__marks_crashes(marks, lane, e->seq);
-    return postbag__poison_mark(&r->poison, lane, e->seq, &against);
+    return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
 /* A row that is due, as after its key's head has gone, is parked unsent if its
@@ -137,25 +106,23 @@ static int check_topic(struct retry *r, int lane, const struct row *row)
     int err;
 
     if (row->seq == r->probe.rounds[lane].offered)
-        return postbag__probe_admit(&r->probe, lane, row->seq, topic) ==
-                       MUST_WAIT
+        return postbag__probe_admit(r, lane, row->seq, topic) == MUST_WAIT
                    ? ATTEMPT_SKIPPED
                    : ATTEMPT_PROCEED;
-    if (!postbag__probe_is_blocked(&r->probe, topic))
+    if (!postbag__probe_is_blocked(r, topic))
         return ATTEMPT_PROCEED;
-    postbag__probe_note_waiting(&r->probe, lane);
+    postbag__probe_note_waiting(r, lane);
     postbag__describe_refusal(error, r->probe.reason, "");
     err = postbag__held_queue_reschedule(
-        r->held, row->seq, &postbag__parked, error, ATTEMPTS_KEEP, DB_NORMAL);
+        r->held, row->seq, &postbag__parked, error, ATTEMPTS_KEEP);
     return err == POSTBAG_OK ? ATTEMPT_SETTLED : err;
 }
 
 int postbag__retry_admit_held(
     struct retry *r, const struct turn *t, const struct row *row, int *is_alone)
 {
-    struct evidence against;
-    int result =
-        postbag__poison_check_held(&r->poison, row->seq, t->now_us, &against);
+    struct held_info against;
+    int result = postbag__poison_check_held(r, row->seq, t->now_us, &against);
 
     if (result != ATTEMPT_PROCEED)
         return result;
@@ -166,7 +133,7 @@ int postbag__retry_admit_held(
         result = check_topic(r, t->lane, row);
     if (result != ATTEMPT_PROCEED)
         return result;
-    return postbag__poison_mark(&r->poison, MARK_HELD, row->seq, &against);
+    return postbag__poison_mark(r, MARK_HELD, row->seq, &against);
 }
 
 /* ---- results ---- */
@@ -195,39 +162,29 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
         if (!is_turned)
-            postbag__poison_note_answer(&r->poison, slot, result);
+            postbag__poison_note_answer(r, slot, result);
     } else {
-        postbag__poison_note_lost(&r->poison, slot);
+        postbag__poison_note_lost(r, slot);
     }
     if (result->err == POSTBAG_OK) {
-        postbag__probe_note_puback(&r->probe, slot);
-        postbag__pass_note_puback(&r->passing, slot);
+        postbag__probe_note_puback(r, slot);
+        postbag__pass_note_puback(r, slot);
     }
     if (is_turned)
         postbag__flow_note_turned_down(r->flow, result->reason, now_us);
 }
 
-static int may_succeed_later(const struct settled *result)
+/* What a refusal means for a row that has then had so many attempts. */
+static enum hold_kind fate_of(struct retry *r, const struct slot *slot,
+    int reason, int64_t attempts, int is_new)
 {
-    return postbag__verdict(result->reason) != VERDICT_DEAD;
-}
-
-static int is_final(
-    const struct retry *r, const struct settled *result, int attempts)
-{
-    return !may_succeed_later(result) ||
-           attempts >= (int)max_attempts_of(r->ctx->config->max_attempts);
-}
-
-/* Does the row wait for a probe?  Counts the refusal once, however often the
- * write has to be retried. */
-static int waits_for_probe(struct retry *r, struct slot *slot,
-    const struct settled *result, int is_new)
-{
-    is_new = is_new && !slot->is_counted;
-    slot->is_counted = 1;
-    return may_succeed_later(result) &&
-           postbag__probe_note_refusal(&r->probe, slot, result->reason, is_new);
+    if (postbag__verdict(reason) == VERDICT_DEAD)
+        return HOLD_DEAD;
+    if (postbag__probe_note_refusal(r, slot, reason, is_new))
+        return HOLD_PARKED;
+    return attempts >= max_attempts_of(r->ctx->config->max_attempts)
+               ? HOLD_DEAD_FOR_NOW
+               : HOLD_RETRY;
 }
 
 /* Counts a turn-down.  If the broker keeps turning this message down while it
@@ -243,16 +200,16 @@ static int is_the_cause(const struct flow *f, struct entry *e)
 /* The first refused rows are held at once, with the broker's own words.  That is
  * what tools show, and what tells the next relay of the refusals. */
 static int record_log_row(
-    struct retry *r, struct slot *slot, const struct settled *result)
+    struct retry *r, const struct slot *slot, const struct settled *result)
 {
     struct lane *l = &r->cursor->lanes[slot->lane];
     struct entry *e = postbag__lane_find(l, slot->seq);
-    int was_blocked = postbag__probe_is_blocked(&r->probe, slot->topic);
-    enum hold_kind kind = HOLD_RETRY;
+    int was_blocked = postbag__probe_is_blocked(r, slot->topic);
+    enum hold_kind kind;
     char error[HELD_ERROR_MAX + 1];
 
     if (e == NULL && result->err == POSTBAG_EREFUSED && !is_turned_down(result))
-        (void)waits_for_probe(r, slot, result, 1); /* see postbag__pass_probe */
+        (void)fate_of(r, slot, result->reason, 1, 1); /* sent ahead: pass.c */
     if (e == NULL || e->state != ENTRY_FLYING)
         return POSTBAG_OK;
     if (!is_answer(result) ||
@@ -260,10 +217,7 @@ static int record_log_row(
         e->state = ENTRY_READY;
         return POSTBAG_OK;
     }
-    if (waits_for_probe(r, slot, result, 1))
-        kind = HOLD_PARKED;
-    else if (is_final(r, result, 1))
-        kind = may_succeed_later(result) ? HOLD_DEAD_FOR_NOW : HOLD_DEAD;
+    kind = fate_of(r, slot, result->reason, 1, 1);
     if (kind == HOLD_PARKED &&
         (r->held->stats.live >= HELD_FEW ||
             (was_blocked && e != postbag__lane_at(l, 0))) &&
@@ -271,41 +225,29 @@ static int record_log_row(
         e->was_refused |= !was_blocked;
         return POSTBAG_OK;
     }
+    e->was_refused = 1;
     postbag__describe_refusal(error, result->reason, result->text);
     return postbag__held_queue_add(r->held, slot->lane, e, kind, error);
 }
 
-/* An accepted parked row shows that the broker's rules have changed, also if its
- * topic is forgotten. */
-static int deliver_held(
-    struct retry *r, const struct slot *slot, const struct held_info *row)
-{
-    const struct probe_round *round = &r->probe.rounds[slot->lane];
-
-    if (row->is_parked && round->due_ms != INT64_MAX && !round->is_sweep)
-        postbag__probe_sweep(&r->probe);
-    return postbag__held_queue_deliver(r->held, slot->seq);
-}
-
-static int refuse_held(struct retry *r, struct slot *slot,
+static int refuse_held(struct retry *r, const struct slot *slot,
     const struct settled *result, const struct held_info *row)
 {
     char error[HELD_ERROR_MAX + 1];
     struct due due = postbag__parked;
-    int attempts = (int)row->attempts + 1;
+    enum hold_kind kind = fate_of(r, slot, result->reason, row->attempts + 1,
+        row->attempts <= row->is_parked);
 
+    if (kind == HOLD_PARKED && row->is_parked)
+        return POSTBAG_OK;
     postbag__describe_refusal(error, result->reason, result->text);
-    if (waits_for_probe(r, slot, result, row->attempts <= row->is_parked)) {
-        if (row->is_parked)
-            return POSTBAG_OK;
-    } else if (is_final(r, result, attempts)) {
+    if (kind >= HOLD_DEAD)
         return postbag__held_queue_dead_letter(
-            r->held, slot->seq, error, may_succeed_later(result));
-    } else {
-        due = postbag__held_queue_backoff(r->held, attempts);
-    }
+            r->held, slot->seq, error, kind == HOLD_DEAD_FOR_NOW);
+    if (kind == HOLD_RETRY)
+        due = postbag__held_queue_backoff(r->held, (int)row->attempts + 1);
     return postbag__held_queue_reschedule(
-        r->held, slot->seq, &due, error, ATTEMPTS_COUNT, DB_NORMAL);
+        r->held, slot->seq, &due, error, ATTEMPTS_COUNT);
 }
 
 /* Does a held row now prove to be the cause of its turn-downs?  One row at a
@@ -325,8 +267,9 @@ static int watch(struct retry *r, int64_t seq)
 }
 
 int postbag__retry_record(
-    struct retry *r, struct slot *slot, const struct settled *result)
+    struct retry *r, const struct slot *slot, const struct settled *result)
 {
+    const struct probe_round *round = &r->probe.rounds[slot->lane];
     struct held_info row;
     int err;
 
@@ -342,64 +285,16 @@ int postbag__retry_record(
         err = watch(r, slot->seq);
     if (err == 0)
         return postbag__held_queue_reschedule(
-            r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP, DB_NORMAL);
+            r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP);
+    /* the broker's rules have changed, also if the topic is forgotten */
+    if (result->err == POSTBAG_OK && row.is_parked &&
+        round->due_ms != INT64_MAX && !round->is_sweep)
+        postbag__probe_sweep(r);
     if (err == 1)
-        err = result->err == POSTBAG_OK ? deliver_held(r, slot, &row)
-                                        : refuse_held(r, slot, result, &row);
+        err = result->err == POSTBAG_OK
+                  ? postbag__held_queue_deliver(r->held, slot->seq)
+                  : refuse_held(r, slot, result, &row);
     if (err == POSTBAG_OK && r->watched.seq == slot->seq)
         r->watched.seq = 0;
     return err;
-}
-
-/* ---- a step, and the connection ---- */
-
-int postbag__retry_begin_sends(struct retry *r, int64_t now_us)
-{
-    return postbag__probe_begin(&r->probe, now_us);
-}
-
-int postbag__retry_next_parked(struct retry *r, int lane, struct row *out)
-{
-    return postbag__probe_next(&r->probe, lane, out);
-}
-
-void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq)
-{
-    postbag__probe_note_tried(&r->probe, lane, seq);
-}
-
-int postbag__retry_end_sends(struct retry *r, int64_t now_us)
-{
-    return postbag__pass_probe(&r->passing, now_us);
-}
-
-int postbag__retry_save(struct retry *r, int64_t now_us, int force)
-{
-    postbag__held_queue_set_gives_way(
-        r->held, postbag__probe_is_refusing(&r->probe));
-    return postbag__pass_step(&r->passing, now_us, force);
-}
-
-int64_t postbag__retry_deadline(
-    const struct retry *r, int64_t now_us, int64_t *send_us)
-{
-    *send_us = postbag__probe_deadline(&r->probe, now_us);
-    return r->ctx->lease->is_owner ? r->passing.due_us : INT64_MAX;
-}
-
-void postbag__retry_link_up(struct retry *r)
-{
-    postbag__poison_link_up(&r->poison);
-    postbag__probe_link_up(&r->probe);
-}
-
-int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
-{
-    int err;
-
-    postbag__marks_note_disconnect(&r->cursor->marks);
-    err = postbag__poison_disconnect(&r->poison, end);
-    if (err != POSTBAG_OK)
-        return err;
-    return postbag__retry_save(r, sender_now_us(r->ctx), 1);
 }
