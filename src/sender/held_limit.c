@@ -40,8 +40,8 @@ static int64_t beyond(int64_t amount, int64_t limit, int64_t least)
     return limit == 0 ? 0 : amount - greater(limit, least);
 }
 
-/* Only growth can exceed the share: a full disk alone costs no message, also
- * not at the start. */
+/* Only growth can exceed the share, so a full disk alone costs no message.  The
+ * rows that are there at the start do not count as growth. */
 static int measure(struct held_limit *l, struct sender_context *ctx,
     int64_t rows, int64_t bytes)
 {

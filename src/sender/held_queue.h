@@ -62,11 +62,11 @@ struct due postbag__held_queue_backoff(
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
 enum hold_kind {
-    HOLD_DUE,    /* at once */
-    HOLD_RETRY,  /* after a backoff */
-    HOLD_PARKED, /* until a probe succeeds; e->was_refused is its attempt */
-    HOLD_BEHIND, /* an older row of its key */
-    HOLD_DEAD,   /* this and all later kinds */
+    HOLD_DUE,         /* at once */
+    HOLD_RETRY,       /* after a backoff */
+    HOLD_PARKED,      /* until a probe succeeds */
+    HOLD_BEHIND,      /* an older row of its key */
+    HOLD_DEAD,        /* the dead kinds come last */
     HOLD_DEAD_FOR_NOW /* dead_requeue_s applies */
 };
 /* Settles the row by copying it to the queue. */
@@ -112,7 +112,7 @@ POSTBAG_CHECK int postbag__held_queue_remove(
 
 /* Dead letters. */
 
-/* After one is committed. */
+/* Call after committing a dead letter. */
 void postbag__held_queue_note_dead(struct held_queue *h, const char *error);
 POSTBAG_CHECK int postbag__held_queue_requeue(
     struct held_queue *h, int64_t now_us);

@@ -209,7 +209,7 @@ static int record_log_row(
     char error[HELD_ERROR_MAX + 1];
 
     if (e == NULL && result->err == POSTBAG_EREFUSED && !is_turned_down(result))
-        (void)fate_of(r, slot, result->reason, 1, 1); /* sent ahead: pass.c */
+        (void)fate_of(r, slot, result->reason, 1, 1); /* see send_ahead() */
     if (e == NULL || e->state != ENTRY_FLYING)
         return POSTBAG_OK;
     if (!is_answer(result) ||
@@ -286,7 +286,7 @@ int postbag__retry_record(
     if (err == 0)
         return postbag__held_queue_reschedule(
             r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP);
-    /* the broker's rules have changed, also if the topic is forgotten */
+    /* an accepted parked row shows that the broker's rules have changed */
     if (result->err == POSTBAG_OK && row.is_parked &&
         round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(r);

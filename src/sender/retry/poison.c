@@ -96,8 +96,8 @@ void postbag__poison_note_answer(
 
 /* ---- after a disconnect ---- */
 
-/* Unless err is one, shortens the reconnect backoff that the suspect caused.  The
- * more rows are set aside in a row, the less: the link may be at fault. */
+/* If err is OK, shortens the reconnect backoff that the suspect caused.  Each
+ * further suspect shortens it less, since the link may be at fault. */
 static int ease_link(struct retry *r, int err)
 {
     uint32_t aside = r->poison.suspicion.set_aside;
