@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 from . import structured
 from .database import Database
-from .model import Message, Publish
+from .model import Message, Publish, printable
 from .topics import Topics
 
 SOURCE = "postbag-backend"
@@ -22,6 +22,7 @@ STEP_COMMANDS = 200
 STEP_BYTES = 4 * 1024 * 1024
 DEAD_REPLIES = {"rejected": "rejected", "failed": "rejected",
                 "expired": "expired"}
+MAX_REASON_LENGTH = 200
 # The envelope has these, or the gateway or the worker acts on them.
 RESERVED = {"specversion", "id", "source", "type", "sequence", "partitionkey",
             "keyversion", "replay", "datacontenttype", "data", "data_base64",
@@ -110,7 +111,7 @@ def note_replies(db: Database, topics: Topics,
                " settled_ms = {now}"
                " WHERE id = ? AND gateway = ? AND state <> 'answered'",
                DEAD_REPLIES.get(status, "answered"),
-               f"the gateway reports: {status}" if status else None,
+               _detail(db, status, reply.attributes.get("reason", "")),
                reply.payload, reply.attributes["causationid"], reply.gateway)
 
 
@@ -130,6 +131,14 @@ def parse_headers(text: str | None) -> dict[str, str]:
     if reserved := RESERVED & headers.keys():
         raise ValueError(f"the header {min(reserved)} is reserved")
     return headers
+
+
+def _detail(db: Database, status: str, reason: str) -> str | None:
+    """The reason is a device's text, so it is made one short line."""
+    reason = db.storable(printable(reason).strip())[:MAX_REASON_LENGTH]
+    if reason and status in DEAD_REPLIES:
+        return f"the gateway reports: {status}: {reason}"
+    return f"the gateway reports: {status}" if status else None
 
 
 def _limits(db: Database, resend_for_s: float) -> tuple[int, int]:

@@ -89,6 +89,10 @@ class Database(ABC):
     def interrupt(self) -> None:
         """From another thread, ends a statement that ignores signals."""
 
+    def storable(self, text: str) -> str:
+        """Spells out characters that the database's encoding may lack."""
+        return text
+
     def peek(self, sql: str) -> Row:
         """Outside a transaction, reads one row as cheaply as possible."""
         with self.transaction(write=False):

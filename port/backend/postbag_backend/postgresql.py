@@ -175,6 +175,12 @@ class Postgresql(Database):
         cursor = self._cursor().execute(_expand(sql), values, prepare=False)
         return [] if cursor.rownumber is None else cursor.fetchall()
 
+    def storable(self, text: str) -> str:
+        if self._db.info.parameter_status("server_encoding") in (
+                "UTF8", "SQL_ASCII"):
+            return text
+        return text.encode("ascii", "backslashreplace").decode()
+
     def peek(self, sql: str) -> Row:
         """The statements of one query are one transaction."""
         self._connect()

@@ -35,6 +35,9 @@ exec = cat
 [consumer refuse]
 filter = gw/{name}/cmd/refuse
 exec = sh -c "exit 65"
+[consumer dose]
+filter = gw/{name}/cmd/dose
+exec = sh -c "echo 0.1 to 100 litres; exit 65"
 """
 HANDLER = """
 import os, signal
@@ -217,6 +220,19 @@ class Short(Case):
             self.assertIn(b'postbag_backend_online{gateway="a"} 1\n',
                           scraper.getresponse().read())
         self.assertEqual(worker.end(), 0)
+
+    def test_send_prints_the_reason_of_a_rejection(self):
+        broker = self.broker()
+        self.start("run", broker.uri())
+        for version in 4, 5:
+            name = f"g{version}"
+            self.relay(name, broker.uri(), [], mqtt=f"mqtt_version = {version}"
+                       ).wait_err("subscribed")
+            send = "send", "--wait", *["--structured"] * (version == 4), name
+            self.assertIn("(the gateway reports: rejected: 0.1 to 100 litres)",
+                          self.call(*send, "dose", code=3))
+            self.assertIn("(the gateway reports: rejected)",
+                          self.call(*send, "refuse", code=3))
 
     def test_a_command_that_cannot_arrive_does_not_block_its_key(self):
         broker = self.broker()

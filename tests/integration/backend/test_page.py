@@ -18,7 +18,7 @@ import scene
 from postbag_backend import schema
 from postbag_backend.cli import open_database
 from postbag_backend.web import server
-from samples import message
+from samples import message, reply
 
 
 class Case(unittest.TestCase):
@@ -113,6 +113,15 @@ class Contents:
                      "gw/pump-0412/data/level", "KeyError", "billing"):
             self.assertIn(part, text)
         self.assertNotIn("tank", text)
+
+    def test_the_reason_of_a_rejection_is_shown_as_text(self):
+        self.sql("INSERT INTO postbag_command(id, gateway, name)"
+                 " VALUES ('c1', 'a', 'dose')")
+        scene.receive(self.db,
+                      reply("c1", status="rejected", reason=scene.MARKUP))
+        self.assertIn(f"the gateway reports: rejected: {scene.MARKUP}",
+                      self.text("/gateway?name=a"))
+        self.assertNotRegex(self.get("/gateway?name=a"), "<img|<script")
 
     def test_dead_and_stalled_workers_are_named(self):
         scene.ordinary(self.db)

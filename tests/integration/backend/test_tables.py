@@ -280,6 +280,57 @@ class Rules:
         self.assertEqual(self.states(),
                          ["unknown", "expired", *["rejected"] * 5, "expired"])
 
+    def settle(self, *replies):
+        """Returns the state and detail of the commands c0, c1 and so on."""
+        for number in range(len(replies)):
+            self.command(f"c{number}")
+        self.receive(*replies)
+        return self.sql("SELECT state, detail FROM postbag_command"
+                        " ORDER BY number")
+
+    def test_only_a_dead_reply_has_a_reason(self):
+        self.assertEqual(self.settle(
+            reply("c0", status="rejected", reason="at most 100 \u2113"),
+            reply("c1", status="rejected", reason=""),
+            reply("c2", status="failed"),
+            reply("c3", b"ok", status="rejected", reason="mine"),
+            reply("c4", reason="mine"),
+            reply("c5", status="204", reason="mine")), [
+            ("rejected", "the gateway reports: rejected: at most 100 \u2113"),
+            ("rejected", "the gateway reports: rejected"),
+            ("rejected", "the gateway reports: failed"),
+            ("answered", None), ("answered", None),
+            ("answered", "the gateway reports: 204")])
+
+    def test_a_reason_becomes_one_short_line(self):
+        reasons = {"a\x1b[2J\r\nb\x9b\u202ec": "a [2J  b  c",
+                   "a\0\ud800b": "a  b", "x" * 100000: "x" * 200}
+        for number in range(len(reasons)):
+            self.command(f"c{number}")
+        with self.db.transaction():
+            commands.note_replies(self.db, Topics(), (
+                arrival.message for number, reason in enumerate(reasons)
+                for arrival in wire.decode(Topics(), reply(
+                    f"c{number}", status="rejected", reason=reason))))
+        self.assertEqual(
+            self.sql("SELECT detail FROM postbag_command ORDER BY number"),
+            [f"the gateway reports: rejected: {text}"
+             for text in reasons.values()])
+
+    def test_any_json_value_can_be_the_reason_of_an_event(self):
+        values = ('"no"', "1e999", '{"a":\n[1]}', "9" * 5000, "null",
+                  r'"\u0000"', r'"\ud800"')
+        prefix = "the gateway reports: rejected"
+        self.assertEqual(self.settle(*(
+            bare(event(number + 1, f'"causationid":"c{number}",'
+                       f'"status":"rejected","reason":{value}'),
+                 subtopic="res/backend")
+            for number, value in enumerate(values))), [
+            *(("rejected", prefix + text) for text in (
+                ": no", ": 1e999", ': {"a": [1]}', ": " + "9" * 200, "")),
+            ("waiting", None), ("waiting", None)])
+        self.assertEqual(self.count("dead"), 2)  # these two are malformed
+
     def test_the_fleet_is_listed_worst_first(self):
         self.command("one", gateway='never"')
         self.receive(
@@ -477,6 +528,16 @@ class Postgresql(Rules, unittest.TestCase):
 
     def new_database(self):
         return backend.empty_postgresql().url()
+
+    def test_a_reason_that_the_encoding_lacks_is_spelt_out(self):
+        backend.postgresql().sql("CREATE DATABASE latin ENCODING 'LATIN1'"
+                                 " LOCALE 'C' TEMPLATE template0")
+        self.place = backend.postgresql().url("latin")
+        self.db = self.connect()
+        schema.create(self.db)
+        self.assertEqual(
+            self.settle(reply("c0", status="rejected", reason="5 \u20ac")),
+            [("rejected", r"the gateway reports: rejected: 5 \u20ac")])
 
     def test_a_lost_connection_makes_no_dead_letter(self):
         waits = []
