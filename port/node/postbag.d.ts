@@ -45,6 +45,10 @@ export type Attempt = {
      * If it is dead.
      */
     status?: "rejected" | "failed" | "expired" | undefined;
+    /**
+     * The message of the handler's Reject.
+     */
+    reason?: string | undefined;
     isTemporary?: boolean | undefined;
 };
 export type Database = import("better-sqlite3").Database;
@@ -63,6 +67,11 @@ export type Command = {
     id: string | Buffer;
     source: string;
     topic: string;
+    /**
+     * What follows /cmd/ in the topic, or else the topic's
+     * last level.
+     */
+    name: string;
     payload: Buffer;
     contentType: string | null;
     headers: Record<string, string>;
@@ -124,7 +133,10 @@ export class OutboxFull extends PostbagError {
 /** Postbag refuses the database, the call or the message. */
 export class PostbagError extends Error {
 }
-/** Throw this in a handler to make the command dead without a retry. */
+/**
+ * Throw this in a handler to make the command dead without a retry.  Its
+ * message is sent to the command's sender as the reason.
+ */
 export class Reject extends Error {
 }
 /** A handler's result, if it needs more than a payload. */
@@ -178,6 +190,16 @@ export function put(db: Connection, topic: string, payload: unknown, options?: {
     ttlMs?: number;
     coalesce?: string;
 }): string;
+/**
+ * Resolves the relay's file to the device's name and the path of its database.
+ * This runs `postbag config`, so call it once, at the start.
+ * @param {string} [path] The default is the only .ini in /etc/postbag.
+ * @returns {{name: string, db: string}}
+ */
+export function readConfig(path?: string): {
+    name: string;
+    db: string;
+};
 /**
  * Commits what `body` does, or rolls it back if it throws.  Calls may nest.
  * @template T

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: MIT
 // Queue messages and handle commands in a Postbag database.
-// `postbag relay` does the networking.  This module uses only SQL.
+// `postbag relay` does the networking.  This module uses only SQL, except that
+// readConfig runs the `postbag` command.
 "use strict";
 
+const { spawnSync } = require("node:child_process");
 const { randomInt, randomUUID } = require("node:crypto");
 const fs = require("node:fs");
 const { dirname } = require("node:path");
 const { setTimeout: sleep } = require("node:timers/promises");
-const { types } = require("node:util");
+const { TextEncoder, types } = require("node:util");
 
 /** @typedef {import("better-sqlite3").Database} Database */
 /**
@@ -21,6 +23,8 @@ const { types } = require("node:util");
 const SCHEMA = 2;
 const MAX_STORED_REPLY = 65536;
 const MAX_REPLY_FIELDS = 32768; // the relay adds headers, and allows 65535
+const MAX_REASON_BYTES = 200;
+const CONFIG_TIMEOUT_MS = 30000;
 const POLL_MS = 100;
 const BOOKMARK_MS = 60000;
 const REPACK_BYTES = 512;
@@ -36,6 +40,8 @@ const CODES = new Map([[1, "ERROR"], [5, "BUSY"], [7, "NOMEM"], [8, "READONLY"],
   [15, "PROTOCOL"], [787, "CONSTRAINT_FOREIGNKEY"],
   [1811, "CONSTRAINT_TRIGGER"]]);
 const CONTROL = /[\p{Control}\p{Surrogate}]/gu;
+// MQTT forbids these too, and the back end's paho-mqtt cannot parse U+FEFF.
+const NONCHARACTER = /[\p{Noncharacter_Code_Point}\ufeff]/gu;
 const RESERVED = ("specversion id source type sequence partitionkey keyversion"
   + " replay datacontenttype data data_base64").split(" ");
 // Marks a bigint on its way through JSON.parse or JSON.stringify.
@@ -154,10 +160,16 @@ class OutboxFull extends PostbagError {
   name = "OutboxFull";
 }
 
-/** Throw this in a handler to make the command dead without a retry. */
+/**
+ * Throw this in a handler to make the command dead without a retry.  Its
+ * message is sent to the command's sender as the reason.
+ */
 class Reject extends Error {
   name = "Reject";
 }
+
+/** The client rejects the command, so the sender gets no reason. */
+class OwnReject extends Reject {}
 
 /** A handler's result, if it needs more than a payload. */
 class Reply {
@@ -178,6 +190,8 @@ class Reply {
  * @property {string | Buffer} id
  * @property {string} source
  * @property {string} topic
+ * @property {string} name What follows /cmd/ in the topic, or else the topic's
+ *   last level.
  * @property {Buffer} payload
  * @property {string | null} contentType
  * @property {Record<string, string>} headers
@@ -355,6 +369,36 @@ function pad(db) {
       query(db, PAD);
   } catch {
     // The first commit has succeeded.
+  }
+}
+
+/**
+ * Resolves the relay's file to the device's name and the path of its database.
+ * This runs `postbag config`, so call it once, at the start.
+ * @param {string} [path] The default is the only .ini in /etc/postbag.
+ * @returns {{name: string, db: string}}
+ */
+function readConfig(path) {
+  const words = ["config", "-o", "json"];
+  if (path !== undefined)
+    words.push(`--config=${text("path", path)}`);
+  const { error, status, signal, stdout, stderr } = spawnSync("postbag", words,
+    { stdio: ["ignore", "pipe", "pipe"], encoding: "utf8",
+      timeout: CONFIG_TIMEOUT_MS, killSignal: "SIGKILL" });
+  if (error)
+    throw new PostbagError("code" in error && error.code === "ENOENT"
+      ? "the `postbag` command is not in PATH"
+      : `cannot run \`postbag config\`: ${error.message}`, { cause: error });
+  if (status !== 0)
+    throw new PostbagError(stderr.includes('unknown command "config"')
+      ? "the `postbag` command is too old: it lacks `config`"
+      : stderr.trim() || `\`postbag config\` has failed: ${status ?? signal}`);
+  try {
+    const { name, db } = JSON.parse(stdout);
+    return { name: text("name", name), db: text("db", db) };
+  } catch (cause) {
+    throw new PostbagError(
+      "the output of `postbag config` is not understood", { cause });
   }
 }
 
@@ -611,19 +655,39 @@ function call(db, handler, command) {
     result = handler(command);
   } catch (/** @type {any} */ cause) {
     if (!isTemporary(cause) && hasEnded())
-      throw new Reject(ENDED, { cause });
+      throw new OwnReject(ENDED, { cause });
     if (codeOf(cause) === "SQLITE_CONSTRAINT_FOREIGNKEY")
       throw new PostbagError(
         `${cause.message}, or the handler tried to commit`, { cause });
     throw cause;
   }
   if (hasEnded())
-    throw new Reject(ENDED);
+    throw new OwnReject(ENDED);
   if (typeof result?.then === "function") {
     result.then(null, () => {}); // the command's error names the cause
-    throw new Reject("the handler returned a promise; it must not be async");
+    throw new OwnReject("the handler returned a promise; it must not be async");
   }
   return result;
+}
+
+/** @type {(topic: string) => string} */
+function commandName(topic) {
+  const at = topic.indexOf("/cmd/", topic.indexOf("/") + 1);
+  return topic.slice(at < 0 ? topic.lastIndexOf("/") + 1 : at + "/cmd/".length);
+}
+
+/**
+ * Returns the column `reply`, with a reason that MQTT can always carry.
+ * @type {(reason?: string) => string}
+ */
+function deadReply(reason) {
+  if (!reason)
+    return "{}";
+  const clean = reason.replace(CONTROL, " ").replace(NONCHARACTER, " ");
+  const { read } =
+    new TextEncoder().encodeInto(clean, new Uint8Array(MAX_REASON_BYTES));
+  return JSON.stringify(
+    { headers: JSON.stringify({ reason: clean.slice(0, read) }) });
 }
 
 /** @param {Connection} db */
@@ -659,6 +723,7 @@ function checkSettings(db) {
  * @property {boolean} wasLocked The previous attempt met a lock.
  * @property {string} [error]
  * @property {"rejected" | "failed" | "expired"} [status] If it is dead.
+ * @property {string} [reason] The message of the handler's Reject.
  * @property {boolean} [isTemporary]
  */
 
@@ -882,6 +947,8 @@ class Inbox {
       const isStuck = attempt.wasLocked
         && (ageMs ?? 0) > attempt.consumer.retryCapMs
         && /BUSY/.test(`${codeOf(error)}${codeOf(error?.cause)}`);
+      if (error instanceof Reject && !(error instanceof OwnReject))
+        attempt.reason = String(error.message);
       if (error instanceof Reject)
         attempt.status = "rejected";
       else if (isTemporary(error) && !isStuck)
@@ -929,8 +996,9 @@ class Inbox {
     const payload = Buffer.from(row.payload ?? "");
     const result = call(this.#db, attempt.consumer.handler, {
       id: types.isUint8Array(row.id) ? Buffer.from(row.id) : row.id,
-      source: row.source, topic: row.topic, payload,
-      contentType: row.content_type, headers: JSON.parse(row.headers ?? "{}"),
+      source: row.source, topic: row.topic, name: commandName(row.topic ?? ""),
+      payload, contentType: row.content_type,
+      headers: JSON.parse(row.headers ?? "{}"),
       key: row.key, keyVersion: row.key_version,
       previousVersion: row.previous_version, responseTopic: row.response_topic,
       attempt: attempt.count, json: () => fromJson(payload),
@@ -958,12 +1026,13 @@ class Inbox {
     const size = Buffer.byteLength(payload);
     const most = Number(meta(this.#db, "max_payload"));
     if (size > most)
-      throw new Reject(`the reply has ${size} bytes; max_payload is ${most}`);
+      throw new OwnReject(
+        `the reply has ${size} bytes; max_payload is ${most}`);
     if (Buffer.byteLength(Object.values(fields).join("")) > MAX_REPLY_FIELDS)
-      throw new Reject("the reply's headers and content type exceed"
+      throw new OwnReject("the reply's headers and content type exceed"
         + ` ${MAX_REPLY_FIELDS} bytes`);
     if (/\P{ASCII}/u.test(fields.content_type ?? ""))
-      throw new Reject("the reply's content type must be ASCII");
+      throw new OwnReject("the reply's content type must be ASCII");
     const reply = JSON.stringify({ ...fields, id: randomUUID() },
       (_, value) => value ?? undefined);
     this.#keep(attempt, payload, reply);
@@ -990,7 +1059,7 @@ class Inbox {
       if (ageMs === undefined)
         return false;
       if (status) {
-        this.#keep(attempt, "", "{}");
+        this.#keep(attempt, "", deadReply(attempt.reason));
         this.#sql(DEAD, { arrival, error, attempts: count });
       } else if (attempt.isTemporary) {
         // Without a count, the command's age makes the delay grow.
@@ -1011,5 +1080,6 @@ class Inbox {
 }
 
 module.exports = {
-  Inbox, OutboxFull, PostbagError, Reject, Reply, connect, put, transaction,
+  Inbox, OutboxFull, PostbagError, Reject, Reply, connect, put, readConfig,
+  transaction,
 };

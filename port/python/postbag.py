@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Queue messages and handle commands in a Postbag database.
 
-`postbag relay` does the networking.  This module uses only SQL.
+`postbag relay` does the networking.  This module uses only SQL, except that
+read_config runs the `postbag` command.
 """
 from __future__ import annotations
 
@@ -16,15 +17,16 @@ import os
 import random
 import re
 import sqlite3
+import subprocess
 import sys
 import threading
 import time
 import uuid
 from pathlib import Path
-from typing import Any, Callable, Iterator, Mapping, TypeVar
+from typing import Any, Callable, Iterator, Mapping, NamedTuple, TypeVar
 
-__all__ = ["Command", "Error", "Inbox", "OutboxFull", "Reject", "Reply",
-           "connect", "put", "transaction"]
+__all__ = ["Command", "Config", "Error", "Inbox", "OutboxFull", "Reject",
+           "Reply", "connect", "put", "read_config", "transaction"]
 
 _log = logging.getLogger("postbag")
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -36,6 +38,8 @@ _held_here = contextvars.ContextVar("postbag", default=frozenset[int]())
 _SCHEMA = 2
 _MAX_STORED_REPLY = 65536
 _MAX_REPLY_FIELDS = 32768  # the relay adds headers, and allows 65535 bytes
+_MAX_REASON_BYTES = 200
+_CONFIG_TIMEOUT_S = 30
 _POLL_S = 0.1
 _BOOKMARK_MS = 60000
 _REPACK_BYTES = 512
@@ -48,6 +52,9 @@ _STORAGE = re.compile(
     "|attempt to write a readonly|database disk image is malformed"
     "|unable to open database|locking protocol")
 _CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+# MQTT forbids these too, and the back end's paho-mqtt cannot parse U+FEFF.
+_NONCHARACTER = re.compile("[\ufdd0-\ufdef\ufeff%s]" % "".join(
+    chr(plane << 16 | low) for plane in range(17) for low in (0xfffe, 0xffff)))
 _JSON = json.JSONEncoder(separators=(",", ":"), allow_nan=False,
                          ensure_ascii=False)
 _RESERVED = ("specversion id source type sequence partitionkey keyversion"
@@ -159,7 +166,21 @@ class OutboxFull(Error):
 
 
 class Reject(Exception):
-    """Raise this in a handler to make the command dead without a retry."""
+    """Raise this in a handler to make the command dead without a retry.
+
+    Its text is sent to the command's sender as the reason.
+    """
+
+
+class _OwnReject(Reject):
+    """The client rejects the command, so the sender gets no reason."""
+
+
+class Config(NamedTuple):
+    """The device's name and the path of its database."""
+
+    name: str
+    db: str
 
 
 @dataclasses.dataclass(frozen=True)
@@ -177,6 +198,13 @@ class Command:
     previous_version: int | None
     response_topic: str | None
     attempt: int
+
+    @property
+    def name(self) -> str:
+        """What follows /cmd/ in the topic, or else the topic's last level."""
+        rest = (self.topic or "").split("/", 1)[-1]
+        _, found, name = rest.partition("/cmd/")
+        return name if found else rest.rpartition("/")[2]
 
     def json(self) -> Any:
         """Return the parsed payload, or raise Reject if it is not JSON."""
@@ -423,6 +451,34 @@ def _checkpoint_pages(db: sqlite3.Connection, path: Path) -> int:
     disk = os.statvfs(path)
     page_bytes: int = _rows(db, "PRAGMA page_size")[0][0]
     return max(16, min(disk.f_bavail * disk.f_frsize // 8 // page_bytes, 1000))
+
+
+def read_config(path: str | os.PathLike[str] | None = None) -> Config:
+    """Resolve the relay's file, by default the only .ini in /etc/postbag.
+
+    This runs `postbag config`, so call it once, at the start.
+    """
+    words = ["postbag", "config", "-o", "json"]
+    if path is not None:
+        words.append(f"--config={os.fsdecode(path)}")
+    try:
+        done = subprocess.run(words, stdin=subprocess.DEVNULL, check=False,
+                              capture_output=True, timeout=_CONFIG_TIMEOUT_S)
+    except FileNotFoundError as error:
+        raise Error("the `postbag` command is not in PATH") from error
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Error(f"cannot run `postbag config`: {error}") from error
+    if done.returncode != 0:
+        said = done.stderr.decode(errors="replace").strip()
+        if 'unknown command "config"' in said:
+            said = "the `postbag` command is too old: it lacks `config`"
+        raise Error(said or f"`postbag config` has failed: {done.returncode}")
+    try:
+        found = json.loads(done.stdout)
+        return Config(found["name"], found["db"])
+    except (ValueError, LookupError, TypeError) as error:
+        raise Error("the output of `postbag config` is not understood"
+                    ) from error
 
 
 def connect(path: str | os.PathLike[str], *,
@@ -688,8 +744,17 @@ def _call(db: sqlite3.Connection, handler: Callable[[Command], object],
             db.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
     if not db.in_transaction:
         # Its later writes have committed, so a retry would repeat them.
-        raise Reject("the transaction ended while the handler ran")
+        raise _OwnReject("the transaction ended while the handler ran")
     return result
+
+
+def _dead_reply(reason: str) -> str:
+    """Return the column `reply`, with a reason that MQTT can always carry."""
+    if not reason:
+        return "{}"
+    text = _NONCHARACTER.sub(" ", _CONTROL.sub(" ", reason))
+    text = text.encode()[:_MAX_REASON_BYTES].decode(errors="ignore")
+    return _json("reply", {"headers": _json("headers", {"reason": text})})
 
 
 @dataclasses.dataclass
@@ -728,6 +793,7 @@ class _Attempt:
     count: int  # what attempts becomes if this one counts
     error: str = ""
     status: str = ""  # rejected, failed or expired, if the command is dead
+    reason: str = ""  # the text of the handler's Reject
     is_temporary: bool = False
     was_locked: bool = False  # the previous attempt met a lock
 
@@ -887,6 +953,8 @@ class Inbox:
                         and "is locked" in f"{error}{error.__cause__}")
             if isinstance(error, Reject):
                 attempt.status = "rejected"
+                if not isinstance(error, _OwnReject):
+                    attempt.reason = str(error)
             elif _is_temporary(error) and not is_stuck:
                 attempt.is_temporary = True
             elif attempt.count >= attempt.consumer.max_attempts:
@@ -926,13 +994,14 @@ class Inbox:
         """Return what to store for a repeat of the command, if anything."""
         size, most = len(_bytes(answer)), _meta(self._db, "max_payload")
         if size > most:
-            raise Reject(f"the reply has {size} bytes; max_payload is {most}")
+            raise _OwnReject(
+                f"the reply has {size} bytes; max_payload is {most}")
         fields = {name: value for name, value in fields.items() if value}
         if len(_bytes("".join(fields.values()))) > _MAX_REPLY_FIELDS:
-            raise Reject("the reply's headers and content type exceed"
-                         f" {_MAX_REPLY_FIELDS} bytes")
+            raise _OwnReject("the reply's headers and content type exceed"
+                             f" {_MAX_REPLY_FIELDS} bytes")
         if not fields.get("content_type", "").isascii():
-            raise Reject("the reply's content type must be ASCII")
+            raise _OwnReject("the reply's content type must be ASCII")
         reply = _json("reply", dict(fields, id=str(uuid.uuid4())))
         self._keep(attempt, answer, reply)
         return reply if size <= _MAX_STORED_REPLY else None
@@ -953,7 +1022,7 @@ class Inbox:
         with transaction(self._db):
             age_ms = self._age_ms(attempt)
             if age_ms is not None and attempt.status:
-                self._keep(attempt, "", "{}")
+                self._keep(attempt, "", _dead_reply(attempt.reason))
                 self._sql(_DEAD, arrival=attempt.arrival, error=error,
                           attempts=attempt.count)
             elif age_ms is not None:

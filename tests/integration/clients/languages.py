@@ -8,6 +8,9 @@ import node_tools
 import rig
 from node_tools import ROOT
 
+# The clients find the command there.
+os.environ["PATH"] = os.path.dirname(rig.COMMAND) + ":" + os.environ["PATH"]
+
 
 class Python:
     PROGRAM = (sys.executable, "-B")

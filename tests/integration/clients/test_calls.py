@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: MIT
 """test_calls.py Python|Node: connections, put and the checks of arguments."""
+import json
 import os
+import shutil
 import sqlite3
+import subprocess
 import sys
 import threading
 import uuid
+from pathlib import Path
 
 import languages
 import rig
@@ -14,6 +18,77 @@ sys.path.insert(0, str(languages.Python.CLIENT.parent))
 import postbag  # noqa: E402
 
 ID = "01234567-89ab-4def-8123-456789abcdef"
+
+
+class Config:
+    """`READ` prints the name and the database, or the client's error."""
+
+    def read(self, *path, folder=os.path.dirname(rig.COMMAND)):
+        script = Path(self.folder, "read" + self.SUFFIX)
+        script.write_text(self.READ)
+        program, *flags = self.PROGRAM
+        return json.loads(subprocess.check_output(
+            [shutil.which(program), *flags, script, *path], cwd=self.folder,
+            env={**os.environ, **self.env, "PATH": folder},
+            timeout=rig.WAIT_S))
+
+    def mock(self, script):
+        """Returns a folder whose `postbag` runs this script."""
+        path = Path(self.folder, "postbag")
+        path.write_text(f"#!/bin/sh\n{script}\n")
+        path.chmod(0o700)
+        return self.folder
+
+    def test_name_and_database_are_resolved(self):
+        Path(self.folder, "name").write_text("SN-0003\n")
+        for path in "gateway.ini", "--help", "a b;$(c)'ü.ini":
+            Path(self.folder, path).write_text(
+                "[variables]\ndevice = file:name\n"
+                "[postbag]\ndb = /data/ü ${device}.db\n"
+                "[mqtt]\nuri = tcp://127.0.0.1:1\nclient_id = ${device}\n")
+            self.assertEqual(self.read(path),
+                             ["SN-0003", "/data/ü SN-0003.db"])
+
+    def test_without_a_path_the_command_finds_the_file(self):
+        folder = self.mock("""printf '{"name":"%s","db":"a","new":1}' "$*" """)
+        self.assertEqual(self.read(folder=folder), ["config -o json", "a"])
+
+    def test_failure_has_the_message_of_the_command(self):
+        done = subprocess.run([rig.COMMAND, "config", "--config", "no.ini"],
+                              cwd=self.folder, capture_output=True, text=True)
+        self.assertIn("no.ini", done.stderr)
+        self.assertEqual(self.read("no.ini"), done.stderr.strip())
+
+    def test_missing_old_or_broken_command_is_named(self):
+        self.assertIn("not in PATH", self.read("a.ini", folder=self.folder))
+        for script, error in (
+                ("""echo 'postbag: unknown command "config"; see postbag"""
+                 " --help' >&2; exit 2", "too old"),  # as release 0.5.0 does
+                ("kill -9 $$", "has failed"), ("echo", "not understood"),
+                ("echo {}", "not understood")):
+            self.assertIn(error, self.read("a.ini", folder=self.mock(script)))
+
+
+class PythonConfig(Config, languages.Python, languages.Case):
+    READ = """import json, sys, postbag
+try:
+    config = postbag.read_config(*sys.argv[1:])
+    assert config == (config.name, config.db)
+    print(json.dumps(config))
+except postbag.Error as error:
+    print(json.dumps(str(error)))"""
+
+
+class NodeConfig(Config, languages.Node, languages.Case):
+    READ = """const postbag = require("postbag");
+try {
+  const { name, db } = postbag.readConfig(process.argv[2]);
+  console.log(JSON.stringify([name, db]));
+} catch (error) {
+  if (!(error instanceof postbag.PostbagError))
+    throw error;
+  console.log(JSON.stringify(error.message));
+}"""
 
 
 class Python(languages.Case):

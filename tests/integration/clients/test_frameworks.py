@@ -2,6 +2,7 @@
 """Real Django and Alembic projects, set up with the guide's own code."""
 import json
 import re
+import sqlite3
 import subprocess
 import sys
 import textwrap
@@ -30,6 +31,7 @@ for n in range({COUNT}):
         with contextlib.suppress(KeyError):
             record(f"bad{{n}}", dict(n=-1))
 """
+NAME = "## Learn the device's name"
 FAIL = "    if name.startswith('bad'): raise KeyError\n"
 
 
@@ -62,8 +64,13 @@ class Project(languages.Python, languages.Case):
     def write_sql(self, folder="."):
         self.shell("## Create the outbox in a migration", folder)
 
+    def read_name(self):
+        """Returns the guide's code, for the file of this test's relay."""
+        return "import postbag\n" + blocks(NAME)[0].replace(
+            "/etc/postbag/gateway.ini", "relay.ini")
+
     def write_record(self, imports, code):
-        self.append("record.py", f"import postbag\n{imports}\n"
+        self.append("record.py", f"{self.read_name()}{imports}\n"
                     "def record(name, data):\n"
                     + textwrap.indent(code + FAIL, "    "))
 
@@ -77,6 +84,8 @@ class Project(languages.Python, languages.Case):
         self.publish(self.server, "gw/end", "end")
         self.events.wait_payload("end")
         delivered = {m.id: m.payload for m in self.events.messages()[:-1]}
+        self.assertEqual({m.topic for m in self.events.messages()[:-1]},
+                         {"gw/gw1/evt/reading"})
         rows = [data for data, in self.db.rows(f"SELECT data FROM {table}")]
         for texts in rows, delivered.values():
             self.assertEqual(sorted(json.loads(text)["n"] for text in texts),
@@ -162,6 +171,26 @@ class Frameworks(Project):
         self.write_record("from models import *", put)
         self.python("-c", LOAD)
         self.assert_rows_are_delivered("inbox_reading")
+
+    def test_trigger_gets_the_name_of_the_last_start(self):
+        self.postbag("init", self.db_path)
+        for name in "old", "SN'7":
+            (self.root / "relay.ini").write_text(
+                "[postbag]\ndb = gateway.db\n"
+                f"[mqtt]\nuri = tcp://127.0.0.1:1\nclient_id = {name}\n")
+            self.python("-c", self.read_name() + "import sqlite3\n"
+                        "db = sqlite3.connect('gateway.db')\n"
+                        + blocks(NAME)[1])
+        topic, = re.findall("`('gw/.*?)`", pages.section(GUIDE, NAME))
+        self.db.run("CREATE TABLE valve(name)")
+        self.db.run("CREATE TRIGGER added AFTER INSERT ON valve BEGIN INSERT"
+                    f" INTO outbox(topic, payload) VALUES ({topic}, ''); END")
+        self.db.run("INSERT INTO valve VALUES ('inlet')")
+        self.db.run("DELETE FROM device")
+        with self.assertRaises(sqlite3.IntegrityError):
+            self.db.run("INSERT INTO valve VALUES ('outlet')")
+        self.assertEqual(self.db.rows("SELECT topic FROM outbox"),
+                         [("gw/SN'7/evt/valve",)])
 
     def test_unit_test(self):
         self.write_sql()

@@ -121,6 +121,45 @@ class Handlers:
             self.assertIn(cases[payload][2], error)
         app.wait_err("is dead", len(cases))
 
+    def reasons(self):
+        return [headers and json.loads(headers)["reason"]
+                for headers, in self.kept("reply ->> 'headers'")]
+
+    def test_only_the_handlers_reject_gives_a_reason(self):
+        others = ("reject silently", "throw", "commit", "bad reply", "large",
+                  "long header", "odd type", "rollback", "async")
+        for payload in "reject", "{no json", *others:
+            self.store(payload)
+        self.store("reject", id="late", expires_ms=1, boot=OTHER_BOOT)
+        self.once(maxAttempts=1)
+        given, parser, *rest = self.reasons()
+        self.assertEqual(given, "no such valve")
+        self.assertRegex(parser, "^not understood as JSON")
+        self.assertEqual(rest, [None] * (len(others) + 1))
+        self.assertEqual(self.kept("status, payload")[0], ("rejected", ""))
+
+    def test_reason_is_made_fit_for_mqtt(self):
+        cases = {
+            "": None, 'a "b" \\ ü': 'a "b" \\ ü', "x" * 70000: "x" * 200,
+            "x" * 198 + "üü": "x" * 198 + "ü", "x" * 199 + "ü": "x" * 199,
+            "x" * 199 + "🚰": "x" * 199, "🚰" * 51: "🚰" * 50,
+            "a\0\n\x1b\x7f\x9fb": "a     b", "a\udc00\ud800b": "a  b",
+            "a\ufdd0\ufdef\ufffe\U0001ffff\U0010fffe\ufeffb": "a      b"}
+        for number, why in enumerate(cases):
+            self.store("reject as told", id=str(number),
+                       headers=json.dumps({"why": why}))
+        self.once()
+        self.assertEqual(self.reasons(), list(cases.values()))
+
+    def test_name_follows_cmd_or_is_the_last_level(self):
+        names = {"gw/gw1/cmd/valve/open": "valve/open", "a/b/c": "c",
+                 "gw/cmd/cmd/open": "open", "gw/gw1/cmd/a/cmd/b": "a/cmd/b",
+                 "gw/cmd/a/b": "b", "gw/gw1/cmd/": "", "open": "open"}
+        for topic in names:
+            self.store("name", id=topic, topic=topic)
+        self.once()
+        self.assertEqual(dict(self.kept("id, payload")), names)
+
     def test_reply_too_large_to_store_is_still_sent(self):
         self.postbag("init", self.db_path, "--max-payload", "100000")
         self.store("large")

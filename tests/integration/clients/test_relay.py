@@ -26,9 +26,9 @@ class WithRelay:
         return self.start(HERE / f"app{self.SUFFIX}", self.db_path,
                           json.dumps(options))
 
-    def send(self, ids, **fields):
+    def send(self, ids, topic="cmd/valve", **fields):
         for id in ids:
-            self.sender.publish("cmd/valve", json.dumps({"id": id, **fields}),
+            self.sender.publish(topic, json.dumps({"id": id, **fields}),
                                 "res/valve")
         self.sender.barrier()
 
@@ -82,6 +82,8 @@ class WithRelay:
                  reply.property("status")), ("no", "text/plain", "c1", "404"))
         self.assertEqual((dead.correlation, dead.property("status")),
                          ("c2", "rejected"))
+        self.assertEqual(dead.payload, "")
+        self.assertIn(" reason:no such valve ", dead.properties)
         self.assertEqual(self.count("effect"), 2)
 
     def test_mistyped_consumer_is_named(self):
@@ -106,14 +108,15 @@ class WithRelay:
         self.assertLessEqual(program.count("\n"), 20)
         path = os.path.join(self.folder, "program" + self.SUFFIX)
         with open(path, "w", encoding="utf-8") as file:
-            file.write(program.replace("gateway.db", self.db_path))
-        self.relay(self.server)
+            file.write(program)
+        self.relay(self.server, "[consumer commands]", "filter = cmd/dose")
+        self.server.wait_err("Sending SUBACK to gw1-commands\n", 2)
         events = self.subscriber(self.server, name="events", topic="gw/#")
         ids = []
         for kill in range(50 if rig.FULL else 5):
             done = self.count("inbox WHERE state = 'done'")
             ids += [f"c{kill}-{n}" for n in range(10)]
-            self.send(ids[-10:], litres=1)
+            self.send(ids[-10:], "cmd/dose", litres=1)
             app = self.start(path)
             rig.wait_for(
                 lambda: self.count("inbox WHERE state = 'done'") > done,
