@@ -98,6 +98,7 @@ class Readings(Example):
     TWICE = ()   # a change: state and message in two transactions
     NORMAL = ()  # one that does not wait for the disk
     SYNC = "fdatasync"
+    NAME = "SN'7"  # the device's
 
     def build(self):
         """Nothing, where it is not compiled."""
@@ -105,9 +106,18 @@ class Readings(Example):
     def command(self):
         raise NotImplementedError
 
+    def argument(self):
+        """The first one: a file that names the device and the database."""
+        path = os.path.join(self.folder, "the device's.ini")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(CONFIG.format(
+                db=self.db_path, folder=self.folder,
+                uri="tcp://127.0.0.1:1").replace("gw1", self.NAME))
+        return path
+
     def start(self, sensor, celsius, env=None):
         return subprocess.Popen(
-            [*self.command(), self.db_path, sensor, celsius],
+            [*self.command(), self.argument(), sensor, celsius],
             stderr=subprocess.PIPE, text=True, cwd=self.copy,
             env={**os.environ, **(env or {})})
 
@@ -146,8 +156,9 @@ class Readings(Example):
         self.relay_once(broker)
         heard = self.heard(broker, subscriber)
         self.assertEqual([m.id for m in heard], ids)
-        self.assertEqual([m.topic for m in heard],
-                         ["gw/gw1/evt/kitchen", "gw/gw1/evt/it's"])
+        self.assertEqual(
+            [m.topic for m in heard],
+            [f"gw/{self.NAME}/evt/kitchen", f"gw/{self.NAME}/evt/it's"])
         self.assertEqual([json.loads(m.payload)["celsius"] for m in heard],
                          [21.5, -3])
         self.assertEqual(
@@ -198,6 +209,15 @@ class Readings(Example):
         self.assertNotEqual(self.record("kitchen", "1")[0], 0)
         self.assertFalse(os.path.exists(self.db_path))
         self.db_path = self.db_path[:-3]
+
+    def test_misspelt_argument_stores_nothing(self):
+        self.build()
+        done = subprocess.run(
+            [*self.command(), self.argument() + ".no", "kitchen", "1"],
+            cwd=self.copy, check=False, capture_output=True, text=True,
+            timeout=rig.WAIT_S)
+        self.assertIn(done.returncode, (1, LATER), done.stderr)
+        self.assertEqual(self.ids(), [])
 
     def killed_at_each_write(self):
         self.build()
@@ -273,7 +293,7 @@ class Commands:
             "INSERT INTO inbox(consumer, id, content_hash, topic, payload,"
             " response_topic, correlation_data, headers, expires_ms,"
             " received_ms, boot, mono_ms) VALUES ('valve', ?, zeroblob(32),"
-            " 'gw/gw1/cmd/v', ?, 'gw/gw1/res/v', X'0102', '{}', ?,"
+            " 'gw/gw1/cmd/valve', ?, 'gw/gw1/res/v', X'0102', '{}', ?,"
             " 1750000000000, zeroblob(16), 1)", name, payload, expires_ms)
 
     def inbox(self, columns):
@@ -445,3 +465,16 @@ class ClientCommands(Commands):
         self.assertEqual(self.inbox("attempts"), [(1,)])
         self.assertEqual((self.effects(), self.replies()),
                          ([("inlet", 1)], [("c1", "0102")]))
+
+    def test_rejections_have_a_reason(self):
+        self.prepare_valves()
+        self.accept("c1", '{"valve":"inlet","open":true}')
+        self.own.run("UPDATE inbox SET topic = 'gw/gw1/cmd/pump/valve'")
+        self.accept("c2", '{"valve":"cellar","open":true}')
+        self.pull()
+        self.wait_states("dead", "dead")
+        self.assertEqual(self.effects(), [])
+        self.assertEqual(
+            self.own.rows("SELECT reply ->> 'headers' ->> 'reason'"
+                          " FROM inbox_reply ORDER BY n"),
+            [("unknown command: pump/valve",), ("no such valve",)])

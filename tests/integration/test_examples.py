@@ -48,6 +48,10 @@ class C(Commands, Readings):
     APART = ("commands.c", "err = run(REPLY);",
              'err = (sqlite3_exec(db, "COMMIT; BEGIN IMMEDIATE", 0, 0, 0),'
              " run(REPLY));")
+    NAME = "gw1"
+
+    def argument(self):
+        return self.db_path
 
     def build(self):
         for name in ("readings", "commands"):
@@ -79,7 +83,7 @@ class Python(ClientCommands, Readings):
         return [sys.executable, "-B", "readings.py"]
 
     def commands(self):
-        return [sys.executable, "-B", "commands.py", self.db_path]
+        return [sys.executable, "-B", "commands.py", self.argument()]
 
 
 class Node(ClientCommands, Readings):
@@ -97,13 +101,13 @@ class Node(ClientCommands, Readings):
         return ["node", "readings.js"]
 
     def commands(self):
-        return ["node", "commands.js", self.db_path]
+        return ["node", "commands.js", self.argument()]
 
 
 class Go(Readings):
     FILES = ("readings.go",)
-    TWICE = ("readings.go", "{message, state}",
-             '{message, "COMMIT", "BEGIN IMMEDIATE", state}')
+    TWICE = ("readings.go", "tx.Exec(state,",
+             'tx.Exec("COMMIT; BEGIN IMMEDIATE;"+state,')
     NORMAL = ("readings.go", "synchronous = FULL", "synchronous = NORMAL")
 
     def build(self):
@@ -165,13 +169,23 @@ class Lua(Readings):
 
 
 class Shell(Readings):
-    FILES = ("readings.sh",)
+    FILES = ("readings.sh", "commands.sh")
     TWICE = ("readings.sh", "INSERT INTO reading(",
              "COMMIT; BEGIN IMMEDIATE; INSERT INTO reading(")
     NORMAL = ("readings.sh", "synchronous = FULL", "synchronous = NORMAL")
 
     def command(self):
         return ["./readings.sh"]
+
+    def test_command_is_rejected_with_a_reason(self):
+        for name, note, reason in (("note", "", "the note is empty"),
+                                   ("a/note", "x", "unknown command: a/note")):
+            done = subprocess.run(
+                ["./commands.sh"], input=note, cwd=self.copy, check=False,
+                env={**os.environ, "POSTBAG_TOPIC": f"gw/cmd/cmd/{name}"},
+                capture_output=True, text=True, timeout=rig.WAIT_S)
+            self.assertEqual((done.returncode, done.stdout),
+                             (65, reason + "\n"))
 
     def test_control_shell_that_goes_on_is_found_out(self):
         self.spoil("readings.sh", " -bail ", " ")
@@ -268,9 +282,7 @@ class Readme(Example):
             with open(os.path.join(self.folder, name), "w",
                       encoding="utf-8") as file:
                 file.write(f"-h 127.0.0.1\n-p {self.server.port}\n")
-        self.env = {
-            **os.environ, "XDG_CONFIG_HOME": self.folder,
-            "PATH": os.path.dirname(rig.COMMAND) + ":" + os.environ["PATH"]}
+        self.env = {**os.environ, "XDG_CONFIG_HOME": self.folder}
 
     def follow(self, line):
         if not line.startswith(self.STAY):
@@ -306,6 +318,7 @@ class Readme(Example):
         # as the relay would after a crash
         subprocess.run(["./commands.sh"], input=b"again", cwd=self.here, env={
             **self.env, "POSTBAG_DB": "gateway.db", "POSTBAG_SOURCE": "",
+            "POSTBAG_TOPIC": "gw/gw1/cmd/note",
             "POSTBAG_ID_HEX": b"41".hex()}, check=True, capture_output=True)
         database = rig.Database(os.path.join(self.here, "gateway.db"))
         self.assertEqual(database.rows("SELECT text FROM note"),
@@ -347,6 +360,7 @@ def prepare_lua():
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub", "stdbuf")
+    os.environ["PATH"] = os.path.dirname(rig.COMMAND) + ":" + os.environ["PATH"]
     os.environ["PYTHONPATH"] += ":" + os.path.join(ROOT, "port", "python")
     {"C": lambda: rig.need("cc"), "Node": prepare_node, "Go": prepare_go,
      "Rust": prepare_rust, "Lua": prepare_lua,

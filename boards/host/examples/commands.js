@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: MIT
-// Apply each command once and reply:  node commands.js DATABASE
+// Apply each command once and reply:  node commands.js CONFIG
 "use strict";
 
 const postbag = require("postbag");
 
-const db = postbag.connect(process.argv[2]);
+const db = postbag.connect(postbag.readConfig(process.argv[2]).db);
 db.exec(`CREATE TABLE IF NOT EXISTS valve(
   name TEXT PRIMARY KEY, is_open INTEGER NOT NULL DEFAULT 0, note TEXT)`);
 const move = db.prepare("UPDATE valve SET is_open = ? WHERE name = ?");
 
 new postbag.Inbox(db).on("valve", (command) => {
+  if (command.name !== "valve")
+    throw new postbag.Reject(`unknown command: ${command.name}`);
   const { valve, open } = command.json() ?? {};
   if (typeof valve !== "string" || typeof open !== "boolean")
     throw new postbag.Reject(

@@ -9,11 +9,17 @@ set -eu
 # Text from the sender enters the SQL only as hex digits.
 hex() { od -An -v -tx1 | tr -d ' \n'; }
 
+# Exit code 65 rejects the command, and the first line of the output is the
+# reason that its sender gets.  Any other failure is retried.
+reject() {
+    printf '%s\n' "$1"
+    exit 65
+}
+
+name=${POSTBAG_TOPIC#*/*/cmd/}
+[ "$name" = note ] || reject "unknown command: $name"
 text=$(hex)
-if [ -z "$text" ]; then
-    echo "the note is empty" >&2
-    exit 65 # reject; any other failure is retried
-fi
+[ -n "$text" ] || reject "the note is empty"
 source=$(printf %s "$POSTBAG_SOURCE" | hex)
 
 sqlite3 -bail -cmd '.timeout 5000' "$POSTBAG_DB" <<SQL

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: MIT
 
 // A reading and the message about it, both or neither, by plain SQL:
-// readings DATABASE SENSOR CELSIUS
+// readings CONFIG SENSOR CELSIUS
 //
+// CONFIG is the relay's file, which names the device and its database.
 // Exit code 1: refused; 2: wrong arguments; 75: try again later.
 package main
 
@@ -12,6 +13,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 
@@ -27,10 +29,23 @@ const settings = `
 
 const message = `
 	INSERT INTO outbox(topic, payload, key, type, content_type)
-	VALUES ('gw/gw1/evt/' || ?1, json_object('sensor', ?1, 'celsius', ?2),
+	VALUES ('gw/' || ?3 || '/evt/' || ?1,
+		json_object('sensor', ?1, 'celsius', ?2),
 		?1, 'com.example.reading', 'application/json')`
 
 const state = `INSERT INTO reading(sensor, celsius) VALUES (?1, ?2)`
+
+// Returns the "name" or the "db" of the relay's file, or ends the program.
+func setting(config, what string) string {
+	command := exec.Command("postbag", "config", what, "--config="+config)
+	command.Stderr = os.Stderr
+	line, err := command.Output()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "refused: postbag config:", err)
+		os.Exit(1)
+	}
+	return strings.TrimSuffix(string(line), "\n")
+}
 
 // database/sql makes connections as it likes: the hook sees each.
 func open(path string) (*sql.DB, error) {
@@ -46,30 +61,32 @@ func open(path string) (*sql.DB, error) {
 }
 
 // Whatever fails, here or in the COMMIT: there is no half of it.
-func record(db *sql.DB, sensor string, celsius float64) error {
+func record(db *sql.DB, name, sensor string, celsius float64) error {
 	tx, err := db.Begin()
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback() // after a Commit it does nothing
-	for _, statement := range []string{message, state} {
-		if _, err := tx.Exec(statement, sensor, celsius); err != nil {
-			return err
-		}
+	if _, err := tx.Exec(message, sensor, celsius, name); err != nil {
+		return err
+	}
+	if _, err := tx.Exec(state, sensor, celsius); err != nil {
+		return err
 	}
 	return tx.Commit()
 }
 
 func main() {
 	if len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "usage: readings DATABASE SENSOR CELSIUS")
+		fmt.Fprintln(os.Stderr, "usage: readings CONFIG SENSOR CELSIUS")
 		os.Exit(2)
 	}
+	name, path := setting(os.Args[1], "name"), setting(os.Args[1], "db")
 	celsius, err := strconv.ParseFloat(os.Args[3], 64)
 	if err == nil {
 		var db *sql.DB
-		if db, err = open(os.Args[1]); err == nil {
-			err = record(db, os.Args[2], celsius)
+		if db, err = open(path); err == nil {
+			err = record(db, name, os.Args[2], celsius)
 		}
 	}
 	var why sqlite3.Error

@@ -2,8 +2,9 @@
 -- SPDX-License-Identifier: MIT
 -- Store a reading and queue its message in one transaction, with LuaSQL:
 --
---   readings.lua DATABASE SENSOR CELSIUS
+--   readings.lua CONFIG SENSOR CELSIUS
 --
+-- CONFIG is the relay's file, which names the device and its database.
 -- Exit code 1: refused; 2: wrong arguments; 75: try again later.
 local sqlite = require("luasql.sqlite3").sqlite3()
 
@@ -18,6 +19,16 @@ end
 local function text(value)
   local hex = value:gsub(".", function(c) return ("%02x"):format(c:byte()) end)
   return "CAST(x'" .. hex .. "' AS TEXT)"
+end
+
+-- Returns the "name" or the "db" of the relay's file.  The command prints its
+-- own errors.  io.popen uses a shell, so the path is quoted.
+local function setting(config, what)
+  local quoted = "'" .. config:gsub("'", [['\'']]) .. "'"
+  local pipe = assert(io.popen("postbag config " .. what .. " -c " .. quoted))
+  local value = pipe:read("l")
+  if not pipe:close() then error("postbag config has failed", 0) end
+  return value
 end
 
 local function open(path)
@@ -40,13 +51,13 @@ local function real(value)
   return ("%.17e"):format(value)
 end
 
-local function record(db, sensor, celsius)
-  local values = ("(SELECT %s AS sensor, %s AS celsius)")
-    :format(text(sensor), real(celsius))
+local function record(db, name, sensor, celsius)
+  local values = ("(SELECT %s AS name, %s AS sensor, %s AS celsius)")
+    :format(text(name), text(sensor), real(celsius))
   local ok, why = pcall(function()
     run(db, "BEGIN IMMEDIATE") -- not setautocommit(false), a plain BEGIN
     run(db, [[INSERT INTO outbox(topic, payload, key, type, content_type)
-      SELECT 'gw/gw1/evt/' || sensor,
+      SELECT 'gw/' || name || '/evt/' || sensor,
         json_object('sensor', sensor, 'celsius', celsius),
         sensor, 'com.example.reading', 'application/json' FROM ]] .. values)
     run(db, "INSERT INTO reading SELECT sensor, celsius FROM " .. values)
@@ -63,9 +74,10 @@ local function fail(code, why)
   os.exit(code)
 end
 
-if #arg ~= 3 then fail(2, "usage: readings.lua DATABASE SENSOR CELSIUS") end
+if #arg ~= 3 then fail(2, "usage: readings.lua CONFIG SENSOR CELSIUS") end
 local ok, why = pcall(function()
-  record(open(arg[1]), arg[2], tonumber(arg[3]))
+  local name, path = setting(arg[1], "name"), setting(arg[1], "db")
+  record(open(path), name, arg[2], tonumber(arg[3]))
 end)
 if not ok then
   local is_temporary = why:find("outbox is full") or why:find("is locked")

@@ -2,8 +2,9 @@
 # SPDX-License-Identifier: MIT
 """Store a reading and queue its message in one transaction.
 
-    readings.py DATABASE SENSOR CELSIUS
+    readings.py CONFIG SENSOR CELSIUS
 
+CONFIG is the relay's file, which names the device and its database.
 Exit code 1: refused; 2: wrong arguments; 75: try again later.
 """
 import sqlite3
@@ -12,20 +13,21 @@ import sys
 import postbag
 
 
-def record(path: str, sensor: str, celsius: float) -> None:
+def record(config: str, sensor: str, celsius: float) -> None:
+    name, path = postbag.read_config(config)
     db = postbag.connect(path)
     db.execute("""CREATE TABLE IF NOT EXISTS reading(
         sensor TEXT NOT NULL,
         celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60))""")
     with postbag.transaction(db):
-        postbag.put(db, f"gw/gw1/evt/{sensor}",
+        postbag.put(db, f"gw/{name}/evt/{sensor}",
                     {"sensor": sensor, "celsius": celsius},
                     key=sensor, type="com.example.reading")
         db.execute("INSERT INTO reading VALUES (?, ?)", (sensor, celsius))
 
 
 if len(sys.argv) != 4:
-    print("usage: readings.py DATABASE SENSOR CELSIUS", file=sys.stderr)
+    print("usage: readings.py CONFIG SENSOR CELSIUS", file=sys.stderr)
     sys.exit(2)
 try:
     record(sys.argv[1], sys.argv[2], float(sys.argv[3]))

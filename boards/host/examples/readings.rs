@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: MIT
 //! Store a reading and queue its message in one transaction, with rusqlite:
-//! `readings DATABASE SENSOR CELSIUS`
+//! `readings CONFIG SENSOR CELSIUS`
 //!
+//! CONFIG is the relay's file, which names the device and its database.
 //! Exit code 1: refused; 2: wrong arguments; 75: try again later.
 use rusqlite::{params, Connection, ErrorCode, OpenFlags, TransactionBehavior};
-use std::{env, process::exit, time::Duration};
+use std::process::{exit, Command};
+use std::{env, time::Duration};
 
 const SETTINGS: &str = "
     PRAGMA synchronous = FULL;       -- on disk when COMMIT returns
@@ -15,7 +17,7 @@ const SETTINGS: &str = "
 
 const MESSAGE: &str = "
     INSERT INTO outbox(topic, payload, key, type, content_type)
-    VALUES ('gw/gw1/evt/' || ?1, json_object('sensor', ?1, 'celsius', ?2),
+    VALUES ('gw/' || ?3 || '/evt/' || ?1, json_object('sensor', ?1, 'celsius', ?2),
         ?1, 'com.example.reading', 'application/json')";
 
 const STATE: &str = "INSERT INTO reading(sensor, celsius) VALUES (?1, ?2)";
@@ -28,10 +30,10 @@ fn open(path: &str) -> rusqlite::Result<Connection> {
     Ok(db)
 }
 
-fn record(db: &mut Connection, sensor: &str, celsius: f64) -> rusqlite::Result<()> {
+fn record(db: &mut Connection, name: &str, sensor: &str, celsius: f64) -> rusqlite::Result<()> {
     // The default, Deferred, fails as "locked" if it reads before it writes.
     let tx = db.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    tx.execute(MESSAGE, params![sensor, celsius])?;
+    tx.execute(MESSAGE, params![sensor, celsius, name])?;
     tx.execute(STATE, params![sensor, celsius])?;
     tx.commit() // any earlier return rolls back
 }
@@ -46,15 +48,29 @@ fn fail(code: i32, text: &str) -> ! {
     exit(code)
 }
 
+/// Returns the "name" or the "db" of the relay's file, or ends the program.
+fn setting(config: &str, what: &str) -> String {
+    let done = Command::new("postbag")
+        .args(["config", what, "--config", config])
+        .output()
+        .unwrap_or_else(|error| fail(1, &format!("refused: postbag config: {error}")));
+    if !done.status.success() {
+        fail(1, String::from_utf8_lossy(&done.stderr).trim_end());
+    }
+    let line = String::from_utf8_lossy(&done.stdout);
+    line.trim_end_matches('\n').to_owned()
+}
+
 fn main() {
     let args: Vec<String> = env::args().collect();
     if args.len() != 4 {
-        fail(2, "usage: readings DATABASE SENSOR CELSIUS");
+        fail(2, "usage: readings CONFIG SENSOR CELSIUS");
     }
     let celsius = args[3]
         .parse()
         .unwrap_or_else(|_| fail(1, "refused: CELSIUS is not a number"));
-    match open(&args[1]).and_then(|mut db| record(&mut db, &args[2], celsius)) {
+    let (name, path) = (setting(&args[1], "name"), setting(&args[1], "db"));
+    match open(&path).and_then(|mut db| record(&mut db, &name, &args[2], celsius)) {
         Ok(()) => {}
         Err(error) if is_refusal(&error) => fail(1, &format!("refused: {error}")),
         Err(error) => fail(75, &format!("later: {error}")),

@@ -3,8 +3,9 @@
 #
 # A reading and the message about it, both or neither, by plain SQL:
 #
-#   readings.sh DATABASE SENSOR CELSIUS
+#   readings.sh CONFIG SENSOR CELSIUS
 #
+# CONFIG is the relay's file, which names the device and its database.
 # Exit code 1: refused; 2: wrong arguments; 75: try again later.
 set -eu
 
@@ -16,20 +17,22 @@ text() {
 }
 
 [ $# = 3 ] || {
-    echo "usage: readings.sh DATABASE SENSOR CELSIUS" >&2
+    echo "usage: readings.sh CONFIG SENSOR CELSIUS" >&2
     exit 2
 }
+name=$(postbag config name -c "$1") && db=$(postbag config db -c "$1") || exit 1
 # sqlite3 would make a new database of a path that is misspelt
-[ -f "$1" ] || {
-    echo "no such file: $1" >&2
+[ -f "$db" ] || {
+    echo "no such file: $db" >&2
     exit 1
 }
+topic=$(text "gw/$name/evt/$2")
 sensor=$(text "$2")
 celsius=$(text "$3")
 
 # -bail: without it the shell goes on after an error, up to the COMMIT.
 # With it the shell ends, and what it began is rolled back.
-why=$(sqlite3 -batch -bail -cmd '.timeout 5000' "$1" 2>&1 >/dev/null <<SQL
+why=$(sqlite3 -batch -bail -cmd '.timeout 5000' "$db" 2>&1 >/dev/null <<SQL
 PRAGMA synchronous = FULL; -- on disk when COMMIT returns
 PRAGMA wal_autocheckpoint = 250; -- in case the relay stops
 CREATE TABLE IF NOT EXISTS reading(
@@ -37,7 +40,7 @@ CREATE TABLE IF NOT EXISTS reading(
   celsius REAL NOT NULL CHECK (celsius BETWEEN -90 AND 60));
 BEGIN IMMEDIATE; -- the one place that waits for the lock
 INSERT INTO outbox(topic, payload, key, type, content_type)
-VALUES ('gw/gw1/evt/' || $sensor,
+VALUES ($topic,
   json_object('sensor', $sensor, 'celsius', CAST($celsius AS REAL)), $sensor,
   'com.example.reading', 'application/json');
 INSERT INTO reading(sensor, celsius) VALUES ($sensor, $celsius);
