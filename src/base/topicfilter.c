@@ -61,37 +61,69 @@ static int topic_is_valid(const char *topic)
     return topic[0] != '\0' && strpbrk(topic, "+#") == NULL;
 }
 
-/* Both stand at the beginning of a level. */
-static int levels_match(const char *filter, const char *topic)
+const char *postbag__filter_topics(const char *filter)
 {
-    for (;;) {
-        size_t flen = strcspn(filter, "/");
-        size_t tlen = strcspn(topic, "/");
+    const char *levels = is_shared(filter) ? after_group(filter) : NULL;
 
-        if (filter[0] == '#')
-            return 1;
-        if (!(flen == 1 && filter[0] == '+') &&
-            !(flen == tlen && memcmp(filter, topic, flen) == 0))
+    return levels != NULL ? levels : filter;
+}
+
+/* A wildcard in the first level does not match a name that begins with $. */
+static int misses_system_topic(const char *filter, const char *other)
+{
+    return other[0] == '$' && (filter[0] == '+' || filter[0] == '#');
+}
+
+int postbag__filter_covers(const char *filter, const char *other)
+{
+    if (misses_system_topic(filter, other))
+        return 0;
+    for (; filter[0] != '#'; filter++, other++) {
+        size_t len = strcspn(filter, "/");
+        size_t other_len = strcspn(other, "/");
+
+        if (other[0] == '#' ||
+            (filter[0] != '+' &&
+                (len != other_len || memcmp(filter, other, len) != 0)))
             return 0;
-        /* "a/#" also selects "a" */
-        if (topic[tlen] == '\0')
-            return filter[flen] == '\0' || strcmp(filter + flen, "/#") == 0;
-        if (filter[flen] == '\0')
-            return 0;
-        filter += flen + 1;
-        topic += tlen + 1;
+        filter += len;
+        other += other_len;
+        if (*filter == '\0' || *other == '\0') /* a/# also matches a */
+            return *filter == *other || strcmp(filter, "/#") == 0;
     }
+    return 1;
+}
+
+int postbag__filters_overlap(const char *output, const char *filter)
+{
+    if (misses_system_topic(filter, output) ||
+        misses_system_topic(output, filter))
+        return 0;
+    for (; filter[0] != '#'; output++, filter++) {
+        size_t fixed = strcspn(output, "/+#");
+        size_t len = strcspn(output, "/");
+        size_t filter_len = strcspn(filter, "/");
+
+        if (filter[0] != '+' && (strncmp(output, filter, fixed) != 0 ||
+                                    (fixed == len && filter_len != len)))
+            return 0;
+        if (output[fixed] == '#')
+            return 1;
+        output += len;
+        filter += filter_len;
+        if (*output == '\0' || *filter == '\0')
+            return *output == *filter || strcmp(output, "/#") == 0 ||
+                   strcmp(filter, "/#") == 0;
+    }
+    return 1;
 }
 
 int postbag__filter_matches(const char *filter, const char *topic)
 {
     if (is_shared(filter))
         filter = after_group(filter);
-    if (filter == NULL || !topic_is_valid(topic))
-        return 0;
-    if (topic[0] == '$' && (filter[0] == '+' || filter[0] == '#'))
-        return 0;
-    return levels_match(filter, topic);
+    return filter != NULL && topic_is_valid(topic) &&
+           postbag__filter_covers(filter, topic);
 }
 
 /* ---- lists ------------------------------------------------------------- */

@@ -15,6 +15,14 @@ int postbag__filter_is_valid(const char *filter);
  * not select a topic that begins with $.  What is not a topic (empty, with +
  * or #) is selected by nothing.  1 or 0. */
 int postbag__filter_matches(const char *filter, const char *topic);
+/* Returns the filter without "$share/<group>/".  The next two functions need
+ * valid filters in that form. */
+const char *postbag__filter_topics(const char *filter);
+/* Does `filter` match every topic that `other` matches? */
+int postbag__filter_covers(const char *filter, const char *other);
+/* Can a topic match both?  Because of a bridge's prefix, a wildcard of `output`
+ * may follow other characters in its level. */
+int postbag__filters_overlap(const char *output, const char *filter);
 /* Is the topic selected by one of these filters, separated by commas, with
  * spaces around them or not?  An invalid one selects nothing.  1 or 0. */
 int postbag__filters_match(const char *list, const char *topic);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "bridge/filters.h"
+#include "base/topicfilter.h"
 
 void route_options_free(struct route_options *o)
 {
@@ -34,20 +34,20 @@ int routes_take(const struct routes *all, const struct route *r, enum side from,
 static int passes(const struct route *r, const struct rule *rule,
     enum side from, enum rule_test test, const char *text)
 {
-    const char *filter = filter_topics(rule->filter[from]);
+    const char *filter = postbag__filter_topics(rule->filter[from]);
 
     switch (test) {
     case RULE_DROPS:
         return r->options.drop_qos0 && rule->is_qos0;
     case RULE_MATCHES:
-        return filter_covers(filter, text);
+        return postbag__filter_covers(filter, text);
     case RULE_EQUALS:
         return strcmp(rule->filter[from], text) == 0;
     case RULE_STORES:
         return !(r->options.drop_qos0 && rule->is_qos0) &&
-               filters_overlap(filter, filter_topics(text));
+               postbag__filters_overlap(filter, postbag__filter_topics(text));
     case RULE_REACHES:
-        return filters_overlap(rule->filter[other_side(from)], text);
+        return postbag__filters_overlap(rule->filter[other_side(from)], text);
     case RULE_ANY:
         break;
     }

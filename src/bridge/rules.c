@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "bridge/filters.h"
+#include "base/topicfilter.h"
 
 void rules_free(struct rules *r)
 {
@@ -35,7 +35,7 @@ int rules_have_source(const struct rules *r, enum side from)
 int rules_exclude(const struct rules *r, const char *filter)
 {
     for (size_t i = 0; i < r->excluded_count; i++)
-        if (filter_covers(r->excluded[i], filter))
+        if (postbag__filter_covers(r->excluded[i], filter))
             return 1;
     return 0;
 }
@@ -53,7 +53,8 @@ static const struct rule *find(
 
     for (const struct rule *rule = r->list; rule < r->list + r->count; rule++) {
         if (!rule->is_source[from] ||
-            !filter_covers(filter_topics(rule->filter[from]), topic))
+            !postbag__filter_covers(
+                postbag__filter_topics(rule->filter[from]), topic))
             continue;
         if (has_prefix(rule))
             return rule;

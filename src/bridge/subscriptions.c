@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/arena.h"
-#include "bridge/filters.h"
+#include "base/topicfilter.h"
 #include "schema/meta_keys.h"
 
 #define KEY "'" META_FORWARD_FILTERS "' || ?1 || '/' || ?2"
@@ -60,7 +60,8 @@ static int add_wanted(struct subscriptions *s)
             continue;
         f.qos0 = routes_count(all, s->broker, side, RULE_STORES, f.text) == 0;
         /* a shared subscription cannot have No Local */
-        peer_of(s->ctx, s->broker)->may_echo |= filter_topics(f.text) != f.text;
+        peer_of(s->ctx, s->broker)->may_echo |=
+            postbag__filter_topics(f.text) != f.text;
         set->list[i] = set->list[s->wanted];
         set->list[s->wanted++] = f;
     }
@@ -226,7 +227,7 @@ int subscriptions_overlapped(const struct subscriptions *s, const char *topic)
 
     for (const char *f = s->earlier; f != NULL && *f != '\0';
          f += strlen(f) + 1)
-        count += filter_covers(filter_topics(f), topic);
+        count += postbag__filter_covers(postbag__filter_topics(f), topic);
     return s->earlier == NULL || count > 1;
 }
 

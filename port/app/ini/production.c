@@ -6,6 +6,8 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "base/topicfilter.h"
+
 static void warn_if(const struct config *c, int is_so, const char *text)
 {
     if (is_so)
@@ -79,6 +81,20 @@ static int has_bulk_replies(const struct config *c)
     return 0;
 }
 
+/* The sender takes the first reply, which may be the other one's rejection. */
+static void warn_of_overlap(
+    const struct config *c, const struct section *a, const struct section *b)
+{
+    if (a->type == SECTION_CONSUMER && b->type == SECTION_CONSUMER &&
+        postbag__filters_overlap(
+            postbag__filter_topics(a->keys.consumer.filter),
+            postbag__filter_topics(b->keys.consumer.filter)))
+        (void)config_report(c, POSTBAG_OK,
+            "%s:%d: warning: the filters of [consumer %s] and [consumer %s] "
+            "overlap, so both would answer the same command: narrow one",
+            c->path, b->line, a->name, b->name);
+}
+
 void production_warn_of_replies(const struct config *c)
 {
     const struct postbag_config *e = &c->engine;
@@ -94,6 +110,11 @@ void production_warn_of_replies(const struct config *c)
             !is_default("reply_topics", e->reply_topics),
         "receipt_topics is #, so replies need a receipt too, and die unless "
         "the back end subscribes to them");
+    if (is_default("reply_topics", e->reply_topics))
+        return;
+    for (int i = 0; i < c->section_count; i++)
+        for (int earlier = 0; earlier < i; earlier++)
+            warn_of_overlap(c, &c->sections[earlier], &c->sections[i]);
 }
 
 void production_warn(const struct config *c)

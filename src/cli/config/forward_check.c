@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "bridge/filters.h"
+#include "base/topicfilter.h"
 #include "common/error.h"
 #include "config/no_proxy.h"
 #include "config/rules.h"
@@ -78,8 +78,9 @@ struct placed {
 static int overlap(
     struct placed a, enum side a_side, struct placed b, enum side b_side)
 {
-    return filters_overlap(filter_topics(a.rule->filter[a_side]),
-        filter_topics(b.rule->filter[b_side]));
+    return postbag__filters_overlap(
+        postbag__filter_topics(a.rule->filter[a_side]),
+        postbag__filter_topics(b.rule->filter[b_side]));
 }
 
 static int is_mqtt_3(const struct postbag_paho_config *mqtt)
@@ -140,7 +141,8 @@ static int duplicates(struct placed a, struct placed b)
     return ((a.rule->is_source[LOCAL] && b.rule->is_source[LOCAL]) ||
                (a.rule->is_source[REMOTE] && b.rule->is_source[REMOTE])) &&
            strcmp(a.rule->prefix[REMOTE], b.rule->prefix[REMOTE]) == 0 &&
-           filters_overlap(a.rule->filter[LOCAL], b.rule->filter[LOCAL]) &&
+           postbag__filters_overlap(
+               a.rule->filter[LOCAL], b.rule->filter[LOCAL]) &&
            a.rule->filter[LOCAL][0] != '$';
 }
 
@@ -313,8 +315,9 @@ static int shares_commands(const struct config *c, const struct rules *r)
 
         for (size_t j = 0; s->type == SECTION_CONSUMER && j < r->count; j++)
             if (r->list[j].is_source[REMOTE] &&
-                filters_overlap(filter_topics(s->keys.consumer.filter),
-                    filter_topics(r->list[j].filter[REMOTE])))
+                postbag__filters_overlap(
+                    postbag__filter_topics(s->keys.consumer.filter),
+                    postbag__filter_topics(r->list[j].filter[REMOTE])))
                 return 1;
     }
     return 0;

@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "base/topicfilter.h"
-#include "bridge/filters.h"
 #include "text.h"
 
 #define FORM "PATTERN [out|in|both] [QOS] [LOCAL_PREFIX REMOTE_PREFIX]"
@@ -234,7 +233,8 @@ static int add_rule(struct rules *r, const struct parsed *p)
 
         /* A share group belongs to the subscription, not to the topics. */
         if (whole != NULL && !p->is_source[side])
-            pattern = skip(pattern, (size_t)(filter_topics(whole) - whole));
+            pattern =
+                skip(pattern, (size_t)(postbag__filter_topics(whole) - whole));
         rule->is_source[side] = p->is_source[side];
         rule->prefix[side] = join(p->prefix[side], span_of(""));
         rule->filter[side] = join(p->prefix[side], pattern);
