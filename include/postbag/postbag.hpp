@@ -40,8 +40,7 @@ class postbag_transaction
     /** Begin, or throw postbag_exception and leave the connection as it is. */
     explicit postbag_transaction(postbag_writer *w) : writer_(w)
     {
-        if (postbag_begin(w) != POSTBAG_OK)
-            throw postbag_exception(*postbag_writer_fault(w));
+        check(postbag_begin(w));
     }
 
     postbag_transaction(const postbag_transaction &) = delete;

@@ -115,7 +115,7 @@ static void leave_gate(struct postbag_writer *w)
 {
     if (w->holds_gate)
         postbag__gate_leave(w->shared);
-    w->holds_gate = 0;
+    w->holds_gate = w->is_nested = 0;
 }
 
 int postbag_begin(struct postbag_writer *w)
@@ -124,7 +124,8 @@ int postbag_begin(struct postbag_writer *w)
 
     if (err != POSTBAG_OK)
         return err;
-    if (postbag__in_transaction(&w->db))
+    w->is_nested = postbag__in_transaction(&w->db);
+    if (w->is_nested)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
@@ -154,6 +155,7 @@ int postbag__writer_check_transaction(
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
+    w->is_nested = 0;         /* the caller goes on in the open transaction */
     if (err == POSTBAG_EBUSY) /* a COMMIT would overwrite another process's */
         postbag__rollback(&w->db);
     if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
@@ -259,7 +261,10 @@ int postbag_end(struct postbag_writer *w, int failed)
     if (w->is_for_handlers)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a handler cannot end its transaction: it returns an outcome");
-    if (!failed && postbag__in_transaction(&w->db)) {
+    if (failed && w->is_nested && postbag__in_transaction(&w->db)) {
+        w->is_nested = 0;
+        err = POSTBAG_ESTATE;
+    } else if (!failed && postbag__in_transaction(&w->db)) {
         err = postbag_commit(w);
     } else {
         err = find_cause(w, failed);

@@ -17,6 +17,7 @@ struct postbag_writer {
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
+    int is_nested; /* the last call was a begin inside an open transaction */
     int is_for_handlers; /* the worker ends its transactions */
     int lacks_padding;   /* see db/padding.h */
     int is_draining;   /* a put moves stored data, and may use all free space */

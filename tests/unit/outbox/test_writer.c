@@ -528,12 +528,47 @@ static void test_writer_end_follows_a_failed_begin(void **state)
     assert_ended(d, postbag_end(d->w, 0), POSTBAG_EBUSY, "locked");
     assert_int_equal(sqlite3_close(other), SQLITE_OK);
 
-    sql_run(d->t.app, "BEGIN; UPDATE app SET v = 1");
-    assert_ended(d, store(d, "", "a"), POSTBAG_ESTATE, "already");
-    assert_int_equal(app_value(d), 0);
     assert_ok(store(d, "", "a"));
     assert_ended(d, postbag_end(d->w, 0), POSTBAG_ENOTXN, "no transaction");
     assert_int_equal(rows(d), 1);
+}
+
+static void test_writer_end_leaves_the_callers_transaction_open(void **state)
+{
+    struct desk *d = *state;
+
+    sql_run(d->t.app, "BEGIN; UPDATE app SET v = 1");
+    assert_int_equal(store(d, "", "a"), POSTBAG_ESTATE);
+    assert_non_null(strstr(postbag_writer_fault(d->w)->text, "already"));
+    sql_run(d->t.app, "UPDATE app SET v = v + 1; COMMIT");
+    assert_int_equal(app_value(d), 2);
+
+    assert_ok(postbag_begin(d->w));
+    assert_ok(put(d, "outer"));
+    assert_int_equal(store(d, "", "a"), POSTBAG_ESTATE);
+    assert_ok(postbag_end(d->w, 0));
+    assert_int_equal(rows(d), 1);
+}
+
+static void test_writer_outer_end_still_ends_after_a_nested_begin(void **state)
+{
+    struct desk *d = *state;
+
+    assert_ok(postbag_begin(d->w));
+    assert_ok(put(d, "outer"));
+    assert_ended(d, postbag_end(d->w, store(d, "", "a")), POSTBAG_EINVAL,
+        "the application reported");
+    assert_int_equal(rows(d), 0);
+
+    /* A helper may use the error to join the transaction, and never end it. */
+    for (int failed = 1; failed >= 0; failed--) {
+        assert_ok(postbag_begin(d->w));
+        assert_int_equal(postbag_begin(d->w), POSTBAG_ESTATE);
+        assert_ok(put(d, "joined"));
+        assert_int_equal(postbag_end(d->w, failed) != POSTBAG_OK, failed);
+        assert_true(sqlite3_get_autocommit(d->t.app));
+        assert_int_equal(rows(d), !failed);
+    }
 }
 
 static void test_writer_end_reports_a_failed_commit(void **state)
@@ -595,6 +630,8 @@ int main(void)
         TEST_IN(test_writer_on_a_full_file_says_so_and_recovers),
         TEST_IN(test_writer_end_names_each_cause_and_goes_on),
         TEST_IN(test_writer_end_follows_a_failed_begin),
+        TEST_IN(test_writer_end_leaves_the_callers_transaction_open),
+        TEST_IN(test_writer_outer_end_still_ends_after_a_nested_begin),
         TEST_IN(test_writer_end_reports_a_failed_commit),
         TEST_IN(test_writer_end_prefers_an_sql_error_to_not_found),
         TEST_IN(test_writer_fault_outlasts_the_next_transaction),
