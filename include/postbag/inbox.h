@@ -34,8 +34,8 @@ extern "C" {
  *   behind a requeued older command of its key.
  * @param cmd  valid until you return
  * @return POSTBAG_DONE to call the handler.  POSTBAG_RETRY and POSTBAG_REJECT
- *         skip it and act as its result.  Both count an attempt, as does a
- *         crash.
+ *         skip it and act as its result; see also postbag_reject().  Both count
+ *         an attempt, as does a crash.
  * @note The consumer's thread.  postbag_stop() and postbag_close() wait for it.
  */
 typedef enum postbag_outcome (*postbag_slow_part)(
@@ -237,12 +237,15 @@ struct postbag_put_off {
     unsigned for_good; /**< nonzero: dead-letter it now */
     /** These three have the ranges and defaults of the options so named. */
     uint32_t retry_base_ms, retry_cap_ms, max_attempts;
+    /** For the command's sender, as in postbag_reject().  If the command is now
+        dead, an engine with option reply_dead sends it.  NULL: no reply. */
+    const char *reason;
 };
 
 /**
  * Count an attempt and postpone the command with full-jitter backoff, or
  * dead-letter it after the last attempt.  Uses its own transaction, so roll
- * back first.  It sends no reply, even with option reply_dead.
+ * back first.  Without a reason it sends no reply, even with option reply_dead.
  *
  * A crash counts no attempt for a pulled command.  If a command might crash the
  * process, or several processes pull for one consumer, call this before the

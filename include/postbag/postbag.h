@@ -183,8 +183,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
 
 /**
  * End the transaction of postbag_begin(): commit it if `failed` is 0, or else
- * roll it back.  Call it even if the begin failed.  Afterwards no transaction is
- * open on the connection, so transactions do not nest.
+ * roll it back.  Call it even if the begin failed.  Transactions do not nest: if
+ * the begin failed because one was open, pass that failure here.  The call then
+ * returns ESTATE, and leaves that transaction open and unchanged.
  * @code
  * int store(struct postbag_writer *w, const char *sql, const char *text)
  * {
@@ -455,6 +456,11 @@ struct postbag_command {
     int64_t key_version;      /**< user property keyversion; 0 for ORDER_NONE */
     int64_t previous_version; /**< 0 for ORDER_NONE and ORDER_FIRST */
     enum postbag_order order;
+    int reserved_1; /**< unused */
+    /** NAME in a topic like `gw/DEVICE/cmd/NAME`, where it may have several
+        levels.  Of any other topic, the last level. */
+    const char *name;
+    char *reason; /**< private to postbag_reject() */
 };
 
 /** The result of a handler. */
@@ -518,6 +524,42 @@ POSTBAG_API POSTBAG_CHECK int postbag_on(struct postbag *p,
 POSTBAG_API POSTBAG_CHECK int postbag_reply(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m,
     struct postbag_id *id_out);
+
+/**
+ * Reply with a UTF-8 string, and return the handler's outcome.
+ * @code
+ * enum postbag_outcome on_command(
+ *     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+ * {
+ *     (void)ctx;
+ *     if (strcmp(cmd->name, "ping") != 0)
+ *         return postbag_reject(cmd, "unknown command");
+ *     return postbag_reply_text(w, cmd, "pong");
+ * }
+ * @endcode
+ * @return POSTBAG_DONE if the reply is queued, or the command has no response
+ *         topic.  POSTBAG_REJECT if the reply is invalid or too large, or option
+ *         reply_topics does not allow it.  Otherwise POSTBAG_RETRY.
+ */
+POSTBAG_API POSTBAG_CHECK enum postbag_outcome postbag_reply_text(
+    struct postbag_writer *w, const struct postbag_command *cmd,
+    const char *text);
+
+/** The longest reason for a rejection that is sent, in bytes. */
+enum { POSTBAG_REASON_MAX = 200 };
+
+/**
+ * Reject a command with a reason for its sender.  Return the result from a
+ * handler or its slow part.  With option reply_dead, the reply has the reason as
+ * the user property `reason`.  Anybody who may send commands can read it.  For
+ * a pulled command, see postbag_inbox_put_off().
+ * @param cmd     as you got it
+ * @param reason  copied, and cut to POSTBAG_REASON_MAX; invalid UTF-8 and
+ *                control characters become `?`; NULL or "": none
+ * @return POSTBAG_REJECT
+ */
+POSTBAG_API POSTBAG_CHECK enum postbag_outcome postbag_reject(
+    const struct postbag_command *cmd, const char *reason);
 
 /** Return the writer's SQLite connection. */
 POSTBAG_API struct sqlite3 *postbag_writer_db(struct postbag_writer *w);

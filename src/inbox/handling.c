@@ -194,7 +194,8 @@ static const char *status_of(const struct outcome *o)
 static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
-    int err = postbag__reply_dead(h->writer, row->arrival, status_of(o));
+    int err = postbag__reply_dead(h->writer, row->arrival, status_of(o),
+        o->is == POSTBAG_REJECT ? o->reason : "");
 
     if (err == POSTBAG_OK)
         return err;
@@ -307,13 +308,15 @@ static struct outcome call_handler(struct handling *h,
     const struct consumer *consumer, const struct inbox_row *row)
 {
     struct outcome o = {.is = POSTBAG_RETRY};
+    struct postbag_command command = row->command;
     const struct postbag_fault *fault;
 
+    command.reason = o.reason;
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
     postbag__guard_note_write_lock(&h->writer->db);
     h->in_handler = 1;
     tell_port(h, 1);
-    o.is = consumer->handler(consumer->ctx, &row->command, h->writer);
+    o.is = consumer->handler(consumer->ctx, &command, h->writer);
     tell_port(h, 0);
     h->in_handler = 0;
     fault = handler_fault(h);
@@ -324,6 +327,8 @@ static struct outcome call_handler(struct handling *h,
         (void)postbag__fail(&o.why, POSTBAG_ENOTXN,
             "the transaction was rolled back while the handler ran%s%s",
             fault->code == POSTBAG_OK ? "" : ": ", fault->text);
+    } else if (o.is == POSTBAG_REJECT && o.reason[0] != '\0') {
+        postbag__printable(o.why.text, sizeof(o.why.text), o.reason);
     } else if (o.is != POSTBAG_DONE && fault->code != POSTBAG_OK) {
         o.why = *fault;
     } else if (o.is != POSTBAG_DONE) {
@@ -379,6 +384,8 @@ static void explain_slow(const struct consumer *consumer, struct outcome *o)
                            ? consumer->slow_error(consumer->ctx)
                            : NULL;
 
+    if (text == NULL && o->is == POSTBAG_REJECT && o->reason[0] != '\0')
+        text = o->reason;
     if (text == NULL)
         text = o->is == POSTBAG_REJECT ? "the slow part rejected the command"
                                        : "the slow part asked for another try";
@@ -436,6 +443,7 @@ static int handle_slow(
 
     if (err != POSTBAG_OK)
         return postbag__fail(&h->db.fault, err, "no memory for a command");
+    copy.reason = o.reason;
     leave_gate(h);
     tell_port(h, 1);
     o.is = consumer->slow(consumer->ctx, &copy);

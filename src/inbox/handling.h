@@ -36,6 +36,7 @@ struct outcome {
     struct postbag_fault why; /* unless DONE */
     const char *status;       /* of the reply, if dead; NULL: the default */
     int is_silent;            /* no reply, even if dead */
+    char reason[POSTBAG_REASON_MAX + 1]; /* from postbag_reject; "": none */
 };
 
 /* A slow part has had its outside effect, and the result is not committed. */

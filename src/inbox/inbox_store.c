@@ -75,6 +75,17 @@ static void load_order(struct stmt *s, struct postbag_command *c)
         has_previous ? &c->previous_version : NULL);
 }
 
+/* The search skips the second level, because a device may be named "cmd". */
+static const char *name_in(const char *topic)
+{
+    const char *first = topic == NULL ? NULL : strchr(topic, '/');
+
+    if (first == NULL)
+        return topic == NULL ? "" : topic;
+    const char *cmd = strstr(first + 1, "/cmd/");
+    return cmd != NULL ? cmd + strlen("/cmd/") : strrchr(topic, '/') + 1;
+}
+
 static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
 {
     struct postbag_command *c = &row->command;
@@ -90,6 +101,7 @@ static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
     c->source = postbag__col_text(s, 2);
     c->id = postbag__col_bytes(s, 3, &c->id_len);
     c->topic = postbag__col_text(s, 4);
+    c->name = name_in(c->topic);
     c->payload = postbag__col_bytes(s, 5, &c->payload_len);
     c->content_type = postbag__col_text(s, 6);
     c->key = postbag__col_text(s, 7);
@@ -155,7 +167,7 @@ int postbag__command_copy(struct arena *a, struct postbag_command *c)
 {
     const char **const strings[] = {&c->consumer, &c->source, &c->topic,
         &c->content_type, &c->key, &c->response_topic, &c->headers,
-        &c->traceparent, &c->tracestate, &c->correlation_id};
+        &c->traceparent, &c->tracestate, &c->correlation_id, &c->name};
     enum { STRINGS = sizeof(strings) / sizeof(strings[0]) };
     ptrdiff_t at[STRINGS];
     ptrdiff_t id;

@@ -2,12 +2,12 @@
 /* Builds a reply from its command, and puts or keeps it. */
 #include "inbox/reply.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/topicfilter.h"
+#include "base/utf8.h"
 #include "db/db.h"
 #include "inbox/inbox_limit.h"
 #include "inbox/job_store.h"
@@ -17,13 +17,14 @@
 #include "postbag/inbox.h"
 #include "postbag/transport.h"
 
-enum { REPLY_PRIORITY = 3, STATUS_HEADER_SIZE = 64 };
+enum { REPLY_PRIORITY = 3 };
 
 /* All zero: put the reply now. */
 struct putting {
     int only_checks;
-    int is_allowed;    /* reply_topics was applied when it was kept */
-    int64_t waited_ms; /* since then */
+    int is_allowed;     /* reply_topics was applied when it was kept */
+    int64_t waited_ms;  /* since then */
+    const char *status; /* of a kept reply to a dead command */
 };
 
 #define INHERITED(name) \
@@ -44,11 +45,11 @@ static int is_header_text(const void *bytes, size_t len)
  * correlation data and the command's id are text if valid in a header, else
  * hex.
  *
- * *out is valid until `merge` is finished.  Its column 1 is the header
- * `status`.
+ * *headers has the reply's own, and gets the result, which is valid until
+ * `merge` is finished.  Its column 1 is the header `status`.
  */
 static int merge_headers(struct db *db, struct stmt *merge,
-    const struct postbag_command *cmd, const char *own, const char **out)
+    const struct postbag_command *cmd, const char *status, const char **headers)
 {
     int err = SQL_GET_ROW(db, merge,
         "SELECT iif(?4 IS NULL OR json_valid(?4), json_patch(json_patch('{}',"
@@ -58,18 +59,19 @@ static int merge_headers(struct db *db, struct stmt *merge,
         "  iif(typeof(?1) = 'blob', nullif(lower(hex(?1)), ''), NULL),"
         " 'causationid',"
         "  iif(typeof(?2) = 'blob', nullif(lower(hex(?2)), ''), ?2),"
-        " " CORRELATION_ID ", " TRACE ")), ifnull(?4, '{}')), NULL),"
-        " iif(json_valid(?4), json_extract(?4, '$.status'), NULL)",
+        " " CORRELATION_ID ", " TRACE ", 'status', ?5)), ifnull(?4, '{}')),"
+        " NULL),"
+        " ifnull(iif(json_valid(?4), json_extract(?4, '$.status'), NULL), ?5)",
         SQL_TEXT_OR_BLOB(is_header_text(cmd->correlation, cmd->correlation_len),
             cmd->correlation, cmd->correlation_len),
         SQL_TEXT_OR_BLOB(
             is_header_text(cmd->id, cmd->id_len), cmd->id, cmd->id_len),
-        SQL_TEXT(cmd->headers), SQL_TEXT(own));
+        SQL_TEXT(cmd->headers), SQL_TEXT(*headers), SQL_TEXT(status));
 
     if (err != POSTBAG_OK)
         return err;
-    *out = postbag__col_text(merge, 0);
-    if (*out == NULL)
+    *headers = postbag__col_text(merge, 0);
+    if (*headers == NULL)
         return postbag__fail(
             &db->fault, POSTBAG_EINVAL, "headers must be a JSON object");
     return POSTBAG_OK;
@@ -165,7 +167,7 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     if (err != POSTBAG_OK)
         return err;
     reply.topic = cmd->response_topic;
-    err = merge_headers(&w->db, &merge, cmd, m->headers, &reply.headers);
+    err = merge_headers(&w->db, &merge, cmd, how.status, &reply.headers);
     if (err == POSTBAG_OK) {
         adapt(&reply, postbag__col_string(&merge, 1), topic);
         err = check_topic(w, &how, reply.topic);
@@ -229,11 +231,6 @@ static int put_or_keep(struct postbag_writer *w,
     return keep(w, cmd, m, id_out);
 }
 
-static void format_status(char out[STATUS_HEADER_SIZE], const char *status)
-{
-    (void)snprintf(out, STATUS_HEADER_SIZE, "{\"status\":\"%s\"}", status);
-}
-
 int postbag__reply_is_urgent(const struct reply_row *r)
 {
     return r->message.priority > 0 ||
@@ -244,15 +241,10 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
 {
     struct moment now = postbag__moment_now(w->port, w->boot);
     struct putting how = {.is_allowed = r->is_allowed,
-        .waited_ms = postbag__moment_age_ms(&r->kept, &now)};
-    struct postbag_message m = r->message;
-    char headers[STATUS_HEADER_SIZE];
+        .waited_ms = postbag__moment_age_ms(&r->kept, &now),
+        .status = r->status};
 
-    if (r->status != NULL) {
-        format_status(headers, r->status);
-        m.headers = headers;
-    }
-    return put(w, &r->command, &m, how, NULL);
+    return put(w, &r->command, &r->message, how, NULL);
 }
 
 /* ---- a handler's reply ------------------------------------------------- */
@@ -308,6 +300,31 @@ int postbag_reply_or_keep(struct postbag_writer *w,
     return err;
 }
 
+enum postbag_outcome postbag_reply_text(struct postbag_writer *w,
+    const struct postbag_command *cmd, const char *text)
+{
+    const struct postbag_message m = {.struct_size = sizeof(m),
+        .payload = text,
+        .payload_len = text == NULL ? 0 : strlen(text),
+        .is_text = 1};
+
+    if (cmd != NULL && cmd->response_topic == NULL)
+        return POSTBAG_DONE;
+    int err = postbag_reply(w, cmd, &m, NULL);
+    if (err == POSTBAG_OK)
+        return POSTBAG_DONE;
+    return reply_error_is_permanent(err) ? POSTBAG_REJECT : POSTBAG_RETRY;
+}
+
+enum postbag_outcome postbag_reject(
+    const struct postbag_command *cmd, const char *reason)
+{
+    if (cmd != NULL && POSTBAG__HAS(struct postbag_command, cmd, reason))
+        postbag__printable(
+            cmd->reason, POSTBAG_REASON_MAX + 1, reason == NULL ? "" : reason);
+    return POSTBAG_REJECT;
+}
+
 /* ---- replies without a handler ----------------------------------------- */
 
 static int is_half(int64_t value, int64_t limit)
@@ -352,21 +369,21 @@ int postbag__reply_again(
     return err;
 }
 
-/* The reply omits the reason: an error of the handler's SQL may name tables,
- * and the recipient is anybody who may send commands. */
-int postbag__reply_dead(
-    struct postbag_writer *w, int64_t arrival, const char *status)
+/* The reply never has inbox.error.  An error of the handler's SQL may name
+ * tables, and the recipient is anybody who may send commands. */
+int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
+    const char *status, const char *reason)
 {
-    char headers[STATUS_HEADER_SIZE];
-    struct postbag_message m = {.struct_size = sizeof(m), .headers = headers};
+    struct postbag_message m = {.struct_size = sizeof(m)};
     struct postbag_command cmd = {
         .struct_size = sizeof(cmd), .arrival = arrival};
     struct postbag_id id;
     struct stmt row;
     int err = SQL_SELECT(&w->db, &row,
-        "SELECT id, response_topic, correlation_data, headers, consumer"
+        "SELECT id, response_topic, correlation_data, headers, consumer,"
+        " json_patch('{}', json_object('status', ?2, 'reason', nullif(?3, '')))"
         " FROM main.inbox WHERE arrival = ?1 AND response_topic NOT NULL",
-        SQL_INT(arrival));
+        SQL_INT(arrival), SQL_TEXT(status), SQL_TEXT(reason));
 
     if (err == 1) {
         cmd.id = postbag__col_bytes(&row, 0, &cmd.id_len);
@@ -374,7 +391,7 @@ int postbag__reply_dead(
         cmd.correlation = postbag__col_bytes(&row, 2, &cmd.correlation_len);
         cmd.headers = postbag__col_text(&row, 3);
         cmd.consumer = postbag__col_text(&row, 4);
-        format_status(headers, status);
+        m.headers = postbag__col_text(&row, 5);
         err = put_or_keep(w, &cmd, &m, &id);
     }
     postbag__finish(&row);

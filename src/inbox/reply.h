@@ -23,16 +23,24 @@ POSTBAG_CHECK int postbag__reply_again(
     struct postbag_writer *w, const struct inbox_arrival *a);
 
 /*
- * Answer a dead command with an empty reply that has user property `status`.
- * The reply is not stored, because an operator may requeue the command.  Does
- * nothing if the command has no response topic.
+ * Answer a dead command with an empty reply that has the user properties
+ * `status` and, unless it is "", `reason`.  The reply is not stored, because
+ * an operator may requeue the command.  Does nothing if the command has no
+ * response topic.
  */
-POSTBAG_CHECK int postbag__reply_dead(
-    struct postbag_writer *w, int64_t arrival, const char *status);
+POSTBAG_CHECK int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
+    const char *status, const char *reason);
 
 /* Log that one of those two has failed, and count it for `check`. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why);
+
+/* Would the same reply fail with this error at any later time? */
+static inline int reply_error_is_permanent(int err)
+{
+    return err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
+           err == POSTBAG_EINVAL;
+}
 
 /* Put a kept reply.  The caller deletes its row. */
 POSTBAG_CHECK int postbag__reply_release(

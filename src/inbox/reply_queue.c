@@ -25,12 +25,6 @@ struct batch {
     int deleted, put, invalid;
 };
 
-static int is_permanent(int err)
-{
-    return err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
-           err == POSTBAG_EINVAL;
-}
-
 static void log_dropped(const struct reply_queue *q, const struct reply_row *r)
 {
     char topic[128];
@@ -72,7 +66,7 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
         return 1;
     if (err == POSTBAG_EFULL || (err == POSTBAG_EREFUSED && !q->is_judge))
         return 0;
-    if (!is_permanent(err) || !postbag__in_transaction(q->db))
+    if (!reply_error_is_permanent(err) || !postbag__in_transaction(q->db))
         return postbag__pass(&q->db->fault, &w->db.fault);
     log_dropped(q, r);
     b->invalid += err != POSTBAG_EREFUSED;

@@ -36,6 +36,10 @@
     FIELD("ttl_ms") FIELD("priority") FIELD("retain")
 /* clang-format on */
 
+/* The running total of the bytes of all kept replies. */
+#define KEPT_TOTAL \
+    "ifnull((SELECT total FROM main.inbox_reply ORDER BY n DESC LIMIT 1), 0)"
+
 /* The same text as in replies.sql. */
 static const char create_sql[] =
     "CREATE TABLE IF NOT EXISTS main.inbox_reply(n INTEGER PRIMARY KEY,\n"
@@ -94,8 +98,7 @@ int postbag__kept_add(struct postbag_writer *w,
         "INSERT INTO main.inbox_reply(total, arrival, payload, reply, "
         "consumer, id,"
         " response_topic, correlation_data, headers, kept_ms, boot, mono_ms,"
-        " is_allowed) VALUES (ifnull((SELECT total FROM main.inbox_reply"
-        " ORDER BY n DESC LIMIT 1), 0) + length(CAST(?2 AS BLOB))"
+        " is_allowed) VALUES (" KEPT_TOTAL " + length(CAST(?2 AS BLOB))"
         " + ifnull(length(CAST(?18 AS BLOB)), 0), ?1, ?2," REPLY_JSON
         ", ifnull(?14, ''), ?15, ?16, nullif(?17, x''), ?18, ?19, ?20, ?21, 1)",
         SQL_INT(cmd->arrival),
@@ -107,6 +110,29 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_BLOB(cmd->correlation, cmd->correlation_len),
         SQL_TEXT(cmd->headers), SQL_INT(now.wall_ms),
         SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
+}
+
+/* The member `headers` is text, so the concatenation keeps it from being nested. */
+int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
+    const char *status, const char *reason)
+{
+    struct moment now = postbag__moment_now(w->port, w->boot);
+    int err = postbag__exec(&w->db, create_sql);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return SQL_RUN(&w->db,
+        "INSERT INTO main.inbox_reply(total, arrival, consumer, id,"
+        " response_topic, correlation_data, headers, status, kept_ms, boot,"
+        " mono_ms, reply, payload) SELECT " KEPT_TOTAL
+        " + ifnull(length(CAST(headers AS BLOB)), 0), arrival, consumer, id,"
+        " response_topic, correlation_data, headers, ?2, ?3, ?4, ?5,"
+        " json_object('headers', '' ||"
+        "  json_patch('{}', json_object('reason', nullif(?6, '')))), ''"
+        " FROM main.inbox WHERE arrival = ?1 AND response_topic NOT NULL",
+        SQL_INT(arrival), SQL_TEXT(status), SQL_INT(now.wall_ms),
+        SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms),
+        SQL_TEXT(reason));
 }
 
 int postbag__kept_delete(struct db *db, int64_t n)

@@ -32,7 +32,7 @@ struct reply_row {
     /* The rest only for a kept reply. */
     int64_t n;
     struct postbag_command command;
-    const char *status; /* of a dead command that plain SQL finished, or NULL */
+    const char *status; /* of a dead command that was pulled, or NULL */
     int is_allowed;     /* its writer has applied reply_topics */
     struct moment kept;
 };
@@ -51,6 +51,10 @@ POSTBAG_CHECK int postbag__kept_exists(struct db *db);
 /* m->id must be set, and the topic allowed.  ETOOBIG beyond max_payload. */
 POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
+/* Keep the reply to a dead command, if that has a response topic.  The engine
+ * that takes it applies the options reply_dead and reply_topics. */
+POSTBAG_CHECK int postbag__kept_add_dead(struct postbag_writer *w,
+    int64_t arrival, const char *status, const char *reason);
 POSTBAG_CHECK int postbag__kept_delete(struct db *db, int64_t n);
 
 /* If the reply has no priority, give it its consumer's (consumer_store.h). */

@@ -45,16 +45,11 @@ static int run(sqlite3 *db, const char *sql)
 static enum postbag_outcome reset(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
-    struct postbag_message empty = {.struct_size = sizeof(empty)};
-
     (void)ctx;
     if (run(postbag_writer_db(w), "UPDATE keys SET count = 0") != SQLITE_OK ||
         postbag_put_text(w, "gw/gw1/evt/reset", "") != POSTBAG_OK)
         return POSTBAG_RETRY;
-    if (cmd->response_topic != NULL &&
-        postbag_reply(w, cmd, &empty, NULL) != POSTBAG_OK)
-        return POSTBAG_RETRY;
-    return POSTBAG_DONE;
+    return postbag_reply_text(w, cmd, "");
 }
 
 static void press(struct postbag_writer *w, char key)

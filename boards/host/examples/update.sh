@@ -34,7 +34,7 @@ reply() {
 
 case $wanted in
 '' | [!0-9A-Za-z]* | *[!0-9A-Za-z.+_-]*)
-    echo "the payload is not a version" >&2
+    echo "the payload is not a version"
     exit 65
     ;;
 esac

@@ -27,27 +27,18 @@ static enum postbag_outcome open_valve(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
     const char *order = "open";
-    const char *answer = "done";
-    struct postbag_message done = {.struct_size = sizeof(done),
-        .payload = answer,
-        .payload_len = strlen(answer)};
-    int err = POSTBAG_OK;
 
     (void)ctx;
     /* A payload is bytes, without a closing NUL. */
     if (cmd->payload_len != strlen(order) ||
         memcmp(cmd->payload, order, cmd->payload_len) != 0)
-        return POSTBAG_REJECT;
+        return postbag_reject(cmd, "the payload must be: open");
     if (sqlite3_exec(postbag_writer_db(w),
             "CREATE TABLE IF NOT EXISTS valve_log(opened_at TEXT);"
             "INSERT INTO valve_log VALUES (datetime())",
             NULL, NULL, NULL) != SQLITE_OK)
         return POSTBAG_RETRY;
-    if (cmd->response_topic != NULL)
-        err = postbag_reply(w, cmd, &done, NULL);
-    if (err == POSTBAG_EREFUSED) /* the topic is not in reply_topics */
-        return POSTBAG_REJECT;
-    return err == POSTBAG_OK ? POSTBAG_DONE : POSTBAG_RETRY;
+    return postbag_reply_text(w, cmd, "done");
 }
 
 int main(int argc, char **argv)

@@ -93,6 +93,7 @@ static void put_command(FILE *to, const struct postbag_command *cmd)
     put_text(to, "POSTBAG_SOURCE", cmd->source);
     put_text(to, "POSTBAG_CONSUMER", cmd->consumer);
     put_text(to, "POSTBAG_TOPIC", cmd->topic);
+    put_text(to, "POSTBAG_NAME", cmd->name);
     put_text(to, "POSTBAG_CONTENT_TYPE", cmd->content_type);
     put_text(to, "POSTBAG_HEADERS", cmd->headers);
     put_text(to, "POSTBAG_RESPONSE_TOPIC", cmd->response_topic);
@@ -238,7 +239,12 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     if (outcome != POSTBAG_DONE)
         say(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
     h->output_len = r.output_len;
-    return outcome;
+    if (r.end != PROGRAM_EXITED || outcome != POSTBAG_REJECT)
+        return outcome;
+    /* Standard output is meant for the sender, unlike standard error. */
+    h->output[r.output_len] = '\0';
+    h->output[strcspn(h->output, "\r\n")] = '\0';
+    return postbag_reject(cmd, h->output);
 }
 
 static int try_lock(void *ctx)

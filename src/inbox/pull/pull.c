@@ -23,6 +23,7 @@
 #include "inbox/inbox_room.h"
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
+#include "inbox/reply_store.h"
 #include "outbox/writer.h"
 #include "schema/meta_keys.h"
 
@@ -318,6 +319,7 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
     struct inbox_now at = now_of(w);
     int64_t attempts = 0;
     char why[200];
+    char reason[POSTBAG_REASON_MAX + 1];
     int err = count_attempts(w, arrival, &attempts);
 
     if (err != POSTBAG_OK)
@@ -325,16 +327,20 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
     attempts++;
     rewind_marks(w, arrival);
     *is_dead = how->for_good || attempts >= how->max_attempts;
+    const char *error = how->why != NULL ? how->why : how->reason;
     postbag__printable(why, sizeof(why),
-        how->why != NULL ? how->why : "the application put the command off");
-    if (*is_dead)
-        err = postbag__inbox_dead(&w->db, arrival, &at, 1, why);
-    else
-        err = postbag__inbox_retry(&w->db, arrival, &at,
+        error != NULL ? error : "the application put the command off");
+    if (!*is_dead)
+        return postbag__inbox_retry(&w->db, arrival, &at,
             postbag__inbox_backoff_ms(
                 w->port, attempts, how->retry_base_ms, how->retry_cap_ms),
             1, why);
-    return err;
+    err = postbag__inbox_dead(&w->db, arrival, &at, 1, why);
+    if (err != POSTBAG_OK || how->reason == NULL)
+        return err;
+    postbag__printable(reason, sizeof(reason), how->reason);
+    return postbag__kept_add_dead(
+        w, arrival, how->for_good ? "rejected" : "failed", reason);
 }
 
 int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
@@ -354,6 +360,7 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     err = take_options(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
+    w->is_nested = 0; /* no postbag_end follows this begin */
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));
     if (err == POSTBAG_OK && is_dead_out != NULL)

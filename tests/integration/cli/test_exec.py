@@ -128,6 +128,20 @@ class Programs(ConsumerCase):
         self.assertEqual([r.payload for r in self.wait_for_replies(3)],
                          3 * [b""])
 
+    def test_only_the_first_output_line_of_exit_65_is_the_reason(self):
+        self.start("reply_dead = 1\n", section("a", self.script("a", """
+            echo private >&2
+            printf 'no %s here\\r\\nmore' "$POSTBAG_NAME"; exit "$(cat)"
+            """)))
+        self.send("a/valve", "1", b"65")
+        self.send("a/valve", "2", b"1")
+        rejected, failed = self.wait_for_replies(2)
+        self.assertIn("status:rejected reason:no valve here",
+                      rejected.properties)
+        self.assertIn("status:failed", failed.properties)
+        self.assertNotIn("reason", failed.properties)
+        self.assertNotRegex(rejected.properties, "private|more")
+
     def test_the_log_explains_sigsys_and_keeps_an_unfinished_line(self):
         self.start(section("a", self.script(
             "a", r"ulimit -c 0; printf 'one\n\nhalf' >&2; kill -SYS $$"),

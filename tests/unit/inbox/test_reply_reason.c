@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: MIT */
+/* A command's name, the short way to reply, and the reason of a rejection. */
+#include "command_desk.h"
+
+static const char *text; /* of the reply or the reason */
+static char name[64];
+
+static enum postbag_outcome replies(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    (void)snprintf(name, sizeof(name), "%s", cmd->name);
+    return postbag_reply_text(w, cmd, text);
+}
+
+static enum postbag_outcome rejects(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    (void)w;
+    return postbag_reject(cmd, text);
+}
+
+static enum postbag_outcome rejects_slowly(
+    void *ctx, const struct postbag_command *cmd)
+{
+    (void)snprintf(name, sizeof(name), "%s", cmd->name);
+    return rejects(ctx, cmd, NULL);
+}
+
+static enum postbag_outcome fails_in_sql(
+    void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
+{
+    (void)ctx;
+    assert_int_not_equal(sqlite3_exec(postbag_writer_db(w),
+                             "DELETE FROM secrets", NULL, NULL, NULL),
+        SQLITE_OK);
+    if (strcmp(cmd->name, "reject") == 0)
+        return POSTBAG_REJECT;
+    assert_int_equal(postbag_reject(cmd, "not returned"), POSTBAG_REJECT);
+    return POSTBAG_RETRY;
+}
+
+static int set_up_replies(void **state)
+{
+    int err = set_up(state);
+    struct desk *d = *state;
+
+    d->c.reply_topics = "res/#";
+    d->c.reply_dead = 1;
+    d->c.max_attempts = 1;
+    d->c.keep_s = 3600;
+    return err;
+}
+
+static void ask(struct desk *d, const char *topic, const char *response_topic)
+{
+    static int count;
+    char id[16];
+
+    (void)snprintf(id, sizeof(id), "%d", ++count);
+    const struct postbag_property property = {"id", id};
+    const struct postbag_frame f = {.topic = topic,
+        .response_topic = response_topic,
+        .properties = &property,
+        .property_count = 1};
+
+    assert_ok(arrive(d, &f));
+    work_all(d);
+}
+
+static void expect_last_reply(
+    struct desk *d, const char *status, const char *reason)
+{
+    const char *last = "FROM outbox ORDER BY seq DESC LIMIT 1";
+
+    assert_int_equal(sql_get(d->t.app, "SELECT length(payload) %s", last), 0);
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT json_extract(headers, '$.status') %s", last),
+        status);
+    assert_string_equal(
+        sql_text(d->t.app,
+            "SELECT ifnull(json_extract(headers, '$.reason'), 'none') %s",
+            last),
+        reason);
+}
+
+static void test_name_follows_cmd_or_is_the_last_level(void **state)
+{
+    static const char *const cases[][2] = {{"gw/gw1/cmd/dose", "dose"},
+        {"gw/gw1/cmd/valve/open", "valve/open"}, {"gw/cmd/cmd/open", "open"},
+        {"gw/gw1/cmd/a/cmd/b", "a/cmd/b"}, {"site/7/gw1/cmd/a/b", "a/b"},
+        {"a/b/c", "c"}, {"alone", "alone"}, {"gw/gw1/cmd/", ""}};
+    struct desk *d = *state;
+
+    text = "";
+    open_for(d, "#", replies);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        ask(d, cases[i][0], NULL);
+        assert_string_equal(name, cases[i][1]);
+    }
+}
+
+static void test_reply_text_returns_the_outcome(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.max_payload = 4;
+    d->c.max_rows = 1;
+    open_for(d, "cmd/#", replies);
+    text = "too long";
+    ask(d, "cmd/no-reply-wanted", NULL);
+    ask(d, "cmd/too-large", "res/1");
+    expect_last_reply(d, "rejected", "none");
+    text = "pong";
+    ask(d, "cmd/forbidden", "elsewhere");
+    ask(d, "cmd/full-outbox", "res/1");
+    assert_string_equal(inbox(d, "group_concat(state)"), "done,dead,dead,due");
+    step_ms(d, 5000);
+    work_all(d);
+    assert_string_equal(inbox(d, "group_concat(state)"), "done,dead,dead,done");
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT payload FROM outbox WHERE seq = 2"), "pong");
+}
+
+static void test_reason_reaches_the_sender_as_valid_short_text(void **state)
+{
+    static const char *const cases[][2] = {
+        {"litres must be 0.1 to 100", "litres must be 0.1 to 100"},
+        {"\"\\'} %s \xc3\xbc", "\"\\'} %s \xc3\xbc"},
+        {"a\nb\x1b\xff\xef\xbf\xbf", "a?b?????"}, {"", "none"}, {NULL, "none"}};
+    struct desk *d = *state;
+    char reason[1000] = {0};
+    char cut[POSTBAG_REASON_MAX] = {0};
+
+    open_for(d, "cmd/#", rejects);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        text = cases[i][0];
+        ask(d, "cmd/dose", "res/1");
+        expect_last_reply(d, "rejected", cases[i][1]);
+    }
+    assert_string_equal(
+        sql_text(d->t.app, "SELECT error FROM inbox WHERE arrival = 1"),
+        cases[0][0]);
+    /* The limit falls into a character of two bytes. */
+    memset(reason, 'x', sizeof(reason) - 1);
+    reason[POSTBAG_REASON_MAX - 1] = '\xc3';
+    reason[POSTBAG_REASON_MAX] = '\xbc';
+    memset(cut, 'x', sizeof(cut) - 1);
+    text = reason;
+    ask(d, "cmd/dose", "res/1");
+    expect_last_reply(d, "rejected", cut);
+}
+
+static void test_no_other_error_leaves_the_device(void **state)
+{
+    struct desk *d = *state;
+
+    open_for(d, "cmd/#", fails_in_sql);
+    ask(d, "cmd/reject", "res/1");
+    expect_last_reply(d, "rejected", "none");
+    ask(d, "cmd/retry", "res/1");
+    expect_last_reply(d, "failed", "none");
+}
+
+static void test_slow_part_can_give_a_reason(void **state)
+{
+    struct desk *d = *state;
+
+    open_logged(d);
+    assert_ok(postbag_on_slow(d->p, "a", "cmd/#", rejects_slowly, replies, d));
+    step_ms(d, 2000);
+    text = "the valve is stuck";
+    ask(d, "cmd/open", "res/1");
+    assert_string_equal(name, "open");
+    expect_last_reply(d, "rejected", text);
+    assert_string_equal(inbox(d, "error"), text);
+}
+
+static void test_reason_is_kept_while_the_outbox_is_full(void **state)
+{
+    struct desk *d = *state;
+
+    d->c.max_rows = 1;
+    open_for(d, "cmd/#", rejects);
+    put(d);
+    text = "busy";
+    ask(d, "cmd/dose", "res/1");
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM inbox_reply"), 1);
+    step_ms(d, 10000);
+    expect_last_reply(d, "rejected", "busy");
+}
+
+static void put_off(
+    struct desk *d, const char *response_topic, struct postbag_put_off how)
+{
+    struct postbag_writer *w = open_writer(d, NULL);
+    struct postbag_command cmd = {.struct_size = sizeof(cmd)};
+
+    how.struct_size = sizeof(how);
+    ask(d, "cmd/dose", response_topic);
+    assert_ok(postbag_inbox_next(w, "a", &cmd));
+    assert_string_equal(cmd.name, "dose");
+    assert_ok(postbag_inbox_put_off(w, cmd.arrival, &how, NULL));
+    postbag_writer_close(w);
+    postbag_wake(d->p);
+    step_ms(d, 10000);
+}
+
+static void test_pulled_command_is_answered_if_dead_with_a_reason(void **state)
+{
+    struct desk *d = *state;
+    const struct postbag_put_off reject = {
+        .why = "private", .for_good = 1, .reason = "too\nmuch"};
+
+    open_for(d, "cmd/#", NULL);
+    put_off(d, "res/1", (struct postbag_put_off){.why = "a", .for_good = 1});
+    put_off(d, NULL, reject);
+    put_off(d, "elsewhere", reject);
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox"), 0);
+    put_off(d, "res/1", reject);
+    expect_last_reply(d, "rejected", "too?much");
+    put_off(d, "res/1",
+        (struct postbag_put_off){.max_attempts = 1, .reason = "stuck"});
+    expect_last_reply(d, "failed", "stuck");
+    put_off(d, "res/1", (struct postbag_put_off){.reason = "later"});
+    assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox"), 2);
+    assert_string_equal(inbox(d, "group_concat(error)"),
+        "a,private,private,private,stuck,later");
+}
+
+#define TEST(name) \
+    cmocka_unit_test_setup_teardown(name, set_up_replies, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_name_follows_cmd_or_is_the_last_level),
+        TEST(test_reply_text_returns_the_outcome),
+        TEST(test_reason_reaches_the_sender_as_valid_short_text),
+        TEST(test_no_other_error_leaves_the_device),
+        TEST(test_slow_part_can_give_a_reason),
+        TEST(test_reason_is_kept_while_the_outbox_is_full),
+        TEST(test_pulled_command_is_answered_if_dead_with_a_reason),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
