@@ -88,6 +88,10 @@ export type Command = {
      * that a number cannot hold becomes a bigint.
      */
     json: () => any;
+    /**
+     * Like json, without the envelope of 3.1.1.
+     */
+    arguments: () => any;
 };
 /** Runs handlers for the commands that the relay has stored. */
 export class Inbox {

@@ -202,6 +202,7 @@ class Reply {
  * @property {number} attempt Starts at 1.
  * @property {() => any} json Parses the payload, or throws Reject.  An integer
  *   that a number cannot hold becomes a bigint.
+ * @property {() => any} arguments Like json, without the envelope of 3.1.1.
  */
 
 /** @type {Buffer | undefined} */
@@ -670,6 +671,18 @@ function call(db, handler, command) {
   return result;
 }
 
+/**
+ * On MQTT 3.1.1, the arguments are the data of an event, as JSON or as text.
+ * @type {(payload: Buffer) => any}
+ */
+function argumentsIn(payload) {
+  const value = fromJson(payload);
+  if (value?.specversion === undefined)
+    return value;
+  return typeof value.data === "string"
+    ? fromJson(Buffer.from(value.data)) : value.data ?? null;
+}
+
 /** @type {(topic: string) => string} */
 function commandName(topic) {
   const at = topic.indexOf("/cmd/", topic.indexOf("/") + 1);
@@ -1002,6 +1015,7 @@ class Inbox {
       key: row.key, keyVersion: row.key_version,
       previousVersion: row.previous_version, responseTopic: row.response_topic,
       attempt: attempt.count, json: () => fromJson(payload),
+      arguments: () => argumentsIn(payload),
     });
     let answer = null, reply = null;
     if (result !== undefined && result !== null) {

@@ -213,6 +213,17 @@ class Command:
         except (ValueError, RecursionError) as error:
             raise Reject(f"not understood as JSON: {error}") from error
 
+    def arguments(self) -> Any:
+        """Like json(), but without the envelope of MQTT 3.1.1."""
+        value = self.json()
+        if not (isinstance(value, dict) and "specversion" in value):
+            return value
+        data = value.get("data")
+        if not isinstance(data, str):
+            return data
+        text = data.encode(errors="replace")
+        return dataclasses.replace(self, payload=text).json()
+
 
 @dataclasses.dataclass(frozen=True)
 class Reply:

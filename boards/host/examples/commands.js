@@ -12,7 +12,7 @@ const move = db.prepare("UPDATE valve SET is_open = ? WHERE name = ?");
 new postbag.Inbox(db).on("valve", (command) => {
   if (command.name !== "valve")
     throw new postbag.Reject(`unknown command: ${command.name}`);
-  const { valve, open } = command.json() ?? {};
+  const { valve, open } = command.arguments() ?? {};
   if (typeof valve !== "string" || typeof open !== "boolean")
     throw new postbag.Reject(
       'not understood: send {"valve":"inlet","open":true}');

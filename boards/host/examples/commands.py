@@ -13,7 +13,7 @@ db.execute("""CREATE TABLE IF NOT EXISTS valve(
 def move_valve(command: postbag.Command) -> object:
     if command.name != "valve":
         raise postbag.Reject(f"unknown command: {command.name}")
-    match command.json():
+    match command.arguments():
         case {"valve": str(name), "open": bool(is_open)}:
             if db.execute("UPDATE valve SET is_open = ? WHERE name = ?",
                           (is_open, name)).rowcount == 0:

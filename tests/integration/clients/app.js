@@ -74,6 +74,8 @@ const ACTIONS = {
 function handle(command) {
   fs.writeSync(1, `${command.id} ${command.attempt}\n`);
   effect(command);
+  if (command.name === "arguments")
+    return [command.arguments()];
   const action = ACTIONS[command.payload];
   return action ? action(command) : command.json();
 }

@@ -84,6 +84,8 @@ ACTIONS = {
 def handle(command):
     os.write(1, f"{command.id} {command.attempt}\n".encode())
     effect(command)
+    if command.name == "arguments":
+        return [command.arguments()]
     action = ACTIONS.get(command.payload.decode(errors="replace"))
     return action(command) if action else command.json()
 

@@ -160,6 +160,18 @@ class Handlers:
         self.once()
         self.assertEqual(dict(self.kept("id, payload")), names)
 
+    def test_arguments_are_the_same_with_and_without_an_envelope(self):
+        event = {"specversion": "1.0", "id": "1"}
+        for number, value in enumerate((
+                {"data": 5}, {**event, "data": {"data": 5}},
+                {**event, "data": '{"data": 5}'}, event,
+                {**event, "data": "no json"})):
+            self.store(json.dumps(value), id=str(number), topic="arguments")
+        self.once()
+        self.assertEqual(self.kept("status, payload"),
+                         [(None, '[{"data":5}]')] * 3
+                         + [(None, "[null]"), ("rejected", "")])
+
     def test_reply_too_large_to_store_is_still_sent(self):
         self.postbag("init", self.db_path, "--max-payload", "100000")
         self.store("large")
