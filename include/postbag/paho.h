@@ -144,6 +144,29 @@ struct postbag_paho_config {
 POSTBAG_API POSTBAG_CHECK int postbag_paho_new(struct postbag_transport **out,
     const struct postbag_paho_config *config, struct postbag_fault *why);
 
+/** The size of a certificate's common name: 64 characters and a NUL. */
+enum { POSTBAG_PAHO_NAME_SIZE = 257 };
+
+/**
+ * Read the common name of the first certificate in a PEM file.
+ * @param name  "" on failure
+ * @return POSTBAG_OK, ELINK (the fault says what is wrong with the file),
+ *         ENOMEM, EINVAL (built without TLS)
+ * @note Any thread.  Blocks on the file system.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_paho_certificate_name(const char *path,
+    char name[POSTBAG_PAHO_NAME_SIZE], struct postbag_fault *why);
+
+/**
+ * Test whether a connect could read a file that an option names.
+ * @param option     for the fault's text
+ * @param is_secret  nonzero: it must hold one line, like a password_file
+ * @return POSTBAG_OK, ELINK (the fault says what is wrong with it), ENOMEM
+ * @note Any thread.  Blocks on the file system.
+ */
+POSTBAG_API POSTBAG_CHECK int postbag_paho_check_file(const char *option,
+    const char *path, unsigned is_secret, struct postbag_fault *why);
+
 /**
  * Return the version that Paho reports; never NULL.  1.3.12 reports "1.3.11".
  * @param is_high_performance  optional; 1 if Paho was built with

@@ -252,6 +252,11 @@ struct postbag_transport_ops {
     /** Called after the network has changed.  Return 1 if a new connection is
         better than this one, as when its local address is gone. */
     int (*is_stranded)(struct postbag_transport *t);
+    /** Return the device's name, which is the configured client ID, or NULL.
+        Set *certified to the name in the last attempt's client certificate, or
+        to "".  Both are borrowed until the next call of any operation.  The
+        engine uses them to explain refusals. */
+    const char *(*names)(struct postbag_transport *t, const char **certified);
 };
 
 /** The first member of every implementation's own struct. */

@@ -5,7 +5,7 @@ if(POSTBAG_WITH_TLS)
   list(FILTER postbag_paho_sources EXCLUDE REGEX "/tls_none\\.c$")
 else()
   list(FILTER postbag_paho_sources EXCLUDE REGEX
-    "/(tls(_exit|_files|_hook|_key_guard|_session|_words|_write_guard)?|tunnel[a-z_]*)\\.c$")
+    "/(tls(_exit|_files|_hook|_key_guard|_name|_session|_words|_write_guard)?|tunnel[a-z_]*)\\.c$")
 endif()
 option(POSTBAG_WITH_PKCS11 "Accept a pkcs11: URI in key_file" ON)
 set(with_pkcs11 OFF)

@@ -117,6 +117,16 @@ int postbag__paho_secret_read(struct bytes *out, const char *option,
         why, POSTBAG_ELINK, "%s: %s: %s", option, path, what);
 }
 
+int postbag_paho_check_file(const char *option, const char *path,
+    unsigned is_secret, struct postbag_fault *why)
+{
+    struct bytes file;
+    int err = is_secret ? postbag__paho_secret_read(&file, option, path, why)
+                        : postbag__paho_file_read(&file, option, path, why);
+    postbag__paho_bytes_free(&file);
+    return err;
+}
+
 void postbag__paho_bytes_free(struct bytes *b)
 {
     if (b->data != NULL)

@@ -283,6 +283,14 @@ static const char *warning(struct postbag_transport *base)
     return text != NULL ? text : postbag__paho_write_guard_warning(base);
 }
 
+static const char *names(struct postbag_transport *base, const char **certified)
+{
+    const struct paho *t = postbag__paho_of(base);
+
+    *certified = t->certificate_name;
+    return t->config.client_id;
+}
+
 static const struct postbag_transport_ops ops = {
     .struct_size = sizeof(ops),
     .connect = connect_link,
@@ -308,6 +316,7 @@ static const struct postbag_transport_ops ops = {
     .engine_runs = postbag__paho_engine_runs,
     .inspect = postbag__paho_inspect,
     .is_stranded = postbag__paho_is_stranded,
+    .names = names,
 };
 
 int postbag_paho_new(struct postbag_transport **out,

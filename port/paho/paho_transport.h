@@ -142,7 +142,8 @@ struct paho {
     unsigned has_idle_handle; /* workarounds/idle_handle.c */
     unsigned defers_pubacks;
     struct at_exit at_exit;
-    uint64_t bytes_sent, bytes_received; /* of earlier connections */
+    char certificate_name[POSTBAG_PAHO_NAME_SIZE]; /* at the last attempt */
+    uint64_t bytes_sent, bytes_received;           /* of earlier connections */
     /* At exit another thread destroys the handle.  Its users only try for the
        read lock, since they may be in a callback. */
     pthread_rwlock_t handle_in_use;
@@ -249,6 +250,8 @@ enum exit_phase postbag__paho_exit_phase(void);
 void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport));
 void postbag__paho_exit_note_attempt(struct paho *t);
 void postbag__paho_exit_forget(struct paho *t);
+/* Call it before any use of OpenSSL without a transport. */
+void postbag__paho_exit_prepare(void);
 
 /* config.c.  Fill t->config and t->servers; call free even after an error. */
 int postbag__paho_config_load(struct paho *t,

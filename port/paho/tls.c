@@ -181,6 +181,10 @@ int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)
     t->tls->owners = 1;
     int err = postbag__paho_tls_load(
         t->tls, name != NULL ? name : t->host_name, &t->config, why);
+    t->certificate_name[0] = '\0';
+    if (t->tls->certificate != NULL)
+        (void)postbag__paho_common_name(
+            t->tls->certificate, t->certificate_name);
     if (err == POSTBAG_OK)
         postbag__paho_session_prepare(t);
     return err;

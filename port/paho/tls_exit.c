@@ -97,9 +97,14 @@ static void install(void)
 #endif
 }
 
-void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport))
+void postbag__paho_exit_prepare(void)
 {
     (void)pthread_once(&once, install);
+}
+
+void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport))
+{
+    postbag__paho_exit_prepare();
     pthread_mutex_lock(&lock);
     t->at_exit.leave = leave;
     t->at_exit.next = transports;

@@ -126,3 +126,11 @@ void postbag__paho_exit_forget(struct paho *t)
 {
     (void)t;
 }
+
+int postbag_paho_certificate_name(const char *path,
+    char name[POSTBAG_PAHO_NAME_SIZE], struct postbag_fault *why)
+{
+    name[0] = '\0';
+    return postbag__paho_refuse(why, POSTBAG_EINVAL,
+        "certificate: %s: needs a build with POSTBAG_WITH_TLS", path);
+}

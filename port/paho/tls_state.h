@@ -107,6 +107,10 @@ void postbag__paho_tls_clear(struct tls *s);
 /* Seconds since 1970. */
 int64_t postbag__paho_tls_end_of(const X509 *certificate);
 
+/* tls_name.c: copy the common name.  Returns NULL, or why it cannot. */
+const char *postbag__paho_common_name(
+    const X509 *certificate, char name[POSTBAG_PAHO_NAME_SIZE]);
+
 /* tls_words.c */
 /* The chain was not accepted: code is an X509_V_ERR_ of the certificate at
    depth (0: the broker's own). */

@@ -19,11 +19,6 @@ target_link_libraries(postbag_cli_parts
   PUBLIC postbag::paho postbag::linux postbag_bridge Threads::Threads
   PRIVATE postbag_build)
 
-if(POSTBAG_WITH_TLS) # to read the name in a certificate
-  target_compile_definitions(postbag_cli_parts PRIVATE POSTBAG_WITH_TLS)
-  target_link_libraries(postbag_cli_parts PRIVATE OpenSSL::Crypto)
-endif()
-
 add_executable(postbag_cli main.c paho_hooks.c)
 set_target_properties(postbag_cli PROPERTIES OUTPUT_NAME postbag)
 target_link_libraries(postbag_cli PRIVATE postbag_cli_parts ${CMAKE_DL_LIBS}

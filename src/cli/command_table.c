@@ -37,14 +37,21 @@ static int cli_version(const struct args *args)
 const struct command command_table[] = {
     {"setup", "URL", 1, 1,
         " name db config ca-file cert-file key-file username password-file"
-        " owner metered receipts offline ",
+        " owner mqtt-version metered receipts offline ",
         "45", "postbag setup mqtt://127.0.0.1 --offline --db gw.db -c new.ini",
         "Test the broker, and write a safe configuration.\n"
         "It also creates a private database, and overwrites nothing. The "
         "device's\n"
         "topics are gw/NAME/#. Receipts are on if a back end answers.\n"
-        "For a fleet's image, give --offline and --name '${device}'.",
+        "For a fleet's image, give --offline and --name '${certificate}'.",
         cli_setup},
+    {"config", "[name|db]", 0, 1, " config output ", "3",
+        "postbag config name -c gw.ini",
+        "Print the device's name and its database.\n"
+        "They are client_id and db of the configuration file, with its "
+        "variables\n"
+        "resolved. With name or db, it prints just that value, for scripts.",
+        cli_print_config},
     {"init", "DB", 1, 1,
         " max-payload page-size auto-vacuum prepare profile dest sql" OPEN,
         "347", "postbag init gw.db --profile aws",
@@ -180,7 +187,7 @@ const struct command command_table[] = {
         "Mark a command as done, and queue its reply.\n"
         "Both commit together. Exits with 3 if the command is not due.",
         cli_inbox_done},
-    {"inbox fail", "DB ARRIVAL", 2, 2, " message reject" OPEN, "347",
+    {"inbox fail", "DB ARRIVAL", 2, 2, " message reject reason" OPEN, "347",
         "postbag inbox fail gw.db 3 -m 'valve is stuck'",
         "Retry a command later, or reject it.\n"
         "The defaults of retry_base_ms, retry_cap_ms and max_attempts apply.",

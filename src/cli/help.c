@@ -66,7 +66,7 @@ static const struct section {
     const char *title;
     const char *names[8]; /* of commands and groups */
 } sections[] = {
-    {"Set up", {"setup", "init", "migrate", "bench"}},
+    {"Set up", {"setup", "config", "init", "migrate", "bench"}},
     {"Send", {"put", "relay", "pause", "resume", "dest"}},
     {"Watch", {"status", "top", "check", "metrics"}},
     {"Inspect", {"ls", "tail", "show", "lost", "inbox"}},

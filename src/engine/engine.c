@@ -106,6 +106,7 @@ static int open_directions(struct engine *e, const struct consumers *consumers)
         .log = &e->log,
         .lease = &e->lease,
         .link = &e->out.link,
+        .name_mismatch = e->outbound.name.mismatch,
         .profile = e->settings.profile};
     uint32_t max_payload = e->settings.max_payload;
     int is_single = e->settings.is_single;

@@ -83,13 +83,15 @@ static void describe_waits(struct live *l, const struct live_facts *f)
     (void)snprintf(l->text + len, sizeof(l->text) - len,
         "jitter=%d\nrefusal=%s\nrefusal_ms=%lld\nneeds_receipts=%d\n"
         "unanswered_ms=%lld\nunsaved=%lld\nsave_ms=%lld\nbatch_wait_ms=%lu\n"
-        "asked_ms=%lld\nquestion=%s\nhealth=%s\nhas_refused=%d\n",
+        "asked_ms=%lld\nquestion=%s\nhealth=%s\nhas_refused=%d\nwrong_name=%"
+        "s\n",
         f->is_jitter, f->refusal == NULL ? "" : f->refusal,
         (long long)f->refusal_ms, f->needs_receipts,
         (long long)f->unanswered_ms, (long long)f->unsaved,
         (long long)f->save_ms, (unsigned long)f->batch_wait_ms,
         (long long)f->asked_ms, f->question == NULL ? "" : f->question,
-        f->health == NULL ? "" : f->health, f->has_refused);
+        f->health == NULL ? "" : f->health, f->has_refused,
+        f->wrong_name == NULL ? "" : f->wrong_name);
 }
 
 /* For a tool that sees the database at another path. */

@@ -40,8 +40,9 @@ struct live_facts {
     uint32_t server;   /* of the link that is up; 1 is the first, 0: not up */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
     int64_t next_try_ms, last_puback_ms, put_seq, wal_frames;
-    int is_jitter;      /* the link waits for start_jitter_ms */
-    const char *health; /* see postbag__health_state; may be NULL */
+    int is_jitter;          /* the link waits for start_jitter_ms */
+    const char *wrong_name; /* see device_name.h; may be NULL */
+    const char *health;     /* see postbag__health_state; may be NULL */
     /* As in struct sender_waits; the texts may be NULL. */
     const char *refusal, *question;
     int needs_receipts, has_refused;
@@ -53,7 +54,7 @@ struct live_facts {
 /* Room for the largest facts. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
-enum { LIVE_BYTES = 3392 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
+enum { LIVE_BYTES = 3664 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
 
 struct live {
     const struct postbag_port *port;

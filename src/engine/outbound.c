@@ -149,6 +149,7 @@ void postbag__outbound_start(struct outbound *o, int64_t now_us)
     }
     postbag__connection_listen(o->connection, answers,
         answers == NULL ? NULL : postbag__sender_take_answer, o->sender);
+    o->name = (struct device_name){0};
     postbag__link_start(&o->connection->link, now_us);
 }
 
@@ -166,6 +167,7 @@ int postbag__outbound_send(
     uint32_t questions = postbag__sender_status(o->sender).questions;
     int err;
 
+    postbag__device_name_step(&o->name, o->ctx, &o->connection->link);
     postbag__health_step(&o->health, now_us, stall_reason);
     err = postbag__sender_step(o->sender, now_us);
     /* the broker may have refused the subscription to the answers */
@@ -225,8 +227,24 @@ static void report_waits(const struct outbound *o, struct live_facts *facts)
     facts->save_ms = w.save_us / 1000;
 }
 
+/* Does the broker refuse messages, the health report, a filter or the login?
+ * Some brokers refuse the login for the topic of its will.  On MQTT 3.1.1, only
+ * a missing receipt shows a refusal. */
+static int is_refused(const struct outbound *o,
+    const struct sender_status *sender, const struct live_facts *facts)
+{
+    const struct link *l = &o->connection->link;
+
+    return facts->has_refused || o->health.is_refused ||
+           (facts->refusal[0] != '\0' && sender->held + sender->dead > 0) ||
+           o->ctx->shared->meter.filters_refused.count > 0 ||
+           (l->state != LINK_UP && l->error_code == POSTBAG_EREFUSED &&
+               (l->verdict == LINK_SLOW || l->verdict == LINK_BLAMES_ROWS)) ||
+           (l->info.mqtt_version == 4 && facts->unanswered_ms != 0);
+}
+
 void postbag__outbound_report(
-    const struct outbound *o, int64_t now_us, struct live_facts *facts)
+    struct outbound *o, int64_t now_us, struct live_facts *facts)
 {
     const struct link *l = &o->connection->link;
     const struct sender_status sender = postbag__sender_status(o->sender);
@@ -234,6 +252,8 @@ void postbag__outbound_report(
     update_metrics(&o->ctx->shared->meter, l, now_us);
     set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
     report_waits(o, facts);
+    facts->wrong_name = postbag__device_name_report(
+        &o->name, o->ctx->log, is_refused(o, &sender, facts));
     facts->is_held_full = sender.is_held_full;
     facts->last_puback_ms = sender.last_puback_ms;
     facts->put_seq = sender.newest;

@@ -8,6 +8,7 @@
 #define POSTBAG_SRC_OUTBOUND_H
 
 #include "engine/connection.h"
+#include "engine/device_name.h"
 #include "engine/health.h"
 #include "engine/live.h"
 
@@ -16,6 +17,7 @@ struct outbound {
     struct connection *connection;
     struct sender *sender;
     struct health health;
+    struct device_name name;
     struct mailbox results;
     struct settled result; /* taken from results ... */
     int is_result_pending; /* ... but not yet recorded in the database */
@@ -44,6 +46,6 @@ int64_t postbag__outbound_deadline(
     const struct outbound *o, int64_t now_us, int is_draining);
 /* Update this direction's metrics and its fields of *facts. */
 void postbag__outbound_report(
-    const struct outbound *o, int64_t now_us, struct live_facts *facts);
+    struct outbound *o, int64_t now_us, struct live_facts *facts);
 
 #endif

@@ -22,6 +22,7 @@ struct sender_context {
     const struct log *log;
     struct lease *lease;
     struct link *link;
+    const char *name_mismatch; /* not "" while the device's name is suspect */
     const struct postbag_config *config;
     const struct postbag_profile *profile;
     int is_pipelined; /* option key_order */

@@ -126,6 +126,10 @@ static void note_refusal(struct delivery_log *d, int64_t seq,
     const struct settled *result, int64_t now_us)
 {
     struct sender_context *ctx = d->ctx;
+    int is_name_suspect =
+        ctx->name_mismatch != NULL && ctx->name_mismatch[0] != '\0';
+    const char *advice = is_name_suspect ? "; check the device's name"
+                                         : "; check the broker's ACL";
     char topic[100];
     int err;
 
@@ -135,7 +139,7 @@ static void note_refusal(struct delivery_log *d, int64_t seq,
     (void)snprintf(d->refusal, sizeof(d->refusal), "%s: %.40s (0x%02x)%s",
         topic, postbag_reason_text(result->reason, 0),
         (unsigned)result->reason & 0xffu,
-        result->reason == NOT_AUTHORIZED ? "; check the broker's ACL" : "");
+        result->reason == NOT_AUTHORIZED ? advice : "");
     d->refusal_us = now_us;
     if (postbag__log_allow(&d->refusal_limit, now_us, REFUSAL_US))
         postbag__log(ctx->log, POSTBAG_LOG_WARNING, err,

@@ -138,6 +138,7 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     ctx->log = setup->log;
     ctx->lease = setup->lease;
     ctx->link = setup->link;
+    ctx->name_mismatch = setup->name_mismatch;
     ctx->profile = setup->profile;
     connect_state(s);
     connect_send_path(s);

@@ -76,6 +76,7 @@ struct sender_setup {
     const struct log *log;
     struct lease *lease;
     struct link *link;
+    const char *name_mismatch; /* as in struct sender_context; may be NULL */
     const struct postbag_profile *profile;
 };
 

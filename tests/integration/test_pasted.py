@@ -84,11 +84,12 @@ class Handlers(Case):
         self.addCleanup(gateway.popen.stdin.close)
         gateway.wait_err("subscribed")
 
-    def send(self, name, payload):
+    def send(self, name, payload, *flags):
         done = subprocess.run(
-            [*BACKEND, "send", "gw1", name, "-m", payload, "--wait"],
+            [*BACKEND, "send", "gw1", name, "-m", payload, "--wait", *flags],
             cwd=self.folder, env={**os.environ, **PYTHONPATH}, text=True,
             capture_output=True, timeout=rig.WAIT_S, check=False)
+        self.said = done.stderr
         return done.returncode, done.stdout.strip()
 
     def send_one_way(self, name, payload):
@@ -115,6 +116,32 @@ class Handlers(Case):
         self.assertEqual(self.send("ping", "x"), (ANSWERED, "pong"))
         self.assertEqual(self.send("pang", "x")[0], REJECTED)
         self.wait_one_way_is_done()
+
+    def check_gateway(self, mqtt_version, *flags):
+        ini = Path(self.folder, "gateway.ini")
+        subprocess.run(
+            [rig.COMMAND, "setup", self.server.uri(), "--offline", "--name",
+             "gw1", "--mqtt-version", mqtt_version, "--db", self.db_path,
+             "-c", ini], check=True, capture_output=True)
+        ini.write_text(pages.edited(
+            ini.read_text("utf-8"), start_jitter_ms="1\nrun_dir = none"),
+            "utf-8")
+        self.start_gateway(BIN / "postbag_example_gateway", ini)
+        self.server.wait_err("gw/gw1/data/level")
+        self.assertEqual(self.send("dose", '{"litres":2.5}', *flags),
+                         (ANSWERED, "dosed"))
+        for payload in '{"litres":300}', '{"litres":true}', "');--", "":
+            self.assertEqual(self.send("dose", payload)[0], REJECTED)
+            self.assertIn("litres must be 0.1 to 100", self.said)
+        self.assertEqual(self.send("drain", "")[0], REJECTED)
+        self.assertIn("unknown command", self.said)
+        self.assertEqual(self.database().rows("SELECT * FROM dose"), [(2.5,)])
+
+    def test_gateway_gives_its_reasons_on_mqtt_5(self):
+        self.check_gateway("5")
+
+    def test_gateway_gives_its_reasons_on_mqtt_311(self):
+        self.check_gateway("3.1.1", "--structured")
 
     def test_valve(self):
         self.start_gateway(BIN / "postbag_example_valve", self.server.uri(),

@@ -15,10 +15,14 @@ class Trace(rig.Case):
         firmware = self.gateway(broker.uri(), "commands=gw/gw1/cmd/#",
                                 "reply_topics=gw/gw1/res/#", "log_attempts=1")
         firmware.wait_err("inbound link: subscribed")
+        config = os.path.join(self.folder, "gateway.ini")
+        with open(config, "w", encoding="utf-8") as file:
+            file.write(f"[postbag]\ndb = {self.db_path}\n"
+                       "[mqtt]\nclient_id = gw1\n")
         path = os.path.dirname(rig.COMMAND) + ":" + os.environ["PATH"]
         said = subprocess.check_output(
             [os.path.join(pages.ROOT, "boards/host/examples/trace.sh"),
-             self.db_path, str(broker.port)], text=True,
+             config, str(broker.port)], text=True,
             env={**os.environ, "PATH": path})
         put, event, command, reply = said.split()[1::2]
         self.assertEqual((event, reply), (put, command))

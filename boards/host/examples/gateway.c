@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: MIT */
+/* Firmware that sends readings and alarms, and handles the command "dose".
+ * Argument: a configuration file from postbag setup. */
 #include <postbag/app.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -13,16 +15,24 @@ static void on_signal(int number)
     must_stop = number;
 }
 
-/* Stores a row and its message, or neither. */
-static void report(struct postbag_app *app, const char *table,
+/* Runs a statement with its text bound to ?1.  Returns 0 on success. */
+static int run(sqlite3 *db, const char *sql, const char *text, size_t len)
+{
+    sqlite3_stmt *s = NULL;
+    int failed = sqlite3_prepare_v2(db, sql, -1, &s, NULL) ||
+                 sqlite3_bind_text(s, 1, text, (int)len, SQLITE_STATIC) ||
+                 sqlite3_step(s) != SQLITE_DONE;
+
+    return sqlite3_finalize(s) || failed;
+}
+
+/* Stores a row and its message, or neither.  Returns 0 on success. */
+static int report(struct postbag_app *app, const char *sql,
     const char *subtopic, unsigned priority, unsigned level)
 {
-    char sql[80];
     char topic[300];
     char text[16];
 
-    (void)snprintf(
-        sql, sizeof(sql), "INSERT INTO %s VALUES (%u)", table, level);
     (void)snprintf(topic, sizeof(topic), "gw/%s/%s", app->device, subtopic);
     (void)snprintf(text, sizeof(text), "%u", level);
     struct postbag_message m = {.struct_size = sizeof(m),
@@ -31,39 +41,47 @@ static void report(struct postbag_app *app, const char *table,
         .payload_len = strlen(text),
         .priority = priority};
     int failed = postbag_begin(app->writer) ||
-                 sqlite3_exec(app->db, sql, NULL, NULL, NULL) ||
+                 run(app->db, sql, text, strlen(text)) ||
                  postbag_put(app->writer, &m, NULL);
-    if (postbag_end(app->writer, failed))
+    int err = postbag_end(app->writer, failed);
+
+    if (err)
         (void)fprintf(stderr, "%s\n", postbag_writer_fault(app->writer)->text);
+    return err;
 }
+
+/* Inserts a row if ?1 is like {"litres":5}.  On MQTT 3.1.1, those arguments are
+ * the member "data" of an event. */
+static const char dose[] =
+    "WITH args(text) AS (SELECT iif(json_valid(?1),"
+    "  ifnull(json_extract(?1, '$.data'), ?1), NULL))"
+    " INSERT INTO dose SELECT value"
+    " FROM args, json_each(iif(json_valid(text), text, NULL))"
+    " WHERE key = 'litres' AND type IN ('integer', 'real')"
+    " AND value BETWEEN 0.1 AND 100 LIMIT 1";
 
 /* The row, the reply and the mark "done" commit together, once. */
 static enum postbag_outcome on_command(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
-    const char *name = strstr(cmd->topic, "/cmd/");
-    struct postbag_message reply = {.struct_size = sizeof(reply),
-        .payload = "opened",
-        .payload_len = strlen("opened")};
+    sqlite3 *db = postbag_writer_db(w);
 
     (void)ctx;
-    if (name == NULL || strcmp(name, "/cmd/open") != 0)
-        return POSTBAG_REJECT;
-    if (sqlite3_exec(postbag_writer_db(w),
-            "INSERT INTO valve VALUES (datetime())", NULL, NULL, NULL))
+    if (strcmp(cmd->name, "dose") != 0)
+        return postbag_reject(cmd, "unknown command");
+    if (run(db, dose, cmd->payload, cmd->payload_len))
         return POSTBAG_RETRY;
-    int err = cmd->response_topic ? postbag_reply(w, cmd, &reply, NULL) : 0;
-    if (err == POSTBAG_EREFUSED) /* the topic is not in reply_topics */
-        return POSTBAG_REJECT;
-    return err ? POSTBAG_RETRY : POSTBAG_DONE;
+    if (sqlite3_changes(db) == 0)
+        return postbag_reject(cmd, "litres must be 0.1 to 100");
+    return postbag_reply_text(w, cmd, "dosed");
 }
 
 static int setup(void *ctx, struct postbag_app *app)
 {
     if (sqlite3_exec(app->db,
-            "CREATE TABLE IF NOT EXISTS reading(level);"
-            "CREATE TABLE IF NOT EXISTS alarm(level);"
-            "CREATE TABLE IF NOT EXISTS valve(opened_at)",
+            "CREATE TABLE IF NOT EXISTS reading(level INTEGER);"
+            "CREATE TABLE IF NOT EXISTS alarm(level INTEGER);"
+            "CREATE TABLE IF NOT EXISTS dose(litres REAL)",
             NULL, NULL, NULL))
         return POSTBAG_EIO;
     return postbag_app_on(app, "commands", on_command, ctx);
@@ -82,9 +100,11 @@ int main(int argc, char **argv)
     for (unsigned i = 0; !must_stop; i++) {
         unsigned level = 100 - i % 5 * 10; /* in place of a sensor */
 
-        report(app, "reading", "data/level", 0, level);
+        (void)report(
+            app, "INSERT INTO reading VALUES (?1)", "data/level", 0, level);
         if (level == 100) /* priority 1 overtakes a backlog */
-            report(app, "alarm", "evt/full", 1, level);
+            (void)report(
+                app, "INSERT INTO alarm VALUES (?1)", "evt/full", 1, level);
         (void)sleep(2);
     }
     return postbag_app_close(app, 10000) != POSTBAG_OK;

@@ -102,23 +102,38 @@ static void warn_of_files(
     const struct config *c, const struct postbag_paho_config *mqtt)
 {
     char pin_path[PATH_MAX];
-    const char *const files[][2] = {
-        {"password_file", mqtt->password_file},
-        {"ca_file", mqtt->ca_file},
-        {"ca_path", mqtt->ca_path},
-        {"cert_file", mqtt->cert_file},
+    const struct {
+        const char *option, *path;
+        enum { PEM, SECRET, FOLDER } kind;
+    } files[] = {
+        {"password_file", mqtt->password_file, SECRET},
+        {"ca_file", mqtt->ca_file, PEM},
+        {"ca_path", mqtt->ca_path, FOLDER},
+        {"cert_file", mqtt->cert_file, PEM},
         /* a URI names no file, and may hold the PIN */
-        {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file},
-        {"key_file: pin-source", pin_file(mqtt->key_file, pin_path)},
-        {"psk_file", mqtt->psk_file},
+        {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file,
+            PEM},
+        {"key_file: pin-source", pin_file(mqtt->key_file, pin_path), SECRET},
+        {"psk_file", mqtt->psk_file, SECRET},
     };
 
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
-        if (files[i][1] != NULL && strstr(files[i][1], "%n") == NULL &&
-            access(files[i][1], R_OK) != 0)
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        const char *option = files[i].option;
+        const char *path = files[i].path;
+        struct postbag_fault why;
+
+        if (path == NULL || strstr(path, "%n") != NULL)
+            continue;
+        if (access(path, R_OK) != 0)
             (void)config_report(c, POSTBAG_OK,
                 "%s: warning: %s: %s is missing or cannot be read", c->path,
-                files[i][0], files[i][1]);
+                option, path);
+        else if (files[i].kind != FOLDER &&
+                 postbag_paho_check_file(
+                     option, path, files[i].kind == SECRET, &why) != POSTBAG_OK)
+            (void)config_report(
+                c, POSTBAG_OK, "%s: warning: %s", c->path, why.text);
+    }
 }
 
 void ini_warn_of_files(const struct config *c)

@@ -354,7 +354,7 @@ static const char *pasted_rule(const char *line)
     return blanks > 0 && strchr("=:", line[blanks]) == NULL ? line : NULL;
 }
 
-static int is_location(const struct option_row *o)
+static int is_location(const struct reading *r, const struct option_row *o)
 {
     static const char *const names[] = {
         "db", "dest", "run_dir", "single_process", "sector_padding"};
@@ -362,7 +362,7 @@ static int is_location(const struct option_row *o)
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (strcmp(o->name, names[i]) == 0)
             return 1;
-    return 0;
+    return r->reader->needs_name && strcmp(o->name, "client_id") == 0;
 }
 
 static void take_pair(struct reading *r, const struct ini_line *pair)
@@ -375,7 +375,7 @@ static void take_pair(struct reading *r, const struct ini_line *pair)
     const struct option_row *o =
         kind != NULL ? option_among(kind->rows, kind->row_count, name)
                      : option_find(r->section, name);
-    if (r->reader->is_location && o != NULL && !is_location(o))
+    if (r->reader->is_location && o != NULL && !is_location(r, o))
         return;
     if (o == NULL) {
         refuse_key(r, name);

@@ -17,6 +17,7 @@ struct ini_reader {
     /* Read only db and the options that say how to open and watch it.  The
        others are skipped, so their secrets and variables need not be at hand. */
     int is_location;
+    int needs_name; /* with is_location: read client_id too */
     /* Required unless one of those is set: what is wrong with a `topic` or
        `exclude` of [forward], or NULL. */
     const char *(*topic_objection)(struct span line);

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "postbag/linux.h"
-#include "postbag/transport.h"
+#include "postbag/paho.h"
 #include "text.h"
 
 #define NAME_CHARACTERS \
@@ -129,10 +129,23 @@ static int read_machine_id(struct variables *v, struct variable *to)
     return 0;
 }
 
+static int read_certificate(
+    struct variables *v, struct variable *to, const char *path)
+{
+    char name[POSTBAG_PAHO_NAME_SIZE];
+    struct postbag_fault why;
+
+    if (postbag_paho_certificate_name(path, name, &why) != POSTBAG_OK)
+        return object(v, "variable %s: %s", to->name, why.text);
+    return set_value(v, to, name, strlen(name));
+}
+
 static int read_source(struct variables *v, struct variable *to, char *source)
 {
     if (strncmp(source, "file:", strlen("file:")) == 0)
         return read_file(v, to, source + strlen("file:"));
+    if (strncmp(source, "certificate:", strlen("certificate:")) == 0)
+        return read_certificate(v, to, source + strlen("certificate:"));
     if (strcmp(source, "machine-id") == 0)
         return read_machine_id(v, to);
     if (strcmp(source, "hostname") == 0) {
@@ -145,7 +158,8 @@ static int read_source(struct variables *v, struct variable *to, char *source)
     }
     if (strncmp(source, "env:", strlen("env:")) != 0)
         return object(v,
-            "variable %s must be hostname, machine-id, env:NAME or file:PATH",
+            "variable %s must be hostname, machine-id, env:NAME, file:PATH or "
+            "certificate:PATH",
             to->name);
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): Paho reads the environment too */
     const char *text = getenv(source + strlen("env:"));

@@ -20,7 +20,7 @@ struct variables {
     char objection[200];
 };
 
-/* source: hostname, machine-id, env:NAME or file:PATH. */
+/* source: hostname, machine-id, env:NAME, file:PATH or certificate:PATH. */
 int variables_define(struct variables *v, struct span name, struct span source);
 
 /* Replace each ${NAME} in the value of this key, and each $${ by ${.  The result

@@ -69,7 +69,7 @@ struct check {
     int bulk_waits;                       /* of any: told, and no finding */
     enum grade worst;
     /* one of each check */
-    struct finding found[13 + (9 + PROBLEM_COUNT) * SURVEY_DESTS];
+    struct finding found[13 + (10 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
 
@@ -200,6 +200,8 @@ static void check_live(struct check *c, const struct report *r)
         GRADE(c, inbound, 1, "not subscribed to commands for %s (%s)",
             words_span(&w, inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
+    if (l->wrong_name[0] != '\0')
+        find(c, WARNING, "name", "%s", l->wrong_name);
     if (l->stalled[0] != '\0')
         GRADE(c, stalled, 1, "stalled (%s)", l->stalled);
     else if (r->is_hung)

@@ -22,6 +22,7 @@ int cli_findings(const struct args *args, struct json *j, const char *name,
     enum delivery delivery);
 
 /* The commands; each returns an exit code. */
+int cli_print_config(const struct args *args);
 int cli_init(const struct args *args);
 int cli_put(const struct args *args);
 int cli_status(const struct args *args);

@@ -103,6 +103,7 @@ static void print_json(const struct postbag_command *cmd)
     put_if_text(&j, "id", cmd->id, cmd->id_len);
     json_bytes(&j, "id_hex", hex_print, cmd->id, cmd->id_len);
     json_text(&j, "topic", cmd->topic);
+    json_text(&j, "name", cmd->name);
     json_text(&j, "key", cmd->key);
     json_maybe(&j, "key_version", cmd->key_version, has_version);
     json_maybe(&j, "previous_version", cmd->previous_version,
@@ -323,7 +324,8 @@ int cli_inbox_fail(const struct args *args)
 {
     const struct postbag_put_off how = {.struct_size = sizeof(how),
         .why = args->message,
-        .for_good = args->reject != 0};
+        .for_good = args->reject != 0,
+        .reason = args->reason};
     struct puller p = {.args = args};
     int64_t arrival = 0;
     int code = read_arrival(args, &arrival);

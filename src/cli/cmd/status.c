@@ -211,6 +211,11 @@ static void refusal_plain(const struct report *r)
     int has_rows = report_has_refused(r) || r->status.dead != 0;
     struct words w;
 
+    if (report_link_is_known(r) && r->live.wrong_name[0] != '\0') {
+        label("NAME");
+        out_plain(text.to, r->live.wrong_name, strlen(r->live.wrong_name));
+        (void)fputc('\n', text.to);
+    }
     if (refusal == NULL ||
         (!has_rows && age_ms / 1000 >= POSTBAG_PROBLEM_RECENT_S))
         return;

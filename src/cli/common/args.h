@@ -32,7 +32,7 @@ struct args {
     int contract, reject, check, sql, auto_vacuum;
     int single_process, sector_padding;
     const char *name, *db, *owner, *username, *password_file;
-    const char *ca_file, *cert_file, *key_file;
+    const char *ca_file, *cert_file, *key_file, *mqtt_version;
     int metered, receipts, offline, end_to_end;
 };
 

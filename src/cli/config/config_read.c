@@ -35,9 +35,10 @@ int config_read(struct config *out, const char *path)
     return config_exit_code(ini_read(out, path, &for_relay));
 }
 
-int config_read_location(struct config *out, const char *path)
+int config_read_location(struct config *out, const char *path, int needs_name)
 {
-    const struct ini_reader reader = {.log = print_line, .is_location = 1};
+    const struct ini_reader reader = {
+        .log = print_line, .is_location = 1, .needs_name = needs_name};
 
     return config_exit_code(ini_read(out, path, &reader));
 }

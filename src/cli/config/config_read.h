@@ -8,8 +8,8 @@
 /* As ini_read, with errors and warnings on stderr.  An exit code. */
 int config_read(struct config *out, const char *path);
 
-/* Likewise, with is_location of struct ini_reader. */
-int config_read_location(struct config *out, const char *path);
+/* Likewise, with is_location and needs_name of struct ini_reader. */
+int config_read_location(struct config *out, const char *path, int needs_name);
 
 /* Of relay: from --config, or from DB and --uri.  An exit code. */
 int config_of_args(struct config *out, const struct args *args);

@@ -9,7 +9,6 @@
 #include <strings.h>
 
 #include "common/error.h"
-#include "doctor/certificate.h"
 #include "text.h"
 
 static const struct {
@@ -47,7 +46,7 @@ void steps_set(
 /* Whom the broker's ACL sees, such as: user "gw1". */
 static const char *identity(const struct config *c, char *out, size_t size)
 {
-    char name[CERTIFICATE_NAME_BYTES];
+    char name[POSTBAG_PAHO_NAME_SIZE];
 
     /* A user name without a password may be a token. */
     if (c->mqtt.username != NULL && c->mqtt.password == NULL &&
@@ -56,7 +55,8 @@ static const char *identity(const struct config *c, char *out, size_t size)
     if (c->mqtt.username != NULL)
         (void)snprintf(out, size, "user \"%s\"", c->mqtt.username);
     else if (c->mqtt.cert_file != NULL &&
-             certificate_name(c->mqtt.cert_file, name) == NULL)
+             postbag_paho_certificate_name(c->mqtt.cert_file, name, NULL) ==
+                 POSTBAG_OK)
         (void)snprintf(out, size, "the certificate's name \"%s\"", name);
     else
         return "a client without a user name";
@@ -66,12 +66,24 @@ static const char *identity(const struct config *c, char *out, size_t size)
 void steps_refuse(
     struct steps *s, enum step step, const char *what, const char *why)
 {
+    const struct postbag_paho_config *mqtt = &s->config->mqtt;
+    char name[POSTBAG_PAHO_NAME_SIZE];
     char who[320];
 
-    steps_set(s, step, MARK_FAIL,
-        "%s: %s; allow this topic for %s in the broker's ACL, or correct the "
-        "device's name",
-        what, why, identity(s->config, who, sizeof(who)));
+    if (mqtt->client_id != NULL && mqtt->cert_file != NULL &&
+        postbag_paho_certificate_name(mqtt->cert_file, name, NULL) ==
+            POSTBAG_OK &&
+        strcmp(name, mqtt->client_id) != 0)
+        steps_set(s, step, MARK_FAIL,
+            "%s: %s; the device's name \"%s\" differs from the certificate's "
+            "name \"%s\": correct that, or else the broker's ACL",
+            what, why, mqtt->client_id, name);
+    else
+        steps_set(s, step, MARK_FAIL,
+            "%s: %s; allow this topic for %s in the broker's ACL, or correct "
+            "the "
+            "device's name",
+            what, why, identity(s->config, who, sizeof(who)));
 }
 
 /* ---- the steps of a connection ------------------------------------------ */

@@ -10,6 +10,16 @@
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.-"
 #define DROP_IN_FOLDER "/etc/systemd/system/postbag-relay@%.*s.service.d"
 
+static const char cost_of_mqtt_311[] =
+    "\nMQTT 3.1.1 has these costs:\n"
+    "- The broker cannot report a refused message. Only receipts show the "
+    "loss.\n"
+    "- Messages are wrapped in JSON, which makes a binary one a third larger.\n"
+    "- So are commands: a handler finds its arguments in the member \"data\".\n"
+    "- The broker decides how long commands wait for an absent device.\n"
+    "If the broker has no MQTT 5, give postbag-backend run --mqtt-version "
+    "3.1.1.";
+
 static int is_plain(const char *text)
 {
     return text[strspn(text, UNIT_CHARACTERS "/")] == '\0';
@@ -212,13 +222,19 @@ static void advise_of_image(const struct plan *p)
 
     (void)snprintf(folder, sizeof(folder), "%.*s",
         (int)(strrchr(p->db, '/') + 1 - p->db), p->db);
+    if (p->name_source == NAME_CERTIFICATE)
+        (void)printf("\nThe firmware and the relay cannot start before the "
+                     "factory has written\n%s. Postbag 0.5.0 and older cannot "
+                     "read this file.\n",
+            p->cert_file);
     (void)printf("\nSet max_bytes in the file to suit the devices' disk. %s, "
                  "and let the "
                  "relay's user read the file. Each device\ncreates its own "
                  "database, and "
                  "needs a private folder for it:\n\n    install -d -m 700 -o ",
-        p->has_name_file ? "Write each device's name\nto " PLAN_NAME_FILE
-                         : "In the image, leave\n/etc/machine-id empty");
+        p->name_source == NAME_FILE
+            ? "Write each device's name\nto " PLAN_NAME_FILE
+            : "In the image, leave\n/etc/machine-id empty");
     put_word(p->owner.name[0] != '\0' ? p->owner.name : "root");
     (void)putchar(' ');
     put_word(folder);
@@ -229,6 +245,8 @@ void advice_all(const struct plan *p)
 {
     if (p->is_fleet)
         advise_of_image(p);
+    if (p->is_mqtt_311)
+        (void)puts(cost_of_mqtt_311);
     advise_of_receipts(p);
     advice_acl(p);
     advise_of_start(p);

@@ -15,6 +15,8 @@
 #include "config/config_read.h"
 #include "ini/ini_line.h"
 #include "ini/reader.h"
+#include "postbag/linux.h"
+#include "postbag/port.h"
 
 #define DRAFT_SUFFIX ".new-XXXXXX"
 
@@ -62,6 +64,11 @@ static void put(FILE *to, const struct plan *p, const char *key,
     if (text[0] == '\0')
         return;
     escape(p, text, value);
+    if (p->is_fleet && strstr(value, "$${") != NULL)
+        (void)cli_complain(CLI_OK,
+            "warning: %s has a ${ that stays as it is: only " PLAN_FLEET_NAME
+            " stands for the device's name",
+            key);
     for (size_t i = 0; i < sizeof(quotes) / sizeof(quotes[0]); i++) {
         (void)snprintf(written, sizeof(written), " %s%s%s", quotes[i][0], value,
             quotes[i][1]);
@@ -109,19 +116,32 @@ static void put_head(FILE *to, const struct plan *p)
                 "# `postbag doctor --config FILE --end-to-end`.  All keys: "
                 "man 5 postbag-relay\n\n",
         to);
-    if (p->has_name_file)
+    if (p->name_source == NAME_CERTIFICATE) {
+        char source[sizeof("certificate:") + PATH_MAX];
+
+        (void)fputs(
+            "[variables]\n"
+            "# The certificate's common name, read at each start.  This "
+            "needs Postbag 0.6.0 or newer.\n",
+            to);
+        (void)snprintf(source, sizeof(source), "certificate:%s", p->cert_file);
+        put(to, p, "device", PATH, source);
+        (void)fputc('\n', to);
+    } else if (p->name_source == NAME_FILE)
         (void)fputs("[variables]\n"
                     "# It must be unique, never change, and be the name by "
                     "which the broker knows the device.\n"
                     "device = file:" PLAN_NAME_FILE "\n\n",
             to);
     else if (p->is_fleet)
-        (void)fputs("[variables]\n"
-                    "# Or env:NAME or file:PATH.  It must be unique, never "
-                    "change, and be the name by which\n"
-                    "# the broker knows the device.  So leave /etc/machine-id "
-                    "empty in an image.\n"
-                    "device = machine-id\n\n",
+        (void)fputs(
+            "[variables]\n"
+            "# Or certificate:PATH, file:PATH or env:NAME.  It must be "
+            "unique, never change, and be\n"
+            "# the name by which the broker knows the device.  So leave "
+            "/etc/machine-id empty in an\n"
+            "# image, and keep it across updates and resets.\n"
+            "device = machine-id\n\n",
             to);
     else if (needs_escapes(p))
         (void)fputs("# With this section, $${ stands for a plain ${.\n"
@@ -162,9 +182,10 @@ static void put_sending(FILE *to, const struct plan *p)
         (void)fputs("# Bulk (priority 0) waits and leaves in batches, which "
                     "the back end must unpack.\n"
                     "batch_wait_ms = 14m\n"
-                    "batch_max = 100\n"
-                    "compress = deflate\n",
+                    "batch_max = 100\n",
             to);
+    if (p->is_metered && postbag_linux_port()->deflate != NULL)
+        (void)fputs("compress = deflate\n", to);
     (void)fputs(
         "\n# Messages and commands share one connection and one client id.\n"
         "single_connection = 1\n"
@@ -216,10 +237,22 @@ static void put_broker(FILE *to, const struct plan *p)
     put(to, p, "key_file", PATH, p->key_file);
     put(to, p, "username", LITERAL, p->username);
     put(to, p, "password_file", PATH, p->password_file);
+    if (p->is_mqtt_311)
+        (void)fputs("# MQTT 3.1.1.  Remove this line once the broker has MQTT "
+                    "5, which can report refusals.\n"
+                    "mqtt_version = 4\n",
+            to);
     (void)fputs("# Keep it below the idle timeout of every NAT and load "
-                "balancer on the way.\n"
-                "keepalive_s = 230s\n",
+                "balancer on the way.\n",
         to);
+    if (strcasestr(p->url, "ws://") != NULL ||
+        strcasestr(p->url, "wss://") != NULL)
+        (void)fputs("# The default for WebSocket suits nginx and HAProxy at "
+                    "their defaults.\n"
+                    "# keepalive_s = 40s\n",
+            to);
+    else
+        (void)fputs("keepalive_s = 230s\n", to);
 }
 
 static void put_commands(FILE *to, const struct plan *p)
@@ -343,7 +376,8 @@ int file_try(const struct plan *p, struct config *out)
     /* The machine that builds a fleet's image may have no machine id. */
     if (p->is_fleet)
         (void)snprintf(draft.name, sizeof(draft.name), "device");
-    draft.is_fleet = draft.has_name_file = 0;
+    draft.is_fleet = 0;
+    draft.name_source = NAME_MACHINE_ID;
     int code = write_draft(&draft, path);
     if (code != CLI_OK)
         return code;

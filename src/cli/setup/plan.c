@@ -141,6 +141,12 @@ static int set_name(struct plan *p, const char *origin, const char *name)
     int code = set_text(p->name, NAME_MAX_BYTES + 1, origin, name);
     const char *bad = strpbrk(name, "/+#,");
 
+    if (code == CLI_OK && strstr(name, "${") != NULL &&
+        strcmp(name, PLAN_FLEET_NAME) != 0)
+        return cli_complain(CLI_USAGE,
+            "%s contains ${, but only the whole names " PLAN_CERTIFIED_NAME
+            " and " PLAN_FLEET_NAME " differ between devices",
+            origin);
     if (code == CLI_OK && bad != NULL)
         return cli_complain(CLI_USAGE,
             "%s contains \"%c\", so it cannot be a level of the device's "
@@ -179,17 +185,26 @@ static int set_machine_name(struct plan *p)
  * this machine may only be building that image. */
 static int choose_name(struct plan *p, const struct args *args)
 {
-    const char *why = NULL;
+    struct postbag_fault why;
+    int is_unreadable =
+        p->cert_file[0] != '\0' && postbag_paho_certificate_name(p->cert_file,
+                                       p->acl_user, &why) != POSTBAG_OK;
 
-    if (p->cert_file[0] != '\0')
-        why = certificate_name(p->cert_file, p->acl_user);
+    if (args->name != NULL && strcmp(args->name, PLAN_CERTIFIED_NAME) == 0) {
+        p->name_source = NAME_CERTIFICATE;
+        if (p->cert_file[0] == '\0' || strstr(p->cert_file, "${") != NULL)
+            return cli_complain(CLI_USAGE, "--name " PLAN_CERTIFIED_NAME
+                                           " needs a --cert-file that has the "
+                                           "same path on all devices");
+        return set_name(p, "", PLAN_FLEET_NAME);
+    }
     if (args->name != NULL)
         return set_name(p, "--name", args->name);
-    if (why != NULL)
+    if (is_unreadable)
         return cli_complain(CLI_USAGE,
-            "cannot take the device's name from --cert-file %s: %s; correct "
-            "that, or give --name",
-            p->cert_file, why);
+            "cannot take the device's name from the %s; correct that, or give "
+            "--name",
+            why.text);
     if (p->cert_file[0] != '\0')
         return set_name(p, "the certificate's name", p->acl_user);
     if (args->username != NULL)
@@ -206,11 +221,13 @@ static int set_identity(struct plan *p, const struct args *args)
     if (code != CLI_OK)
         return code;
     p->is_fleet = strcmp(p->name, PLAN_FLEET_NAME) == 0;
-    p->has_name_file = p->is_fleet && is_embedded(p) && !read_machine_id(id);
+    if (p->is_fleet && p->name_source == NAME_MACHINE_ID && is_embedded(p) &&
+        !read_machine_id(id))
+        p->name_source = NAME_FILE;
     if (p->is_fleet && !args->offline)
         return cli_complain(CLI_USAGE,
-            "the name " PLAN_FLEET_NAME " is for a fleet's image, and needs "
-            "--offline");
+            "the name %s is for a fleet's image, and needs --offline",
+            args->name != NULL ? args->name : p->name);
     if (args->username != NULL || args->password_file != NULL)
         code = set_text(p->username, sizeof(p->username), "--username",
             args->username != NULL ? args->username : p->name);
@@ -259,6 +276,8 @@ int plan_make(struct plan *p, const struct args *args)
     p->init = find_init();
     p->is_metered = args->metered;
     p->has_receipts = args->receipts;
+    p->is_mqtt_311 =
+        args->mqtt_version != NULL && strcmp(args->mqtt_version, "3.1.1") == 0;
     if (code == CLI_OK)
         code = set_paths(p, args);
     if (code == CLI_OK)

@@ -7,13 +7,15 @@
 #include <sys/types.h>
 
 #include "common/args.h"
-#include "doctor/certificate.h"
+#include "postbag/paho.h"
 
 /* The systemd unit has these two folders too. */
 #define PLAN_CONFIG_FOLDER "/etc/postbag"
 #define PLAN_DB_FOLDER "/var/lib/postbag"
 /* The name in a file for a whole fleet. */
 #define PLAN_FLEET_NAME "${device}"
+/* With this --name, the certificate gives that variable its value. */
+#define PLAN_CERTIFIED_NAME "${certificate}"
 /* Where a device without a machine id keeps that name. */
 #define PLAN_NAME_FILE PLAN_CONFIG_FOLDER "/name"
 
@@ -22,7 +24,7 @@ enum init { INIT_SYSTEMD, INIT_PROCD, INIT_BUSYBOX, INIT_SYSV, INIT_OTHER };
 /* Texts that are not used are empty. */
 struct plan {
     const char *url;
-    char name[CERTIFICATE_NAME_BYTES];
+    char name[POSTBAG_PAHO_NAME_SIZE];
     char username[1024];
     /* Whom the broker's ACL sees: the user name, or the certificate's. */
     char acl_user[1024];
@@ -38,8 +40,10 @@ struct plan {
     } owner;
     enum init init;
     int is_fleet, is_metered, has_receipts;
-    int has_name_file; /* the fleet uses PLAN_NAME_FILE */
-    int may_move_db;   /* db is the default, for a system like this one */
+    /* Where a fleet's devices get their names. */
+    enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
+    int is_mqtt_311;
+    int may_move_db; /* db is the default, for a system like this one */
     /* Not set by plan_make. */
     int64_t max_bytes, inbox_max_bytes;
 };

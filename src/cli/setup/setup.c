@@ -10,7 +10,7 @@
 
 #include "common/error.h"
 #include "common/fstab.h"
-#include "config/transports.h"
+#include "config/config_read.h"
 #include "doctor/probe.h"
 #include "ini/check.h"
 #include "ini/production.h"
@@ -19,13 +19,14 @@
 #include "setup/storage.h"
 #include "state/live.h"
 
-/* A result of test_broker that is no exit code of the command. */
-enum { NO_BACK_END = 100 };
+/* Results of test_broker that are no exit codes of the command. */
+enum { NO_BACK_END = 100, NO_MQTT_5 };
 
 struct setup {
     struct plan plan;
     struct config config; /* as the relay will read it, but with receipts */
     int has_color;
+    int may_fall_back; /* to MQTT 3.1.1 */
 };
 
 /* ---- the owner's work --------------------------------------------------- */
@@ -62,6 +63,13 @@ static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
     return WEXITSTATUS(status);
 }
 
+/* A broker without MQTT 5 refuses the version, or closes the connection. */
+static int lacks_mqtt_5(const struct login *login)
+{
+    return login->link.mqtt_version == 0 &&
+           strstr(login->error, "option mqtt_version") != NULL;
+}
+
 static int test_broker(const struct setup *s)
 {
     static struct steps steps;
@@ -70,6 +78,11 @@ static int test_broker(const struct setup *s)
     steps = (struct steps){
         .config = &s->config, .prints = 1, .has_color = s->has_color};
     probe_login(&s->config, &login);
+    /* One closed connection must not downgrade the device for good. */
+    if (s->may_fall_back && lacks_mqtt_5(&login))
+        probe_login(&s->config, &login);
+    if (s->may_fall_back && lacks_mqtt_5(&login))
+        return NO_MQTT_5;
     probe_steps(&steps, &login, s->plan.has_receipts);
     enum step failed = steps_failed(&steps);
     if (failed == STEP_COUNT)
@@ -79,6 +92,9 @@ static int test_broker(const struct setup *s)
         advice_acl(&s->plan);
         (void)puts("");
     }
+    (void)puts(
+        "To set an option that setup lacks, add --offline, edit the file, "
+        "and run\npostbag doctor --config FILE --end-to-end.");
     (void)fflush(stdout);
     return steps_exit_code(&steps);
 }
@@ -114,19 +130,6 @@ static int check_places(const struct plan *p, const struct args *args)
     return code == CLI_OK && !p->is_fleet ? storage_check(p->db, "--db") : code;
 }
 
-/* The transport checks the URL, and which files go with it. */
-static int check_transport(const struct config *c)
-{
-    struct postbag_config engine = c->engine;
-    struct postbag_fault why = {0};
-
-    if (transports_new(&engine, c, &why) != POSTBAG_OK)
-        return cli_complain(
-            why.code == POSTBAG_EINVAL ? CLI_USAGE : CLI_ERROR, "%s", why.text);
-    engine.transport->ops->destroy(engine.transport);
-    return CLI_OK;
-}
-
 /* The database's folder must be the owner's also if the file comes into it. */
 static int make_config_folder(const struct plan *p)
 {
@@ -155,13 +158,22 @@ static int prepare(struct setup *s, const struct args *args)
         code = make_config_folder(&s->plan);
     if (code == CLI_OK)
         code = file_try(&s->plan, &s->config);
-    return code == CLI_OK ? check_transport(&s->config) : code;
+    return code == CLI_OK ? config_exit_code(ini_check_options(&s->config))
+                          : code;
 }
 
 static int test(struct setup *s)
 {
     int code = as_owner(s, test_broker);
 
+    if (code == NO_MQTT_5) {
+        mark_print(MARK_WARN, s->has_color);
+        (void)puts("MQTT 5: the broker does not accept it; trying MQTT 3.1.1");
+        s->plan.is_mqtt_311 = 1;
+        s->config.mqtt.mqtt_version = 4;
+        s->may_fall_back = 0;
+        code = as_owner(s, test_broker);
+    }
     s->plan.has_receipts = code == CLI_OK;
     return code == NO_BACK_END ? CLI_OK : code;
 }
@@ -185,15 +197,18 @@ static int create_database(const struct setup *s)
 
 static int create_file(const struct setup *s)
 {
+    static const char *const naming[] = {
+        [NAME_MACHINE_ID] = "; each device takes its machine id as its name",
+        [NAME_FILE] = "",
+        [NAME_CERTIFICATE] =
+            "; each device takes its name from its certificate"};
     int code = file_create(&s->plan);
 
     if (code != CLI_OK)
         return code;
     mark_print(MARK_OK, s->has_color);
     (void)printf("configuration: wrote %s%s\n", s->plan.config,
-        s->plan.is_fleet && !s->plan.has_name_file
-            ? "; each device takes its machine id as its name"
-            : "");
+        s->plan.is_fleet ? naming[s->plan.name_source] : "");
     (void)fflush(stdout);
     if (!s->plan.is_fleet)
         ini_warn_of_files(&s->config);
@@ -209,6 +224,7 @@ int cli_setup(const struct args *args)
     (void)umask(022); /* the relay's user must be able to enter new folders */
     mark_lines(args);
     s.has_color = out_has_color(args);
+    s.may_fall_back = args->mqtt_version == NULL;
     int code = prepare(&s, args);
     if (code == CLI_OK && args->offline) {
         mark_print(MARK_NONE, s.has_color);

@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -194,6 +195,23 @@ int storage_make_folders(const char *path, const struct owner *owner)
                : cli_errno(CLI_ERROR, folder);
 }
 
+static int has_application_tables(const char *path)
+{
+    sqlite3 *db = NULL;
+    sqlite3_stmt *s = NULL;
+
+    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK)
+        (void)sqlite3_prepare_v2(db,
+            "SELECT 1 FROM sqlite_schema WHERE type = 'table'"
+            " AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'outbox*'"
+            " AND name NOT GLOB 'inbox*'",
+            -1, &s, NULL);
+    int has_tables = s != NULL && sqlite3_step(s) == SQLITE_ROW;
+    (void)sqlite3_finalize(s);
+    (void)sqlite3_close(db);
+    return has_tables;
+}
+
 static void warn_of_database(const char *path)
 {
     const struct postbag_port *port = postbag_linux_port();
@@ -204,6 +222,14 @@ static void warn_of_database(const char *path)
         (void)cli_complain(CLI_OK,
             "warning: all users can read the existing database; to change "
             "that, run chmod o= on %s and its -wal and -shm files",
+            path);
+    if (has_application_tables(path))
+        (void)cli_complain(CLI_OK,
+            "warning: %s has an application's tables, and the relay is a "
+            "second "
+            "writer. Without a busy timeout and BEGIN IMMEDIATE, that "
+            "application's writes can fail with \"database is locked\"; see "
+            "docs/guides/existing-application.md",
             path);
     if (port->room(port->ctx, path, &room) == POSTBAG_OK && room.is_in_ram)
         (void)cli_complain(CLI_OK,

@@ -53,6 +53,7 @@ static const struct {
     NUMBER("server", server),
     NUMBER("ram_chosen", ram_chosen),
     TEXT("refusal", refusal),
+    TEXT("wrong_name", wrong_name),
     NUMBER("refusal_ms", refusal_ms),
     NUMBER("has_refused", has_refused),
     NUMBER("jitter", jitter),

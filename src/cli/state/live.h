@@ -43,6 +43,7 @@ struct live {
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
     int64_t jitter;         /* the link waits for start_jitter_ms */
     char refusal[200];      /* the latest: topic and reason; "": none */
+    char wrong_name[256];   /* why the name may be the cause; "": it is not */
     int64_t refusal_ms;     /* when that was */
     int64_t has_refused;    /* among the pending messages */
     int64_t needs_receipts; /* a lane's receipt window is full */

@@ -52,9 +52,10 @@ int locate_config(struct args *args, const char *words)
     } else {
         explain(why, sizeof(why), &found);
         code = cli_complain(CLI_USAGE,
-            "missing argument: postbag %s %s; give DB or --config FILE, "
+            "missing argument: postbag %s %s; give %s--config FILE, "
             "because " PLAN_CONFIG_FOLDER " %s",
-            args->command, words, why);
+            args->command, words, strstr(words, "DB") != NULL ? "DB or " : "",
+            why);
     }
     globfree(&found);
     return code;
@@ -71,7 +72,7 @@ static int takes_dest(const struct args *args)
 int locate_database(struct args *args)
 {
     static struct config c; /* args points into it */
-    int code = config_read_location(&c, args->config);
+    int code = config_read_location(&c, args->config, 0);
 
     if (code != CLI_OK)
         return code;

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "doctor/certificate.h"
+#include "postbag/paho.h"
 
 #if OPENSSL_VERSION_MAJOR == 3
 static void on_cleanup(void)
@@ -21,13 +21,14 @@ static void on_cleanup(void)
 
 static void test_no_cleanup_runs_after_reading_a_certificate(void **state)
 {
-    char name[CERTIFICATE_NAME_BYTES];
+    char name[POSTBAG_PAHO_NAME_SIZE];
     int status = -1;
     pid_t child = fork();
 
     (void)state;
     if (child == 0) {
-        (void)certificate_name("/proc/self/comm", name);
+        if (postbag_paho_certificate_name("/proc/self/exe", name, NULL) == 0)
+            _exit(EXIT_FAILURE);
         /* NOLINTNEXTLINE(concurrency-mt-unsafe) */
         exit(OPENSSL_atexit(on_cleanup) ? EXIT_SUCCESS : EXIT_FAILURE);
     }

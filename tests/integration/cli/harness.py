@@ -24,7 +24,7 @@ DEADLINE_S = 20
 
 OK, ERROR, USAGE, NOT_FOUND, LOCKED, REFUSED, UNSOUND, UNKNOWN = range(8)
 
-COMMANDS = ["setup",
+COMMANDS = ["setup", "config",
             "init", "put", "status", "check", "top", "metrics", "relay",
             "pause", "resume", "ls", "tail", "show", "dead ls",
             "dead show", "dead requeue", "dead discard", "lost ls", "dest ls",

@@ -136,6 +136,28 @@ class Setup(EndToEnd):
         self.assertIn("safe only as far as the broker", result.out)
         self.assertNotIn("receipt", self.steps())
 
+    def setup_with_mock(self, *settings, flags=()):
+        mock = rig.FakeBroker(self.folder, *settings)
+        self.addCleanup(mock.clean_up)
+        return self.run_cli("setup", mock.uri(), "--name", "gw1", "--db",
+                            self.db, "--config", self.ini, *flags)
+
+    def test_a_broker_without_mqtt_5_gets_311_unless_5_is_demanded(self):
+        self.assert_fails(
+            self.setup_with_mock("v3only=1", flags=["--mqtt-version=5"]),
+            "login", "support MQTT 5")
+        result = self.setup_with_mock("v3only=1")
+        self.assertEqual(result.returncode, OK, result.err)
+        self.assertIn("MQTT 3.1.1 has these costs", result.out)
+        self.assertIn("\nmqtt_version = 4\n",
+                      Path(self.ini).read_text("utf-8"))
+
+    def test_another_refusal_is_no_reason_for_311_and_shows_a_way_on(self):
+        result = self.setup_with_mock("refuse=0x86")
+        self.assert_fails(result, "login", "bad user name")
+        self.assertNotIn("3.1.1", result.out)
+        self.assertIn("add --offline, edit the file", result.out)
+
     def test_each_mistake_gets_its_cause(self):
         self.start_broker()
         for step, words, *flags in (
@@ -145,7 +167,7 @@ class Setup(EndToEnd):
                  "--key-file", pem("server.key")),
                 ("TLS", "refused our certificate",
                  "--cert-file", pem("client-other.pem")),
-                ("publish", 'gw/gw1/health.*name "client" in the broker.s ACL',
+                ("publish", 'gw/gw1/health.*name "gw1" differs.*name "client"',
                  "--name", "gw1")):
             with self.subTest(words):
                 self.assert_fails(self.setup(*flags), step, words)
@@ -193,7 +215,8 @@ class Setup(EndToEnd):
             check=False)
         self.assertEqual(done.returncode, REFUSED)
         self.assertRegex(done.stdout,
-                         r"^\[FAIL\] name lookup: .*broker.invalid.*DNS\n$")
+                         r"^\[FAIL\] name lookup: .*broker.invalid.*DNS\n"
+                         r"To set an option.*\n.*\n$")
 
     def test_the_name_is_never_the_host_name(self):
         result = self.run_cli("setup", f"tcp://127.0.0.1:{self.nowhere()}",

@@ -29,7 +29,7 @@ class Pull(ConsumerCase):
         super().setUp()
         self.db = self.path("a?b %41#.db")  # none of it is a URI's syntax
         self.init()
-        self.start(section("a"))
+        self.start("reply_dead = 1\n", section("a"))
 
     def background(self, *args):
         process = subprocess.Popen([POSTBAG, "inbox", *args],
@@ -41,6 +41,15 @@ class Pull(ConsumerCase):
 
     def next(self, *args):
         return self.ok("inbox", "next", self.db, "a", "--wait", "15s", *args)
+
+    def test_the_sender_gets_the_reason_but_not_the_message_of_fail(self):
+        self.send("a/dose", "c1")
+        self.assertEqual(json.loads(self.next("-o", "json"))["name"], "dose")
+        self.ok("inbox", "fail", self.db, "1", "--reject", "-m", "private",
+                "--reason", "too much")
+        reply, = self.wait_for_replies(1)
+        self.assertIn("status:rejected reason:too much", reply.properties)
+        self.assertNotIn("private", reply.properties)
 
     def test_next_waits_and_a_repeat_gets_the_reply_of_done(self):
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "a")

@@ -93,6 +93,55 @@ class File(SetupCase):
         self.assertEqual({key for key, _ in ours ^ usual},
                          {"device", "db", "max_bytes", "inbox_max_bytes"})
 
+    def test_a_websocket_keeps_its_shorter_default_keep_alive(self):
+        for i, (url, keepalive) in enumerate((
+                ("tcp://a", "230s"), ("mqtts://a", "230s"),
+                ("ws://a/mqtt", None), ("WSS://a/mqtt", None),
+                ("ssl://a,wss://b/mqtt", None))):
+            for flags in [], ["--metered"]:
+                with self.subTest(url, flags=flags):
+                    self.ini = self.path(f"{i}{flags}.ini")
+                    self.setup("--name", "gw1", *flags, url=url)
+                    self.assertEqual(options(self.text()).get("keepalive_s"),
+                                     keepalive)
+                    self.ok("relay", "--check", "-c", self.ini)
+
+    def test_an_image_can_use_mqtt_311(self):
+        self.assertIn("MQTT 3.1.1 has these costs",
+                      self.setup("--mqtt-version", "3.1.1"))
+        self.assertEqual(options(self.text())["mqtt_version"], "4")
+
+    def test_the_check_warns_of_a_file_that_no_connect_can_use(self):
+        secret = self.write("secret", "x", 0o600)
+        ca_file = self.write("ca.pem", "x")
+        self.setup("--name=a", "--password-file", secret, "--ca-file", ca_file,
+                   url="ssl://a")
+        self.ok("relay", "--check", "-c", self.ini)
+        for text, words in (("", "is empty"), ("\n", "is not one line"),
+                            ("a\nb", "is not one line"),
+                            ("x" * 2**21, "is too large")):
+            self.write("secret", text, 0o600)
+            result = self.run_cli("relay", "--check", "-c", self.ini)
+            self.assertEqual(result.returncode, OK)
+            self.assertIn(f"warning: password_file: {secret}: {words}",
+                          result.err)
+        self.write("ca.pem", "")
+        self.assertIn(f"warning: ca_file: {ca_file}: is empty",
+                      self.run_cli("relay", "--check", "-c", self.ini).err)
+
+    def test_the_check_warns_of_two_consumers_for_one_command(self):
+        self.setup("--name", "gw1")
+        for wanted, overlaps in (("gw/gw1/cmd/x", True), ("gw/+/cmd", True),
+                                 ("#", True), ("$share/g/gw/+/+/x", True),
+                                 ("gw/gw1/config/#", False), ("gw/+", False)):
+            with self.subTest(wanted):
+                ini = self.write("two.ini", self.text() + "[consumer x]\n"
+                                 f"filter = {wanted}\nexec = true\n")
+                result = self.run_cli("relay", "--check", "-c", ini)
+                self.assertEqual(result.returncode, OK, result.err)
+                self.assertEqual("[consumer commands] and [consumer x] overlap"
+                                 in result.err, overlaps)
+
     def test_receipts_are_off_unless_asked_for_and_it_says_so(self):
         out = self.setup("--name", "gw1")
         self.assertNotRegex(self.text(), "(?m)^receipt")
@@ -147,7 +196,7 @@ class OddInput(SetupCase):
     def test_odd_names_reach_the_broker_as_they_are(self):
         broker = self.broker("allow_anonymous true", "log_type all")
         for i, name in enumerate(("a b", "Zähler 7", "a;b=c", "[x]", "'q'",
-                                  'a"b', "none", "${HOME}", "%n%s", "$(id)")):
+                                  'a"b', "none", "$HOME", "%n%s", "$(id)")):
             with self.subTest(name):
                 self.ini = self.path(f"{i}.ini")
                 self.setup("--name", name, url=broker.uri())
@@ -218,6 +267,15 @@ class Database(SetupCase):
         self.assertEqual(self.sql("PRAGMA page_size"), [(4096,)])
         self.assertEqual([row["id"] for row in self.json("ls", self.db)],
                          [message])
+
+    def test_only_an_applications_tables_bring_a_warning_of_two_writers(self):
+        self.db = self.path("gw.db")
+        self.assertNotIn("second writer",
+                         self.run_cli(*self.words("--name=a")).err)
+        os.unlink(self.ini)
+        self.sql("CREATE TABLE mine(x)")
+        self.assertIn("second writer",
+                      self.run_cli(*self.words("--name=a")).err)
 
     def test_an_existing_one_keeps_its_receipts(self):
         self.db = self.path("gw.db")

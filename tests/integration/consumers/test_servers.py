@@ -131,15 +131,22 @@ class Nginx(Backlog, routes.Case):
         haproxy = self.keep(servers.Haproxy(self.folder, self.upstream))
         self.relay(*mqtt)
         self.server.wait_err(" as gw ")
+        self.tool(rig.COMMAND, "setup", f"wss://localhost:{self.nginx.port}",
+                  "--ca-file", self.ca, "--name", "from-setup", "--metered",
+                  "--offline", "--db", "setup.db", "--config", "setup.ini")
+        self.keep(rig.Process(self.folder, "from-setup", [
+            rig.COMMAND, "relay", "--config", self.path("setup.ini")],
+            self.DIRECT))
         self.db_path = self.path("second.db")
         self.gateway(f"ws://127.0.0.1:{haproxy.port}", name="second")
+        names = "gw", "second", "from-setup"
 
         def is_over():
             log = self.server.err()
-            for name in ("gw", "second"):
+            for name in names:
                 self.assertLessEqual(log.count(f" as {name} "), 1, name)
             return all(log.count(f"PINGRESP to {name}\n") >= IDLE_PINGS
-                       for name in ("gw", "second"))
+                       for name in names)
         rig.wait_for(is_over, "the pings", 70 * IDLE_PINGS, interval=0.5)
 
 

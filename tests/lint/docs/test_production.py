@@ -73,7 +73,8 @@ class Production(harness.CliTest):
                                       if line.endswith(f" & {name}=$!")))
 
     def send(self):
-        self.reader.run("venv/bin/postbag-backend send gw1 open")
+        self.reader.run("venv/bin/postbag-backend send gw1 dose"
+                        """ -m '{"litres":1}'""")
 
     def test_each_reading_alarm_and_command_has_one_effect(self):
         self.follow()
@@ -96,7 +97,7 @@ class Production(harness.CliTest):
         stored = self.rows(
             "gateway.db", "SELECT 'gw/gw1/data/level', level FROM reading"
             " UNION ALL SELECT 'gw/gw1/evt/full', level FROM alarm"
-            " UNION ALL SELECT 'gw/gw1/res/backend', 'opened' FROM valve")
+            " UNION ALL SELECT 'gw/gw1/res/backend', 'dosed' FROM dose")
         arrived = self.rows("backend.db",
                             "SELECT topic, payload FROM postbag_message")
         self.assertEqual(
