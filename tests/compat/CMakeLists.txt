@@ -5,7 +5,7 @@
 if(NOT TARGET postbag_cli)
   return()
 endif()
-set(releases 0.1.0 0.2.0 0.3.0 0.4.0)
+set(releases 0.1.0 0.2.0 0.3.0 0.4.0 0.5.0)
 set(first ${CMAKE_CURRENT_SOURCE_DIR}/0.1.0)
 
 # The firmware of a release, built with the headers of a release or "current".
@@ -44,19 +44,27 @@ set(environment
   POSTBAG_COMPAT_BUILD=${CMAKE_CURRENT_BINARY_DIR}
   POSTBAG_LIBRARIES=$<TARGET_FILE:postbag>:$<TARGET_FILE:postbag_linux>:$<TARGET_FILE:postbag_paho>
   POSTBAG_WITH_ZLIB=$<BOOL:${POSTBAG_WITH_ZLIB}>)
-function(compat_test name)
+# Further arguments name the classes to run.
+function(compat_test_of file name)
   postbag_add_process_test(compat_${name}
-    ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py)
+    ${CMAKE_CURRENT_SOURCE_DIR}/test_${file}.py ${ARGN})
   set_property(TEST compat_${name} APPEND PROPERTY ENVIRONMENT ${environment})
 endfunction()
 
-foreach(name abi cli databases firmware headers receipts state wire)
+function(compat_test name)
+  compat_test_of(${name} ${name})
+endfunction()
+
+foreach(name abi cli databases firmware headers receipts setup state wire)
   compat_test(${name})
 endforeach()
 postbag_label(asan compat_firmware)
 
 if(NOT POSTBAG_SANITIZE)
   compat_test(backend)
+  # compat_backend leaves this class out, to keep CI short.
+  compat_test_of(backend backend_postgresql Postgresql050)
+  postbag_label(prove compat_backend_postgresql)
   compat_test(layout)
   # It shares the Node driver that the clients' own tests compile.
   compat_test(clients)

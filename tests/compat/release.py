@@ -8,10 +8,12 @@ To freeze a release:
    databases and wire samples hold only what the release added; the tests join
    those of all releases.  Names of databases and samples must be unique.
    The folder client has its clients, and a program for each.  The folder
-   backend is described in test_backend.py.
+   backend is described in test_backend.py, and the files of `postbag setup`
+   in test_setup.py.
 2. Add it to CMakeLists.txt, test_firmware.py and test_headers.py.  Add its
-   commit to released.py, and cases to test_state.py and test_upgrade.py.  In
-   test_rollback.py, add classes for the release that is no longer the last.
+   commit to released.py, and cases to test_state.py, test_backend.py and
+   test_upgrade.py.  In test_rollback.py, add classes for the release that is
+   no longer the last.
 3. Raise the version in the top CMakeLists.txt, postbag.h and port/, so
    that no later build reports the released one.
 """
@@ -42,17 +44,17 @@ def firmware(version, headers):
     return BUILD / version / f"firmware_{headers}"
 
 
-def files(pattern):
-    """The matching files of all releases, oldest release first."""
-    found = [path for version in RELEASES
+def files(pattern, only=None):
+    """The matching files of one release or all, oldest release first."""
+    found = [path for version in ([only] if only else RELEASES)
              for path in sorted((HERE / version).glob(pattern))]
     assert found, f"no release has {pattern}"
     return found
 
 
-def lines(name):
-    """The lines of a list of all releases, without comments."""
-    found = [line for path in files(name)
+def lines(name, only=None):
+    """The lines of a list of one release or all, without comments."""
+    found = [line for path in files(name, only)
              for line in path.read_text("utf-8").splitlines()
              if line and not line.startswith("#")]
     assert found, f"{name} is empty"

@@ -10,8 +10,14 @@ A release's folder `backend` has, for each of sqlite and postgresql:
                        "committed" awaits its receipt, "lost" never reached the
                        back end, and "pending" is unsent.  The command "sent"
                        is due.
+
+Since 0.5.0, the database also has the consumer "audit" with a killed worker,
+dead letters, a key's version and the postponed message "later".  The command
+"versioned" waits for gw5, and gw4 has a gap.
 """
 import contextlib
+import functools
+import http.client
 import io
 import json
 import os
@@ -23,6 +29,7 @@ import unittest.mock
 from pathlib import Path
 
 import release
+import released
 import rig
 import test_cli
 
@@ -31,7 +38,6 @@ import backend  # noqa: E402
 import psycopg  # noqa: E402
 from postbag_backend import arguments  # noqa: E402
 
-FOLDER = release.HERE / "0.4.0/backend"
 PROGRAM = [sys.executable, "-B", "-m", "postbag_backend"]
 GATEWAY = {
     "client_id": "gw1", "source": "/gateways/gw1", "receipt_s": 1,
@@ -43,17 +49,30 @@ MESSAGES = ("SELECT topic, CAST(attributes AS text), payload"
 COMMANDS = "SELECT id, state, reply FROM postbag_command ORDER BY number"
 
 
+def get(port, path):
+    """The status and the text of a worker's answer."""
+    with contextlib.closing(http.client.HTTPConnection(
+            "127.0.0.1", port, timeout=rig.WAIT_S)) as server:
+        server.request("GET", path)
+        answer = server.getresponse()
+        return answer.status, answer.read().decode()
+
+
 class Flags(unittest.TestCase):
     POSITIONAL = {"run": "URL", "send": "gw1 echo", "dead": "list",
-                  "forget": "gw1"}
+                  "forget": "gw1", "retire": "audit"}
 
-    def accepts(self, verb, flag):
-        words = ["", verb, *self.POSITIONAL.get(verb, "").split(), flag]
-        with unittest.mock.patch("sys.argv", words), \
+    def parse(self, *words, env=()):
+        """None if the command line is refused."""
+        with unittest.mock.patch("sys.argv", ["", *words]), \
+                unittest.mock.patch.dict(os.environ, env), \
                 contextlib.redirect_stderr(io.StringIO()), \
                 contextlib.suppress(SystemExit):
-            return bool(arguments.parse())
-        return False
+            return arguments.parse()
+        return None
+
+    def accepts(self, verb, flag):
+        return self.parse(verb, *self.POSITIONAL.get(verb, "").split(), flag)
 
     def test_verbs_and_flags(self):
         self.assertFalse(self.accepts("init", "--no-such-flag"))
@@ -62,15 +81,31 @@ class Flags(unittest.TestCase):
             for verb, flags in test_cli.groups("backend/flags.txt").items()
             for flag in flags if not self.accepts(verb, flag)], [])
 
+    def test_variables_equal_their_flags(self):
+        for line in release.lines("backend/environment.txt"):
+            variable, flag = line.split()
+            with self.subTest(variable):
+                self.assertEqual(
+                    vars(self.parse("run", env=[
+                        ("POSTBAG_BACKEND_BROKER", "URL"),
+                        variable.split("=")])),
+                    vars(self.parse("run", "URL", flag)))
+
 
 class Tests:
     """A subclass has `name`, `DEFINITIONS`, `empty` and `load`."""
+    version = "0.4.0"
 
     def setUp(self):
         super().setUp()
+        self.frozen = release.HERE / self.version / "backend"
         self.load()
         self.env = {"POSTBAG_BACKEND_DB": self.place,
-                    "PYTHONPATH": f"{backend.PACKAGE}:{FOLDER}"}
+                    "PYTHONPATH": f"{backend.PACKAGE}:{self.frozen}"}
+
+    def lines(self, name):
+        """A release's list applies to the rows of its own database."""
+        return release.lines(f"backend/{name}", self.version)
 
     def rows(self, sql):
         with contextlib.closing(self.connect()) as db:
@@ -86,14 +121,22 @@ class Tests:
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout
 
+    @functools.cached_property
+    def mosquitto(self):
+        return self.broker()
+
     def start_worker(self, *words):
         """However old the frozen commands get, it still resends them."""
-        self.mosquitto = self.broker()
-        worker = self.keep(rig.Process(self.folder, "worker", [
+        subscribed = "Sending SUBACK to postbag-backend"
+        before = self.mosquitto.err().count(subscribed)
+        worker = self.keep(rig.Process(self.folder, f"worker{before}", [
             *PROGRAM, "run", self.mosquitto.uri("mqtt"), "--resend-for",
             "36500d", *words], self.env))
-        self.mosquitto.wait_err("Sending SUBACK to postbag-backend")
+        self.mosquitto.wait_err(subscribed, before + 1)
         return worker
+
+    def start_other_consumers(self):
+        """Receipts wait for them."""
 
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(
@@ -104,8 +147,9 @@ class Tests:
         before = self.rows(MESSAGES)
         commands = self.rows(COMMANDS)
         worker = self.start_worker()
+        self.start_other_consumers()
         sent = self.subscriber(self.mosquitto, topic="gw/gw1/t")
-        shutil.copyfile(FOLDER / f"{self.name}-gateway.db", self.db_path)
+        shutil.copyfile(self.frozen / f"{self.name}-gateway.db", self.db_path)
         self.pass_for_original()
         relay = self.relay(self.mosquitto.uri(), **GATEWAY)
         rig.wait_for(lambda: len(self.rows(MESSAGES)) >= len(before) + 4,
@@ -150,11 +194,11 @@ class Tests:
                          [("gw/gw2/malformed",)])
 
     def test_new_and_upgraded_tables_include_the_released_tables(self):
-        released = self.rows(self.DEFINITIONS)
-        self.assertTrue(released)
+        frozen = self.rows(self.DEFINITIONS)
+        self.assertTrue(frozen)
         self.output("init")
         upgraded = self.rows(self.DEFINITIONS)
-        self.assertLessEqual(set(released), set(upgraded))
+        self.assertLessEqual(set(frozen), set(upgraded))
         self.empty()
         self.output("init")
         self.assertCountEqual(
@@ -162,10 +206,11 @@ class Tests:
             "changed tables need a new version and a migration")
 
     def test_json_keys_and_metrics(self):
-        for line, keys in test_cli.groups("backend/json-keys.txt").items():
+        lists = test_cli.groups("backend/json-keys.txt", self.version)
+        for line, keys in lists.items():
             self.assert_kept(keys,
                              test_cli.json_keys(json.loads(self.output(line))))
-        self.assert_kept(release.lines("backend/metrics.txt"),
+        self.assert_kept(self.lines("metrics.txt"),
                          test_cli.metrics(self.output("metrics")))
 
 
@@ -177,14 +222,14 @@ class Sqlite(Tests, test_cli.Case):
         self.env["POSTBAG_BACKEND_DB"] = self.place = self.place + ".new"
 
     def load(self):
-        self.place = str(shutil.copyfile(FOLDER / "sqlite.db",
+        self.place = str(shutil.copyfile(self.frozen / "sqlite.db",
                                          Path(self.folder, "backend.db")))
 
     def connect(self):
         return sqlite3.connect(self.place)
 
     def test_exit_codes(self):
-        for item in release.lines("backend/exit-codes.txt"):
+        for item in self.lines("exit-codes.txt"):
             code, line = item.split(" ", 1)
             done = self.call(line)
             self.assertEqual(done.returncode, int(code), line + done.stderr)
@@ -204,11 +249,69 @@ class Postgresql(Tests, test_cli.Case):
     def load(self):
         self.empty()
         backend.postgresql().sql(
-            (FOLDER / "postgresql.sql").read_text("utf-8"))
+            (self.frozen / "postgresql.sql").read_text("utf-8"))
 
     def connect(self):
         return psycopg.connect(self.place)
 
+
+class Tests050(Tests):
+    version = "0.5.0"
+
+    def start_other_consumers(self):
+        self.start_worker("--consumer", "audit", "--handler", "handler:audit",
+                          "--transaction", "handler:begin")
+
+    def audited(self):
+        return [tuple(json.loads(row))
+                for row, in self.rows("SELECT * FROM audited")]
+
+    def test_consumer_continues_with_its_ids_versions_and_retries(self):
+        before = self.audited()
+        self.output("dead retry 1 --consumer audit")
+        self.start_other_consumers()
+        rig.wait_for(lambda: len(self.audited()) >= len(before) + 2,
+                     "the retries", interval=.05)
+        for row in self.rows(MESSAGES):
+            if row[0].startswith("gw/gw1/"):
+                self.repeat(*row)
+        for version in ("1", "4"):
+            self.repeat("gw/gw1/t", json.dumps({
+                "id": version, "partitionkey": "door", "keyversion": version}),
+                version.encode())
+        rig.wait_for(lambda: ("4", 3) in self.audited(), "the last message",
+                     interval=.05)
+        self.assertCountEqual(self.audited(), [
+            *before, ("later", 2), ("refused", None), ("4", 3)])
+        self.assertEqual(self.rows("SELECT * FROM postbag_postponed"), [])
+
+    def test_worker_keeps_its_name_and_sends_a_version_and_headers(self):
+        (name,), = self.rows("SELECT name FROM postbag_name")
+        port = rig.free_port()
+        self.start_worker("--listen", str(port))
+        self.assertIn(f" as {name}", self.mosquitto.err())
+        commands = self.subscriber(self.mosquitto, topic="gw/gw5/cmd/#")
+        self.repeat("gw/gw5/t", '{"id": "1"}', b"here")
+        command = rig.wait_for(commands.messages, "the command")[0]
+        self.assertEqual(
+            [command.payload, *map(command.property,
+                                   ("id", "keyversion", "correlationid"))],
+            ["eco", "versioned", "7", "c1"])
+
+        rig.wait_for(lambda: get(port, "/ready")[0] == 200, "the probe")
+        self.assert_kept(self.lines("metrics-worker.txt"),
+                         test_cli.metrics(get(port, "/metrics")[1]))
+
+
+class Sqlite050(Tests050, Sqlite):
+    pass
+
+
+class Postgresql050(Tests050, Postgresql):
+    pass
+
+
+load_tests = released.only_in_proof(Postgresql050)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")

@@ -16,10 +16,10 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
               list: "array", dict: "object"}
 
 
-def groups(name):
+def groups(name, only=None):
     """The frozen lists of headings, each followed by indented items."""
     found = {}
-    for line in release.lines(name):
+    for line in release.lines(name, only):
         if not line.startswith(" "):
             items = found.setdefault(line, [])
         else:
@@ -52,14 +52,17 @@ def metrics(text):
 
 
 class Case(release.Case):
+    uri = None
+
     def assert_kept(self, released, current):
         gone = [item for item in released if item not in current]
         self.assertFalse(gone, "released, but now gone or changed. Scripts "
                          "depend on it: keep it, and add new names beside it")
 
     def command_line(self, line, env=None):
-        return self.postbag(*(self.db_path if word == "DB" else word
-                              for word in line.split()), env=env)
+        values = {"DB": self.db_path, "URI": self.uri}
+        return self.postbag(*(values.get(word, word) for word in line.split()),
+                            env=env)
 
 
 class Input(Case):
@@ -139,6 +142,7 @@ class ExitCodes(Case):
     def test_broker_refuses(self):
         broker = self.broker(lines=["allow_anonymous false"])
         os.rename(self.config(broker.uri()), Path(self.folder, "gw.ini"))
+        self.uri = broker.uri()
         self.check("refused")
 
     def test_commit_fails(self):

@@ -48,6 +48,17 @@
                   commands were deleted with SQL
   yielded.db      a stored reply and expired messages have yielded to a full
                   disk; the allowance that a clean stop leaves there
+0.5.0:
+  setup.db        made by setup, and used with setup.ini; confirmed,
+                  unconfirmed and pending messages; a done, a due and a dead
+                  command
+  discard.db      two refused topics with waiting messages; a request in
+                  outbox_discard for one of them, and a later put to it
+  overtaken.db    a pending retained value that an urgent one has overtaken,
+                  and its record in outbox_overtaken
+  detach.db       main's detach limits in outbox_detach, and two messages that
+                  the destination backup lacks
+  salvage-report.db  with the report of a salvage that lost two messages
 
 wire.json has what the released relay sent from each, without receipts.
 """
@@ -70,7 +81,7 @@ MIGRATE = "changed DDL needs a new schema version and a migration"
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # A relay adds these when it first needs them.
 ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
-             "outbox_detach"}
+             "outbox_detach", "outbox_discard"}
 # For drop_oldest, a relay replaces the text that these had before 0.4.0.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
 # Likewise this one, which now also applies to the clients' rows.

@@ -38,6 +38,11 @@ sent readings 21.5 - -
 missing 0 recreated 1 lacks_room 0 oldest_due app
 held_refused 0 forward_guesses 1
 doors 0
+""", "0.5.0": """\
+device gw1 consumers 3
+doors 1
+reply ping
+discarded 0
 """}
 
 

@@ -94,7 +94,9 @@ class DroppedTables(Case):
 
 
 class DiscardedTopic(Case):
-    def test_release_ignores_the_request_and_sends_the_backlog(self):
+    knows_requests = True
+
+    def test_release_takes_over_with_a_request_and_a_backlog(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         acl = Path(self.folder, "acl")
@@ -105,14 +107,20 @@ class DiscardedTopic(Case):
         rig.wait_for(lambda: self.db.rows("SELECT 1 FROM outbox_held"),
                      "the message is held")
         self.assertEqual(relay.end(), 0, relay.err())
-        self.put()
+        pending = self.put()
         self.assertEqual(self.ok("dead discard", "--topic", "gw/", "--yes"),
                          "2 discarded\n")
-        self.expected.remove(dropped)
+        self.expected -= {dropped, pending if self.knows_requests else None}
         self.take_over(self.old, self.put)
         self.take_over(rig.COMMAND, self.put)
-        self.assertNotIn(dropped, self.received())
+        self.assertEqual(set(self.received()), self.expected)
         self.assertEqual(self.db.rows("SELECT * FROM outbox_discard"), [])
+
+
+class DiscardedTopic040(DiscardedTopic):
+    """It ignores the request, and sends the backlog."""
+    version = "0.4.0"
+    knows_requests = False
 
 
 class SmallDisk(Case):
@@ -484,7 +492,7 @@ class Parked(Case):
 
 
 class WrongAcl(Case):
-    """max_attempts is unset, and so is 12 for the release."""
+    """max_attempts is unset, so a refused topic uses no attempts."""
     options = {"retry_base_ms": 10, "retry_cap_ms": 20}
     # A third has no key, and the others share five.
     BACKLOG = """INSERT INTO outbox(topic, key, priority, payload)
@@ -510,6 +518,10 @@ class WrongAcl(Case):
         self.mosquitto.wait_err("Denied PUBLISH", before + count)
         return relay
 
+    def start_with_the_release(self):
+        self.put_backlog(600)
+        return self.refuse(self.old, 50)
+
     def upgrade_and_roll_back(self):
         """Returns the release's relay.  The ACL is still wrong."""
         self.begin()
@@ -518,13 +530,7 @@ class WrongAcl(Case):
         self.mosquitto = self.broker(name="acl",
                                      lines=[f"acl_file {self.acl}"])
         self.start_consumer(self.mosquitto)
-        self.put_backlog(3)
-        relay = self.start(self.old)
-        rig.wait_for(lambda: len(self.held("state = 'dead'")) == 3,
-                     "the release gives up")
-        self.put_backlog(600)
-        rig.wait_for(lambda: self.held("due_boot = zeroblob(16)")
-                     and self.held("state = 'behind'"), "messages are parked")
+        relay = self.start_with_the_release()
         self.assertEqual(relay.end(), 0, relay.err())
         self.verify_with_both()
 
@@ -571,6 +577,21 @@ class WrongAcl(Case):
         self.assert_nothing_is_lost(relay, dead)
 
 
+class WrongAcl040(WrongAcl):
+    """For it, an unset max_attempts is 12."""
+    version = "0.4.0"
+
+    def start_with_the_release(self):
+        self.put_backlog(3)
+        relay = self.start(self.old)
+        rig.wait_for(lambda: len(self.held("state = 'dead'")) == 3,
+                     "the release gives up")
+        self.put_backlog(600)
+        rig.wait_for(lambda: self.held("due_boot = zeroblob(16)")
+                     and self.held("state = 'behind'"), "messages are parked")
+        return relay
+
+
 class TablesOnDemand(Case):
     options = {"detach_after_s": 3600}
 
@@ -612,6 +633,58 @@ class BackEnd(Case):
             self.ok("replay", "--from", "1")
 
 
+class DroppedTables040(DroppedTables):
+    version = "0.4.0"
+
+
+class SmallDisk040(SmallDisk):
+    version = "0.4.0"
+
+
+class SmallPages040(SmallPages):
+    version = "0.4.0"
+
+
+class DropOldest040(DropOldest):
+    version = "0.4.0"
+
+
+class KeptReplies040(KeptReplies):
+    version = "0.4.0"
+
+
+class Forwarding040(Forwarding):
+    version = "0.4.0"
+
+
+class RetainedValues040(RetainedValues):
+    version = "0.4.0"
+
+
+class Losses040(Losses):
+    version = "0.4.0"
+
+
+class Receipts040(Receipts):
+    version = "0.4.0"
+
+
+class SourceAndPadding040(SourceAndPadding):
+    version = "0.4.0"
+
+
+class Parked040(Parked):
+    version = "0.4.0"
+
+
+class TablesOnDemand040(TablesOnDemand):
+    version = "0.4.0"
+
+
+class BackEnd040(BackEnd):
+    version = "0.4.0"
+
+
 class DroppedTables030(DroppedTables):
     version = "0.3.0"
 
@@ -645,12 +718,15 @@ class Receipts020(Receipts):
 
 
 load_tests = released.only_in_proof(
-    DroppedTables030, Losses030, Receipts030, Receipts020, Forwarding020)
+    DroppedTables040, SmallDisk040, DropOldest040, KeptReplies040,
+    Forwarding040, RetainedValues040, Losses040, Receipts040,
+    SourceAndPadding040, DroppedTables030, Losses030, Receipts030, Receipts020,
+    Forwarding020)
 
 if __name__ == "__main__":
     rig.need("mosquitto")
     test_receipts.PYTHON = test_receipts.python_with_paho()
     CAN_MOUNT = mounts.isolate()
-    for one in ("0.2.0", "0.3.0", released.LAST):
+    for one in ("0.2.0", "0.3.0", "0.4.0", released.LAST):
         released.source(one)  # skips the file if there is no history
     rig.main()

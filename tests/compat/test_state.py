@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Today's relay completes the work in the databases of 0.3.0 and 0.4.0.
+"""Today's relay completes the work in the databases of 0.3.0 and later.
 
 test_databases.py describes them, and test_receipts.py has those with receipts.
 """
@@ -290,6 +290,58 @@ class State040(Case):
         self.assertEqual(relay.end(), 0, relay.err())
         self.assertFalse(ran.exists())
         self.assertEqual(self.status()["replies_dropped"], 1)
+
+
+class State050(Case):
+    def test_discarded_topic_is_dropped_and_the_other_one_is_sent(self):
+        db = self.open("discard.db")
+        broker = self.broker()
+        listener = self.subscriber(broker)
+        self.relay(broker.uri(), retry_base_ms=10, retry_cap_ms=10)
+        db.wait_drained()
+        self.assertCountEqual(
+            [one.payload for one in self.all_messages(listener, "end")],
+            ["waits 1", "waits 2", "later"])
+        self.assertEqual(
+            db.rows("SELECT reason, sum(n) FROM outbox_lost GROUP BY reason"),
+            [("discarded", 3)])
+        rig.wait_for(lambda: not db.rows("SELECT 1 FROM outbox_discard"),
+                     "the request is deleted")
+
+    def test_overtaken_value_is_not_retained(self):
+        self.open("overtaken.db")
+        broker = self.broker()
+        self.publish(broker, "v", "new", "-r")
+        self.relay_once(broker.uri())
+        self.assertCountEqual(
+            [(one.topic, one.payload)
+             for one in self.all_messages(self.subscriber(broker), "end")],
+            [("v", "new"), ("w", "only")])
+
+    def test_batch_does_not_wait_until_another_destination_detaches_it(self):
+        """The stored limit is 2000 bytes, and the wait ends at half of it."""
+        db = self.open("detach.db")
+        db.put_many(2, 1, 1000)
+        broker = self.broker()
+        listener = self.subscriber(broker)
+        self.relay(broker.uri(), dest="backup", batch_max=100,
+                   batch_wait_ms=3600000)
+        rig.wait_for(listener.messages, "the first batch")
+        db.put_many(3, 1, 1000)
+        rig.wait_for(lambda: len(listener.messages()) == 2, "the second batch")
+        self.assertEqual(db.rows("SELECT * FROM outbox_detach"),
+                         [("main", 86400, 2000)])
+
+    def test_salvage_is_reported(self):
+        self.copy("salvage-report.db")
+        self.database().run(
+            "UPDATE outbox_meta SET value = json_replace(value, '$.at_ms', ?)"
+            " WHERE key = 'recreated'", int(time.time()) * 1000)
+        done = self.postbag("check", self.db_path)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("salvaged", done.stdout)
+        lost, = json.loads(self.ok("lost ls", "-o", "json"))
+        self.assertEqual((lost["reason"], lost["messages"]), ("damaged", 2))
 
 
 if __name__ == "__main__":

@@ -408,6 +408,10 @@ class From040(From030):
     version = rollback_to = "0.4.0"
 
 
+class From050(From040):
+    version = rollback_to = "0.5.0"
+
+
 class KilledFrom010(From010):
     is_killed = True
 
@@ -440,11 +444,20 @@ class KilledFrom030To030(KilledFrom030):
 
 class KilledFrom040(From040):
     is_killed = True
+    rollback_to = released.LAST
+
+
+class KilledFrom040To040(KilledFrom040):
+    rollback_to = "0.4.0"
+
+
+class KilledFrom050(From050):
+    is_killed = True
 
 
 load_tests = released.only_in_proof(
-    From010, From020, From030, KilledFrom010To030, KilledFrom020To020,
-    KilledFrom020To030, KilledFrom030To030)
+    From010, From020, From030, From040, KilledFrom010To030, KilledFrom020To020,
+    KilledFrom020To030, KilledFrom030To030, KilledFrom040To040)
 
 if __name__ == "__main__":
     rig.need("mosquitto", "mosquitto_pub", "mosquitto_sub")

@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: MIT
+"""The files that a release's `postbag setup` wrote keep their meaning.
+
+0.5.0:
+  setup.ini          for gw1, whose back end answered; its database is setup.db
+  setup-fleet.ini    from --offline --name '${device}'
+  setup-metered.ini  the same with --metered and --receipts
+
+The release read each of them without a warning.  The tests change only where
+things are, two waits that would make them slow, and how long ids are kept.
+"""
+import json
+import os
+import re
+from pathlib import Path
+
+import release
+import rig
+import test_cli
+import test_receipts
+import wire
+
+MACHINE_ID = Path("/etc/machine-id")
+DATABASE = "/var/lib/postbag/gateway.db"
+# The release, too, warns of a lost session and of a new database.
+NEW_WARNING = re.compile(
+    "^<[0-4]>(?!.*reports no session|created a new database).*", re.MULTILINE)
+META = "SELECT value FROM outbox_meta WHERE key = ?"
+
+
+class Case(test_receipts.Case, test_cli.Case):
+    def install(self, name, *changes):
+        """Writes gw.ini.  Each change is a pattern and its replacement."""
+        path, = release.files(name)
+        text = path.read_text("utf-8").replace(DATABASE, self.db_path).replace(
+            "[postbag]\n", f"[postbag]\nrun_dir = {self.folder}/run\n")
+        for pattern, replacement in changes:
+            text, count = re.subn(f"(?m)^{pattern}$", replacement, text)
+            self.assertEqual(count, 1, pattern)
+        Path(self.folder, "run").mkdir(exist_ok=True)
+        self.ini = Path(self.folder, "gw.ini")
+        self.ini.write_text(text, "utf-8")
+
+    def assert_read_without_a_warning(self):
+        done = self.postbag("relay", "--check", "--config", "gw.ini")
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+    def start(self, name, device, *changes):
+        """Returns the relay, and the health message that it sent first."""
+        self.install(name, ("uri = .*", f"uri = {self.mosquitto.uri('mqtt')}"),
+                     ("start_jitter_ms = 5s", "start_jitter_ms = 1"),
+                     ("ack_delay_ms = 10s", "ack_delay_ms = 10"), *changes)
+        health = self.subscriber(self.mosquitto, name="health",
+                                 topic=f"gw/{device}/health")
+        relay = self.keep(rig.Process(self.folder, "relay", [
+            rig.COMMAND, "relay", "--config", self.ini]))
+        relay.wait_err("subscribed")
+        log = self.mosquitto.err()
+        self.assertEqual(re.findall(rf" as ({device}\S*) (\(.*)\)", log),
+                         [(device, "(p5, c0, k230")])
+        self.assertIn(f"{device} 1 gw/{device}/cmd/#\n", log)
+        return relay, json.loads(rig.wait_for(health.payloads, "a report")[0])
+
+    def end(self, relay):
+        self.assertEqual(relay.end(), 0, relay.err())
+        self.assertEqual(NEW_WARNING.findall(relay.err()), [])
+
+
+class Device(Case):
+    def setUp(self):
+        super().setUp()
+        self.copy("setup.db")
+        self.pass_for_original()
+
+    def test_file_is_read_without_a_warning(self):
+        self.install("setup.ini")
+        self.assert_read_without_a_warning()
+
+    def test_relay_drains_the_database_and_stores_the_same_options(self):
+        self.mosquitto = self.broker()
+        self.start_consumer(self.mosquitto)
+        sent = self.subscriber(self.mosquitto, topic="gw/gw1/t",
+                               login=("-t", "gw/gw1/res/#"))
+        db = self.database()
+        # However old the done command gets, its id must still be known.
+        relay, health = self.start("setup.ini", "gw1", (
+            "reply_dead = 1", "reply_dead = 1\ninbox_keep_s = 315360000"))
+        self.assert_kept(release.lines("json-keys-health-receipts.txt"),
+                         test_cli.json_keys(health))
+        for name in ("done", "due", "dead", "new"):
+            self.publish(self.mosquitto, f"gw/gw1/cmd/{name}", name, "-D",
+                         "publish", "user-property", "id", name, "-D",
+                         "publish", "response-topic", f"gw/gw1/res/{name}")
+        inbox = "SELECT CAST(id AS TEXT), state FROM inbox ORDER BY arrival"
+        rig.wait_for(lambda: ("new", "due") in db.rows(inbox), "a command")
+        self.assertEqual(db.rows(inbox), [("done", "done"), ("due", "due"),
+                                          ("dead", "dead"), ("new", "due")])
+        self.end(relay)
+
+        self.ok("inbox done", "2", "-m", "answer", "--reply-topics", "gw/#")
+        done = self.postbag("relay", "--once", "--config", "gw.ini")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        status = self.status()
+        self.assertEqual([status[count] for count in (
+            "pending", "unconfirmed", "held", "dead", "dropped")], 5 * [0])
+        self.assertEqual(
+            {(one.payload, one.property("source")) for one in sent.messages()
+             if one.topic in ("gw/gw1/t", "gw/gw1/res/due")},
+            {(payload, "/gateways/gw1") for payload in (
+                "unconfirmed 1", "unconfirmed 2", "pending 1", "pending 2",
+                "answer")})
+        self.assert_same_options(db)
+
+    def assert_same_options(self, db):
+        before = dict(release.frozen("setup.db", "SELECT * FROM outbox_meta"))
+        for key in ("max_bytes", "max_rows", "overflow", "consumers/main",
+                    "reply-priority/main", "session/main/0", "stream"):
+            self.assertEqual(db.value(META, key), before[key], key)
+        receipts = json.loads(before["receipts/main"])
+        del receipts["epoch"]
+        self.assertLessEqual(
+            receipts.items(),
+            json.loads(db.value(META, "receipts/main")).items())
+        self.assertEqual(db.value("SELECT max_bytes FROM inbox_sum"), 64 << 20)
+        self.assertEqual(db.value("PRAGMA page_size"), 1024)
+
+    def test_json_keys_of_the_end_to_end_test(self):
+        broker = self.broker()
+        self.start_consumer(broker)
+        self.install("setup.ini", ("uri = .*", f"uri = {broker.uri()}"))
+        for line, keys in test_cli.groups("json-keys-setup.txt").items():
+            done = self.command_line(line)
+            self.assert_kept(keys, test_cli.json_keys(json.loads(done.stdout)))
+
+
+class Fleet(Case):
+    def test_files_are_read_without_a_warning(self):
+        if not (MACHINE_ID.exists() and MACHINE_ID.read_bytes().strip()):
+            self.skipTest("this machine has no id")
+        self.ok("init")
+        for name in ("setup-fleet.ini", "setup-metered.ini"):
+            with self.subTest(name):
+                self.install(name)
+                self.assert_read_without_a_warning()
+
+    def start_device(self, name):
+        """Its name comes from a file, since a container may have no id."""
+        serial = Path(self.folder, "serial")
+        serial.write_text("gw7\n", "utf-8")
+        self.mosquitto = self.broker()
+        self.sent = self.subscriber(self.mosquitto, topic="gw/gw7/t",
+                                    kind=wire.Publish)
+        relay, _ = self.start(
+            name, "gw7", ("device = machine-id", f"device = file:{serial}"))
+        self.db = self.database()
+        self.assertEqual(self.db.value(META, "max_bytes"), 100 << 20)
+        return relay
+
+    def test_device_creates_its_database_and_sends_without_receipts(self):
+        relay = self.start_device("setup-fleet.ini")
+        self.db.put("reading", "gw/gw7/t")
+        self.sent.wait_payload("reading")
+        self.end(relay)
+        self.assertIn("source:/gateways/gw7",
+                      self.sent.messages()[0].fields["properties"])
+        self.assertEqual(self.db.rows(META, "receipts/main"), [])
+
+    def test_metered_device_sends_a_full_and_compressed_batch(self):
+        if os.environ["POSTBAG_WITH_ZLIB"] != "1":
+            self.skipTest("built without zlib")
+        relay = self.start_device("setup-metered.ini")
+        for number in range(100):
+            self.db.put(str(number), "gw/gw7/t")
+        batch = rig.wait_for(self.sent.messages, "a batch")[0].fields
+        self.end(relay)
+        self.assertTrue(batch["deflated"])
+        self.assertEqual([event["source"] for event in batch["json"]],
+                         100 * ["/gateways/gw7"])
+        self.assertLessEqual(
+            {"receipt_topic": "gw/gw7/receipts", "receipt_topics": "gw/gw7/#",
+             "receipt_s": 600}.items(),
+            json.loads(self.db.value(META, "receipts/main")).items())
+
+
+if __name__ == "__main__":
+    rig.need("mosquitto", "mosquitto_sub", "mosquitto_pub", "stdbuf")
+    test_receipts.PYTHON = test_receipts.python_with_paho()
+    rig.main()
