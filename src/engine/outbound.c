@@ -238,8 +238,7 @@ static int is_refused(const struct outbound *o,
     return facts->has_refused || o->health.is_refused ||
            (facts->refusal[0] != '\0' && sender->held + sender->dead > 0) ||
            o->ctx->shared->meter.filters_refused.count > 0 ||
-           (l->state != LINK_UP && l->error_code == POSTBAG_EREFUSED &&
-               (l->verdict == LINK_SLOW || l->verdict == LINK_BLAMES_ROWS)) ||
+           o->is_login_refused ||
            (l->info.mqtt_version == 4 && facts->unanswered_ms != 0);
 }
 
@@ -252,6 +251,10 @@ void postbag__outbound_report(
     update_metrics(&o->ctx->shared->meter, l, now_us);
     set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
     report_waits(o, facts);
+    if (l->state != LINK_CONNECTING)
+        o->is_login_refused =
+            l->state == LINK_WAITING && l->error_code == POSTBAG_EREFUSED &&
+            (l->verdict == LINK_SLOW || l->verdict == LINK_BLAMES_ROWS);
     facts->wrong_name = postbag__device_name_report(
         &o->name, o->ctx->log, is_refused(o, &sender, facts));
     facts->is_held_full = sender.is_held_full;

@@ -22,6 +22,7 @@ struct outbound {
     struct settled result; /* taken from results ... */
     int is_result_pending; /* ... but not yet recorded in the database */
     int is_up;             /* as the sender was last told */
+    int is_login_refused;  /* the result of the last attempt that has ended */
 };
 
 /* *o must be all zeros.  Close after a failure too. */
