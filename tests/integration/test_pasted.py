@@ -143,6 +143,13 @@ class Handlers(Case):
     def test_gateway_gives_its_reasons_on_mqtt_311(self):
         self.check_gateway("3.1.1", "--structured")
 
+    def test_back_end_names_the_flag_for_a_broker_without_mqtt_5(self):
+        mock = self.keep(rig.FakeBroker(self.folder, "v3only=1"))
+        worker = self.start("second", *BACKEND, "run", "--db", "second.db",
+                            f"mqtt://127.0.0.1:{mock.port}")
+        self.addCleanup(worker.popen.stdin.close)
+        worker.wait_err("give --mqtt-version 3.1.1")
+
     def test_valve(self):
         self.start_gateway(BIN / "postbag_example_valve", self.server.uri(),
                            self.db_path)

@@ -33,6 +33,7 @@ SESSION_S = 7 * 86400
 SUBSCRIBE_TIMEOUT_S = 20
 KEEPALIVE_S = 60
 MOST_IN_FLIGHT = 100
+UNSUPPORTED_VERSION = 0x84
 PINGREQ = b"\xc0\0"
 log = logging.getLogger(__name__)
 
@@ -275,6 +276,9 @@ class Connection:
 
     def _on_connect(self, client: Any, _data: Any, _flags: Any, reason: Any,
                     granted: Any = None) -> None:
+        if getattr(reason, "value", reason) == UNSUPPORTED_VERSION:
+            raise Lost("connection refused: unsupported protocol version; if"
+                       " the broker lacks MQTT 5, give --mqtt-version 3.1.1")
         if reason != 0:
             raise Lost("connection refused: " + (
                 mqtt.connack_string(reason) if isinstance(reason, int)
