@@ -209,6 +209,8 @@ class Databases(release.Case):
                 old = {key: sql for key, sql in frozen(name, DDL)
                        if key not in ON_DEMAND}
                 new = dict(query(self.db_path, DDL))
+                # A relay with a client id adds it; test_rollback.py covers it.
+                new.pop("outbox_name", None)
                 dropping = {key for key in DROPPING
                             if "AFTER INSERT" in old.get(key, "")
                             and "postbag_skip_urgent" not in old}

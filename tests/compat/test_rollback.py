@@ -123,6 +123,39 @@ class DiscardedTopic040(DiscardedTopic):
     knows_requests = False
 
 
+class NameAndReason(Case):
+    options = {"reply_topics": "gw/res/#", "reply_dead": 1, "keep_s": 3600,
+               "sections": "[consumer c]\nfilter = gw/cmd/#"}
+
+    def reject(self, command_id):
+        self.db.run(
+            "INSERT INTO inbox(consumer, id, content_hash, topic, payload,"
+            " response_topic, received_ms) VALUES ('c', ?, zeroblob(32),"
+            " 'gw/cmd/dose', '', 'gw/res/1', 1)", command_id)
+        arrival = self.ok("inbox next", "c").strip()
+        self.ok("inbox fail", arrival, "--reject", "--reason", "too much")
+
+    def replies(self):
+        return self.db.rows(
+            "SELECT json_extract(headers, '$.status'), json_extract(headers,"
+            " '$.reason') FROM outbox WHERE topic = 'gw/res/1' ORDER BY seq")
+
+    def test_release_takes_over_with_an_earlier_name_and_a_kept_reason(self):
+        self.begin()
+        self.start_consumer(self.mosquitto)
+        for name in "earlier", "gw":
+            self.options = {**self.options, "client_id": name}
+            self.take_over(rig.COMMAND, self.put)
+        for count, command in enumerate((self.old, rig.COMMAND), 1):
+            self.reject(str(count))
+            self.take_over(command, lambda count=count: rig.wait_for(
+                lambda: len(self.replies()) == count, "the reply"))
+        self.assertEqual(self.replies(),
+                         [("rejected", None), ("rejected", "too much")])
+        self.assertEqual(self.db.rows("SELECT * FROM outbox_name"),
+                         [("main", "gw", "earlier")])
+
+
 class SmallDisk(Case):
     frees_spare_file = True
 
