@@ -227,6 +227,11 @@ static void advise_of_image(const struct plan *p)
                      "factory has written\n%s. Postbag 0.5.0 and older cannot "
                      "read this file.\n",
             p->cert_file);
+    else if (p->cert_file[0] != '\0')
+        (void)puts(
+            "\nThe usual ACL needs each certificate to have the device's "
+            "name. To take the name\nfrom the certificate, give --name "
+            "'" PLAN_CERTIFIED_NAME "'.");
     (void)printf("\nSet max_bytes in the file to suit the devices' disk. %s, "
                  "and let the "
                  "relay's user read the file. Each device\ncreates its own "

@@ -131,7 +131,8 @@ class Image(NameCase):
         self.assertIn("username has a ${ that stays as it is", result.err)
 
     def test_the_guides_name_file_gives_the_name_and_the_login(self):
-        self.set_up_image("--name", "${device}", "--password-file", "/none")
+        said = self.set_up_image("--name=${device}", "--password-file=/no").out
+        self.assertIn("give --name '${certificate}'", said)
         line, = re.findall(r"`device = (file:\S+)`", GUIDE)
         self.edit(device=line.replace("/etc/postbag", self.folder))
         self.write("name", "SN-0004\r\n")
