@@ -676,7 +676,7 @@ function call(db, handler, command) {
  * @type {(payload: Buffer) => any}
  */
 function argumentsIn(payload) {
-  const value = fromJson(payload);
+  const value = /** @type {any} */ (fromJson(payload));
   if (value?.specversion === undefined)
     return value;
   return typeof value.data === "string"

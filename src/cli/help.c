@@ -126,17 +126,13 @@ static void put_section(FILE *to, const struct section *section)
     }
 }
 
+/* Without commas, the codes fit into one line. */
 static void put_exits(FILE *to)
 {
-    char text[160] = "Exit codes:";
-
-    for (int i = 0; i < EXITS; i++) {
-        size_t len = strlen(text);
-
-        (void)snprintf(text + len, sizeof(text) - len, "%s %d %s",
-            i == 0 ? "" : ",", i, exit_rows[i].name);
-    }
-    put_wrapped(to, text, 0);
+    (void)fputs("Exit:", to);
+    for (int i = 0; i < EXITS; i++)
+        (void)fprintf(to, " %d=%s", i, exit_rows[i].name);
+    (void)fputc('\n', to);
 }
 
 void help_usage(FILE *to, const char *group)

@@ -165,6 +165,15 @@ static enum postbag_outcome handle(
         t->numbers[2] = APP_FAILED;
         return POSTBAG_RETRY;
     }
+    /* The commands take turns with the two ways to reply. */
+    if (cmd->arrival % 2 == 0) {
+        enum postbag_outcome outcome =
+            NOTE(t, postbag_reply_text, w, cmd, "ok");
+
+        if (outcome != POSTBAG_DONE)
+            t->numbers[2] = postbag_writer_fault(w)->code;
+        return outcome;
+    }
     t->w = w;
     err = CALL(t, postbag_reply, w, cmd, &m, NULL);
     t->w = before;

@@ -235,8 +235,10 @@ const struct life life_put_off = {.name = "put_off",
     .act = act_put_off,
     .check = check_put_off};
 
-static const struct postbag_put_off for_good = {
-    .struct_size = sizeof(for_good), .why = "no such valve", .for_good = 1};
+static const struct postbag_put_off for_good = {.struct_size = sizeof(for_good),
+    .why = "no such valve",
+    .for_good = 1,
+    .reason = "unknown valve"};
 
 const struct life life_put_off_for_good = {.name = "put_off_for_good",
     .base = STAGE_FURNISHED,

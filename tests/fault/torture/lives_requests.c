@@ -116,7 +116,7 @@ static enum postbag_outcome handle(
     int err = POSTBAG_OK;
 
     if (strcmp(cmd->topic, "cmd/bad") == 0)
-        return POSTBAG_REJECT;
+        return NOTE(t, postbag_reject, cmd, "a bad command");
     (void)snprintf(
         sql, sizeof(sql), "INSERT INTO effect VALUES ('%s')", cmd->topic);
     if (sqlite3_exec(postbag_writer_db(w), sql, NULL, NULL, NULL) != SQLITE_OK)

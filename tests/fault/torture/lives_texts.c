@@ -122,6 +122,12 @@ static int act_paho(struct torture *t)
         one->ops->destroy(one);
     EXPECT(t, NOTE(t, postbag_paho_version, NULL)[0] == '1', "no Paho 1");
     NOTE(t, postbag_paho_note_read, "", 0);
+    char name[POSTBAG_PAHO_NAME_SIZE];
+    EXPECT(t, NOTE(t, postbag_paho_certificate_name, "/", name, NULL) < 0,
+        "a folder has a certificate");
+    EXPECT(t,
+        NOTE(t, postbag_paho_check_file, "password_file", "/", 1, NULL) < 0,
+        "a folder has a password");
     EXPECT(t, NOTE(t, postbag_paho_writev, -1, NULL, 0) == -1,
         "a write to no descriptor succeeds");
     return err;

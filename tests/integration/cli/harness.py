@@ -43,7 +43,7 @@ class Option:
         self.names = [word for word in words if word.startswith("-")]
         self.value = " ".join(words[len(self.names):])
         self.text = text
-        choices = re.search(r": ([\w, ]+ or \w+)$", text)
+        choices = re.search(r": ([\w, ]+ or [\w.]+)$", text)
         self.values = re.split(", | or ", choices[1]) if choices else []
 
 

@@ -222,7 +222,7 @@ class Production(Case):
         text = text.replace("= machine-id", "= hostname")
         text = text.replace("/var/lib/postbag/gateway.db", self.db)
         text = text.replace("/srv/postbag/gateway.db", self.db)
-        self.write("ca.pem", "")
+        self.write("ca.pem", "a certificate")
         self.write("password", "secret", 0o600)
         result = self.run_cli("relay", "--check", "--config", self.write(
             "gw.ini", text.replace("/etc/postbag", self.folder)))
