@@ -21,23 +21,23 @@
 #include "db/db.h"
 #include "outbox/ledger.h"
 
-/* 1: the table or one of its indexes is damaged; 0: sound.  EIO: the storage
- * failed to read, which may pass. */
+/* Returns 1 if the table or one of its indexes is damaged, and 0 if not.  EIO: a
+ * read from storage failed, perhaps only temporarily. */
 POSTBAG_CHECK int postbag__table_is_damaged(
     struct db *reader, const char *table);
-/* The same for the list of free pages; 1 also if it cannot be checked.  Reads
- * the whole file. */
+/* The same for the freelist.  Also returns 1 if the freelist cannot be checked.
+ * Reads the whole file. */
 POSTBAG_CHECK int postbag__freelist_is_damaged(struct db *reader);
 
 struct rebuilt {
-    struct gaps gaps; /* of rowids, below `last` */
+    struct gaps gaps; /* lost ranges of rowids below `last` */
     int64_t last;     /* highest rowid that was copied; 0: none */
-    int is_end_lost;  /* there were rows after it */
+    int is_end_lost;  /* rows after `last` were lost */
 };
 
-/* In a write transaction of db, with triggers and auto-vacuum off, which the
- * caller must roll back after an error.  table: one of ours, with a rowid.  EIO
- * as above; db->fault says why. */
+/* Call this in a write transaction of db, with triggers and auto-vacuum off, and
+ * roll back after an error.  `table` must be a Postbag table with a rowid.  EIO
+ * is as above; db->fault has the reason. */
 POSTBAG_CHECK int postbag__table_rebuild(
     struct db *db, struct db *reader, const char *table, struct rebuilt *out);
 

@@ -70,11 +70,11 @@ struct job {
     struct ledger_fix *fix;
 };
 
-/* The newest row marks the end of the log, so a lost end needs a new one.  It
- * is for no destination, and stands above every seq that is known to be used.
- * At least one row was lost, else the end would not be.  Its topic and payload
- * differ from all others, since the application may have a UNIQUE index.
- * The lost numbers may have been sent, so the stream id changes in the same
+/* The newest row marks the end of the log, so a lost end needs a new marker row.
+ * The marker is for no destination, and its seq is above every seq known to be
+ * used.  It leaves a gap, because a lost end means at least one lost row.  Its
+ * topic and payload are unique, since the application may have a UNIQUE index.
+ * The lost seqs may have been sent, so the stream id changes in the same
  * commit. */
 static int mark_end(struct job *j)
 {
@@ -155,7 +155,8 @@ static int count_owed(struct db *db, const char *dest, int64_t *out)
         SQL_TEXT(dest), SQL_TO(out));
 }
 
-/* The reader still sees the old table, and counts its rows in the index. */
+/* The reader still sees the old table, and can count its rows through the
+ * index. */
 static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 {
     int64_t before = 0;
@@ -169,7 +170,8 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
     return err;
 }
 
-/* The ledger has counted them as delivered, so they are dropped replays. */
+/* Records the unconfirmed messages that were lost.  The ledger has already
+ * counted them as delivered, so they count as replays that were dropped. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {
@@ -328,7 +330,7 @@ int postbag__recovery_run(struct recovery *r, struct db *db,
         .recovery = r,
         .shared = shared,
         .fix = &fix};
-    /* what a bad read has left in the cache is read again */
+    /* empty the page cache, which may hold data from a bad read */
     int err = postbag__exec(db, "PRAGMA shrink_memory");
 
     memset(out, 0, sizeof(*out));

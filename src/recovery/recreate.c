@@ -27,7 +27,7 @@ struct job {
     const struct postbag_port *port;
     const char *dest;
     struct schema_names names;
-    char tables[256]; /* that were created, each between " " and "," */
+    char tables[256]; /* created tables, each between " " and "," */
     int table_count, other_count;
     char report[200]; /* "": nothing was lost */
 };
@@ -37,10 +37,11 @@ static int is_recreated(const struct job *j, const char *table)
     return strstr(j->tables, table) != NULL;
 }
 
-/* ---- finding out ---- */
+/* ---- detecting dropped objects ---- */
 
-/* With nothing left in the database, only a relay's witness file tells of an
- * outbox.  It may also be left from a deleted database.  1, 0 or an error. */
+/* If the database has none of our objects, only a relay's witness file shows
+ * that it had an outbox.  That file may be left from a deleted database, so the
+ * number of schema changes is checked too.  Returns 1, 0 or an error. */
 static int had_outbox(struct job *j)
 {
     char path[4096];
@@ -55,7 +56,7 @@ static int had_outbox(struct job *j)
     return j->port->file_id(j->port->ctx, path, &id) == POSTBAG_OK;
 }
 
-/* 1, 0 or an error. */
+/* Returns 1 if objects of the outbox are missing, 0 if not, or an error. */
 static int is_incomplete(struct job *j)
 {
     int err = postbag__names_read(j->db, &j->names);
@@ -218,8 +219,9 @@ static int restore_options(struct db *db)
 
 /* clang-format off */
 
-/* The sequence numbers that other tables mention.  `lane` was settled up to
- * there; -1: all lanes; NULL: unknown. */
+/* Selects (dest, lane, seq) for the seqs that other tables mention.  That lane
+ * was settled up to that seq.  Lane -1 means all lanes, and NULL means that no
+ * lane is known to be settled. */
 #define MARKS \
     "SELECT dest, lane, seq FROM outbox_late" \
     " UNION ALL SELECT dest, lane, upto FROM outbox_acks" \
@@ -263,7 +265,7 @@ static const struct step {
     const char *sql;   /* ?1: the destination to add if all are lost */
     const char *sql_with_receipts; /* NULL: the same */
 } steps[] = {
-    /* The remaining triggers tell the options. */
+    /* The options are recovered from the text of the remaining triggers. */
     {" outbox_meta,", POSTBAG__INSERT_META, NULL},
     {" outbox_meta,",
         "REPLACE INTO outbox_meta SELECT column1, ifnull(column4, CAST("
@@ -498,7 +500,8 @@ int postbag__recreate(struct db *db, const struct postbag_port *port,
 
     if (err == 1)
         err = transact(&j);
-    /* With all its tables a relay can start, and then repair or make room. */
+    /* If no table is missing, a relay can start despite these errors, and then
+       repair the damage or free some space. */
     if (dest != NULL && j.table_count == 0 &&
         (err == POSTBAG_ECORRUPT || err == POSTBAG_ENOSPC))
         return POSTBAG_OK;

@@ -11,9 +11,10 @@
 #include "db/db.h"
 
 /* Call before postbag__schema_ensure.  Writes nothing if the outbox is complete
- * or never existed.  ESCHEMA: the application uses one of our names.
- * dest: the relay's destination, in case all are lost.  NULL, for init, means
- * "main", and also looks for the view and for the triggers of options. */
+ * or never existed.  ESCHEMA: the application uses one of our names.  `dest` is
+ * the relay's destination, which is added if all destinations are lost.  Init
+ * passes NULL, which means "main" and also restores the status view and the
+ * triggers that enforce options. */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);
 

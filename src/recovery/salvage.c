@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Ours come first, in fresh tables whose triggers are away meanwhile; then the
- * application's tables, and when all is copied its indexes, triggers and
- * views.  One transaction, so that `to` has all of it or an empty outbox.
+ * Our tables are copied first, into fresh tables whose triggers are dropped
+ * meanwhile.  The application's tables follow, and then its indexes, triggers
+ * and views.  The copy is one transaction, so `to` has either everything or an
+ * empty outbox.
  */
 #include "recovery/salvage.h"
 
@@ -131,7 +132,8 @@ static int copy_receipts(struct salvage *s)
         " FROM outbox_owed");
 }
 
-/* Only now, or they would be taken for the application's tables. */
+/* This runs after the application's tables are copied.  Otherwise the old
+ * receipt tables would be mistaken for the application's. */
 static int remove_receipts(struct salvage *s)
 {
     return postbag__has_receipts(s->to) ? postbag__receipt_schema_remove(s->to)
@@ -140,13 +142,15 @@ static int remove_receipts(struct salvage *s)
 
 /* ---- options ---- */
 
-/* They are sought by their keys: is there anything that no seek came by? */
+/* Options are read by key, which can miss damage elsewhere in outbox_meta.  This
+ * scans the whole table in order to report such damage. */
 static int look_at_options(struct salvage *s)
 {
     return postbag__salvage_aside(s, "outbox_meta", "options");
 }
 
-/* Those that can be read; a relay sets its own when it starts. */
+/* An option is copied only if it can be read.  A relay sets its own options when
+ * it starts. */
 static int set_max_payload(struct salvage *s)
 {
     int64_t max_payload = 0;
@@ -191,7 +195,8 @@ static int set_profiles(struct salvage *s)
     return err;
 }
 
-/* A log that lost its end gives numbers anew, and so it is another stream. */
+/* Keeps the old stream id only if the log and the cursors are complete.  A log
+ * that lost its end reuses seqs, so it must become a new stream. */
 static int keep_stream(struct salvage *s)
 {
     struct stmt old;
@@ -199,7 +204,7 @@ static int keep_stream(struct salvage *s)
 
     if (!s->log_is_whole || !s->cursors_are_whole || s->out->without_wal)
         return POSTBAG_OK;
-    /* if it cannot be read, the new one stays */
+    /* if the old id cannot be read, the new one stays */
     if (SQL_SELECT(s->from, &old,
             "SELECT value FROM outbox_meta WHERE key = '" META_STREAM "'"
             " AND typeof(value) = 'blob' AND length(value) = 16") == 1)
@@ -210,7 +215,7 @@ static int keep_stream(struct salvage *s)
     return err;
 }
 
-/* ---- all ---- */
+/* ---- the whole salvage ---- */
 
 static int open_lines(struct salvage *s)
 {
@@ -228,7 +233,8 @@ static int open_lines(struct salvage *s)
                              : postbag__pass(&s->to->fault, &s->lines.fault);
 }
 
-/* A table of theirs may have the name of one of these. */
+/* Drops the temporary tables, since an application's table may have the same
+ * name as one of them. */
 static int sweep(struct salvage *s)
 {
     static const char *const statements[] = {
@@ -242,7 +248,8 @@ static int sweep(struct salvage *s)
     return POSTBAG__EXEC_ALL(s->to, statements);
 }
 
-/* The table is copied like one of the application's. */
+/* outbox_overtaken is copied with the application's tables, so this runs
+ * later. */
 static int limit_overtaken(struct salvage *s)
 {
     return postbag__ledger_limit_overtaken(s->to);
@@ -265,8 +272,9 @@ static int copy_all(struct salvage *s)
     return err;
 }
 
-/* All but the last step ends while the file alone says that it is unfinished:
- * without its WAL it may be moved to where a relay looks for it. */
+/* Everything is checkpointed before the "unfinished" mark is removed, and again
+ * afterwards.  The database file is thus valid alone, in case it is moved to the
+ * relay's path without its WAL. */
 static int finish(struct salvage *s)
 {
     static const char settle[] = "PRAGMA main.wal_checkpoint(TRUNCATE)";

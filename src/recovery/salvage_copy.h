@@ -19,7 +19,7 @@ struct salvage {
     /* Set by postbag__salvage: */
     struct db lines;   /* in memory, for tables that are only inspected */
     int64_t ours_upto; /* last rowid of our own entries in the new schema */
-    /* no row of that table was lost */
+    /* Each is set if its table has lost no row. */
     int log_is_whole, cursors_are_whole, held_is_whole, dests_are_whole;
 };
 

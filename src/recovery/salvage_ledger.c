@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Our tables as they came out of a damaged database, made to fit each
- * other.  Of the numbers of before only how many were delivered is carried
- * over, as far as it can be; what else was settled and is not there counts as
- * passed, also if it was dropped.  A cursor that is missing begins at the
- * beginning: what was sent may be sent again, with its id.
+ * Makes our salvaged tables consistent with each other.  Of the old counters,
+ * only the delivered count is carried over, as far as the other counts allow.
+ * Any other settled row that is neither held nor recorded as lost counts as
+ * passed, even if it had been dropped.  A missing cursor restarts at the
+ * destination's first row, so messages may be sent again, with the same ids.
  */
 #include "recovery/salvage_ledger.h"
 
@@ -33,7 +33,7 @@
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = outbox_held.dest" \
     " AND e.key = outbox_held.key AND e.priority = outbox_held.priority" \
     " AND e.seq < outbox_held.seq AND e.state <> 'dead')"
-/* Of all lanes; the columns of the cursor are of lane 0. */
+/* These sum over all lanes of a destination, for the cursor of lane 0. */
 #define ABOVE(what) \
     "ifnull((SELECT sum(" what ") FROM outbox_cursor c JOIN outbox o" \
     " ON o.priority = c.lane AND o.seq > c.acked" \
@@ -45,8 +45,8 @@
 
 /* ---- destinations and their cursors ---- */
 
-/* A name that stands in a row of another table is one if the list of them has
- * a hole. */
+/* If outbox_dest has lost rows, destinations are recovered from the names in
+ * other tables. */
 static const char *const unlisted_dests[] = {
     "INSERT OR IGNORE INTO outbox_dest(name) SELECT dest FROM outbox_cursor",
     "INSERT OR IGNORE INTO outbox_dest(name) SELECT dest FROM outbox_held",
@@ -57,7 +57,7 @@ static const char *const cursors[] = {
     " OR length(name) NOT BETWEEN 1 AND 64",
     "INSERT INTO outbox_dest(name) SELECT 'main'"
     " WHERE NOT EXISTS (SELECT 1 FROM outbox_dest)",
-    /* the end of the log may be readable here only */
+    /* the newest rows may have survived only in outbox_held */
     "INSERT OR IGNORE INTO outbox(seq, dest, " ROW_COLUMNS ")"
     " SELECT seq, dest, " ROW_COLUMNS " FROM outbox_held WHERE seq > " PUT,
     "UPDATE outbox_dest SET epoch = max(epoch, 0) + 1, owner = NULL,"
@@ -76,12 +76,12 @@ static const char *const cursors[] = {
     " SELECT name, lane, acked, max(acked, sent_hi) FROM temp.lanes",
 };
 
-/* ---- what is held, and what of the log is settled ---- */
+/* ---- held rows and settled log rows ---- */
 
 static const char *const rows[] = {
     "DELETE FROM outbox_held WHERE dest NOT IN (SELECT name FROM outbox_dest)"
     " OR seq > " PUT,
-    /* settled for everybody, and what an archive would still take */
+    /* rows that all destinations have settled, even if not yet archived */
     "DELETE FROM outbox WHERE seq < " PUT
     " AND NOT EXISTS (SELECT 1 FROM outbox_cursor c WHERE c.lane = priority"
     "  AND c.acked < seq AND (outbox.dest IS NULL OR outbox.dest = c.dest))",
@@ -160,7 +160,7 @@ static const char *const inbox[] = {
     " count(*) FILTER (WHERE state = 'done') FROM inbox)",
 };
 
-/* ---- rows that are none ---- */
+/* ---- invalid rows ---- */
 
 static int delete_wrong(struct salvage *s, const char *table, const char *when)
 {
@@ -183,7 +183,8 @@ static int delete_wrong(struct salvage *s, const char *table, const char *when)
     return POSTBAG_OK;
 }
 
-/* First what is no JSON, of which nothing more can be asked. */
+/* Rows whose headers are not JSON are deleted first, because the other checks
+ * would fail on them. */
 static int delete_all_wrong(struct salvage *s, const char *table)
 {
     char when[VERIFY_NO_MESSAGE];
@@ -213,9 +214,9 @@ int postbag__salvage_ledger(struct salvage *s)
     return err == POSTBAG_OK ? POSTBAG__EXEC_ALL(s->to, inbox) : err;
 }
 
-/* ---- what is lost ---- */
+/* ---- recording losses ---- */
 
-/* Rows that were dropped before are named by the damaged database. */
+/* Reads the ranges that the damaged database had already recorded as dropped. */
 static int read_known(struct salvage *s)
 {
     struct stmt old;
@@ -237,8 +238,9 @@ static int read_known(struct salvage *s)
     return err;
 }
 
-/* The log has no gaps, so a seq that is missing was lost.  Rows up to `floor` may
- * have been settled; if a cursor is lost, those up to the first row. */
+/* The log has no gaps, so a missing seq was lost.  Rows up to `floor` are
+ * ignored, because they may have been settled and purged.  If a cursor is lost,
+ * `floor` is at least the first stored row. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -259,7 +261,7 @@ static int find_gaps(struct salvage *s)
         SQL_INT(s->cursors_are_whole));
 }
 
-/* A row may be found missing in more than one way. */
+/* Merges overlapping ranges, since a row may be found missing in several ways. */
 static const char merge[] =
     "CREATE TEMP TABLE merged AS SELECT min(lo) AS lo, max(hi) AS hi"
     " FROM (SELECT lo, hi, sum(first) OVER (ORDER BY lo, hi"
@@ -333,8 +335,9 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
-/* `old` stands on an entry of the damaged database: lo, hi, n, reason, at_ms.
- * Records its rows that are still stored and would count as published. */
+/* The current row of `old` is an outbox_lost entry of the damaged database: lo,
+ * hi, n, reason, at_ms.  Records those of its rows that are still stored and
+ * would otherwise count as published. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);
@@ -396,7 +399,8 @@ static int note_lost_of(struct salvage *s, const char *dest)
                              : err;
 }
 
-/* So that `postbag check` warns for a day.  Only the wall clock dates it. */
+/* Saves a notice, so that `postbag check` warns for a day.  The notice has only
+ * a wall-clock time. */
 static int report_loss(struct salvage *s)
 {
     int found = SQL_FIND(s->to,
@@ -411,7 +415,8 @@ static int report_loss(struct salvage *s)
         SQL_INT(s->now_ms), SQL_BLOB(NULL, 0), SQL_INT(0));
 }
 
-/* Of what is settled and neither held nor lost. */
+/* Restores the delivered count, up to the number of settled rows that are
+ * neither held nor lost. */
 static const char delivered[] =
     "UPDATE outbox_cursor AS c SET delivered = n, passed = passed - n"
     " FROM (SELECT dest, max(0, min(passed, (SELECT sum(delivered)"

@@ -5,9 +5,10 @@
 
 #include "recovery/salvage_copy.h"
 
-/* While our triggers are dropped: deletes invalid rows and recounts. */
+/* Deletes invalid rows and recounts.  Call it while our triggers are dropped. */
 POSTBAG_CHECK int postbag__salvage_ledger(struct salvage *s);
-/* With the triggers restored: records unreadable log rows in outbox_lost. */
+/* Records unreadable log rows in outbox_lost.  Call it after the triggers are
+ * restored. */
 POSTBAG_CHECK int postbag__salvage_note_lost(struct salvage *s);
 
 #endif

@@ -42,7 +42,7 @@ enum {
     "  printf('INSERT INTO " STAGE "(%s, rowid) VALUES (%s, ?)'," \
     "   group_concat(c), group_concat('?')) AS write FROM x)"
 
-/* A table whose key we can compare needs CREATE alone. */
+/* A table whose key we can compare needs only the CREATE statement. */
 static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 {
     return SQL_SELECT(from, plan,
@@ -82,8 +82,8 @@ static int plan_of_ordered_table(
         SQL_TEXT(name));
 }
 
-/* ?2: its table.  ks: the table's key, NULL for a rowid.  refs: the fields of
- * the index that hold it. */
+/* ?1: the index.  ?2: its table.  ks: the table's key, NULL for a rowid.  refs:
+ * the fields of the index that hold that key. */
 static int plan_of_index(
     struct db *from, struct stmt *plan, const char *name, const char *table)
 {
@@ -129,7 +129,8 @@ static const char *step(struct job *j, int which)
     return postbag__col_string(&j->plan, which);
 }
 
-/* For the result of a search in db.  What cannot be read is not found. */
+/* Converts the result of a query on db to OK, ENOTFOUND or an error.  An
+ * unreadable row counts as not found. */
 static int require(struct job *j, struct db *db, int found)
 {
     if (found == 0 || found == POSTBAG_ECORRUPT || found == POSTBAG_ESCHEMA)
@@ -178,7 +179,8 @@ int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 
 /* ---- copying a B-tree in its order ---- */
 
-/* The upward scan gets rowids from INT64_MIN up, the other from -1 down. */
+/* Rows are staged with rowids that keep their order.  The upward scan counts up
+ * from INT64_MIN, and the downward scan counts down from just below 0. */
 static int scan(struct job *j, int which)
 {
     struct db *from = j->s->from;
@@ -255,7 +257,7 @@ static int define_over(struct job *j, const char *table, int which)
                : err;
 }
 
-/* 1: TREE has one entry for each row; 0: it has not; or an error. */
+/* Returns 1 if TREE has one entry for each row, 0 if not, or an error. */
 static int fill_index(struct job *j)
 {
     struct salvage *s = j->s;
@@ -276,8 +278,8 @@ static int fill_index(struct job *j)
     return err == POSTBAG_ESCHEMA || err == POSTBAG_ENOTFOUND ? 0 : err;
 }
 
-/* A table cannot do without the index of a constraint.  It may be one that we
- * can build, which is better than a copy. */
+/* The index of a constraint is required, so it is kept even if incomplete.  If
+ * we can evaluate it, REINDEX rebuilds it, which is better than a copy. */
 static int adopt_constraint(struct job *j, int is_complete)
 {
     int err = adopt(j, TREE);

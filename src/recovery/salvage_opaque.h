@@ -12,18 +12,18 @@
 
 #include "recovery/salvage_copy.h"
 
-/* 1 if running the definition could give another result than it gave in the
- * application; 0; or ENOMEM. */
+/* Returns 1 if running the definition could give another result than it gave in
+ * the application, 0 if not, or ENOMEM. */
 POSTBAG_CHECK int postbag__salvage_is_opaque(
     struct salvage *s, const char *name);
 
 /* Both return ENOTFOUND, and leave nothing behind, if the object cannot be
  * copied this way. */
 
-/* With the indexes of its constraints.  Clears *whole_out on a loss. */
+/* Also copies the indexes of its constraints.  Clears *whole_out on a loss. */
 POSTBAG_CHECK int postbag__salvage_opaque_table(
     struct salvage *s, const char *name, int *whole_out);
-/* After its table.  Entries of rows that were lost are left out. */
+/* Call this after its table is copied.  Entries of lost rows are left out. */
 POSTBAG_CHECK int postbag__salvage_opaque_index(
     struct salvage *s, const char *name);
 

@@ -25,7 +25,7 @@ enum salvage_by { SALVAGE_BY_ROWID, SALVAGE_BY_KEY, SALVAGE_BY_NOTHING };
 /* The columns of a plan, which is one row of generated statements.  One that
  * does not apply is NULL. */
 enum {
-    COLUMNS, /* their number; by rowid, the first one is the rowid */
+    COLUMNS, /* column count; by rowid, the first column is the rowid */
     /* on the damaged table: */
     SCAN_UP,   /* by rowid: from ?1 */
     SCAN_DOWN, /* likewise */
@@ -147,7 +147,8 @@ static int compile(struct salvage_sql *q, struct db *db, int first, int last)
     return err;
 }
 
-/* Also OK if it sets is_unread.  Finish q->plan in any case. */
+/* Returns OK even if it sets is_unread.  The caller must always finish
+ * q->plan. */
 static int make_plan(struct salvage_sql *q)
 {
     int64_t has_rowids = 0;
@@ -185,7 +186,7 @@ struct range {
 struct walk {
     struct salvage_table *t;
     struct salvage_sql sql;
-    int64_t lowest, highest; /* keys that were read */
+    int64_t lowest, highest; /* range of the keys that were read */
     int64_t guess;           /* search limit, if the end is unknown */
     int is_out_of_order;     /* a key appeared in the wrong place */
     int is_doubtful;         /* where a scan stopped is uncertain */
@@ -214,7 +215,8 @@ static int note_read_error(struct salvage_table *t, int err)
     return POSTBAG_ECORRUPT;
 }
 
-/* 1: inserted; 0: rejected (wrong types, duplicate key); or an error. */
+/* Returns 1 if the row was inserted, 0 if it was rejected (wrong types,
+ * duplicate key), or an error. */
 static int write_row(struct walk *w, struct stmt *from)
 {
     struct salvage_table *t = w->t;
@@ -309,7 +311,8 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
     return resolve_duplicate(w, key);
 }
 
-/* Counts rows past the end.  A scan stops at two: one may be a damaged key. */
+/* Counts consecutive rows past the end.  A scan stops only at the second,
+ * because a single one may have a damaged key. */
 static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
 {
     int64_t key = postbag__col_i64(s, 0);
@@ -318,7 +321,8 @@ static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
     return x->beyond;
 }
 
-/* Copies from `at` to `end`.  ECORRUPT: unreadable after x->last. */
+/* Copies the rows from `at` to `end`.  ECORRUPT: the table is unreadable after
+ * x->last. */
 static int walk(
     struct walk *w, int down, int64_t at, int64_t end, struct stretch *x)
 {

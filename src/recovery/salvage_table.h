@@ -15,9 +15,9 @@
 
 struct salvage_table {
     struct db *from; /* in a read transaction */
-    struct db *to;   /* in a transaction; has the table, empty, no trigger */
+    struct db *to;   /* in a transaction; the table is empty, no triggers */
     const char *name;
-    const char *into; /* its name there; NULL: the same */
+    const char *into; /* the table's name in `to`; NULL: the same */
     /* Called for each unreadable range of rowids, both ends included; it may
      * have held fewer rows, or none.  hi INT64_MAX: the table's end is unknown.
      * 0, 0: the table has no rowids, or its rows are out of order. */
@@ -30,7 +30,8 @@ struct salvage_table {
     struct postbag_fault fault; /* the first read error */
 };
 
-/* OK, also with losses; ENOMEM, an error of `to`, or the result of lost. */
+/* Returns OK even if rows were lost.  Otherwise ENOMEM, an error of `to`, or the
+ * nonzero result of the `lost` callback. */
 POSTBAG_CHECK int postbag__salvage_table(struct salvage_table *t);
 
 #endif

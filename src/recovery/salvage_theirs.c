@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What is the application's.  Its definitions are read as the rows of
- * a table that may be damaged like any other, into a database of their own:
- * there no name of theirs meets one of ours.  Tables come first, then virtual
- * ones, whose rows are in tables, then what stands on either.
+ * Copies the application's schema and rows.  The old sqlite_schema may be
+ * damaged like any other table, so it is first salvaged into a separate
+ * database, where the application's names cannot clash with ours.  Ordinary
+ * tables are copied first.  Virtual tables follow, since they store their rows
+ * in ordinary ones.  Indexes, triggers and views come last.
  */
 #include "recovery/salvage_theirs.h"
 
@@ -33,7 +34,7 @@ static const char internal_tables[] =
     " ('sqlite_stat1', '(tbl,idx,stat)'),"
     " ('sqlite_stat4', '(tbl,idx,neq,nlt,ndlt,sample)'))"
     " WHERE column1 IN (SELECT name FROM lines)";
-/* An index that a constraint made has no definition. */
+/* Invalid schema entries.  The index of a constraint is valid without SQL. */
 static const char no_lines[] =
     "SELECT 'schema', 'line ' || rowid, NULL FROM lines WHERE NOT ifnull("
     "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
@@ -73,7 +74,7 @@ static int copy_opaque(struct salvage *s, const struct line *l, int *whole_out)
  * stored form is copied. */
 static int create(struct salvage *s, const struct line *l, int *whole_out)
 {
-    /* only the first statement of what the damaged schema says */
+    /* SQL_RUN runs only the first statement of the possibly damaged text */
     int err = SQL_RUN(s->to, l->sql);
     const struct postbag_fault why = s->to->fault;
 
@@ -88,7 +89,7 @@ static int create(struct salvage *s, const struct line *l, int *whole_out)
                : err;
 }
 
-/* A table that lost rows is noted, since it may belong to a virtual one. */
+/* A table that lost rows is noted, since it may hold a virtual table's data. */
 static int take_plain(struct salvage *s, const struct line *l)
 {
     int is_whole = 1;
@@ -117,7 +118,8 @@ static int take_internal(struct salvage *s, const struct line *l)
 
 /* ---- virtual tables ---- */
 
-/* What is no definition would keep the whole database from being opened. */
+/* Checks that SQLite accepts the entry as a virtual table.  An invalid
+ * definition would make the whole database impossible to open. */
 static int is_understood(struct db *to, const char *name)
 {
     int err = SQL_FIND(to,
@@ -138,7 +140,7 @@ static int try_line(struct db *to, const struct line *l)
 
     if (err != POSTBAG_OK)
         return err;
-    /* as in SQLite's own dump, the module is not asked: its tables exist */
+    /* as in SQLite's own dump, the module is not called: its tables exist */
     err = postbag__salvage_edit_schema(to,
         "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
         SQL_TEXT(l->name), SQL_TEXT(l->sql), SQL_END);
@@ -150,8 +152,9 @@ static int try_line(struct db *to, const struct line *l)
     return undone == POSTBAG_OK ? err : undone;
 }
 
-/* Damaged, its module would not even let go of it: its tables stay as they are,
- * for everybody to read. */
+/* A virtual table whose shadow tables lost rows is left out, because its module
+ * might not even be able to drop it.  The shadow tables stay as ordinary,
+ * readable tables. */
 static int take_virtual(struct salvage *s, const struct line *l)
 {
     int err = SQL_FIND(&s->lines,
@@ -174,7 +177,7 @@ static int take_virtual(struct salvage *s, const struct line *l)
     return postbag__salvage_leave_out(s, l->kind, l->name, s->to->fault.text);
 }
 
-/* ---- all ---- */
+/* ---- the whole schema ---- */
 
 static int take_no_line(struct salvage *s, const struct line *l)
 {
@@ -207,7 +210,8 @@ static int take_each(struct salvage *s, const char *query,
     return err;
 }
 
-/* `number` is on a row of a table name and its last AUTOINCREMENT number. */
+/* The current row of `number` has a table name and its last AUTOINCREMENT
+ * value. */
 static int set_number(struct db *to, struct stmt *number)
 {
     int err = SQL_RUN(to,
@@ -248,7 +252,7 @@ static int copy_numbers(struct salvage *s)
     return err;
 }
 
-/* What SQLite keeps in the header for the application. */
+/* Copies a header field that belongs to the application, such as user_version. */
 static int copy_header(struct salvage *s, const char *pragma)
 {
     char sql[64];

@@ -121,7 +121,8 @@ static int rewrite(struct db *db)
         err = check_collations(db);
     if (err == POSTBAG_OK)
         err = run_generated(db, add_indexes);
-    /* later the WAL may fill the disk, and the file could not take them */
+    /* checkpoint the new indexes now: later the WAL may fill the disk, and the
+       file could not grow to hold them */
     if (err == POSTBAG_OK)
         err = postbag__wal_truncate(db);
     if (err == POSTBAG_OK)

@@ -17,8 +17,8 @@
 
 /* ---- definitions ---- */
 
-/* They are compared with a model: a database in memory, which this library
- * creates with the same options. */
+/* The definitions are compared with a model: a database in memory, which this
+ * library creates with the same options. */
 
 /* Returns an error of the model as one of the database. */
 static int of_model(struct db *model, struct db *db, int err)
@@ -26,7 +26,7 @@ static int of_model(struct db *model, struct db *db, int err)
     return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &model->fault);
 }
 
-/* What setting the options of db would write. */
+/* Creates the model's schema with the options that are stored in db. */
 static int set_options(struct db *model, struct db *db)
 {
     struct limits limits;
@@ -54,7 +54,8 @@ static int set_options(struct db *model, struct db *db)
     return of_model(model, db, err);
 }
 
-/* Adds receipts if db has them.  Of newer tables only the names can be judged. */
+/* Adds the receipt tables to the model if db has them.  If db has a newer
+ * schema, it sets *is_newer_out: then only names can be compared. */
 static int set_version(struct db *model, struct db *db, int *is_newer_out)
 {
     struct postbag_schema found;
@@ -100,8 +101,8 @@ static int copy_dests(
                    : err;
 }
 
-/* `wanted` stands on a row of type, name and sql.  Reports it unless `other` has
- * the same definition, or with names_only the same name. */
+/* The current row of `wanted` has a type, name and sql.  Reports that object
+ * unless `other` has the same definition, or with names_only the same name. */
 static int compare(const struct postbag_verify *v, struct stmt *wanted,
     struct db *other, int names_only, const char *missing)
 {
@@ -139,7 +140,8 @@ static int find_missing(struct db *model, struct db *db,
     return err;
 }
 
-/* A trigger of ours that ought to be gone refuses messages. */
+/* Finds triggers of ours that should have been dropped.  They could refuse
+ * messages. */
 static int find_leftovers(
     struct db *model, struct db *db, const struct postbag_verify *v)
 {
@@ -187,26 +189,27 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
 
 /* ---- rules between tables ---- */
 
-/* They name no reason of outbox_lost, so a new reason needs no new rule. */
+/* The rules name no reason of outbox_lost, so a new reason needs no new rule. */
 
 #define PUT POSTBAG__LAST_SEQ
 #define ROW_BYTES "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
-/* As the relay counts; 0 if the totals are gone. */
+/* The bytes put, as the relay counts them; 0 if the totals are gone. */
 #define PUT_BYTES "ifnull(" POSTBAG__BYTES_PUT("") ", 0)"
-/* Of the rows above the cursor c.  "priority > 0" must stand there literally,
- * or SQLite does not use the index of urgent rows. */
+/* Aggregates the rows above the cursor c.  SQLite uses the index of urgent rows
+ * only if the query has the literal "priority > 0". */
 #define ABOVE(what) \
     "sum(iif(c.lane = 0, (SELECT " what " FROM outbox WHERE seq > c.acked" \
     "  AND priority = 0), (SELECT " what " FROM outbox WHERE priority > 0" \
     "  AND priority = c.lane AND seq > c.acked)))"
 #define ROWS_ABOVE ABOVE("count(*)")
 #define BYTES_ABOVE ABOVE("ifnull(sum(" ROW_BYTES "), 0)")
-/* e is not dead, of the key and lane of the held row h, and older. */
+/* True if the held row h has an older row of its key and lane that is not
+ * dead. */
 #define OLDER_LIVE \
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = h.dest" \
     " AND e.key = h.key AND e.key IS NOT NULL AND e.priority = h.priority" \
     " AND e.seq < h.seq AND e.state <> 'dead')"
-/* Rows of nobody. */
+/* These find rows whose destination or cursor does not exist. */
 #define STRAY(table) \
     "SELECT dest, printf('%d rows are of no destination', count(*))" \
     " FROM " table " WHERE dest NOT IN (SELECT name FROM outbox_dest)" \
@@ -302,7 +305,7 @@ static const struct verify_rule rules[] = {
         "  FROM (SELECT seq, bytes, lag(seq) OVER w AS was,"
         "   lag(bytes) OVER w AS had FROM outbox_sum"
         "   WINDOW w AS (ORDER BY seq)) s WHERE was IS NOT NULL)"
-        /* rows that are gone may be in the total, or have gone before it */
+        /* deleted rows may or may not be included in the total */
         " WHERE got > bytes - had OR (n = seq - was AND got <> bytes - had)"},
     {"total",
         "SELECT NULL, printf('of the totals at each 256th row from %lld to"
@@ -436,7 +439,8 @@ static int report_pages(void *v, const char *text)
     return postbag__verify_report(v, "file", NULL, text);
 }
 
-/* Findings on pages start with asterisks, and have been reported. */
+/* Skips findings on pages, which start with asterisks: postbag__check_pages has
+ * reported them. */
 static int check_table(
     struct db *db, const struct postbag_verify *v, const char *table)
 {

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Does the database hold what must hold?  The ledger of each
- * destination, and what the tables say of each other.
- * Only reads; any thread, on its own connection.
+ * Checks the database's invariants: the ledger of each destination, and the
+ * consistency between tables.  It only reads, and runs on any thread with its
+ * own connection.
  */
 #ifndef POSTBAG_SRC_VERIFY_H
 #define POSTBAG_SRC_VERIFY_H
 
 #include "recovery/verify_rule.h"
 
-/* In a read transaction of the caller.  OK, an error, or what v->finding
- * returned if that is not 0. */
+/* Call this in a read transaction.  Returns OK, an error, or the nonzero result
+ * of v->finding. */
 POSTBAG_CHECK int postbag__verify(
     struct db *db, const struct postbag_verify *v);
 

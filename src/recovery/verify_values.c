@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A line for each column and what it never holds, whoever wrote it;
- * of messages, what trigger outbox_check refuses.  What is of a wrong type, or
- * NULL where it may not be, SQLite's check of the file finds.  A table is read
- * once, and of a row the first wrong column is told.
+ * Each entry names a column and the values that no writer may store in it.  For
+ * messages, these are the values that the trigger outbox_check refuses.  Wrong
+ * types and forbidden NULLs are left to SQLite's integrity check.  Each list of
+ * entries takes one table scan, and reports a row's first invalid column.
  */
 #include "recovery/verify_values.h"
 
@@ -21,7 +21,7 @@ struct never {
 };
 
 #define NOT_16(column) "length(" column ") <> 16"
-/* A moment of a boot is both, or neither. */
+/* A boot id and its monotonic time must be both set or both NULL. */
 #define NO_MOMENT(boot, ms) \
     NOT_16(boot) " OR (" boot " IS NULL) <> (" ms " IS NULL)"
 #define NO_NUMBER(column, least) \
@@ -44,13 +44,13 @@ static const struct never dest[] = {
 };
 
 static const struct never cursor[] = {
-    /* reserved ahead are two windows, of at most 1000 messages each */
+    /* a relay reserves two windows ahead, of at most 1000 messages each */
     {"sent_hi", "sent_hi > 2000 + " POSTBAG__LAST_SEQ},
     {"tried", "tried NOT BETWEEN 0 AND " POSTBAG__LAST_SEQ},
     {"deaths", "deaths < 0"},
 };
 
-/* In the log and held. */
+/* For both outbox and outbox_held. */
 static const struct never message[] = {
     {"seq", "seq < 1"},
     {"id", NOT_16("id")},
@@ -64,7 +64,8 @@ static const struct never message[] = {
     {"ttl_ms", "ttl_ms < 1"},
 };
 
-/* What is no JSON ends the query with an error, which is told, too. */
+/* Headers that are not JSON end the query with an error, which is also
+ * reported. */
 static const struct never headers[] = {
     {"headers", "json_type(postbag_json(headers)) <> 'object'"},
 };
@@ -106,7 +107,7 @@ static const struct never seen[] = {
     {"mono_ms", "mono_ms < 0"},
 };
 
-/* Rows become columns. */
+/* Turns the keys of outbox_meta into the columns of one row. */
 #define META \
     "(SELECT max(value) FILTER (WHERE key = '" META_STREAM "') AS stream," \
     " max(value) FILTER (WHERE key = '" META_MACHINE "') AS machine," \
@@ -163,8 +164,8 @@ static const struct never inbox_sum[] = {
 
 struct table {
     const char *check;
-    const char *dest; /* in SQL: whose row it is */
-    const char *row;  /* in SQL: how the row is named */
+    const char *dest; /* SQL expression: the row's destination */
+    const char *row;  /* SQL expression: the row's label in a finding */
     const char *from;
     const struct never *nevers;
     size_t count;
@@ -192,7 +193,7 @@ static const struct table tables[] = {
     {"inbox", "NULL", "'total: '", "inbox_sum", LIST(inbox_sum)},
 };
 
-/* Large enough for every table; what is cut does not run. */
+/* Large enough for every table's query.  A truncated query would fail to run. */
 enum { SQL_SIZE = 4096 };
 
 static void append(char sql[SQL_SIZE], const char *text)
