@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See admin.h: open, look, repair.  What looks after the whole of a database
- * is in admin_care.c, destinations are in admin_dest.c. */
+/* Admin calls that open, query and repair an outbox; see admin.h.  Calls on the
+ * whole database are in admin_care.c, and those on destinations in
+ * admin_dest.c. */
 #include "admin/admin.h"
 
 #include <stdio.h>
@@ -117,7 +118,7 @@ const struct postbag_fault *postbag_admin_fault(const struct postbag_admin *a)
     return &a->db.fault;
 }
 
-/* ---- look ---- */
+/* ---- queries ---- */
 
 int postbag__admin_hand_out(
     struct postbag_admin *a, void *out, const void *full, size_t size)
@@ -299,11 +300,11 @@ int postbag_admin_set_profile(
 }
 
 /*
- * Without a relay nobody else would keep the WAL from growing.
- * With the write lock in our hand no commit can reset the WAL, so this is
- * sound on every version of SQLite (see checkpointer.h); it takes a second
- * connection, because one that writes does not checkpoint.  A relay that
- * checkpoints just now is as good.
+ * Checkpoints a WAL of at least most_frames, which would keep growing if no
+ * relay runs.  We hold the write lock, so no commit can reset the WAL, and this
+ * is safe on every version of SQLite (see checkpointer.h).  It needs a second
+ * connection, because a connection in a write transaction cannot checkpoint.
+ * EBUSY from the checkpoint is ignored, since another one is then running.
  */
 static int bound_wal(
     struct postbag_admin *a, struct db *second, int64_t most_frames)
@@ -363,8 +364,8 @@ static int bound_wal_for_put(struct postbag_admin *a)
     return err == POSTBAG_EBUSY ? err : POSTBAG_OK;
 }
 
-/* Under an id of the caller's: what is there already is put.  It may be there
- * by a COMMIT whose sync failed, so that is made good. */
+/* If the caller's id is already stored, the put succeeds without a new row.
+ * That row may come from a COMMIT whose sync failed, so the WAL is synced. */
 static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -379,13 +380,13 @@ static int put_once(struct postbag_writer *w, const struct postbag_message *m,
             return err;
     }
     if (!is_stored)
-        return postbag_put(w, m, id_out); /* and says what is wrong with m */
+        return postbag_put(w, m, id_out); /* also reports an invalid m */
     if (id_out != NULL)
         *id_out = *mine.id;
     return postbag__sync_wal(&w->db);
 }
 
-/* In a transaction of the admin's, which knows how durable it must be. */
+/* Uses the admin's own FULL transaction, so that the put is durable. */
 static int put_through(struct postbag_admin *a, struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out)
 {
@@ -468,8 +469,8 @@ static int purge_step(struct postbag_admin *a, struct purge *p)
     return postbag__db_end(&a->db, err);
 }
 
-/* A TRUNCATE checkpoint takes the write lock first, so it is sound too.  Beside
- * a relay it may be refused; the relay then cuts the WAL itself. */
+/* A TRUNCATE checkpoint takes the write lock first, so it is safe too.  It may
+ * get EBUSY while a relay runs; the relay then truncates the WAL itself. */
 static int empty_wal(struct postbag_admin *a, struct db *second)
 {
     int64_t prepared = 0;
@@ -484,8 +485,8 @@ static int empty_wal(struct postbag_admin *a, struct db *second)
                : postbag__pass(&a->db.fault, &second->fault);
 }
 
-/* When space is short, it works in a small WAL, takes the newest rows too, and
- * gives the WAL's space back. */
+/* When space is short, the purge keeps the WAL small, also deletes the newest
+ * settled rows, and truncates the WAL at the end. */
 static int purge_all(
     struct postbag_admin *a, struct db *second, int64_t left, int64_t *count)
 {

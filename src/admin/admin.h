@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face for tools: one connection, read transactions for
- * looking and short write transactions for repairing.  Knows nothing of an
- * engine; what it commits, the relay finds in the database.  The caller's
- * thread.
+ * Internals of the admin API, which tools use.  A handle has one connection,
+ * with read transactions for queries and short write transactions for repairs.
+ * It does not communicate with an engine: the relay finds its changes in the
+ * database.  Runs on the caller's thread.
  */
 #ifndef POSTBAG_SRC_ADMIN_H
 #define POSTBAG_SRC_ADMIN_H
@@ -17,18 +17,19 @@ struct postbag_admin {
     const struct postbag_port *port;
     uint8_t boot[16];
     int is_writable;
-    int64_t checked_frames; /* in the WAL, when a put last checked its size */
+    int64_t checked_frames; /* WAL frames at a put's last size check */
 };
 
-/* EVERSION, EINVAL: why says so. */
+/* Copies and validates the configuration, and checks the mount.  Errors, such as
+ * EVERSION and EINVAL, are explained in `why`. */
 POSTBAG_CHECK int postbag__admin_adopt(struct postbag_admin_config *to,
     const struct postbag_admin_config *from, struct postbag_fault *why);
-/* postbag__hand_out, and the fault. */
+/* Calls postbag__hand_out, and sets the handle's fault if that fails. */
 POSTBAG_CHECK int postbag__admin_hand_out(
     struct postbag_admin *a, void *out, const void *full, size_t size);
-/* NULL is main. */
+/* Returns dest, or "main" if it is NULL. */
 const char *postbag__admin_dest(const char *dest);
-/* ESTATE: opened to look only. */
+/* Checks that the handle may write.  ESTATE: it was opened read-only. */
 POSTBAG_CHECK int postbag__admin_writable(struct postbag_admin *a);
 
 #endif

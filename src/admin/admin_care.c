@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face for tools, continued: what looks after a database
- * as a whole.  The caller's thread.
+ * Admin calls on the database as a whole: verify, replay, archive and vacuum.
+ * They run on the caller's thread.
  */
 #include "admin/admin.h"
 #include "admin/archive_store.h"
@@ -230,7 +230,8 @@ static int file_bytes(struct db *db, int64_t *out)
     return err;
 }
 
-/* The WAL then has the whole database once more, so it is cut, too. */
+/* VACUUM writes the whole database to the WAL, so the WAL is truncated
+ * afterwards. */
 static int vacuum(struct db *db, const struct postbag_port *port,
     int64_t *before, int64_t *after)
 {
@@ -244,7 +245,7 @@ static int vacuum(struct db *db, const struct postbag_port *port,
     }
     if (err == POSTBAG_OK)
         err = postbag__vacuum(db);
-    if (err == POSTBAG_ENOSPC) { /* its WAL has taken all that was free */
+    if (err == POSTBAG_ENOSPC) { /* the WAL has used up the free space */
         struct postbag_fault first = db->fault;
 
         if (postbag__wal_truncate(db) != POSTBAG_OK)

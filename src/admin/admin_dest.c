@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face for tools, continued: destinations come and go.
- * The caller's thread.
+ * Admin calls that add, remove and pause destinations.  They run on the caller's
+ * thread.
  */
 #include "admin/admin.h"
 #include "base/error.h"
@@ -48,7 +48,7 @@ static void unlock(struct postbag_admin *a, struct postbag_lock *locks[2])
             a->port->unlock_file(a->port->ctx, locks[i]);
 }
 
-/* Whoever holds the relay's locks keeps relays from owning the destination. */
+/* Takes both of the relay's locks, so that no relay can own the destination. */
 static int lock_dest(
     struct postbag_admin *a, const char *name, struct postbag_lock *locks[2])
 {

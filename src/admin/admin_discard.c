@@ -40,8 +40,9 @@ static int store_requests(struct job *j)
     return err;
 }
 
-/* Drops the held row j->after if it is dead or requested.  A requested row is
- * counted already, and the relay drops it if that is not possible yet. */
+/* Drops the held row j->after if it is dead or a discard request covers it.  A
+ * requested row is already counted.  If it cannot be dropped yet, the relay
+ * drops it later. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {
     int is_requested = postbag__discard_is_requested(&j->dest, j->after);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face for tools, continued: commands that were given
- * up.  The caller's thread.
+ * Admin calls that requeue or discard commands in the inbox.  They run on the
+ * caller's thread.
  */
 #include "admin/admin.h"
 #include "base/abi.h"
 #include "base/error.h"
 #include "inbox/inbox_repair.h"
 
-/* which may be NULL: all that are dead. */
+/* A NULL `which` selects all dead commands. */
 static int begin(struct postbag_admin *a,
     const struct postbag_inbox_choice *which, struct postbag_inbox_choice *out)
 {

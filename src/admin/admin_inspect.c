@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face for tools, continued: one command, what was
- * dropped, and figures by lane and consumer.  The caller's thread.
+ * Admin calls that show one command, the dropped messages, and statistics by
+ * lane and consumer.  They run on the caller's thread.
  */
 #include "admin/admin.h"
 #include "base/abi.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The public face for tools, continued: out of a damaged database
- * into a new one.  The caller's thread.
+ * The admin call that salvages a damaged database into a new one.  It runs on
+ * the caller's thread.
  */
 #include <stdio.h>
 #include <string.h>
@@ -28,8 +28,9 @@ static int refuse_newer_syntax(struct db *db)
                : postbag__exec(db, "PRAGMA writable_schema=ON");
 }
 
-/* Can it be read at all?  In a transaction, so that it stays as it is.  Of our
- * tables each may be unreadable. */
+/* Begins a read transaction, so that the salvage sees one snapshot, and checks
+ * that there is an outbox.  Any one of our main tables is enough, since the
+ * others may be unreadable. */
 static int begin_to_read(struct db *db)
 {
     int64_t n = 0;
@@ -61,8 +62,9 @@ static int read_as_copy(struct db *db, const char *path)
     return err == POSTBAG_OK ? begin_to_read(db) : err;
 }
 
-/* The new database gets our tables, and other columns do not fit into them.  A
- * version that cannot be read, or that no update can have left, is damage. */
+/* The new database gets this version's tables, which cannot hold another
+ * version's columns.  A version number that is unreadable, or that no upgrade
+ * can have written, counts as damage and is accepted. */
 static int refuse_other_version(struct db *db)
 {
     struct postbag_schema found;
@@ -96,7 +98,8 @@ static int open_from(
             err = begin_to_read(db);
         if (err == POSTBAG_EIO && !is_frozen)
             err = read_as_copy(db, path);
-        /* locked is not damaged: without its WAL the newest would be lost */
+        /* a lock is not damage: a retry without the WAL would lose the newest
+           commits */
         if (err == POSTBAG_OK || err == POSTBAG_ENOMEM ||
             err == POSTBAG_EBUSY || err == POSTBAG_ESQLITE)
             break;
@@ -120,8 +123,9 @@ static int check_new(
     return postbag__storage_check(port, to, why);
 }
 
-/* Neither can change once the file is in WAL mode.  A rebuild may have
- * suspended auto-vacuum. */
+/* Copies the page size and the auto-vacuum mode, which cannot change once the
+ * file is in WAL mode.  If a rebuild has suspended auto-vacuum, the original
+ * mode is in outbox_meta. */
 static int copy_page_format(struct db *to, struct db *from)
 {
     char sql[96];
@@ -183,7 +187,8 @@ static int count(struct db *db, struct postbag_salvaged *out)
                              : err;
 }
 
-/* The new database is to take the place of the old one.  It must be closed. */
+/* Gives the new files the old database's owner and permissions, since they will
+ * replace it.  The new database must be closed. */
 static void inherit_access(const struct postbag_admin_config *c, const char *to)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
@@ -213,7 +218,7 @@ static int salvage(const struct postbag_admin_config *c,
             err = postbag__salvage(&s);
         if (err == POSTBAG_OK)
             err = count(&to, out);
-        if (err != POSTBAG_OK) /* either side may have ended it */
+        if (err != POSTBAG_OK) /* either database may have failed */
             (void)postbag__pass(
                 why, to.fault.code == err ? &to.fault : &from.fault);
     }

@@ -126,10 +126,10 @@ enum { MIB = 1024 * 1024 };
 struct layout {
     struct db db;
     int64_t page_size, batch; /* rows per batch */
-    int64_t rows;             /* in the next batch */
+    int64_t rows;             /* rows in the next batch */
     int64_t missing, spare;   /* pages: still to add, and free */
     int64_t needed_mib;       /* free space needed at the start */
-    int64_t repairs;          /* of damage, since the last vacuum */
+    int64_t repairs;          /* repairs of damage since the last vacuum */
     int is_begun;
 };
 

@@ -60,7 +60,8 @@ static int emit_definitions(struct output *out)
     return emit(out, &s, found);
 }
 
-/* outbox_meta is last, and empty until then. */
+/* Each INSERT runs only while outbox_meta is empty, so that table is filled
+ * last. */
 static int emit_first_rows(struct output *out)
 {
     struct stmt s;

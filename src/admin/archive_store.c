@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Archive: the settled prefix of the log, over all lanes of a destination, in
- * the order of seq, from where the last archive ended.  The purge does not
- * wait for it: what is gone is told.  Any thread, on its own connection.
+ * An archive takes the prefix of the log that a destination has settled in all
+ * lanes.  It goes in seq order, from where the last archive ended.  The purge
+ * does not wait for it, so rows that are already deleted are reported as gone.
+ * Runs on any thread, with its own connection.
  */
 #include "admin/archive_store.h"
 
@@ -10,15 +11,14 @@
 #include "query/list_store.h"
 #include "schema/schema.h"
 
-/* Where the archive of a destination ends, and the rows of the log: lowest,
- * and up to which all is settled. */
+/* Three seqs: the last one archived, the lowest in the log, and the one up to
+ * which all rows are settled. */
 struct range {
     const char *dest;
     int64_t archived, lowest, settled;
 };
 
-/* "priority > 0" must stand there literally, or SQLite does not use the index
- * of urgent rows. */
+/* SQLite uses the index of urgent rows only with a literal "priority > 0". */
 static int find_range(struct db *db, struct range *out)
 {
     int found = SQL_FIND(db,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which settled rows of a destination are in no archive yet. */
+/* Finds the settled rows of a destination that are not archived yet. */
 #ifndef POSTBAG_SRC_ARCHIVE_STORE_H
 #define POSTBAG_SRC_ARCHIVE_STORE_H
 
@@ -7,20 +7,20 @@
 #include "postbag/admin.h"
 
 struct archive_batch {
-    int64_t rows; /* handed out */
-    int64_t upto; /* all settled rows up to here are handed out */
-    int64_t gone; /* rows before the first that were deleted unseen */
+    int64_t rows; /* rows passed to the callback */
+    int64_t upto; /* all settled rows up to this seq are done */
+    int64_t gone; /* earlier rows, purged before they were archived */
 };
 
-/* Hand out the next rows, at most `most`.  In a read transaction of the
- * caller.  OK, ENOTFOUND (no such destination), an error, or what row
- * returned. */
+/* Passes up to `most` further rows to `row`.  Call this in a read transaction.
+ * Returns OK, ENOTFOUND (no such destination), an error, or the callback's
+ * nonzero result. */
 POSTBAG_CHECK int postbag__archive_next(struct db *db, const char *dest,
     int64_t most, int (*row)(void *ctx, const struct postbag_row *row),
     void *ctx, struct archive_batch *out);
 
-/* Rows up to here are in the archive.  In a transaction of the caller, NORMAL
- * is enough: what is forgotten is archived once more. */
+/* Records that the rows up to `upto` are archived.  The caller's transaction may
+ * be NORMAL: if the commit is lost, the rows are only archived again. */
 POSTBAG_CHECK int postbag__archive_mark(
     struct db *db, const char *dest, int64_t upto);
 

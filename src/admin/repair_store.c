@@ -75,7 +75,8 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
 
 /* ---- replay ---- */
 
-/* Rows that the destination has settled, and neither dropped nor holds. */
+/* Rows that the destination has settled, and that are neither dropped nor
+ * held. */
 #define IS_WANTED \
     " o.seq >= ?2 AND (?3 = 0 OR o.seq <= ?3)" \
     " AND (?4 = 0 OR o.created_ms >= ?4) AND (?5 = 0 OR o.created_ms <= ?5)" \

@@ -10,10 +10,12 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Makes a dead or retry row due now; seq 0 and no id: all dead rows. */
+/* Makes a dead or retry row due now.  With seq 0 and no id, it requeues all dead
+ * rows. */
 POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count_out);
-/* Drops a held row.  ENOTFOUND: not held.  EAGAIN: the cursor is before it. */
+/* Drops a held row.  ENOTFOUND: it is not held.  EAGAIN: the cursor has not
+ * passed it yet. */
 POSTBAG_CHECK int postbag__discard(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t wall_ms);
 /* Queues settled rows again.  which->dest is required; a zero bound is none.
