@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What postbag_drain reads of one destination. */
+/* Queries on one destination, for postbag_drain. */
 #ifndef POSTBAG_SRC_QUERY_DRAIN_STORE_H
 #define POSTBAG_SRC_QUERY_DRAIN_STORE_H
 
@@ -7,14 +7,16 @@
 
 /* Changes when a message ends without being delivered. */
 struct loss_mark {
-    int64_t dropped; /* not by coalescing, whose successor is delivered */
-    int64_t dead;    /* a checksum of the dead letters; 0: none */
+    /* Dropped messages.  Coalesced ones do not count, since their successor is
+       delivered. */
+    int64_t dropped;
+    int64_t dead; /* a checksum of the dead letters; 0: none */
 };
 
 POSTBAG_CHECK int postbag__loss_mark_read(
     struct db *db, const char *dest, struct loss_mark *out);
-/* 1 if a message up to this seq is unsent, held or unconfirmed, 0, or an error.
- * Call it in a transaction. */
+/* Returns 1 if a message up to this seq is unsent, held or unconfirmed, 0 if
+ * none is, or an error.  Call it in a transaction. */
 POSTBAG_CHECK int postbag__has_backlog(
     struct db *db, const char *dest, int64_t upto);
 

@@ -13,10 +13,12 @@
 /* A WAL up to this size gives its space back as the disk fills.  A larger one
  * is not being checkpointed. */
 enum { USUAL_WAL_BYTES = 4 << 20 };
-/* With two messages, about what room.c keeps from puts. */
+/* This plus two maximum payloads is about the reserve that room.c denies to
+ * puts. */
 enum { RESERVE_BYTES = 192 * 1024 };
 
-/* The share of Postbag's space that the pages in use and min_free_bytes take. */
+/* Returns the per mille of Postbag's disk space that is taken by the pages in
+ * use, min_free_bytes and the reserve. */
 static int64_t disk_fill(const struct room *r, int64_t pages, int64_t wal_bytes)
 {
     int64_t used = pages * r->page_size - r->free_page_bytes + r->bulk_floor;
@@ -55,8 +57,8 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_EFULL ? POSTBAG_OK : err;
 }
 
-/* A clock that is not set cannot tell the age after a reboot, so the report then
- * ends. */
+/* After a reboot, only the wall clock gives the age of the `recreated` notice.
+ * If that clock is not set, the notice is no longer reported. */
 int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out)
 {
@@ -77,7 +79,8 @@ int postbag__dropped_tables_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The order of the index of retries would read a page many times. */
+/* "+state" avoids the index of retries, whose order would read the same table
+ * page many times. */
 int postbag__refused_read(
     struct db *db, const char *dest, int64_t most, struct postbag_status *out)
 {

@@ -8,10 +8,10 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Fills page_bytes and the fields about room on the disk. */
+/* Fills page_bytes and the fields about free disk space. */
 POSTBAG_CHECK int postbag__disk_read(struct db *db,
     const struct postbag_port *port, struct postbag_database *out);
-/* Fills missing and recreated. */
+/* Fills the fields `missing` and `recreated`. */
 POSTBAG_CHECK int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
 /* Fills held_refused, and stops counting at `most`. */

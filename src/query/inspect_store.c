@@ -111,7 +111,7 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
     return err;
 }
 
-/* ---- what was dropped ---- */
+/* ---- dropped messages ---- */
 
 int postbag__list_lost(struct db *db, const struct postbag_lost_filter *filter,
     int (*each)(void *ctx, const struct postbag_lost *lost), void *ctx)

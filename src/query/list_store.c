@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Listing.  Six sources, each in the order of seq and each found by a seek:
- * the four lanes of the log, bounded by what their cursors say, the held table
- * and the owed rows.  They are merged here.  Any thread, on its own connection.
+ * A listing merges six sources in seq order: the four lanes of the log, bounded
+ * by their cursors, outbox_held and outbox_owed.  Each source starts with a
+ * seek.  Runs on any thread, with its own connection.
  */
 #include "query/list_store.h"
 
@@ -31,7 +31,7 @@ struct list {
     size_t unconfirmed_count;
 };
 
-/* What a callback's row is part of.  The released struct cannot grow. */
+/* Wraps the row that a callback gets, because the released struct cannot grow. */
 struct listed {
     struct postbag_row row;
     int is_unconfirmed;
@@ -51,7 +51,7 @@ const char *postbag_row_state_name(int state)
     return state >= 0 && state < STATES ? names[state] : "?";
 }
 
-/* STATES, which has no name: there is none of that name. */
+/* Returns the state with this name, or STATES if there is none. */
 static int state_of(const char *name)
 {
     int i = POSTBAG_ROW_PENDING;
@@ -78,7 +78,7 @@ static int state_of(const char *name)
     "NULL, o.state, o.attempts, o.error, o.dead_ms"
 #define SELECT_OWED SELECT_MESSAGE \
     "NULL, 'published', max(o.attempts, 1), NULL, NULL"
-/* The further columns that read_details expects, but for the reason. */
+/* The further columns that read_details expects, except for the reason. */
 #define DETAILS \
     ", o.payload, o.type, o.content_type, o.headers, o.key_version," \
     " o.ttl_ms, o.retain"
@@ -232,7 +232,7 @@ static void bounds(const struct list *l, int lane, int64_t *lo, int64_t *hi)
         *hi = c->acked;
 }
 
-/* NULL: any. */
+/* The name of the state to list; NULL for any state. */
 static const char *wanted(const struct list *l)
 {
     return l->filter->state == POSTBAG_ROW_ANY ? NULL : names[l->filter->state];
@@ -343,7 +343,7 @@ int postbag__list_rows(struct db *db, const struct postbag_row_filter *filter,
 
 /* ---- one row ---- */
 
-/* 1: found. */
+/* Returns 1 if the id is found, 0 if not, or an error. */
 static int seq_of_id(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {
@@ -400,7 +400,8 @@ static int select_message(struct list *l, struct stmt *s, int64_t seq)
         SQL_TEXT(l->filter->dest), SQL_INT(seq));
 }
 
-/* 0: there is no such message. */
+/* Returns 1 after passing the message to `each`, 0 if there is no such message,
+ * an error, or the nonzero result of `each`. */
 static int show(struct list *l, int64_t seq, postbag__each_row each, void *ctx)
 {
     struct postbag_row row;

@@ -10,7 +10,7 @@
 #define LOSS_INDEX(name) LOSS_##name,
 enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
 
-/* The enum postbag_problem_id of each. */
+/* The enum postbag_problem_id of each total. */
 extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
 
 /* Times are converted to this boot.  Drops by a limit are counted in

@@ -13,8 +13,8 @@
 
 /* ---- the file ---- */
 
-/* Each of these is a partial index.  Done commands have a total, and claims are
- * the open rows that remain. */
+/* Each of these conditions has a partial index.  Done commands are counted in
+ * inbox_sum, and claimed ones are the remaining open rows. */
 #define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"
@@ -214,8 +214,8 @@ int postbag__held_states_read(
     return err;
 }
 
-/* The lanes are merged in the order of the log, so each page is read once.  The
- * literal "priority > 0" is needed here too. */
+/* The lanes are merged in the order of the log, so each page is read once.
+ * SQLite uses the index of urgent rows only with a literal "priority > 0". */
 #define PENDING(lane) \
     "SELECT seq, " lane ", " DROP_BYTES \
     " FROM outbox o WHERE priority = " lane \

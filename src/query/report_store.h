@@ -9,7 +9,7 @@
 #include "postbag/admin.h"
 #include "postbag/stats.h"
 
-/* The file and the inbox. */
+/* Reads the statistics of the database file and the inbox. */
 POSTBAG_CHECK int postbag__database_read(
     struct db *db, struct postbag_database *out);
 /* Fills kept_replies and kept_reply_age_ms. */
@@ -21,7 +21,7 @@ POSTBAG_CHECK int postbag__oldest_due_read(
 /* Splits the backlog in `status` by lane.  Scans the pending urgent rows. */
 POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,
     const struct postbag_status *status, struct postbag_backlog *out);
-/* urgent_age_ms of struct postbag_backlog. */
+/* Reads the value for urgent_age_ms in struct postbag_backlog. */
 POSTBAG_CHECK int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out);
 /* As postbag_admin_consumers.  Scans the inbox. */

@@ -184,8 +184,9 @@ static int take_oldest(struct stmt *s, int err, const struct moment *now,
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* Bulk rows have no index.  Those long after a pending urgent row are newer than
- * it, so each urgent lane lowers *bulk_end, where the search for them stops. */
+/* Bulk rows have no index, so the search for the oldest stops at *bulk_end.
+ * Each urgent lane lowers that bound, since bulk rows far after a pending urgent
+ * row are newer than it. */
 static int read_oldest(struct db *db, const char *dest, int lane,
     int64_t *bulk_end, const struct moment *now, struct postbag_status *out)
 {
@@ -233,7 +234,7 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
     return rows > INT64_MAX / SECONDS ? INT64_MAX : rows * SECONDS / ms;
 }
 
-/* The newest row up to `upto`, and its age: 1, 0 or an error. */
+/* Finds the newest row up to `upto` and its age.  Returns 1, 0 or an error. */
 static int read_age(struct db *db, int64_t upto, const struct moment *now,
     int64_t *seq, int64_t *age_ms)
 {
