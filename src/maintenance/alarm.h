@@ -11,15 +11,15 @@ struct alarm {
     struct gauge gauge;
     int level;
     int is_due;      /* the database changed since the last check */
-    int64_t next_us; /* not before */
+    int64_t next_us; /* earliest time of the next check */
 };
 
 /* db and config are borrowed. */
 POSTBAG_CHECK int postbag__alarm_init(
     struct alarm *a, struct db *db, const struct postbag_config *config);
 
-/* No transaction is open.  did_change: the database was written since the last
- * step. */
+/* Call it outside a transaction.  did_change: the database was written since the
+ * last step. */
 POSTBAG_CHECK int postbag__alarm_step(
     struct alarm *a, int64_t now_us, int did_change);
 int64_t postbag__alarm_deadline(const struct alarm *a);

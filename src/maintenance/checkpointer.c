@@ -6,8 +6,9 @@
 #include "db/write_turn.h"
 
 enum {
-    COPY_TRIES = 50,        /* of microseconds each */
-    LONG_COPY_FRAMES = 1000 /* worth two more syncs to spare the writers */
+    COPY_TRIES = 50, /* each try takes only microseconds */
+    /* From this length, a copy without the write lock is worth two more syncs. */
+    LONG_COPY_FRAMES = 1000
 };
 
 /* The engine reports the fault of its own connection. */
@@ -85,10 +86,11 @@ static int copy(struct checkpointer *c, int *left_out)
 }
 
 /*
- * Another program's checkpoint that began before the last restart still has the
- * old WAL in mind.  The old pin keeps it from copying anything, but a new one
- * might not.  So the pin is released only after a checkpoint of ours has shown
- * that no other is running.  One that begins later sees the WAL as it is.
+ * Another program's checkpoint that began before the last restart still works
+ * with the old WAL's header.  The old pin keeps it from copying anything, but a
+ * new pin might not.  So the pin is released only after a checkpoint of ours has
+ * shown that no other is running.  A checkpoint that begins later sees the
+ * current WAL.
  */
 static int copy_and_move_pin(struct checkpointer *c, int *left_out)
 {
@@ -141,8 +143,9 @@ static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
            (c->is_requested && c->frames > 0);
 }
 
-/* Fixed versions copy a long WAL while writers run.  The locked checkpoint must
- * still follow: the WAL restarts only if nothing was committed meanwhile. */
+/* On SQLite versions without the WAL-reset bug, a long WAL is first copied while
+ * writers run.  The checkpoint under the write lock must still follow, because
+ * the WAL restarts only if nothing was committed meanwhile. */
 static int precopy(struct checkpointer *c)
 {
     int left = 0;

@@ -30,14 +30,14 @@ struct checkpointer {
     int64_t page_size;
     int64_t frames;    /* in the WAL, when last counted */
     int64_t precopied; /* frames at the last copy without the lock */
-    int is_requested;  /* whatever the WAL's length */
+    int is_requested;  /* a checkpoint is due at any WAL length */
     struct db copier;  /* a connection that writes cannot checkpoint */
     struct db pin;     /* open only on a version with the bug */
 };
 
 struct checkpoint_plan {
-    int64_t frames;        /* it is due at this length of the WAL */
-    int64_t urgent_frames; /* above this, it waits for the write lock */
+    int64_t frames;        /* WAL length at which a checkpoint is due */
+    int64_t urgent_frames; /* above this length, wait for the write lock */
     int64_t file_bytes;    /* see postbag__db_keep_ahead */
 };
 

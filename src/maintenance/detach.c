@@ -14,7 +14,7 @@
 enum {
     GRACE_US = 60 * 1000 * 1000,
     LOOK_US = 10 * 1000 * 1000,
-    LAG_LOOK_US = 200 * 1000, /* puts may soon be refused */
+    LAG_LOOK_US = 200 * 1000, /* short, since puts may soon be refused */
     BATCH_ROWS = 1024
 };
 
@@ -28,7 +28,7 @@ void postbag__detach_init(struct detach *d, struct db *db, struct lease *lease,
     d->options = *options;
 }
 
-/* Nobody waits for longer than the age that is allowed. */
+/* Caps a wait at detach_after_s, if that is set. */
 static int64_t at_most_after(const struct detach *d, int64_t wait_us)
 {
     int64_t after_us = (int64_t)d->options.after_s * 1000000;
@@ -57,9 +57,9 @@ static int is_on(const struct detach *d)
     return d->options.after_s != 0 || d->options.after_bytes != 0;
 }
 
-/* ---- is one over a limit? ---- */
+/* ---- finding a destination over a limit ---- */
 
-/* Keeps the name that `s` has found, if any, and finishes it. */
+/* Copies the name that `s` has found, if any, to d->other, and finishes `s`. */
 static int take_other(struct detach *d, struct stmt *s, int found)
 {
     if (found == 1)
@@ -83,10 +83,11 @@ static int find_over_bytes(struct detach *d)
 }
 
 /*
- * Of each other cursor t that is behind ours, m: the oldest row between them,
- * whoever it is for, since it stays in the log either way.  Its age is taken
- * for 0 where the clocks cannot know it.  "priority > 0" must stand there
- * literally, or the index of urgent rows is not used.
+ * For each other destination's cursor t that is behind our cursor m, checks the
+ * age of the oldest row between them.  The row's destination does not matter,
+ * since it stays in the log either way.  An age that the clocks cannot determine
+ * counts as 0.  SQLite uses the index of urgent rows only with a literal
+ * "priority > 0".
  */
 static int find_over_age(struct detach *d, int64_t now_us)
 {
@@ -113,7 +114,7 @@ static int find_over_age(struct detach *d, int64_t now_us)
     return take_other(d, &s, found);
 }
 
-/* Where our own cursors are. */
+/* Reads our own cursors into d->upto. */
 static int read_ours(struct detach *d)
 {
     struct stmt s;
@@ -143,7 +144,8 @@ static int find_lag(struct detach *d)
     return found;
 }
 
-/* 1: d says whom to detach, and up to where; 0: nobody */
+/* Returns 1 after setting d->other and d->upto, 0 if no destination needs to be
+ * detached, or an error. */
 static int find(struct detach *d, int64_t now_us)
 {
     int found;
@@ -160,10 +162,10 @@ static int find(struct detach *d, int64_t now_us)
 
 struct jump {
     struct detach *d;
-    struct lost run; /* rows one after the other, not recorded yet */
-    int64_t rows;    /* settled */
+    struct lost run; /* consecutive dropped rows, not recorded yet */
+    int64_t rows;    /* rows settled in this batch */
     struct moment now;
-    int is_cut; /* there is more to do */
+    int is_cut; /* the batch is full, and another must follow */
     struct dest other;
     struct lane lanes[POSTBAG__LANES];
 };
@@ -205,7 +207,8 @@ static void reduce_lag(struct detach *d, const struct scanned *row)
         d->upto[0] = row->seq;
 }
 
-/* What is held was settled when it was, and stays. */
+/* Moves the cursor past one row.  The row is dropped, unless it is for another
+ * destination or is held.  A held row stays in outbox_held. */
 static int pass(struct jump *j, struct lane *l, const struct scanned *row)
 {
     int is_held;
@@ -249,8 +252,8 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* The entry of outbox_acks lets the purge go on where rows are kept.
- * Unconfirmed rows would stop it, so they become dead letters first. */
+/* With keep_s, the purge needs the entry in outbox_acks to know the rows' age.
+ * Unconfirmed rows would block the purge, so they become dead letters first. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -278,7 +281,8 @@ static int jump_lane(struct jump *j, int lane)
     return err;
 }
 
-/* 1: done.  0: there is no such destination any more. */
+/* Raises the other destination's epoch, which fences its relay.  Returns 1, 0 if
+ * the destination no longer exists, or an error. */
 static int fence(struct detach *d)
 {
     int err = SQL_RUN(d->db,
@@ -303,8 +307,9 @@ static int jump(struct jump *j)
 
 /* ---- steps ---- */
 
-/* In a transaction; 1: commit it.  Another relay may have got on since the
- * look outside, so the first batch looks again. */
+/* Runs in a transaction, and returns 1 if that should be committed.  The first
+ * batch repeats the check, because the other relay may have advanced since the
+ * check outside the transaction. */
 static int work(struct detach *d, struct jump *j, int64_t now_us)
 {
     int err = d->is_running ? 1 : find(d, now_us);
@@ -327,7 +332,7 @@ static int run_batch(struct detach *d, struct jump *j, int64_t now_us)
     return err;
 }
 
-/* Rows of others alone are no loss. */
+/* Ends a detach.  It is logged only if messages were dropped. */
 static void finish(struct detach *d)
 {
     if (d->rows > 0)

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Destinations that hold the log back for too long or by too much
- * (options detach_after_s, detach_after_bytes) are detached: their cursors
- * jump to ours, and outbox_lost tells exactly what they missed.
+ * Detaches a destination that holds the log back for too long or by too many
+ * bytes (options detach_after_s, detach_after_bytes).  Its cursors jump to ours,
+ * and outbox_lost records exactly which messages it missed.
  *
- * With overflow = drop_oldest, one that nearly fills the outbox is detached in
- * part: it loses only its oldest bulk rows (outbox/limit_lag.h).
+ * With overflow = drop_oldest, a destination that nearly fills the outbox is
+ * detached in part: it loses only its oldest bulk rows (outbox/limit_lag.h).
  *
- * Only what our destination has settled and the other has not is looked at:
- * what waits for us, too, is stored anyway.  So the owner of a destination
- * judges the others, never itself.  Whoever owns the other one is fenced, and
- * begins anew behind the jump.  Engine thread, while it owns the destination.
+ * Only rows that our destination has settled and the other has not are counted,
+ * since rows that also wait for us are stored anyway.  So a relay detaches other
+ * destinations, never its own.  The other destination's relay is fenced, and
+ * restarts from the new cursors.  Runs on the engine thread, while it owns its
+ * destination.
  */
 #ifndef POSTBAG_SRC_DETACH_H
 #define POSTBAG_SRC_DETACH_H
@@ -28,11 +29,12 @@ struct detach {
     int are_options_stored;
     int64_t next_us;
     struct limit_lag lag;
-    int64_t lag_us; /* the earliest time to look for it again */
-    int is_lag_due; /* a step came before that time */
-    /* one that is under way: whom, and up to where; it takes several steps */
+    int64_t lag_us; /* earliest time of the next lag check */
+    int is_lag_due; /* a lag check is pending for that time */
+    /* The detach in progress, which can take several steps.  It moves the
+       cursors of destination `other` to `upto`. */
     int is_running;
-    int is_partial; /* it ends when `lag` is made up for */
+    int is_partial; /* it ends once the amount in `lag` is dropped */
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */
     char other[65];
@@ -40,9 +42,10 @@ struct detach {
 
 void postbag__detach_init(struct detach *d, struct db *db, struct lease *lease,
     const struct log *log, const struct detach_options *options);
-/* Ours since now_us.  The others' relays may be starting, too. */
+/* Call this on acquiring the lease.  The first check of the detach options waits
+ * for a grace period, since the other relays may be starting too. */
 void postbag__detach_begin(struct detach *d, int64_t now_us);
-/* Do what is due, in one short transaction. */
+/* Does the work that is due, in one short transaction. */
 POSTBAG_CHECK int postbag__detach_step(struct detach *d, int64_t now_us);
 int64_t postbag__detach_deadline(const struct detach *d);
 

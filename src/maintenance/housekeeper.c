@@ -22,7 +22,7 @@ enum {
 };
 
 enum {
-    SHRINK_FROM_BYTES = 1024 * 1024, /* fewer free pages are soon used again */
+    SHRINK_FROM_BYTES = 1024 * 1024, /* smaller amounts are soon reused */
     DRAINED_ROWS = 256,              /* with fewer waiting, a drain is over */
     SHRINK_STEP_US = 5 * 1000,
     SHRINK_CHECK_US = 4 * 1000 * 1000
@@ -66,7 +66,9 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     return err;
 }
 
-/* Without a relay, the next checkpoint would give the space ahead to the WAL. */
+/* Moves the space that is preallocated in the database file to the spare file.
+ * Without a relay, the next checkpoint would release it, and the WAL could take
+ * it. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);
@@ -117,7 +119,7 @@ void postbag__housekeeper_rewind(struct housekeeper *h)
 
 /* ---- the jobs ---- */
 
-/* Our own files can reach min_free_bytes too, or give room back. */
+/* Resizing our own files changes the free space, so it must be measured again. */
 static int note_resize(struct housekeeper *h, int result)
 {
     if (result == 1)
@@ -155,8 +157,9 @@ static int checkpoint(struct housekeeper *h)
     return POSTBAG_OK;
 }
 
-/* Are there free pages to give back?  1, 0 or an error.  A file whose free pages
- * are the only room keeps them.  During a drain, shrinking would move pages that
+/* Returns 1 if free pages should go back to the file system, 0 if not, or an
+ * error.  They are kept if the disk is down to min_free_bytes, since they are
+ * then the only usable space.  During a drain, shrinking would move pages that
  * are about to be freed. */
 static int should_shrink(struct housekeeper *h)
 {
@@ -210,7 +213,7 @@ static int shrink(struct housekeeper *h, int64_t now_us)
     return note_resize(h, was_shrinking);
 }
 
-/* is_due: the database or its room has changed, or the job is being retried. */
+/* is_due: the database or the free space has changed, or this is a retry. */
 static int run_job(
     struct housekeeper *h, enum housekeeper_job job, int64_t now_us, int is_due)
 {
@@ -265,8 +268,9 @@ static int must_wait(int job, const struct housekeeper_news *news)
            (news->is_damaged || news->needs_wal);
 }
 
-/* Often only the WAL was full, which the next checkpoint ends.  Puts may be
- * refused until the job has run, so that pause starts short, and doubles. */
+/* ENOSPC often means only that the WAL was full, which the next checkpoint
+ * fixes.  Puts may be refused until the job has run, so the pause after ENOSPC
+ * starts short and then doubles. */
 static void plan_retry(
     struct housekeeper *h, int job, int64_t now_us, int result)
 {
@@ -304,7 +308,7 @@ static int run_jobs(struct housekeeper *h, int64_t now_us,
         }
         result = run_job(h, (enum housekeeper_job)i, now_us,
             is_due || (h->retry_us[i] != 0));
-        /* on a small disk, the files follow each measurement */
+        /* when space is short, each new measurement makes the other jobs due */
         if (i == JOB_MEASURE && result == 1 && h->space.level != SPACE_AMPLE)
             is_due = 1;
         plan_retry(h, i, now_us, result);
@@ -340,7 +344,7 @@ int postbag__housekeeper_step(
         postbag__disk_space_note_write(&h->space);
     if (h->lock != NULL)
         err = run_jobs(h, now_us, news, err == 1 || news->has_changed);
-    else if (err == POSTBAG_OK) /* every engine needs to know the room */
+    else if (err == POSTBAG_OK) /* every engine measures free space */
         err = (int)lesser(postbag__disk_space_measure(&h->space, now_us), 0);
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(h, now_us);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Runs the jobs that keep the database small: free space, checkpoints, the WAL
- * file, and the purges of the log and of the inbox.  This part has their order
- * and their retries; most jobs are modules of their own.
+ * file, and the purges of the log and of the inbox.  This module orders and
+ * retries the jobs; most of them are modules of their own.
  *
  * One engine per database does this, chosen by a lock on <db>-housekeeper.  (A
  * lease in a table would need renewals, which would write to an idle database.)
- * So no engine replaces a housekeeper whose process is frozen.
- * Engine thread.
+ * So no engine replaces a housekeeper whose process is frozen.  Runs on the
+ * engine thread.
  */
 #ifndef POSTBAG_SRC_HOUSEKEEPER_H
 #define POSTBAG_SRC_HOUSEKEEPER_H
@@ -22,7 +22,7 @@ struct housekeeper_options {
     struct inbox_retention_options inbox;
 };
 
-/* In the order of a step. */
+/* In the order in which a step runs them. */
 enum housekeeper_job {
     JOB_MEASURE,
     JOB_SPARE,
@@ -36,7 +36,7 @@ enum housekeeper_job {
     JOB_COUNT
 };
 
-/* What the engine knows at a step. */
+/* The engine's input to a step. */
 struct housekeeper_news {
     int has_changed;    /* there was a commit since the last step */
     int is_wal_written; /* perhaps without a commit */
@@ -51,14 +51,14 @@ struct housekeeper {
     uint8_t boot[16];
     char *lock_path;
     struct postbag_lock *lock;   /* NULL: another engine is the housekeeper */
-    int64_t lock_us;             /* the next try for it */
-    int64_t changed_us;          /* the last commit */
+    int64_t lock_us;             /* time of the next try for the lock */
+    int64_t changed_us;          /* time of the last commit */
     int64_t failing_us;          /* a job counts as failing until then; or 0 */
     int64_t retry_us[JOB_COUNT]; /* 0: the job's last run succeeded */
-    int64_t full_pause_us[JOB_COUNT]; /* after its last ENOSPC, or 0 */
+    int64_t full_pause_us[JOB_COUNT]; /* pause after ENOSPC, or 0 */
 
     int is_shrinking;  /* free pages are going back to the file system */
-    int64_t shrink_us; /* the next step of that, or the next check */
+    int64_t shrink_us; /* time of the next shrink step or check */
 
     struct disk_space space;
     struct wal_file wal;
@@ -70,7 +70,7 @@ struct housekeeper {
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     struct db *db, struct shared *shared, const struct log *log,
     const struct housekeeper_options *options);
-/* A clean stop.  What fails here is left to the next housekeeper. */
+/* Call this at a clean stop.  Work that fails is left to the next housekeeper. */
 POSTBAG_CHECK int postbag__housekeeper_shut(struct housekeeper *h);
 void postbag__housekeeper_close(struct housekeeper *h);
 

@@ -3,14 +3,15 @@
 #include "maintenance/purge_pace.h"
 
 enum {
-    QUIET_US = 2 * 1000 * 1000, /* after this, a writer counts as gone */
+    QUIET_US = 2 * 1000 * 1000, /* pacing ends this long after a commit */
     STEP_US = 500 * 1000,
     CHECKPOINT_FRAMES = 50,
     LONG_WAL_FRAMES = 500
 };
 
-/* Each new row earns the purge two, so it gains on any writer.  Credit is not
- * saved up while there is nothing to purge, as during an outage. */
+/* Each new row gives the purge credit for two rows, so it outpaces any writer.
+ * Credit is not saved up while there is nothing to purge, as during an
+ * outage. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -23,7 +24,7 @@ void postbag__purge_pace_note_commit(
     }
     p->has_newest = 1;
     p->newest = newest;
-    /* right after a commit, the next one is furthest away */
+    /* checkpoint right after a commit, when the next commit is furthest away */
     p->wants_checkpoint = p->is_on && p->frames >= CHECKPOINT_FRAMES;
 }
 
@@ -51,9 +52,10 @@ void postbag__purge_pace_note_step(
         p->next_us = now_us + STEP_US;
 }
 
-/* A checkpoint delays one commit, by the time that its distinct pages take.
- * Beside a paced purge it is therefore due by the purge's frames, and the WAL
- * may grow longer with the others, which mostly repeat a few pages. */
+/* A checkpoint delays one commit, for a time that grows with the number of
+ * distinct pages in the WAL.  During a paced purge, the purge's own frames
+ * therefore decide when it is due.  The WAL may grow longer with other writers'
+ * frames, which mostly repeat a few pages. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

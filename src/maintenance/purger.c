@@ -9,12 +9,12 @@
 #include "db/write_turn.h"
 
 enum {
-    BETWEEN_US = 2 * 1000, /* two steps: others get the write lock */
+    BETWEEN_US = 2 * 1000, /* between steps, so others get the write lock */
     AGEING_US = 5 * 1000 * 1000,
     LONGEST_PAUSE_US = 60 * 1000 * 1000,
     LOG_US = 600 * 1000 * 1000,
     ROW_OVERHEAD_BYTES = 64,
-    ROOM_PARTS = 8, /* settled rows may take one such part of the room */
+    ROOM_PARTS = 8, /* settled rows may take 1/8 of the usable space */
     FAR_BEHIND_ROWS = 4 * PURGE_ROWS
 };
 
@@ -62,7 +62,8 @@ static int count_settled(struct purger *p)
     return POSTBAG_OK;
 }
 
-/* A purge "when idle" would never run on a busy device. */
+/* Decides by the amount of settled rows, because a purge that waited for idle
+ * time would never run on a busy device. */
 static int has_enough_settled(const struct purger *p)
 {
     const struct room *room = &p->space->room;
@@ -99,8 +100,8 @@ static void plan_next(struct purger *p, int64_t now_us)
 
 /* ---- one step ---- */
 
-/* A purge that falls behind waits for the lock of a writer that has just
- * committed.  Otherwise the log would grow beside one that never pauses. */
+/* A purge that is far behind waits for the write lock if a writer has just
+ * committed.  Otherwise a writer that never pauses would make the log grow. */
 static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
 {
     struct moment now = postbag__moment_now(p->shared->port, p->boot);
@@ -114,7 +115,8 @@ static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
         p->db, p->shared, postbag__purge(p->db, next, &now));
 }
 
-/* Kept rows go only while room runs out, and only when no others can. */
+/* Rows kept by keep_s or keep_rows are deleted only when space runs out and no
+ * other row can be deleted. */
 static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
 {
     struct purge next = p->purge;
@@ -155,8 +157,9 @@ static int64_t wal_frames(struct db *db)
     return postbag__wal_frames(db, &frames) == POSTBAG_OK ? frames : 0;
 }
 
-/* With auto_vacuum, even one row may need more WAL than there is.  Each try
- * writes what fits, so the pause doubles. */
+/* With auto_vacuum, deleting even one row may need more WAL space than there is.
+ * Each failed try still writes as much as fits, so the pause between tries
+ * doubles. */
 static int must_pause(const struct purger *p, int64_t now_us)
 {
     int64_t paused_us = now_us - p->tried_us;

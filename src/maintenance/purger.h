@@ -2,9 +2,9 @@
 /*
  * Decides when settled rows are deleted from the log, and how many at a time.
  *
- * With ample space, a step deletes 256 rows after as many were settled.  With
- * little, it runs as soon as the settled rows matter to the room.  On a full
- * disk it also deletes rows that keep_s or keep_rows would keep.
+ * With ample space, a step deletes 256 rows once that many were settled.  With
+ * little space, it runs as soon as the settled rows take a notable part of it.
+ * On a full disk it also deletes rows that keep_s or keep_rows would keep.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGER_H
 #define POSTBAG_SRC_MAINTENANCE_PURGER_H
@@ -27,8 +27,10 @@ struct purger {
     int64_t total_rows, total_bytes; /* settled by all relays, as last read */
     int64_t rows, bytes;             /* settled and not yet purged, roughly */
     int64_t due_us;                  /* INT64_MAX: wait for settled rows */
-    uint32_t most_rows;              /* lowered while the WAL has no room */
-    int64_t stuck_us; /* since then, even one row has had none; 0: no */
+    uint32_t most_rows; /* step size; lowered while the WAL is full */
+    /* Since this time, even a one-row step has failed with ENOSPC; 0: it has
+       not. */
+    int64_t stuck_us;
     int64_t tried_us;
     struct log_limit log_limit;
     struct purge_pace pace;
@@ -43,7 +45,8 @@ void postbag__purger_note_commit(
     struct purger *p, int64_t now_us, int64_t newest);
 void postbag__purger_note_checkpoint(struct purger *p);
 
-/* has_changed: the database or its room has, since the last successful step. */
+/* has_changed: the database or the free space has changed since the last
+ * successful step. */
 POSTBAG_CHECK int postbag__purger_step(
     struct purger *p, int64_t now_us, int has_changed);
 

@@ -31,8 +31,8 @@ void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
         .shm_frames = FIRST_SHM_FRAMES};
 }
 
-/* A failure is ignored and retried: the checkpoint is then all the more
- * needed. */
+/* A failure is ignored and retried later, so that the database file is still
+ * grown for the next checkpoint. */
 static int grow_shm(struct wal_file *w)
 {
     const struct checkpointer *c = w->checkpointer;

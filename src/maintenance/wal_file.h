@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The sizes of the files around the WAL.  The -shm file and the database file
- * are grown before the WAL needs them.  The WAL file is reused, since growing
- * it costs writes to the file system's journal.  It is cut after a peak, and
- * when space is short.
+ * Manages the sizes of the WAL, -shm and database files.  The -shm file and the
+ * database file are grown before the WAL needs them.  The WAL file is reused,
+ * since growing it costs writes to the file system's journal.  It is truncated
+ * after a peak, and when space is short.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
 #define POSTBAG_SRC_MAINTENANCE_WAL_FILE_H
@@ -14,10 +14,10 @@
 struct wal_file {
     struct checkpointer *checkpointer;
     const struct disk_space *space;
-    int64_t usual_bytes; /* what a peak is cut to */
-    int64_t shm_frames;  /* that the -shm file has room for */
-    int64_t retry_us;    /* of a cut that a reader has prevented; 0: none */
-    int was_short;       /* at the last cut */
+    int64_t usual_bytes; /* size that the WAL is cut to after a peak */
+    int64_t shm_frames;  /* frames that the -shm file can index */
+    int64_t retry_us;    /* earliest time of the next cut; 0: no wait */
+    int was_short;       /* space was short at the last check */
 };
 
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,

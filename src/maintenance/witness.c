@@ -295,7 +295,8 @@ static int update_record(struct file_witness *w,
 static int compare(struct file_witness *w)
 {
     struct witness_note file;
-    /* read it first: another relay writes the database first */
+    /* read the witness before the database, since another relay writes them in
+       the opposite order */
     const struct witness_note *note = read_note(w, &file) ? &file : NULL;
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);
@@ -356,7 +357,8 @@ static int write_note(struct file_witness *w, const char **reason_out)
     size_t len = postbag__witness_format(&w->current, text);
     int err = postbag__sync_wal(w->db);
 
-    /* else a power cut could make the database older than its witness */
+    /* without the sync, a power cut could leave the database older than its
+       witness */
     *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;
@@ -404,7 +406,7 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
     if (err != POSTBAG_OK || w->path == NULL)
         return err;
     err = is_older ? read_stream(w) : compare(w);
-    w->has_lost_rows = 0; /* the caller knows */
+    w->has_lost_rows = 0; /* the caller has detected the loss itself */
     /* write now, so that other relays accept the new stream id */
     w->current.newest = -1;
     if (err == POSTBAG_OK)

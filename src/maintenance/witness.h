@@ -33,8 +33,8 @@ enum witness_verdict {
     WITNESS_SAME,
     WITNESS_NEW,      /* no relay has opened it before */
     WITNESS_OLDER,    /* it has lost rows */
-    WITNESS_OTHER,    /* the path held another stream */
-    WITNESS_COPY,     /* of another file, which may still be in use */
+    WITNESS_OTHER,    /* the file at this path had another stream id */
+    WITNESS_COPY,     /* copied from a file that may still be in use */
     WITNESS_ELSEWHERE /* it was used on another machine */
 };
 
