@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Structs that callers of other versions fill. */
+/* Exchanges public structs with callers that were built for another version. */
 #ifndef POSTBAG_SRC_ABI_H
 #define POSTBAG_SRC_ABI_H
 
@@ -9,20 +9,21 @@
 #include "postbag/postbag.h"
 
 /*
- * Copy a caller's struct, whose first member is its struct_size, into ours of
- * `size` bytes; what the caller does not have yet becomes zero.
- * @return OK; EVERSION if the caller filled something that we do not know, or
- *         struct_size was not set.
+ * Copies a caller's struct, whose first member is its struct_size, into ours of
+ * `size` bytes.  Members that the caller's version lacks become zero.  Returns
+ * OK, or EVERSION if struct_size is not set or the caller has set a member that
+ * this version does not know.
  */
 POSTBAG_CHECK int postbag__adopt(void *to, size_t size, const void *from);
-/* The other way: as much of our result as the caller's struct_size has room
- * for.  EVERSION: that was not set, or asks for more than we know. */
+/* Copies as much of a result as fits into the caller's struct_size.  Returns
+ * EVERSION if struct_size is not set, or is larger than `size`. */
 POSTBAG_CHECK int postbag__hand_out(void *to, const void *from, size_t size);
 
-/* Does a port have this OPTIONAL member, which older ones end before? */
+/* Does the port provide this optional member?  An older port's struct ends
+ * before it. */
 #define POSTBAG__PORT_HAS(p, member) \
     POSTBAG__HAS(struct postbag_port, p, member)
-/* Or a transport's functions? */
+/* The same for a transport's table of functions. */
 #define POSTBAG__TRANSPORT_HAS(ops, member) \
     POSTBAG__HAS(struct postbag_transport_ops, ops, member)
 #define POSTBAG__HAS(type, p, member) \

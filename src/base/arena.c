@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Doubling block; a failed growth leaves what is there and sticks. */
+/* The buffer grows by doubling.  If that fails, the contents stay valid and the
+ * error is kept. */
 #include "base/arena.h"
 
 #include <string.h>
@@ -8,7 +9,8 @@
 
 enum { FIRST_SIZE = 4096, KEPT_SIZE = 256 * 1024 };
 
-/* One large message must not keep its memory for ever. */
+/* An oversized buffer is freed, so that one large message does not hold its
+ * memory for ever. */
 void postbag__arena_reset(struct arena *a)
 {
     if (a->size > KEPT_SIZE && a->used > 0 && a->used < a->size / 4)
@@ -65,7 +67,7 @@ ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len)
 void postbag__arena_append(struct arena *a, const void *bytes, size_t len)
 {
     if (a->used > 0)
-        a->used--; /* its NUL */
+        a->used--; /* overwrite the previous NUL */
     (void)postbag__arena_add(a, bytes, len);
 }
 

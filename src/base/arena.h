@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One growing block for the parts of one row: no statement may be
- * open while the transport is called, so rows are copied out of SQLite.  It
- * grows to the largest row seen and is used again; pointers are taken only
- * after everything is in (offsets until then).
+ * A growing buffer for the columns of one row.  Rows are copied out of SQLite,
+ * because no statement may be open while the transport is called.  The buffer
+ * is reused for the next row.  It may move when it grows, so keep offsets, and
+ * take pointers only after the last column is added.
  */
 #ifndef POSTBAG_SRC_ARENA_H
 #define POSTBAG_SRC_ARENA_H
@@ -15,21 +15,22 @@
 struct arena {
     char *bytes;
     size_t used, size;
-    int err; /* ENOMEM sticks until reset */
+    int err; /* ENOMEM, kept until the next reset */
 };
 
 enum { ARENA_NONE = -1 };
 
 void postbag__arena_reset(struct arena *a);
 void postbag__arena_free(struct arena *a);
-/* Offset of a copy with a NUL behind it, or ARENA_NONE for NULL bytes or no
- * memory. */
+/* Adds a NUL-terminated copy and returns its offset.  Returns ARENA_NONE if
+ * `bytes` is NULL or memory runs out. */
 ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len);
 /* The same for len bytes that the caller fills. */
 ptrdiff_t postbag__arena_reserve(struct arena *a, size_t len);
 /* Extend the copy that was added last. */
 void postbag__arena_append(struct arena *a, const void *bytes, size_t len);
-/* NULL for ARENA_NONE.  Until the next add. */
+/* Returns NULL for ARENA_NONE.  The pointer is valid until the arena next
+ * grows. */
 char *postbag__arena_at(const struct arena *a, ptrdiff_t offset);
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A database in RAM is a finding only if its path looks like lasting storage. */
+/* A database in RAM is reported as a problem only if its path looks like
+ * persistent storage. */
 #ifndef POSTBAG_SRC_CHOSEN_RAM_H
 #define POSTBAG_SRC_CHOSEN_RAM_H
 

@@ -57,8 +57,8 @@ static int take_u32(
         after_name(o));
 }
 
-/* *value points to the caller's text and becomes our copy; after an error
- * NULL, so that free never meets the caller's. */
+/* Replaces the caller's string in *value by a copy.  After an error *value is
+ * NULL, so that the caller's string is never freed. */
 static int take_str(
     const struct option *o, const char **value, struct postbag_fault *why)
 {
@@ -103,8 +103,9 @@ const char *postbag__config_default(const char *name)
     return after_name(find(name));
 }
 
-/* These leave with messages or stand for topics.  A broker hangs up on a
- * control character (MQTT 5, 1.5.4), and every message would be dead. */
+/* These options are sent with messages or name topics.  A broker disconnects on
+ * a control character (MQTT 5, 1.5.4), so every message would be
+ * dead-lettered. */
 static int check_texts(
     const struct postbag_config *c, struct postbag_fault *why)
 {

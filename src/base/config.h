@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* The configuration: defaults, ranges, an own copy. */
+/* Copies the configuration, applies its defaults and checks its ranges. */
 #ifndef POSTBAG_SRC_CONFIG_H
 #define POSTBAG_SRC_CONFIG_H
 
 #include "postbag/postbag.h"
 
-/* Adopt the caller's config: every option set, every text ours.
- * EVERSION, EINVAL (the fault names the option), ENOMEM.  Free it also after
- * a failure. */
+/* Copies the caller's config and its strings, and gives unset options their
+ * defaults.  Returns OK, EVERSION, EINVAL (the fault names the option) or
+ * ENOMEM.  Free the copy even after a failure. */
 POSTBAG_CHECK int postbag__config_copy(struct postbag_config *out,
     const struct postbag_config *from, struct postbag_fault *why);
 void postbag__config_free(struct postbag_config *c);
-/* The same for one numeric option, which must exist: 0 becomes its default.
- * EINVAL (the fault names it): out of its range. */
+/* Checks one numeric option, which must exist, and replaces 0 by its default.
+ * Returns EINVAL, with a fault that names the option, if it is out of range. */
 POSTBAG_CHECK int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why);
-/* The value of option max_attempts, which stays 0 if it is unset. */
+/* The effective max_attempts.  The config keeps 0 for this option if it is
+ * unset. */
 static inline uint32_t max_attempts_of(uint32_t option)
 {
     return option != 0 ? option : 12;

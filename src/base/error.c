@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Texts and names of the error codes, from the one map. */
+/* Texts and names of the error codes, generated from POSTBAG_ERROR_MAP. */
 #include "base/error.h"
 
 #include <stdarg.h>

@@ -26,18 +26,18 @@ void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 
 /*
- * Of several duties, where the error of one does not keep the next from trying
- * and from overwriting its fault: the error that matters, with its words.  That
- * is EFENCED, else the first that is not EBUSY.
+ * Keeps the most important error of several operations that all run even if one
+ * fails, and that overwrite each other's fault.  EFENCED ranks highest, then
+ * the first error other than EBUSY, then EBUSY.
  */
 struct worst {
-    struct postbag_fault *last; /* where each leaves its fault */
+    struct postbag_fault *last; /* the fault that the operations fill */
     struct postbag_fault kept;
     int err;
 };
-/* What is not negative is no error. */
+/* Records an operation's result.  Results of 0 or more are ignored. */
 void postbag__worst_note(struct worst *w, int err);
-/* That error; its fault is in *last again. */
+/* Returns the most important error, and restores its fault to *last. */
 int postbag__worst(const struct worst *w);
 
 #endif

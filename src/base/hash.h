@@ -17,14 +17,15 @@ static inline uint64_t hash_bytes(uint64_t hash, const void *bytes, size_t len)
     return hash;
 }
 
-/* With its end, so that two texts in a row are unambiguous.  NULL is "". */
+/* Includes the NUL, so that consecutive texts are unambiguous.  NULL counts as
+ * "". */
 static inline uint64_t hash_text(uint64_t hash, const char *text)
 {
     return text != NULL ? hash_bytes(hash, text, strlen(text) + 1)
                         : hash_bytes(hash, "", 1);
 }
 
-/* With 32 bits, and without the text's end. */
+/* The 32-bit hash of a text, without its NUL. */
 static inline uint32_t hash_short(const char *text)
 {
     uint32_t hash = 2166136261u;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Ids: 16 bytes, their 36-character form, how to get a new one. */
+/* Creates 16-byte ids, and converts them to and from their 36-character form. */
 #include <string.h>
 
 #include "base/hex.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Names and values in the order given (RFC 8259); a name that comes twice
- * stands twice.  Any thread, each with an object of its own. */
+/* Members are written in the order given (RFC 8259), and duplicate names are
+ * not removed.  Any thread, each with an object of its own. */
 #include "base/jsonobject.h"
 
 #include <stdio.h>
@@ -40,7 +40,7 @@ static void put(struct jsonobject *j, const char *bytes, size_t len)
     j->len += len;
 }
 
-/* One character below U+0080.  Returns the bytes taken: 1. */
+/* Writes one ASCII character.  Returns the number of bytes consumed, always 1. */
 static size_t put_ascii(struct jsonobject *j, char c)
 {
     char escape[8];
@@ -58,8 +58,8 @@ static size_t put_ascii(struct jsonobject *j, char c)
     return 1;
 }
 
-/* One character above, or a byte that belongs to none.  Returns the bytes
- * taken. */
+/* Writes one multibyte character, or U+FFFD for an invalid byte.  Returns the
+ * number of bytes consumed. */
 static size_t put_wide(struct jsonobject *j, const char *text)
 {
     size_t left = strnlen(text, 4);

@@ -4,9 +4,9 @@
  *
  *     struct jsonobject j = {0};
  *     postbag__jsonobject_add(&j, "name", "value");
- *     text = postbag__jsonobject_end(&j);    NULL: no memory; else yours
+ *     text = postbag__jsonobject_end(&j);    NULL if out of memory
  *
- * The first failure sticks, so only the end needs a look.
+ * A failure is remembered, so only the last call's result needs a check.
  */
 #ifndef POSTBAG_SRC_JSONOBJECT_H
 #define POSTBAG_SRC_JSONOBJECT_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lines to the application's hook.  Any thread. */
+/* Passes log lines to the application's callback.  Any thread. */
 #include "base/log.h"
 
 #include <stdarg.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* One hook for all news; no payload, no credential in any line. */
+/* All logging goes through one callback.  No line may contain a payload or a
+ * credential. */
 #ifndef POSTBAG_SRC_LOG_H
 #define POSTBAG_SRC_LOG_H
 
@@ -16,7 +17,8 @@ __attribute__((format(printf, 4, 5)))
 void postbag__log(
     const struct log *log, int level, int code, const char *format, ...);
 
-/* A fault with what it happened to, as "save the cursor: disk full". */
+/* Logs a fault after the operation that failed, as in "save the cursor: disk
+ * full". */
 void postbag__log_fault(const struct log *log, int level, const char *what,
     const struct postbag_fault *fault);
 

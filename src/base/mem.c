@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Memory: libc's, in one place so that a test can make any call fail. */
+/* Wraps libc's allocator in one place, so that a test can make any call fail. */
 #include "base/mem.h"
 
 #include <stdlib.h>

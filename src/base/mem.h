@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The only place that asks for memory. */
+/* The core allocates memory only through these functions. */
 #ifndef POSTBAG_SRC_MEM_H
 #define POSTBAG_SRC_MEM_H
 
 #include <stddef.h>
 
-/* Zeroed; NULL when there is none. */
+/* Returns zeroed memory, or NULL if allocation fails. */
 void *postbag__alloc(size_t size);
-/* As realloc; the old block stays when there is none. */
+/* Like realloc: after a failure the old block stays valid. */
 void *postbag__resize(void *ptr, size_t size);
 void postbag__free(void *ptr);
 /* A copy of text; NULL for NULL or when there is no memory. */

@@ -12,7 +12,8 @@ static const uint16_t offsets[] = {POSTBAG_PROBLEM_MAP(OFFSET)};
 #define NAME(name, kind, severity, meaning) #name "\0"
 const char postbag__problem_names[] = POSTBAG_PROBLEM_MAP(NAME);
 
-/* The sum needs two words: fifty messages that waited for a day fill one. */
+/* The sum needs two 32-bit words: fifty messages that each waited for a day
+ * would overflow one. */
 void postbag__meter_observe(struct meter_histogram *h, int64_t ms)
 {
     uint64_t took = ms > 0 ? (uint64_t)ms : 0;
@@ -48,7 +49,8 @@ struct meter_problem *postbag__meter_problem(
     return (void *)((char *)m + offsets[id]);
 }
 
-/* The high word first, so that a sum is never more than is true. */
+/* Reads the high word first, so that a concurrent carry cannot make the sum too
+ * large. */
 static void read_histogram(
     const struct meter_histogram *h, struct postbag_histogram *out)
 {

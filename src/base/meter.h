@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The figures of postbag/stats.h, which any thread may move and read.
- * Atomics of 32 bits, since armel and mipsel have no wider ones.  Zeros are a
- * new one.
+ * The metrics of postbag/stats.h, which any thread may update and read.  They
+ * are 32-bit atomics, since armel and mipsel have no wider ones.  A zeroed
+ * struct is ready for use.
  */
 #ifndef POSTBAG_SRC_METER_H
 #define POSTBAG_SRC_METER_H
@@ -22,7 +22,8 @@ struct meter_problem {
     atomic_uint quiet_s; /* no log line before this time */
 };
 
-/* Numbers are moved by C's own operators, which are atomic on these. */
+/* Update the numbers with C's ordinary operators, which are atomic on these
+ * types. */
 struct meter {
 #define METER_HISTOGRAM(name, meaning) struct meter_histogram name;
 #define METER_NUMBER(name, meaning) atomic_uint name;
@@ -50,11 +51,11 @@ static inline struct postbag_problem *stats_problem(
  * the first time, and then at most once in ten minutes. */
 int postbag__meter_count(struct meter_problem *p, int64_t now_us);
 
-/* NULL: there is no such row. */
+/* Returns NULL for an unknown id. */
 struct meter_problem *postbag__meter_problem(
     struct meter *m, enum postbag_problem_id id);
 
-/* Something took so long; less than nothing is nothing. */
+/* Records a duration.  A negative one counts as 0. */
 void postbag__meter_observe(struct meter_histogram *h, int64_t ms);
 /* Fill all but struct_size. */
 void postbag__meter_read(const struct meter *m, struct postbag_stats *out);

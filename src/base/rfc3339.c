@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Without libc's gmtime, which has state, and for years 1..9999. */
+/* Supports the years 1 to 9999.  It avoids libc's gmtime, which has global
+ * state. */
 #include "base/rfc3339.h"
 
 #include <string.h>
@@ -37,8 +38,8 @@ static int64_t floor_divide(int64_t a, int64_t b)
     return a / b - (a % b < 0);
 }
 
-/* Over zeroes, from its last digit backwards: snprintf would be a tenth of all
- * that the engine does for a message. */
+/* Writes n backwards from `last`, into a field that is filled with '0'.
+ * snprintf would take a tenth of the engine's time per message. */
 static void put_number(char *last, unsigned n)
 {
     for (; n > 0; n /= 10)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SHA-256 (FIPS 180-4): tells contents apart, hides nothing. */
+/* SHA-256 (FIPS 180-4), used to compare contents and not to protect secrets. */
 #ifndef POSTBAG_SRC_SHA256_H
 #define POSTBAG_SRC_SHA256_H
 
@@ -20,7 +20,7 @@ void postbag__sha256_add(struct sha256 *h, const void *bytes, size_t len);
  * "bc" differ.  NULL counts as empty. */
 void postbag__sha256_field(struct sha256 *h, const void *bytes, size_t len);
 void postbag__sha256_end(struct sha256 *h, uint8_t out[SHA256_BYTES]);
-/* Of one piece. */
+/* Hashes a single buffer. */
 void postbag__sha256(const void *bytes, size_t len, uint8_t out[SHA256_BYTES]);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What an engine shares with the writers of its process: the fair
- * gate before SQLite's write lock, the wake-up, how far commits are known to
- * be on disk, and what is counted.
+ * The state that an engine shares with the writers in its process: the fair
+ * gate in front of SQLite's write lock, the wake-up, the newest seq that is
+ * known to be on disk, and the metrics.
  */
 #ifndef POSTBAG_SRC_SHARED_H
 #define POSTBAG_SRC_SHARED_H
@@ -25,16 +25,17 @@ struct shared {
     atomic_uint is_full;   /* see postbag__note_full */
     atomic_uint neighbors; /* other databases of this relay on the same disk */
     struct meter meter;
-    unsigned traits; /* that each connection must have: enum db_trait */
+    unsigned traits; /* enum db_trait bits that each connection needs */
 };
 
-/* Everything up to seq is on disk: the lease was taken by a FULL commit after
- * it.  Once, so that later marks are near enough to be compared. */
+/* Initializes the durable mark.  All rows up to seq are on disk, because the
+ * FULL commit that acquired the lease came after them.  This keeps later marks
+ * close enough to be compared modulo 2^32. */
 void postbag__start_durable(struct shared *s, int64_t seq);
 /* A FULL commit that put rows up to seq has returned. */
 void postbag__note_durable(struct shared *s, int64_t seq);
-/* Is the row known to be on disk?  seq must be within 2^31 of the truth,
- * which it is: it is newer than the cursor. */
+/* Is the row known to be on disk?  seq must be within 2^31 of the durable mark,
+ * which holds for rows after the cursor. */
 int postbag__is_durable(struct shared *s, int64_t seq);
 
 /* A write found no room.  The engine's next step checkpoints, so that the space
@@ -44,7 +45,7 @@ void postbag__note_full(struct shared *s);
 /* s->traits; none without an engine (NULL). */
 unsigned postbag__shared_traits(const struct shared *s);
 
-/* The gate, if there is one.  OK or EBUSY. */
+/* Enters the gate, if there is one.  Returns OK, or EBUSY after wait_ms. */
 POSTBAG_CHECK int postbag__gate_enter(struct shared *s, uint32_t wait_ms);
 void postbag__gate_leave(struct shared *s);
 

@@ -26,7 +26,8 @@ POSTBAG_CHECK int postbag__side_read(const struct postbag_port *port,
     const char *path, void *buf, size_t size, size_t *len_out,
     struct postbag_fault *why);
 
-/* The system's reason alone, of a fault that a function above has filled. */
+/* Returns only the system's reason for a fault that a function above has
+ * filled. */
 const char *postbag__side_reason(const struct postbag_fault *fault);
 
 /* Give a file the owner and mode of the database, as far as the port can. */

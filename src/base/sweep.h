@@ -12,7 +12,7 @@ enum { SWEEP_ROWS = 256, SWEEP_PAUSE_US = 500 * 1000, SWEEP_ROW_US = 5 * 1000 };
 struct sweep {
     int64_t after;   /* the pass continues after this row */
     int64_t skipped; /* rows that the next pass will read again */
-    int64_t next_us; /* no step before */
+    int64_t next_us; /* earliest time of the next step */
 };
 
 /* The pass has ended; the next one starts after that row. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Filters and topics are walked level by level, without memory.  Any thread. */
+/* Filters and topics are compared level by level, without allocation.  Any
+ * thread. */
 #include "base/topicfilter.h"
 
 #include <string.h>
@@ -22,7 +23,8 @@ static const char *after_group(const char *filter)
     return len > 0 && group[len] == '/' ? group + len + 1 : NULL;
 }
 
-/* One level, up to / or the end.  Its wildcards stand alone, # last of all. */
+/* Checks one level.  A wildcard must be alone in it, and # must be in the
+ * last. */
 static int level_is_valid(const char *level, size_t len, int is_last)
 {
     size_t wildcard = strcspn(level, "+#");
@@ -141,7 +143,7 @@ static const char *take(const char *list, char *out, size_t size)
     }
     while (len > 0 && list[len - 1] == ' ')
         len--;
-    /* one that does not fit is invalid and selects nothing */
+    /* a filter that does not fit becomes empty, and so invalid */
     if (len >= size)
         len = 0;
     memcpy(out, list, len);

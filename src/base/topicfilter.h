@@ -9,11 +9,12 @@
 
 #include <stddef.h>
 
-/* 1..65535 bytes, + and # alone in their level, # last; 1 or 0. */
+/* Returns 1 if the filter has 1 to 65535 bytes, each + or # is alone in its
+ * level, and # is last.  Otherwise 0. */
 int postbag__filter_is_valid(const char *filter);
 /* Does a valid filter select this topic?  A wildcard in the first level does
- * not select a topic that begins with $.  What is not a topic (empty, with +
- * or #) is selected by nothing.  1 or 0. */
+ * not select a topic that begins with $.  No filter selects an invalid topic
+ * (empty, or with + or #).  1 or 0. */
 int postbag__filter_matches(const char *filter, const char *topic);
 /* Returns the filter without "$share/<group>/".  The next two functions need
  * valid filters in that form. */
@@ -23,8 +24,8 @@ int postbag__filter_covers(const char *filter, const char *other);
 /* Can a topic match both?  Because of a bridge's prefix, a wildcard of `output`
  * may follow other characters in its level. */
 int postbag__filters_overlap(const char *output, const char *filter);
-/* Is the topic selected by one of these filters, separated by commas, with
- * spaces around them or not?  An invalid one selects nothing.  1 or 0. */
+/* Does any filter of a comma-separated list select the topic?  Spaces around a
+ * filter are ignored.  An invalid filter selects nothing.  1 or 0. */
 int postbag__filters_match(const char *list, const char *topic);
 /* Is each filter of such a list valid?  The empty list is.  1 or 0. */
 int postbag__filters_are_valid(const char *list);

@@ -108,7 +108,7 @@ int postbag_is_mqtt_text(const char *text, size_t len)
     return 1;
 }
 
-/* Separators of lines, marks and overrides of direction, zero width. */
+/* Line separators, direction marks and overrides, and zero-width characters. */
 static int is_invisible(uint32_t code)
 {
     return (code >= 0x200b && code <= 0x200f) ||

@@ -5,8 +5,8 @@
 
 #include <stddef.h>
 
-/* 1 if the bytes are well-formed UTF-8 without NUL, as MQTT wants strings;
- * the empty text is.  postbag_is_mqtt_text (transport.h) asks for more. */
+/* Returns 1 if the bytes are well-formed UTF-8 without NUL, as MQTT requires.
+ * The empty text is valid.  postbag_is_mqtt_text (transport.h) is stricter. */
 int postbag__utf8_is_valid(const char *text, size_t len);
 
 /* Bytes of the first character; 0 if it is malformed, a control character or
