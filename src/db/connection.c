@@ -121,7 +121,8 @@ static int open_name(
     return postbag__db_fault_at(db, rc, path);
 }
 
-/* A reader changes neither the file nor the WAL.  query: of a URI, or NULL. */
+/* A reader changes neither the file nor the WAL.  `query` is a URI query, or
+ * NULL. */
 static int connect_reader(struct db *db, const char *path, const char *query)
 {
     int err;
@@ -162,10 +163,10 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 
 /*
  * SQLite's own busy handler sleeps up to 100 ms and then starves beside a
- * writer that commits back to back.  Ours sleeps 0.2 to 1 ms, jittered.
- * A short wait must meet the microseconds between two commits, so it tries in
- * bursts, at about 10 us a try.  It still sleeps between them, or the writer
- * could not run on a single CPU.
+ * writer that commits back to back.  Ours sleeps 0.2 to 1 ms, jittered.  A
+ * short wait must hit the gap of a few microseconds between two commits, so it
+ * tries in bursts, at about 10 us a try.  It still sleeps between them, or the
+ * writer could not run on a single CPU.
  */
 static int wait_for_lock(void *arg, int tries)
 {
@@ -394,8 +395,9 @@ static int explain_open(
 }
 
 /* SQLite frees the -shm file's blocks at the first open or the last close, and
- * another program may take them.  Returns 1 if a part of the spare file was freed
- * instead.  Many parts may be needed, if root has used its reserved blocks. */
+ * another program may take them.  This frees a part of the spare file to
+ * replace them, and returns 1 if it did.  Many parts may be needed, if root has
+ * used its reserved blocks. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;

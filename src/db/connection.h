@@ -47,16 +47,18 @@ void postbag__db_defend(struct db *db, int is_on);
 /* For a transaction that returns to many pages: with the usual cache, SQLite
  * would write them again and again. */
 void postbag__db_enlarge_cache(struct db *db, int is_on);
-/* Triggers run after open.  A change makes all statements compile again. */
+/* Enables or disables triggers, which are on after open.  A change makes all
+ * statements compile again. */
 void postbag__db_run_triggers(struct db *db, int is_on);
-/* SQLite opens a -wal or -shm file read-only if it must, and keeps it so.
- * Fails if it has; waits for no lock. */
+/* Fails if SQLite has opened the -wal or -shm file read-only.  It does that if
+ * it cannot write to the file, and never reopens it.  This waits for no lock. */
 POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 
 /* Wraps the application's connection.  It must belong to this SQLite library
  * and use UTF-8, and WAL unless it is in memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
-/* Ends that, without linking the code that closes a file.  Not after a fork. */
+/* Releases a borrowed connection, without linking the code that closes a file.
+ * Do not call it after a fork. */
 void postbag__db_give_back(struct db *db);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */

@@ -48,7 +48,7 @@ static size_t space_length(const char *at)
     return line_end_length(at);
 }
 
-/* Of one space or comment.  An unclosed comment is none. */
+/* The length of one space or comment; 0 for an unclosed comment. */
 static size_t blank_length(const char *at)
 {
     const char *end = at;
@@ -192,7 +192,7 @@ static void rewrite(sqlite3_str *out, const char *at)
     while (*(at = skip_blanks(at)) != '\0') {
         const char first = *at;
 
-        if (first == '/') { /* no comment: malformed from here on */
+        if (first == '/') { /* not a comment: malformed from here on */
             sqlite3_str_appendall(out, "/!");
             return;
         }

@@ -10,7 +10,7 @@
 #include "db/db.h"
 
 /*
- * Define postbag_json(text) on one of our own connections, unless it is there.
+ * Define postbag_json(text) on one of our own connections, unless it exists.
  * It rewrites JSON5 tokens as JSON and drops blanks and comments.  It does not
  * validate: malformed text stays malformed.  Other types are not changed.
  */

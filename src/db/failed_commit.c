@@ -60,7 +60,7 @@ int postbag__erase_failed_commit(struct db *db)
         return (db->traits & DB_PADDED) == 0;
     if (clear_tail(wal, index[INDEX_MAX_FRAME], 0))
         return 1;
-    /* Only under the write lock are those frames surely no other writer's. */
+    /* Without the write lock, those frames might belong to another writer. */
     if (sqlite3_exec(db->handle, "BEGIN IMMEDIATE", NULL, NULL, NULL) !=
         SQLITE_OK)
         return 0;

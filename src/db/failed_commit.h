@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps a commit that has failed on a full disk from returning after a crash.
+ * Keeps a commit that has failed on a full disk from reappearing after a crash.
  *
  * SQLite may run out of space after it has written the commit frame, above all
  * while it pads the WAL to a full sector.  It then rolls back in memory only,
@@ -11,8 +11,8 @@
 
 #include "db/handle.h"
 
-/* Call it once the transaction is over.  Returns 1 if the commit cannot return,
- * and 0 if it still may.  Leaves db->fault unchanged. */
+/* Call it once the transaction is over.  Returns 1 if the commit cannot
+ * reappear, and 0 if it still may.  Leaves db->fault unchanged. */
 POSTBAG_CHECK int postbag__erase_failed_commit(struct db *db);
 
 #endif

@@ -102,7 +102,7 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path)
         err = POSTBAG_ENOSPC;
         text = "storage is full or a quota is exceeded";
     }
-    if (extended == SQLITE_IOERR_GETTEMPPATH) /* a read-only root */
+    if (extended == SQLITE_IOERR_GETTEMPPATH) /* as with a read-only root */
         text = "no folder for temporary files: set SQLITE_TMPDIR";
     if (err == POSTBAG_EIO && extended == SQLITE_IOERR_SHMMAP)
         text = "the -shm file cannot be mapped: storage without mmap needs"
@@ -131,8 +131,8 @@ int postbag__db_last(struct db *db)
 
 /* ---- which file failed, and why ---- */
 
-/* SQLite's message names neither, and not every path sets sqlite3_system_errno
- * (a failed COMMIT, for one). */
+/* SQLite's message names neither the file nor the reason.  Some failures, such
+ * as a failed COMMIT, do not set sqlite3_system_errno. */
 
 enum { PATH_BYTES = 600 }; /* SQLite's unix VFS takes 512 */
 
@@ -159,7 +159,7 @@ static void set_directory(struct reason *r)
         slash[slash == r->path] = '\0';
 }
 
-/* 0, or why path cannot be read and written. */
+/* Returns 0 if path can be read and written, and otherwise the errno. */
 static int access_error(const char *path)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
@@ -170,9 +170,9 @@ static int access_error(const char *path)
     return is_allowed ? 0 : errno;
 }
 
-/* After a refusal SQLite tries again read-only, so its errno may be of the
- * second attempt.  Look for the file that is refused, or for a missing one that
- * the directory refuses.  1: found. */
+/* Looks for a file that denies access, or for a missing file whose directory
+ * does.  Returns 1 if it finds one.  SQLite's errno is unreliable here, because
+ * it may come from a second, read-only attempt. */
 static int find_refused(struct reason *r, int skip_database)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};

@@ -13,7 +13,8 @@ static int64_t process_id(const struct postbag_port *port)
                : 0;
 }
 
-/* The file that has the WAL's name now.  0: none; guard.wal_id: unknown. */
+/* The id of the file that now has the WAL's name.  Returns 0 if there is none,
+ * and guard.wal_id if that cannot be determined. */
 static uint64_t wal_id(const struct db *db)
 {
     const struct postbag_port *port = db->guard.port;

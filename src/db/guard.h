@@ -27,13 +27,14 @@ void postbag__guard_close(struct db *db);
 int postbag__is_forked(const struct db *db);
 /* The same as an error: OK or ESTATE. */
 POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
-/* Call after BEGIN IMMEDIATE.  If the write lock is then lost, and nobody else
- * commits, the check takes it again. */
+/* Call after BEGIN IMMEDIATE.  If the write lock is then lost, and no other
+ * process commits, the check takes it again. */
 void postbag__guard_note_write_lock(struct db *db);
 /* May another process have committed during this write transaction? */
 int postbag__guard_is_overtaken(const struct db *db);
-/* Would a commit last?  ESTATE: forked.  EBUSY: not this transaction's.
- * ESTORAGE: none on this connection. */
+/* Checks that a commit would last.  ESTATE: the process has forked.  EBUSY:
+ * this transaction must be repeated.  ESTORAGE: no commit on this connection
+ * would last. */
 POSTBAG_CHECK int postbag__guard_check(struct db *db);
 
 #endif

@@ -43,7 +43,7 @@ struct db_cache {
     struct db_idle {
         struct sqlite3_stmt *handle;
         uintptr_t address;
-    } idle[DB_CACHED_STATEMENTS]; /* the last used is last */
+    } idle[DB_CACHED_STATEMENTS]; /* most recently used last */
     unsigned count;
 };
 
@@ -58,7 +58,7 @@ struct db {
     uint32_t own_busy_ms; /* busy_ms outside a write turn */
     uint32_t random;      /* jitter of the waits */
     uint32_t commits;     /* calls of postbag__commit */
-    int64_t last_rowid;   /* borrowed: of our own last INSERT */
+    int64_t last_rowid;   /* of our last INSERT, if borrowed */
     struct db_guard guard;
     struct postbag_fault fault; /* the last error */
 };
@@ -72,7 +72,8 @@ struct sqlite3_file *postbag__db_wal(struct db *db);
 /* The words of the WAL index's header, valid until close.  NULL without a WAL,
  * and in exclusive locking mode, where SQLite keeps it to itself. */
 const volatile uint32_t *postbag__db_wal_index(struct db *db);
-/* Of the last commit: its frame, and the pages that the file must have. */
+/* Positions in that header: the last commit's frame number, and the database's
+ * size in pages after it. */
 enum { INDEX_MAX_FRAME = 4, INDEX_PAGES = 5 };
 enum { INDEX_CHECKSUM = 11 };
 /* Absolute path of the file, symbolic links resolved; borrowed until close. */

@@ -7,13 +7,14 @@
 #include "db/file_format.h"
 
 struct mask {
-    sqlite3_io_methods methods; /* first, so that a file leads to its mask */
+    sqlite3_io_methods methods; /* first, so pMethods points to the mask */
     const sqlite3_io_methods *real;
     sqlite3_file *file;
     int drops_freelist;
 };
 
-/* In the WAL, page 1 has no fixed offset.  No other page starts like it. */
+/* Page 1 is recognized by its magic string, since it has no fixed offset in the
+ * WAL. */
 static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 {
     static const char magic[] = FORMAT_MAGIC;

@@ -14,7 +14,7 @@
 enum { WAL_HEADER_BYTES = 32 };
 
 struct closing {
-    sqlite3_io_methods methods; /* first, so that the WAL leads to this */
+    sqlite3_io_methods methods; /* first, so pMethods points to this struct */
     const sqlite3_io_methods *real;
     sqlite3_file *database;
     const volatile uint32_t *index; /* may be NULL */

@@ -13,8 +13,9 @@ POSTBAG_CHECK int postbag__padding_store(struct db *db);
  * error.  Damage is left to the checks that follow. */
 POSTBAG_CHECK int postbag__padding_is_missing(struct db *db);
 
-/* Fills the last sector of a commit with a second one, which a power cut may
- * destroy.  A failure is ignored, since the first commit has succeeded. */
+/* Fills the last sector of a commit with a second, filler commit, which a power
+ * cut may destroy.  A failure is ignored, since the first commit has
+ * succeeded. */
 void postbag__padding_commit(struct db *db);
 
 #endif

@@ -28,7 +28,7 @@ struct scan {
 /* ---- observing reads ---- */
 
 struct tap {
-    sqlite3_io_methods methods; /* first, so that a file leads to its tap */
+    sqlite3_io_methods methods; /* first, so pMethods points to the tap */
     const sqlite3_io_methods *real;
     sqlite3_file *file;
     struct scan *scan;

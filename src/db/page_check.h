@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Checks the B-trees and the freelist of a whole file, whatever its schema
- * needs.  Rows are not judged: their constraints are the application's affair.
+ * needs.  The rows' constraints are not checked; that is left to the
+ * application.
  *
  * PRAGMA quick_check skips the freelist if a view or a virtual table happens to
  * come first in SQLite's hash table, and no SQL lists the free pages.  So the
@@ -14,7 +15,7 @@
 #include "db/handle.h"
 
 struct page_check {
-    /* May be NULL.  A result other than 0 ends the check. */
+    /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
     /* Holds the write lock, to hide the views in a transaction that is rolled
@@ -25,8 +26,9 @@ struct page_check {
     int is_freelist_unread;  /* as in an encrypted file */
 };
 
-/* Reads the file of db through a connection of its own.  OK, also with
- * findings; an error in db->fault; or the result of `finding`. */
+/* Reads the file of db through a connection of its own.  Returns OK even if
+ * there are findings, an error with db->fault set, or a nonzero result of
+ * `finding`. */
 POSTBAG_CHECK int postbag__check_pages(struct db *db, struct page_check *check);
 
 #endif

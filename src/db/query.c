@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* This is apart from statement.c, so that a test can wrap that file's functions
- * at link time and make each statement fail. */
+/* This is separate from statement.c, so that a test can wrap that file's
+ * functions at link time and make each statement fail. */
 #include "db/query.h"
 
 #include <sqlite3.h>

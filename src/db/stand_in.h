@@ -18,7 +18,7 @@ POSTBAG_CHECK int postbag__open_with_stand_ins(
 void postbag__accept_quoted_strings(struct db *db);
 
 /* Adds the collations postbag_append_0 (for ASC) and postbag_append_1 (DESC).
- * Under them, a new text sorts after all that a B-tree has. */
+ * Under them, a new text sorts after every entry of a B-tree. */
 POSTBAG_CHECK int postbag__add_append_collations(struct db *db);
 
 /* Lets this connection see the B-tree at `root` as the table that `create`

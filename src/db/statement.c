@@ -18,7 +18,8 @@ static sqlite3_stmt *cache_remove(struct db_cache *c, unsigned at)
     return handle;
 }
 
-/* The address is quick to compare, but a built text may have changed there. */
+/* The address is compared first, for speed.  The text is compared too, because
+ * a buffer at that address may now hold other SQL. */
 int postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
     struct db_cache *c = &db->cache;
@@ -70,7 +71,7 @@ void postbag__stmt_cache_clear(struct db *db)
 
 /* ---- rows ---- */
 
-/* The last_insert_rowid of a borrowed connection is the application's. */
+/* Preserves the application's last_insert_rowid on a borrowed connection. */
 static int step(struct stmt *s)
 {
     struct db *db = s->db;

@@ -44,17 +44,18 @@ const void *postbag__col_bytes(struct stmt *s, int col, size_t *len_out);
 /* Runs a script without parameters, such as DDL or a PRAGMA that sets a value.
  * Nothing is cached. */
 POSTBAG_CHECK int postbag__exec(struct db *db, const char *sql);
-/* One after the other, up to the first that fails. */
+/* Runs the scripts in order, and stops at the first that fails. */
 POSTBAG_CHECK int postbag__exec_all(
     struct db *db, const char *const *sql, size_t count);
 #define POSTBAG__EXEC_ALL(db, list) \
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
 /* Puts a statement into the cache before its first use. */
 POSTBAG_CHECK int postbag__precompile(struct db *db, const char *sql);
-/* Compiles a statement anew, without running it.  For callers that take an error
- * of the statement for a damaged row, and must rule out the other causes. */
+/* Compiles a statement anew, without running it.  For callers that treat an
+ * error of the statement as a sign of a damaged row, and must rule out the
+ * other causes. */
 POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
-/* By the schema of "main" as the last statement saw it. */
+/* Looks the column up in the schema of "main", as the last statement saw it. */
 int postbag__has_column(struct db *db, const char *table, const char *column);
 int64_t postbag__changes(struct db *db);
 int64_t postbag__last_rowid(struct db *db);

@@ -85,7 +85,8 @@ void postbag__rollback(struct db *db)
     /* not postbag__exec, which could overwrite db->fault */
     if (postbag__in_transaction(db))
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
-    /* the rollback has adopted that commit, but kept the pages from before */
+    /* SQLite has adopted the other process's commit, but still caches the pages
+       from before it. */
     if (is_overtaken)
         (void)sqlite3_db_release_memory(db->handle);
 }

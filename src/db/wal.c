@@ -175,7 +175,8 @@ static void allocate_file(
             SQLITE_OK ||
         size % chunk == 0)
         return;
-    /* a checkpoint would round the size up with a hole, which is no room */
+    /* a checkpoint would round the size up with a hole, which reserves no
+       space */
     set_chunk(file, 0);
 }
 
@@ -189,8 +190,9 @@ int64_t postbag__db_file_bytes(struct db *db)
                : 0;
 }
 
-/* SQLite calls a file corrupt that is shorter than its last commit says.  That
- * includes space ahead if the file was once opened without a WAL. */
+/* The smallest valid size of the file.  SQLite reports corruption if it is
+ * shorter than its last commit says.  That size includes the space allocated
+ * ahead if the file was once opened without a WAL. */
 static int64_t least_size(struct db *db, int64_t page_size)
 {
     const volatile uint32_t *index = postbag__db_wal_index(db);
@@ -231,7 +233,8 @@ int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK ||
         (pages > 0 && size >= wanted_size(pages * page_size, file_bytes)))
         return POSTBAG_OK;
-    /* the frame's checksum was not verified, so only SQLite's count may grow */
+    /* the frame's checksum was not verified, so the file is grown only by
+       SQLite's own page count */
     err = SQL_GET(db, "PRAGMA main.page_count", SQL_TO(&pages));
     wanted = wanted_size(pages * page_size, file_bytes);
     if (err != POSTBAG_OK || size >= wanted)
@@ -297,7 +300,7 @@ void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
         (void)file->pMethods->xTruncate(file, keep);
 }
 
-/* By how much the database file is too small to have `bytes` unused. */
+/* Computes how much the database file must grow to have `bytes` unused. */
 static int file_shortfall(
     struct db *db, int64_t page_size, int64_t bytes, int64_t *out)
 {

@@ -41,7 +41,7 @@ enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
 
 /* Margins are given for SQLite's default page size. */
 enum { DB_USUAL_PAGE_BYTES = 4096 };
-/* A margin that stands for a number of pages grows with them. */
+/* Scales a margin up for pages that are larger than the default. */
 static inline int64_t db_scale(int64_t bytes, int64_t page_size)
 {
     return page_size > DB_USUAL_PAGE_BYTES
@@ -49,7 +49,7 @@ static inline int64_t db_scale(int64_t bytes, int64_t page_size)
                : bytes;
 }
 
-/* More than the headers of the pages and frames that hold so many bytes. */
+/* An upper bound for the page and frame headers needed to store `bytes`. */
 static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
 {
     return bytes / (page_size < DB_USUAL_PAGE_BYTES ? page_size / 64 : 64);
@@ -59,7 +59,7 @@ static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
  * all free space, and the checkpoint that would shrink it could never run.
  * file_bytes is the size to aim at; 0: DB_AHEAD_BYTES beyond the pages. */
 enum { DB_AHEAD_BYTES = 256 * 1024 };
-/* 0 if it is unknown. */
+/* The size of the database file; 0 if it is unknown. */
 int64_t postbag__db_file_bytes(struct db *db);
 /* Would a checkpoint shrink the file?  Never for file_bytes 0. */
 int postbag__db_is_too_large(
@@ -69,7 +69,8 @@ int postbag__db_is_too_large(
  * Returns 1 if the file has grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
-/* Allocates at least so much, if there is space and no checkpoint runs. */
+/* Grows the file to at least `bytes`, if there is space and no checkpoint
+ * runs. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
 /* Between these two calls, checkpoints on `checkpoints` do not cut the file
  * below *keep_out.  db must hold the write lock: if the database grew
@@ -78,13 +79,13 @@ void postbag__db_grow_to(struct db *db, int64_t bytes);
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
-/* ENOSPC unless the files or the disk can take what the open transaction has
- * written and a row of `bytes`, and still leave the drain some room.  SQLite
- * commits what fits into the WAL.  If the database file cannot take it too, no
- * checkpoint succeeds again, and soon nobody can write. */
+/* Returns ENOSPC unless the files or the disk have space for the open
+ * transaction's writes, a row of `bytes`, and a margin for the drain.  SQLite
+ * commits whatever fits into the WAL.  If it does not also fit into the
+ * database file, no checkpoint succeeds again, and soon every write fails. */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
-/* The same for a row that the drain itself writes: it may take all. */
+/* The same for a row that the drain itself writes, which may use the margin. */
 POSTBAG_CHECK int postbag__db_check_room_to_drain(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Frames written since the WAL last restarted, committed or not; 0 without a

@@ -17,8 +17,9 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
     w->db = db;
 }
 
-/* A move ends the search, but not the one that an event of this very step
- * began: it may be of the commit before, and the event of one still to come. */
+/* Schedules the next poll.  A new version (`moved`) ends the search.  The
+ * caller passes 0 if this step also had a file event: the version may come from
+ * an earlier commit, and the event from one that is not visible yet. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)

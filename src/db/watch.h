@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Has another connection committed?
+ * Detects commits of other connections.
  *
- * In-process commits ring the wake.  Other processes are seen by the port's
- * watch on the -wal file, but that event is the write, and the commit becomes
- * visible only after its fsync, with no event of its own.  So after an event
- * PRAGMA data_version is read again and again, first after 0.2 ms, then at
- * doubling distances, until it moves or a second has passed.  The search also
- * ends when the WAL has no frame after the last visible commit.
+ * A commit in this process wakes the engine directly.  For other processes, the
+ * port watches the -wal file.  Its event comes at the write, but the commit
+ * becomes visible only after its fsync, which causes no event.  So an event
+ * starts a search: PRAGMA data_version is polled, first after 0.2 ms and then
+ * at doubling intervals, until it changes or a second has passed.  The search
+ * also ends when the WAL has no frame after the last visible commit.
  *
  * Watching the folder instead would wake the relay for every other file.
  */
@@ -18,23 +18,24 @@
 
 struct watch {
     struct db *db;
-    struct stmt version_pragma; /* runs from step to let_go */
+    struct stmt version_pragma; /* open from watch_step to watch_let_go */
     int64_t version;
-    int64_t poll_us; /* the safety net: look at least so often */
+    int64_t poll_us; /* longest interval between two polls */
     int64_t next_us;
-    int64_t until_us; /* the search after an event ends */
+    int64_t until_us; /* end of the search after an event */
     int64_t step_us;
 };
 
 void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms);
-/* reasons: what ended the last wait (port.h).  *changed_out: 1 if another
- * connection committed since the last call.  The snapshot that told it stands
- * until let_go, so that what is read meanwhile takes no locks of its own; write
- * nothing before. */
+/* `reasons` is the result of the last wait (port.h).  Sets *changed_out to 1 if
+ * another connection has committed since the last call.  The read snapshot
+ * stays open until postbag__watch_let_go, so that reads in between need no
+ * locks of their own.  Do not write before that call. */
 POSTBAG_CHECK int postbag__watch_step(
     struct watch *w, int64_t now_us, unsigned reasons, int *changed_out);
 void postbag__watch_let_go(struct watch *w);
-/* What was found could not be looked at: it is news again at at_us. */
+/* Makes the next poll report a change, and schedules it for at_us.  Use it if a
+ * change could not be processed, or after this connection's own commit. */
 void postbag__watch_forget(struct watch *w, int64_t at_us);
 int64_t postbag__watch_deadline(const struct watch *w);
 

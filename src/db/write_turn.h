@@ -4,8 +4,8 @@
  * BEGIN IMMEDIATE.  SQLite's lock is unfair, so the threads of a process first
  * queue at the gate.
  *
- * lock_ms is the longest wait for another process during the turn; 0 leaves
- * the connection's own.  After an error, such as EBUSY, nothing is held.
+ * lock_ms is the longest wait for another process during the turn; 0 keeps the
+ * connection's own timeout.  After an error, such as EBUSY, nothing is held.
  *
  * If the engine finds the database locked, it tries again with backoff.  If
  * others have committed meanwhile, it polls the lock briefly to meet the gap
@@ -39,7 +39,7 @@ POSTBAG_CHECK int postbag__turn_take(
 /* Ends either kind of turn, and rolls back what is open. */
 void postbag__turn_release(struct db *db, struct shared *shared);
 
-/* Sets the connection's own wait, outside a turn. */
+/* Sets the connection's own lock timeout.  Call it outside a turn. */
 void postbag__set_lock_wait(struct db *db, uint32_t ms);
 
 #endif
