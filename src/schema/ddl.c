@@ -4,8 +4,8 @@
  * them byte for byte, so they never change, not even by a space.  The triggers
  * for limits and profiles are in outbox/.  docs/schema.sql shows all of them.
  *
- * A put pays for nothing that it does not use: indexes are partial, and byte
- * totals are written every 256 rows.  These would not do:
+ * A put does not pay for features that it does not use: indexes are partial,
+ * and byte totals are written every 256 rows.  These alternatives do not work:
  *
  * - CHECK constraints: INSERT OR IGNORE would skip the message and commit the
  *   application's state.
@@ -121,7 +121,8 @@ static const char outbox_tables[] =
 
 static const char outbox_triggers[] =
     /* Frequent totals keep the rows after the last one cheap to count.  An
-       explicit seq of -1 is caught here: to outbox_check it looks like none. */
+       explicit seq of -1 is caught here: outbox_check cannot tell it from an
+       omitted seq. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -338,8 +339,9 @@ static const char held_triggers[] =
 _Static_assert(POSTBAG__LOST_MOST == 1000, "as in FROM_SURPLUS");
 
 static const char lost_table[] =
-    /* quick_check in SQLite 3.40 takes the last column here for the last of the
-       record, and the columns stored after it for NULL */
+    /* The column order matters.  quick_check in SQLite 3.40 assumes that the
+       last declared column is the last one in the record, and reads the columns
+       stored after it as NULL. */
     "CREATE TABLE outbox_lost("
     " dest TEXT NOT NULL, lo INTEGER NOT NULL, hi INTEGER NOT NULL,"
     " n INTEGER NOT NULL, bytes INTEGER NOT NULL, reason TEXT NOT NULL,"

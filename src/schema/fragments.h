@@ -72,8 +72,8 @@ enum { POSTBAG__LOST_MOST = 1000 };
 
 #define DROP_NOW "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
 
-/* An INSERT into outbox_lost adds to the entry that is there: of the same range
- * and reason, or summing up the same reason. */
+/* Merges an INSERT into outbox_lost with an existing entry: one with the same
+ * range and reason, or the summary entry of that reason. */
 #define DROP_MERGE \
     " ON CONFLICT DO UPDATE SET lo = min(lo, excluded.lo)," \
     " hi = max(hi, excluded.hi), n = n + excluded.n," \

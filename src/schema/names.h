@@ -9,7 +9,8 @@ struct schema_names {
     int has_receipts; /* a part of schema 2 exists */
     int is_newer;     /* a later migration has run, so the names may differ */
     char found[32];   /* the first of our names that is in use, or "" */
-    /* The first that is not, or "".  Never the view, which nothing needs. */
+    /* The first of our names that is missing, or "".  The view is never
+       reported, because nothing depends on it. */
     char missing[32];
 };
 

@@ -26,8 +26,8 @@ static const char add[] =
     ") STRICT;"
 
     /* The row is skipped silently, because after an error an older purge would
-       retry at every step.  That purge never comes back to the row, so
-       purge_upto leaves it to whoever saves the receipt. */
+       retry at every step.  That purge never returns to the row, so purge_upto
+       marks it to be purged when its receipt is saved. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
@@ -47,7 +47,8 @@ static const char add[] =
     " END;"
 
     /* A relay without receipts has no window, and the limits do not count what
-       it has settled.  It is known by its epoch, and paused at the limits. */
+       it has settled.  It is recognized by its epoch, and paused at the
+       limits. */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"
     " extra_rows = extra_rows + NEW.settled_rows - OLD.settled_rows,"
@@ -85,7 +86,7 @@ static const char drop[] =
     " WHERE key = '" META_SCHEMA_OLDEST "' AND NOT EXISTS"
     " (SELECT 1 FROM outbox_meta WHERE key = '" META_SCHEMA_FILLED "')";
 
-/* By a column, since an application may have a table of this name. */
+/* Checks for a column, since an application may have a table of this name. */
 int postbag__has_receipts(struct db *db)
 {
     return postbag__has_column(db, "outbox_receipt", "purge_upto");

@@ -90,7 +90,7 @@ int postbag__schema_finish(struct db *db)
 }
 
 /* A database that is full, busy or damaged must still open, so a failure to
- * create them is left to the next start. */
+ * create the indexes is left to the next start. */
 static int add_missing_indexes(struct db *db)
 {
     int64_t found = 0;

@@ -113,7 +113,8 @@ int postbag__schema_explain_missing(struct db *db, const char *taken)
         " not an attached one); postbag init makes it");
 }
 
-/* Knows only the likely names, to keep names.c out of a writer. */
+/* Checks only the two likely name clashes, so that a writer need not link
+ * names.c. */
 static int missing_outbox(struct db *db)
 {
     const char *name =

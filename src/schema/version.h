@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Reads and checks the schema version.  Apart from schema.c, so that a program
- * that only puts does not link the DDL. */
+/* Reads and checks the schema version.  It is separate from schema.c, so that a
+ * program that only puts does not link the DDL. */
 #ifndef POSTBAG_SRC_VERSION_H
 #define POSTBAG_SRC_VERSION_H
 
