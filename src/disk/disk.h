@@ -35,7 +35,8 @@
 
 enum {
     ROOM_REFRESH_US = 10 * 1000,
-    /* With this much beyond min_free_bytes, no commit is likely to matter. */
+    /* With this much free beyond min_free_bytes, no single commit is likely to
+       fill the disk. */
     ROOM_AMPLE_BYTES = 16 * 1024 * 1024,
     /* With this much, there is no reserve and no spare file. */
     ROOM_VAST_BYTES = 512 * 1024 * 1024
@@ -46,8 +47,7 @@ struct room {
     const struct postbag_port *port;
     int64_t page_size;
     int is_copy_on_write, is_in_ram;
-    int64_t
-        databases; /* that divide the spare file and the growth; at least 1 */
+    int64_t databases;  /* that share the spare file and growth; at least 1 */
     int64_t refresh_us; /* when the figures below are too old for a put */
     int64_t min_free_bytes, max_payload;
     int64_t disk_free_bytes; /* -1: unknown, and so is `bytes` */
@@ -56,13 +56,13 @@ struct room {
     int64_t bulk_floor; /* min_free_bytes and the reserve */
     /* These five are 0 on a vast disk. */
     int64_t page_bytes;  /* all pages, also the free ones */
-    int64_t ahead_bytes; /* the file beyond them; negative: it is too short */
+    int64_t ahead_bytes; /* file size minus page_bytes; may be negative */
     int64_t wal_bytes;
     int64_t spare_bytes;  /* the spare file; see spare.h */
     int64_t spare_share;  /* the part of it that shrinks as the disk fills */
-    int64_t growth_bytes; /* by which the pages may still grow */
-    int64_t put_bytes;    /* that puts may still add */
-    int64_t bytes;        /* the room */
+    int64_t growth_bytes; /* how much page_bytes may still grow */
+    int64_t put_bytes;    /* how much puts may still add */
+    int64_t bytes;        /* the room, as defined in room.h */
 };
 
 /* db and port are borrowed.  Nothing needs to be freed. */
@@ -72,7 +72,8 @@ POSTBAG_CHECK int postbag__room_measure(struct room *r);
 /* Measures, and fills in the fields about the file system. */
 POSTBAG_CHECK int postbag__room_fill(
     struct room *r, struct postbag_pressure *out);
-/* Is at most bulk_floor + extra left?  Never if either is unknown. */
+/* Is the room at most bulk_floor + extra?  Returns 0 if the room is unknown or
+ * min_free_bytes is 0. */
 int postbag__room_is_below(const struct room *r, int64_t extra);
 /* The room for alarms and commands, between bulk_floor and min_free_bytes. */
 static inline int64_t room_reserve(const struct room *r)
@@ -110,14 +111,17 @@ enum space_level {
 
 /* The state of spare.h. */
 struct spare {
-    /* The database file holds the share instead.  Plain SQL relies on that space,
-       and after a crash and a rollback nobody would free it here. */
+    /* The database file holds the spare file's share instead.  Plain SQL relies
+       on that space, and after a crash and a rollback nothing would release it
+       from the spare file. */
     int has_no_share;
-    int gives_all; /* for an operator: all of the rest at once, if it is needed */
-    int64_t release_us; /* the earliest time for the next part of the rest */
+    /* For an operator's command: release all of the rest (see spare.h) at once,
+       if it is needed. */
+    int gives_all;
+    int64_t release_us; /* earliest release of the next part of the rest */
     int64_t pause_us;
-    int is_deleted;  /* since the file was last of use */
-    int64_t grow_us; /* the next try after the file could not grow */
+    int is_deleted;  /* deleted, and not needed since */
+    int64_t grow_us; /* time of the retry after a failure to grow */
 };
 
 /* The state of sql_guard.h. */
@@ -137,17 +141,17 @@ struct disk_space {
 
     /* The results of the last measurement. */
     enum space_level level;
-    int64_t file_bytes; /* for the database file; 0: the default */
-    int64_t wal_bytes;  /* the most for the WAL file; INT64_MAX: the default */
+    int64_t file_bytes; /* target size of the database file; 0: default */
+    int64_t wal_bytes;  /* size limit of the WAL; INT64_MAX: default */
     int64_t wal_frames; /* checkpoint by this length at the latest */
-    int64_t sure_bytes; /* that the file can surely take; -1: space is ample */
-    int64_t bulk_bytes; /* that bulk puts may still add, roughly */
-    int must_yield;     /* room runs out: delete what may be deleted */
+    int64_t sure_bytes; /* certain to fit into the file; -1: ample space */
+    int64_t bulk_bytes; /* roughly how much bulk puts may still add */
+    int must_yield;     /* nearly full: delete all expendable data */
     int is_tight;       /* a file that is too large must shrink at once */
 
     int64_t measured_us;
-    int is_stale;         /* something was written since */
-    int64_t low_until_us; /* after a failed write */
+    int is_stale;         /* written since measured_us */
+    int64_t low_until_us; /* end of SPACE_LOW after a failed write */
     struct room room;
     struct spare spare;
     enum guard_state guard;
@@ -176,15 +180,15 @@ int postbag__disk_space_holds_spare_share(const struct disk_space *s);
 /* Moves it there, after a checkpoint. */
 POSTBAG_CHECK int postbag__disk_space_fill_spare(struct disk_space *s);
 
-/* Updates the trigger that limits plain SQL, by the last measurement.
- * has_changed: the database or its room has. */
+/* Updates the trigger that limits plain SQL, according to the last measurement.
+ * Set has_changed if the database or its room has changed. */
 POSTBAG_CHECK int postbag__sql_guard_step(
     struct disk_space *space, int64_t now_us, int has_changed);
 /* The database was restored, perhaps with the trigger. */
 void postbag__sql_guard_forget(struct disk_space *space);
-/* A clean stop removes the trigger, since nobody would see the space come back.
- * But if the spare file is too small for a full WAL, the trigger stays and admits
- * what a checkpoint can still store. */
+/* A clean stop removes the trigger, since no relay would update it when space
+ * is freed.  But if the spare file is too small for a full WAL, the trigger
+ * stays and admits only as much as a checkpoint can still store. */
 POSTBAG_CHECK int postbag__sql_guard_stop(struct disk_space *space);
 
 #endif

@@ -47,8 +47,9 @@ void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us)
     s->measured_us = now_us - IDLE_US;
 }
 
-/* postbag_prepare lays out a little more than it is asked for.  Otherwise this
- * and the file's share are together enough for the largest message. */
+/* The smallest size limit for the WAL.  A prepared WAL gets an eighth more,
+ * because postbag_prepare allocates a little more than requested.  Otherwise
+ * this size and the file's share together are enough for the largest message. */
 static int64_t least_wal_bytes(const struct disk_space *s)
 {
     const struct room *r = &s->room;
@@ -59,8 +60,8 @@ static int64_t least_wal_bytes(const struct disk_space *s)
         LEAST_WAL_BYTES, lesser(r->max_payload / 2, r->disk_size_bytes / 8));
 }
 
-/* How much larger than its pages the file should be.  Above a floor, that must
- * not bring a refusal nearer. */
+/* How much larger than its pages the file should be.  Beyond a minimum, this
+ * share must not cause puts to be refused sooner. */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
@@ -119,7 +120,7 @@ static void divide_space(struct disk_space *s, int64_t now_us)
             r->page_bytes +
             lesser(share - r->spare_share,
                 r->ahead_bytes + greater(r->disk_free_bytes - SLACK_BYTES / 2,
-                                     0)); /* it grows wholly or not at all */
+                                     0)); /* growth is all or nothing */
         s->sure_bytes = greater(s->sure_bytes, ahead + r->free_page_bytes);
     }
     s->sure_bytes = lesser(s->sure_bytes, r->put_bytes);
@@ -137,7 +138,7 @@ static int is_short(const struct room *r)
 
 int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
 {
-    /* each change of this level is a write, so it stays a little longer */
+    /* hysteresis, because entering or leaving SPACE_FULL costs a write */
     int64_t stay =
         s->level == SPACE_FULL ? postbag__room_hysteresis(&s->room) : 0;
     int err;
@@ -153,7 +154,8 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     s->wal_bytes = s->wal_frames = INT64_MAX;
     if (is_short(&s->room) || postbag__room_is_below(&s->room, stay))
         divide_space(s, now_us);
-    /* a quota, or a port that cannot measure */
+    /* a write failed despite ample space: a quota, or a port that cannot
+       measure */
     if (s->level == SPACE_AMPLE && now_us < s->low_until_us) {
         s->level = SPACE_LOW;
         s->wal_bytes = least_wal_bytes(s);

@@ -11,9 +11,9 @@
  *         >= disk_free_bytes + wal_bytes
  *
  * These are fields of struct room.  This is a target, not a guarantee.  The
- * file gets less if it would exceed growth_bytes or, beyond a minimum, bring a
- * refusal nearer.  On a copy-on-write file system it gets no such share.
- * Writes and other programs' checkpoints upset the division until the
+ * file gets less if it would exceed growth_bytes or, beyond a minimum, cause
+ * puts to be refused sooner.  On a copy-on-write file system it gets no such
+ * share.  Writes and other programs' checkpoints upset the division until the
  * housekeeper's next step, and a long reader keeps the WAL from being cut.
  * Other programs' files are noticed by the first step after 4 s, or within 1 s
  * at SPACE_LOW and SPACE_FULL.

@@ -70,7 +70,8 @@ int64_t postbag__room_last_spare(const struct room *r)
                      r->databases;
 }
 
-/* The reserve follows what is stored, so it never shuts out an empty outbox. */
+/* The reserve grows with the stored data, so it never blocks puts to an empty
+ * outbox. */
 static int measure_files(struct room *r)
 {
     int64_t pages = 0;
@@ -141,7 +142,8 @@ int postbag__room_measure(struct room *r)
 
     if (err != POSTBAG_OK)
         return err;
-    /* any program can store it, and sums with it must not overflow */
+    /* any program can store this value, so clamp it to prevent overflow in
+       sums */
     r->min_free_bytes = lesser(less(min_free_bytes, 0), INT64_C(1) << 52);
     r->bulk_floor = r->min_free_bytes;
     r->max_payload = (uint32_t)max_payload;
@@ -183,9 +185,9 @@ int postbag__room_is_short(const struct room *r)
 }
 
 /* The checkpoint that follows the commit must find room too.  A copy-on-write
- * system needs it for every page in the WAL.  There, a message that grows the
- * file must also leave enough for its successor after a purge.  OK, ENOSPC or
- * another error. */
+ * system needs new space for every page in the WAL.  There, a message that
+ * grows the file must also leave enough for its successor after a purge.  OK,
+ * ENOSPC or another error. */
 static int check_message(struct room *r, int64_t bytes)
 {
     int64_t lack = less(bytes, r->free_page_bytes);
@@ -238,7 +240,7 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* What the next checkpoint needs stays. */
+/* Keeps the part of the share that the next checkpoint needs. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Measures the room, and decides whether postbag_put may store a message.
- * disk.h explains how the disk budget's parts work together.  max_page_count
- * would not do: it is per connection, ignores the WAL and rolls back the whole
- * transaction.
+ * disk.h explains how the disk budget's parts work together.  max_page_count is
+ * no alternative: it is per connection, ignores the WAL and rolls back the
+ * whole transaction.
  *
  * The room (`bytes`) is at most the file system's free space plus the
  * database's free pages.  A copy-on-write file system needs new space to reuse
@@ -35,7 +35,7 @@
 
 /* The part of the spare file that messages never get. */
 int64_t postbag__room_last_spare(const struct room *r);
-/* How much more room ends a refusal of plain SQL than began it. */
+/* The extra room that is needed before a refusal of plain SQL is lifted. */
 int64_t postbag__room_hysteresis(const struct room *r);
 /* Is less than ROOM_AMPLE_BYTES of the disk free, beyond min_free_bytes? */
 int postbag__room_is_short(const struct room *r);

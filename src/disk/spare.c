@@ -21,7 +21,8 @@ static int64_t share_bytes(const struct room *r)
     return db_scale((int64_t)5 * 1024 * 1024, r->page_size);
 }
 
-/* Half of what is left, unless that brings a refusal nearer. */
+/* The share is half of the remaining space, or less if that would cause puts to
+ * be refused sooner. */
 static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
@@ -36,7 +37,7 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
         lesser(greater(lesser(half, s->has_no_share ? 0 : most), 0), unused);
 
     size = greater(size, lesser(last, r->spare_bytes));
-    /* each change is a write to the file system's journal */
+    /* skip small changes, since each writes to the file system's journal */
     return size != last && size > r->spare_bytes - STEP_BYTES &&
                    size < r->spare_bytes + r->spare_bytes / 8 + STEP_BYTES
                ? r->spare_bytes
@@ -53,8 +54,9 @@ static int is_exhausted(const struct room *r)
                (int64_t)2 * DB_AHEAD_BYTES;
 }
 
-/* An application that keeps inserting would take all of the rest at once.  So it
- * comes in parts, less and less often, and half stays for `postbag purge`. */
+/* An application that keeps inserting would take all of the rest at once.  So
+ * it is released in parts, at growing intervals, and half stays for `postbag
+ * purge`. */
 static int64_t size_when_exhausted(
     struct spare *s, const struct room *r, int64_t now_us)
 {
@@ -80,7 +82,7 @@ static int64_t wanted_size(
         return s->gives_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
-    /* once rows are deleted, their pages serve the checkpoint */
+    /* after rows are deleted, the checkpoint can use their free pages */
     if (r->free_page_bytes >= SPARE_AHEAD_BYTES(r) &&
         r->disk_free_bytes + r->wal_bytes < DB_AHEAD_BYTES)
         return greater(r->spare_bytes - STEP_BYTES, 0);
@@ -137,7 +139,8 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* Another program's checkpoint gives the space ahead to the WAL. */
+/* ahead_bytes counts as available to the WAL, because another program's
+ * checkpoint truncates the database file. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;

@@ -34,11 +34,13 @@
 /* The space ahead that the database file gets before the spare file gets any. */
 #define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
 
-/* Follows a measurement.  Returns 1 if the size has changed, 0 or an error. */
+/* Call it after a measurement.  Returns 1 if the file's size has changed, 0 if
+ * not, or an error. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);
-/* How far the file may grow so that a checkpoint can finish beside a WAL of
- * SQLite's default length.  0 if no limit is needed, or none would help. */
+/* How far the database file may grow so that a checkpoint can finish beside a
+ * WAL of SQLite's default length.  0 if no limit is needed, or none would
+ * help. */
 int64_t postbag__spare_growth_limit(const struct room *r);
 
 #endif

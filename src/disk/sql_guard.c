@@ -74,7 +74,7 @@ void postbag__sql_guard_forget(struct disk_space *space)
     space->guard = GUARD_UNKNOWN;
 }
 
-/* Each change is a write, so it stays closed a little longer. */
+/* GUARD_CLOSED has a hysteresis, because each change of state costs a write. */
 static enum guard_state wanted_state(const struct disk_space *space)
 {
     const struct room *r = &space->room;
@@ -101,9 +101,9 @@ static int64_t allowance(const struct disk_space *space)
 }
 
 /* Each renewal is a write, so it waits until half is used, or until a large
- * message would be refused.  Large rows use up the bound for small ones first,
- * and a refused batch of those would never cause a renewal.
- * Returns 1, 0 or an error. */
+ * message would be refused.  The bound for small rows is checked too: large
+ * rows use it up first, and a refused batch of small rows would never cause a
+ * renewal.  Returns 1, 0 or an error. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
