@@ -11,13 +11,13 @@
 #include "base/utf8.h"
 
 enum {
-    SLOW_MS = 60000,    /* least backoff base if a quick retry cannot help */
+    SLOW_MS = 60000,    /* minimum backoff base if quick retries are futile */
     STEP_MS = 60000,    /* a larger change of the wall clock means it was set */
     LEAVE_US = 5000000, /* wait for PUBACKs before a planned disconnect */
     BLIND_ATTEMPT_MS = 10000, /* if the transport reports no progress */
     LONGEST_ATTEMPT_MS = 600000,
     SUBACK_MS = 30000,
-    PING_MS_PER_BYTE = 16, /* pings alone bring in bytes more slowly */
+    PING_MS_PER_BYTE = 16, /* a slower inflow may be just ping replies */
     INSPECT_US = 2000000,
     SETTLE_US = 250000, /* changes of the network come in groups */
     DAY_S = 86400,
@@ -336,7 +336,7 @@ static const char *describe(const struct link *l, int was_up)
 {
     if (l->verdict == LINK_TAKEN_OVER)
         return "another client uses this client id";
-    /* 1 to 5 are no CONNACK of MQTT 5 */
+    /* MQTT 5 has no CONNACK codes 1 to 5, so those are from 3.1.1 */
     return postbag_reason_text(l->lost.reason, !was_up);
 }
 
@@ -545,7 +545,8 @@ void postbag__link_note_network(
         postbag__early_tries_grant(&l->early, l->news_us);
 }
 
-/* Why the attempt or connection cannot go on after the news, or NULL. */
+/* Handles the pending network events.  Returns the reason why the attempt or
+ * connection must end, or NULL. */
 static const char *take_news(struct link *l, int64_t now_us)
 {
     const struct postbag_transport_ops *ops = l->transport->ops;
@@ -576,7 +577,7 @@ static enum link_change abandon(struct link *l, int64_t now_us, const char *why)
     l->is_outage = 1;
     disconnect(l, 1);
     back_off(l, now_us);
-    l->server = server; /* it is not at fault */
+    l->server = server; /* the server is not at fault */
     return LINK_WENT_DOWN;
 }
 

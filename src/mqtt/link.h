@@ -65,20 +65,20 @@ struct link {
 
     enum link_state state;
     uint32_t generation;
-    uint32_t server;   /* of the next attempt; the transport takes the modulo */
-    uint32_t failures; /* in a row; the live state's link_attempts */
-    int64_t next_us;   /* next try; the end of an attempt or of leaving */
-    int64_t hold_us;   /* network reported gone: no attempt before */
-    int holds;         /* log lines about that */
-    int64_t clock_ms;  /* wall clock minus monotonic clock */
-    int64_t up_us;     /* since when it is up */
-    int is_first;      /* waits for the first attempt after a start */
-    int is_hasty;      /* the last redirect was followed without delay */
-    int has_learned;   /* the last EAGAIN was retried without delay */
-    int is_leaving;    /* planned disconnect: send nothing new */
-    int is_renewing;   /* reconnect to the same server, not the first */
-    int64_t suback_us; /* SUBACK deadline; 0: none is due */
-    int is_subscribed; /* the initial subscriptions are answered */
+    uint32_t server;        /* to try next, modulo the number of servers */
+    uint32_t failures;      /* in a row; the live state's link_attempts */
+    int64_t next_us;        /* next attempt, or deadline to connect or leave */
+    int64_t hold_us;        /* network reported gone: no attempt before */
+    int holds;              /* number of log lines about that pause */
+    int64_t clock_ms;       /* wall clock minus monotonic clock */
+    int64_t up_us;          /* when the connection came up */
+    int is_first;           /* waits for the first attempt after a start */
+    int is_hasty;           /* the last redirect was followed without delay */
+    int has_learned;        /* the last EAGAIN was retried without delay */
+    int is_leaving;         /* planned disconnect: send nothing new */
+    int is_renewing;        /* reconnect to the same server, not the first */
+    int64_t suback_us;      /* SUBACK deadline; 0: none is due */
+    int is_subscribed;      /* the initial subscriptions are answered */
     unsigned seen_arrivals; /* arrivals when suback_us was set */
     int proved;             /* this connection got a PUBACK or its SUBACKs */
     int was_used;           /* it has sent a message or a SUBSCRIBE */
@@ -88,7 +88,7 @@ struct link {
     struct postbag_link info;
     enum link_verdict verdict; /* of the last failure */
     char error[280];           /* of the last failure */
-    int error_code;            /* and its code, for the log */
+    int error_code;            /* of the last failure, for the log */
 
     const struct link *sibling; /* the engine's other link, or NULL */
     struct postbag_path path;
@@ -96,7 +96,7 @@ struct link {
     int64_t attempt_us;   /* when the last attempt began */
     int64_t handshake_us; /* from then until its CONNACK */
     int is_outage; /* the network ended the last connection, not the broker */
-    uint64_t seen_bytes; /* received when suback_us was set */
+    uint64_t seen_bytes; /* bytes received when suback_us was set */
     unsigned news; /* wake reasons about the network, to act on at news_us */
     int64_t news_us;
     struct early_tries early;
@@ -109,7 +109,7 @@ struct link {
         char text[240];
     } lost;
     atomic_uint up_generation, lost_generation, subscribed_generation;
-    atomic_uint arrivals; /* messages taken */
+    atomic_uint arrivals; /* number of messages received */
     atomic_int hint, renew;
 };
 
@@ -118,17 +118,17 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
     const struct postbag_transport_events *events,
     const struct link_options *options);
-/* It has a start jitter, its first connection is on the way or up, and nothing
- * has failed yet. */
+/* Is a link with a start jitter still on its first attempt or connection?  It
+ * is not after a failure, or while the network is reported gone. */
 int postbag__link_is_starting(const struct link *l, int64_t now_us);
 /* First attempt after the start jitter. */
 void postbag__link_start(struct link *l, int64_t now_us);
 /* Do what is due.  After LINK_WENT_DOWN every send has settled. */
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
-/* Note what a wait has reported about the network. */
+/* Record the network events among the reasons that the port's wait returned. */
 void postbag__link_note_network(
     struct link *l, int64_t now_us, unsigned reasons);
-/* Renew l->path. */
+/* Refresh l->path from the transport. */
 void postbag__link_inspect(struct link *l, int64_t now_us);
 /* When to step again. */
 int64_t postbag__link_deadline(const struct link *l);

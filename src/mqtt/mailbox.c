@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each cell carries the turn at which it may be used: posting at position p
- * waits for turn p, reading for p + 1, and reading sets it to the position of
- * the next round.  All counters run modulo 2^32.
+ * A cell's `turn` says which operation may use it next.  A write at position p
+ * needs turn p, and sets it to p + 1.  A read needs p + 1, and sets it to p
+ * plus the queue's size.  All counters wrap modulo 2^32.
  */
 #include "mqtt/mailbox.h"
 

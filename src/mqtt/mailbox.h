@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Settled sends on their way from the transport's threads to the
- * engine's: a bounded queue for many posters and one reader on 32-bit C11
- * atomics (armel and mipsel have no wider ones).  It cannot overflow: there
- * is room for every slot of the window, and each settles once.
+ * Passes send results from the transport's threads to the engine thread.  It is
+ * a bounded queue for many producers and one consumer, on 32-bit C11 atomics
+ * (armel and mipsel have no wider ones).  It cannot overflow: it has a cell for
+ * every slot of the window, and each send has one result.
  */
 #ifndef POSTBAG_SRC_MAILBOX_H
 #define POSTBAG_SRC_MAILBOX_H
@@ -17,7 +17,7 @@ struct settled {
     uint32_t token;
     int err;
     int reason;
-    char text[128]; /* what the broker said, printable; "" for nothing */
+    char text[128]; /* the broker's reason, made printable, or "" */
 };
 
 struct mailbox_cell {
@@ -28,17 +28,19 @@ struct mailbox_cell {
 struct mailbox {
     struct mailbox_cell *cells;
     uint32_t mask;
-    atomic_uint tail; /* next to post */
-    uint32_t head;    /* next to read; the reader's */
+    atomic_uint tail; /* next position to write */
+    uint32_t head;    /* next position to read; consumer only */
 };
 
-/* Room for at least `room` letters. */
+/* Allocates a queue for at least `room` results. */
 POSTBAG_CHECK int postbag__mailbox_init(struct mailbox *m, uint32_t room);
 void postbag__mailbox_free(struct mailbox *m);
-/* Any thread, never blocks.  EAGAIN if the promise above is broken. */
+/* Any thread; never blocks.  Returns EAGAIN if the queue is full, which the
+ * window should prevent. */
 POSTBAG_CHECK int postbag__mailbox_post(
     struct mailbox *m, const struct settled *letter);
-/* The reader's thread: 1 and the oldest letter, or 0. */
+/* Consumer thread only.  Returns 1 and the oldest result, or 0 if there is
+ * none. */
 int postbag__mailbox_take(struct mailbox *m, struct settled *out);
 
 #endif

@@ -25,10 +25,9 @@ static const struct postbag_profile profiles[] = {
         .name = "aws",
         .max_topic = 256,
         .max_slashes = 7,
-        /* Basic Ingest: the rule's name and what is before it are free */
+        /* Basic Ingest: this prefix and the rule's name do not count */
         .uncounted = "$aws/rules/",
-        /* said of the payload of a publish request; ours is the stricter
-           reading */
+        /* AWS limits the payload; applying that to the packet is stricter */
         .max_packet = 128 * 1024,
         .max_inflight = 100, /* unacknowledged publishes of a client */
         .min_keepalive_s = 30,
@@ -40,9 +39,9 @@ static const struct postbag_profile profiles[] = {
         /* telemetry, twins and direct methods; no others exist */
         .topic_prefixes = "devices/,$iothub/",
         .max_packet = 256 * 1024,
-        .max_keepalive_s = 1177, /* 1.5 times that is the balancer's limit */
-        .no_mqtt5 = 1,           /* was a preview */
-        .one_connection = 1,     /* a second one of a device ends the first */
+        .max_keepalive_s = 1177, /* the load balancer's limit / 1.5 */
+        .no_mqtt5 = 1,           /* MQTT 5 was only a preview */
+        .one_connection = 1,     /* a second connection ends the first */
     },
     {
         .name = "eventgrid",
@@ -56,8 +55,8 @@ static const struct postbag_profile profiles[] = {
     },
     {
         .name = "thingsboard",
-        /* the documented API; topics of a device profile of your own are
-           others, and need the profile any */
+        /* the documented API; custom topics of a device profile need the
+           profile "any" */
         .topic_prefixes = "v1/,v2/",
         .max_packet = 64 * 1024, /* NETTY_MAX_PAYLOAD_SIZE, its default */
         .max_inflight = 100,     /* queued for a device that logs in */
@@ -142,7 +141,7 @@ size_t postbag__profile_prefix(const char *list, size_t n, const char **out)
     return at == NULL ? 0 : strcspn(at, ",");
 }
 
-/* The part of a topic that lengths are measured of. */
+/* The part of a topic that counts towards max_topic and max_slashes. */
 static const char *counted(const struct postbag_profile *p, const char *topic)
 {
     size_t len = p->uncounted == NULL ? 0 : strlen(p->uncounted);

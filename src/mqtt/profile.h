@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The rules of brokers: the table, and whether a message keeps
- * them. */
+/* Broker profiles: their limits and topic rules, and the check of a message
+ * against them. */
 #ifndef POSTBAG_SRC_PROFILE_H
 #define POSTBAG_SRC_PROFILE_H
 
@@ -8,7 +8,7 @@
 
 #include "postbag/transport.h"
 
-/* What a message is judged by. */
+/* The properties of a message that a profile checks. */
 struct profile_subject {
     const char *topic;
     size_t packet_bytes; /* of the whole PUBLISH */
@@ -17,7 +17,7 @@ struct profile_subject {
 
 /* What a service demands of the messages on some of its topics. */
 struct topic_rule {
-    const char *profile; /* NULL: every one; the topic names the service */
+    const char *profile; /* NULL: all profiles, as the topic is unique */
     const char *filter;
     unsigned is_fixed_format; /* the payload must not be wrapped */
     unsigned no_retain;
@@ -31,14 +31,16 @@ struct topic_rule {
 const struct topic_rule *postbag__profile_rule(
     const struct postbag_profile *p, const char *topic);
 
-/* Not if the service reads every payload, or takes an id from the topic. */
+/* Returns 0 if the service parses every payload, or takes a message id from the
+ * topic. */
 int postbag__profile_takes_batches(const struct postbag_profile *p);
 
 /* OK, or EINVAL with a fault that names profile and rule. */
 POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
     const struct profile_subject *m, struct postbag_fault *why);
 
-/* The n-th prefix of a list; its length, 0 behind the last one. */
+/* Points *out at the n-th prefix (from 0) of a comma-separated list.  Returns
+ * its length, or 0 after the last one. */
 size_t postbag__profile_prefix(const char *list, size_t n, const char **out);
 
 #endif

@@ -37,11 +37,12 @@ static const struct request_rule requests[] = {
     /* The topic ends in the message's properties. */
     {"iothub", "devices/+/messages/devicebound/#", .identity = "query:$.mid",
         .expiry = "$.exp", .match = MATCH_PAYLOAD},
-    /* $rid is no id: nothing says that the hub will not use it again. */
+    /* $rid cannot identify a command, since the hub may reuse it. */
     {"iothub", "$iothub/methods/POST/#",
         .reply_topic = "$iothub/methods/res/200/?$rid={query:$rid}",
         .ttl_s = 300, .is_sent_once = 1, .is_only_filter = 1},
-    /* Nor is the request number, which restarts with the server. */
+    /* The request number cannot identify a command, since it restarts with the
+       server. */
     {"thingsboard", "v1/devices/me/rpc/request/+",
         .identity = "json:$.params.id",
         .reply_topic = "v1/devices/me/rpc/response/{topic:6}"},

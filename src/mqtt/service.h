@@ -5,28 +5,32 @@
 
 #include "postbag/transport.h"
 
-/* What two deliveries of one id must share, or else they conflict. */
+/* The parts that must be equal in two deliveries with the same id.  Otherwise
+ * they conflict. */
 enum request_match { MATCH_ALL, MATCH_PAYLOAD, MATCH_ID };
 
 /* The messages that a service sends on some of its topics. */
 struct request_rule {
     const char *profile;
     const char *filter;
-    const char *identity;    /* as the option; NULL: it has no id of its own */
+    const char *identity;    /* as option identity; NULL: no id of its own */
     const char *reply_topic; /* a template (inbox/template.h); NULL: none */
     const char *expiry;   /* the topic's query parameter with an expiry time */
-    uint16_t ttl_s;       /* nobody waits longer for the result; 0: none */
+    uint16_t ttl_s;       /* longest wait for the result; 0: no limit */
     uint8_t match;        /* enum request_match */
     uint8_t is_sent_once; /* with QoS 0, so it needs no id */
-    uint8_t names_next;   /* the one command that may run; none without an id */
+    /* The message names the only command that may run.  Without an id, none
+       may. */
+    uint8_t names_next;
     uint8_t is_only_filter; /* it ends in #; narrower ones are refused */
-    uint8_t is_receipt;     /* no command: the service took a reply ... */
-    uint8_t is_rejection;   /* ... or refused it */
-    uint8_t rejects_poll;   /* what it refused was a poll */
+    uint8_t is_receipt;     /* no command: the service accepted a reply */
+    uint8_t is_rejection;   /* no command: the service rejected a reply */
+    uint8_t rejects_poll;   /* the rejection is for a poll, not a reply */
     /* The service announces only changes.  To get and start a waiting command,
        publish to the topic with this last level instead (inbox/polling.h). */
     const char *poll;
-    /* The answer to that: handled as if `alias` replaced its last two levels. */
+    /* Set for the answer to a poll, which is handled as if `alias` replaced the
+       last two levels of its topic. */
     const char *alias;
 };
 

@@ -7,8 +7,9 @@ enum {
     QUIET_AGAIN_MS =
         30000, /* every second round, for a radio that wakes slowly */
     QUIET_MAX_MS = 120000,
-    /* The first round trip is that of 60 bytes, and a certificate chain may be
-     * ahead in the queue. */
+    /* The limit in round trips.  It is high because the first round trip is
+       measured with 60 bytes, and a certificate chain may be ahead in the
+       queue. */
     QUIET_TRIPS = 60,
     QUIET_OTHER_TRIPS = 4,
     EARLY_TRIES = 3,

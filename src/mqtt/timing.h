@@ -10,8 +10,9 @@
 uint32_t postbag__quiet_limit_ms(
     const struct postbag_path *p, uint32_t other_ms);
 
-/* A new route earns a few attempts ahead of the backoff, since DNS or the modem
- * may need a moment more.  A token bucket bounds them on a flapping link. */
+/* A new route allows a few attempts ahead of the backoff, since DNS or the
+ * modem may need a moment more.  A token bucket bounds them on a flapping
+ * link. */
 struct early_tries {
     unsigned left;
     int64_t next_us;

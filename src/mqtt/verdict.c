@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reason codes as real brokers use them: also where the standard does not list
- * them for the packet (mosquitto's PUBACK 0x95), so an unknown code is always
- * taken for something that may pass.
+ * Real brokers also send codes that the standard does not list for the packet,
+ * such as mosquitto's PUBACK 0x95.  So an unknown code is always treated as a
+ * temporary failure.
  */
 #include "mqtt/verdict.h"
 
@@ -26,17 +26,17 @@ enum verdict postbag__verdict(int reason)
     }
 }
 
-/* What means the same in a CONNACK and in a DISCONNECT. */
+/* The codes that mean the same in a CONNACK and in a DISCONNECT. */
 static enum link_verdict either_way(int reason)
 {
     switch (reason) {
     case 0x86: /* credentials, bans */
     case 0x8a:
     case 0x8c:
-    case 0x96: /* too much, too fast */
+    case 0x96: /* rate limits and quotas */
     case 0x97:
     case 0x9f:
-    case 0x98: /* an operator wants it so */
+    case 0x98: /* Administrative action */
         return LINK_SLOW;
     case 0x9c: /* Use another server */
     case 0x9d: /* Server moved */
@@ -53,7 +53,7 @@ enum link_verdict postbag__connack_verdict(int reason)
     case 2:    /* Identifier rejected */
     case 4:    /* Bad user name or password */
     case 5:    /* Not authorized */
-    case 0x81: /* what is wrong with our CONNECT stays wrong */
+    case 0x81: /* a retry would send the same faulty CONNECT */
     case 0x82:
     case 0x84:
     case 0x85:
@@ -72,7 +72,7 @@ enum link_verdict postbag__connack_verdict(int reason)
 enum link_verdict postbag__disconnect_verdict(int reason)
 {
     switch (reason) {
-    case 0x8f: /* subscriptions that this broker does not take */
+    case 0x8f: /* subscriptions that this broker does not support */
     case 0x9e:
     case 0xa1:
     case 0xa2:

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the broker's reason codes mean, and what they are called: a
- * PUBACK's for the message, a CONNACK's or DISCONNECT's for the link.
+ * Classifies and names the broker's reason codes.  A PUBACK's code decides
+ * about the message, and a CONNACK's or DISCONNECT's about the link.
  *
  * An unknown PUBACK code is retryable, because brokers send unlisted ones.
  */
@@ -9,28 +9,28 @@
 #define POSTBAG_SRC_VERDICT_H
 
 enum verdict {
-    VERDICT_DEAD,     /* can never work */
-    VERDICT_RETRY,    /* may be repaired, as an access list */
-    VERDICT_THROTTLE, /* too fast: slow down, nothing is charged */
-    VERDICT_RECONNECT /* the connection is confused, nothing is charged */
+    VERDICT_DEAD,     /* the message can never be accepted */
+    VERDICT_RETRY,    /* the cause may be fixed, as in an access list */
+    VERDICT_THROTTLE, /* slow down; does not count as an attempt */
+    VERDICT_RECONNECT /* reconnect; does not count as an attempt */
 };
 
 enum link_verdict {
     LINK_AGAIN,        /* try again as after any failure */
-    LINK_SLOW,         /* no use in seconds, and trying often does harm */
-    LINK_OTHER_SERVER, /* not here: the next server, now */
+    LINK_SLOW,         /* back off longer: quick retries only do harm */
+    LINK_OTHER_SERVER, /* try the next server at once */
     LINK_TAKEN_OVER,   /* another client uses our client id */
     LINK_BLAMES_ROWS,  /* a message in flight may be the reason */
-    LINK_QUOTA         /* slow, and a message may be the reason all the same */
+    LINK_QUOTA         /* as LINK_SLOW, but a message may be the reason */
 };
 
-/* Of a PUBACK, 0x80 and more (MQTT 5, 2.4). */
+/* Classifies a PUBACK code of 0x80 or more (MQTT 5, 2.4). */
 enum verdict postbag__verdict(int reason);
-/* Of a CONNACK: MQTT 5's codes and 1 to 5 of 3.1.1. */
+/* Classifies a CONNACK code of MQTT 5, or 1 to 5 of MQTT 3.1.1. */
 enum link_verdict postbag__connack_verdict(int reason);
-/* Of a DISCONNECT from the broker, or of a SUBACK that refused. */
+/* Classifies the code of a broker's DISCONNECT, or of a refusing SUBACK. */
 enum link_verdict postbag__disconnect_verdict(int reason);
 
-/* Their names: postbag_reason_text (transport.h). */
+/* postbag_reason_text (transport.h) returns the name of a code. */
 
 #endif
