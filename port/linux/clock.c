@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The two clocks, and the name of this boot.
+ * The wall clock, the monotonic clock and the boot id.
  *
- * CLOCK_BOOTTIME, not CLOCK_MONOTONIC: a lease or a TTL must go on running
- * while the device sleeps.  The processes of a database compare its values, so
- * the offset of a time namespace is taken off.  Any thread.
+ * The monotonic clock is CLOCK_BOOTTIME, because a lease or a TTL must keep
+ * running during a suspend.  All processes that use a database compare its
+ * values, so the offset of a time namespace is subtracted.  Any thread.
  */
 #include <fcntl.h>
 #include <pthread.h>
@@ -88,7 +88,7 @@ int postbag__linux_boot_id(void *ctx, uint8_t out[16])
     fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return postbag__linux_error(errno);
-    /* The kernel makes the whole text in one read. */
+    /* The kernel returns the whole text in one read. */
     got = read(fd, text, UUID_TEXT_LEN);
     (void)close(fd);
     if (got != UUID_TEXT_LEN || uuid_parse(text, out) != 0)

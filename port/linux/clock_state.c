@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Does something, such as NTP, keep the wall clock right?  Any thread.
+ * Reports whether the wall clock is synchronized, as by NTP.  Any thread.
  *
- * Only adjtimex tells, and a seccomp filter may kill a process for that call:
- * systemd's @system-service does.  Under a filter, a child tries it first.
+ * That needs adjtimex, and a seccomp filter may kill a process for that call,
+ * as systemd's @system-service does.  Under a filter, a child process tries it
+ * first.
  */
 #include <errno.h>
 #include <sched.h>

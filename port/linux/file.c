@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Replace a file in one step: write a new one beside it, rename it over the
- * old.  No fsync: what is written this way is live state, worthless after a
- * reboot, or a note that may be missed.  Any thread; of two at once the later
- * wins.
+ * Replaces a file atomically: writes a new one beside it, and renames that over
+ * the old one.  There is no fsync, because these files hold live state, which
+ * is worthless after a reboot, or notes whose loss is harmless.  Any thread; of
+ * two concurrent calls, the later rename wins.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -17,7 +17,7 @@
 
 #define FILE_MODE (S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH)
 
-/* All functions here return 0 or errno. */
+/* The static functions here return 0 or an errno. */
 
 static int name_new(char name[PATH_MAX], const char *path)
 {
@@ -92,7 +92,7 @@ int postbag__linux_replace_file(
         cause = errno;
     if (cause == 0)
         return POSTBAG_OK;
-    /* What cannot be removed either is a small file more in a tmpfs. */
+    /* If this fails too, only a small temporary file is left behind. */
     (void)unlink(name);
     return postbag__linux_error(cause);
 }

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The gate: a lock handed on in the order of arrival.
+ * The gate is a fair lock: threads get it in the order of their arrival.
  *
  *     holder -> first waiter -> ... -> last waiter
  *
- * Leaving hands the gate to the first waiter while it still sleeps; nobody
- * can slip in between, so who leaves and enters again at once goes to the end
- * of the queue.  Hence: the queue is empty whenever the gate is free.
+ * A thread that leaves hands the gate directly to the first waiter, even before
+ * that wakes up.  So a thread that enters again at once goes to the end of the
+ * queue.  The queue is empty whenever the gate is free.
  *
- * A waiter lives on its thread's stack and is signalled under the mutex, so
- * that it is still there.  Any thread.
+ * A struct waiter is on its thread's stack.  It is signalled under the mutex,
+ * so that the thread cannot have returned yet.  Any thread.
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -73,7 +73,7 @@ static void leave_queue(struct postbag_gate *g, struct waiter *me)
         g->end = at;
 }
 
-/* Sleep until called or for so long, with the mutex held around it. */
+/* Sleeps until it is signalled, or for left_us.  The caller holds the mutex. */
 static void sleep_for(
     struct postbag_gate *g, struct waiter *me, int64_t left_us)
 {
@@ -84,7 +84,7 @@ static void sleep_for(
     left_us += at.tv_nsec / 1000 + 1;
     at.tv_sec += (time_t)(left_us / 1000000);
     at.tv_nsec = (long)(left_us % 1000000) * 1000;
-    /* Why it returned is seen from `holds` and from the clock. */
+    /* The result is not needed: the caller checks `holds` and the clock. */
     (void)pthread_cond_timedwait(&me->called, &g->mutex, &at);
 }
 

@@ -3,9 +3,10 @@
  * Keeps other processes from deleting a WAL that this one uses.
  *
  * SQLite's POSIX locks end when the process closes any descriptor of the file.
- * The next visitor then takes itself for the only user: it resets the -shm file
- * and deletes the WAL.  A guard repeats the two locks that prevent this as
- * open-file-description locks, which only their own descriptor can drop.
+ * The next process to open the database then assumes that it is the only user:
+ * it resets the -shm file and deletes the WAL.  A guard repeats the two locks
+ * that prevent this as open-file-description locks, which only their own
+ * descriptor can drop.
  *
  * It borrows SQLite's descriptors, since closing one of its own would drop the
  * locks.  SQLite closes none of them while a connection is in WAL mode.
@@ -47,7 +48,7 @@ struct postbag_guard {
 /* Counts from 1.  Only freeing a guard can remove the lock on a -shm file. */
 static atomic_uint freed_guards = 1;
 
-/* What this process has open of one database. */
+/* This process's open descriptors for the files of one database. */
 struct open_files {
     struct descriptor db, shm, wal, deleted;
 };
@@ -61,7 +62,8 @@ int64_t postbag__linux_process_id(void *ctx)
 /* ---- SQLite's descriptors ---- */
 
 /* Like fstat, which ThreadSanitizer reports as a race if another thread has
- * just opened the descriptor.  It is none: /proc lists only open ones. */
+ * just opened the descriptor.  That is no real race, since /proc lists only
+ * open descriptors. */
 static int stat_borrowed(int fd, struct stat *info)
 {
     return fstatat(fd, "", info, AT_EMPTY_PATH);
@@ -147,7 +149,8 @@ static int has_write_lock(int fd, off_t at, pid_t process)
     return range.l_type == F_WRLCK && range.l_pid == process;
 }
 
-/* As a POSIX lock, which SQLite releases at the end of the transaction. */
+/* Takes the write lock again as a POSIX lock, so that SQLite releases it at the
+ * end of the transaction. */
 static int retake_write_lock(
     int fd, const volatile uint32_t *version, uint32_t expected)
 {

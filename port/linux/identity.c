@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Which machine is this, and what did we note of it?  Any thread.
+ * Reads small files and the machine id.  Any thread.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -69,7 +69,8 @@ static int is_transient(const char *path)
            !is_set_by_kernel();
 }
 
-/* 32 digits (machine-id(5)); without systemd D-Bus has one. */
+/* The id has 32 hex digits (machine-id(5)).  Without systemd, D-Bus provides
+ * it. */
 int postbag__linux_machine_id(void *ctx, uint8_t out[16])
 {
     static const char *const paths[] = {

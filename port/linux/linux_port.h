@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the files of this port offer to its table (port_linux.c), one function
- * for each member of struct postbag_port, and the few helpers they share.
- * The comments of postbag/port.h say what each must do.
+ * Declares this port's function for each member of struct postbag_port, and a
+ * few shared helpers.  port_linux.c has the table, and postbag/port.h specifies
+ * each function.
  *
  * ctx is NULL and unused everywhere.
  */
@@ -18,9 +18,9 @@
 int64_t postbag__linux_wall_ms(void *ctx);
 int64_t postbag__linux_mono_us(void *ctx);
 int postbag__linux_boot_id(void *ctx, uint8_t out[16]);
-/* What is left until mono_us reaches until_us: 0 when it has, an hour at most,
-   so that sums do not overflow.  The kernel sleeps by CLOCK_MONOTONIC, which
-   stands still during suspend: sleep for this long, then ask again. */
+/* The time until mono_us reaches until_us, or 0 if it has.  It is at most an
+ * hour, so that sums do not overflow.  The kernel sleeps by CLOCK_MONOTONIC,
+ * which stops during a suspend, so call this again after each sleep. */
 int64_t postbag__linux_left_us(int64_t until_us);
 
 /* random.c */
@@ -115,8 +115,8 @@ void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused);
 /* pages.c */
 int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len);
 
-/* The error of ours for an errno that a call on files left.  Sets errno to it
-   again, for the error's text. */
+/* Maps the errno of a file operation to a Postbag error.  It also sets errno to
+ * errnum, for the error's text. */
 static inline int postbag__linux_error(int errnum)
 {
     errno = errnum;

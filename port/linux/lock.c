@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Locks on small files of ours.  Any thread.
+ * Locks on Postbag's own lock files.  Any thread.
  *
- * Open-file-description locks: they belong to our descriptor, so two holders
- * in one process exclude each other and no other code's close() drops them.
- * The kernel frees them with the last copy of the descriptor; a child that
- * was forked without exec keeps a copy while it lives.
+ * These are open-file-description locks, which belong to one descriptor.  So
+ * two holders in one process exclude each other, and closing another descriptor
+ * of the file does not drop them.  The kernel releases them with the last copy
+ * of the descriptor.  A child that was forked without exec keeps a copy while
+ * it lives.
  *
- * The file stays when the lock is gone.  Were it unlinked, one process could
- * hold the lock of the old file and another that of a new one.
+ * The file is not deleted on unlock.  Otherwise one process could hold the lock
+ * of the old file, and another that of a new one.
  */
 #include <fcntl.h>
 #include <stdlib.h>
@@ -24,7 +25,7 @@ struct postbag_lock {
 /* 0, or errno */
 static int set_lock(int fd, short type)
 {
-    /* from 0 for 0 bytes: the whole file */
+    /* a start and length of 0 mean the whole file */
     struct flock range = {.l_type = type, .l_whence = SEEK_SET};
 
     return fcntl(fd, F_OFD_SETLK, &range) == 0 ? 0 : errno;
@@ -64,7 +65,7 @@ void postbag__linux_unlock_file(void *ctx, struct postbag_lock *l)
     (void)ctx;
     if (l == NULL)
         return;
-    /* close() alone would leave it to a forked child's copy. */
+    /* After close() alone, a forked child's copy would keep the lock. */
     (void)set_lock(l->fd, F_UNLCK);
     (void)close(l->fd);
     free(l);

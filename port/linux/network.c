@@ -14,7 +14,8 @@
 #define SUSPEND_US 5000000
 #define READS_MAX 64
 
-/* Never too large, even if the thread is stopped between the two clocks. */
+/* The total time in suspend since boot.  It is never overestimated, even if the
+ * thread is stopped between the two clock readings. */
 static int64_t suspended_us(void)
 {
     int64_t boot_us = postbag__linux_mono_us(NULL);
@@ -46,7 +47,7 @@ void postbag__linux_network_open(struct network *n)
         arm(n);
     n->routes = socket(
         AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_ROUTE);
-    if (n->routes >= 0) /* unbound, it stays silent */
+    if (n->routes >= 0) /* if bind fails, there are just no events */
         (void)bind(n->routes, (const struct sockaddr *)&groups, sizeof(groups));
 }
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Give the pages of a mapped file their blocks before anybody writes to them.
- * A write to a page that has none raises SIGBUS when the disk is full; a
- * system call that would do the same returns EFAULT.  The call here is
- * FUTEX_WAKE_OP, because it changes a word atomically: it ORs 0 into it, so
- * that what others write there at the same time is kept.  Nobody is woken.
+ * Allocates the disk blocks of a mapped file before its pages are written.  On
+ * a full disk, a write to a page without a block raises SIGBUS, but a system
+ * call that does the same write returns EFAULT.
+ *
+ * The call used is FUTEX_WAKE_OP, because it changes a word atomically.  It ORs
+ * 0 into the word, which preserves concurrent writes.  It wakes no thread.
  */
 #include <limits.h>
 #include <linux/futex.h>
@@ -37,7 +38,7 @@ int postbag__linux_reserve_pages(void *ctx, volatile void *at, size_t len)
         cause = touch((volatile char *)at + i);
     if (cause == EFAULT)
         return POSTBAG_ENOSPC;
-    /* a kernel without the call: then it is as it was before */
+    /* ENOSYS is no error: without futexes, the pages just stay unreserved */
     return cause == 0 || cause == ENOSYS ? POSTBAG_OK
                                          : postbag__linux_error(cause);
 }

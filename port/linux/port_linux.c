@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of this port.  Nothing else: each function stands in the file
- * that linux_port.h names. */
+/* The function tables of this port.  linux_port.h names the file of each
+ * function. */
 #include "linux_port.h"
 #include "postbag/linux.h"
 

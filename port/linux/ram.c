@@ -67,9 +67,9 @@ int64_t postbag__linux_ram_bytes(void)
     return sysinfo(&info) == 0 ? (int64_t)info.totalram * info.mem_unit : 0;
 }
 
-/* For an upper layer that an initramfs or a container's host has mounted out of
- * sight.  A ramfs has no size.  A tmpfs reserves no blocks, and by default has
- * one inode for every two pages of RAM. */
+/* For an upper layer that an initramfs or a container's host has mounted where
+ * this process cannot see it.  A ramfs has no size.  A tmpfs reserves no
+ * blocks, and by default has one inode for every two pages of RAM. */
 static int has_figures_of_ram(const struct statfs *fs)
 {
     int64_t ram = postbag__linux_ram_bytes();

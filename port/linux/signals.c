@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Our threads block signals, which belong to the application.  But a child of
- * system() or posix_spawn() inherits the mask, so a handler cannot run that way.
+ * system() or posix_spawn() inherits the mask, so a command handler must not
+ * run with all signals blocked.
  *
  * Linux gives a signal to the main thread unless that blocks it.  So a handler
- * need block only what the application does.  It may do so at any time after
- * the start, and only /proc shows the mask of another thread.  Without /proc,
- * signals stay blocked.
+ * needs to block only the signals that the application blocks.  The application
+ * may block more at any time, and only /proc shows the mask of another thread.
+ * Without /proc, signals stay blocked.
  */
 #include "signals.h"
 
@@ -57,7 +58,7 @@ static void sleep_1_ms(void)
     (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
 }
 
-/* What cannot be read is zero. */
+/* Reads a thread's file in /proc.  Bytes that cannot be read are zero. */
 static void read_proc(
     pid_t thread, const char *file, off_t at, void *out, size_t size)
 {
@@ -126,7 +127,7 @@ static enum thread_state add_blocked(pid_t thread, sigset_t *mask)
     return strstr(status, "\nState:\tS") != NULL ? ASLEEP : BUSY;
 }
 
-/* Returns 0 if the mask of this moment is not representative. */
+/* Returns 0 if a thread is spawning, since its mask is then only temporary. */
 static int update_mask(void)
 {
     pid_t main_thread = getpid();
@@ -143,8 +144,8 @@ static int update_mask(void)
     return 1;
 }
 
-/* Unblocking a signal that is on its way to another thread would take it.
-   Returns 1 if there is one. */
+/* Keeps pending signals blocked, because this thread would otherwise receive
+ * one that is meant for another.  Returns 1 if it has added any to the mask. */
 static int keep_pending_blocked(void)
 {
     sigset_t pending;

@@ -86,7 +86,8 @@ static long mount_id(const char *path)
     return id == NULL ? 0 : strtol(id + strlen("mnt_id:"), NULL, 10);
 }
 
-/* Such a file gets a second -wal and -shm in this folder, which corrupts it. */
+/* Is the file mounted without its folder?  It then gets a second -wal and -shm
+ * in this folder, which corrupts it. */
 static int is_mounted_alone(const char *path)
 {
     char folder[PATH_MAX];
@@ -182,7 +183,7 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
 }
 
 /* An overlay reports the figures of its upper layer, but not its type.  JFFS2,
-   UBIFS and btrfs can be told by their lack of an inode count. */
+ * UBIFS and btrfs can be recognized by their lack of an inode count. */
 int postbag__linux_is_copy_on_write(void *ctx, const char *path)
 {
     struct statfs fs;

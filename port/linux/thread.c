@@ -6,7 +6,7 @@
  * The others have SCHED_BATCH and a nice value, never SCHED_IDLE: a thread that
  * is preempted while it holds SQLite's write lock holds up the firmware, so it
  * must get some time at any load.  Lowering the priority may be refused (by a
- * sandbox); the thread then runs as it is.
+ * sandbox); the thread then keeps its inherited priority.
  */
 #include <pthread.h>
 #include <sched.h>
@@ -30,7 +30,7 @@ struct postbag_thread {
     void (*run)(void *arg);
     void *arg;
     int niceness;
-    char name[16]; /* what the kernel keeps, NUL included */
+    char name[16]; /* the kernel's limit, including the NUL */
     pid_t starter;
     sigset_t starter_mask;
     char *mapping; /* a worker's stack, with its guard */

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The alarm clock of one waiting thread: an eventfd that wake() rings, an
- * inotify queue (watch.c), the network (network.c), and the time.
+ * Lets one thread sleep until an event or a deadline.  The events come from an
+ * eventfd that wake() writes to, from inotify (watch.c) and from the network
+ * (network.c).
  *
- * The eventfd keeps a ring that comes between two waits.  wake(): any thread;
- * wait() and wake_watch(): the one thread that waits.
+ * The eventfd keeps a wake-up that comes between two waits.  Any thread may
+ * call wake().  Only the waiting thread may call wait() and wake_watch().
  */
 #include <poll.h>
 #include <stdatomic.h>
@@ -18,8 +19,9 @@
 #include "watch.h"
 
 struct postbag_wake {
-    int bell;            /* eventfd */
-    atomic_int has_rung; /* since the last wait: further rings need no write */
+    int bell; /* eventfd */
+    /* wake() was called since the last wait, so further calls need no write. */
+    atomic_int has_rung;
     struct watch watch;
     struct network network;
 };
@@ -70,13 +72,13 @@ void postbag__linux_wake(void *ctx, struct postbag_wake *w)
     (void)ctx;
     if (atomic_exchange(&w->has_rung, 1))
         return;
-    /* Fails only when the counter is at its end: then it rings already. */
+    /* This fails only if the counter is full, and then a wake-up is pending. */
     put = write(w->bell, &one, sizeof(one));
     (void)put;
 }
 
-/* true: it rang since the last time.  The read comes first: after the exchange
- * it could consume the write of a new ring. */
+/* Clears a pending wake-up, and returns true if there was one.  The read comes
+ * first: after the exchange it could consume the write of a new wake-up. */
 static bool silence(struct postbag_wake *w, bool is_readable)
 {
     uint64_t rings;
@@ -86,14 +88,15 @@ static bool silence(struct postbag_wake *w, bool is_readable)
     return atomic_exchange(&w->has_rung, 0);
 }
 
-/* Sleep for left_us at most; returns what ended it, 0 for nothing. */
+/* Sleeps for at most left_us.  Returns the wake reasons, or 0 if there are
+ * none. */
 static unsigned sleep_once(struct postbag_wake *w, int64_t left_us)
 {
     struct timespec left = {
         .tv_sec = (time_t)(left_us / 1000000),
         .tv_nsec = (long)(left_us % 1000000) * 1000,
     };
-    /* ppoll skips a negative descriptor: nothing is watched */
+    /* ppoll ignores the descriptors that are -1 */
     struct pollfd fds[] = {
         {.fd = w->bell, .events = POLLIN},
         {.fd = w->watch.fd, .events = POLLIN},
@@ -102,7 +105,7 @@ static unsigned sleep_once(struct postbag_wake *w, int64_t left_us)
     };
     unsigned why;
 
-    /* of its errors only EINTR can happen here: look at the clock again */
+    /* only EINTR can happen here, and the caller then checks the clock again */
     if (ppoll(fds, sizeof(fds) / sizeof(fds[0]), &left, NULL) < 0)
         return 0;
     why = postbag__linux_network_resumed(&w->network, fds[3].revents != 0);

@@ -8,10 +8,9 @@
  *               a file of that name appears
  *
  * An inotify watch follows the inode, not the name.  So when the inode behind
- * the name may have changed, the name is watched again; the kernel answers
- * with the old watch if it is still the same file.  The folder is watched only
- * while there is no file: databases and journals beside it would keep waking
- * us.
+ * the name may have changed, the name is watched again; the kernel returns the
+ * old watch if it is still the same file.  The folder is watched only while
+ * there is no file: databases and journals beside it would keep waking us.
  *
  * The file is never opened: closing a descriptor of it would drop the POSIX
  * locks that SQLite holds in this process.
@@ -92,15 +91,15 @@ static int watch_file(struct watch *w)
     return cause;
 }
 
-/* Watch whatever is behind the name now.  false: neither file nor folder can
-   be watched, and neither is. */
+/* Watches the file that now has the name, or its folder if there is no such
+ * file.  Returns false if neither can be watched; no watch is then left. */
 static bool arm(struct watch *w)
 {
     int cause = watch_file(w);
 
     if (cause == ENOENT) {
         w->folder_wd = inotify_add_watch(w->fd, w->folder, FOLDER_EVENTS);
-        /* it may have come between the two calls */
+        /* the file may have appeared between the two calls */
         cause = watch_file(w);
         if (cause == ENOENT)
             return w->folder_wd >= 0;
@@ -148,7 +147,7 @@ static bool take(struct watch *w, const struct inotify_event *e)
         return true;
     }
     if (e->wd != w->folder_wd)
-        return false; /* left from a watch that was given up */
+        return false; /* an event of a watch that was removed */
     if (e->mask & IN_IGNORED)
         w->folder_wd = -1;
     if (e->len == 0 || strcmp(e->name, w->name) != 0)
@@ -165,8 +164,8 @@ bool postbag__linux_watch_drain(struct watch *w)
 
     if (w->path == NULL)
         return false;
-    /* A short read has emptied the queue.  Not until EAGAIN: against a fast
-       writer that could take for ever. */
+    /* A short read means that the queue is empty.  Reading until EAGAIN might
+       never end beside a fast writer. */
     do {
         ssize_t at = 0;
 

@@ -18,11 +18,11 @@ void postbag__linux_watch_init(struct watch *w);
 void postbag__linux_watch_free(struct watch *w);
 /* POSTBAG_OK, ENOMEM, EIO; on failure nothing is watched. */
 int postbag__linux_watch_set(struct watch *w, const char *path);
-/* Before each sleep: watch again what could not be watched in between.
-   true: the file is back, and may have been written. */
+/* Call before each sleep, to restore a watch that was lost.  Returns true if
+ * the file exists again, since it may have been written. */
 bool postbag__linux_watch_ready(struct watch *w);
-/* Take what stands in the queue.  true: the file was written, or may have
-   been. */
+/* Reads the queued events.  Returns true if the file was or may have been
+ * written. */
 bool postbag__linux_watch_drain(struct watch *w);
 
 #endif
