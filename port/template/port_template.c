@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The start of a port: every member of struct postbag_port, with its place to
- * FILL.  It compiles as it lies and fails as it lies: what is not filled
- * returns POSTBAG_EIO, so postbag_open says no instead of relaying badly.
+ * A template for a new port.  FILL marks each place that you must complete.
+ * The file compiles unchanged, but the unfilled functions return POSTBAG_EIO,
+ * so that postbag_open fails instead of starting a faulty relay.
  *
- * postbag/port.h is the contract, docs/porting.md has the checklist.  The
- * members are in the order in which it pays to fill them.
+ * postbag/port.h is the contract, and docs/porting.md has the checklist.  The
+ * members are in the best order for filling them in.
  *
- * FILL: what this port keeps, who calls it, from which threads.
+ * FILL: describe this port's state, its callers and their threads.
  */
 #include "port_template.h"
 
-/* ---- Time and chance ---- */
+/* ---- Time and randomness ---- */
 
 static int64_t wall_ms(void *ctx)
 {
@@ -23,8 +23,9 @@ static int64_t wall_ms(void *ctx)
 static int64_t mono_us(void *ctx)
 {
     (void)ctx;
-    /* FILL: time since boot in us.  Never back, and on through suspend.  A
-       32-bit tick counter wraps: extend it here, under a lock. */
+    /* FILL: time since boot in us.  It must never go back, and must keep
+       running during a suspend.  A 32-bit tick counter wraps: extend it here,
+       under a lock. */
     return 0;
 }
 
@@ -33,7 +34,8 @@ static int boot_id(void *ctx, uint8_t out[16])
     (void)ctx;
     (void)out;
     /* FILL: 16 bytes, whose first 8 differ between two boots.  Random bytes
-       drawn once at start do, if all processes of one boot get the same. */
+       drawn once at startup are enough, if all processes of one boot get the
+       same ones. */
     return POSTBAG_EIO;
 }
 
@@ -42,8 +44,8 @@ static int random_bytes(void *ctx, void *buf, size_t len)
     (void)ctx;
     (void)buf;
     (void)len;
-    /* FILL: from the hardware or the kernel, never rand().  Wait for entropy:
-       two devices that hand out the same bytes hand out the same ids. */
+    /* FILL: use the hardware or the kernel, never rand().  Wait for entropy:
+       two devices that produce the same bytes produce the same ids. */
     return POSTBAG_EIO;
 }
 
@@ -53,7 +55,7 @@ static int uuid(void *ctx, uint8_t out[16])
 
     if (err != POSTBAG_OK)
         return err;
-    /* RFC 4122, 4.4: version 4, variant 10.  Right as it is. */
+    /* RFC 4122, 4.4: version 4, variant 10.  This needs no change. */
     out[6] = (uint8_t)((out[6] & 0x0f) | 0x40);
     out[8] = (uint8_t)((out[8] & 0x3f) | 0x80);
     return POSTBAG_OK;
@@ -75,14 +77,15 @@ static void wake_free(void *ctx, struct postbag_wake *w)
 {
     (void)ctx;
     (void)w;
-    /* FILL: as free(), fine with NULL */
+    /* FILL: release it, and accept NULL as free() does */
 }
 
 static void wake(void *ctx, struct postbag_wake *w)
 {
     (void)ctx;
     (void)w;
-    /* FILL: set it.  Any thread, never blocks, kept until the next wait. */
+    /* FILL: signal w.  Any thread may call this, and it must never block.  The
+       signal stays set until the next wait. */
 }
 
 static unsigned wait_until(void *ctx, struct postbag_wake *w, int64_t until_us)
@@ -90,9 +93,9 @@ static unsigned wait_until(void *ctx, struct postbag_wake *w, int64_t until_us)
     (void)ctx;
     (void)w;
     (void)until_us;
-    /* FILL: sleep until it is set (take it back, return POSTBAG_WOKEN) or
-       mono_us reaches until_us (return 0, not a tick earlier).  INT64_MAX is
-       a time like any other. */
+    /* FILL: sleep until w is signalled, then clear it and return POSTBAG_WOKEN.
+       Return 0 once mono_us reaches until_us, and never earlier.  until_us may
+       be INT64_MAX. */
     return 0;
 }
 
@@ -113,7 +116,7 @@ static void gate_free(void *ctx, struct postbag_gate *g)
 {
     (void)ctx;
     (void)g;
-    /* FILL: as free(), fine with NULL */
+    /* FILL: release it, and accept NULL as free() does */
 }
 
 static int gate_enter(void *ctx, struct postbag_gate *g, int64_t until_us)
@@ -121,8 +124,9 @@ static int gate_enter(void *ctx, struct postbag_gate *g, int64_t until_us)
     (void)ctx;
     (void)g;
     (void)until_us;
-    /* FILL: free: take it.  Held: queue up; at until_us leave the queue, with
-       everybody else's place kept, and return POSTBAG_EBUSY. */
+    /* FILL: take the gate if it is free, and otherwise join the queue.  At
+       until_us, leave the queue without changing the order of the other
+       waiters, and return POSTBAG_EBUSY. */
     return POSTBAG_EIO;
 }
 
@@ -130,7 +134,7 @@ static void gate_leave(void *ctx, struct postbag_gate *g)
 {
     (void)ctx;
     (void)g;
-    /* FILL: hand it to the first in the queue, who may still sleep */
+    /* FILL: hand the gate to the first waiter, even if that is still asleep. */
 }
 
 /* ---- Files ---- */
@@ -142,8 +146,9 @@ static int lock_file(void *ctx, const char *path, struct postbag_lock **out)
     (void)ctx;
     (void)path;
     (void)out;
-    /* FILL: exclusive, at once or POSTBAG_EBUSY, also against this process;
-       gone when the process dies.  The file itself stays. */
+    /* FILL: take an exclusive lock without waiting, or return POSTBAG_EBUSY,
+       even if this process holds it.  The lock must end when the process dies.
+       Do not delete the file. */
     return POSTBAG_EIO;
 }
 
@@ -151,7 +156,7 @@ static void unlock_file(void *ctx, struct postbag_lock *l)
 {
     (void)ctx;
     (void)l;
-    /* FILL: as free(), fine with NULL */
+    /* FILL: release it, and accept NULL as free() does */
 }
 
 static int replace_file(
@@ -161,8 +166,9 @@ static int replace_file(
     (void)path;
     (void)buf;
     (void)len;
-    /* FILL: write beside it, rename over it; make the last folder of path.
-       A full disk is POSTBAG_ENOSPC, the rest POSTBAG_EIO. */
+    /* FILL: write a temporary file and rename it to path.  Create the last
+       folder of path if it is missing.  Return POSTBAG_ENOSPC for a full disk,
+       and POSTBAG_EIO for other errors. */
     return POSTBAG_EIO;
 }
 
@@ -180,16 +186,16 @@ static int storage_check(void *ctx, const char *path)
 /* FILL: optional members left out here are NULL:
    wake_watch    without it the engine polls (option poll_ms); it may also
                  start the reports of POSTBAG_ROUTE_ADDED and the like
-   thread_start  without both postbag_start answers POSTBAG_ESTATE and the
+   thread_start  without both postbag_start returns POSTBAG_ESTATE and the
    thread_join   firmware calls postbag_step and postbag_work itself
    read_file     without one of these three a database that was copied, or an
-   machine_id    older one that was put back, is not noticed
+   machine_id    older one that was restored, is not noticed
    file_id
    hook          for tests that stop the process at named points
    reserve_pages without it a full disk can end the process (SIGBUS) on file
                  systems with blocks below 4 KiB
-   room          without it option min_free_bytes and the figures of the file
-                 system are not there
+   room          without it option min_free_bytes and the file system's
+                 statistics are unavailable
    inherit_access  without these two, the files and folders that Postbag creates
    make_directory  do not get the database's owner and mode
    deflate       without it option compress is refused

@@ -11,7 +11,7 @@
 extern "C" {
 #endif
 
-/* The one table of this port, for ever valid.  Any thread. */
+/* Returns this port's function table, which stays valid for ever.  Any thread. */
 POSTBAG_API const struct postbag_port *postbag_template_port(void);
 
 #ifdef __cplusplus
