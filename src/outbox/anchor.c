@@ -8,13 +8,13 @@
 #include "base/hex.h"
 #include "schema/meta_keys.h"
 
-/* Of the full check's statement. */
+/* The columns of the full check's statement. */
 enum column { EPOCH, STREAM, NEWEST, NEWEST_ID, KNOWN_ID, ACKED, SETTLED };
 
 /* After more new rows than this the full statement is the cheaper one. */
 enum { QUICK_ROWS = 16 };
 
-/* Of each cursor, so that their sum cannot overflow; as in the statement. */
+/* Masks each cursor, as the statement does, so that the sum cannot overflow. */
 static const int64_t low_bits = 0xffffffffffff;
 
 void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest)
@@ -45,7 +45,8 @@ void postbag__anchor_set_change(struct anchor *a, enum anchor_change change)
     a->change = change;
 }
 
-/* The first 16 bytes of a column, padded with zeros.  0 if it has none. */
+/* Copies the first 16 bytes of a column, padded with zeros.  Returns 0 if the
+ * column is empty. */
 static int read_id(struct stmt *s, int column, uint8_t out[16])
 {
     size_t len;
@@ -72,7 +73,7 @@ static int cursors_differ(struct anchor *a, struct stmt *s)
     int64_t acked = postbag__col_i64(s, ACKED);
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        /* it would skip what is put next */
+        /* a cursor beyond the log's end would skip the next put */
         if (a->lanes[i].saved > newest)
             return 1;
         acked -= a->lanes[i].saved & low_bits;
@@ -90,7 +91,7 @@ static enum anchor_change compare(
     read_stream(s, hex);
     if (a->stream[0] != '\0' && strcmp(hex, a->stream) != 0)
         return ANCHOR_STREAM;
-    /* the newest row is never deleted, but it may be once others follow it */
+    /* a row that we knew as the newest may be gone only if newer rows exist */
     if (postbag__col_i64(s, NEWEST) < a->newest ||
         (read_id(s, KNOWN_ID, id) && memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
@@ -196,8 +197,8 @@ static int find_known_row(struct anchor *a, struct stmt *tail)
            memcmp(id, a->newest_id, 16) == 0;
 }
 
-/* Were a few rows appended, with the cursors unchanged?  Then remembers the
- * newest.  Any other change is left to the full check. */
+/* Returns 1 and remembers the newest row if a few rows were appended and the
+ * cursors are unchanged.  Any other change is left to the full check. */
 static int accept_puts(struct anchor *a)
 {
     uint8_t id[16];

@@ -25,29 +25,30 @@ enum anchor_change {
 struct anchor {
     struct db *db;
     const char *dest;         /* borrowed */
-    const struct lane *lanes; /* loaded from the cursors; NULL: none are */
-    /* Stays until postbag__anchor_reset. */
+    const struct lane *lanes; /* compared with the cursors; may be NULL */
+    /* Stays set until postbag__anchor_reset. */
     enum anchor_change change;
 
-    /* As of the last read that found no change. */
+    /* The fields below are from the last read that found no change. */
     char stream[33]; /* hex; "" before the first read */
     uint8_t newest_id[16];
     int64_t newest;  /* seq */
-    int64_t settled; /* rows, by the cursors' counters */
+    int64_t settled; /* settled rows, from the cursors' counters */
     int64_t epoch;   /* -1: the destination is gone */
     int is_partial;  /* stream, settled and epoch are older than newest */
 };
 
 void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest);
-/* Reads and compares.  epoch: that of our lease.  EFENCED while a->change is
- * set, so that nothing stale is written. */
+/* Compares the database with the anchor.  `epoch` is that of our lease.
+ * Returns EFENCED while a->change is set, so that nothing stale is written. */
 POSTBAG_CHECK int postbag__anchor_check_all(struct anchor *a, int64_t epoch);
 /* The same after a commit of another connection.  It may set is_partial: then
  * call postbag__anchor_check_all before sending. */
 POSTBAG_CHECK int postbag__anchor_check(struct anchor *a, int64_t epoch);
-/* Compares the cursors with these lanes from now on; NULL: with none. */
+/* Sets the lanes that later checks compare the cursors with.  NULL turns that
+ * comparison off. */
 void postbag__anchor_watch(struct anchor *a, const struct lane *lanes);
-/* Our own commit has settled so many rows. */
+/* Records that our own commit has settled `rows` more rows. */
 void postbag__anchor_note_settled(struct anchor *a, int64_t rows);
 /* Sets a->change, for a change that was found, or dealt with, elsewhere. */
 void postbag__anchor_set_change(struct anchor *a, enum anchor_change change);

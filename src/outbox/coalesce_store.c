@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Coalescing.  Its indexes have only rows that ask for it, so
- * others pay nothing.  The trigger runs in the application's transaction, the
- * rest on the engine's thread.
+ * The indexes for coalescing contain only rows that have `coalesce` set, so
+ * other rows cost nothing extra.  The trigger that deletes replaced rows runs in
+ * the application's transaction.  These queries run on the engine's thread.
  */
 #include "outbox/coalesce_store.h"
 
-/* An operator's replay is wanted as it was.  A copy that is queued for lack of
- * a receipt has `revived`, and gives way. */
+/* An operator's replay is never replaced.  A copy that was queued for lack of a
+ * receipt has `revived` set, and may be replaced. */
 #define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
 /* The first term lets SQLite use the index outbox_held_alike. */
 #define WAITS(alias) alias ".state <> 'dead' AND " alias ".state <> 'suspect'"

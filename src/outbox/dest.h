@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A destination on a connection: the first argument of the stores of one
- * destination. */
+/* A destination's name and a database connection.  The store functions that
+ * work on one destination take it as their first argument. */
 #ifndef POSTBAG_SRC_OUTBOX_DEST_H
 #define POSTBAG_SRC_OUTBOX_DEST_H
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What is done to a destination is a FULL commit: programs rely on it.
- * Engine thread or a tool's, each on its own connection.
+ * Every change to a destination is a FULL commit, because programs rely on it
+ * being durable.  Runs on the engine's thread or a tool's, each with its own
+ * connection.
  */
 #include "outbox/dest_store.h"
 
@@ -42,9 +43,9 @@ int postbag__dest_from(const char *word, enum postbag_from *out)
 /* ---- adding ---- */
 
 /*
- * Everything put so far has passed it, rows and bytes alike: the newest seq is
- * the rows ever put.  They are counted in the bulk lane; the sum over lanes
- * counts.
+ * Counts all rows and bytes that were put so far as passed.  The newest seq
+ * equals the number of rows ever put.  All are counted in the bulk lane, since
+ * only the sum over the lanes matters.
  */
 static int add_from_now(struct db *db, const char *name)
 {
@@ -81,8 +82,8 @@ static int add(struct db *db, const char *name, enum postbag_from from)
 
 /* ---- removing ---- */
 
-/* "seq" in outbox stays as it is: rows for this destination alone pass the
- * others, and so leave in their turn. */
+/* The log is left unchanged.  The other destinations pass the rows that are for
+ * this destination alone, so the purge deletes them as usual. */
 static int delete_rows(struct db *db, const char *name)
 {
     int err = SQL_RUN(

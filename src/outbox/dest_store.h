@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Destinations come and go.  Each has a ledger of its own, which is
- * exact from its first moment and leaves with it.
+ * Adds, removes and pauses destinations.  Each destination has its own ledger,
+ * which is exact from the start and is removed with the destination.
  */
 #ifndef POSTBAG_SRC_DEST_STORE_H
 #define POSTBAG_SRC_DEST_STORE_H
@@ -9,25 +9,25 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* A name becomes part of file names and of SQL.  OK or EINVAL. */
+/* Checks that a name is safe to use in file names and in SQL.  OK or EINVAL. */
 POSTBAG_CHECK int postbag__dest_check_name(
     const char *name, struct postbag_fault *why);
 
-/* "now" and "oldest"; EINVAL: neither. */
+/* Parses "now" or "oldest".  Returns EINVAL for any other word. */
 POSTBAG_CHECK int postbag__dest_from(const char *word, enum postbag_from *out);
 
-/* Make sure that there is a destination of that name; one that is there stays
- * as it is.  A transaction of its own; FROM_OLDEST reads the log once. */
+/* Adds the destination in a transaction of its own.  An existing destination is
+ * left unchanged.  FROM_OLDEST reads the log once. */
 POSTBAG_CHECK int postbag__dest_add(
     struct db *db, const char *name, enum postbag_from from);
 
-/* Remove a destination, its ledger, its held rows, its profile.  A transaction
- * of its own.  The caller holds the relay's lock.  ENOTFOUND; ESTATE: it is
- * the last one. */
+/* Removes a destination with its ledger, held rows and profile, in a
+ * transaction of its own.  The caller holds the relay's lock.  Returns
+ * ENOTFOUND if it does not exist, and ESTATE if it is the last destination. */
 POSTBAG_CHECK int postbag__dest_remove(struct db *db, const char *name);
 
-/* Pause a destination, or let it go on.  A transaction of its own.  ENOTFOUND.
- */
+/* Pauses or resumes a destination, in a transaction of its own.  Returns
+ * ENOTFOUND if it does not exist. */
 POSTBAG_CHECK int postbag__dest_pause(
     struct db *db, const char *name, int is_paused);
 

@@ -21,9 +21,9 @@
     "1"
 
 struct discard_plan {
-    const char *parent; /* of the topics */
+    const char *parent; /* the topics are this topic or below it */
     int64_t upto;       /* the newest seq */
-    int64_t rows;       /* of refused topics: waiting, held or dead */
+    int64_t rows;       /* waiting, held or dead rows of refused topics */
 };
 
 /* Sets upto and rows.  It scans the backlog, so use a read transaction. */

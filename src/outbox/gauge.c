@@ -15,7 +15,8 @@ int64_t postbag__bulk_part(int64_t limit)
     return limit - urgent;
 }
 
-/* In per mille of the bulk part.  Below 1000, every put is accepted. */
+/* The backlog in per mille of the bulk part.  Below 1000, every put is
+ * accepted. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);
@@ -51,7 +52,8 @@ int postbag__gauge_init(
     return postbag__room_init(&g->room, db, port);
 }
 
-/* The first row that waits behind cursor c, among 1000 that meet the condition. */
+/* The first pending row after cursor c.  Only the first 1000 rows that meet the
+ * condition are searched. */
 #define FIRST_WAITING(condition) \
     "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox" \
     " WHERE seq > c.acked AND " condition " ORDER BY seq LIMIT 1000)" \

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Measures how full the outbox is: what waits and for how long, and the free
+ * Measures how full the outbox is: the size and age of the backlog, and the free
  * space on the file system.  This is apart from limit_store.c, so that a program
- * that only puts does not link the texts of the triggers.  Any thread, on its own
- * connection.
+ * that only puts does not link the texts of the triggers.  Any thread, on its
+ * own connection.
  */
 #ifndef POSTBAG_SRC_GAUGE_H
 #define POSTBAG_SRC_GAUGE_H
@@ -12,24 +12,26 @@
 #include "schema/fragments.h"
 
 /*
- * Terms of the trigger and of the query for how full it is.  `in` is the
- * schema: a trigger names none and stays in its own, a query on the
- * application's connection must not meet its temporary tables.
+ * SQL expressions that the limit triggers and the backlog query share.  `in` is
+ * the schema prefix.  A trigger needs none, since it stays in its own schema.  A
+ * query on the application's connection needs it to avoid temporary tables of
+ * the same name.
  */
 
-/* The fewest that a destination has settled. */
+/* The lowest total of a settled counter among all destinations. */
 #define SETTLED(in, column) \
     "(SELECT min(n) FROM (SELECT sum(" column ") AS n FROM " in \
     "outbox_cursor GROUP BY dest))"
 
-/* Rows put: the log is dense, and its newest row always there. */
+/* The number of rows ever put.  Seqs have no gaps, and the newest row is never
+ * deleted. */
 #define ROWS_PUT(in) "ifnull((SELECT max(seq) FROM " in "outbox), 0)"
 
 #define ROWS_WAIT(in) ROWS_PUT(in) " - " SETTLED(in, "settled_rows")
 #define BYTES_WAIT(in) POSTBAG__BYTES_PUT(in) " - " SETTLED(in, "settled_bytes")
 
-/* What of a limit bulk may take: it leaves an eighth, and at least one, to what
- * is urgent. */
+/* The part of a limit that bulk messages may use.  An eighth is reserved for
+ * urgent messages, and at least 1 if the limit is above 1. */
 int64_t postbag__bulk_part(int64_t limit);
 
 /* Fills in the waiting rows and bytes, their limits and their fills. */

@@ -42,7 +42,7 @@
 
 /* The last refusal was temporary: quota exceeded, or packet id in use. */
 #define HELD_WAS_TURNED_DOWN "error GLOB '" HELD_REFUSED "*(0x9[17])*'"
-/* It was refused, and not for its topic name, size or payload format. */
+/* The row was refused, but not for its topic name, size or payload format. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[059])*'"
 /* A retry waits because of a refusal.  A requeued dead letter does not: it keeps
@@ -77,7 +77,7 @@ static inline int held_error_is_refusal(const char *error)
     "state = 'retry' AND error LIKE '" HELD_LINK_SUSPECT "%'"
 #define HELD_HAS_MET_OUTAGE "error = '" HELD_OUTAGE_SUSPECT "'"
 
-/* Of either kind. */
+/* Is the row suspected of either disconnects or crashes? */
 static inline int held_error_is_suspect(const char *error)
 {
     return strncmp(error, HELD_SUSPECT, strlen(HELD_SUSPECT)) == 0;

@@ -158,8 +158,8 @@ static void count_gain(struct lane *l, const struct entry *e)
         count_replaced(l, e);
 }
 
-/* An empty lane has looked at everything up to scanned and found nothing of
- * its own that is unsettled. */
+/* Removes the settled prefix.  An empty lane has no unsettled row up to
+ * `scanned`, so its cursor moves there. */
 static void advance(struct lane *l)
 {
     while (l->count > 0) {
@@ -202,7 +202,7 @@ void postbag__lane_reconsider(struct lane *l)
         if (e->state != ENTRY_REFUSED)
             continue;
         e->state = ENTRY_READY;
-        e->topic = 0; /* it held the reason */
+        e->topic = 0; /* it shares its storage with e->reason */
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One lane's look-ahead: the rows between the cursor and the newest
- * one looked at, in commit order.
+ * One lane's look-ahead: the rows between the cursor and the newest scanned
+ * row, in commit order.
  *
  *      acked                                   scanned
  *        |  SETTLED?  FLYING  READY  FLYING ... |
@@ -19,7 +19,7 @@
 
 /* As many as there are priorities. */
 enum { POSTBAG__LANES = 4 };
-/* Ranges of replaced rows that are told apart, between two saves. */
+/* How many ranges of replaced rows a lane can record between two saves. */
 enum { POSTBAG__LANE_RANGES = 16 };
 enum entry_state {
     ENTRY_READY,
@@ -33,13 +33,13 @@ enum outcome {
     OUTCOME_PASSED,
     OUTCOME_HELD,
     OUTCOME_EXPIRED,
-    OUTCOME_DAMAGED,   /* it cannot be sent, and not be kept either */
+    OUTCOME_DAMAGED,   /* it can be neither sent nor held */
     OUTCOME_DISCARDED, /* at the request of an operator */
-    OUTCOME_REPLACED,  /* by a newer one of its coalesce */
-    OUTCOME_GONE       /* from the log: whoever deleted it has counted it */
+    OUTCOME_REPLACED,  /* by a newer row with the same coalesce */
+    OUTCOME_GONE       /* deleted from the log, and counted at that time */
 };
 
-/* Instead of a slot, while a batch is put together. */
+/* The value of entry.batch while the entry's batch is being built. */
 enum { ENTRY_NEXT_BATCH = 1023 };
 
 struct entry {
@@ -47,33 +47,34 @@ struct entry {
     uint32_t bytes; /* topic and payload */
     uint32_t key;   /* hash of its key, not 0; 0: no key */
     unsigned state : 5;
-    unsigned awaits_drop : 1; /* until the older rows are settled */
-    unsigned was_refused : 1; /* itself, and not only its topic */
+    unsigned awaits_drop : 1; /* to be dropped once older rows are settled */
+    unsigned was_refused : 1; /* this row was refused, not only its topic */
     unsigned is_outdated : 1; /* see sender/retain_order.h */
-    uint8_t turned_down;      /* so often, others being taken in between */
+    uint8_t turned_down; /* temporary refusals while others were accepted */
     unsigned outcome : 3;
-    unsigned coalesces : 1; /* and so may be replaced by a newer row */
+    unsigned coalesces : 1; /* a newer row may replace it */
     unsigned splits : 2;    /* how far its failed batches were split */
     unsigned batch : 10;    /* in flight: its batch's slot, from 1; or 0 */
     union {
-        uint32_t taken_then; /* if turned down: how many had been taken */
-        uint32_t reason;     /* if ENTRY_REFUSED: the PUBACK's code */
-        uint32_t topic;      /* otherwise: see sender/key_order.h */
+        /* if turned_down: the flow's `delivered` at the last refusal */
+        uint32_t taken_then;
+        uint32_t reason; /* if ENTRY_REFUSED: the PUBACK's code */
+        uint32_t topic;  /* otherwise: see sender/key_order.h */
     };
 };
 
-/* Rows that were dropped one after the other; n is 0: none. */
+/* A range of dropped rows.  It is empty if n is 0. */
 struct lost {
     int64_t lo, hi, n, bytes;
-    int is_replay; /* they were delivered before: no entry may name them */
+    int is_replay; /* delivered before, so no exact entry may list them */
 };
 
-/* What passed the cursor since the last save. */
+/* Counts of the rows that the cursor has passed since the last save. */
 struct lane_gain {
     int64_t rows, bytes, delivered, passed, dropped;
     struct lost lost; /* expired, damaged or discarded: one range per save */
     enum outcome lost_as;
-    /* in the last all that come after, with others between them */
+    /* The last range takes all further rows, so it may span other rows too. */
     struct lost replaced[POSTBAG__LANE_RANGES];
 };
 
@@ -81,33 +82,33 @@ struct lane {
     struct entry *ring;
     uint32_t size, head, count;
     int64_t acked;   /* every row of this lane up to here is settled */
-    int64_t saved;   /* what the database says of acked */
-    int64_t sent_hi; /* what the database allows to be sent */
+    int64_t saved;   /* acked, as stored in the database */
+    int64_t sent_hi; /* the highest seq that is reserved for sending */
     int64_t begun;   /* up to here rows may have been sent, or settled in RAM */
-    int64_t scanned; /* rows up to here were looked at */
+    int64_t scanned; /* rows up to here have been scanned */
     struct lane_gain gain;
 };
 
 POSTBAG_CHECK int postbag__lane_init(struct lane *l, uint32_t size);
 void postbag__lane_free(struct lane *l);
-/* Start again behind acked, as the database has it. */
+/* Empties the lane, and restarts it from the stored acked and sent_hi. */
 void postbag__lane_restart(struct lane *l, int64_t acked, int64_t sent_hi);
 int postbag__lane_is_full(const struct lane *l);
-/* Add a row behind the others; the ring must not be full. */
+/* Appends a row.  The ring must not be full. */
 struct entry *postbag__lane_push(
     struct lane *l, int64_t seq, uint32_t bytes, uint32_t key);
 /* The i-th entry from the head, i < count. */
 struct entry *postbag__lane_at(struct lane *l, uint32_t i);
-/* Is an entry before the i-th of its key, and neither settled nor in the batch
- * that is being put together? */
+/* Does an earlier entry have the i-th entry's key?  Settled entries, and those
+ * in the batch that is being built, do not count. */
 int postbag__lane_has_older(struct lane *l, uint32_t i);
-/* Does one that is not settled wait in the ring for this one's key? */
+/* Does a later, unsettled entry have the same key as e? */
 int postbag__lane_has_follower(struct lane *l, const struct entry *e);
 /* NULL if the row is not in the ring. */
 struct entry *postbag__lane_find(struct lane *l, int64_t seq);
-/* The oldest that is not settled, if a later one was delivered; or NULL. */
+/* The oldest unsettled entry if a later entry was delivered; otherwise NULL. */
 struct entry *postbag__lane_overtaken(struct lane *l);
-/* Settle an entry; moves acked over the settled prefix. */
+/* Settles an entry, and moves acked over the settled prefix. */
 void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
 /* 1: the row can be dropped now.  0: not before the older rows are settled.  -1:
@@ -119,7 +120,8 @@ int postbag__lane_can_drop(
 void postbag__lane_reconsider(struct lane *l);
 /* Nothing is in flight any more: FLYING and REFUSED become READY. */
 void postbag__lane_release(struct lane *l);
-/* All rows up to seq were looked at; an empty lane's cursor moves there. */
+/* Records that all rows up to seq were scanned.  If the lane is empty, its
+ * cursor moves there. */
 void postbag__lane_scanned_to(struct lane *l, int64_t seq);
 
 #endif

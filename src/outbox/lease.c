@@ -140,8 +140,9 @@ static int64_t stalled_for_ms(
     return now_ms - w->stalled_ms;
 }
 
-/* A new owner may not have its lock file yet, so it gets until the next check.
- * A deadline further away than a lease comes from a wrong clock. */
+/* A new owner may not have its lock file yet, so it is left alone until the
+ * next check.  A deadline further away than a lease comes from a wrong
+ * clock. */
 static int may_acquire(
     struct lease *l, const struct lease_row *row, int64_t now_ms)
 {

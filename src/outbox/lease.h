@@ -31,7 +31,7 @@
 struct lease_watch {
     int64_t epoch;      /* at the last check; -1: there was none */
     int64_t acked;      /* the sum of the cursors then */
-    int64_t stalled_ms; /* since when messages wait in vain; 0: not known */
+    int64_t stalled_ms; /* start of the backlog's stall; 0: not known */
 };
 
 struct lease {
@@ -48,12 +48,12 @@ struct lease {
 
     int is_owner;
     int is_standby;    /* another relay was found to be the owner */
-    int has_stood_by;  /* at any time */
+    int has_stood_by;  /* it has been a standby at some time */
     int is_unused;     /* the row still names us after a failed start */
     int follows_crash; /* the previous owner did not stop cleanly */
     int64_t epoch;     /* ours */
     int64_t until_ms;  /* our deadline */
-    int64_t check_us;  /* the next step that does something */
+    int64_t check_us;  /* when postbag__lease_step next has work to do */
     struct lease_watch watch;
     struct lease_locks locks;
     struct anchor anchor; /* part of the fence */
@@ -77,7 +77,8 @@ POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
 void postbag__lease_lose(struct lease *l, int64_t now_us);
 /* The same, if the new owner could not load its state. */
 void postbag__lease_note_failed_start(struct lease *l, int64_t now_us);
-/* A clean stop after that, so that the next owner counts no crash. */
+/* Clears the owner at a clean stop after a failed start, so that the next owner
+ * counts no crash. */
 POSTBAG_CHECK int postbag__lease_give_back(struct lease *l);
 /* A clean stop: call _free in a fenced transaction, and _freed after its
  * commit.  Any relay can then acquire the lease at once. */

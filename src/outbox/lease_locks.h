@@ -21,7 +21,7 @@ struct lease_locks {
     const char *db_path; /* borrowed */
     char *paths[LEASE_FILES];
     struct postbag_lock *held[LEASE_FILES]; /* NULL: not held */
-    int has_warned;                         /* that a file cannot be locked */
+    int has_warned; /* a failure to lock has been logged */
 };
 
 /* The path of one of these files; the caller frees it.  NULL: no memory. */

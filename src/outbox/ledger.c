@@ -50,7 +50,7 @@ static int recount_held(const struct dest *dest)
         SQL_TEXT(dest->name));
 }
 
-/* Makes the held rows due that wait behind a row that is gone. */
+/* If a held row waits behind a row that is gone, makes it due. */
 static int release_held(const struct dest *dest)
 {
     return SQL_RUN(dest->db,
@@ -62,7 +62,7 @@ static int release_held(const struct dest *dest)
         SQL_TEXT(dest->name));
 }
 
-/* What the counters lack. */
+/* The rows and bytes that the counters do not account for. */
 struct deficit {
     int64_t rows, bytes; /* of the log; negative: a cursor was moved back */
     int64_t held;        /* rows that have left outbox_held uncounted */
@@ -118,8 +118,8 @@ static struct lost pending_in(const struct gap *gap, int64_t acked)
     return lost;
 }
 
-/* Names the rows where the gaps account for exactly the missing ones; else
- * one entry sums them up. */
+/* Records one entry per gap if the gaps match the number of missing rows
+ * exactly.  Otherwise it records a single summary entry. */
 static int record_log(const struct dest *dest, const struct deficit *d,
     const struct ledger_fix *fix)
 {

@@ -28,14 +28,14 @@ struct ledger_fix {
     const char *reason;      /* for outbox_lost */
     const struct gaps *gaps; /* where rows are missing; NULL: unknown */
     int64_t wall_ms;
-    int64_t lost; /* result, added to: messages recorded as lost */
+    int64_t lost; /* output, incremented: messages recorded as lost */
 };
 
 /* In a write transaction of the caller.  Reads every pending row. */
 POSTBAG_CHECK int postbag__ledger_fix(
     struct db *db, const char *name, struct ledger_fix *fix);
-/* After the end of the log was lost: new rows must not count as overtaken
- * (sender/retain_order.h). */
+/* Call this after the end of the log was lost, so that new rows do not count as
+ * overtaken (sender/retain_order.h). */
 POSTBAG_CHECK int postbag__ledger_limit_overtaken(struct db *db);
 /* postbag__ledger_fix for every destination. */
 POSTBAG_CHECK int postbag__ledger_fix_all(

@@ -14,7 +14,7 @@
 struct limit_lag {
     int can_occur; /* there are limits, drop_oldest and another destination */
     char dest[65];
-    int64_t rows, bytes; /* to drop for it, at least */
+    int64_t rows, bytes; /* the minimum to drop for that destination */
 };
 
 /* Returns 1 if a destination lags behind `ours` by seven eighths of a limit for

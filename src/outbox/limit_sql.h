@@ -125,9 +125,9 @@
 
 /*
  * Urgent rows are never dropped, so they gather at the head of the log, and bulk
- * rows have no index.  The key no_bulk of outbox_meta skips them.  Its value
- * "HI LO" says that no bulk row has LO < seq <= HI, which stays true whoever
- * writes next.  It moves only over 32 rows or more, so it is rarely written.
+ * rows have no index.  The key no_bulk of outbox_meta skips them.  Its value "HI
+ * LO" says that no bulk row has LO < seq <= HI, and later puts cannot make that
+ * false.  It moves only over 32 rows or more, so it is rarely written.
  */
 #define SEARCH_START \
     "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \

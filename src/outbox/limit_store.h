@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How much may wait: the limits in outbox_meta, and the triggers
- * outbox_limit_rows and outbox_limit_bytes, which hold every writer to them.
+ * The limits on the backlog.  They are stored in outbox_meta, and the triggers
+ * outbox_limit_rows and outbox_limit_bytes enforce them for every writer.
  */
 #ifndef POSTBAG_SRC_LIMIT_STORE_H
 #define POSTBAG_SRC_LIMIT_STORE_H
@@ -15,19 +15,21 @@
 struct limits {
     uint32_t max_rows;  /* 0: any number */
     uint32_t max_bytes; /* 0: any number */
-    int drop_oldest;    /* a full outbox drops bulk rows, and else refuses */
+    int drop_oldest;    /* when full, drop bulk rows if possible, else refuse */
 };
 
-/* What options max_rows and max_bytes say where there shall be no limit; 0 is
- * what the database has. */
+/* The value of the options max_rows and max_bytes that means "no limit".  An
+ * option of 0 keeps the stored limit. */
 #define POSTBAG__NO_LIMIT 4000000000u
 
-/* Option overflow; "": what the database has.  EINVAL: no such policy. */
+/* Parses the option overflow.  "" leaves *l unchanged.  Returns EINVAL for an
+ * unknown policy. */
 POSTBAG_CHECK int postbag__overflow_parse(const char *name, struct limits *l);
 
-/* Options become limits: what is not given stays.  In a transaction of its own;
- * writes nothing if all is so already.  Both outs are filled where it succeeds.
- * EINVAL: no such policy. */
+/* postbag__limits_take stores these options as the limits, in a transaction of
+ * its own.  An option that is not given keeps its stored value.  Nothing is
+ * written if nothing changes.  On success, `was` and `now` are the old and new
+ * limits.  An unknown policy returns EINVAL. */
 struct limit_options {
     uint32_t max_rows, max_bytes;
     const char *overflow;
@@ -36,7 +38,7 @@ POSTBAG_CHECK int postbag__limits_take(struct db *db,
     const struct limit_options *options, struct limits *was,
     struct limits *now);
 
-/* Set these and no others, likewise. */
+/* Like postbag__limits_take, but sets all limits, and 0 means no limit. */
 POSTBAG_CHECK int postbag__limits_set(struct db *db, const struct limits *l);
 
 enum limit_trigger { LIMIT_ROWS, LIMIT_BYTES, LIMIT_SKIP, LIMIT_TRIGGERS };
@@ -51,7 +53,7 @@ typedef void drop_trigger_fn(char sql[LIMIT_TRIGGER_SIZE],
 POSTBAG_CHECK int postbag__limits_write(
     struct db *db, const struct limits *l, drop_trigger_fn *drop_trigger);
 
-/* As the database has them; 0 where it has none. */
+/* Reads the stored limits.  A limit that is not stored is 0. */
 POSTBAG_CHECK int postbag__limits_read(struct db *db, struct limits *out);
 
 #endif

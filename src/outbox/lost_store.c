@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The table is keyed by the end of each range, so that a range grows, and a
- * reader finds a row, by a seek.  The sum of n is what was counted, so a range
- * that comes a second time adds to its entry.  Triggers bound the table, since
- * those of limits add to it in anybody's transaction.  Any thread, on its own
- * connection.
+ * The table is keyed by the end of each range, so one seek extends a range or
+ * finds a row.  The sum of n must equal the count of dropped rows, so a range
+ * that is recorded twice adds to its entry.  Triggers bound the table, because
+ * the limit triggers add to it in any writer's transaction.  Any thread, on its
+ * own connection.
  */
 #include "outbox/lost_store.h"
 
@@ -17,7 +17,8 @@
 
 #define FROM_EXACT " FROM outbox_lost WHERE dest = ?1 AND exact"
 #define OLDEST " ORDER BY hi, lo, reason LIMIT 1"
-/* A limit has deleted its rows, and coalesced ones have a successor. */
+/* These entries are summarized first.  Rows dropped for a limit are deleted,
+ * and coalesced rows have a successor. */
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 

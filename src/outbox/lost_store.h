@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL of outbox_lost: which rows were dropped, and why.  An entry
- * names each of them; of a destination so many do, and beyond that the oldest
- * are summed up, one entry a reason, whoever records more.
+ * SQL of outbox_lost: which rows were dropped, and why.  An exact entry names a
+ * range of dropped rows.  A destination has at most POSTBAG__LOST_MOST exact
+ * entries.  Beyond that, a trigger merges the oldest into a summary, which has
+ * one entry per reason.
  *
  * Some drops go straight into the summary: rows coalesced by the trigger, rows
  * that yielded to make room, coalesced ranges beyond 15 per lane and cursor
  * save, and replays.
  *
- * The view outbox_status calls a stored row published unless an exact entry spans
- * it.  So dropped rows that are still stored but cannot be named get a cover: an
- * exact entry that spans more rows than it counts.  All listings show these rows
- * as dropped.  Replays, receipts and the archive treat a cover as a summary.
+ * The view outbox_status calls a stored row published unless an exact entry
+ * spans it.  So dropped rows that are still stored but cannot be named get a
+ * cover: an exact entry that spans more rows than it counts.  All listings show
+ * these rows as dropped.  Replays, receipts and the archive treat a cover as a
+ * summary.
  */
 #ifndef POSTBAG_SRC_LOST_STORE_H
 #define POSTBAG_SRC_LOST_STORE_H
@@ -20,7 +22,7 @@
 #include "outbox/lane.h"
 #include "schema/fragments.h"
 
-/* All there are, as a list in SQL (see docs/database-format.md). */
+/* All reasons for a drop, as an SQL list (see docs/database-format.md). */
 #define POSTBAG__LOST_REASONS \
     "'ttl', 'limit', 'coalesced', 'detached', 'discarded', 'dead_overflow'," \
     " 'damaged'"
@@ -40,9 +42,9 @@
     " LEFT JOIN outbox_held h ON h.dest = ?1 AND h.seq = o.seq" \
     " WHERE " POSTBAG__ROW_STATE(POSTBAG__LOST_COVERS_ROW) " = 'published'"
 
-/* Record dropped rows, in the transaction that counts them.  An entry of the
- * same reason that ends right before them grows.  Rows with others between
- * them, and replays, are summed up. */
+/* Records dropped rows, in the transaction that counts them.  If an entry of
+ * the same reason ends right before them, it is extended.  Replays, and rows
+ * that are not consecutive, go into the summary. */
 POSTBAG_CHECK int postbag__lost_note(const struct dest *d,
     const struct lost *lost, const char *reason, int64_t at_ms);
 

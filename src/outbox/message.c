@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What SQL cannot check (UTF-8) or would name less clearly. */
+/* Checks the rules that SQL cannot check (UTF-8) or would report less
+ * clearly. */
 #include "outbox/message.h"
 
 #include <string.h>

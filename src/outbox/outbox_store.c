@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The log is read by seek only: what it costs does not grow with the
- * backlog.  Engine thread, one connection.
+ * The log is read only by seeks, so the cost does not grow with the backlog.
+ * Engine thread, one connection.
  */
 #include "outbox/outbox_store.h"
 

@@ -11,7 +11,7 @@
 struct scanned {
     int64_t seq;
     uint32_t bytes;
-    uint32_t key; /* hash, as in struct entry; of coalesce, without a key */
+    uint32_t key; /* hash of the key, else of coalesce; see struct entry */
     int is_ours;  /* addressed to this destination, or to all */
     int coalesces;
 };
@@ -43,21 +43,22 @@ POSTBAG_CHECK int postbag__outbox_fetch(
  * such values, in outbox_meta. */
 POSTBAG_CHECK int postbag__outbox_clear_stale_retain(
     const struct dest *d, struct row *row, int is_retry);
-/* Read the four cursors into the lanes, which start again there. */
+/* Reads the four cursors, and restarts each lane from its cursor. */
 POSTBAG_CHECK int postbag__outbox_load(
     const struct dest *d, struct lane lanes[POSTBAG__LANES]);
-/* Write one lane's cursor, reservation and gains.  In a fenced transaction.
- * EFENCED if the cursor in the database is ahead of ours. */
+/* Writes one lane's cursor, reservation and counters, in a fenced transaction.
+ * Returns EFENCED if the cursor in the database is ahead of ours. */
 POSTBAG_CHECK int postbag__outbox_save(
     const struct dest *d, int lane, const struct lane *l, int64_t sent_hi);
-/* Rows above `begun` were not sent: take the reservation back to there. */
+/* Lowers the reservation to `begun`, since later rows were not sent. */
 POSTBAG_CHECK int postbag__outbox_release(
     const struct dest *d, int lane, int64_t begun);
-/* Remember when the cursor moved: published_at of kept rows. */
+/* Records when the cursor moved.  This gives kept rows their published_at. */
 POSTBAG_CHECK int postbag__outbox_note_ack(
     const struct dest *d, int lane, int64_t upto, const struct moment *now);
 
-/* Of a key or a topic; never 0.  Keys of one hash only wait for each other. */
+/* Hashes a key or a topic; the result is never 0.  A collision only makes two
+ * keys wait for each other. */
 uint32_t postbag__outbox_hash(const char *key);
 
 #endif

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Rules become a trigger with literals, as max_payload does (ddl.c): a
- * lookup for every put would cost more than the check.  One trigger for each
- * destination, so that a row is held to the rules of where it goes.
+ * A profile's rules become a trigger with literal values, as max_payload does
+ * (ddl.c), because a lookup for every put would cost more than the check.  Each
+ * destination has its own trigger, so a row is checked only against the rules of
+ * its destinations.
  */
 #include "outbox/profile_store.h"
 
@@ -15,7 +16,7 @@
 
 /* ---- the trigger ---- */
 
-/* Large enough for every rule there is; what is cut does not run. */
+/* Large enough for all rules.  A truncated statement would fail to compile. */
 struct sql {
     char text[3072];
     size_t len;
@@ -38,8 +39,8 @@ add(struct sql *s, const char *format, ...)
         s->len += (size_t)len < room ? (size_t)len : room - 1;
 }
 
-/* SQLite compares names of triggers without case, and destinations differ by
- * case, too: in hex none is taken for another. */
+/* Trigger names ignore case, but destination names do not.  The name is written
+ * in hex so that two destinations never share a trigger name. */
 #define TRIGGER_PREFIX "outbox_profile_"
 
 static void add_name(struct sql *s, const char *dest)
@@ -95,7 +96,8 @@ static void add_size_rule(struct sql *s, const struct postbag_profile *p,
             (unsigned long)limit);
 }
 
-/* What lengths of the topic are measured of: profile.c's counted(). */
+/* Selects the part of the topic that the length limits apply to, as counted()
+ * does in profile.c. */
 static void add_part(struct sql *s, const struct postbag_profile *p)
 {
     if (p->uncounted == NULL)
@@ -109,7 +111,7 @@ static void add_part(struct sql *s, const struct postbag_profile *p)
             strlen(p->uncounted) + 1);
 }
 
-/* The payload as it leaves: bytes in a JSON event are base64. */
+/* The payload's size as sent.  In a JSON event, a binary payload is base64. */
 static const char *payload_bytes(const struct postbag_profile *p)
 {
     return p->no_mqtt5 ? "iif(typeof(NEW.payload) = 'blob',"
@@ -181,8 +183,8 @@ int postbag__profile_read(
 
 /* ---- setting it ---- */
 
-/* 1: name and trigger are so already.  A library with other numbers has
- * another trigger. */
+/* Returns 1 if this profile name and trigger are already stored.  The trigger
+ * differs if it was written by a library with other limits. */
 static int is_set(struct db *db, const char *dest, const char *name,
     const struct sql *trigger)
 {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Purge.  Lane by lane: how far may rows go, then at most max_rows from the
- * low end.  Urgent lanes are read through their index; the bulk lane walks
- * the log itself and passes urgent rows that must stay.  Called by the
- * housekeeper and by tools, each on the thread of its connection.
+ * For each lane, the purge finds the highest seq that may be deleted, and then
+ * deletes from the low end, at most max_rows in all.  Urgent lanes are read
+ * through their index.  The bulk lane scans the log itself, and skips urgent
+ * rows.  The housekeeper and the tools call it, each on the thread of its
+ * connection.
  */
 #include "outbox/purge_store.h"
 
@@ -15,11 +16,11 @@
 enum {
     LANES = 4,
     FEW = 8, /* rows of one DELETE */
-    /* outbox_acks entries looked at per step and destination */
+    /* outbox_acks entries read per step and destination */
     ENTRIES = 256
 };
 
-/* No row above this may go, whatever its lane. */
+/* Finds the highest seq that may be deleted in any lane. */
 static int find_end(struct db *db, int64_t *end)
 {
     int64_t newest;
@@ -36,12 +37,14 @@ static int find_end(struct db *db, int64_t *end)
 }
 
 /*
- * How far every destination settled the lane long enough ago.
+ * Finds the seq up to which every destination settled the lane at least keep_ms
+ * ago.
  *
- * The low end of outbox_acks only: it is in the order of settling, and so of
- * age.  In the boot that wrote an entry CLOCK_BOOTTIME tells its age, whatever
- * the wall clock did.  In a later boot it is as old as that boot at least, and
- * as the wall clock says, if that was set then and did not go back since.
+ * Only the low end of outbox_acks is read, since its entries are in order of
+ * age.  An entry of this boot gets its age from CLOCK_BOOTTIME, whatever the
+ * wall clock did.  An entry of an earlier boot has expired if the uptime is at
+ * least keep_ms.  It has also expired if the wall clock shows that age, and was
+ * set when the entry was written.
  */
 static int find_expired(struct db *db, const struct purge *p, int lane,
     const struct moment *now, int64_t *limit)
@@ -87,7 +90,7 @@ static int keep_unconfirmed(
     return err;
 }
 
-/* Up to where rows of the lane may go. */
+/* Finds the highest seq of the lane that may be deleted. */
 static int find_limit(struct db *db, const struct purge *p, int lane,
     const struct moment *now, int64_t *limit)
 {
@@ -106,8 +109,8 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
  * have no index, so their statements walk the log. */
 #define IN_URGENT_LANE " AND priority > 0 AND priority = ?4"
 
-/* The last of the next rows up to limit, at most as many as are left of
- * max_rows. */
+/* Counts the next rows up to `limit`, and finds the last one's seq.  It stops
+ * when the rest of max_rows is used up. */
 static int find_next(struct db *db, const struct purge *p, int lane,
     int64_t limit, int64_t *last, int64_t *found)
 {
@@ -144,10 +147,10 @@ static int delete_few(struct db *db, int lane, int64_t after, int64_t upto)
 }
 
 /*
- * A few at a time.  SQLite copies each page that a statement changes, to be
- * able to undo it, and from 64 KiB on into a temporary file: more bytes, and on
- * a disk that may be full or read-only.  A row may have a page of 4 KiB to
- * itself.
+ * Deletes only a few rows per statement.  SQLite copies each page that a
+ * statement changes, so that it can undo the statement.  Above 64 KiB the copies
+ * go to a temporary file, which costs writes on a disk that may be full or
+ * read-only.  Each row may take a whole page of 4 KiB.
  */
 static int delete_rows(
     struct db *db, struct purge *p, int lane, int64_t upto, int64_t count)
@@ -162,7 +165,7 @@ static int delete_rows(
     return err;
 }
 
-/* They tell when the rows up to it were settled: useless without rows. */
+/* Deletes the delivery times of the rows that have been purged. */
 static int delete_times(struct db *db, const struct purge *p, int lane)
 {
     int err = SQL_RUN(db,
@@ -187,7 +190,7 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
 
     if (limit <= p->from[lane])
         return POSTBAG_OK;
-    /* with keep_ms the limit looks at a few entries only, and may move on */
+    /* with keep_ms, the limit came from a few entries only, so it may rise */
     p->more = p->more || p->keep_ms > 0 || budget <= 0;
     if (budget <= 0)
         return POSTBAG_OK;
@@ -204,8 +207,8 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
     return delete_times(db, p, lane);
 }
 
-/* Running totals below the lowest row are of no use, but the newest of them
- * is what the sums above start from. */
+/* Deletes the running totals below the lowest row.  The newest of them stays,
+ * because later sums start from it. */
 static int delete_sums(struct db *db, struct purge *p)
 {
     int err = SQL_RUN(db,
@@ -220,8 +223,8 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-/* As trigger outbox_total does, if a row up to `wanted` is held back by the
- * lack of one. */
+/* Writes a running total, as the trigger outbox_total does, if the lack of one
+ * keeps a row up to `wanted` from being deleted. */
 static int write_total(struct db *db, int64_t wanted)
 {
     /* clang-format off */

@@ -76,7 +76,8 @@ int postbag__read_ahead_fetch(struct read_ahead *r, const struct dest *d,
     if (seq != r->last + 1)
         r->small_rows = 0;
     r->last = seq;
-    /* No more than this run has used already, because it may end at any row. */
+    /* Read ahead no more rows than this run of small rows has had so far,
+       because the run may end at any row. */
     range.upto =
         lesser(range.upto, seq + lesser(r->small_rows, READ_AHEAD_ROWS - 1));
     if (row == NULL && range.upto > seq) {

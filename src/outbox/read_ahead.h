@@ -16,7 +16,7 @@ enum { READ_AHEAD_ROWS = 16, READ_AHEAD_BYTES = 6144 };
 
 struct read_ahead {
     int64_t last;        /* the seq that was fetched last */
-    uint32_t small_rows; /* consecutive ones up to it, in this step */
+    uint32_t small_rows; /* consecutive small rows up to `last`, in this step */
     uint32_t count;
     size_t used;
     struct row rows[READ_AHEAD_ROWS];

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The options under which a destination's unconfirmed messages were sent.  They
- * are stored, because only they tell which delivered rows need a receipt. */
+ * are stored, because they determine which delivered rows need a receipt. */
 #ifndef POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
 #define POSTBAG_SRC_OUTBOX_RECEIPT_OPTIONS_H
 

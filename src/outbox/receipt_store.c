@@ -162,7 +162,7 @@ struct tally {
 static int count_row(void *ctx, const struct row *row)
 {
     const struct tally *t = ctx;
-    /* also by a wall clock that is not set: a guess is better than no alarm */
+    /* use the wall clock even if it is not set: a guess beats a missed alarm */
     int64_t age = row->mono_ms > 0 && postbag__moment_is_in(t->now, row->boot)
                       ? t->now->mono_ms - row->mono_ms
                       : t->now->wall_ms - row->created_ms;
@@ -363,7 +363,7 @@ static int collect(void *ctx, const struct row *row)
     return is_full(b);
 }
 
-/* How far the listing is complete. */
+/* The seq up to which the listing is complete. */
 static int64_t end_of(const struct batch *b)
 {
     return is_full(b) ? b->rows[b->count - 1].seq : INT64_MAX;

@@ -51,8 +51,8 @@ struct receipt_change {
  * is queued as a replay, or dropped if a newer one has replaced it. */
 POSTBAG_CHECK int postbag__receipt_change(
     const struct dest *d, struct receipt_change *c);
-/* After the change to no rules.  The last destination returns the database to
- * schema 1. */
+/* Turns receipts off, after postbag__receipt_change with `to` NULL.  If no
+ * other destination uses them, the database returns to schema 1. */
 POSTBAG_CHECK int postbag__receipt_off(const struct dest *d);
 
 /* ---- the cursor ---- */
@@ -86,8 +86,8 @@ typedef int unconfirmed_fn(void *ctx, const struct row *row);
  * lane's range omits owed rows, and must not pass the saved `acked`. */
 POSTBAG_CHECK int postbag__receipt_list(const struct dest *d,
     struct lane_range range, unconfirmed_fn *each, void *ctx);
-/* Those in (after, upto] by the saved cursors, lane by lane, and then the owed
- * ones.  None without receipts. */
+/* Lists such rows in (after, upto], using the saved cursors: lane by lane, and
+ * then the owed rows.  Lists nothing if receipts are off. */
 POSTBAG_CHECK int postbag__receipt_list_all(const struct dest *d, int64_t after,
     int64_t upto, unconfirmed_fn *each, void *ctx);
 /* Fills in the fields about receipts. */
@@ -99,7 +99,7 @@ POSTBAG_CHECK int postbag__receipt_status(
 /* Copies a log row to outbox_owed, so that the cursor may pass it.  Returns about
  * how many bytes that took (0 if the row is already there), or an error. */
 POSTBAG_CHECK int postbag__receipt_owe(const struct dest *d, int64_t seq);
-/* 1 and the owed row or the log row, 0, or an error. */
+/* Reads the owed copy, or else the log row.  Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
 /* Has a newer message replaced it by coalescing?  1, 0 or an error. */

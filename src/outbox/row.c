@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Columns to struct row.  Engine thread only. */
+/* Converts columns to a struct row.  Engine thread only. */
 #include "outbox/row.h"
 
 #include <string.h>
@@ -20,9 +20,10 @@ static ptrdiff_t add_column(
 }
 
 /*
- * SQLite does not look: a damaged page, or one of another table, has cells that
- * it reads as rows of this one.  What STRICT and the triggers would have
- * refused was never put.
+ * Returns the name of a column that has the wrong type, or NULL.  SQLite checks
+ * no types when it reads, so it returns the cells of a damaged or misplaced page
+ * as rows of this table.  STRICT and the triggers would have refused such a row
+ * at the put.
  */
 static const char *find_damage(struct stmt *s, int first)
 {
@@ -56,7 +57,7 @@ static int is_priority(int64_t n)
     return n >= 0 && n <= 3;
 }
 
-/* Before anything of it is believed. */
+/* Validates the row before any of its values is used. */
 static int check(struct stmt *s, int first, struct row *out)
 {
     const char *wrong = find_damage(s, first);
@@ -169,7 +170,7 @@ int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now)
     return age < r->ttl_ms ? r->ttl_ms - age : 0;
 }
 
-/* Does age_ms know it? */
+/* Can the result of age_ms be trusted for this row? */
 static int has_age(const struct row *r, const struct moment *now)
 {
     return r->mono_ms > 0 && (postbag__moment_is_in(now, r->boot) ||

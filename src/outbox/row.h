@@ -24,33 +24,34 @@ struct row {
     size_t topic_len, payload_len;
     int64_t key_version, ttl_ms, created_ms, mono_ms;
     uint8_t boot[BOOT_MARK]; /* zeros: not written by the C writer */
-    int is_unsynced;         /* the wall clock, at the put */
+    int is_unsynced; /* the wall clock was not synchronized at the put */
     int priority, retain, is_text;
-    int coalesces;  /* it asks for it */
+    int coalesces;  /* its column coalesce is set */
     int is_replay;  /* sent before; an operator sends it again */
-    int is_damaged; /* it was read, and is no row that anybody put */
+    int is_damaged; /* it has values that no put could have stored */
 };
 
-/* Copy the current row of s into *out and the arena (reset before).  seq and
- * is_replay are not set.  ENOMEM; ECORRUPT, with is_damaged: a column has what
- * a STRICT table never has, or an id that is not one; the fault names it. */
+/* Resets the arena, and copies the current row of s into *out and the arena.
+ * seq and is_replay are not set.  May return ENOMEM.  Returns ECORRUPT and sets
+ * is_damaged if a column has the wrong type, or the id or priority is invalid.
+ * The fault then names the column. */
 POSTBAG_CHECK int postbag__row_read(
     struct stmt *s, int first, struct arena *arena, struct row *out);
 
 /* Columns ttl_ms, created_ms, boot and mono_ms, from `first` on. */
 void postbag__row_read_age(struct stmt *s, int first, struct row *out);
 
-/* The wall clock when the row was put, as well as it is known now; 0: it is
- * not. */
+/* The best current estimate of the put's wall-clock time; 0 if unknown. */
 int64_t postbag__row_put_ms(const struct row *r, const struct moment *now);
-/* How long ago that was, at least. */
+/* A lower bound for the time since the put. */
 int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 
 /*
- * What is left of the row's TTL in ms, 0 if it is over; INT64_MAX: it has
- * none.  Its age is counted by CLOCK_BOOTTIME in the boot that put it, else by
- * the wall clock, and taken for 0 where that cannot know it (plain SQL before
- * the clock was set, a clock that went back): nothing expires by a guess.
+ * The rest of the row's TTL in ms: 0 if it has expired, INT64_MAX if the row has
+ * no TTL.  The age comes from CLOCK_BOOTTIME in the boot of the put, and
+ * otherwise from the wall clock.  An unknown age counts as 0, so that no row
+ * expires on a guess.  The age is unknown after a put by plain SQL before the
+ * clock was set, or if the clock went back.
  */
 int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 

@@ -29,7 +29,8 @@ static void set_end(struct stream *s, int64_t seq)
         s->upto[i] = (uint8_t)seq;
 }
 
-/* Adding keeps `sequence` ascending as text, from one run to the next. */
+/* The random value is added to the previous id, so that `sequence` ascends as
+ * text from one run to the next. */
 static void add_random(uint8_t id[16], const uint8_t *random)
 {
     unsigned sum = 0;

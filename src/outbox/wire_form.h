@@ -7,7 +7,8 @@
 #include "mqtt/profile.h"
 #include "outbox/row.h"
 
-/* What decides the form under envelope cloudevents.  All is borrowed. */
+/* The options that decide a row's form with envelope = cloudevents.  All
+ * pointers are borrowed. */
 struct wire_rules {
     const char *raw_topics;
     const char *receipt_topics;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * postbag_put: rows into the outbox in the caller's own transaction, on the
- * caller's own connection and thread.  Nothing of the connection is changed.
+ * postbag_put inserts rows into the outbox in the caller's transaction, on the
+ * caller's connection and thread.  No setting of the connection is changed.
  */
 #include "outbox/writer.h"
 
@@ -129,7 +129,7 @@ int postbag_begin(struct postbag_writer *w)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
-    leave_gate(w); /* of a transaction that ended without us */
+    leave_gate(w); /* the last transaction may have ended by plain SQL */
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err,
@@ -155,8 +155,9 @@ int postbag__writer_check_transaction(
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
-    w->is_nested = 0;         /* the caller goes on in the open transaction */
-    if (err == POSTBAG_EBUSY) /* a COMMIT would overwrite another process's */
+    w->is_nested = 0; /* the caller goes on in the open transaction */
+    /* a COMMIT would overwrite another process's commit */
+    if (err == POSTBAG_EBUSY)
         postbag__rollback(&w->db);
     if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
         return err;
@@ -297,7 +298,7 @@ static int insert(struct postbag_writer *w, const struct postbag_message *m,
         SQL_INT(mono_ms));
 }
 
-/* Its row says whether they are JSON, and which of their names is reserved. */
+/* Selects whether the headers are valid JSON, and their first reserved name. */
 static int parse_headers(struct db *db, struct stmt *s, const char *headers)
 {
     return SQL_GET_ROW(db, s,
@@ -317,7 +318,8 @@ static int check_headers(struct db *db, const char *headers)
         return POSTBAG_OK;
     err = parse_headers(db, &s, headers);
     if (err == POSTBAG_OK && postbag__col_i64(&s, 0) == 0) {
-        /* SQLite 3.40 says so of any text for which it finds no memory */
+        /* retry: SQLite 3.40 also reports invalid JSON when it is out of
+           memory */
         postbag__finish(&s);
         err = parse_headers(db, &s, headers);
     }

@@ -28,24 +28,25 @@ struct postbag_writer {
     struct arena pulled;      /* the last command's texts */
     struct pull_bookmarks *bookmarks; /* NULL before the first pull */
     struct {
-        unsigned low_reads; /* in a row, below FULL */
+        unsigned low_reads; /* consecutive reads that were below FULL */
         int64_t refresh_us;
-    } level; /* of `synchronous` */
+    } level; /* the connection's PRAGMA synchronous */
 };
 
-/* Where a connection of ours is used (the worker's).  Takes no gate and
- * begins nothing by itself: the worker does.  handle is borrowed. */
+/* Opens a writer on `handle`, which is borrowed.  It does not enter the gate or
+ * begin a transaction.  On the worker's connection, the worker does both. */
 POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);
 
-/* Before a public call writes: is a transaction open, and would it last?  The
- * caller may end it with a COMMIT of its own, which nobody checks. */
+/* Checks, before a public call writes, that a transaction is open and that its
+ * commit would be safe.  This cannot wait until the commit, because the caller
+ * may run its own COMMIT. */
 POSTBAG_CHECK int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call);
 
-/* After a commit that put rows up to newest (0: none): note what is durable
- * and wake the relay. */
+/* Call this after a commit.  If rows were put, it wakes the relay.  With
+ * is_full, it also records that they are durable. */
 void postbag__writer_committed(struct postbag_writer *w, int is_full);
 
 #endif
