@@ -8,8 +8,9 @@
 #include "base/mem.h"
 #include "postbag/postbag.h"
 
-/* Enough for a reconnect.  If the ACL is corrected between the two probes, the
- * second one overtakes the older rows, so this time is short. */
+/* How long the second probe may follow the first; long enough for a reconnect.
+ * It is short because, if the ACL is corrected between the two probes, the
+ * second probe overtakes the older rows. */
 enum { SECOND_PROBE_MS = 5000 };
 
 /* The index at which the topic is, or belongs. */

@@ -18,13 +18,13 @@
 
 struct blocked_topic {
     uint64_t hash;
-    int is_blocked;          /* else its older rows have yet to be sent */
+    int is_blocked;          /* 0: unblocked, but older rows are unsent */
     int needs_probe;         /* in this round */
     int64_t oldest;          /* the first refused arrival */
     int64_t tried;           /* the second probe is the first row after this */
     int64_t second_until_ms; /* that probe may be sent before this time */
     int64_t accepted;        /* the arrival that unblocked it */
-    uint64_t accepts;        /* of all topics, when it was blocked */
+    uint64_t accepts;        /* blocked.accepts when the topic was blocked */
 };
 
 /* Start with zeros. */
@@ -33,14 +33,14 @@ struct blocked {
     size_t count;
     int is_probing;
     uint32_t rounds;  /* since the list was last empty */
-    uint64_t accepts; /* of all topics */
+    uint64_t accepts; /* accepted rows of all topics */
 };
 
 enum blocked_action {
     BLOCKED_SEND,
     BLOCKED_SEND_ALONE,
     BLOCKED_WAIT,
-    BLOCKED_GIVE_WAY /* make it dead, so that other topics have room */
+    BLOCKED_GIVE_WAY /* dead-letter it, to free space for other topics */
 };
 
 /* In all calls, `topic` is the hash of its name. */
@@ -55,13 +55,15 @@ int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival);
 /* OK or ENOMEM. */
 int blocked_note_refused(
     struct blocked *b, uint64_t topic, int64_t arrival, int64_t now_ms);
-/* If that unblocks the topic, returns its oldest refused arrival; else 0. */
+/* Records an accepted row.  If that unblocks the topic, returns its oldest
+ * refused arrival; otherwise 0. */
 int64_t blocked_note_accepted(
     struct blocked *b, uint64_t topic, int64_t arrival);
 
 /* Begin a round, or continue an interrupted one.  Then scan from the start. */
 void blocked_begin_probes(struct blocked *b);
-/* The scan has passed the last row.  Forgets the topics that have none left. */
+/* The scan has passed the last row.  Forgets the topics that have no rows
+ * left. */
 void blocked_end_scan(struct blocked *b);
 void blocked_free(struct blocked *b);
 

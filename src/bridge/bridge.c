@@ -10,7 +10,7 @@
 #include "engine/postbag.h"
 
 enum {
-    SLOTS = 2 * BRIDGE_SECTIONS_MAX, /* in a reload, the old and the new */
+    SLOTS = 2 * BRIDGE_SECTIONS_MAX, /* a reload has old and new sections */
     SWEEP_US = 5000000,
     SWEEP_MAX_US = 1800000000
 };
@@ -152,7 +152,8 @@ static void route_free(const struct bridge *b, struct route *r)
     postbag__free(r);
 }
 
-/* In one step, so that the uplink never lacks a rule that both have. */
+/* Swaps the route in one step, so that the uplink never lacks a rule that is in
+ * both the old and the new route. */
 static void replace(struct bridge *b, struct running *one, struct route *now)
 {
     struct route **at = &b->ctx.routes.first;
@@ -185,7 +186,8 @@ static struct running *slot_for(struct bridge *b, const char *name)
     return unused;
 }
 
-/* Leaves only the name in *o if it takes the options. */
+/* Adds or replaces a route, unless it is unchanged.  The new route takes over
+ * the rules and state topics of *o. */
 static int update_route(struct bridge *b, struct route_options *o)
 {
     struct running *one = slot_for(b, o->name);

@@ -26,21 +26,23 @@ struct bridge *bridge_new(const struct postbag_port *port, struct log log);
 /* Between postbag_open and postbag_start of each engine. */
 int bridge_attach(struct bridge *b, struct postbag *engine,
     const char *remote_uri, struct postbag_fault *why);
-/* Replace the sections, and stop those that differ.  Takes what the options
- * own, also after an error.  Needs an engine. */
+/* Replaces the sections, and stops those that have changed.  Takes ownership of
+ * the options' memory, even after an error.  An engine must be attached. */
 int bridge_configure(struct bridge *b, struct route_options *list, size_t count,
     struct postbag_fault *why);
-/* The same for a standby, and different for each database. */
+/* Writes a section's default client id.  It depends on the database's path, so
+ * a standby gets the same id, and another database gets a different id. */
 void bridge_default_client_id(
     const struct bridge *b, const char *section, char *out, size_t size);
-/* Until then a section only stores what the remote broker sends.  Takes the
- * transport, which is not needed if the section already runs. */
+/* Starts a section's link to its local broker.  Before that, the section only
+ * stores what the remote broker sends.  Takes ownership of the transport, and
+ * destroys it if the section is already running. */
 int bridge_start_section(struct bridge *b, const char *section,
     struct postbag_transport *t, const char *client_id);
-/* Without threads in the port: do their work.  Returns when to call again. */
+/* Does the threads' work if the port has none.  Returns when to call again. */
 int64_t bridge_step(struct bridge *b);
 
-/* Before postbag_stop, one of these two. */
+/* Call one of these two before postbag_stop. */
 void bridge_expect_restart(struct bridge *b);
 void bridge_stop(struct bridge *b);
 /* Between postbag_stop and postbag_close. */

@@ -20,12 +20,13 @@ enum {
     STORAGE_RETRY_MS = 500,
     /* A broker may refuse a message by closing the connection. */
     BREAKS_MAX = 3,
-    HANG_UP_MS = 2000, /* or by closing it this soon after the PUBACK */
-    SKIP_MAX = 256,    /* rows per turn of the store's lock */
+    /* A disconnect this soon after a refusing PUBACK is due to that refusal. */
+    HANG_UP_MS = 2000,
+    SKIP_MAX = 256, /* rows per turn of the store's lock */
     LEAST_RETRY_MS = 10
 };
 
-/* Results, beside those of the transport. */
+/* Results of a slot, in addition to the transport's error codes. */
 enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, GIVES_WAY };
 
 enum {
@@ -113,7 +114,7 @@ static int record_delivered(struct delivery *d)
     return err;
 }
 
-/* Returns 1 if another attempt may succeed. */
+/* Describes the failure in `out`.  Returns 1 if another attempt may succeed. */
 static int describe(const struct delivery_slot *slot, char *out, size_t size)
 {
     const char *text =
@@ -151,7 +152,8 @@ static int count_attempt(
     }
     int err = store_explain(
         s, postbag_inbox_put_off(s->writer, slot->arrival, &how, &is_dead));
-    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* or discarded */
+    /* ENOTFOUND means that the row has been discarded. */
+    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         return err;
     if (is_dead && throttle_allows(&d->ctx->host, &d->failures, why))
         host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
@@ -235,7 +237,8 @@ static int record_failure(struct delivery *d, const struct delivery_slot *slot)
     return err;
 }
 
-/* What cannot be recorded stays in the ring, so that it is not sent again. */
+/* Records the settled rows.  A row whose result cannot be recorded stays in the
+ * ring, so that it is not sent again. */
 static int record(struct delivery *d)
 {
     struct store *s = &d->ctx->store;

@@ -4,8 +4,8 @@
  * each after its PUBACK.  Runs on the section's thread.
  *
  * A lost connection counts no attempt.  "Not authorized" blocks the row's topic
- * (blocked.h).  Another refusal that may pass is retried, and all later rows
- * wait for it.  Any other makes the row a dead letter at once.
+ * (blocked.h).  A temporary refusal is retried, and all later rows wait for it.
+ * Any other refusal makes the row a dead letter at once.
  */
 #ifndef POSTBAG_SRC_BRIDGE_DELIVERY_H
 #define POSTBAG_SRC_BRIDGE_DELIVERY_H
@@ -14,7 +14,7 @@
 #include "bridge/context.h"
 #include "postbag/transport.h"
 
-/* Tokens of its sends are below this. */
+/* The tokens of a delivery's sends are below this. */
 enum { DELIVERY_SLOTS = 128 };
 
 struct delivery_slot {
@@ -37,25 +37,26 @@ struct delivery {
     struct delivery_slot slots[DELIVERY_SLOTS]; /* a ring */
     size_t first, count, bytes;
     atomic_int must_empty; /* send nothing more until the ring is empty */
-    int64_t look_ms;       /* when to look for rows again */
+    int64_t look_ms;       /* when to check the inbox for rows again */
     int64_t kept;          /* for incoming_finish */
     size_t record_max;     /* rows per commit, once a WAL was full; else 0 */
     int64_t full_retries;  /* since the last commit */
-    int64_t suspect;       /* the first row in flight when the link broke ... */
-    int breaks;            /* ... so many times in a row */
+    int64_t suspect; /* the first row in flight when the link last broke */
+    int breaks;      /* consecutive breaks with that suspect */
     struct throttle failures, refusals;
 
     struct blocked blocked;
-    int64_t scanned;    /* rows up to this one are in the ring, or wait */
-    int64_t alone_upto; /* one of these rows made the broker disconnect */
-    int64_t probe_ms;   /* when the next round begins; 0: not yet chosen */
+    int64_t scanned; /* rows up to this one are in the ring, or wait */
+    /* send rows up to here alone: one of them made the broker disconnect */
+    int64_t alone_upto;
+    int64_t probe_ms; /* when the next round begins; 0: not yet chosen */
     int64_t hang_up_until_ms; /* a break before then is due to a refusal */
     int is_inbox_full;
 };
 
 void delivery_connected(struct delivery *d, struct postbag_transport *t,
     const struct postbag_link *link);
-/* The transport's event.  Wake the thread afterwards. */
+/* Handles the transport's event `settled`.  Wake the thread afterwards. */
 void delivery_settled(struct delivery *d, uint32_t token, int err, int reason);
 /* Returns when to call again, in ms since boot. */
 int64_t delivery_step(struct delivery *d, int has_new_rows);

@@ -89,7 +89,7 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        if (err == POSTBAG_EINVAL && f->retain) /* no message is lost */
+        if (err == POSTBAG_EINVAL && f->retain) /* a state message is no loss */
             err = POSTBAG_OK;
         if (err == POSTBAG_OK || err == POSTBAG_EINVAL)
             drop_first(d);

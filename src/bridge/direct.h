@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Messages that belong to one connection and are never stored: a link's state,
- * and those of drop_qos0.  They wait in memory, and end with the connection.
+ * A queue of messages that belong to one connection and are never stored: the
+ * link's state messages, and the messages of drop_qos0.  They wait in memory,
+ * and are dropped when the connection ends.
  */
 #ifndef POSTBAG_SRC_BRIDGE_DIRECT_H
 #define POSTBAG_SRC_BRIDGE_DIRECT_H
@@ -11,7 +12,8 @@
 #include "bridge/lock.h"
 #include "postbag/transport.h"
 
-/* Each token is the first of a window.  Only a state is retained. */
+/* Each of the two tokens starts a range of DIRECT_WINDOW tokens.  Only state
+ * messages are retained. */
 enum { DIRECT_WINDOW = 32, DIRECT_TOKEN = 0x1000, DIRECT_STATE_TOKEN = 0x1800 };
 
 struct direct {
@@ -30,7 +32,7 @@ int direct_add(struct direct *d, const struct postbag_frame *f,
 void direct_settled(struct direct *d, uint32_t token);
 
 /* On the link's thread.  Closing drops queued messages, and returns how many of
- * them were not a state. */
+ * them were not state messages. */
 int direct_set_open(struct direct *d, int is_open);
 /* Returns the transport's error.  After EINVAL one message was dropped. */
 int direct_send(struct direct *d, struct postbag_transport *t, unsigned window);

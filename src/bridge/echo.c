@@ -30,13 +30,14 @@ int echo_has_looped(
     if (frame_own_property(f, s->stream) != NULL ||
         store_is_relay_topic(s, f->topic))
         return 1;
-    /* Once can be a coincidence. */
+    /* One prefix can be a coincidence, but a doubled prefix means a loop. */
     return prefix != NULL && starts_with(f->topic, prefix) &&
            starts_with(f->topic + strlen(prefix), prefix);
 }
 
-/* A reply may copy our properties.  1 if the row that they name is this message,
- * 0 if it is another, -1 if it is gone. */
+/* Compares the message with the row that `sequence` names, since a reply may
+ * copy our properties.  Returns 1 if they are equal, 0 if not, and -1 if the
+ * row is gone. */
 static int equals_row(
     struct store *s, const struct postbag_frame *f, const char *sequence)
 {

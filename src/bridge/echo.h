@@ -15,8 +15,8 @@ int echo_needs_mark(
 /* Is this message from the local broker one that we sent to the remote one? */
 int echo_has_looped(const struct store *s, const struct route *r,
     const struct postbag_frame *f);
-/* Is this message from the remote broker ours, and would it return to where it
- * came from if it went to `local`? */
+/* Is this message from the remote broker an echo of our own?  It is if
+ * forwarding it to the topic `local` would return it to where it came from. */
 int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
     const char *local);
 

@@ -19,7 +19,8 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .broker = broker,
         .who = who,
         .filters.is_bridge = POSTBAG_TWO_WAY};
-    /* With a full outbox, a section that only reads leaves its broker. */
+    /* A section that only reads from its broker disconnects while the outbox is
+       full.  All others stay connected. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||
@@ -98,7 +99,7 @@ static void closed(struct endpoint *e, struct link *l, struct peer *peer)
     if (s->filters.pending > 0 && !e->reader.intake.is_refusing)
         e->lacks_filters = subscriptions_judge(s, host_us(&s->ctx->host)) > 0;
     s->filters.pending = 0;
-    /* A broker reports a lost session only once, so each CONNACK counts. */
+    /* A broker reports a lost session only once, so process every CONNACK. */
     if (l->up_generation == l->generation)
         (void)prepare_session(e, &l->up_info);
     store_lock(&s->ctx->store);
@@ -176,9 +177,10 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
         take_answers(e, peer, now_us);
 }
 
-/* An unmarked replay of a value that ours replaces looks like a change back.  So
- * ours go first, while the session's subscriptions bring the new messages.  But
- * drop_qos0 needs the request to tell those from the backlog. */
+/* Must our retained values be sent before we subscribe?  An unmarked replay of
+ * a value that ours replaces would look like a change back.  Meanwhile the
+ * session's subscriptions bring the new messages.  But drop_qos0 cannot wait:
+ * it needs the SUBSCRIBE to distinguish new messages from the backlog. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;

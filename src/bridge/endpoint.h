@@ -11,16 +11,18 @@
 struct endpoint {
     struct subscriptions subscriptions; /* has the context, broker and link */
     struct reader reader;
-    char session[256]; /* its name, or the start of that if it is remote */
-    unsigned window;   /* for direct sends; the owner sets what it wants */
+    /* the session's name; only its prefix if the broker is remote */
+    char session[256];
+    unsigned window;   /* most direct sends in flight; set by the owner */
     uint32_t prepared; /* the generation whose session was recorded */
     int64_t opened_us;
-    int64_t subscribe_us; /* the earliest time */
-    int has_asked;        /* on this connection */
+    int64_t subscribe_us; /* earliest time for the next SUBSCRIBE */
+    int has_asked;        /* it has subscribed on this connection */
     int lacks_filters;
     int is_blocked;
     struct throttle failures;
-    struct meter_problem refusals; /* limits their log lines */
+    /* rate-limits the log lines about refusals */
+    struct meter_problem refusals;
 };
 
 int endpoint_open(struct endpoint *e, struct bridge_context *ctx,

@@ -11,12 +11,14 @@
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 
-/* The value of its property that names this stream; NULL: it is not ours. */
+/* Returns the value of the frame's property that names this stream, or NULL if
+ * the message is not ours. */
 const char *frame_own_property(
     const struct postbag_frame *f, const char *stream);
 
-/* Marks a message that we publish at a local broker.  The value covers topic and
- * payload, so a reply that copies the properties does not pass for it. */
+/* Marks a message that we publish at a local broker.  The value covers topic
+ * and payload, so a reply that copies the properties is not mistaken for our
+ * message. */
 #define MARK "postbagin"
 enum { MARK_BYTES = 17 };
 void frame_mark(
@@ -30,11 +32,12 @@ size_t frame_bytes(const struct postbag_frame *f);
 struct postbag_property *frame_copy(
     struct postbag_frame *to, void *space, const struct postbag_frame *f);
 
-/* Of topic and payload. */
+/* Hashes the topic and the payload. */
 uint64_t frame_hash(const struct postbag_frame *f);
 
-/* Each as "N:name":"value", so that order and repeated names survive.
- * Those that name but_stream are left out, unless it is NULL. */
+/* Appends each user property as "N:name":"value", so that order and repeated
+ * names survive.  Unless but_stream is NULL, properties that name that stream
+ * are left out. */
 void frame_append_properties(struct jsonobject *json,
     const struct postbag_frame *f, const char *but_stream);
 

@@ -13,10 +13,11 @@ struct host {
     const struct postbag_port *port;
     struct log log;
     struct lock lock;
-    struct postbag *engine;         /* NULL while it restarts */
-    int64_t assume_lease_until_ms;  /* the restarting engine had it */
+    struct postbag *engine; /* NULL while it restarts */
+    /* a restarting engine's lease counts as held until then */
+    int64_t assume_lease_until_ms;
     int unreported[METER_PROBLEMS]; /* counted while there was no engine */
-    int blocked;                    /* forwards_blocked */
+    int blocked; /* the value of the problem forwards_blocked */
 };
 
 static inline int64_t host_us(const struct host *h)
@@ -31,7 +32,7 @@ static inline int64_t host_ms(const struct host *h)
 
 /* Before the engine stops for a restart. */
 void host_expect_restart(struct host *h);
-/* NULL before the engine is closed. */
+/* Sets the engine.  Pass NULL before the engine is closed. */
 void host_set_engine(struct host *h, struct postbag *engine);
 
 /* Only the relay that sends may forward. */
@@ -41,7 +42,7 @@ void host_count(struct host *h, enum postbag_problem_id id, int change);
 /* *is_blocked is the caller's own record of what it has reported. */
 void host_set_blocked(struct host *h, int *is_blocked, int value);
 
-/* who: such as "forward site". */
+/* `who` is the line's prefix, such as "forward site". */
 __attribute__((format(printf, 4, 5))) void host_log(
     const struct host *h, int level, const char *who, const char *format, ...);
 

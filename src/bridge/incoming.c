@@ -25,8 +25,8 @@ static char *make_headers(
     return postbag__jsonobject_end(&json);
 }
 
-/* A replayed value of our own must be able to leave again, so it loses the
- * property by which a loop is known. */
+/* A replayed value of our own must be able to leave again, so the property that
+ * detects loops is removed from it. */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
 {
@@ -77,13 +77,14 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
         *actions |= 1u << action;
     if (err != POSTBAG_OK || action != RETAINED_CROSS)
         return err;
-    /* Its thread gets the store's lock only after the commit. */
+    /* The section's thread gets the store's lock only after the commit. */
     c->route->local.has_new_rows = 1;
     wake_link(ctx, c->route);
     return retain ? records_note_stored(ctx, c) : POSTBAG_OK;
 }
 
-/* Its other values may be old too, so all sections send theirs again. */
+/* The remote broker has gone back to an older value.  Its other values may be
+ * old too, so all sections send theirs again. */
 static int resend(struct bridge_context *ctx)
 {
     int result = 0;
@@ -102,7 +103,7 @@ static int resend(struct bridge_context *ctx)
     return result < 0 ? result : POSTBAG_OK;
 }
 
-/* While one section waits, the record stays as it is. */
+/* Updates the remote broker's record of the topic, unless a section waits. */
 static int record(
     struct bridge_context *ctx, const struct postbag_frame *f, unsigned actions)
 {

@@ -7,7 +7,7 @@
 #include "bridge/frame.h"
 #include "bridge/intake.h"
 
-/* As an intake_sink. */
+/* Stores a message.  Follows the contract of intake_sink. */
 int incoming_store(struct bridge_context *ctx, const struct arrival *a);
 
 /* A row, ready to be published. */
@@ -19,7 +19,8 @@ struct incoming {
     char mark[MARK_BYTES];
 };
 
-/* The section's first waiting row after this one, or NULL in *out.  Free it. */
+/* Loads the section's first waiting row after arrival `after`.  *out is NULL if
+ * there is none.  The caller frees it. */
 int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
     struct incoming **out);
 

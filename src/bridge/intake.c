@@ -16,7 +16,8 @@ enum {
     LONGEST_GROUP_US = 100000,
     LONGEST_GAP_US = 15000,
     GROUP_MAX = 256,
-    /* Beyond this the callback stores, and TCP holds the broker back. */
+    /* When the queue is this large, the transport's callback stores it.  TCP
+       then slows the broker down. */
     QUEUE_BYTES = 256 * 1024,
     PUBACK_RETRY_US = 10000
 };
@@ -491,7 +492,8 @@ struct postbag_fault intake_refusal(struct intake *in)
     return refusal;
 }
 
-/* A trial that is rolled back obeys every limit and `overflow`. */
+/* Stores the message as a trial and rolls back, so that every limit and
+ * `overflow` apply. */
 int intake_has_room(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;

@@ -27,14 +27,14 @@ struct arrival {
     unsigned qos, hints;
     enum origin origin;
     int needs_storage;
-    unsigned may_be_copy; /* for another filter; see copy_watch */
+    unsigned may_be_copy; /* may be a copy for another filter; see copy_watch */
     unsigned may_repeat;  /* redelivered, and nothing new came before it */
     unsigned is_trial;    /* only to see whether it fits; it is rolled back */
     int result;           /* enum stored, or an error */
 };
 
 enum stored {
-    STORED_NOTHING = POSTBAG_OK, /* there was no need to */
+    STORED_NOTHING = POSTBAG_OK, /* nothing needed to be stored */
     STORED_NEW,
     STORED_AGAIN, /* it equals a stored message whose PUBACK was lost */
     DROPPED_OWN_OUTPUT,
@@ -45,7 +45,8 @@ enum stored {
  * fault.  After an error that is not permanent, it has written nothing or has
  * ended the transaction. */
 typedef int intake_sink(void *arg, const struct arrival *a);
-/* Such a message is dropped, since the broker would redeliver it for ever. */
+/* Can storing never succeed after this error?  The message is then dropped,
+ * since the broker would redeliver it forever. */
 int intake_is_permanent(int err);
 
 struct intake_setup {
@@ -57,7 +58,7 @@ struct intake_setup {
     int (*screen)(void *arg, struct arrival *a);
     intake_sink *sink;
     void *sink_arg;
-    int stays_connected; /* also while it refuses messages */
+    int stays_connected; /* stay connected while refusing messages */
 };
 
 enum { LOOP_SLOTS = 64, COPIES_MAX = 16 };
@@ -66,7 +67,7 @@ enum { LOOP_SLOTS = 64, COPIES_MAX = 16 };
 struct loop_watch {
     struct loop_slot {
         uint64_t hash;
-        int64_t since_ms; /* of the current second */
+        int64_t since_ms; /* start of the current second */
         unsigned count, seconds;
     } slots[LOOP_SLOTS];
 };
@@ -98,7 +99,7 @@ struct intake {
     size_t group_max;
     int full_retries; /* since the last commit */
     int may_repeat, has_unsent_pubacks;
-    struct arrival *refused; /* the first one */
+    struct arrival *refused; /* the first refused message */
     struct postbag_fault refusal;
     struct loop_watch loops;
     struct throttle drops, own_output, duplicates, repeats;
@@ -112,7 +113,7 @@ void intake_begin(
     struct intake *in, struct postbag_transport *t, int may_defer);
 /* The transport's event `arrived`. */
 int intake_accept(struct intake *in, const struct postbag_frame *f);
-/* Store what is due.  Returns when to call again, in mono_us. */
+/* Stores a group if one is due.  Returns when to call again, in mono_us. */
 int64_t intake_step(struct intake *in);
 /* Before disconnect: store and acknowledge the queue, and take no more. */
 void intake_drain(struct intake *in);
@@ -121,7 +122,7 @@ void intake_end(struct intake *in);
 
 /* All messages that came before this time are stored.  Needs the store's lock. */
 int64_t intake_stored_until_us(struct intake *in);
-/* Why it refuses messages. */
+/* Returns why the intake refuses messages. */
 struct postbag_fault intake_refusal(struct intake *in);
 /* Would the refused message fit now? */
 int intake_has_room(struct intake *in);

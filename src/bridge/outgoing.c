@@ -29,7 +29,8 @@ static void adopt_id(struct converted *out, const char *id)
         out->message.id = &out->id;
 }
 
-/* A CloudEvent in JSON.  MQTT 3.1.1 has no content type that would say so. */
+/* Detects a CloudEvent in a JSON payload.  MQTT 3.1.1 has no content type that
+ * would identify it. */
 static int has_id_in_payload(
     struct store *s, const struct postbag_frame *f, struct converted *out)
 {
@@ -96,7 +97,7 @@ static char *make_headers(
 
 /* ---- the message ------------------------------------------------------- */
 
-/* The shorter one; 0 is unlimited. */
+/* The shorter of the section's TTL and the message's expiry; 0 is unlimited. */
 static int64_t ttl_ms(uint32_t limit_ms, uint32_t expiry_s)
 {
     int64_t own_ms = (int64_t)expiry_s * 1000;
@@ -105,7 +106,7 @@ static int64_t ttl_ms(uint32_t limit_ms, uint32_t expiry_s)
                                                                : own_ms;
 }
 
-/* out->topic is set. */
+/* The caller has set out->topic. */
 static int convert(struct store *s, const struct route_options *r,
     const struct postbag_frame *f, struct converted *out)
 {
@@ -135,7 +136,8 @@ static int convert(struct store *s, const struct route_options *r,
 
 /* ---- storing ----------------------------------------------------------- */
 
-/* The DUP flag alone says little: mosquitto sets it on its whole backlog. */
+/* Is an equal message among the newest rows?  The DUP flag alone proves little,
+ * since mosquitto sets it on its whole backlog. */
 static int is_stored(struct store *s, const struct postbag_message *m)
 {
     return SQL_FIND(&s->db,
@@ -147,18 +149,18 @@ static int is_stored(struct store *s, const struct postbag_message *m)
                SQL_BLOB(m->payload, m->payload_len)) == 1;
 }
 
-/* A duplicate is queued too: it cannot be told for certain from a reading that
- * did not change. */
+/* A duplicate is queued too, because it may be a new reading with the same
+ * value. */
 static int put(
     struct store *s, const struct arrival *a, struct postbag_message *m)
 {
     int is_duplicate = a->may_repeat && is_stored(s, m);
 
-    if (a->is_trial) /* a large one would spill into the WAL */
+    if (a->is_trial) /* a large payload would spill into the WAL */
         m->payload_len = 0;
     int err = postbag_put(s->writer, m, NULL);
     if (err == POSTBAG_EINVAL && m->is_text) {
-        /* Brokers need not check that claim.  Keep the payload without it. */
+        /* Brokers need not check that a text is UTF-8.  Store it as binary. */
         m->is_text = 0;
         err = postbag_put(s->writer, m, NULL);
     }
@@ -194,7 +196,8 @@ static int may_restore(struct bridge_context *ctx, const struct crossing *c,
            mapping_equals(&back, c->topic[LOCAL]);
 }
 
-/* Its other values may be old too, so all remote ones are compared again. */
+/* The local broker has gone back to an older value.  Its other values may be
+ * old too, so all remote values are compared again. */
 static int resend(struct bridge_context *ctx, const struct crossing *c)
 {
     int result = records_forget_crossings(ctx, NULL);
@@ -221,7 +224,8 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* If another section has brought it, ours has no record of it yet. */
+    /* If another section brought this value in, this section has no record of
+       it yet. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

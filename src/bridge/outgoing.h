@@ -6,7 +6,7 @@
 
 #include "bridge/intake.h"
 
-/* As an intake_sink. */
+/* Stores a message.  Follows the contract of intake_sink. */
 int outgoing_store(
     struct bridge_context *ctx, struct route *r, const struct arrival *a);
 

@@ -14,19 +14,19 @@ struct peer {
     struct direct direct;
     atomic_int is_up;
     atomic_int is_store_full; /* its messages wait for room under a limit */
-    atomic_int is_refetching; /* the relay reconnects to fetch those */
+    atomic_int is_refetching; /* reconnecting to fetch those messages */
     atomic_int has_blocked_topics; /* see blocked.h */
-    atomic_int must_subscribe;     /* again, for a replay */
-    atomic_int has_new_rows;       /* in the inbox */
+    atomic_int must_subscribe;     /* subscribe again, to get a replay */
+    atomic_int has_new_rows;       /* the inbox has new rows for it */
 
     /* Guarded by the store's lock. */
     struct replay replay;
     int64_t delivered[LANES]; /* the outbox's cursors before that replay */
     int64_t first_held;       /* the oldest seq that was held then */
     int is_read;              /* its backlog and replay are stored */
-    int was_read;             /* on any connection */
+    int was_read;             /* is_read has been set on some connection */
     int awaits_target;        /* see RETAINED_WAIT */
-    int64_t sweep_us;         /* when to look for records that have ended */
+    int64_t sweep_us;         /* when to delete obsolete records */
     int may_echo;             /* a subscription may lack No Local */
 };
 

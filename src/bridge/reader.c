@@ -50,8 +50,9 @@ int reader_open(
     return intake_init(&r->intake, &setup);
 }
 
-/* A remote reconnect costs bytes, so the pause grows with each one that is made
- * for room and stores nothing.  Outages and reloads do not lengthen it. */
+/* Checks whether a refused message fits again.  A remote reconnect costs
+ * traffic, so the pause grows with each such reconnect that stores nothing.
+ * Outages and reloads do not lengthen it. */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
     static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
@@ -91,8 +92,9 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
     return r->room_check_us;
 }
 
-/* The other side's values may have waited for this.  The local ones are also
- * compared after a remote outage, and if the outbox has dropped messages. */
+/* Marks the broker as read, and asks for the replays that were waiting for
+ * that.  The local brokers also replay after a remote outage, and if the outbox
+ * has dropped messages. */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
     struct peer *peer = peer_of(ctx, broker);
@@ -140,7 +142,7 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    if (stored_us < end_us) /* or else the intake has the deadline */
+    if (stored_us < end_us) /* once end_us is past, the intake wakes us */
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {
         peer->sweep_us = 0;
@@ -148,7 +150,7 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     }
     if (!peer->is_read)
         mark_read(s->ctx, s->broker);
-    /* later, in case the replay has only paused */
+    /* sweep later, in case the replay has only paused */
     if (peer->sweep_us < end_us + SWEEP_US)
         peer->sweep_us = end_us + SWEEP_US;
     if (stored_us >= peer->sweep_us)

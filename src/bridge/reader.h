@@ -12,9 +12,10 @@
 struct reader {
     struct intake intake;
     const struct subscriptions *subscriptions;
-    /* For the link's thread, which clears the first two for each connection. */
-    atomic_int is_waiting; /* for room */
-    atomic_int has_room;   /* again: only a new connection brings the message */
+    /* The link's thread reads these, and clears the first two for each
+       connection. */
+    atomic_int is_waiting; /* a refused message waits for free space */
+    atomic_int has_room;   /* it fits now, so reconnect to get it again */
     atomic_int is_replay_over;
 
     int64_t room_check_us, pause_us, sweep_pause_us;

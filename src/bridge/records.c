@@ -38,8 +38,8 @@ struct key {
 struct record {
     int exists;
     uint32_t payload; /* a hash; 0 where release 0.3.0 has forgotten it */
-    uint32_t way;     /* of payload and destinations; 0: it must cross again */
-    int64_t carrier;  /* 4 * seq + lane, or minus the arrival, or 0 */
+    uint32_t way;    /* hash of payload and destinations; 0: must cross again */
+    int64_t carrier; /* 4 * seq + lane, or minus the arrival, or 0 */
     uint32_t replaced[2]; /* the last payload that arrived, and the previous */
 };
 
@@ -47,7 +47,7 @@ enum fate { ARRIVED, UNDER_WAY, LOST };
 
 /* ---- one record ---- */
 
-/* Without a topic: the start of the broker's keys. */
+/* The key of a record.  If `topic` is NULL, the prefix of the broker's keys. */
 static struct key key_of(const struct bridge_context *ctx,
     const struct route *broker, const char *topic)
 {
@@ -63,7 +63,8 @@ static struct key key_of(const struct bridge_context *ctx,
     return key;
 }
 
-/* It exists only if a rule takes the topic from that broker. */
+/* Builds the record for a message.  `exists` is set only if a rule takes the
+ * topic from that broker. */
 static struct record record_of(const struct bridge_context *ctx,
     const struct route *broker, const char *topic,
     const struct postbag_frame *f)
@@ -152,7 +153,8 @@ static int save(struct bridge_context *ctx, struct route *broker,
         SQL_INT(r->carrier), SQL_INT(r->replaced[0]), SQL_INT(r->replaced[1]));
 }
 
-/* An enum fate, or an error.  delivered: the cursors to go by; NULL: today's. */
+/* Returns the carrier's enum fate, or an error.  `delivered` has the cursors to
+ * judge by; NULL means the current cursors. */
 static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
 {
     int64_t seq = carrier / LANES;
@@ -202,7 +204,7 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
 {
     enum side to = other_side(c->from);
     const struct peer *peer = peer_of(ctx, broker_at(c, to));
-    /* Such a local value has not replaced the remote one. */
+    /* With retain = no, a local value does not replace the remote value. */
     int stays_local = to == LOCAL && !c->route->options.retain;
     struct record r;
     int fate = load(ctx, broker_at(c, to), c->topic[to], &r);
@@ -233,7 +235,8 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     return POSTBAG_OK;
 }
 
-/* Could it be an earlier value than the recorded one, or one of ours? */
+/* Finds out whether the message could be an earlier value than the recorded
+ * one, or a value that we sent. */
 static void compare_earlier(struct bridge_context *ctx,
     const struct crossing *c, const struct record *r, uint32_t payload,
     struct retained_facts *facts)
@@ -378,7 +381,7 @@ static int note_sent(
     return fate < 0 ? fate : save(ctx, broker, c->topic[to], &r);
 }
 
-/* Such a record is useless once no row that old is left. */
+/* An order record is obsolete once no row that old is left. */
 #define OUT_ENDED \
     " AND " RETAIN_SEQ " < (SELECT min(seq) FROM outbox)" \
     " AND NOT EXISTS (SELECT 1 FROM outbox_dest d CROSS JOIN outbox_held h" \
@@ -388,13 +391,15 @@ static int note_sent(
     " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
     "(SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state = 'dead' AND arrival <= value)"
-/* Each write checks its neighbours, which the hash picks at random. */
+/* Each write also deletes the obsolete records among the next four keys.  The
+ * keys are hashes, so these are a random sample. */
 #define DELETE_AFTER(key, end) \
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
-/* Each also outdates the rows that are retried the other way.  A row of a blocked
- * topic has no attempts, so while there is such a topic, all rows count. */
+/* These two functions record a topic's newest row.  Each also outdates the rows
+ * that are retried in the other direction.  A row of a blocked topic has no
+ * attempts, so while a topic is blocked, all rows count as retried. */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
 {
@@ -570,8 +575,8 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     return result < 0 ? result : enforce_limit(s, all.text);
 }
 
-/* 1, 0 or an error.  A value that was on its way is missing from the replay, so
- * it counts as there. */
+/* Is this record obsolete?  1, 0 or an error.  A value that was still on its
+ * way is missing from the replay, but counts as present. */
 static int has_ended(struct bridge_context *ctx, struct route *broker,
     struct stmt *row, int *has_more)
 {
@@ -589,7 +594,8 @@ static int has_ended(struct bridge_context *ctx, struct route *broker,
     return fate < 0 ? fate : fate == ARRIVED || (fate == LOST && is_lacking);
 }
 
-/* Goes on after *last.  Returns 1 if there are more, 0 or an error. */
+/* Sweeps the next records after *last.  Returns 1 if there are more, 0 or an
+ * error. */
 static int sweep_group(struct bridge_context *ctx, struct route *broker,
     struct key *last, int *has_more)
 {
@@ -679,7 +685,8 @@ static int list_brokers(struct bridge_context *ctx)
 int records_sweep_orphans(struct bridge_context *ctx)
 {
     struct store *s = &ctx->store;
-    /* Without a list of ours, they may be those of a relay that has none yet. */
+    /* If this relay has never had sections, the records may belong to another
+       relay that has not stored its list yet. */
     int result =
         ctx->routes.first != NULL
             ? 1

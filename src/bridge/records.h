@@ -53,12 +53,15 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
 /* 1 if a value that this broker would replay is about to be replaced by ours. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
-/* After a new session's request: a topic that awaits its first value has none. */
+/* Call this when a new session subscribes.  A topic that still awaits its first
+ * value from us cannot be in the replay. */
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
-/* In the transaction, directly after its row was stored.  For the way in, call
- * the next function too, once all sections have compared. */
+/* Records a crossing.  Call it in the transaction, directly after the row was
+ * stored.  For the way in, also call records_note_seen once all sections have
+ * compared the value. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
-/* The broker has this value.  keeps_row: it is the one on record. */
+/* Records that the broker has this value.  With keeps_row, the record keeps its
+ * carrier if the payload is unchanged. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
 /* 1 if this row of the inbox must lose RETAIN, 0 if not, or an error. */
@@ -68,18 +71,20 @@ int records_is_overtaken(struct store *s, const struct route *r,
 /* These begin a transaction if they must write.  The first two can also use an
  * open one; the sweeps cannot. */
 
-/* The other side may have lost this broker's values.  1 if there were any. */
+/* Marks this broker's values as not crossed, because the other side may have
+ * lost them.  Returns 1 if there were any. */
 int records_forget_crossings(
     struct bridge_context *ctx, const struct route *broker);
-/* Before each subscription: settle which of our values the broker has. */
+/* Call this before each subscription.  It notes which of our values the broker
+ * has received. */
 int records_prepare(struct bridge_context *ctx, struct route *broker);
 /* After a replay: delete the records of values that the broker no longer has.
  * *has_more: a clear is on its way. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
-/* Delete those of removed sections and of rows that are gone. */
+/* Deletes the records of removed sections and of rows that are gone. */
 int records_sweep_orphans(struct bridge_context *ctx);
-/* 1 if the database has any, 0 or an error. */
+/* Returns 1 if the database has any records, 0 if not, or an error. */
 int records_exist(struct db *db);
 
 #endif

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 
 enum {
-    COUNT_MASK = 7, /* as a count: ruled out */
+    COUNT_MASK = 7, /* a count of this value means "ruled out" */
     SLOTS_MAX = 1 << 18,
     MARKED_QUIET_US = 200000,
     UNMARKED_QUIET_US = 2000000,
@@ -116,7 +116,8 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Of an unmarked message with a value. */
+/* Guesses the origin of an unmarked retained message from how this broker has
+ * behaved so far. */
 static enum origin by_habit(struct replay *r, const struct postbag_frame *f,
     unsigned hints, int is_open)
 {
@@ -134,12 +135,12 @@ static enum origin by_habit(struct replay *r, const struct postbag_frame *f,
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
-    /* EMQX marks only some, which matters after an outage. */
+    /* EMQX marks only some replayed messages, which matters after an outage. */
     return r->was_marked && !(r->is_first && r->has_session) ? ORIGIN_NEW
                                                              : ORIGIN_UNSURE;
 }
 
-/* Was it first sent after the SUBACK, for today's subscription? */
+/* Was it first sent after the SUBACK, for the current subscription? */
 static unsigned follows_request(const struct postbag_frame *f, unsigned hints)
 {
     return (hints & POSTBAG_HINT_OLD_ID) == 0 && !f->dup &&
@@ -171,8 +172,9 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return by_habit(r, f, hints, is_open && !is_old);
 }
 
-/* For how long such messages show that the replay goes on.  The first one
- * follows the session's backlog.  Ordinary traffic must not prolong it for ever. */
+/* Returns how long after the SUBSCRIBE such a message still prolongs the
+ * replay.  A connection's first replay follows the session's backlog, so the
+ * backlog counts too.  Ordinary traffic must not prolong a replay forever. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {

@@ -2,13 +2,13 @@
 /*
  * The rule for retained values, the same in both directions.  Pure.
  *
- * A new message always crosses.  A replayed value never crosses while one of ours
- * is on its way to replace it.  Otherwise it crosses if it has changed since we
- * last saw it.  If not, it only fills a gap: it crosses if the other broker may
- * lack it, once we have read that broker and found nothing newer.
+ * A new message always crosses.  A replayed value never crosses while one of
+ * ours is on its way to replace it.  Otherwise it crosses if it has changed
+ * since we last saw it.  If not, it only fills a gap: it crosses if the other
+ * broker may lack it, once we have read that broker and found nothing newer.
  *
- * A message that may be either counts as new, unless it could then undo a newer
- * value, return one of ours, or overflow the store again.
+ * A message that may be either new or replayed counts as new, unless it could
+ * then undo a newer value, return one of ours, or overflow the store again.
  */
 #ifndef POSTBAG_SRC_BRIDGE_RETAINED_H
 #define POSTBAG_SRC_BRIDGE_RETAINED_H
@@ -27,7 +27,7 @@ enum target {
     TARGET_LACKS, /* not in its replay, if it sends one */
     TARGET_SAME,
     TARGET_NEWER,
-    TARGET_UNREAD /* we cannot tell yet */
+    TARGET_UNREAD /* not known yet */
 };
 
 /* A message, compared with the record of its broker and topic. */
@@ -37,11 +37,11 @@ struct retained_facts {
     int is_redelivered;
     int has_overflowed; /* see replay.h */
     int is_own;         /* it has our envelope or mark */
-    int expects_ours;   /* the record is of a value that we sent there ... */
-    int is_awaited;     /* ... which had not arrived when we subscribed */
-    int is_replaced;    /* ... and replaces this one */
-    int may_be_ours;    /* sent without an envelope or mark */
-    int has_crossed;    /* the recorded value has reached today's destination */
+    int expects_ours;   /* the record is of a value that we sent there */
+    int is_awaited;     /* that value had not arrived when we subscribed */
+    int is_replaced;    /* that value replaces this message's value */
+    int may_be_ours;    /* we may have sent it without an envelope or mark */
+    int has_crossed;    /* the recorded value reached its current destination */
     enum target target;
 };
 
@@ -49,7 +49,7 @@ enum retained_action {
     RETAINED_SKIP,
     RETAINED_CROSS,
     RETAINED_REPEAT, /* cross without RETAIN, in case a newer value is near */
-    RETAINED_RECORD, /* without crossing */
+    RETAINED_RECORD, /* record the value, but do not forward it */
     RETAINED_WAIT,   /* ask for another replay once the target is read */
     RETAINED_RESEND  /* the broker has gone back to an older value of ours */
 };

@@ -12,12 +12,13 @@
 enum { ROUTE_NAME_MAX = 64 };
 
 struct route_options {
-    uint64_t digest; /* differs if anything of the section does */
+    uint64_t digest; /* changes with any option of the section */
     struct rules rules;
     char *state_topic[2]; /* by side; NULL: none */
-    int has_prefix;    /* the first rule is from the keys filter and prefix */
-    int keeps_session; /* at the remote broker, even without a way in, because
-                          a lost session shows that values were lost */
+    int has_prefix; /* the first rule is from the keys filter and prefix */
+    /* Keep a session at the remote broker even without a way in, because a lost
+       session shows that values were lost. */
+    int keeps_session;
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
     uint32_t mark_incoming;
     char name[ROUTE_NAME_MAX + 1];
@@ -44,14 +45,15 @@ enum match routes_map(const struct routes *all, const struct route *r,
 int routes_take(const struct routes *all, const struct route *r, enum side from,
     const char *topic);
 
-/* These count rules whose source is `from`: those of r, or all if it is NULL. */
+/* routes_count counts the rules whose source is `from` and that pass one of
+ * these tests.  It checks the rules of r, or of all routes if r is NULL. */
 enum rule_test {
     RULE_ANY,
-    RULE_DROPS,   /* by drop_qos0 */
-    RULE_MATCHES, /* the topic; equal filters count once */
-    RULE_EQUALS,  /* the filter */
-    RULE_STORES,  /* some topic of the filter, since drop_qos0 does not apply */
-    RULE_REACHES  /* the topic at the other side */
+    RULE_DROPS,   /* drop_qos0 applies to it */
+    RULE_MATCHES, /* it matches the topic `text`; equal filters count once */
+    RULE_EQUALS,  /* its filter is `text` */
+    RULE_STORES,  /* it overlaps `text`, and drop_qos0 does not apply */
+    RULE_REACHES  /* its filter at the other side overlaps `text` */
 };
 unsigned routes_count(const struct routes *all, const struct route *r,
     enum side from, enum rule_test test, const char *text);

@@ -45,7 +45,7 @@ static int has_prefix(const struct rule *rule)
     return rule->prefix[LOCAL][0] != '\0' || rule->prefix[REMOTE][0] != '\0';
 }
 
-/* The first that matches, but one with a prefix before any without. */
+/* Finds the first matching rule.  Rules with a prefix take precedence. */
 static const struct rule *find(
     const struct rules *r, enum side from, const char *topic)
 {

@@ -48,7 +48,8 @@ enum match rules_map(const struct rules *r, enum side from, const char *topic,
 /* Does `exclude` cover all topics of this local filter? */
 int rules_exclude(const struct rules *r, const char *filter);
 
-/* As one text, to be freed.  NULL: no memory. */
+/* Joins prefix and rest into a string that the caller frees.  NULL: no
+ * memory. */
 char *mapping_topic(const struct mapping *m);
 int mapping_equals(const struct mapping *m, const char *topic);
 

@@ -39,7 +39,7 @@ struct site {
     struct delivery delivery;
 
     struct postbag_subscription last_request; /* see step_close */
-    int64_t close_us;                         /* its deadline; 0: not closing */
+    int64_t close_us; /* 0: not closing; else its deadline */
     int64_t lease_pause_us;
     int is_broken;   /* we are not ending the connection ourselves */
     int has_hung_up; /* the broker ended it over a refused message */
@@ -119,7 +119,8 @@ static void observe(void *arg, enum link_phase phase)
             l->error_code == POSTBAG_EREFUSED ? l->lost.reason : 0);
 }
 
-/* The link itself would log each attempt, once a second. */
+/* Steps the link, and logs its failures with a rate limit.  The link's own log
+ * is off, since it would log an attempt every second. */
 static void step_link(struct site *s, int64_t now_us)
 {
     struct link *l = &s->link;
@@ -146,7 +147,7 @@ static void step_link(struct site *s, int64_t now_us)
 
 /* Closing a socket with unread data resets it, and the broker may then miss our
  * last PUBACKs.  The answer to one more request shows that it has read them,
- * and follows its own PUBACKs.  A CONNACK is worth the wait too. */
+ * and follows its own PUBACKs.  A pending CONNACK is awaited too. */
 static int64_t step_close(struct site *s, int64_t now_us)
 {
     struct intake *in = &s->endpoint.reader.intake;
@@ -182,7 +183,7 @@ static int64_t serve(struct site *s, int64_t now_us)
         s->published_state = state;
     int64_t at_us = endpoint_step(
         &s->endpoint, now_us, s->is_down || s->route->local.has_blocked_topics);
-    /* not before the SUBACK, so that it is clear what ends a connection */
+    /* deliver only after the SUBACK, so that a disconnect has a clear cause */
     if (postbag__link_may_send(&s->link))
         at_ms = delivery_step(
             &s->delivery, atomic_exchange(&s->route->local.has_new_rows, 0));

@@ -13,7 +13,8 @@ int site_start(struct site **out, struct bridge_context *ctx, struct route *r,
     struct postbag_transport *t, const char *client_id);
 /* Returns when to call again. */
 int64_t site_step(struct site *s);
-/* Stores and acknowledges what has arrived, then frees it.  NULL is fine. */
+/* Stores and acknowledges what has arrived, then frees the site.  Accepts
+ * NULL. */
 void site_stop(struct site *s);
 
 #endif

@@ -9,8 +9,9 @@
 #include "engine/postbag.h"
 #include "schema/meta_keys.h"
 
-/* For the write lock.  Paho may serve no other connection meanwhile, but giving
- * up costs a reconnect, or a QoS 0 message. */
+/* How long to wait for the write lock, in all and per try.  Paho may serve no
+ * other connection meanwhile, but giving up costs a reconnect or a QoS 0
+ * message. */
 enum { WAIT_MS = 2000, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)
@@ -87,7 +88,7 @@ int store_read_stream(struct store *s)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* If that fails, store_begin tries again. */
+/* If the writer cannot be reopened, store_begin tries again. */
 void store_detach(struct store *s)
 {
     if (s->db.handle != NULL)
@@ -112,7 +113,8 @@ int store_explain(struct store *s, int err)
     return err;
 }
 
-/* By the clock, since the connection's own wait stretches on a busy machine. */
+/* The clock limits the wait too, since each try can take longer than TRY_MS on
+ * a busy machine. */
 int store_begin(struct store *s)
 {
     const struct postbag_port *port = s->lock.port;

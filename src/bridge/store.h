@@ -49,7 +49,8 @@ int store_is_relay_topic(const struct store *s, const char *topic);
 int store_begin(struct store *s);
 /* Commit with a sync if err is POSTBAG_OK, else roll back. */
 int store_end(struct store *s, int err);
-/* Pass on the result of a call on the writer. */
+/* Returns err, the result of a call on the writer.  After an error, it copies
+ * the writer's fault to db.fault. */
 int store_explain(struct store *s, int err);
 int store_no_memory(struct store *s);
 

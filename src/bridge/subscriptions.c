@@ -172,8 +172,9 @@ static int save(const struct subscriptions *s, const char *session)
 }
 
 /* Call it before save.  A filter has moved if it is new to this session, and
- * more other sessions have recorded it than other sections want it now.  What
- * the broker queued for the old session does not reach this one. */
+ * more other sessions have recorded it than other sections want it now.
+ * Messages that the broker queued for the old session do not reach this
+ * session. */
 static void report_moved_filter(
     const struct subscriptions *s, const char *session)
 {

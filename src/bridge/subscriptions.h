@@ -18,8 +18,8 @@ struct subscriptions {
     struct session_filters filters; /* the wanted ones first */
 
     size_t wanted;
-    /* Those recorded before this connection, each with its NUL, and then "".
-       NULL until the first connection.  Guarded by the store's lock. */
+    /* The filters recorded before this connection, each with its NUL, and then
+       "".  NULL until the first connection.  Guarded by the store's lock. */
     char *earlier;
     int is_announced;
     struct throttle short_sessions;

@@ -13,7 +13,7 @@ static int applies(const struct bridge_context *ctx, const struct route *r,
            routes_count(&ctx->routes, r, from, RULE_STORES, topic) == 0;
 }
 
-/* From the session's backlog, through a filter with QoS 1. */
+/* Did the message come from the session's backlog, through a QoS 1 filter? */
 static int is_late(const struct peer *source, const struct arrival *a)
 {
     return a->qos > 0 && !source->is_read &&
@@ -104,7 +104,9 @@ int transient_pass(
            routes_count(&ctx->routes, broker, from, RULE_STORES, f->topic) > 0;
 }
 
-/* No replay would bring a clear, nor any value from some brokers. */
+/* A retained value is skipped while the other broker is down, but only if a
+ * later replay can bring it.  A replay never brings a clear, and some brokers
+ * do not replay. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a)
 {

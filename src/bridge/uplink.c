@@ -8,7 +8,7 @@
 
 _Static_assert((int)DIRECT_TOKEN == (int)SUBSCRIBER_TOKEN, "tokens");
 
-/* state_topic has the size of that in the uplink, or is NULL. */
+/* state_topic is NULL, or a buffer as large as u->state_topic. */
 static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
 {
     struct uplink_needs n = {0};
@@ -55,7 +55,8 @@ static void set_options(struct uplink *u, struct link_options *o)
         o->will_topic = u->state_topic;
         o->will_payload = "0";
     }
-    /* Our SUBACKs follow a backlog and a replay, which must not delay an alarm. */
+    /* Our SUBACKs come after a backlog and a replay.  Sending does not wait for
+       them, so that an urgent message is not delayed. */
     u->engine->out.link.sends_early = u->engine->out.receive == NULL &&
                                       u->engine->out.listener.deliver == NULL;
     if (u->engine->out.receive != NULL) /* the commands have their session */
@@ -82,7 +83,7 @@ static void observe(void *arg, enum link_phase phase)
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* or the link would log our SUBACKs as those of commands */
+    /* otherwise the link would log our SUBACKs as those of commands */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;

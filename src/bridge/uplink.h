@@ -19,7 +19,7 @@ struct uplink {
     struct bridge_context *ctx;
     struct endpoint endpoint;
     struct engine *engine;
-    atomic_int has_store;  /* until then the connection is left alone */
+    atomic_int has_store;  /* until it is set, the connection is not used */
     atomic_int may_differ; /* the sections have changed */
 
     struct uplink_needs current;
