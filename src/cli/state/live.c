@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reading the live state.  A relay that was killed leaves its file behind, so
- * whether it lives is asked of the lock, which the kernel frees.
+ * Reads the live state.  A killed relay leaves its state file behind, so only
+ * the lock, which the kernel releases, shows whether a relay runs.
  */
 #include "state/live.h"
 
@@ -22,7 +22,7 @@
 static const struct {
     const char *key;
     size_t offset;
-    size_t size; /* of a text; 0: a number */
+    size_t size; /* size of a text field; 0: a number */
 } fields[] = {
 #define NUMBER(key, name) \
     { \
@@ -133,7 +133,7 @@ static void take(struct live *out, const char *key, const char *value)
 }
 
 static struct {
-    struct postbag_port port; /* boot_id NULL: none was adopted */
+    struct postbag_port port; /* port.boot_id is NULL until one is adopted */
     uint8_t boot[16];
 } adopted;
 
@@ -171,7 +171,7 @@ int live_adopt_boot(const char *boot)
     return 1;
 }
 
-/* O_NONBLOCK, here and below: a FIFO in a file's place must not stop us. */
+/* O_NONBLOCK, here and below, keeps open from blocking if the path is a FIFO. */
 static FILE *open_state(const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
@@ -280,7 +280,7 @@ int live_any_relay(const char *db_path)
     if (folder == NULL)
         return RELAY_UNKNOWN;
     while (life != RELAY_RUNS) {
-        /* nobody else reads from this one */
+        /* No other thread reads this directory stream. */
         entry = readdir(folder); /* NOLINT(concurrency-mt-unsafe) */
         if (entry == NULL)
             break;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a relay knows and the database does not: read from the file that it
- * replaces in run_dir, and from the lock that it holds while it lives.
+ * The live state of a relay, which the database does not hold.  It comes from
+ * the relay's state file in run_dir, and from the lock that it holds while it
+ * runs.
  */
 #ifndef POSTBAG_CLI_LIVE_H
 #define POSTBAG_CLI_LIVE_H
@@ -20,43 +21,51 @@ enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 #define LIVE_UNKNOWN .session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN
 
 struct live {
-    int is_known;         /* the file is there, of this boot, of the owner */
-    char boot[33];        /* in hex */
-    char lease_owner[33]; /* likewise; "": the relay is of 0.4.0 or older */
-    int64_t ram_chosen;   /* by the relay's path of the database */
+    /* The file exists, and the lease owner wrote it during this boot. */
+    int is_known;
+    char boot[33];        /* boot id, in hex */
+    char lease_owner[33]; /* in hex; "": relay of 0.4.0 or older */
+    /* The relay's database path is in a folder known to be volatile, such as
+     * /run. */
+    int64_t ram_chosen;
     int64_t written_ms;
-    int64_t heartbeat_ms; /* it is rewritten at least this often; 0: unknown */
-    int64_t put_seq;      /* the newest message that the relay has seen */
-    char link[16];        /* "up", "connecting", "down" */
-    char inbound[16];     /* also "off" */
-    char error[280];      /* why the link is down */
-    char stalled[16];     /* why nothing can be saved; "": it can */
+    int64_t heartbeat_ms;     /* longest time between rewrites; 0: unknown */
+    int64_t put_seq;          /* the newest message that the relay has seen */
+    char link[16];            /* "up", "connecting", "down" */
+    char inbound[16];         /* the same, "subscribing" or "off" */
+    char error[280];          /* why the link is down */
+    char stalled[16];         /* cause of a write stall; "": none */
     char inbound_error[280];  /* why the inbound link is down */
-    int64_t inbound_down_ms;  /* not subscribed since; 0: it is, or off */
-    int64_t session_expiry_s; /* inbound, as granted; -1: unknown */
+    int64_t inbound_down_ms;  /* when the subscription ended; 0: up or off */
+    int64_t session_expiry_s; /* as the broker granted it; -1: unknown */
     int64_t link_attempts, next_try_ms, last_puback_ms;
     int64_t rate_milli; /* delivered per 1000 s */
-    int64_t server;     /* 1 is the first; 0: not up */
-    int64_t held_full;  /* no more may be held */
-    int64_t bulk_rate, bulk_bytes_rate, pace_all,
-        batch_wait_ms;                                       /* the options */
+    int64_t server;     /* position in the server list, from 1; 0: not up */
+    int64_t held_full;  /* the limit of held messages is reached */
+    int64_t bulk_rate, bulk_bytes_rate, pace_all, batch_wait_ms; /* options */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
-    int64_t jitter;         /* the link waits for start_jitter_ms */
-    char refusal[200];      /* the latest: topic and reason; "": none */
-    char wrong_name[256];   /* why the name may be the cause; "": it is not */
-    int64_t refusal_ms;     /* when that was */
-    int64_t has_refused;    /* among the pending messages */
+    int64_t jitter;    /* the link waits for start_jitter_ms */
+    char refusal[200]; /* topic and reason of the last refusal; "": none */
+    /* Why the device's name may be the cause of refusals; "" if it is not. */
+    char wrong_name[256];
+    int64_t refusal_ms;     /* time of the last refusal */
+    int64_t has_refused;    /* some pending messages were refused */
     int64_t needs_receipts; /* a lane's receipt window is full */
-    int64_t unanswered_ms;  /* no receipt came since; 0: none is overdue */
-    char question[16];      /* the last one: "none", "open" or "answered" */
-    char health[16];        /* "off", "waiting", "accepted" or "refused" */
-    int64_t asked_ms; /* a question's row is unconfirmed since; 0: none is */
-    int64_t unsaved, save_ms;           /* delivered, but pending until then */
+    /* When the wait for a receipt began; 0 if none is overdue. */
+    int64_t unanswered_ms;
+    char question[16]; /* last receipt question: "none", "open", "answered" */
+    char health[16];   /* "off", "waiting", "accepted" or "refused" */
+    /* When the relay first asked about a message that is still unconfirmed; 0
+     * if there is no such message. */
+    int64_t asked_ms;
+    /* The number of delivered messages that the database still shows as
+     * pending, and the time by which the relay will save them. */
+    int64_t unsaved, save_ms;
     int64_t bytes_sent, bytes_received; /* IP bytes; 0: none, or unknown */
     struct postbag_stats stats;
 };
 
-/* Without a file, or with one that cannot be read, is_known is 0. */
+/* Read the state file.  If it is missing or unreadable, is_known is 0. */
 void live_read(struct live *out, const char *path);
 
 /* Search folder for the state of this lease owner, whatever the file's name and
@@ -70,9 +79,10 @@ int live_adopt_boot(const char *boot);
 /* The Linux port, with the adopted boot id. */
 const struct postbag_port *live_port(void);
 
-/* Does a process own the destination?  Asks for the lock without taking it. */
+/* Return the enum relay_life of the destination's relay.  This tests the
+ * relay's lock without taking it. */
 int live_relay(const char *db_path, const char *dest);
-/* Any destination, without asking the database which there are. */
+/* Like live_relay, for any destination.  It does not open the database. */
 int live_any_relay(const char *db_path);
 
 #endif

@@ -13,7 +13,7 @@
 #include "config/config_read.h"
 #include "setup/plan.h"
 
-/* Why there is no single file.  Fills out. */
+/* Write to `out` why the folder does not have exactly one configuration file. */
 static void explain(char *out, size_t size, const glob_t *found)
 {
     enum { NAMED = 8 };
@@ -61,7 +61,8 @@ int locate_config(struct args *args, const char *words)
     return code;
 }
 
-/* A put is for all destinations, and init needs one only for a profile. */
+/* Whether the command takes its destination from the configuration.  A put is
+ * for all destinations, and init needs a destination only for a profile. */
 static int takes_dest(const struct args *args)
 {
     if (strcmp(args->command, "init") == 0)

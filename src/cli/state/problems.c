@@ -22,7 +22,8 @@ static int is_loss(const struct problem *p)
     return losses[p - problems];
 }
 
-/* Either the relay or the database may be ahead. */
+/* Return the relay's count or the stored one, whichever is higher.  Either may
+ * be the newer one. */
 static const struct postbag_problem *value_of(
     const struct problem *p, const struct report *r)
 {

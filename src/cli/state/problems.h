@@ -22,17 +22,18 @@ enum { PROBLEM_TEXT_BYTES = 320 };
 /* Ends with a row whose name is NULL. */
 extern const struct problem problems[PROBLEM_COUNT + 1];
 
-/* Without the relay's state, only stored losses are. */
+/* Whether the count is known.  Without the relay's state, only the losses
+ * stored in the database are known. */
 int problem_is_known(const struct problem *p, const struct report *r);
-/* 0 if it is not known. */
+/* How often the problem occurred, or 0 if that is not known. */
 uint32_t problem_count(const struct problem *p, const struct report *r);
 /* Whether check reports it now. */
 int problem_is_active(const struct problem *p, const struct report *r);
-/* Its meaning, count and age.  Returns text. */
+/* Write the problem's meaning, count and age to `text`, and return it. */
 const char *problem_text(const struct problem *p, const struct report *r,
     char text[PROBLEM_TEXT_BYTES]);
-/* How long a receipt is overdue: since the relay's first question about the
- * message, or without the relay's state since its put. */
+/* How long a receipt has been overdue.  It counts from the relay's first
+ * question about the message or, without the relay's state, from the put. */
 int64_t problem_unconfirmed_ms(const struct report *r);
 
 #endif

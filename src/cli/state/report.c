@@ -68,7 +68,7 @@ int64_t report_unsaved(const struct report *r)
     const struct live *l = &r->live;
     int64_t newer = r->reserved.new_bulk + r->reserved.new_urgent;
 
-    /* the file can be a second older than the database */
+    /* The state file can be a second older than the database. */
     if (!report_link_is_known(r) || when_boot_ms() >= l->save_ms ||
         l->unsaved > r->status.pending - newer)
         return 0;
@@ -94,14 +94,15 @@ static int can_send(const struct report *r)
            !r->live.needs_receipts;
 }
 
-/* Bulk waits, while urgent messages pass it. */
+/* Whether bulk waits for a fuller batch.  Urgent messages may pass meanwhile. */
 static int waits_for_batch(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t urgent = r->reserved.urgent;
     int64_t unsaved = report_unsaved(r);
     int64_t in_flight = l->stats.in_flight;
-    /* then the oldest pending message is one of those */
+    /* If so, the oldest pending message belongs to a batch that is delivered
+     * but not saved, so its age means nothing. */
     int has_sent_batch =
         unsaved > urgent && r->status.sending == r->status.pending;
 
@@ -162,7 +163,7 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
-    /* while answers come, a full window only sets the rate */
+    /* While receipts arrive, a full receipt window only limits the rate. */
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
@@ -251,7 +252,8 @@ static int note(struct survey *s, int err, const struct postbag_fault *why)
     if (err == POSTBAG_OK)
         return CLI_OK;
     s->is_full = err == POSTBAG_ENOSPC;
-    /* of an outbox that could be opened: one of its tables is not as it was */
+    /* If the outbox could be opened, ESCHEMA means that one of its tables has
+     * changed.  That counts as damage. */
     if (err != POSTBAG_ECORRUPT && !cli_is_no_database(why) &&
         (err != POSTBAG_ESCHEMA || s->admin == NULL))
         return cli_fail(s->args->words[0], why);
@@ -269,8 +271,9 @@ int survey_note(struct survey *s, int err)
     return note(s, err, postbag_admin_fault(s->admin));
 }
 
-/* Bulk is due from when its window opens.  What a whole window has left behind
- * stays due after it: the window is too short, or the link was down. */
+/* Limit age_ms to the time since the bulk window opened, when bulk became due.
+ * Messages that a whole window did not send stay due after it closes: the
+ * window is too short, or the link was down. */
 static int64_t since_window_ms(const struct report *r, int64_t age_ms)
 {
     const struct postbag_stats *s = &r->live.stats;
@@ -279,7 +282,7 @@ static int64_t since_window_ms(const struct report *r, int64_t age_ms)
     return s->bulk_began_s != 0 && opened_ms < age_ms ? opened_ms : age_ms;
 }
 
-/* Nor is it due while it may wait for a fuller batch. */
+/* Like since_window_ms, but also exclude the wait for a fuller batch. */
 static int64_t since_due_ms(const struct report *r, int64_t age_ms)
 {
     int64_t wait_ms = r->live.batch_wait_ms;
@@ -313,9 +316,9 @@ static int read_due_age(struct survey *s, struct report *r)
     return err;
 }
 
-/* Read the file of this lease owner or, with NULL, the one that is named after
- * the database's path.  An earlier relay may have left a file elsewhere, so the
- * newest one wins. */
+/* Read the state file of this lease owner in `folder`. If owner is NULL, read
+ * the file that is named after the database's path.  An earlier relay may have
+ * left a file in another folder, so the newest file wins. */
 static int read_live_in(
     struct survey *s, struct report *r, const char *owner, const char *folder)
 {
@@ -368,10 +371,10 @@ static int read_live(struct survey *s, struct report *r, const char *owner)
     return err;
 }
 
-/* Read the live state and then the status, which must not be the older one.
- *
- * In another container, the relay may know the database by another path, and our
- * path may be that of another relay's database.  So the lease decides. */
+/* Read the live state first, so that the status is never older than it.  A
+ * relay in another container may know the database by another path, and our
+ * path may name another relay's database.  So the state file must match the
+ * lease owner. */
 static int read_live_and_status(struct survey *s, struct report *r)
 {
     const char *found = r->live.lease_owner;
@@ -436,9 +439,10 @@ static int add_reserved(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* The relay's state has only the number of delivered messages.  They are the
- * oldest of their lanes, but the rest may be in any lane.  During a drain the
- * number is out of date at once, so it is used only if the rest is explained. */
+/* Work out which reserved messages are delivered.  The relay's state has only
+ * their number.  They are the oldest of their lanes, but the undelivered ones
+ * may be in any lane.  During a drain the number is stale at once, so it is
+ * used only if the other messages are in flight or wait for a batch. */
 static void find_delivered(struct report *r, const struct reserved_rows *rows)
 {
     int64_t unsaved = report_unsaved(r);
@@ -462,7 +466,7 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     }
 }
 
-/* After an error, nothing is known of them. */
+/* Fill r->reserved.  After an error it is all zero. */
 static void read_reserved(struct survey *s, struct report *r)
 {
     const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
@@ -492,7 +496,8 @@ static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
     return 1;
 }
 
-/* Other messages leave, so a refused one is soon among the oldest. */
+/* Find a forward that the local broker refused.  Other forwards leave the
+ * inbox, so a refused one is soon among the oldest. */
 static int read_local_refusal(struct survey *s, struct report *r)
 {
     const struct postbag_inbox_filter filter = {
@@ -525,7 +530,7 @@ static int read_report(struct survey *s, struct report *r)
     return err == POSTBAG_OK ? read_local_refusal(s, r) : err;
 }
 
-/* Names first: an admin is not used from its own callbacks. */
+/* Record only the name, because an admin callback must not call the admin. */
 static int add_dest(void *ctx, const char *dest)
 {
     struct survey *s = ctx;

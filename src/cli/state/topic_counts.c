@@ -59,7 +59,7 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* first the states that add topics */
+    /* The states that can add a topic come first. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};
