@@ -19,7 +19,7 @@
 #include "postbag/linux.h"
 
 struct wear_plan {
-    struct postbag_admin_config database; /* to create; a bare file name */
+    struct postbag_admin_config database; /* the database to create */
     const char *folder; /* the working directory, as the user named it */
     const volatile sig_atomic_t *is_interrupted;
     int64_t commits, per_day, payload_bytes, ack_delay_ms;
@@ -63,7 +63,7 @@ static int64_t number_in(const char *path, int n)
     return number;
 }
 
-/* Of this thread, so without the progress bar. */
+/* Bytes written by this thread, which excludes the progress bar's output. */
 static int64_t bytes_written(void)
 {
     enum { WCHAR = 2 };
@@ -160,7 +160,7 @@ static int commit(struct firmware *f, const struct postbag_message *m)
 }
 
 /* Let the relay send and take the PUBACK, then advance the clock to the next
- * commit.  The rarer the messages, the fewer share one write of the cursor. */
+ * commit.  At a lower message rate, fewer messages share one cursor write. */
 static int step_relay(struct firmware *f)
 {
     int64_t then_us = f->sink.now_us + INT64_C(86400000000) / f->plan->per_day;
@@ -183,7 +183,7 @@ static int run_commits(struct firmware *f, const struct postbag_message *m,
     const struct postbag_port *real = postbag_linux_port();
     int64_t sectors = sectors_written();
     int64_t bytes = bytes_written();
-    /* --count has no upper limit */
+    /* --count has no upper limit, so a huge one leaves the total unknown. */
     int64_t total =
         f->plan->commits > INT32_MAX ? 0 : WARM_COMMITS + 2 * f->plan->commits;
     int code = CLI_OK;
@@ -211,8 +211,8 @@ static int run_commits(struct firmware *f, const struct postbag_message *m,
     return code;
 }
 
-/* alone: each commit updates a row of application state.  both: it also queues
- * a message.  Returns an exit code. */
+/* Measure two cases.  For `alone`, each commit updates a row of application
+ * state.  For `both`, it also queues a message.  Returns an exit code. */
 static int wear_measure(
     const struct wear_plan *plan, struct wear *alone, struct wear *both)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The command check, as the Monitoring Plugins' guidelines have it: one line,
- * figures behind a bar, and the worst finding as the exit code.
+ * The check command.  It follows the Monitoring Plugins guidelines: one line of
+ * output, performance data after a "|", and the worst finding as the exit code.
  */
 #include "cmd/check.h"
 
@@ -23,7 +23,7 @@
 #include "postbag/port.h"
 #include "state/problems.h"
 
-/* In the order of how bad it is. */
+/* In order of increasing severity. */
 enum grade { FINE, UNKNOWN, WARNING, CRITICAL };
 
 static const struct {
@@ -39,7 +39,7 @@ static const struct {
 #define HUNG_TEXT \
     "stalled (the relay does not react: see its log, or restart it)"
 
-/* From which value on. */
+/* The thresholds: a value at or above one is a warning, or critical. */
 struct bounds {
     int64_t warn, crit;
 };
@@ -55,20 +55,21 @@ static const struct all_bounds defaults = {POSTBAG_FINDING_MAP(DEFAULT)};
 
 struct finding {
     enum grade grade;
-    const char *check, *dest; /* dest NULL: of the database */
+    const char *check, *dest; /* dest NULL: about the whole database */
     char text[320];
 };
 
 struct check {
     struct survey survey;
     struct all_bounds bounds;
-    int64_t pending, oldest_s, most_dead; /* of the worst destination */
+    int64_t pending, oldest_s, most_dead; /* maxima over all destinations */
     int64_t unconfirmed, unconfirmed_s;   /* likewise */
-    int has_receipts;                     /* any destination */
-    const char *dest;                     /* at hand */
-    int bulk_waits;                       /* of any: told, and no finding */
+    int has_receipts;                     /* some destination uses receipts */
+    const char *dest;                     /* the destination being checked */
+    /* Some destination's bulk waits.  This is printed, but is not a finding. */
+    int bulk_waits;
     enum grade worst;
-    /* one of each check */
+    /* room for one finding per check */
     struct finding found[13 + (10 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
@@ -152,8 +153,8 @@ static void check_receipts(struct check *c, const struct report *r)
         (long long)r->status.unconfirmed, words_span(&w, age_ms));
 }
 
-/* Whether the file system itself is read-only, and not only this mount of it.  A
- * relay cannot say so if its run_dir is there too. */
+/* Whether the file system itself is read-only, and not only this mount of it.
+ * A relay cannot report that if its run_dir is on the same file system. */
 static int is_file_system_read_only(const char *path)
 {
     FILE *mounts = fopen("/proc/self/mountinfo", "re");
@@ -242,8 +243,9 @@ static void check_dest(struct check *c, const struct report *r)
     c->bulk_waits |= report_bulk_waits(r);
 }
 
-/* A running relay's path counts too, since a container may have another.  A
- * relative path counts from the current folder as the shell names it. */
+/* Whether the database is in RAM although its path does not ask for that.  A
+ * running relay's path counts too, since it may differ in a container.  A
+ * relative path is judged by the current folder as the shell names it. */
 static int is_in_ram_by_mistake(const struct report *r)
 {
     const char *path = r->args->words[0];
@@ -296,9 +298,10 @@ static void check_all(struct check *c)
         check_dest(c, &s->dests[i]);
 }
 
-/* ---- telling ----------------------------------------------------------- */
+/* ---- output ------------------------------------------------------------ */
 
-/* A bar would begin the figures, and a broker has written some of this. */
+/* Print text with "|" escaped, since that would start the performance data.
+ * Some of the text comes from a broker. */
 static void put_text(const char *text)
 {
     for (;;) {
@@ -324,7 +327,7 @@ static void put_finding(const struct finding *f)
 static void put_figure(
     const char *name, int64_t value, const char *unit, const struct bounds *b)
 {
-    /* theirs are the highest values that are still good */
+    /* Nagios thresholds are the highest values that are still good. */
     (void)printf(" %s=%lld%s;%lld;%lld", name, (long long)value, unit,
         (long long)b->warn - 1, (long long)b->crit - 1);
 }
@@ -381,7 +384,9 @@ static void tell_json(const struct check *c, struct json *j, const char *name)
 
 /* ---- the command ------------------------------------------------------- */
 
-/* Who only says when to warn wants no alarm before that. */
+/* Apply the given thresholds; 0 keeps the default.  If the warning threshold is
+ * at or above the default critical one, that default becomes twice the warning
+ * threshold. */
 static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 {
     if (warn >= usual.crit)
@@ -426,9 +431,10 @@ int cli_check(const struct args *args)
 
 /* ---- stalls that a relay cannot report itself -------------------------- */
 
-/* A test returns at once if nothing is suspect, and otherwise watches this long. */
+/* Each probe returns at once if nothing looks wrong.  Otherwise it watches for
+ * up to WATCH_MS. */
 enum { WATCH_MS = 5000, PAUSE_MS = 50 };
-/* In SQLite's -shm file.  Each commit changes the header. */
+/* Layout of SQLite's -shm file.  Each commit changes the header. */
 enum { HEADER_BYTES = 48, WRITE_LOCK_AT = 120 };
 
 static int has_writer(int fd, char header[HEADER_BYTES])

@@ -6,13 +6,15 @@
 #include "cmd/cmd.h"
 #include "state/report.h"
 
-/* Checks a survey that has ended.  It also looks for a hung relay and a stuck
- * write lock, and watches each suspect for up to 5 s. */
+/* Run the checks on a survey, after survey_end.  This also looks for a hung
+ * relay and a stuck write lock, and watches each suspected one for up to 5
+ * s. */
 enum delivery check_diagnose(const struct survey *survey);
-/* Prints those findings: as lines if j is NULL, or as its member "check". */
+/* Print the findings of the last check_diagnose or check_list: as lines if j is
+ * NULL, otherwise as the member "check" of j. */
 void check_repeat(struct json *j);
-/* Calls back for each finding; dest is NULL for one of the database.  Returns
- * the exit code of check. */
+/* Call `each` for every finding.  dest is NULL for a finding about the whole
+ * database.  Returns the exit code of check. */
 int check_list(const struct survey *survey,
     void (*each)(void *ctx, const char *check, const char *dest, int code),
     void *ctx);

@@ -8,16 +8,17 @@
 
 enum { BENCH_MAX_PAYLOAD = 65536 };
 
-/* What doctor has found out about the relays. */
+/* The result of doctor's tests of the relays. */
 enum delivery {
-    DELIVERY_FINE,     /* or no relay is running */
+    DELIVERY_FINE,     /* no findings, or no relay is running */
     DELIVERY_DOUBTFUL, /* a stall cannot be ruled out */
     DELIVERY_STALLED,
     DELIVERY_REFUSED /* a step of --end-to-end has failed */
 };
 
-/* What verify finds, in the form that args ask for; as JSON it is a member of
- * the object that is open, or without a name the whole. */
+/* Run verify and print its findings in the format that args ask for.  JSON goes
+ * into the member `name` of the open object, or is the whole document if name
+ * is NULL.  Returns an exit code. */
 int cli_findings(const struct args *args, struct json *j, const char *name,
     enum delivery delivery);
 

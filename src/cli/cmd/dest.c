@@ -23,9 +23,10 @@ static const struct column columns[] = {
 };
 enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
-/* One after the other: an admin is not used from its callbacks. */
+/* Destinations are fetched one at a time, because an admin callback must not
+ * call the admin. */
 struct next {
-    int done, seen; /* rows printed; names walked over this time */
+    int done, seen; /* rows printed; names seen in this pass */
     char name[NAME_SIZE];
 };
 
@@ -39,7 +40,7 @@ static int pick(void *ctx, const char *name)
     return 1;
 }
 
-/* 1: found; 0: there is none; negative: an error */
+/* Fetch the next name.  Returns 1 if found, 0 at the end, or a negative error. */
 static int find_next(struct postbag_admin *a, struct next *n)
 {
     n->seen = 0;
@@ -104,7 +105,7 @@ int cli_dest_add(const struct args *args)
     return cli_finish(a, err, "not added", "check with postbag dest ls");
 }
 
-/* What it says is from before the removal. */
+/* Remove the destination, and print the counts that it had just before. */
 static int remove_dest(struct postbag_admin *a, const char *name)
 {
     struct postbag_status s = {.struct_size = sizeof(s)};

@@ -81,7 +81,7 @@ static void probe_storage(const char *db_path, struct storage_probe *out)
     (void)close(fd);
 }
 
-/* ---- finding out -------------------------------------------------------- */
+/* ---- examination -------------------------------------------------------- */
 
 #define NOT_TESTED "not tested: "
 
@@ -91,8 +91,8 @@ struct doctor {
     struct login brokers[SURVEY_DESTS];
     enum delivery delivery;
     int is_refused;       /* the broker of --config could not be reached */
-    struct config config; /* of --config, for this database */
-    struct steps steps;   /* of --end-to-end */
+    struct config config; /* read from --config, for this database */
+    struct steps steps;   /* results of --end-to-end */
 };
 
 static void ask_relay(const struct report *r, struct login *out)
@@ -165,7 +165,7 @@ static int examine_configured(struct doctor *d, const struct args *args)
     return code;
 }
 
-/* With d->steps.prints, it prints each step's line. */
+/* Run the steps of --end-to-end.  With d->steps.prints, each prints its line. */
 static void test_end_to_end(struct doctor *d)
 {
     const struct report *r = &d->survey.dests[0];
@@ -175,7 +175,7 @@ static void test_end_to_end(struct doctor *d)
         probe_steps(&d->steps, d->brokers, 1);
     else
         relay_steps(&d->steps, r);
-    d->is_refused = 0; /* the steps say so, and are newer */
+    d->is_refused = 0; /* the steps supersede the earlier login test */
 }
 
 static enum delivery delivery_of(const struct doctor *d)
@@ -184,7 +184,7 @@ static enum delivery delivery_of(const struct doctor *d)
                                                  : DELIVERY_REFUSED;
 }
 
-/* ---- for people -------------------------------------------------------- */
+/* ---- plain text -------------------------------------------------------- */
 
 static void files_plain(const struct postbag_database *d)
 {
@@ -329,7 +329,8 @@ static void sending_plain(struct doctor *d, const struct args *args)
     }
 }
 
-/* A person sees the database first, and the libraries' versions after it. */
+/* On a terminal, the database comes before the library versions.  In a pipe,
+ * the versions come first. */
 static int tell_plain(struct doctor *d, const struct args *args)
 {
     struct json unused = {.to = stdout, .is_first = 1};
@@ -354,7 +355,7 @@ static int tell_plain(struct doctor *d, const struct args *args)
     return cli_findings(args, &unused, NULL, delivery_of(d));
 }
 
-/* ---- for programs ------------------------------------------------------ */
+/* ---- JSON -------------------------------------------------------------- */
 
 static void files_json(struct json *j, const struct survey *s)
 {
@@ -446,7 +447,8 @@ static int diagnose(struct doctor *d, const struct args *args)
     return cli_complain(CLI_REFUSED, "%s", d->brokers[0].error);
 }
 
-/* Only a warning, since the systemd unit creates its folder at the start. */
+/* A missing folder is only a warning, since the systemd unit creates it when it
+ * starts. */
 static void no_database_plain(const struct args *args)
 {
     char path[PATH_MAX];

@@ -163,8 +163,8 @@ static int stop_at_row(void *ctx, const struct postbag_row *row)
     return 1;
 }
 
-/* A number far beyond the last row is probably a date (20200101) or a Unix
- * time.  Taken for a row, it would replay everything or nothing. */
+/* Reject a sequence number far beyond the last row.  It is probably a date
+ * (20200101) or a Unix time, and would replay everything or nothing. */
 static int check_seq(struct postbag_admin *a, const struct args *args,
     const char *name, int64_t seq)
 {
@@ -174,7 +174,7 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Numbers can have gaps, so the count of rows alone does not tell. */
+    /* Sequence numbers can have gaps, so also look for a later row. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
@@ -276,8 +276,9 @@ int cli_purge(const struct args *args)
 
 /* ---- vacuum ------------------------------------------------------------ */
 
-/* Scripts run vacuum without --yes, so only a terminal is asked.  Errors other
- * than a lock are left to the vacuum, which meets them too. */
+/* Warn if the database was repaired.  Scripts run vacuum without --yes, so this
+ * asks for confirmation only on a terminal.  Errors other than a lock are left
+ * for the vacuum itself to report. */
 static int warn_of_repairs(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 0);

@@ -8,7 +8,8 @@
 #include "postbag/admin.h"
 #include "state/report.h"
 
-/* err: how the walk ended; with 1 where rows_add ended it. */
+/* End a listing and close the admin.  err is the listing's result, which is 1
+ * if rows_add stopped it at the limit.  Returns an exit code. */
 static int finish(struct rows *rows, struct postbag_admin *a,
     const struct args *args, int err)
 {
@@ -122,11 +123,11 @@ struct tail {
     struct messages messages;
     struct postbag_row_filter filter;
     int64_t begun;  /* the newest seq at the start */
-    int64_t missed; /* since then, not told yet */
-    int read;       /* of this page */
+    int64_t missed; /* newer messages that this page skipped */
+    int read;       /* rows read in this page */
 };
 
-/* The log is dense, so a gap tells what is not there. */
+/* The log has consecutive numbers, so a gap counts the messages not shown. */
 static int add_new_row(void *ctx, const struct postbag_row *row)
 {
     struct tail *t = ctx;
@@ -142,8 +143,8 @@ static int add_new_row(void *ctx, const struct postbag_row *row)
     return add_row(&t->messages, row);
 }
 
-/* In pages, written between two transactions: a reader that stalls must not
- * keep the WAL from being reset. */
+/* Read a page at a time, and write it between two transactions.  A stalled
+ * reader of the output must not keep the WAL from being reset. */
 static int follow(struct tail *t, struct postbag_admin *a)
 {
     struct pollfd reader = {.fd = fileno(stdout)};
@@ -166,7 +167,7 @@ static int follow(struct tail *t, struct postbag_admin *a)
             (t->read < TAIL_PAGE || t->filter.after_seq >= t->begun))
             return POSTBAG_OK;
         if (t->read < TAIL_PAGE && poll(&reader, 1, TAIL_LOOK_MS) > 0)
-            return POSTBAG_OK; /* it has gone */
+            return POSTBAG_OK; /* the reader has closed the output */
     }
 }
 
@@ -198,7 +199,7 @@ int cli_tail(const struct args *args)
         &t.messages.rows, a, args, err == POSTBAG_OK ? follow(&t, a) : err);
 }
 
-/* ---- what was dropped ------------------------------------------------- */
+/* ---- dropped messages ------------------------------------------------- */
 
 static const struct column lost_columns[] = {
     {"first", 8, CELL_NUMBER, 0},

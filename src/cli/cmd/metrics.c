@@ -23,7 +23,7 @@ struct exposition {
     FILE *to;
     const char *db;
     const char *name;       /* of the current family */
-    const char *of, *which; /* a label to escape; of NULL: none */
+    const char *of, *which; /* label name and value; `of` NULL: none */
 };
 
 static void begin(
@@ -113,13 +113,14 @@ enum { CONSUMERS = 64 };
 struct metrics {
     struct survey survey;
     struct postbag_backlog backlogs[SURVEY_DESTS]; /* struct_size 0: unknown */
-    struct postbag_consumer consumers[CONSUMERS + 1]; /* and all others */
+    /* The last entry sums the consumers beyond the limit. */
+    struct postbag_consumer consumers[CONSUMERS + 1];
     char names[CONSUMERS][65];
     int consumer_count;
     struct exposition x;
 };
 
-/* ---- of each destination, by a table ----------------------------------- */
+/* ---- per-destination metrics from a table ------------------------------ */
 
 enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS };
 
@@ -267,7 +268,7 @@ static void put_histogram(
     }
 }
 
-/* ---- of each destination, by a rule: negative is not known ------------- */
+/* ---- computed per-destination metrics; negative means unknown ---------- */
 
 static double relay_up(const struct report *r)
 {
@@ -411,9 +412,9 @@ static void put_verdict(struct metrics *m)
     expose(&m->x, NULL, code);
 }
 
-/* ---- of lanes and consumers -------------------------------------------- */
+/* ---- per-lane and per-consumer metrics --------------------------------- */
 
-/* One number of each backlog, or one for each of its lanes. */
+/* Print the `count` values at `offset` in each backlog: one, or one per lane. */
 static void put_backlogs(struct metrics *m, size_t offset, int count)
 {
     for (int i = 0; i < m->survey.count; i++) {
@@ -470,7 +471,7 @@ static void put_consumers(struct metrics *m)
     }
 }
 
-/* ---- of the whole ------------------------------------------------------ */
+/* ---- metrics of the whole database ------------------------------------- */
 
 static void put_one(
     struct metrics *m, const char *name, const char *help, int64_t value)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The commands inbox next, inbox done and inbox fail, with which a script pulls
- * commands.  They are the calls of postbag/inbox.h, on a writer. */
+ * commands.  They call the functions of postbag/inbox.h on a writer. */
 #include <poll.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -25,7 +25,7 @@ struct puller {
     struct postbag_writer *writer;
 };
 
-/* Only a URI can carry psow. */
+/* Build a URI for the database, since psow can be set only in a URI. */
 static char *uri_of(const struct args *args)
 {
     sqlite3_str *uri = sqlite3_str_new(NULL);
@@ -81,7 +81,7 @@ static int close_writer(struct puller *p, int code)
 
 /* ---- next -------------------------------------------------------------- */
 
-/* As a string if JSON can hold it unchanged, else null. */
+/* Print the bytes as a string if they are valid UTF-8, and otherwise null. */
 static void put_if_text(
     struct json *j, const char *name, const void *bytes, size_t len)
 {
@@ -146,7 +146,8 @@ static void warn_of_exec(sqlite3 *db, const char *consumer)
     (void)sqlite3_finalize(s);
 }
 
-/* A look takes no lock and writes nothing. */
+/* Poll for the next command until the deadline, and print it.  Polling takes no
+ * write lock and writes nothing. */
 static int print_next(struct puller *p, int64_t deadline_ms)
 {
     const struct args *args = p->args;
@@ -241,7 +242,7 @@ static int queue_reply(struct postbag_writer *w,
                                                                : err;
 }
 
-/* Under the write lock, so the row is current. */
+/* This runs under the write lock, so the row is current. */
 static int complete(void *ctx, const struct postbag_inbox_detail *d)
 {
     struct completion *c = ctx;
@@ -270,7 +271,7 @@ static int mark_done(
     return code;
 }
 
-/* *buffer is for free().  Untouched pages of it use no memory. */
+/* The caller frees *buffer.  Its untouched pages use no memory. */
 static int read_reply(const char *path, char **buffer, size_t *len)
 {
     int is_stdin = strcmp(path, "-") == 0;

@@ -154,8 +154,8 @@ static int open_source(struct source *s, const struct args *args)
     return CLI_OK;
 }
 
-/* The database's max_payload, and one byte more.  If that cannot be
- * read, the put will report why. */
+/* Return the database's max_payload plus one byte.  If it cannot be read,
+ * return MOST_BYTES; the put will then report the error. */
 static size_t bytes_to_keep(struct postbag_admin *a)
 {
     struct postbag_database d = {.struct_size = sizeof(d)};
@@ -171,8 +171,8 @@ static int refuse_size(void)
         CLI_ERROR, "not queued: payload is larger than max_payload");
 }
 
-/* The whole input.  What exceeds max_payload is only
- * counted.  A short payload is not worth asking for the limit. */
+/* Read the whole input as the payload.  Bytes beyond max_payload are counted
+ * but not stored.  The limit is looked up only if the input is long. */
 static int read_payload(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {
@@ -234,7 +234,8 @@ static int put_lines(struct postbag_admin *a, const struct args *args,
         code, "stopped at line %lld; earlier lines are queued", f.number);
 }
 
-/* A bar would disturb typing, and ids on a terminal are progress enough. */
+/* There is no progress bar if the input or the output is a terminal.  It would
+ * disturb typing, and the printed ids already show progress. */
 static int put_lines_with_progress(struct postbag_admin *a,
     const struct args *args, struct source *s, struct postbag_message *m)
 {

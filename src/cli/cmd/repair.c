@@ -140,7 +140,8 @@ static const char *discard_warning(const struct args *args)
                      : "this drops a message permanently";
 }
 
-/* Before the question: what each topic would lose.  An exit code. */
+/* Before the confirmation prompt, print what each topic would lose.  Returns an
+ * exit code. */
 static int name_topics(const struct args *args)
 {
     struct postbag_admin *a;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The command doctor with --salvage: what can be saved. */
+/* doctor --salvage: copies the readable data to a new database. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -60,7 +60,7 @@ static int left_out_plain(
     return 0;
 }
 
-/* Each is an object in one list, in the order in which it is found. */
+/* The JSON callbacks each append an object to one array, in the order found. */
 static int table_json(void *ctx, const char *name, int64_t rows,
     int64_t damaged, int64_t holes, const char *why)
 {
@@ -172,7 +172,7 @@ static int salvage_json(const struct postbag_admin_config *config,
     return err;
 }
 
-/* Half a salvage would look like a whole one. */
+/* Delete the output of a failed salvage, since it would look complete. */
 static void remove_half(const char *to)
 {
     static const char *const ends[] = {"", "-wal", "-shm", "-journal"};

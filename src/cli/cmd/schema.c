@@ -55,7 +55,7 @@ int cli_init(const struct args *args)
     if (args->dest != NULL && args->profile == NULL)
         return cli_complain(CLI_USAGE, "--dest needs --profile; to add a "
                                        "destination, use postbag dest add");
-    /* no error, since an image may be built before its partitions exist */
+    /* Only a warning: an image may be built before its partitions exist. */
     if (fstab_is_unmounted(config.db_path, point))
         (void)cli_complain(CLI_OK,
             "warning: %s is not mounted, and its mount will hide this database",
@@ -78,7 +78,7 @@ static int print_schema(const struct args *args, const char *done)
 
     if (code != CLI_OK)
         return code;
-    /* nothing is done to a higher version, such as that of receipts */
+    /* A higher version, such as the one for receipts, is left unchanged. */
     if (postbag_admin_schema(a, &s) == POSTBAG_OK)
         (void)printf("schema %lld: %s\n", (long long)s.version,
             s.version > s.known ? "nothing to do" : done);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands show and inbox show: all of one message, or of one command.  Its
- * payload only when asked for. */
+/* The commands show and inbox show, which print all fields of one message or
+ * command.  The payload is printed only with --payload. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,7 +41,7 @@ static int print_message(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* 0: it is none. */
+/* Parse a positive number.  Returns 0 if the text is not one. */
 static int64_t number_of(const char *text)
 {
     char *end;

@@ -59,11 +59,11 @@ void sink_init(struct sink *s)
         .disconnect = disconnect,
         .destroy = destroy};
 
-    /* a day after boot, so that rows have their usual size */
+    /* The clock starts a day after boot, so that rows have their usual size. */
     *s = (struct sink){.transport = {&ops},
         .port = *postbag_linux_port(),
         .now_us = INT64_C(86400) * 1000000};
-    s->port.ctx = s; /* the Linux port has no use for it */
+    s->port.ctx = s; /* the Linux port does not use ctx */
     s->port.mono_us = read_clock;
     s->port.wait = skip_wait;
 }

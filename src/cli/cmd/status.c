@@ -26,8 +26,9 @@ static void label(const char *what)
     (void)fprintf(text.to, "%-*s", LABEL_WIDTH, what);
 }
 
-/* Usage of a limit as the next put sees it, so that a refused put never shows
- * as "0 %".  Rounded down; dest is the destination that determines it. */
+/* Print the usage of a limit as the next put sees it, so that a refused put
+ * never shows as "0 %".  It is rounded down.  dest is the destination that
+ * determines it. */
 static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
     const char *unit, const char *dest)
 {
@@ -39,7 +40,7 @@ static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
     out_plain(text.to, dest, strlen(dest));
     if (waits >= limit)
         (void)fputs("; FULL", text.to);
-    else if (fill >= 1000) /* of the share for priority 0 */
+    else if (fill >= 1000) /* per mille of the share for priority 0 */
         (void)fputs("; FULL for priority 0", text.to);
     (void)fputc('\n', text.to);
 }
@@ -72,7 +73,7 @@ static void limits_plain(const struct postbag_database *d)
         d->waiting_bytes, d->max_bytes, d->bytes_fill, unit, d->bytes_dest);
 }
 
-/* Done commands that were deleted early: a redelivery would run again. */
+/* Report done commands that were deleted early.  A redelivery would run again. */
 static void forgotten_plain(const struct postbag_database *d)
 {
     if (d->inbox_forgotten == 0)
@@ -169,7 +170,7 @@ static void database_plain(const struct survey *s)
     limits_plain(d);
 }
 
-/* A number that should be zero. */
+/* Print a labelled number that should be zero, in red if it is not. */
 static void label_alarm(const struct report *r, const char *what, int64_t n)
 {
     int has_color = n != 0 && out_has_color(r->args);
@@ -203,7 +204,8 @@ static void held_plain(const struct report *r)
     (void)fprintf(text.to, " (%s)\n", words_bytes(&w, s->dead_bytes));
 }
 
-/* Shown while its messages are held or dead, or else for a while. */
+/* The last refusal is shown while it is recent, or while refused or dead
+ * messages exist. */
 static void refusal_plain(const struct report *r)
 {
     const char *refusal = report_refusal(r);

@@ -50,14 +50,14 @@ static void screen_end(void)
         (void)tcsetattr(STDIN_FILENO, TCSANOW, &found);
 }
 
-/* Home and erase. */
+/* Move the cursor home and erase the screen. */
 static void screen_clear(void)
 {
     if (isatty(STDOUT_FILENO))
         (void)fputs("\033[H\033[J", stdout);
 }
 
-/* Write the frame.  0: that failed. */
+/* Write the frame.  Returns 0 on failure. */
 static int screen_show(void)
 {
     if (!isatty(STDOUT_FILENO))
@@ -65,7 +65,7 @@ static int screen_show(void)
     return fflush(stdout) == 0;
 }
 
-/* 0: the user ended it with q, SIGINT or SIGTERM. */
+/* Wait for the next update.  Returns 0 after q, SIGINT or SIGTERM. */
 static int screen_wait(int ms)
 {
     struct pollfd p = {.fd = has_keys ? STDIN_FILENO : -1, .events = POLLIN};
@@ -82,7 +82,7 @@ enum { NEWEST = 8, INTERVAL_MS = 1000, INDENT = 2 };
 
 struct top {
     struct survey now, before;
-    /* including those that the relay had yet to save */
+    /* These include the deliveries that the relay has not saved yet. */
     int64_t delivered[SURVEY_DESTS], delivered_before[SURVEY_DESTS];
     int64_t at_ms, span_ms; /* this update; time since the last */
 };
@@ -251,7 +251,7 @@ static int add_row(void *ctx, const struct postbag_row *row)
     return rows_add(&n->rows, cells);
 }
 
-/* As the first destination sees them. */
+/* Print the newest messages, with their states for the first destination. */
 static int put_newest(struct survey *s)
 {
     const struct report *r = &s->dests[0];

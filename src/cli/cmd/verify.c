@@ -13,7 +13,7 @@ struct check {
     int64_t findings;
     enum delivery delivery;
     int is_in_ledger;
-    int is_damaged; /* a page of it, or more */
+    int is_damaged; /* at least one page of the file is damaged */
 };
 
 static void count_finding(struct check *c, const char *check)
@@ -23,7 +23,7 @@ static void count_finding(struct check *c, const char *check)
     c->is_damaged |= strcmp(check, "file") == 0;
 }
 
-/* ---- for people ---- */
+/* ---- plain text ---- */
 
 static int finding_plain(
     void *ctx, const char *check, const char *dest, const char *text)
@@ -74,7 +74,7 @@ static int dropped_plain(void *ctx, const char *dest, const char *reason,
     return 0;
 }
 
-/* ---- for programs ---- */
+/* ---- JSON ---- */
 
 static int finding_json(
     void *ctx, const char *check, const char *dest, const char *text)
@@ -90,7 +90,7 @@ static int finding_json(
     return 0;
 }
 
-/* The findings, or the destination before, are complete. */
+/* Close the array of findings, or the object of the previous destination. */
 static void end_part(struct check *c)
 {
     json_close(&c->json, ']');
@@ -136,9 +136,9 @@ static int dropped_json(void *ctx, const char *dest, const char *reason,
     return 0;
 }
 
-/* ---- both ---- */
+/* ---- both formats ---- */
 
-/* The database, or why it is none that could be opened. */
+/* The database to verify, or the error that kept it from being opened. */
 struct subject {
     struct postbag_admin *admin; /* NULL: damaged */
     struct postbag_fault why;
