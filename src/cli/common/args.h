@@ -9,10 +9,10 @@
 enum format { FORMAT_TABLE, FORMAT_JSON, FORMAT_JSONL, FORMAT_CSV };
 #define FORMATS "table, json, jsonl, csv"
 
-/* What is not given is NULL or 0. */
+/* An option that is not given is NULL or 0. */
 struct args {
-    const char *command;  /* its name */
-    const char *words[3]; /* those that are no options */
+    const char *command;  /* the command's name */
+    const char *words[3]; /* the positional arguments */
     int word_count;
     int is_db_in_config; /* words[0] has yet to be read from --config */
     int format;

@@ -10,9 +10,9 @@
 /* The settings for opening the database args->words[0]. */
 struct postbag_admin_config cli_config(
     const struct args *args, unsigned writable);
-/* Check that it exists and is a regular file.  Returns an exit code. */
+/* Check that the database exists and is a regular file.  Returns an exit code. */
 int cli_find(const struct args *args);
-/* Open it.  Returns an exit code; on failure *out is NULL. */
+/* Open the database.  Returns an exit code; on failure *out is NULL. */
 int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 
@@ -21,8 +21,8 @@ int cli_open(
 int cli_finish(
     struct postbag_admin *a, int err, const char *what, const char *hint);
 
-/* Warn if this consumer is unknown; NULL is fine.  It is no error, because its
- * relay may start later. */
+/* Warn if this consumer is unknown; name may be NULL.  It is not an error,
+ * because the consumer's relay may start later. */
 void cli_warn_of_consumer(struct postbag_admin *a, const char *name);
 
 /* Parse a message id.  Returns an exit code. */

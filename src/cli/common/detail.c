@@ -44,7 +44,7 @@ void detail_end(struct detail *d)
     (void)fputc('\n', d->json.to);
 }
 
-/* ---- one line, one member ---------------------------------------------- */
+/* ---- fields ------------------------------------------------------------ */
 
 static void put_name(const char *name)
 {
@@ -151,7 +151,7 @@ void detail_message(struct detail *d, const struct postbag_row *row)
 
 /* ---- the payload ------------------------------------------------------- */
 
-/* Line ends are the payload's own, all else that controls is escaped. */
+/* Keep the payload's newlines, and escape all other control characters. */
 static void put_lines(const char *text, size_t len)
 {
     while (len > 0) {

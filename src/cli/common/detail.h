@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One thing with all that it has: lines for people, or an object of JSON.  In
- * the lines what it has not is left out, in JSON it is null.
+ * Prints all fields of one record, as lines or as a JSON object.  An absent
+ * field has no line, and is null in JSON.
  */
 #ifndef POSTBAG_CLI_DETAIL_H
 #define POSTBAG_CLI_DETAIL_H
@@ -16,29 +16,29 @@
 struct detail {
     struct json json;
     int is_json, has_color;
-    int is_begun; /* one is printed */
+    int is_begun; /* a record has been printed */
     int form;     /* how payloads are shown */
 };
 
 void detail_init(struct detail *d, const struct args *args);
-/* Several may follow each other. */
+/* Begin and end a record.  Several records may follow each other. */
 void detail_begin(struct detail *d);
 void detail_end(struct detail *d);
 
-/* name: in JSON; with blanks for _ before a line. */
+/* `name` is the JSON key.  In a line it is the label, with blanks for "_". */
 void detail_text(struct detail *d, const char *name, const char *text);
 void detail_state(struct detail *d, const char *state);
 void detail_number(struct detail *d, const char *name, int64_t n);
-/* 0: it has none */
+/* Like detail_number, but 0 means that the field is absent. */
 void detail_some(struct detail *d, const char *name, int64_t n);
 void detail_time(struct detail *d, const char *name, int64_t ms);
 void detail_flag(struct detail *d, const char *name, int is_true);
-/* Text, or in hex what is none. */
+/* Print the bytes as text if is_text is set, and otherwise in hex. */
 void detail_bytes(struct detail *d, const char *name, const void *bytes,
     size_t len, int is_text);
 /* The attributes of a message that the application set. */
 void detail_message(struct detail *d, const struct postbag_row *row);
-/* Last, and only if --payload asks for it. */
+/* Print the payload if --payload asks for it.  This must be the last field. */
 void detail_payload(struct detail *d, const void *bytes, size_t len);
 
 #endif

@@ -21,13 +21,13 @@ enum exit_code {
 /* check uses the exit codes of Nagios instead. */
 enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 
-/* The prefix of error lines, such as "postbag put".  Borrowed. */
+/* Set the prefix of error lines, such as "postbag put".  It is not copied. */
 void cli_set_name(const char *name);
 
 /* Print one line to stderr and return exit_code. */
 __attribute__((format(printf, 2, 3))) int cli_complain(
     int exit_code, const char *format, ...);
-/* The text of the last such line. */
+/* The text of the last line that cli_complain printed. */
 const char *cli_last_complaint(void);
 /* Print "what: strerror(errno)" and return exit_code. */
 int cli_errno(int exit_code, const char *what);
@@ -46,7 +46,8 @@ int cli_can_ask(void);
 /* CLI_OK if --yes is given, or the user confirms `what` at the terminal. */
 int cli_agree(const struct args *args, const char *what);
 
-/* Is the file encrypted, or something else?  For verify that is a finding. */
+/* Whether the error says that the file is not a database; it may be encrypted.
+ * For verify that is a finding. */
 int cli_is_no_database(const struct postbag_fault *fault);
 
 #endif

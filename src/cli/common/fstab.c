@@ -19,7 +19,7 @@ static void find_point(const char *table, const char *path, char out[PATH_MAX])
         return;
     while (!feof(file) && !ferror(file)) {
         if (getmntent_r(file, &m, line, sizeof(line)) == NULL)
-            continue; /* musl also says so of a line that is too long */
+            continue; /* musl also returns NULL for a line that is too long */
         size_t len = strlen(m.mnt_dir);
 
         while (len > 0 && m.mnt_dir[len - 1] == '/')

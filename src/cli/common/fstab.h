@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A partition that is mounted late hides whatever was created in its folder. */
+/* Detects unmounted partitions.  A partition that is mounted later hides
+ * whatever was created under its mount point. */
 #ifndef POSTBAG_CLI_FSTAB_H
 #define POSTBAG_CLI_FSTAB_H
 

@@ -16,8 +16,8 @@ enum { MOST_LINES = 200, WITHIN_MS = 60000, LINE_BYTES = 4096 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t until_ms;
-static long lines;   /* said and left out, since this minute began */
-static long dropped; /* by the queue, and not reported yet */
+static long lines;   /* rate-limited lines this minute, logged or not */
+static long dropped; /* lines that the queue dropped, not yet reported */
 
 static const char *prefix_of(int level)
 {
@@ -37,7 +37,7 @@ static const char *prefix_of(int level)
 static bool queue_line(const char *prefix, const char *name, const char *text)
 {
     static char line[LINE_BYTES];
-    static FILE *stream; /* kept, so that a line needs no memory */
+    static FILE *stream; /* kept open, so that logging allocates no memory */
     size_t len;
 
     if (stream == NULL) {

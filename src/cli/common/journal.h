@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The relay's log, on standard error: journald and our init scripts take the
- * level from <N>, people see words.  Warnings and notices are limited, since a
- * log may be on flash; errors are rare, and debug lines were asked for.
- * Lines go through stderr_queue.h; those that it drops are counted.
+ * The relay's log, on standard error.  Each line starts with its level: <N> for
+ * journald and our init scripts, or a word on a terminal.  Warnings and notices
+ * are rate-limited, since the log may be on flash.  Errors and debug lines are
+ * not: errors are rare, and the user asked for debug lines.  All lines go
+ * through stderr_queue.h, and those that it drops are counted.
  */
 #ifndef POSTBAG_CLI_JOURNAL_H
 #define POSTBAG_CLI_JOURNAL_H
 
-/* name: of the database, where there are several; else "".  Any thread. */
+/* Log a line.  `name` is the database's name if there are several, and
+ * otherwise "".  Any thread may call this. */
 void journal_say(int level, const char *name, const char *text);
-/* "name: text", with no level and no rate limit.  Any thread. */
+/* Print "name: text", with no level and no rate limit.  Any thread may call
+ * this. */
 void journal_plain(const char *name, const char *text);
-/* Say how many lines were left out, and begin anew. */
+/* Log how many lines were left out, and restart the rate limit. */
 void journal_flush(void);
 
 #endif

@@ -13,7 +13,8 @@ void mark_print(enum mark mark, int has_color);
 
 /* From now on, mark_line prints marks if stdout is a terminal. */
 void mark_lines(const struct args *args);
-/* Begins a line whose piped form has no mark, since scripts read it. */
+/* Print the mark only if mark_lines enabled marks.  Piped output has none,
+ * since scripts read it. */
 void mark_line(enum mark mark);
 /* Does mark_line print marks? */
 int mark_is_shown(void);

@@ -20,7 +20,7 @@ int out_is_utf8(const char *text, size_t len);
 /* Hex digits for as many bytes as fit; fills and returns out. */
 const char *hex_of(char *out, size_t size, const void *bytes, size_t len);
 
-/* To a stream, without a line end. */
+/* Print the encoded bytes, without a newline. */
 void hex_print(FILE *to, const void *bytes, size_t len);
 void base64_print(FILE *to, const void *bytes, size_t len);
 
@@ -28,14 +28,14 @@ void base64_print(FILE *to, const void *bytes, size_t len);
 
 struct json {
     FILE *to;
-    int is_first;   /* of its object or array */
+    int is_first;   /* the next value is the first of its object or array */
     int is_unknown; /* while it is set, all numbers are null */
 };
 
-/* name NULL: an element of an array, or the whole. */
+/* With name NULL, the value is an array element or the whole document. */
 void json_open(struct json *j, const char *name, char bracket);
 void json_close(struct json *j, char bracket);
-/* text NULL: null. */
+/* Prints null if text is NULL. */
 void json_text(struct json *j, const char *name, const char *text);
 void json_text_n(
     struct json *j, const char *name, const char *text, size_t len);
@@ -52,7 +52,7 @@ void json_time(struct json *j, const char *name, int64_t ms);
 
 /* ---- times, sizes, rates ------------------------------------------------ */
 
-/* Each fills and returns buf. */
+/* Each words_* function fills a struct words and returns its text. */
 struct words {
     char text[48];
 };

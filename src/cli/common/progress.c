@@ -23,7 +23,7 @@ static struct {
     struct postbag_wake *end;
     struct postbag_thread *thread;
     int64_t begun_us;
-    /* under the lock: */
+    /* The lock protects the fields below. */
     const char *what;
     int64_t done, total;
     int64_t hidden_until_us;
@@ -41,7 +41,7 @@ static int can_draw(void)
            poll(&out, 1, 0) == 1 && out.revents == POLLOUT;
 }
 
-/* -1: unknown. */
+/* Returns -1 if the total is unknown. */
 static int percent_done(void)
 {
     return bar.total <= 0 ? -1
@@ -61,7 +61,8 @@ static void describe(char *out, size_t size, int64_t taken_us)
         (void)snprintf(out, size, "%lld s", taken_s);
 }
 
-/* A line that wraps could not be redrawn, so a narrow terminal gets less. */
+/* A wrapped line could not be redrawn, so a narrow terminal gets a shorter bar,
+ * only the figures, or nothing. */
 static void draw(int64_t taken_us)
 {
     int percent = percent_done();
@@ -99,7 +100,7 @@ static void run(void *unused)
     }
 }
 
-/* Where there is no thread for it, the work is done without a bar. */
+/* If the thread cannot be started, the work runs without a bar. */
 void progress_begin(const char *what)
 {
     const struct postbag_port *port = postbag_linux_port();

@@ -1,25 +1,28 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A bar on standard error, if that is a terminal, for work that takes longer
- * than half a second.  A thread of its own draws it, since the work may be one
- * long call.  One at a time; all but progress_hide on the main thread.
+ * A progress bar on standard error, if that is a terminal, for work that takes
+ * longer than half a second.  A separate thread draws it, since the work may be
+ * one long call.  There is one bar at a time.  Only progress_hide may be called
+ * outside the main thread.
  */
 #ifndef POSTBAG_CLI_PROGRESS_H
 #define POSTBAG_CLI_PROGRESS_H
 
 #include <stdint.h>
 
-/* what: borrowed. */
+/* Start the bar with the label `what`, which is not copied. */
 void progress_begin(const char *what);
-/* For a new phase of the work. */
+/* Change the label, for a new phase of the work. */
 void progress_rename(const char *what);
-/* total 0, as at the beginning: it is unknown, and the bar only moves. */
+/* A total of 0, the initial value, means unknown.  The bar then shows only
+ * activity. */
 void progress_set(int64_t done, int64_t total);
-/* Wipe it for a moment, so that a line can be printed. */
+/* Erase the bar briefly, so that a line can be printed. */
 void progress_hide(void);
-/* Wipe it: before anything else is printed.  Fine if there is none. */
+/* Erase and stop the bar, if there is one.  Call this before printing
+ * anything. */
 void progress_end(void);
-/* End it, and on a terminal print "COUNT done in TIME". */
+/* End the bar, and on a terminal print "COUNT done in TIME". */
 void progress_total(int64_t count, const char *done);
 
 #endif

@@ -21,8 +21,8 @@ static void put_heading(const struct column *c, int is_last)
         (void)printf("%-*s  ", c->width, name);
 }
 
-/* Text, then blanks up to the width; as many columns as bytes is good enough
- * for what is mostly ASCII. */
+/* Print the text, padded with blanks to the width.  Counting a byte as a column
+ * is good enough, since the text is mostly ASCII. */
 static void put_padded(const char *text, int width)
 {
     size_t len = strlen(text);
@@ -76,10 +76,11 @@ static void put_object(struct rows *r, const struct cell *cells)
 
 /* ---- CSV --------------------------------------------------------------- */
 
-/* RFC 4180, but lines end as others here do, and what controls a terminal is
- * escaped, so that no cell has a line end in it.  What a spreadsheet would take
- * for a formula gets a leading apostrophe.  Semicolons are quoted, too: in many
- * locales they would begin a new cell, which could be a formula. */
+/* Print a cell as in RFC 4180, except that lines end with LF.  Control
+ * characters are escaped, so no cell contains a line break.  Text that a
+ * spreadsheet would take for a formula gets a leading apostrophe.  Semicolons
+ * are quoted too: in many locales they would begin a new cell, which could be a
+ * formula. */
 static void put_csv_text(const char *text)
 {
     int is_formula = strspn(text + strspn(text, " "), "=+-@") > 0;
@@ -134,7 +135,7 @@ static void put_csv_names(const struct rows *r)
             "%s%c", r->columns[i].name, i + 1 == r->count ? '\n' : ',');
 }
 
-/* ---- all --------------------------------------------------------------- */
+/* ---- all formats ------------------------------------------------------- */
 
 void rows_begin(struct rows *r, const struct args *args,
     const struct column *columns, int count)

@@ -26,7 +26,8 @@ void rows_limit(struct rows *r, const struct args *args);
 int rows_add(struct rows *r, const struct cell *cells);
 /* Print the rows that a terminal's table still holds. */
 void rows_flush(struct rows *r);
-/* is_ok 0: the caller reports an error, so an empty list prints nothing. */
+/* End the list.  If is_ok is 0, the caller reports an error, so an empty list
+ * prints nothing. */
 void rows_end(struct rows *r, int is_ok);
 
 #endif

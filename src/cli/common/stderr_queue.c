@@ -24,9 +24,9 @@ static bool must_end;
 static struct postbag_thread *writer;
 static struct postbag_wake *progress;
 static atomic_uint unwritten; /* bytes in both buffers */
-static atomic_bool is_behind; /* a wait was in vain, and lines still wait */
+static atomic_bool is_behind; /* a wait timed out; lines are still queued */
 
-/* An error loses the line: there is nowhere to report it. */
+/* A write error loses the line, since there is nowhere to report it. */
 static void write_line(const char *text, size_t len)
 {
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -69,7 +69,8 @@ static void write_lines(const char *text, size_t len)
     }
 }
 
-/* Wait for lines and swap the buffers.  0: the queue is empty and stopped. */
+/* Wait for lines, swap the buffers, and return the length of the text.  Returns
+ * 0 once the queue is empty and stopped. */
 static size_t take(const char **text_out)
 {
     size_t len;
@@ -97,7 +98,7 @@ static void run(void *unused)
         write_lines(text, len);
 }
 
-/* true: all is written. */
+/* Wait until the queue is written.  Returns false on a timeout. */
 static bool wait_until(int64_t until_us)
 {
     const struct postbag_port *port = postbag_linux_port();

@@ -10,18 +10,19 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Start the thread, once.  Without it, each caller writes its own lines. */
+/* Start the thread; call this once.  Without it, each caller writes directly. */
 void stderr_queue_start(void);
-/* Wait for the queued lines, unless none is written for a second. */
+/* Wait until the queued lines are written.  Give up after a second without
+ * progress. */
 void stderr_queue_stop(void);
 
-/* Add whole lines.  false: there is no room, and they are dropped.  Any
- * thread. */
+/* Queue whole lines.  Returns false, and drops them, if the queue is full.  Any
+ * thread may call this. */
 bool stderr_queue_add(const char *text, size_t len);
-/* Give the thread a moment to catch up, so that a healthy log has a line before
- * what follows it happens, a crash included.  Never waits for a thread that has
- * not caught up since the last call, and at most a second in a minute.  One
- * thread at a time. */
+/* Wait briefly for the thread to write the queued lines.  A healthy log then
+ * has each line before the next event, even a crash.  This does not wait if the
+ * thread has not caught up since the last call, and waits at most one second
+ * per minute.  Only one thread may call it at a time. */
 void stderr_queue_sync(void);
 
 #endif

@@ -55,14 +55,16 @@ static int least_width(const struct table *t, int i)
     return (int)greater(least, (int)strlen(c->name));
 }
 
-/* A column without data comes last, except for the main counts. */
+/* A column without data gets the last rank, except for the main counts. */
 static int rank_of(const struct table *t, int i)
 {
     const struct column *c = &t->columns[i];
 
     if (t->has_data[i] || (c->kind == CELL_NUMBER && c->rank < RANK_EXTRA))
         return c->rank;
-    return t->has_data[0] ? LAST_RANK : c->rank; /* else there are no rows */
+    /* Without data in column 0 there are no rows, so all columns keep their
+     * rank. */
+    return t->has_data[0] ? LAST_RANK : c->rank;
 }
 
 static void add_columns(
@@ -138,7 +140,7 @@ static int last_shown(const struct table *t)
     return last;
 }
 
-/* The time of day for today, and else the date.  Returns the width. */
+/* Print the time of day for today, and otherwise the date.  Returns the width. */
 static int put_short_time(const struct cell *v)
 {
     const char *day_end = strchr(v->text, 'T');
@@ -150,7 +152,7 @@ static int put_short_time(const struct cell *v)
     return printf("%.*s", (int)(day_end - v->text), v->text);
 }
 
-/* Returns the width that it took. */
+/* Print a cell that is too wide for its column.  Returns the printed width. */
 static int put_shortened(
     const struct column *c, const struct cell *v, int width)
 {
@@ -201,7 +203,8 @@ static void put_headings(const struct table *t)
     }
 }
 
-/* Returns whether a heading moves.  A last column of text may grow freely. */
+/* Adopt the layout, and return whether a heading moves.  A last column of text
+ * may change its width without that. */
 static int take_layout(struct table *t, const struct layout *l)
 {
     int last = last_shown(t);

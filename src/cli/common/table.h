@@ -21,15 +21,15 @@ enum cell_kind {
 enum { RANK_EXTRA = 10 };
 
 struct column {
-    const char *name; /* in JSON; capitals in the table */
-    int width;        /* in a pipe, and on a terminal that is wide enough */
+    const char *name; /* JSON key; upper-cased as the heading */
+    int width;        /* used in a pipe, and on a wide enough terminal */
     enum cell_kind kind;
     int rank; /* a narrow terminal leaves out the highest first */
 };
 
 struct cell {
     const char *text; /* NULL: none */
-    int64_t number;   /* NUMBER, TIME in ms */
+    int64_t number;   /* for CELL_NUMBER, or CELL_TIME in ms */
 };
 
 enum { TABLE_COLUMNS = 16, TABLE_PAGE_ROWS = 64 };
@@ -39,15 +39,15 @@ struct page_cell {
     int64_t number;
 };
 
-/* Fill the first three, and the rest with zeros. */
+/* The caller sets the first three fields and zeroes the rest. */
 struct table {
     const struct column *columns;
     int count;
     int has_color;
     struct page_cell page[TABLE_PAGE_ROWS][TABLE_COLUMNS];
     int page_rows;
-    int longest[TABLE_COLUMNS];  /* of all cells so far */
-    int has_data[TABLE_COLUMNS]; /* a cell so far is not empty or zero */
+    int longest[TABLE_COLUMNS];  /* width of the widest cell so far */
+    int has_data[TABLE_COLUMNS]; /* some cell was neither empty nor zero */
     int widths[TABLE_COLUMNS];   /* as last printed; 0: left out */
 };
 
@@ -56,7 +56,8 @@ const char *table_heading(char out[32], const struct column *c);
 
 /* Copies the cells. */
 void table_add(struct table *t, const struct cell *cells);
-/* Print the rows that wait, with a heading at first and if the columns move. */
+/* Print the collected rows.  The heading is printed the first time, and again
+ * whenever the columns move. */
 void table_flush(struct table *t);
 
 #endif

@@ -20,13 +20,13 @@ const char *terminal_suffix(const char *text, int width);
 /* Lines for stdout.  On a terminal, long ones are folded between words.  They
  * may contain the colours of out_color. */
 struct folded {
-    FILE *to; /* print here */
+    FILE *to; /* the stream that the caller prints to */
     char *text;
     size_t len;
 };
 
 void folded_begin(struct folded *f);
-/* Print the lines.  indent: of a folded line's continuation. */
+/* Print the lines.  The continuation of a folded line is indented by `indent`. */
 void folded_end(struct folded *f, int indent);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Strict where strptime is not: no blanks, no missing digits, no 31st of
- * February. */
+/* The parser is stricter than strptime: it rejects blanks, missing digits and
+ * dates such as 31 February. */
 #include "common/when.h"
 
 #include <stddef.h>
@@ -10,7 +10,8 @@
 #include "postbag/linux.h"
 #include "postbag/port.h"
 
-/* Exactly so many digits, and no more than most; -1: something else. */
+/* Read exactly `digits` digits.  Returns their value, or -1 if a digit is
+ * missing or the value exceeds `most`. */
 static int take_number(const char **at, int digits, int most)
 {
     int n = 0;
@@ -23,7 +24,7 @@ static int take_number(const char **at, int digits, int most)
     return n > most ? -1 : n;
 }
 
-/* One of these characters. */
+/* Read the character a or b.  Returns 0 for a, 1 for b, and otherwise -1. */
 static int take_one(const char **at, char a, char b)
 {
     if (**at != a && **at != b)
@@ -31,7 +32,7 @@ static int take_one(const char **at, char a, char b)
     return *(*at)++ == a ? 0 : 1;
 }
 
-/* Two numbers of two digits, and what is between them, as minutes. */
+/* Read hh:mm.  Returns it in minutes, or -1. */
 static int take_clock(const char **at)
 {
     int hours = take_number(at, 2, 23);
@@ -53,11 +54,12 @@ static int take_date(const char **at, int64_t *seconds)
     if (tm.tm_mon < 0 || take_one(at, '-', '-') < 0)
         return -1;
     day = tm.tm_mday = take_number(at, 2, 31);
-    *seconds = (int64_t)timegm(&tm); /* moves what the month does not have */
+    /* timegm moves a day that the month lacks into the next month. */
+    *seconds = (int64_t)timegm(&tm);
     return day > 0 && tm.tm_mday == day ? 0 : -1;
 }
 
-/* What is finer than a millisecond is cut off. */
+/* Read a fraction of a second, truncated to milliseconds; -1 without digits. */
 static int take_fraction(const char **at)
 {
     int ms = 0;
@@ -73,7 +75,7 @@ static int take_fraction(const char **at)
     return ms;
 }
 
-/* hh:mm:ss and a fraction; 60 is a leap second. */
+/* Read hh:mm:ss and an optional fraction.  Second 60 is a leap second. */
 static int take_time(const char **at, int64_t *ms)
 {
     int minutes = take_clock(at);
@@ -91,7 +93,7 @@ static int take_time(const char **at, int64_t *ms)
     return seconds < 0 || fraction < 0 ? -1 : 0;
 }
 
-/* Z, or how far the clock is ahead of UTC. */
+/* Read Z or an offset such as +01:00, and convert *ms to UTC. */
 static int take_offset(const char **at, int64_t *ms)
 {
     int is_behind;

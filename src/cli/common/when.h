@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* Times that people and scripts write, and what the clocks say. */
+/* Parses times, and reads the clocks. */
 #ifndef POSTBAG_CLI_WHEN_H
 #define POSTBAG_CLI_WHEN_H
 
 #include <stdint.h>
 
-/* RFC 3339, or a date alone, which is its first moment in UTC; in ms since
- * 1970, before it negative.  -1: it is neither. */
+/* Parse an RFC 3339 time, or a date alone, which means midnight UTC.  *ms
+ * counts from 1970 and is negative for earlier times.  Returns 0, or -1 if the
+ * text is neither. */
 int when_read(const char *text, int64_t *ms);
 
-/* Since 1970; since boot. */
+/* The wall clock counts from 1970, and the boot clock from the boot. */
 int64_t when_wall_ms(void);
 int64_t when_boot_ms(void);
 int64_t when_boot_us(void);
