@@ -29,7 +29,7 @@ struct exec_handler {
     const char *db_path, *db_name;
     char **argv;
     struct run_lock lock;
-    char *output; /* of the last run, until its result is recorded */
+    char *output; /* the last run's stdout, until its result is recorded */
     size_t output_len;
     char error[1024]; /* why the last run failed */
 };
@@ -55,10 +55,10 @@ enum { ENVIRONMENT_MOST = 32 };
 
 struct environment {
     char *variables[ENVIRONMENT_MOST + 1]; /* ends with NULL */
-    char *text;                            /* holds them; for free() */
+    char *text; /* holds the variables; must be freed */
 };
 
-/* Nobody adds to the environment, so it is never reallocated. */
+/* No thread adds to the environment, so it is never reallocated. */
 static const char *inherit(const char *name)
 {
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
@@ -136,7 +136,7 @@ static int make_environment(struct environment *out,
 
 /* ---- the slow part ----------------------------------------------------- */
 
-/* Only the last lines, since the log may be on flash. */
+/* Log only the last lines of standard error, since the log may be on flash. */
 static void log_errors(const struct exec_handler *h,
     const struct postbag_command *cmd, const struct program_result *r)
 {
@@ -241,7 +241,8 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     h->output_len = r.output_len;
     if (r.end != PROGRAM_EXITED || outcome != POSTBAG_REJECT)
         return outcome;
-    /* Standard output is meant for the sender, unlike standard error. */
+    /* The reason for the sender is the first line of standard output.  Standard
+     * error is not meant for the sender. */
     h->output[r.output_len] = '\0';
     h->output[strcspn(h->output, "\r\n")] = '\0';
     return postbag_reject(cmd, h->output);
@@ -331,7 +332,7 @@ static int subscribe(
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name)
 {
-    /* The replies of a removed section may still wait. */
+    /* Replies of a section that has been removed may still wait to be queued. */
     if (postbag_queue_kept_replies(p) != POSTBAG_OK)
         return cli_complain(CLI_ERROR, "the engine is running already");
     for (int i = 0; i < c->section_count; i++) {

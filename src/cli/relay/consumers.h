@@ -8,12 +8,12 @@
 
 struct exec_handler;
 
-/* Add them to an engine that has not started.  c and name (databases.h) are
- * borrowed until consumers_free.  Returns an exit code. */
+/* Add the consumers to an engine that has not started.  c and name (see
+ * databases.h) are borrowed until consumers_free.  Returns an exit code. */
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name);
 
-/* After postbag_close, also if consumers_subscribe failed. */
+/* Call this after postbag_close, even if consumers_subscribe failed. */
 void consumers_free(struct exec_handler **list);
 
 #endif

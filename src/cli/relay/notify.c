@@ -16,13 +16,14 @@
 static pthread_mutex_t feed_lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t next_feed_ms = INT64_MAX;
 
-/* Nobody here changes the environment. */
+/* No other thread changes the environment. */
 static const char *told(const char *name)
 {
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
 }
 
-/* A path, or a name of Linux's abstract space: "@" stands for its NUL. */
+/* NOTIFY_SOCKET is a path, or a name in Linux's abstract namespace with "@" for
+ * the leading NUL.  Returns 1, 0 if it is unset, or -1 with errno set. */
 static int address_of(struct sockaddr_un *out, socklen_t *len_out)
 {
     const char *name = told("NOTIFY_SOCKET");
@@ -65,7 +66,7 @@ int notify(const char *text)
     return err == 0 ? 0 : -1;
 }
 
-/* For the process that was started, not for those that it starts. */
+/* The watchdog applies to the process in WATCHDOG_PID, not to its children. */
 static int is_for_us(void)
 {
     const char *pid = told("WATCHDOG_PID");

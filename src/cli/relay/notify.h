@@ -1,21 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a service manager wants to hear: sd_notify(3), which is one datagram to
- * the socket that NOTIFY_SOCKET names, and needs no library.
+ * Notifies the service manager as sd_notify(3) does, without the library.  A
+ * notification is one datagram to the socket that NOTIFY_SOCKET names.
  */
 #ifndef POSTBAG_CLI_NOTIFY_H
 #define POSTBAG_CLI_NOTIFY_H
 
-/* "READY=1", "STOPPING=1", ...  0: said, or nobody wants to know; -1: errno. */
+/* Send a state such as "READY=1" or "STOPPING=1".  Returns 0 if it was sent or
+ * NOTIFY_SOCKET is unset, and otherwise -1 with errno set. */
 int notify(const char *text);
 
-/* How often it wants to hear WATCHDOG=1, half of that; -1: not at all. */
+/* The interval for WATCHDOG=1: half the watchdog's timeout, or -1 if it is
+ * off. */
 int notify_watchdog_ms(void);
 
 /* While the main thread waits for programs, the threads that supervise them
  * feed the watchdog.  Each program has a time limit, so a hang still shows. */
 void notify_set_waiting(int is_waiting);
-/* Any thread, often.  Sends WATCHDOG=1 if the main thread waits and it is due. */
+/* Send WATCHDOG=1 if it is due and the main thread is waiting.  Any thread may
+ * call this, and often. */
 void notify_program_runs(void);
 
 #endif

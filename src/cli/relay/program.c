@@ -19,7 +19,8 @@
 
 enum { STOP_GRACE_MS = 3000, KILL_AFTER_MS = 1000, LOOK_MS = 100 };
 
-/* The child's descriptors.  REPORT closes at exec, or carries its errno. */
+/* The child's descriptors.  REPORT closes at exec, or carries the errno of a
+ * failed start. */
 enum { INPUT, OUTPUT, ERRORS, REPORT, PIPES };
 
 struct child {
@@ -40,7 +41,8 @@ static void close_fd(int *fd)
 
 /* ---- in the child: async-signal-safe calls only ------------------------ */
 
-/* Paho's sockets, and what the relay inherited, lack close-on-exec. */
+/* Paho's sockets and the descriptors that the relay inherited lack
+ * close-on-exec. */
 static void close_from(int first, long limit)
 {
 #ifdef SYS_close_range
@@ -78,7 +80,7 @@ static void become_program(struct child *c, pid_t parent, long fd_limit)
 
 /* ---- starting ---------------------------------------------------------- */
 
-/* The child's end gets a number that dup3 does not overwrite. */
+/* The child's end is moved above the numbers that dup3 will overwrite. */
 static int open_pipe(struct child *c, int i)
 {
     int ends[2];
@@ -140,7 +142,8 @@ static int start(struct child *c)
 
 /* ---- the pipes --------------------------------------------------------- */
 
-/* The bytes that a read or write moved.  Closes the pipe at its end. */
+/* Return the number of bytes that a read or write moved.  Close the pipe at the
+ * end of the file or after an error. */
 static size_t moved(struct child *c, int i, ssize_t n)
 {
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
@@ -148,7 +151,7 @@ static size_t moved(struct child *c, int i, ssize_t n)
     return n > 0 ? (size_t)n : 0;
 }
 
-/* A program need not read all of it. */
+/* The program need not read all of its input. */
 static void write_input(struct child *c)
 {
     const struct program *p = c->program;
@@ -172,7 +175,8 @@ static void read_output(struct child *c)
                 p->output_max + 1 - *len));
 }
 
-/* Empties the pipe, unless it is refilled as fast. */
+/* Read standard error and keep its end.  The reads are limited, since the
+ * program may refill the pipe as fast. */
 static void read_errors(struct child *c)
 {
     enum { MOST_READS = 1024 };
@@ -193,7 +197,7 @@ static void read_errors(struct child *c)
 
 /* ---- waiting ----------------------------------------------------------- */
 
-/* It stays a zombie, so that its process group's number is not reused. */
+/* The child stays a zombie, so that its process group id is not reused. */
 static int has_ended(const struct child *c)
 {
     siginfo_t info = {0};
@@ -211,8 +215,9 @@ int program_is_stop_pending(void)
            (sigismember(&set, SIGTERM) == 1 || sigismember(&set, SIGINT) == 1);
 }
 
-/* An exit cannot be polled for: its children may keep the pipes open.  So look
- * soon after each event, and less often while nothing happens. */
+/* Poll the pipes, and return the next timeout.  The pipes do not show the exit,
+ * since the program's children may keep them open.  So check again soon after
+ * each event, and less often while nothing happens. */
 static int next_pause_ms(struct child *c, int pause_ms)
 {
     if (poll(c->ours, PIPES, pause_ms) > 0)
@@ -226,7 +231,8 @@ static enum program_end serve(struct child *c)
     int64_t stop_ms = INT64_MAX;
 
     for (int pause_ms = 1;; pause_ms = next_pause_ms(c, pause_ms)) {
-        int is_over = has_ended(c); /* before the last reads */
+        /* Test this before the reads, so that they get the last output. */
+        int is_over = has_ended(c);
         int64_t now_ms = when_boot_ms();
 
         write_input(c);

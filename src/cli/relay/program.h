@@ -19,7 +19,8 @@ struct program {
     char *output; /* room for output_max + 1 bytes */
     size_t output_max;
     uint32_t timeout_ms;
-    /* Called in the child, once it leads a session.  0, or -1 with errno. */
+    /* Called in the child once it leads a session.  Returns 0, or -1 with
+     * errno. */
     int (*on_start)(void *ctx);
     void *ctx;
 };
@@ -28,7 +29,8 @@ enum program_end {
     PROGRAM_EXITED,      /* number is the exit code */
     PROGRAM_SIGNALLED,   /* number is the signal */
     PROGRAM_NOT_STARTED, /* number is errno */
-    /* These end it and its process group with SIGTERM, then SIGKILL. */
+    /* In the cases below, the program and its process group get SIGTERM and
+     * then SIGKILL. */
     PROGRAM_TIMED_OUT,
     PROGRAM_OVERFLOWED,
     PROGRAM_INTERRUPTED /* SIGTERM or SIGINT has been pending for 3 s */
@@ -42,10 +44,10 @@ struct program_result {
     size_t errors_len;
 };
 
-/* Any thread.  SIGPIPE must be ignored, and SIGCHLD must not be. */
+/* Any thread may call this.  SIGPIPE must be ignored, and SIGCHLD must not be. */
 void program_run(const struct program *p, struct program_result *out);
 
-/* Has the relay been told to stop?  Then no program should start. */
+/* Whether SIGTERM or SIGINT is pending.  If so, no program should start. */
 int program_is_stop_pending(void);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The command relay: an engine on its thread for each database, in the
- * foreground, until a signal.  The main thread only waits, and tells a service
- * manager that the others go on.
+ * The relay command.  It runs in the foreground until a signal ends it, with
+ * one engine and thread per database.  The main thread only waits, and reports
+ * to the service manager that the other threads make progress.
  */
 #include "relay/relay.h"
 
@@ -31,7 +31,7 @@
 
 enum { ONCE_LOOK_MS = 200, LOCKED_LOOK_MS = 200 };
 
-/* What the file said, and which databases fitted it then. */
+/* The configuration, and the databases that matched it when it was read. */
 struct plan {
     struct config config;
     struct databases databases;
@@ -39,15 +39,16 @@ struct plan {
 
 struct relay {
     const struct args *args;
-    struct plan plans[2]; /* the other one is for a reload */
+    struct plan plans[2]; /* the current plan, and a spare for a reload */
     struct plan *plan;
-    struct served slots[DATABASES_MOST];   /* one that runs cannot move */
+    struct served slots[DATABASES_MOST];   /* a running entry must not move */
     struct served *served[DATABASES_MOST]; /* in the plan's order */
-    int codes[DATABASES_MOST]; /* of their starts; CLI_LOCKED: it is tried on */
+    /* The exit code of each start.  CLI_LOCKED means that it is retried. */
+    int codes[DATABASES_MOST];
     int count;
-    int signals; /* a descriptor */
+    int signals; /* the signalfd */
     int must_reload, must_end;
-    int is_silent; /* it was told why the watchdog hears nothing */
+    int is_silent; /* the stuck thread has been logged */
 };
 
 static void say(int level, const char *text)
@@ -82,7 +83,8 @@ static uint32_t latest_s(const struct relay *r)
     return most;
 }
 
-/* Without it the service manager ends us, and begins anew. */
+/* Send WATCHDOG=1, unless a relay's thread is stuck.  Without it, the service
+ * manager restarts this process. */
 static void feed_watchdog(struct relay *r, int interval_ms)
 {
     uint32_t late_s = latest_s(r);
@@ -122,7 +124,7 @@ static void explain_bus_error(int number, siginfo_t *info, void *context)
     (void)raise(number);
 }
 
-/* Before any thread starts, so that all of them have the signals blocked. */
+/* Call this before any thread starts, so that all threads block the signals. */
 static int catch_signals(struct relay *r)
 {
     const struct sigaction on_bus_error = {
@@ -152,9 +154,10 @@ static int has_come(const sigset_t *came, int signal)
     return sigismember(came, signal) == 1;
 }
 
-/* All that wait are taken together, since they do not come in the order in
- * which they were sent.  "Back" beside "gone" counts: if that is wrong it costs
- * an attempt, the other way round a long wait. */
+/* Read all pending signals together, since they do not arrive in the order in
+ * which they were sent.  If both SIGUSR1 (network up) and SIGUSR2 (down) came,
+ * SIGUSR1 wins.  A wrong "up" costs one attempt, but a wrong "down" a long
+ * wait. */
 static void take_signals(struct relay *r, sigset_t *came)
 {
     struct signalfd_siginfo info;
@@ -174,7 +177,7 @@ static void reap_orphans(void)
         continue;
 }
 
-/* 1: a signal to end came; 0: the time is over, or another came. */
+/* Returns 1 after SIGTERM or SIGINT, and 0 after a timeout or another signal. */
 static int wait_for_signal(struct relay *r, int timeout_ms)
 {
     struct pollfd p = {.fd = r->signals, .events = POLLIN};
@@ -186,7 +189,8 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
     reap_orphans();
     r->must_end = has_come(&came, SIGTERM) || has_come(&came, SIGINT);
     if (r->must_end) {
-        /* Leave it pending: that tells running programs (program.h). */
+        /* Leave SIGTERM pending, so that running programs are stopped
+         * (program.h). */
         (void)kill(getpid(), SIGTERM);
         return 1;
     }
@@ -231,7 +235,7 @@ static void release(struct served *d)
     d->args = NULL;
 }
 
-/* The one that serves this database already, or else an unused one. */
+/* The slot that already serves this database, or else an unused one. */
 static struct served *slot_for(struct relay *r, const char *name)
 {
     struct served *unused = NULL;
@@ -264,8 +268,8 @@ static void follow_plan(struct relay *r)
     notify_set_waiting(0);
 }
 
-/* A migration of the application may run, and takes as long as it takes: each
- * wait tries those again that were locked.  As wait_for_signal. */
+/* Like wait_for_signal, but also retry the databases that were locked.  Retries
+ * never give up, since the application may be running a long migration. */
 static int wait_and_retry(struct relay *r, int timeout_ms)
 {
     if (wait_for_signal(
@@ -277,7 +281,8 @@ static int wait_and_retry(struct relay *r, int timeout_ms)
     return 0;
 }
 
-/* Until one runs.  One that cannot has said why, and keeps no other from it. */
+/* Start the databases, and wait until at least one runs.  A database that fails
+ * has logged the cause, and does not stop the others. */
 static int start(struct relay *r)
 {
     follow_plan(r);
@@ -302,7 +307,7 @@ static struct plan *other_plan(struct relay *r)
     return r->plan == &r->plans[0] ? &r->plans[1] : &r->plans[0];
 }
 
-/* The new configuration cannot be used, which its own message says. */
+/* Return to the old plan.  The error in the new one has already been logged. */
 static int go_back(struct relay *r, struct plan *old)
 {
     r->plan = old;
@@ -358,7 +363,8 @@ static int runs_already(const struct relay *r, const struct plan *next)
                sizeof(next->databases.names)) == 0;
 }
 
-/* Unchanged: certificates and passwords in files of their own may be new. */
+/* Reload the configuration.  If it is unchanged, only reconnect: certificates
+ * and passwords in separate files may be new. */
 static int reload(struct relay *r)
 {
     struct plan *next = other_plan(r);
@@ -378,7 +384,7 @@ static int reload(struct relay *r)
     return code;
 }
 
-/* ---- until the end ----------------------------------------------------- */
+/* ---- the main loop ----------------------------------------------------- */
 
 static int needs_restart(struct relay *r)
 {

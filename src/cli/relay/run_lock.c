@@ -23,7 +23,7 @@ enum { KILL_AFTER_MS = 1000 };
 
 /* ---- the file ---------------------------------------------------------- */
 
-/* A name may contain slashes. */
+/* The file name has a hash, because a consumer's name may contain slashes. */
 static unsigned long long hash_of(const char *name)
 {
     return hash_bytes(HASH_START, name, strlen(name));
@@ -36,7 +36,8 @@ static int set_lock(int fd, short type)
     return fcntl(fd, F_OFD_SETLK, &whole);
 }
 
-/* These three return 0 or an errno.  EAGAIN: another relay has the lock. */
+/* This and the next two functions return 0 or an errno.  EAGAIN means that
+ * another relay has the lock. */
 static int open_locked(struct run_lock *l)
 {
     const struct postbag_port *port = postbag_linux_port();
@@ -63,7 +64,8 @@ static int write_run(int fd, const struct run *run)
     return len == sizeof(*run) ? 0 : ENOSPC;
 }
 
-/* A new file is written here, so that a full disk costs no attempt. */
+/* A new file is written here already, so that a full disk does not cost the
+ * command an attempt. */
 static int read_run(int fd, struct run *out)
 {
     if (pread(fd, out, sizeof(*out), 0) == sizeof(*out))
@@ -74,12 +76,13 @@ static int read_run(int fd, struct run *out)
 
 /* ---- finding survivors in /proc ---------------------------------------- */
 
-/* Survivors are the processes that are left of a run that was cut short.  The
- * program led a session, so the members of that session are its own.  A process
- * that has started another session is known by POSTBAG_RUN in its environment.
- * It may be a daemon that is meant to stay. */
+/* Survivors are the processes that remain from an interrupted run.  The program
+ * led a session, so the members of that session belong to the run.  A process
+ * that has started another session is recognized by POSTBAG_RUN in its
+ * environment.  It may be a daemon that is meant to stay. */
 
-/* Fields of /proc/PID/stat, and the error of a start time in clock ticks. */
+/* Field numbers in /proc/PID/stat.  TICK_MS is the tolerance for a start time,
+ * which is counted in clock ticks. */
 enum { STATE = 3, SESSION = 6, THREADS = 20, STARTED = 22, TICK_MS = 20 };
 
 struct process {
@@ -99,7 +102,7 @@ struct search {
     const struct run *run;
     int signal;
     int is_confirmed; /* a member is known to belong to the run */
-    int is_reused;    /* the session's number has a newer leader */
+    int is_reused;    /* a newer process leads a session with this id */
     struct survivors found;
 };
 
@@ -118,7 +121,8 @@ static int64_t field(const char *state, int number)
     return state == NULL ? 0 : strtoll(state, NULL, 10);
 }
 
-/* Returns 0 or an errno.  The name may contain any character. */
+/* Returns 0 or an errno.  The process name may contain any character, even
+ * ")". */
 static int read_process(int pid, struct process *out)
 {
     char text[1024];
@@ -158,8 +162,8 @@ static int has_variable(int pid, const struct run *run)
     return found;
 }
 
-/* Once all members have ended, the session's number may be given to another.
- * So one member must have the variable, or have started during the run. */
+/* Once all members have ended, the session id can be reused.  So at least one
+ * member must have RUN_VARIABLE, or must have started during the run. */
 static void examine(struct search *s, const struct process *p)
 {
     const struct run *run = s->run;
@@ -257,7 +261,8 @@ static void warn(const struct run_lock *l, const char *what, int pid)
     journal_say(POSTBAG_LOG_WARNING, l->db_name, text);
 }
 
-/* Returns 0 once none is in the way, EAGAIN until then, or another errno. */
+/* Returns 0 once no survivor blocks the next run, EAGAIN until then, or another
+ * errno. */
 static int end_survivors(struct run_lock *l, const struct run *old)
 {
     int is_first = l->waiting_since_ms == 0;

@@ -34,7 +34,7 @@ static void say(const struct served *d, int level, const char *text)
     journal_say(level, d->name, text);
 }
 
-/* Any thread. */
+/* Any thread may call this. */
 static void log_line(void *ctx, const struct postbag_log_line *line)
 {
     struct served *d = ctx;
@@ -80,7 +80,8 @@ struct served_count served_count(struct served *d)
     return d->count;
 }
 
-/* What --once does not wait for: bulk, while its window is closed. */
+/* Find out whether the bulk window is closed, and whether only bulk is pending.
+ * --once does not wait for bulk while its window is closed. */
 static int look_at_window(
     struct served *d, unsigned *waits_out, int *only_bulk_out)
 {
@@ -112,8 +113,9 @@ static int count_untried(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Was each held row tried since it was last requeued?  What the broker
- * refused then waits for its backoff, and is not waited for here. */
+/* Whether each held row was tried since it was last requeued.  A row that the
+ * broker then refused waits for its backoff, and --once does not wait for
+ * it. */
 static int held_rows_were_tried(struct served *d, unsigned bulk_waits, int *out)
 {
     const struct postbag_row_filter filter = {
@@ -130,7 +132,7 @@ static int held_rows_were_tried(struct served *d, unsigned bulk_waits, int *out)
     return CLI_OK;
 }
 
-/* How many of them, and the command that lists them. */
+/* Log how many messages are in this state, and the command that lists them. */
 static void say_which(
     struct served *d, int64_t count, const char *state, const char *command)
 {
@@ -164,8 +166,8 @@ static int has_tried_to_connect(struct served *d)
            s.lost_network > 0 || s.lost_refused > 0 || s.lost_timeout > 0;
 }
 
-/* Due retries and the probe go at the start of a connection.  Wait for their
- * answers, and for as long as messages then leave. */
+/* Due retries and the probe are sent at the start of a connection.  Wait for
+ * their answers, and then for as long as messages are delivered. */
 static int may_send_held(struct served *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -193,7 +195,9 @@ int served_outcome(struct served *d)
         code = look(d, &s);
     if (code == CLI_OK && (s.held == 0 || s.paused || !may_send_held(d)))
         code = held_rows_were_tried(d, bulk_waits, &tried);
-    if (code == CLI_OK && tried) { /* they may have been delivered meanwhile */
+    /* Held messages may have been delivered meanwhile, so read the status
+     * again. */
+    if (code == CLI_OK && tried) {
         int64_t held = s.held;
 
         code = look(d, &s);
@@ -224,7 +228,7 @@ _Static_assert((int)SECTIONS_MOST <= (int)BRIDGE_SECTIONS_MAX &&
                    (int)SECTION_NAME_MAX == (int)ROUTE_NAME_MAX,
     "the bridge's limits");
 
-/* Returns 0 without memory.  Free *o in either case. */
+/* Returns 0 if memory runs out.  Free *o in either case. */
 static int read_route_options(const struct section *s, struct route_options *o)
 {
     const struct forward_keys *k = &s->keys.forward;
@@ -261,8 +265,8 @@ static int start_section(
     return code;
 }
 
-/* Passes the [forward] sections to the bridge.  is_once: connect to no local
- * broker.  Returns an exit code; CLI_LOCKED without a message. */
+/* Pass the [forward] sections to the bridge.  With is_once, no local broker is
+ * connected.  Returns an exit code, and logs nothing for CLI_LOCKED. */
 static int configure_forwarding(
     struct bridge *b, const struct config *c, int is_once)
 {
@@ -309,7 +313,8 @@ static int start_forwarding(struct served *d)
 
 /* ---- start and stop ---------------------------------------------------- */
 
-/* Services rely on the creation, but a mistyped path looks the same. */
+/* Services rely on the relay creating the database.  It is still worth a
+ * warning, since a mistyped path has the same effect. */
 static void warn_if_created(const struct served *d)
 {
     char path[PATH_MAX];
@@ -321,7 +326,7 @@ static void warn_if_created(const struct served *d)
     say(d, POSTBAG_LOG_WARNING, text);
 }
 
-/* The start is tried again and again, so only a new reason is logged. */
+/* The start is retried repeatedly, so only a new reason is logged. */
 static int wait_because(struct served *d, const char *reason)
 {
     char text[sizeof(d->waits_for)];
@@ -333,7 +338,8 @@ static int wait_because(struct served *d, const char *reason)
     return CLI_LOCKED;
 }
 
-/* The fallback is not stored: a reload would take it for a changed option. */
+/* The fallback run_dir is not stored in d->config, because a reload would take
+ * it for a changed option. */
 static int open_with_run_dir(struct served *d, struct postbag_fault *why)
 {
     struct postbag_config c = d->config.engine;
@@ -347,7 +353,7 @@ static int open_with_run_dir(struct served *d, struct postbag_fault *why)
         c.run_dir = own;
     if (d->args->once && c.batch_max > 1)
         c.batch_wait_ms = 0;
-    if (d->has_run) /* a reload is no power-up */
+    if (d->has_run) /* the jitter is for a power-up, not a reload */
         c.start_jitter_ms = 1;
     err = postbag_open(&d->postbag, &c, why);
     if (err != POSTBAG_OK || own == NULL)
@@ -385,7 +391,7 @@ static int open_engine(struct served *d)
                              : config_fail(&d->config, c->db_path, &why);
 }
 
-/* After the engine, which may have made the tables. */
+/* Open the admin after the engine, which may have created the tables. */
 static int open_admin(struct served *d)
 {
     const struct args args = {.words = {d->config.engine.db_path},
@@ -446,7 +452,7 @@ int served_retry(struct served *d)
     return code;
 }
 
-/* It goes on sending until its running programs have ended. */
+/* The engine goes on sending until its running programs have ended. */
 static void stop_engine(struct served *d)
 {
     if (d->postbag == NULL)
@@ -475,7 +481,7 @@ static int is_same_file(const struct config *a, const struct config *b)
            a->engine.sector_padding == b->engine.sector_padding;
 }
 
-/* Returns 1 if the running engine can stay; else it is stopped.  Forwarding
+/* Returns 1 if the running engine can stay, and otherwise stops it.  Forwarding
  * changes first, since the engine may have to wait for a program. */
 static int change_in_place(struct served *d, const struct config *c)
 {
