@@ -5,12 +5,13 @@
 
 #include "config/config.h"
 
-/* Would a relay start with it?  Opens no database and no connection.  Warns of
- * files that are missing.  An exit code, as of config_read. */
+/* Check that a relay would start with this configuration, and warn of missing
+ * files.  It opens no database and no connection.  Returns an exit code, as
+ * config_read does. */
 int config_check(const struct config *c);
 
-/* Warn of each exec whose program is missing; it may be installed later.  name:
- * as in databases.h. */
+/* Warn of each exec whose program is missing; it may be installed later.
+ * `name` is the database's name (see databases.h). */
 void config_warn_of_programs(const struct config *c, const char *name);
 
 #endif

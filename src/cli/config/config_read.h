@@ -5,13 +5,14 @@
 
 #include "config/config.h"
 
-/* As ini_read, with errors and warnings on stderr.  An exit code. */
+/* Like ini_read, with errors and warnings on stderr.  Returns an exit code. */
 int config_read(struct config *out, const char *path);
 
-/* Likewise, with is_location and needs_name of struct ini_reader. */
+/* Like config_read, but sets is_location and needs_name in struct ini_reader. */
 int config_read_location(struct config *out, const char *path, int needs_name);
 
-/* Of relay: from --config, or from DB and --uri.  An exit code. */
+/* Build the relay's configuration from --config, or from DB and --uri.  Returns
+ * an exit code. */
 int config_of_args(struct config *out, const struct args *args);
 
 /* As cli_fail, but if the library refused an option of the file, the message

@@ -35,7 +35,7 @@ int databases_check(const struct config *c)
     return CLI_OK;
 }
 
-/* One that is locked or damaged may have one: its engine finds out. */
+/* A locked or damaged file may have an outbox, so that is left to its engine. */
 static int has_outbox(const struct config *c, const char *path)
 {
     const struct args args = {
@@ -51,7 +51,7 @@ static int has_outbox(const struct config *c, const char *path)
     return cli_complain(0, "%s: skipped: %s", path, why.text);
 }
 
-/* Returns 1 if it has added it. */
+/* Returns 1 if the database was added. */
 static int add(struct databases *out, const struct config *c, const char *path)
 {
     const char *pattern = c->engine.db_path;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Which databases a configuration is for.  Option db may have one *, which
- * stands for a part of one name of the path; %n in the other options is then
- * what it stood for.
+ * Finds the databases that a configuration is for.  Option db may have one *,
+ * which matches a part of one path component.  The matched text is the
+ * database's name, and replaces %n in the other options.
  */
 #ifndef POSTBAG_CLI_DATABASES_H
 #define POSTBAG_CLI_DATABASES_H
@@ -11,21 +11,24 @@
 
 enum { DATABASES_MOST = 32, DATABASE_NAME = 65 };
 
-/* Sorted, zeros behind each and all; without a * there is one, "". */
+/* The names are sorted, and all unused bytes are zero.  Without a *, there is
+ * one name: "". */
 struct databases {
-    unsigned neighbors[DATABASES_MOST]; /* others on the same disk */
+    unsigned neighbors[DATABASES_MOST]; /* other databases on the same disk */
     int count;
     char names[DATABASES_MOST][DATABASE_NAME];
 };
 
-/* May the options be used with the * in db, if it has one?  An exit code. */
+/* Check that the options suit the * in db, if it has one.  Returns an exit
+ * code. */
 int databases_check(const struct config *c);
 
-/* Those that are there now and have an outbox: a file that only fits is not
- * given one.  An exit code, as of config_read. */
+/* Find the matching databases that exist now and have an outbox.  No outbox is
+ * created in a file that merely matches.  Returns an exit code, as config_read
+ * does. */
 int databases_find(const struct config *c, struct databases *out);
 
-/* What the configuration says of the file at this path.  Likewise. */
+/* Copy the configuration for the database at this path.  Returns an exit code. */
 int databases_pick(
     const struct config *c, const char *path, struct config *out);
 

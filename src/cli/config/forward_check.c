@@ -26,7 +26,7 @@ struct address {
     long port;
 };
 
-/* Of the first URI of a list.  The library has checked the syntax. */
+/* The address of the first URI in a list.  The library has checked the syntax. */
 static struct address address_of(const char *uri)
 {
     struct address a = {.port = 8883};
@@ -88,7 +88,8 @@ static int is_mqtt_3(const struct postbag_paho_config *mqtt)
     return mqtt->mqtt_version == 4;
 }
 
-/* With one broker at both ends, a's output can be b's input on the same way. */
+/* Whether a's output can be b's input in the same direction.  That is possible
+ * if one broker is at both ends. */
 static int feeds(const struct config *c, struct placed a, struct placed b)
 {
     if (!is_among(a.in->mqtt->uri, c->mqtt.uri) ||
@@ -114,7 +115,8 @@ static int spares_remote(struct placed out, const char *filter)
     return rules_exclude(&out.in->rules, local);
 }
 
-/* MQTT 3.1.1 has no No Local, so a broker would return what we publish. */
+/* Return "local" or "remote" if that broker would send our own messages back,
+ * and otherwise NULL.  MQTT 3.1.1 has no No Local option to prevent that. */
 static const char *echoing_broker(
     const struct config *c, struct placed out, struct placed in)
 {
@@ -131,7 +133,8 @@ static const char *echoing_broker(
     return NULL;
 }
 
-/* Each section forwards for itself. */
+/* Whether both rules would forward the same message.  Sections forward
+ * independently, so it would arrive twice. */
 static int duplicates(struct placed a, struct placed b)
 {
     if (!is_among(a.in->mqtt->uri, b.in->mqtt->uri) ||
@@ -201,8 +204,9 @@ static int extends(const struct rule *a, const struct rule *b)
            strcmp(b->prefix[LOCAL] + local, b->prefix[REMOTE] + remote) == 0;
 }
 
-/* Would `taker` carry on what `sender` publishes at that side, to another place
- * than where it came from?  The guard against echoes stops that too. */
+/* Whether `taker` would forward a message that `sender` publishes at side `at`
+ * to a place other than its origin.  The guard against echoes stops that
+ * too. */
 static int is_chained(struct placed sender, enum side at, struct placed taker)
 {
     int is_one_site = is_among(sender.in->mqtt->uri, taker.in->mqtt->uri);
@@ -306,7 +310,8 @@ static int check_pair(
     return code;
 }
 
-/* On one connection, a message cannot be acknowledged for only one of them. */
+/* Whether an incoming rule overlaps a consumer's filter on a single connection.
+ * A message cannot be acknowledged for only one of the two. */
 static int shares_commands(const struct config *c, const struct rules *r)
 {
     for (int i = 0; i < c->section_count && config_has_single_connection(c);

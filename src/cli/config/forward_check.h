@@ -6,16 +6,17 @@
 
 #include "config/config.h"
 
-/* All of them, without connecting. */
+/* Check all [forward] sections, without connecting. */
 int forwards_check(const struct config *c);
-/* After that: warn of rules that work differently in a mosquitto bridge. */
+/* After forwards_check: warn of rules that work differently in a mosquitto
+ * bridge. */
 void forwards_advise(const struct config *c);
 
-/* At the remote broker: for the way in, or to learn that retained values may be
- * lost.  1 or 0. */
+/* Whether forwarding needs a persistent session at the remote broker.  It does
+ * for incoming rules, and to learn that retained values may be lost. */
 int forwards_keep_session(const struct config *c);
 
-/* Create the transport of one. */
+/* Create the transport of one section. */
 int forward_transport(const struct config *c, const struct section *s,
     const char *client_id, struct postbag_transport **out);
 

@@ -79,7 +79,8 @@ static int looks_like_prefix(struct span word)
     return word.len == 0 || word.text[word.len - 1] == '/';
 }
 
-/* mosquitto would take these as part of a topic, but nobody means that. */
+/* Detect likely typing mistakes.  mosquitto would take them as part of a
+ * topic. */
 static const char *slip_in(const struct span *words, int count)
 {
     static const char *const quotes[] = {

@@ -5,7 +5,7 @@
 
 #include "config/config.h"
 
-/* Apply no_proxy.h, then as ini_transports_new for the file's consumers. */
+/* Call no_proxy_apply, and then ini_transports_new for the file's consumers. */
 int transports_new(struct postbag_config *engine, const struct config *c,
     struct postbag_fault *why);
 
