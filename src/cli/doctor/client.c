@@ -64,7 +64,7 @@ static void on_subscribed(void *ctx, uint32_t generation)
     note(ctx, SUBSCRIBED);
 }
 
-/* An error ends the connection, also without a PUBACK. */
+/* Returning an error closes the connection, so no PUBACK is sent then either. */
 static int on_arrived(
     void *ctx, uint32_t generation, const struct postbag_frame *f)
 {
@@ -193,7 +193,7 @@ int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
         return fail(c, "cannot create a file descriptor to wait on");
     if (options.timeout_ms == 0)
         options.timeout_ms = LONGEST_CONNECT_MS;
-    /* The broker sends one of the session's commands instead of all. */
+    /* The broker then sends only one of the session's commands, not all. */
     options.receive_max = 1;
     do {
         options.generation++;

@@ -15,7 +15,7 @@ enum { CLIENT_FAILED = -1 };
 /* MQTT 5 reason codes. */
 enum { REASON_NO_SUBSCRIBERS = 0x10, REASON_FIRST_ERROR = 0x80 };
 
-/* Start with zeros. */
+/* The caller zeroes it first. */
 struct client {
     /* Set before connecting: a text that identifies the awaited message. */
     const char *awaited;

@@ -36,7 +36,8 @@ static int has_journal(dev_t device)
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return 0;
-    int first = fgetc(file); /* of a process id, or of "<none>" */
+    /* first character of a process id, or of "<none>" */
+    int first = fgetc(file);
     (void)fclose(file);
     return first != EOF && first != '<';
 }

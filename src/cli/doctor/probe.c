@@ -11,9 +11,9 @@
 
 #define OFFLINE "{\"state\":\"offline\"}"
 
-/* A back end gets 10 s to answer.  If nobody subscribes, it gets 4 s to start. */
+/* A back end gets 10 s to answer.  If none subscribes, it gets 4 s to start. */
 enum { QUESTIONS = 5, UNHEARD_QUESTIONS = 3, ANSWER_MS = 2000 };
-/* So that the broker does not keep a question for an absent back end. */
+/* The expiry keeps the broker from storing a question for an absent back end. */
 enum { QUESTION_EXPIRY_S = 30 };
 enum { TOPIC_BYTES = 255 + sizeof("/answer") };
 
@@ -21,7 +21,7 @@ struct probe {
     struct steps *steps;
     const struct config *config;
     struct client client;
-    char nonce[33]; /* also the stream, so the question concerns no message */
+    char nonce[33]; /* also used as the stream, so no real message matches */
 };
 
 static int is_set(const char *option)
@@ -151,7 +151,7 @@ static int is_reading_denied(struct probe *p, const char *topic)
            client_await(&p->client, ANSWER_MS) == 0;
 }
 
-/* Returns whether the step has its result.  *reason is the last PUBACK's. */
+/* Returns whether the step has its result.  *reason is the last PUBACK's code. */
 static int ask_back_end(struct probe *p, const char *ask, int *reason)
 {
     for (int i = 1; i <= QUESTIONS; i++) {
@@ -284,7 +284,8 @@ void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
         steps_set_connection(s, login->error, NULL);
         return;
     }
-    /* The zero id would serve too, but could match an earlier test's answer. */
+    /* The zero id is the fallback, but it could match an earlier test's
+     * answer. */
     if (postbag_id_new(postbag_linux_port(), &id) != POSTBAG_OK)
         id = (struct postbag_id){0};
     (void)hex_of(p.nonce, sizeof(p.nonce), &id, sizeof(id));

@@ -42,8 +42,8 @@ static void wait_for_results(
     }
 }
 
-/* The steps' texts name nothing from the file, which the relay may not have
- * read. */
+/* The steps' texts quote nothing from the configuration file, since the relay
+ * may not have read its current version. */
 
 /* Some brokers close the connection after each refusal. */
 static int has_hung_up(const struct live *l)
@@ -72,7 +72,8 @@ static void fail_connection(struct steps *s, const struct live *l)
         steps_set(s, step, MARK_FAIL, "the running relay: %s%s", error, remedy);
 }
 
-/* A reload makes a new connection. */
+/* Whether the configuration file changed after the relay connected.  A reload
+ * would have made a new connection. */
 static int is_file_newer(const struct config *c, const struct live *l)
 {
     int64_t connected_for_s = when_boot_ms() / 1000 - l->stats.since_s;

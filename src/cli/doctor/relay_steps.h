@@ -8,7 +8,7 @@
 #include "state/report.h"
 
 /* Sets the steps that the configuration uses.  Waits while the relay is making
- * its first attempt at one. */
+ * its first attempt at a step. */
 void relay_steps(struct steps *s, const struct report *r);
 
 #endif

@@ -43,7 +43,7 @@ void steps_set(
     (void)fflush(stdout);
 }
 
-/* Whom the broker's ACL sees, such as: user "gw1". */
+/* Describe the identity that the broker's ACL sees, such as: user "gw1". */
 static const char *identity(const struct config *c, char *out, size_t size)
 {
     char name[POSTBAG_PAHO_NAME_SIZE];
@@ -93,7 +93,7 @@ struct cause {
     const char *words; /* part of the error's text */
     enum step step;
     int proves_earlier; /* the steps before it have passed */
-    const char *remedy; /* "": the text has one */
+    const char *remedy; /* "": the error's text already has a remedy */
 };
 
 #define MTU_ADVICE \
@@ -196,7 +196,7 @@ void steps_set_connection(
     const struct cause cause = cause_of(error);
     if (cause.proves_earlier)
         pass_connection_steps(s, cause.step, NULL);
-    /* The step's label says the same. */
+    /* Drop the prefixes that repeat the step's label. */
     error += text_prefix(error, strlen(error), "TLS: ");
     error += text_prefix(error, strlen(error), "no connection: ");
     steps_set(s, cause.step, MARK_FAIL, "%s%s", error, cause.remedy);
@@ -219,7 +219,8 @@ int steps_exit_code(const struct steps *s)
 
     if (step == STEP_COUNT)
         return CLI_OK;
-    /* A person has just seen the step's line, but a script may keep only this. */
+    /* A terminal already shows the step's line, but a script may keep only
+     * stderr. */
     if (s->prints && mark_is_shown())
         return cli_complain(
             CLI_REFUSED, "the step \"%s\" failed", names[step].label);

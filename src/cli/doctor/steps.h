@@ -22,10 +22,10 @@ enum step {
     STEP_COUNT
 };
 
-/* Set the first three and zero the rest. */
+/* The caller sets the first three fields and zeroes the rest. */
 struct steps {
     const struct config *config;
-    int prints; /* each result as soon as it is known */
+    int prints; /* print each result as soon as it is known */
     int has_color;
     struct step_result {
         int is_done;
@@ -57,7 +57,7 @@ enum step steps_failed(const struct steps *s);
 /* Returns CLI_OK, or reports the failed step and returns CLI_REFUSED. */
 int steps_exit_code(const struct steps *s);
 
-/* The member "steps". */
+/* Print the results as the JSON member "steps". */
 void steps_json(const struct steps *s, struct json *j);
 
 #endif
