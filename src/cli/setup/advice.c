@@ -31,7 +31,7 @@ static int is_below(const char *path, const char *folder)
            path[strlen(folder)] == '/';
 }
 
-/* One word of a shell command. */
+/* Print the text as one word of a shell command, quoted if necessary. */
 static void put_word(const char *text)
 {
     if (is_plain(text)) {
@@ -124,7 +124,8 @@ static void put_drop_in(const struct plan *p, int len, const char *name)
         len, name);
     if (p->owner.name[0] != '\0')
         (void)printf(" User=%s", p->owner.name);
-    if (is_elsewhere) /* with its last slash, as it may be the root */
+    /* Keep the last slash, since the folder may be the root. */
+    if (is_elsewhere)
         (void)printf(" ReadWritePaths=%.*s",
             (int)(strrchr(p->db, '/') + 1 - p->db), p->db);
     (void)printf(" \\\n        >" DROP_IN_FOLDER "/setup.conf\n"

@@ -28,7 +28,7 @@ enum syntax { LITERAL, PATH, TOPIC };
 
 /* ---- values ------------------------------------------------------------- */
 
-/* Writes ${ as $${, but for the ${device} of a fleet's file. */
+/* Writes ${ as $${, except for the ${device} in a fleet's file. */
 static void escape(const struct plan *p, const char *text, char *out)
 {
     for (; *text != '\0'; text++) {
@@ -51,8 +51,8 @@ static int is_read_as(
     return read.len == strlen(value) && memcmp(read.text, value, read.len) == 0;
 }
 
-/* The file has no escapes for quotes.  A value that no pair can hold is printed
- * all the same, and file_try refuses it. */
+/* The file has no escapes for quotes.  If no pair of quotes can hold a value,
+ * it is printed anyway, and file_try refuses it. */
 static void put(FILE *to, const struct plan *p, const char *key,
     enum syntax syntax, const char *text)
 {
@@ -351,7 +351,7 @@ static int check_values(const struct plan *p, const struct config *c)
     return CLI_OK;
 }
 
-/* The reader's lines begin with the draft's path, which is gone by then. */
+/* Strip the draft's path from the reader's line, since the draft is temporary. */
 static void print_line(void *ctx, const struct postbag_log_line *line)
 {
     const struct plan *p = ctx;

@@ -13,7 +13,7 @@
 #include "postbag/transport.h"
 #include "text.h"
 
-/* The longest topic that setup makes of it must fit into 255 bytes. */
+/* The longest topic that setup builds from the name must fit into 255 bytes. */
 enum { NAME_MAX_BYTES = 200 };
 
 /* A line end in a value would begin another option. */

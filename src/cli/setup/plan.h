@@ -26,13 +26,15 @@ struct plan {
     const char *url;
     char name[POSTBAG_PAHO_NAME_SIZE];
     char username[1024];
-    /* Whom the broker's ACL sees: the user name, or the certificate's. */
+    /* The identity that the broker's ACL sees: the user name, or the
+     * certificate's name. */
     char acl_user[1024];
     /* Absolute, since a service starts in another folder. */
     char config[PATH_MAX], db[PATH_MAX];
     char ca_file[PATH_MAX], cert_file[PATH_MAX], key_file[PATH_MAX];
     char password_file[PATH_MAX];
-    /* Who gets the database and runs the relay; without a name, we do. */
+    /* The user that owns the database and runs the relay.  An empty name means
+     * the current user. */
     struct owner {
         char name[256];
         uid_t uid;
@@ -43,7 +45,7 @@ struct plan {
     /* Where a fleet's devices get their names. */
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;
-    int may_move_db; /* db is the default, for a system like this one */
+    int may_move_db; /* db is the default, and the target is like this system */
     /* Not set by plan_make. */
     int64_t max_bytes, inbox_max_bytes;
 };

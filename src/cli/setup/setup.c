@@ -19,7 +19,7 @@
 #include "setup/storage.h"
 #include "state/live.h"
 
-/* Results of test_broker that are no exit codes of the command. */
+/* Results of test_broker that are not exit codes of the command. */
 enum { NO_BACK_END = 100, NO_MQTT_5 };
 
 struct setup {
@@ -39,8 +39,8 @@ static int become(const struct owner *owner)
     return CLI_OK;
 }
 
-/* Runs the work with the relay's rights, so that it fails where the relay would.
- * Only its result comes back. */
+/* Runs the work as the relay's user, so that it fails where the relay would.
+ * It may run in a child process, so only its exit code comes back. */
 static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
 {
     int status = 0;
@@ -130,7 +130,8 @@ static int check_places(const struct plan *p, const struct args *args)
     return code == CLI_OK && !p->is_fleet ? storage_check(p->db, "--db") : code;
 }
 
-/* The database's folder must be the owner's also if the file comes into it. */
+/* The database's folder must belong to the owner, even if the configuration
+ * file goes into it too. */
 static int make_config_folder(const struct plan *p)
 {
     size_t len = (size_t)(strrchr(p->db, '/') + 1 - p->db);

@@ -35,7 +35,8 @@ static void go_up(char *path)
     slash[slash == path] = '\0';
 }
 
-/* The nearest folder above the file that exists, or whatever is in its way. */
+/* The nearest existing path above the file.  It may be something other than a
+ * folder. */
 static void nearest_folder(const char *path, char out[PATH_MAX])
 {
     struct stat info;
@@ -83,7 +84,8 @@ static int is_lasting(const char *path)
            !room.is_in_ram;
 }
 
-/* An empty mount point would hide the database once its partition comes. */
+/* Whether /data is mounted.  In an empty mount point, a later mount would hide
+ * the database. */
 static int has_data_partition(void)
 {
     struct stat root;
@@ -146,7 +148,8 @@ int storage_set_limits(struct plan *p)
     if (statvfs(folder, &disk) != 0)
         return cli_errno(CLI_ERROR, folder);
     int64_t room = (int64_t)disk.f_bavail * (int64_t)disk.f_frsize;
-    if (stat(p->db, &db) == 0) /* its backlog and its free pages */
+    /* The existing database's backlog and free pages count as room. */
+    if (stat(p->db, &db) == 0)
         room += db.st_size;
     p->max_bytes = clamp(room / OUTBOX_SHARE, OUTBOX_MIN, OUTBOX_MAX);
     p->inbox_max_bytes = clamp(room / INBOX_SHARE, INBOX_MIN, INBOX_MAX);
