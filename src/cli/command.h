@@ -28,7 +28,7 @@ struct group {
 
 extern const struct group groups[];
 extern const int group_count;
-/* NULL: there is none of this name. */
+/* Returns NULL if no group has this name. */
 const struct group *group_find(const char *name);
 
 /* The word that selects the command in this group (NULL: at the top level), or

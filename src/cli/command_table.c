@@ -13,7 +13,8 @@
 #define OPEN " config wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
-/* It only reads, so without DB it may use the only configuration file. */
+/* The command only reads, so without DB it may use the only configuration
+ * file. */
 #define READS " reads"
 
 static int cli_completion(const struct args *args)

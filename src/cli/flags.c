@@ -408,7 +408,8 @@ static int set_flag(struct args *out, const struct flag *f,
     }
 }
 
-/* A single word stands for the database, unless it names a message. */
+/* Whether DB was omitted.  A single word is taken for the database, unless it
+ * looks like a message's number or id. */
 static int lacks_database(const struct args *args,
     const struct command *command, int count, const char *word)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See help.h.  That of a command fits a screen of 24 lines of 80 columns. */
+/* See help.h.  A command's help fits a screen of 24 lines of 80 columns. */
 #include "help.h"
 
 #include <string.h>
@@ -10,7 +10,7 @@
 enum { WIDTH = 80, LEFT = 26 };
 enum { TITLE_WIDTH = 9, NAME_WIDTH = 20, GROUP_NAME_WIDTH = 24 };
 
-/* From this column on, and where one line is not enough below it. */
+/* Print text from column `at`, and wrap further lines to the same column. */
 static void put_wrapped(FILE *to, const char *text, int at)
 {
     int column = at;
@@ -60,7 +60,7 @@ void help_command(const struct command *command)
     }
 }
 
-/* ---- all of them ------------------------------------------------------- */
+/* ---- the list of commands ---------------------------------------------- */
 
 static const struct section {
     const char *title;
@@ -85,7 +85,7 @@ static void put_command(FILE *to, const struct command *command, int width)
         (int)strcspn(command->help, "\n"), command->help);
 }
 
-/* One line for all of them, what they do in one word each. */
+/* Print one line for a group, with the second words of its commands. */
 static void put_group(FILE *to, const struct group *group)
 {
     char left[80];

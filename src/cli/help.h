@@ -9,7 +9,7 @@
 
 void help_command(const struct command *command);
 
-/* All commands, or those of a group; NULL: all. */
+/* Print the commands of a group, or all commands if group is NULL. */
 void help_usage(FILE *to, const char *group);
 
 #endif

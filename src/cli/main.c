@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The postbag command: finds the command in command_table.c and runs it.  It
- * uses only the library's public API, so any program can do what it does. */
+/* The postbag command: finds the command in command_table.c and runs it. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -83,7 +82,8 @@ static int edits(const char *typed, int n, const char *word, int m)
     return d[n][m];
 }
 
-/* From the first word of name.  FAR: too far for a slip. */
+/* The edit distance to the first word of name, or FAR if it is too large for a
+ * typing mistake. */
 static int distance(const char *typed, const char *name)
 {
     size_t n = strlen(typed);
@@ -114,7 +114,7 @@ static int score(const char *name, const char *first, const char *second)
     both = distance(first, name) + distance(second, space + 1);
     if (both < FAR)
         return both;
-    /* the group is left out */
+    /* The user may have left out the group's word. */
     return is_group ? FAR : 2 * distance(first, space + 1) + 2;
 }
 
@@ -166,7 +166,7 @@ static int reject_command(
         group == NULL ? "" : second, group == NULL ? "" : group, space);
 }
 
-/* For arguments that name no command. */
+/* Handle arguments that name no command. */
 static int explain(int wants_help, int argc, char **argv)
 {
     const char *group =

@@ -17,7 +17,7 @@ enum { NAME_SIZE = 48, SUMMARY_SIZE = 96 };
 
 /* ---- text -------------------------------------------------------------- */
 
-/* What scdoc would take for a mark. */
+/* Print a character, escaped if scdoc would take it for markup. */
 static void put_char(char c)
 {
     if (strchr("\\*_`#", c) != NULL)
@@ -34,8 +34,8 @@ static int is_option(const char *text, const char *at)
            (at == text || strchr(" \n(", at[-1]) != NULL);
 }
 
-/* Options are bold, also where a line begins with one: scdoc would take it for
- * a list. */
+/* Print text with its options in bold.  That also keeps scdoc from taking a
+ * line that begins with an option for a list item. */
 static void put_text(const char *text)
 {
     for (const char *at = text; *at != '\0'; at++) {
@@ -55,7 +55,7 @@ static void put_section(const char *name)
     (void)printf("\n# %s\n\n", name);
 }
 
-/* What follows has one indent more. */
+/* Print a term in bold, and indent the text that follows. */
 static void put_term(const char *term)
 {
     (void)printf("*%s*\n\t", term);
@@ -212,7 +212,8 @@ static void put_option(const struct option_row *o)
 {
     put_term(o->name);
     put_text(o->help);
-    (void)printf("++\n"); /* the line goes on: no indent */
+    /* The text continues after "++", so it needs no indent. */
+    (void)printf("++\n");
     if (o->is_text)
         (void)printf(
             "%lu to %lu bytes", (unsigned long)o->min, (unsigned long)o->max);
@@ -282,7 +283,7 @@ static void put_relay_page(void)
     (void)puts("*postbag-relay*(1), *postbag*(1)");
 }
 
-/* ---- which ------------------------------------------------------------- */
+/* ---- choosing the page ------------------------------------------------- */
 
 static void put_names(const struct command *commands)
 {
