@@ -16,8 +16,8 @@
 struct ack_timeout {
     int64_t since_us; /* of the last progress */
     int is_half_seen; /* half of the wait has passed and was checked */
-    int was_moving;   /* then bytes waited for the peer's kernel */
-    uint64_t taken;   /* and it had taken this many */
+    int was_moving;   /* at half time, bytes were still being sent */
+    uint64_t taken;   /* bytes that the peer's kernel had by then */
 };
 
 /*
@@ -30,22 +30,24 @@ struct overtaking {
     uint64_t answered; /* the last answered send at the last check */
 };
 
-/* A new connection. */
+/* Call for each new connection. */
 void postbag__overtaking_restart(
     struct overtaking *o, int64_t now_us, int64_t wait_us);
 /* Is a check due?  Saves searching for the oldest message. */
 int postbag__overtaking_is_due(const struct overtaking *o, int64_t now_us);
-/* Returns 1 on a timeout.  Sends count from 1; oldest 0: none is in flight. */
+/* Returns 1 on a timeout.  `oldest` and `answered` are numbers of sends, counted
+ * from 1.  `oldest` is 0 if nothing is in flight. */
 int postbag__overtaking_check(struct overtaking *o, int64_t now_us,
     int64_t wait_us, uint64_t oldest, uint64_t answered);
 
-/* Progress. */
+/* Call after any progress. */
 void postbag__ack_timeout_restart(struct ack_timeout *p, int64_t now_us);
 /* When to check again. */
 int64_t postbag__ack_timeout_deadline(
     const struct ack_timeout *p, int64_t wait_us);
-/* Call only from the deadline on, since `taken` costs a system call: the bytes
- * that the peer's kernel has taken while others still wait; NULL if none do. */
+/* Returns 1 on a timeout.  *taken is the number of bytes that the peer's kernel
+ * has received; pass NULL if no more bytes wait to be sent.  Reading that number
+ * costs a system call, so call this only once the deadline is reached. */
 int postbag__ack_timeout_is_over(struct ack_timeout *p, int64_t now_us,
     int64_t wait_us, const uint64_t *taken);
 

@@ -80,7 +80,8 @@ static int dead_letter(struct attempt *a, int lane, struct entry *e)
                                a->ctx->db->fault.text));
 }
 
-/* outbox_held has refused a copy of the row, which nobody has read yet. */
+/* Called when outbox_held has rejected a copy of the row.  The row has not been
+ * read yet, so it may be damaged. */
 static int drop_if_damaged(struct attempt *a, int lane, struct entry *e)
 {
     struct row row = {0};

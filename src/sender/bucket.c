@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See bucket.h.  rate x microseconds = millionths. */
+/* See bucket.h.  The rate times microseconds gives millionths of a token. */
 #include "sender/bucket.h"
 
 enum { MILLIONTHS = 1000 * 1000, BURSTS_A_SECOND = 8 };
@@ -31,7 +31,8 @@ int64_t postbag__bucket_ready_us(const struct bucket *b, uint32_t tokens)
     return b->since_us + (wanted - b->level) / b->rate;
 }
 
-/* Divided first: a pause may be long, the product too large. */
+/* Compares by division, because elapsed * rate could overflow after a long
+ * pause. */
 static void fill(struct bucket *b, int64_t now_us)
 {
     int64_t elapsed = now_us - b->since_us;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A token bucket: what is taken in any second is at most the rate
- * and an eighth of it (at least one), which is the burst after a pause.  Whole
- * millionths of a token are counted: rounding wins and loses nothing.  Pure.
+ * A token bucket.  Its capacity, which is the burst after a pause, is an eighth
+ * of the rate and at least one token.  So at most the rate plus that burst is
+ * taken in any second.  It counts whole millionths of a token, so rounding
+ * errors do not add up.  Pure.
  *
  * It starts empty, so a restart causes no burst.  It may go into debt, so a
  * message larger than the bucket still leaves.
@@ -15,15 +16,15 @@
 struct bucket {
     uint32_t rate;    /* tokens a second; 0: no bound */
     int64_t level;    /* in millionths; below 0: a debt */
-    int64_t since_us; /* when it was so */
+    int64_t since_us; /* when level was computed */
 };
 
-/* Empty: who starts again and again gains no burst by it. */
+/* The bucket starts empty, so repeated restarts gain no burst. */
 void postbag__bucket_init(struct bucket *b, uint32_t rate, int64_t now_us);
-/* From when on so many may be taken.  A full bucket gives more than it holds,
- * and has a debt then. */
+/* Returns the time from which this many tokens may be taken.  A request above the
+ * capacity is allowed once the bucket is full, and leaves a debt. */
 int64_t postbag__bucket_ready_us(const struct bucket *b, uint32_t tokens);
-/* Take them, allowed or not. */
+/* Takes the tokens, even if that leaves a debt. */
 void postbag__bucket_take(struct bucket *b, uint32_t tokens, int64_t now_us);
 
 #endif

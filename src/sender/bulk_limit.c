@@ -14,7 +14,7 @@ enum {
     TRIPS_PER_DRAIN = 32 /* a drain idles the link for one round trip */
 };
 
-/* Only a fast link has a quick handshake. */
+/* A quick handshake shows a fast link, so the limit starts higher. */
 void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us)
 {
     uint32_t ms = (uint32_t)(handshake_us / 1000) + 1;
@@ -30,7 +30,7 @@ static void measure(
         return;
     if (b->trip_packet == 0) {
         b->trip_packet = packet;
-        /* A lost segment also makes it long, so measure once more. */
+        /* A lost segment also causes a long delay, so measure once more. */
         b->is_in_doubt = !b->is_in_doubt && b->trip_ms != 0 &&
                          delay_ms > QUEUE_MS && delay_ms > b->trip_ms * 3 / 2;
         if (b->is_in_doubt) {
@@ -47,9 +47,9 @@ static void measure(
 }
 
 /* A PUBACK can take four round trips without any queue: one more if the broker
- * uses Nagle's algorithm, as mosquitto does, and two to repair a loss.  Where
- * that is long, as on GPRS, a part of the repair is given up: it costs little
- * goodput, and alarms wait that much less. */
+ * uses Nagle's algorithm, as mosquitto does, and two to repair a loss.  On a slow
+ * link such as GPRS, only part of the repair time is allowed for.  That costs
+ * little goodput, and shortens the wait of alarms. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
@@ -59,8 +59,9 @@ static uint32_t unqueued_ms(uint32_t path_ms)
     return ms - (uint32_t)lesser(ms - LONG_MS, GIVEN_UP_MS);
 }
 
-/* The transport's round trip excludes the time on the wire, but may be a
- * proxy's. */
+/* The PUBACK delay that the limit aims at.  The transport's round trip excludes
+ * the time on the wire.  If it is far too short, it probably ends at a proxy, and
+ * an estimate replaces it. */
 static uint32_t target_ms(const struct bulk_limit *b)
 {
     uint32_t trip_ms = b->trip_ms;
@@ -72,8 +73,9 @@ static uint32_t target_ms(const struct bulk_limit *b)
     return trip_ms > unqueued_ms(path_ms) ? trip_ms : unqueued_ms(path_ms);
 }
 
-/* A longer round trip looks like a queue, and a large packet hides one, until
- * the queue is drained. */
+/* Decides whether to drain the queue and measure the round trip again.  Without
+ * that, a longer round trip looks like a queue, and a measurement with a large
+ * packet hides one. */
 static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
@@ -99,7 +101,7 @@ void postbag__bulk_limit_update(
         b->trip_packet = 0;
     }
     if (fits < slot->flight) {
-        /* gradually, because one lost segment delays a whole flight */
+        /* Shrink gradually, because one lost segment delays a whole flight. */
         b->has_queued = 1;
         bytes = lesser(bytes, 2 * (int64_t)slot->flight);
         bytes -= (bytes - fits) * slot->packet / slot->flight / 4;

@@ -12,19 +12,19 @@
 #include "sender/window.h"
 
 struct bulk_limit {
-    uint32_t bytes;       /* of packets; the last one may exceed it */
+    uint32_t bytes;       /* the limit; the last packet may exceed it */
     uint32_t in_flight;   /* bulk packets */
     uint32_t trip_ms;     /* the shortest delay since the last drain */
     uint32_t trip_packet; /* size of the first packet since then; 0: none */
     uint32_t path_ms;     /* the transport's shortest round trip; 0: unknown */
     uint32_t large;  /* one packet in flight that exceeds the limit, or 0 */
-    int has_queued;  /* until then the limit grows fast */
-    int is_draining; /* to measure the round trip with an empty queue */
-    int is_in_doubt; /* the last drain measured a much longer one */
+    int has_queued;  /* a queue was seen; ends the fast growth */
+    int is_draining; /* emptying the queue to measure the round trip */
+    int is_in_doubt; /* the last drain measured a far longer trip */
     int64_t measured_us;
 };
 
-/* A new connection, whose handshake took this long. */
+/* Call for each new connection, with the duration of its handshake. */
 void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us);
 /* The broker has answered this bulk packet. */
 void postbag__bulk_limit_update(
@@ -47,7 +47,8 @@ static inline void bulk_limit_release(struct bulk_limit *b, uint32_t packet)
         b->large = 0;
 }
 
-/* More may always follow one packet, or the link would idle until its PUBACK. */
+/* A second packet is always allowed, except in a drain.  Otherwise the link would
+ * idle until the first one's PUBACK. */
 static inline int bulk_limit_allows(
     const struct bulk_limit *b, const struct window *w)
 {

@@ -3,7 +3,7 @@
  * Counts crashes against the message that was in flight, to find one that kills
  * the process.  A dead process records nothing, so a mark is committed before
  * the send, with the coming crash already counted.  An answer or a disconnect
- * takes that back.  A reboot counts too, or a watchdog would hide the message.
+ * undoes that count.  A reboot counts too, or a watchdog would hide the message.
  *
  *   After a clean stop   Nothing is marked.
  *   After one crash      The first row of each lane is marked, and the first
@@ -39,9 +39,9 @@ struct crash_mark {
 struct crash_marks {
     struct crash_mark marks[MARKS];
     uint32_t left;    /* rows still to be sent one at a time */
-    int is_for_held;  /* a held row is the reason for that */
+    int is_for_held;  /* a held row caused the single sends */
     int did_isolate;  /* this process began with single sends */
-    int syncs_cursor; /* those have not ended, so each result is synced */
+    int syncs_cursor; /* single sends go on, so each result is synced */
 };
 
 /* After a crash, once the marks are loaded. */
@@ -51,7 +51,8 @@ int postbag__marks_isolate(const struct crash_marks *m);
 /* The crashes that have happened with this row in flight. */
 int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
 
-/* This row is sent next.  counts: 1, or 0 if a crash would prove nothing. */
+/* Call before this row is sent.  `counts` is 1 if a crash should count against
+ * the row, or 0 if a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
 /* Nothing else is in flight, so any other marked row was not sent after all. */
@@ -66,11 +67,12 @@ void postbag__marks_note_saved(struct crash_marks *m);
 /* Restores the stored marks.  lanes: as just loaded. */
 POSTBAG_CHECK int postbag__marks_load(struct crash_marks *m,
     const struct dest *d, const struct lane lanes[POSTBAG__LANES]);
-/* In the cursors' transaction.  retry: when a suspect may be tried again. */
+/* Writes the unsaved marks, in the transaction that saves the cursors.  `retry`
+ * is the time at which a suspect may be tried again. */
 POSTBAG_CHECK int postbag__marks_write(
     const struct crash_marks *m, const struct dest *d, const struct due *retry);
-/* Likewise, at a clean stop: clears the marks except those of suspects, and
- * lowers each lane's reservation to what was sent. */
+/* Call in that transaction at a clean stop.  Clears the marks except those of
+ * suspects, and lowers each lane's reservation to what was sent. */
 POSTBAG_CHECK int postbag__marks_clear(
     const struct dest *d, const struct lane lanes[POSTBAG__LANES]);
 

@@ -34,7 +34,8 @@ int postbag__cursor_init(struct cursor *c)
     return err;
 }
 
-/* For the ranges that a relay of release 0.2.0 or earlier has passed. */
+/* Corrects ranges in outbox_lost that are too wide.  A relay of release 0.2.0 or
+ * earlier passed them without doing so. */
 static int correct_lost(struct sender_context *ctx, int64_t acked)
 {
     int err = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
@@ -156,8 +157,8 @@ static int is_idle(const struct cursor *c, int lane)
            (c->pauses->is_paused && c->flow->window.used == 0);
 }
 
-/* Two windows ahead, so that the next lazy save renews it in time.  An idle
- * lane reserves only the rows that it drops. */
+/* The reservation reaches two windows ahead, so that the next regular save renews
+ * it in time.  An idle lane reserves only the rows that it drops. */
 static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
 {
     int64_t acked = c->lanes[lane].acked;
@@ -263,7 +264,8 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
     note_marks_saved(c);
 }
 
-/* A crash mark, and a result while isolating, must survive the next send. */
+/* Syncs the commit if it has a crash mark, or a result while rows are sent one at
+ * a time.  Both must survive a crash during the next send. */
 static int save_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     struct lease *lease = c->ctx->lease;
@@ -436,7 +438,8 @@ static int add_scanned(struct cursor *c, struct lane *l,
     struct entry *e = postbag__lane_push(l, row->seq, row->bytes, row->key);
     int is_held;
 
-    /* a row is in one lane only, so lanes right before it need not scan it */
+    /* A row is in one lane only, so a lane that has scanned up to the row before
+       it can skip it. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (c->lanes[i].scanned == row->seq - 1)
             postbag__lane_scanned_to(&c->lanes[i], row->seq);

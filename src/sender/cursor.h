@@ -5,10 +5,10 @@
  * A cursor is the settled prefix of its lane.  It moves in RAM, in
  * postbag__cursor_settle, and is saved after ack_batch rows or ack_delay_ms:
  * that bounds both the flash writes and the duplicates after the process dies.
- * Unsaved rows count towards a size limit, so a quarter of one is saved too.
- * A save is not synced, so a power cut can undo several.  Cursors and crash
- * marks commit together.  Between two saves, a lane sends at most
- * 2 * window + 1 new rows, or more with batches.
+ * Unsaved rows count towards max_rows and max_bytes, so a save is also due when
+ * they reach a quarter of either limit.  A save is not synced, so a power cut
+ * can undo several.  Cursors and crash marks commit together.  Between two
+ * saves, a lane sends at most 2 * window + 1 new rows, or more with batches.
  *
  * The reservation (sent_hi) is committed before any row above it is sent,
  * dropped or passed.  Triggers drop and count rows only above it, so no row is
@@ -37,10 +37,10 @@ struct cursor {
     int64_t newest;     /* highest seq of the log at the last refresh */
     int64_t unsaved_us; /* time of the first unsaved move; 0: none */
     int64_t synced_hi;  /* the bulk reservation that is known to be on disk */
-    int64_t save_rows, save_bytes; /* so much unsaved makes a save due */
+    int64_t save_rows, save_bytes; /* thresholds that make a save due */
     uint32_t saves;                /* lets other parts notice a save */
     int is_offline;
-    int is_stalled[POSTBAG__LANES]; /* for want of receipts */
+    int is_stalled[POSTBAG__LANES]; /* the lane waits for receipts */
     struct lane lanes[POSTBAG__LANES];
     struct crash_marks marks;
     int64_t
@@ -61,9 +61,10 @@ int postbag__cursor_has_backlog(const struct cursor *c);
 /* Fill a lane's look-ahead.  newest_held: the highest seq in outbox_held. */
 POSTBAG_CHECK int postbag__cursor_scan(
     struct cursor *c, int lane, int64_t newest_held);
-/* Before a reserved row is sent.  A power cut must not undo its transaction.  With
- * receipts it must not undo the reservation either, which keeps drop_oldest from
- * unconfirmed rows. */
+/* Call before a reserved row is sent.  Syncs the WAL if necessary, so that a
+ * power cut cannot undo the transaction that put the row.  With receipts the
+ * reservation must be on disk too, because it protects unconfirmed rows from
+ * drop_oldest. */
 POSTBAG_CHECK int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq);
 /* Allow sending up to seq; commits only if the reservation is used up. */
 POSTBAG_CHECK int postbag__cursor_reserve(

@@ -33,8 +33,8 @@ static int is_id(const char *text, size_t digits)
     return is_hex(text, digits, '-') && strspn(text, "0") < digits;
 }
 
-/* Version 00 of W3C Trace Context, 3.2.2.  Anything else stays out of the log:
- * a reply has it from whoever sent the command. */
+/* Version 00 of W3C Trace Context, 3.2.2.  Anything else stays out of the log: a
+ * reply inherits this header from the command, so it is untrusted. */
 static int is_traceparent(const char *text)
 {
     return strncmp(text, "00-", 3) == 0 && is_id(text + 3, 32) &&
@@ -79,7 +79,7 @@ static int read_trace(
     return err;
 }
 
-/* Printable and cut to fit; "?" after an error. */
+/* Reads the topic as printable text, cut to fit.  It is "?" after an error. */
 static int read_topic(
     struct sender_context *ctx, int64_t seq, char *out, size_t size)
 {
@@ -121,7 +121,8 @@ static const char *outcome_of(const struct settled *result)
     return result->err == POSTBAG_EREFUSED ? "refused" : "unanswered";
 }
 
-/* Of a burst of refusals, one a second is kept and one a minute is logged. */
+/* Keeps at most one refusal per second for the status, and logs at most one per
+ * minute. */
 static void note_refusal(struct delivery_log *d, int64_t seq,
     const struct settled *result, int64_t now_us)
 {
@@ -211,7 +212,8 @@ static void log_dropped(
     d->unlogged[kind] = 0;
 }
 
-/* The code is OK: in a log line, EREFUSED means a refused connection. */
+/* Logs with code OK, because in a log line EREFUSED means a refused
+ * connection. */
 static void log_dead(struct delivery_log *d)
 {
     unsigned long dead = d->unlogged[LOSS_DEAD];

@@ -20,7 +20,7 @@ struct delivery_log {
     char refusal[180];   /* the latest: topic and reason; "": none yet */
 };
 
-/* Call while the row is still where it was sent from. */
+/* Call before the row is moved or deleted, because this may read it. */
 void postbag__delivery_log_attempt(struct delivery_log *d,
     const struct slot *slot, const struct settled *result, int64_t now_us);
 void postbag__delivery_log_dead(struct delivery_log *d, const char *error);
@@ -31,7 +31,8 @@ void postbag__delivery_log_flush(
     struct delivery_log *d, int64_t now_us, int is_final);
 int64_t postbag__delivery_log_deadline(const struct delivery_log *d);
 
-/* The stored error: part of the database format.  text: the Reason String. */
+/* Formats the error that is stored for a refusal; its form is part of the
+ * database format.  `text` is the broker's Reason String. */
 void postbag__describe_refusal(
     char out[HELD_ERROR_MAX + 1], int reason, const char *text);
 

@@ -14,13 +14,13 @@ enum { KEY_BUCKETS = 1024 };
 struct pass {
     int is_over;        /* this lane sends no more in this step */
     int has_lost;       /* rows may wait for a resend */
-    int has_held;       /* held rows may be due ... */
-    int64_t held_skip;  /* ... after this many that were tried */
+    int has_held;       /* held rows may be due */
+    int64_t held_skip;  /* due held rows to skip: already tried */
     int has_parked;     /* parked rows may be tried */
     uint32_t at;        /* the next entry of the look-ahead */
     struct entry *next; /* the row to try; NULL: not found yet */
     uint8_t met[KEY_BUCKETS / 8];
-    uint8_t stays[KEY_BUCKETS / 8]; /* met keys whose row waits for long */
+    uint8_t stays[KEY_BUCKETS / 8]; /* met keys whose row cannot be sent soon */
 };
 
 /* One step's passes and errors. */
@@ -61,8 +61,10 @@ static void remove_from(uint8_t *set, uint32_t key)
     set[at / 8] &= (uint8_t) ~(1u << (at % 8));
 }
 
-/* Has the k-th row's key an older row unsettled?  Marks the key as met.  Keys
- * of one bucket wait for each other, but not for a key that stays. */
+/* Does the k-th row have to wait for an older unsettled row of its key?  Marks
+ * the key as met.  Keys that share a hash bucket wait for each other.  If the
+ * bucket is in `stays`, that wait could be long, so the keys are compared
+ * exactly. */
 static int waits_for_key(struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
@@ -96,8 +98,9 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
             add_to(p->stays, e->key);
             continue;
         }
-        /* Turned down, and nothing was accepted since: only other rows can show
-           whether the rate or this row is the cause. */
+        /* The broker turned this row down and has accepted nothing since.  Only
+           sending other rows can show whether the rate or this row is the
+           cause. */
         if (r->defers && e->turned_down != 0 &&
             e->taken_then == d->flow->delivered) {
             r->has_deferred = 1;

@@ -8,7 +8,7 @@
 #include "schema/fragments.h"
 #include "schema/meta_keys.h"
 
-/* A step loses about this much at most. */
+/* A step drops at most about this many bytes. */
 enum { STEP_BYTES = 64 * 1024 };
 
 static int commit(struct sender *s, int err)

@@ -15,17 +15,20 @@ enum { EVICTION_ROWS = 32 };
 /* Start with all zeros. */
 struct eviction {
     struct sweep expired;
-    int64_t first_with_ttl; /* that this pass has left; 0: none */
-    int64_t bulk_after;     /* no unreserved bulk row is left up to here */
+    /* First row with a TTL that this pass kept; 0: none. */
+    int64_t first_with_ttl;
+    int64_t bulk_after; /* no unreserved bulk row is left up to here */
 };
 
-/* Expired rows anywhere in the log, where expiry.h sees only the heads. */
+/* Drops expired rows anywhere in the log; expiry.h checks only the lanes'
+ * heads. */
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
-/* The oldest dead letters, while they take more of the disk than `share`. */
+/* Drops the oldest dead letters, while they take more of the disk than
+ * `share`. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
-/* The oldest bulk rows, if option overflow is drop_oldest. */
+/* Drops the oldest bulk rows, if option overflow is drop_oldest. */
 POSTBAG_CHECK int postbag__evict_oldest(
     struct eviction *e, struct sender *s, int most);
 

@@ -106,8 +106,9 @@ void postbag__flow_note_more(struct flow *f)
     f->has_more = 1;
 }
 
-/* Bulk leaves one slot and an eighth of the bytes to urgent lanes.  Not on an
- * owed turn: they would wait for bulk although they have room. */
+/* Bulk leaves one slot and an eighth of the bytes to urgent lanes, except on an
+ * owed turn.  Then the urgent lanes would have to wait for bulk although there is
+ * room for them. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
@@ -139,9 +140,9 @@ static int is_paced(const struct flow *f, const struct turn *t)
     return t->lane == 0 || f->ctx->config->pace_all;
 }
 
-/* A row without room ends the step, so that what comes free is kept for it:
- * small messages would otherwise starve a large one.  The same goes for tokens
- * if all lanes share the buckets. */
+/* A row without room ends the step, so that freed room is kept for it.  Small
+ * messages would otherwise starve a large one.  The same goes for tokens if all
+ * lanes share the buckets. */
 int postbag__flow_admit(
     struct flow *f, const struct turn *t, uint32_t bytes, int is_alone)
 {
@@ -301,7 +302,8 @@ void postbag__flow_back_off(struct flow *f, int64_t now_us)
     f->retry_us = now_us + STORAGE_RETRY_US;
 }
 
-/* Is an urgent message overtaking bulk?  A drain of urgent rows is no alarm. */
+/* Are a few urgent messages overtaking bulk?  If most messages in flight are
+ * urgent, they are a backlog and not an alarm. */
 static int has_alarm(const struct flow *f)
 {
     uint32_t urgent = f->window.used - f->bulk.in_flight;
@@ -330,9 +332,9 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
 
 /* ---- timeouts ---- */
 
-/* By default it covers TCP's retransmissions, which wait in the modem's queue.
- * It also covers the whole flight at the handshake's speed, because a proxy
- * hides the progress. */
+/* The default timeout allows for TCP's retransmissions, which wait in the modem's
+ * queue.  It also allows for sending all bytes in flight at the speed of the
+ * handshake, because a proxy hides their progress. */
 int64_t postbag__flow_ack_timeout_us(const struct flow *f)
 {
     const struct link *l = f->ctx->link;

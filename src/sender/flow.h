@@ -22,17 +22,18 @@
 /* A lane's turn to send. */
 struct turn {
     int lane;
-    int is_owed; /* its fair share: it goes before higher lanes that wait */
+    /* The lane gets its fair share, ahead of higher lanes that wait. */
+    int is_owed;
     int64_t now_us;
 };
 
 /* The result of trying to send a row, unless that is a (negative) error. */
 enum attempt_result {
-    ATTEMPT_PROCEED = POSTBAG_OK, /* of a single check: no objection */
+    ATTEMPT_PROCEED = POSTBAG_OK, /* one check has passed; continue */
     ATTEMPT_END_STEP,             /* no lane sends more in this step */
     ATTEMPT_END_LANE,             /* this lane sends no more in this step */
     ATTEMPT_SKIPPED,              /* the row waits; try the next one */
-    ATTEMPT_SETTLED,              /* without a send; its key is free */
+    ATTEMPT_SETTLED,              /* settled unsent; its key is free */
     ATTEMPT_SENT
 };
 
@@ -53,21 +54,24 @@ struct flow {
     int64_t next_stamp_us;  /* a burst reads that clock once a millisecond */
 
     int has_more;         /* a pass ended early: step again at once */
-    int64_t throttled_us; /* by the broker: send nothing before */
-    int64_t retry_us;     /* the database or transport failed: likewise */
-    int64_t paced_us;     /* a row waits for tokens until; INT64_MAX: none */
+    int64_t throttled_us; /* the broker throttles: no send before this */
+    int64_t retry_us;     /* after a local failure: no send before this */
+    /* When a waiting row has its tokens; INT64_MAX: no row waits. */
+    int64_t paced_us;
     struct bucket pace_rows, pace_bytes;
 
     struct ack_timeout ack_timeout;
     struct transfer transfer;
     struct overtaking overtaking;
-    int64_t rejected_us; /* the idle transport rejects sends since; 0: no */
+    /* Since when the transport has rejected sends with nothing in flight; 0: it
+       has not. */
+    int64_t rejected_us;
     int has_id_conflict; /* a PUBACK said that our packet id is in use */
 
     struct {
         struct burst pubacks;
         uint32_t delivered; /* at the last step */
-        int64_t until_us;   /* unless another PUBACK comes */
+        int64_t until_us;   /* the cork's end; each PUBACK extends it */
         unsigned is_on;
     } cork;
 };
@@ -90,7 +94,8 @@ int postbag__flow_admit(
 /* Is there room for so many more bytes of rows? */
 int postbag__flow_has_bytes(
     const struct flow *f, const struct turn *t, uint32_t bytes);
-/* Take a slot like *message.  EFULL, EAGAIN: no room. */
+/* Takes a slot and fills it from *message.  Returns EFULL or EAGAIN if there is
+ * no room. */
 POSTBAG_CHECK int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out);
 /* Free the slot: the send failed, or its result is recorded. */
@@ -108,7 +113,8 @@ void postbag__flow_sent_aside(struct flow *f);
 struct slot *postbag__flow_answer(
     struct flow *f, uint32_t token, int64_t now_us);
 void postbag__flow_note_puback(struct flow *f, int64_t now_us);
-/* The broker turned a message down without judging it. */
+/* The broker turned a message down because of the rate or the connection, not
+ * because of the message itself. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
 /* A result could not be recorded: do not resend its row in a loop. */
 void postbag__flow_back_off(struct flow *f, int64_t now_us);

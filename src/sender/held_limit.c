@@ -6,7 +6,7 @@
 enum { DEFAULT_ROWS = 10000, DEFAULT_BYTES = 16777216, DEFAULT_PER_KEY = 1000 };
 enum { FEW_BYTES = 256 * 1024 };
 
-/* Are the rows or the bytes at so many eighths of their limit? */
+/* Have the rows or the bytes reached this many eighths of their limit? */
 static int is_at(
     const struct held_limit *l, int64_t rows, int64_t bytes, int eighths)
 {
@@ -40,8 +40,9 @@ static int64_t beyond(int64_t amount, int64_t limit, int64_t least)
     return limit == 0 ? 0 : amount - greater(limit, least);
 }
 
-/* Only growth can exceed the share, so a full disk alone costs no message.  The
- * rows that are there at the start do not count as growth. */
+/* Computes `excess` and `is_ample`.  An excess begins only when the queue grows,
+ * so a full disk alone drops no message.  The rows that exist at the start do not
+ * count as growth. */
 static int measure(struct held_limit *l, struct sender_context *ctx,
     int64_t rows, int64_t bytes)
 {
@@ -58,7 +59,7 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
             postbag__held_row_overhead(&ctx->dest, room->page_size, &overhead);
     if (err != POSTBAG_OK || rows <= 0 || bytes < 0)
         return err;
-    l->is_fixed = room->bytes < 0; /* the port cannot tell */
+    l->is_fixed = room->bytes < 0; /* the free space is unknown */
     taken = bytes + rows * overhead;
     /* free pages count on any file system, or dropping rows would never end */
     unused = greater(0, room->disk_free_bytes - room->bulk_floor +

@@ -5,10 +5,11 @@
  * If the user has set held_max_rows or held_max_bytes, those are the limit, and
  * new messages stay in the log when it is reached.
  *
- * Otherwise the queue has a share of the disk: three quarters of what it and the
- * free room take together, and at least an eighth of the disk.  max_rows and
- * max_bytes cap the share, but not below the default limits.  Beyond the share,
- * refused messages give way (retry/pass.c), or else the default limits apply.
+ * Otherwise the queue has a share of the disk: three quarters of the sum of its
+ * own size and the free space.  The share is at least an eighth of the disk or
+ * 16 MiB, whichever is less. max_rows and max_bytes cap the share, but not below
+ * the default limits.  Beyond the share, refused messages are dropped
+ * (retry/pass.c), or else the default limits apply.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
@@ -21,13 +22,14 @@ enum { HELD_FEW = 100 };
 struct held_limit {
     uint32_t max_rows, max_bytes, max_per_key; /* UINT32_MAX: none */
     int is_reached; /* bulk waits, until an eighth is free again */
-    int is_fixed;   /* there is no share */
+    int is_fixed;   /* fixed limits apply, not a share of the disk */
     int is_ample;   /* the queue is small beside its limit or the free room */
     int64_t excess; /* rows beyond the share */
     int64_t measured_rows; /* live and dead ones at the last update */
 };
 
-/* gives_way: rows beyond the share are dropped, or the queue does not grow. */
+/* Recomputes the limits.  Set gives_way if the caller drops the rows beyond the
+ * share.  Otherwise the default limits apply once the share is exceeded. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held, int gives_way);
 /* May one more row be held?  Bulk leaves an eighth to the urgent lanes. */

@@ -48,8 +48,9 @@ static const struct due *requeue_time(
     return out;
 }
 
-/* The wait for a requeue starts anew in another boot, since the time without
- * power is unknown, and where it is longer than the option now says. */
+/* Restarts the wait for a requeue after a reboot, since the time without power is
+ * unknown.  Also restarts a wait that is longer than dead_requeue_s now
+ * allows. */
 int postbag__held_queue_load(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
@@ -171,8 +172,9 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
     return rows;
 }
 
-/* Rows in flight count, since they may be refused.  If there are none and all
- * held rows wait for the cursor, the row at the cursor goes: else none would. */
+/* Rows in flight count, since they may be refused.  If none is in flight and all
+ * held rows wait for the cursor, the row at the cursor may be sent anyway.
+ * Otherwise the lane would be stuck. */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
 {
@@ -328,7 +330,8 @@ int postbag__held_queue_remove(
     return POSTBAG_OK;
 }
 
-/* After an error the rows stay noted: removing one twice does no harm. */
+/* After an error the rows stay in h->delivered; removing one twice does no
+ * harm. */
 static int remove_delivered(struct held_queue *h)
 {
     int err =
@@ -344,7 +347,8 @@ static int remove_delivered(struct held_queue *h)
     return err;
 }
 
-/* A receipt is awaited only for a row that has left the table. */
+/* With receipts the row is removed at once, because its receipt is awaited only
+ * after it has left the table. */
 int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
 {
     if (h->stats.live <= HELD_FEW || sender_uses_receipts(h->ctx) ||
@@ -358,7 +362,8 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
     return POSTBAG_OK;
 }
 
-/* With nothing in flight, the next rows of their keys may be waiting. */
+/* With nothing in flight, save at once: the next rows of the same keys may be
+ * waiting for the removal. */
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h)
 {
     int64_t delay_ms = h->window->used == 0 ? 0 : h->ctx->config->ack_delay_ms;

@@ -33,13 +33,15 @@ struct held_queue {
     int gives_way;                 /* see postbag__held_limit_update */
     int64_t delivered[HELD_GROUP]; /* acknowledged, but still in the table */
     int delivered_count;
-    int64_t delivered_us; /* of the first of those */
+    int64_t delivered_us; /* when the first of those was acknowledged */
     int64_t retry_ms;     /* the next retry is due; INT64_MAX: none */
     int64_t requeue_ms;   /* the next dead letter is requeued; likewise */
-    int is_stale;         /* a refresh is owed */
+    int is_stale;         /* a refresh is needed */
     uint32_t refreshes;   /* lets other parts notice a refresh */
-    int may_trim;         /* the next trim may find dead letters to drop ... */
-    uint32_t trim_saves;  /* ... as it may when cursor->saves has left this */
+    int may_trim;         /* the next trim may find dead letters to drop */
+    /* The value of cursor->saves at the last trim; a later save also allows a
+       trim. */
+    uint32_t trim_saves;
 };
 
 POSTBAG_CHECK int postbag__held_queue_load(struct held_queue *h);
@@ -62,17 +64,17 @@ struct due postbag__held_queue_backoff(
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e);
 enum hold_kind {
-    HOLD_DUE,         /* at once */
-    HOLD_RETRY,       /* after a backoff */
-    HOLD_PARKED,      /* until a probe succeeds */
-    HOLD_BEHIND,      /* an older row of its key */
+    HOLD_DUE,         /* due at once */
+    HOLD_RETRY,       /* due after a backoff */
+    HOLD_PARKED,      /* waits until a probe succeeds */
+    HOLD_BEHIND,      /* waits for an older row of its key */
     HOLD_DEAD,        /* the dead kinds come last */
     HOLD_DEAD_FOR_NOW /* dead_requeue_s applies */
 };
 /* Settles the row by copying it to the queue. */
 POSTBAG_CHECK int postbag__held_queue_add(struct held_queue *h, int lane,
     struct entry *e, enum hold_kind kind, const char *error);
-/* Only the copy, in the caller's transaction. */
+/* Copies the row in the caller's transaction, but does not settle it. */
 POSTBAG_CHECK int postbag__held_queue_copy(struct held_queue *h, int lane,
     const struct entry *e, enum hold_kind kind, const char *error);
 /* At a clean stop: hold the rows that delivered ones have overtaken, as far as
@@ -85,28 +87,30 @@ POSTBAG_CHECK int postbag__held_queue_add_overtaken(struct held_queue *h);
  * crash it would be found in the log again, and counted twice. */
 int postbag__held_queue_is_pinned(
     const struct held_queue *h, int lane, int64_t seq);
-/* A due row of the lane, after `skip` others: 1, 0 or an error. */
+/* Fetches the lane's next due row, skipping the first `skip`.  Returns 1, 0 if
+ * there is none, or an error. */
 POSTBAG_CHECK int postbag__held_queue_next(
     struct held_queue *h, const struct turn *t, int64_t skip, struct row *out);
 /* After a step has tried the due rows: find when to try again. */
 POSTBAG_CHECK int postbag__held_queue_plan(
     struct held_queue *h, int64_t now_us);
-/* Removes the row, or leaves it pinned until _save removes a group.  A crash in
- * between repeats its send. */
+/* Call for a delivered row.  Removes it, or leaves it pinned until _save removes
+ * a whole group.  After a crash in between, the row is sent again. */
 POSTBAG_CHECK int postbag__held_queue_deliver(
     struct held_queue *h, int64_t seq);
 POSTBAG_CHECK int postbag__held_queue_save(
     struct held_queue *h, int64_t now_us, int force);
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h);
 void postbag__held_queue_abandon(struct held_queue *h);
-/* due NULL: after retry_cap_ms, when others have had a turn. */
+/* Sets the time of the next attempt.  If `due` is NULL, that is after
+ * retry_cap_ms, so that other rows get a turn. */
 POSTBAG_CHECK int postbag__held_queue_reschedule(struct held_queue *h,
     int64_t seq, const struct due *due, const char *error,
     enum attempts attempts);
 /* is_retryable: requeue it once, after dead_requeue_s. */
 POSTBAG_CHECK int postbag__held_queue_dead_letter(
     struct held_queue *h, int64_t seq, const char *error, int is_retryable);
-/* loss: the reason for outbox_lost; NULL: they were delivered. */
+/* `loss` is the reason to record in outbox_lost, or NULL for delivered rows. */
 POSTBAG_CHECK int postbag__held_queue_remove(
     struct held_queue *h, const int64_t seqs[], int count, const char *loss);
 
@@ -116,7 +120,8 @@ POSTBAG_CHECK int postbag__held_queue_remove(
 void postbag__held_queue_note_dead(struct held_queue *h, const char *error);
 POSTBAG_CHECK int postbag__held_queue_requeue(
     struct held_queue *h, int64_t now_us);
-/* Drop a batch of the oldest beyond dead_max_rows and dead_max_bytes. */
+/* Drop a batch of the oldest dead letters beyond dead_max_rows or
+ * dead_max_bytes. */
 POSTBAG_CHECK int postbag__held_queue_trim(struct held_queue *h);
 int postbag__held_queue_must_trim(const struct held_queue *h);
 /* Drops a batch of the rows beyond the share: dead letters, then the oldest bulk,

@@ -4,7 +4,8 @@
  *
  * MQTT keeps the order within a topic only, so they must share their topic.
  * Retained and coalescing rows go one at a time, or an old value could win.  So
- * does a row that the broker has turned down, or ever more would overtake it.
+ * does a row that the broker has turned down, or more and more rows would
+ * overtake it.
  *
  * An entry's `topic` is a hash, known once its row has been fetched.
  */

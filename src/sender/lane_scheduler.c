@@ -14,7 +14,7 @@ int postbag__lane_scheduler_pick(
 
     while (highest > 0 && !waits(waiting, highest))
         highest--;
-    /* the lowest first: what it gets is counted against none above it */
+    /* Check the lowest lane first: its send counts against no higher lane. */
     for (int i = 0; i < highest; i++)
         if (waits(waiting, i) && c->overtaken[i] + 1 >= c->share)
             return i;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Chooses the lane that sends next: the highest that waits, but a waiting lane
- * gets at least one of every `share` sends of itself and higher lanes.  So bulk
- * gets 1 of 8, lane 1 gets 1 of 8 of the rest, and so on upwards.  Pure.
+ * Chooses the lane that sends next.  That is the highest waiting lane, except
+ * that each waiting lane gets at least one in every `share` sends that it and
+ * the higher lanes make.  With a share of 8, bulk gets 1 of 8, lane 1 gets 1 of
+ * 8 of the rest, and so on upwards.  Pure.
  */
 #ifndef POSTBAG_SRC_LANE_SCHEDULER_H
 #define POSTBAG_SRC_LANE_SCHEDULER_H
@@ -13,14 +14,16 @@
 
 struct lane_scheduler {
     uint32_t share;
-    /* Sends of higher lanes, while this one waited, since its own last. */
+    /* How often higher lanes have sent while this one waited, since its last
+       send. */
     uint32_t overtaken[POSTBAG__LANES];
 };
 
-/* waiting: bit i for lane i; not 0. */
+/* Bit i of `waiting` is set if lane i has a row to send.  At least one must be
+ * set. */
 int postbag__lane_scheduler_pick(
     const struct lane_scheduler *c, unsigned waiting);
-/* That lane has sent; the others still wait as they did. */
+/* Records that `lane` has sent.  `waiting` is the same as for the pick. */
 void postbag__lane_scheduler_note_sent(
     struct lane_scheduler *c, int lane, unsigned waiting);
 

@@ -84,7 +84,8 @@ static int mark_log(
     return found;
 }
 
-/* The index is made when it is first needed, so that others never pay for it. */
+/* The index is created when it is first needed, so that other databases never pay
+ * for it. */
 static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 {
     int err = postbag__lease_begin(ctx->lease, DB_NORMAL);
@@ -114,8 +115,10 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
     return l->count > 0 ? postbag__lane_at(l, 0)->seq - 1 : l->acked;
 }
 
-/* 1 if an older value may wait in another lane, 0, or an error.  After a crash a
- * row of the log is sent again together with the older ones, but no held row. */
+/* Returns 1 if an older value may wait in another lane, 0, or an error.  For a
+ * held row only the saved cursors count: after a crash the older rows are sent
+ * again, but the held row is not.  A row of the log would be sent again with
+ * them. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;

@@ -8,9 +8,10 @@
 #include "postbag/port.h"
 
 enum { DAY = 24 * 60, YEAR_S = 365 * 86400 };
-/* So many minutes after boot a time server has answered, if there is one. */
+/* Minutes after boot by which a time server, if any, has set the clock. */
 enum { CLOCK_WAIT = 5 };
-/* A word is the seconds, and these below them. */
+/* schedule.word has these flags in its low WORD_BITS, and the duration in seconds
+ * above them. */
 enum { WORD_SAID = 1, WORD_ALLOWS = 2, WORD_BITS = 2 };
 
 /* ---- the option ---- */
@@ -32,7 +33,8 @@ static int take_time(const char **at)
     return hours * 60 + (mm[0] - '0') * 10 + (mm[1] - '0');
 }
 
-/* What follows it; NULL: it is none. */
+/* Parses one span, such as 22:00-06:00.  Returns the text after it, or NULL if it
+ * is invalid. */
 static const char *take_span(struct schedule *s, const char *text)
 {
     int from = take_time(&text);
@@ -76,8 +78,9 @@ void postbag__schedule_overrule(
     atomic_store(&s->word, is_allowed ? word | WORD_ALLOWS : word);
 }
 
-/* A clock that is never set must neither strand bulk nor let it go all day:
- * the day is then counted from the boot, and has the same share of windows. */
+/* A clock that is never set must neither block bulk for ever nor allow it all
+ * day.  The day then counts from CLOCK_WAIT minutes after boot, and begins with
+ * the first span. */
 static int is_in_hours(
     const struct schedule *s, int64_t now_us, int64_t wall_ms)
 {

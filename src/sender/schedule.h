@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * May bulk be sent now?  By what the firmware said, while that lasts;
- * else by the times of day of option bulk_hours.  Pure; the engine's thread,
- * but for postbag__schedule_overrule.
+ * Decides whether bulk may be sent now.  A call of postbag_allow_bulk decides
+ * for as long as it lasts; otherwise the times of day in option bulk_hours do.
+ * Pure.  Engine thread only, except for postbag__schedule_overrule.
  */
 #ifndef POSTBAG_SRC_SCHEDULE_H
 #define POSTBAG_SRC_SCHEDULE_H
@@ -19,12 +19,12 @@ struct schedule {
     } spans[SCHEDULE_SPANS];
     int count;
     int is_always;
-    atomic_uint word; /* of the firmware, not taken yet; 0: none */
-    int is_allowed;   /* as it said ... */
-    int64_t until_us; /* ... for so long */
+    atomic_uint word; /* a new postbag_allow_bulk, encoded; 0: none */
+    int is_allowed;   /* the last postbag_allow_bulk's decision */
+    int64_t until_us; /* when that decision ends */
 };
 
-/* Into one that is all zeros.  OK or EINVAL. */
+/* Parses `hours` into *s, which must be all zeros.  Returns OK or EINVAL. */
 POSTBAG_CHECK int postbag__schedule_read(
     struct schedule *s, const char *hours, struct postbag_fault *why);
 /* As postbag_allow_bulk.  Any thread. */
@@ -32,7 +32,8 @@ void postbag__schedule_overrule(
     struct schedule *s, int is_allowed, uint32_t for_s);
 int postbag__schedule_is_open(
     struct schedule *s, int64_t now_us, int64_t wall_ms);
-/* The same for any time, without taking a new postbag_allow_bulk. */
+/* Like _is_open, but for any time, and without applying a new
+ * postbag_allow_bulk. */
 int postbag__schedule_allows(
     const struct schedule *s, int64_t now_us, int64_t wall_ms);
 

@@ -175,7 +175,7 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
-/* postbag__sender_load does this again, and reports what stays wrong. */
+/* postbag__sender_load does this again, and reports any error that remains. */
 int postbag__sender_store_source(void *sender)
 {
     struct sender *s = sender;
@@ -223,7 +223,7 @@ void postbag__sender_abandon(struct sender *s)
     postbag__receipts_abandon(&s->receipts);
 }
 
-/* Rows that could not be held are sent again: no reason to keep the lease. */
+/* The lease is freed even if some rows could not be held; they are sent again. */
 int postbag__sender_release(struct sender *s)
 {
     int held = postbag__held_queue_save(&s->held, 0, 1);

@@ -97,9 +97,9 @@ void postbag__sender_abandon(struct sender *s);
 /* A clean stop, with nothing in flight: save, and free the lease. */
 POSTBAG_CHECK int postbag__sender_release(struct sender *s);
 
-/* Read the database again if it has changed or a refresh is owed. */
+/* Read the database again if it has changed or a refresh is pending. */
 POSTBAG_CHECK int postbag__sender_refresh(struct sender *s, int has_changed);
-/* Likewise, at once; after a failure the refresh is owed. */
+/* Read the database again now.  After a failure the refresh stays pending. */
 void postbag__sender_refresh_after_commit(struct sender *s);
 /* Make the next refresh read the database. */
 void postbag__sender_invalidate(struct sender *s);
@@ -120,9 +120,11 @@ void postbag__sender_link_down(struct sender *s);
 
 /* The calls of a step, in their order. */
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
-/* Also in steps that send nothing. */
+/* Corks or uncorks the transport (flow.h).  Call it also in steps that send
+ * nothing. */
 void postbag__sender_cork(struct sender *s, int64_t now_us);
-/* Somebody waits for the backlog: spend bytes to save time. */
+/* A caller waits for the backlog: send partial batches and ask for receipts
+ * early. */
 void postbag__sender_hurry(struct sender *s);
 /* The same on a standby, which passes it on to the lease owner. */
 POSTBAG_CHECK int postbag__sender_hurry_owner(struct sender *s);
@@ -157,7 +159,8 @@ void postbag__sender_take_answer(void *sender, const struct postbag_frame *f);
 /* A frame that is not a row, such as the health message.  One at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT
 int postbag__sender_can_send_aside(const struct sender *s);
-/* Errors as of a transport's send; EINVAL also if the broker would refuse. */
+/* Returns the errors of a transport's send, and EINVAL if the frame breaks the
+ * broker's limits. */
 POSTBAG_CHECK int postbag__sender_send_aside(
     struct sender *s, const struct postbag_frame *frame);
 int64_t postbag__sender_ack_timeout_us(const struct sender *s);

@@ -19,7 +19,7 @@ struct sender_status {
     uint32_t in_flight;      /* messages that wait for their PUBACK */
     uint32_t delivered;      /* PUBACKs since the start */
     uint64_t sends;          /* on this connection */
-    uint32_t questions;      /* copies of the open one */
+    uint32_t questions;      /* copies sent of the open receipt question */
     int64_t newest;          /* highest seq of the log at the last refresh */
     int64_t last_puback_ms;  /* wall clock */
     int64_t held, dead;      /* rows of outbox_held */
@@ -31,11 +31,11 @@ struct sender_status {
     int has_id_conflict;     /* the broker says that a packet id is in use */
 };
 
-/* What explains a backlog to an operator.  Times are monotonic; 0: none. */
+/* The reasons for a backlog, for the operator.  Times are monotonic; 0: none. */
 struct sender_waits {
     const char *refusal; /* the latest: topic and reason; borrowed */
     int64_t refusal_us;
-    int has_refused; /* messages wait that the database still calls pending */
+    int has_refused;       /* refused rows are still stored as pending */
     int64_t unanswered_us; /* since when a question for receipts is repeated */
     /* Since when the consumer has failed to confirm a row that it was asked
        about.  Negative for a time before this boot. */

@@ -6,9 +6,9 @@
 #include "mqtt/link.h"
 
 enum {
-    SLACK = 64,              /* a packet's size is only an upper bound */
-    REACTION_MS = 1500,      /* of a broker, beyond two round trips */
-    HEADER_BYTES = 24 * 1024 /* it reads whole TLS records of 16 KiB */
+    SLACK = 64,         /* a packet's size is only an upper bound */
+    REACTION_MS = 1500, /* a broker's time to react, beyond two round trips */
+    HEADER_BYTES = 24 * 1024 /* a broker reads TLS records of 16 KiB */
 };
 
 int postbag__transfer_is_pending(const struct link *l, uint64_t *taken)

@@ -17,14 +17,14 @@ enum transfer_state {
 
 struct transfer {
     uint64_t start;  /* the transport's byte count at the send */
-    uint32_t taken;  /* since then */
-    uint32_t packet; /* its size; 0: nothing is followed any more */
+    uint32_t taken;  /* bytes that the peer has received since then */
+    uint32_t packet; /* the packet's size; 0: no packet is followed */
     int64_t sent_us;
     int64_t moved_us; /* the last progress */
     enum transfer_state state;
 };
 
-/* The transport's `transfers`; 0 if it has none. */
+/* Calls the transport's `transfers`.  Returns 0 if the transport lacks it. */
 int postbag__transfer_is_pending(const struct link *l, uint64_t *taken);
 /* Right before the send. */
 void postbag__transfer_start(

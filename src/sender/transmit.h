@@ -17,11 +17,11 @@ struct transmit {
     struct envelope *envelope;
 };
 
-/* No transaction may be open.  EAGAIN, ELINK, EFULL: not now.  EINVAL: never;
- * db->fault says why. */
+/* No transaction may be open.  EAGAIN, ELINK and EFULL mean: try again later.
+ * EINVAL means that the row can never be sent; db->fault says why. */
 POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,
     const struct turn *t, const struct row *row, int is_held, int is_alone);
-/* Its two halves, for a batch: describe the row to the window, and send. */
+/* The two halves of _transmit_row, for a batch: make the row's slot, and send. */
 struct slot postbag__transmit_slot(
     const struct transmit *x, const struct row *row, const struct moment *now);
 POSTBAG_CHECK int postbag__transmit_frame(struct transmit *x,

@@ -15,13 +15,14 @@
 #include "sender/key_order.h"
 
 enum {
-    SPLITS_MAX = 3, /* each leaves a quarter; after the last, rows go alone */
-    MIN_KIB = 4,    /* smaller packets waste bytes */
+    /* Each split quarters the batch; after the last, rows go alone. */
+    SPLITS_MAX = 3,
+    MIN_KIB = 4, /* smaller packets waste bytes */
     BACKOFF_MIN = 16,
     BACKOFF_MAX = 65536
 };
 
-/* So that several batches are in flight. */
+/* A quarter of the window, so that several batches can be in flight. */
 static uint32_t full_bytes(const struct batch *b)
 {
     return b->ctx->config->window_bytes / 4;
@@ -97,8 +98,9 @@ static uint32_t max_rows(const struct batch *b, unsigned splits)
     return splits == SPLITS_MAX ? 1 : b->ctx->config->batch_max >> 2 * splits;
 }
 
-/* If bulk took each byte as it came free, its batches would become ever
- * smaller.  Urgent rows do not wait. */
+/* A bulk row waits until the window has room for a whole batch.  If it took each
+ * byte as it became free, batches would get ever smaller.  Urgent rows do not
+ * wait. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e)
 {

@@ -41,23 +41,23 @@ struct batch {
     struct receipts *receipts;
 
     struct entry **members; /* of the next batch; NULL: batches are off */
-    struct slot message;    /* what it is to the window */
+    struct slot message;    /* the next batch's window slot */
     struct arena arena;     /* the row that was fetched last */
     uint32_t room;          /* for the rows of the next batch, in bytes */
-    /* The last bulk batch's rows per KiB of its packet, in bytes. */
+    /* Bytes of rows per KiB of packet, in the last bulk batch. */
     uint32_t bytes_per_kib;
 
     /* A broker may refuse large packets without announcing its limit. */
-    uint32_t accepted_bytes; /* the largest batch that it took */
-    uint32_t max_bytes;      /* lowered after a larger one has failed ... */
-    uint32_t pubacks_left;   /* ... for so many PUBACKs */
-    uint32_t backoff;        /* doubles each time */
+    uint32_t accepted_bytes; /* the largest batch that it accepted */
+    uint32_t max_bytes;      /* size limit; lowered when a batch fails */
+    uint32_t pubacks_left;   /* PUBACKs until max_bytes is restored */
+    uint32_t backoff;        /* the next pubacks_left; doubles each time */
 
     struct {
         int64_t released;     /* bulk rows up to this seq may be sent */
         int64_t seen;         /* rows up to this seq were counted */
         int64_t due_us;       /* the next release; INT64_MAX: no row waits */
-        uint32_t rows, bytes; /* that wait */
+        uint32_t rows, bytes; /* totals of the waiting rows */
         uint32_t refreshes;   /* of the held queue, at the last check */
         struct detach_options detach; /* the strictest of all relays */
     } wait;
@@ -71,8 +71,8 @@ int postbag__batch_holds_back(const struct batch *b, int64_t seq);
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e);
 /* The row may be sent now: send it with others, if any can join it.  Returns
- * ATTEMPT_PROCEED if the caller must send it alone, another attempt_result, or
- * an error as of postbag__transmit_row, but never EINVAL. */
+ * ATTEMPT_PROCEED if the caller must send it alone, another attempt_result, or an
+ * error like postbag__transmit_row, but never EINVAL. */
 POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
     struct entry *first, const struct row *row);
 /* Once for the result of any send: adapt the size of batches.  For a batch, also

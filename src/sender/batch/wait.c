@@ -116,7 +116,8 @@ static int is_filling_up(struct sender_context *ctx)
            p.free_fill >= DISK_FULL_PER_MILLE;
 }
 
-/* Returns 0 if the rows may wait.  Their time was set by the previous limits. */
+/* Returns 0 if the rows may wait.  A change of detach_after_s ends the wait,
+ * because its deadline was computed from the old value. */
 static int read_detach_limits(struct batch *b)
 {
     const struct postbag_config *c = b->ctx->config;

@@ -36,7 +36,7 @@ static int check_headers(struct envelope *e, const char *headers)
     return refuse(e, "headers are not a JSON object");
 }
 
-/* A wrong time is worse than none. */
+/* Omits the time if it is unknown, because a wrong time is worse than none. */
 static void set_time(
     const struct row *row, const struct moment *now, struct attributes *out)
 {
@@ -197,7 +197,8 @@ static int add_headers(struct envelope *e, const char *headers)
         " FROM json_each(postbag_json(?1)) WHERE " HEADER_IS_SENT,
         SQL_TEXT(headers));
     for (; err == 1; err = postbag__row(&s)) {
-        /* only a damaged row has one; it would shadow our attribute */
+        /* only a damaged row has a reserved name; it would shadow our
+           attribute */
         err = postbag__col_i64(&s, 2) != 0
                   ? refuse(e, "a header has the name of one of our attributes")
                   : add_header(e, postbag__col_string(&s, 0),
@@ -366,7 +367,8 @@ static int has_parameter(const char *query, const char *name)
     return 0;
 }
 
-/* Keeps an id that the application wrote, and a topic that has no room. */
+/* Leaves the topic unchanged if the application wrote an id into it, or if it
+ * would become too long. */
 static int add_id_to_topic(struct envelope *e, const struct row *row,
     const struct topic_rule *rule, struct postbag_frame *out)
 {

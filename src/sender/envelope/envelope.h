@@ -51,7 +51,7 @@ struct envelope {
     struct arena renamed; /* the headers, if some needed a new name */
     struct arena topic;   /* if it differs from the row's */
     size_t count;
-    size_t header_count;       /* the first of count, which came from headers */
+    size_t header_count;       /* leading properties that came from headers */
     int is_forwarded;          /* see the header postbag.forwarded */
     int has_time, has_quality; /* a header sets time, timequality */
     ptrdiff_t response_topic, correlation;

@@ -2,9 +2,9 @@
 /*
  * See json_event.h.  Headers become attributes of the event.  An attribute's
  * name has only a-z and 0-9, and a few names demand a type of value.  A header
- * that breaks these rules keeps its value and gets the first free name of:
- * its own letters and digits in lower case; those after an "x"; the same with
- * a number behind.
+ * that breaks these rules keeps its value and gets a new name.  That is its own
+ * letters and digits in lower case.  If that name is taken or invalid, an "x" is
+ * put in front, and then a number is appended too.
  */
 #include "sender/envelope/json_event.h"
 
@@ -38,7 +38,7 @@ struct names {
     struct arena text;
     size_t *slots; /* 1 + offset in text; 0: free */
     size_t size;
-    unsigned long number; /* the last one that was put behind a name */
+    unsigned long number; /* the last number appended to a name */
 };
 
 /* ---- valid attribute names ---- */
@@ -93,7 +93,8 @@ static int is_ours(const char *name)
 
 /* ---- the set of names ---- */
 
-/* 1 if the name at this offset of the set's text was free; it is taken now. */
+/* Adds the name at this offset of n->text to the set.  Returns 1 if it was
+ * new. */
 static int take(struct names *n, size_t offset)
 {
     const char *name = n->text.bytes + offset;

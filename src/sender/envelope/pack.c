@@ -26,7 +26,8 @@ static int has_batches(const struct envelope *e, const char *topic)
            !postbag__filters_match(e->raw_topics, topic);
 }
 
-/* Requests, replies and forwarded messages have peers that expect them bare. */
+/* The receivers of requests, replies and forwarded messages do not expect
+ * batches. */
 static int may_batch(const struct envelope *e, const struct row *row)
 {
     if (row->headers != NULL &&
@@ -53,7 +54,7 @@ static void begin(struct pack *p, const struct postbag_frame *first)
         *property =
             (struct postbag_property){"datacontenttype", p->content_type};
         p->frame.property_count = p->content_type != NULL;
-    } else { /* counts for the size; _finish removes it if it is untrue */
+    } else { /* _finish removes this unless the body is deflated */
         *property = (struct postbag_property){"content-encoding", "deflate"};
         p->frame.property_count = 1;
     }
@@ -100,7 +101,7 @@ static int is_within(size_t size, uint32_t limit)
     return limit == 0 || size <= limit;
 }
 
-/* Before compression, whose result is not known yet. */
+/* Checks the uncompressed size, because the compressed size is not known yet. */
 static int fits(const struct pack *p, const struct postbag_frame *f)
 {
     size_t size = postbag__frame_size(&p->frame) + p->body.used + LENGTH_SIZE +

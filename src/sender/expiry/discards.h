@@ -12,7 +12,8 @@
 
 struct discards {
     struct discard_summary requests;
-    /* A request needs a live held row, so without one it is not looked for. */
+    /* Set if the requests may have changed.  A new request needs a live held row,
+       so without one they are not read again. */
     int may_change;
     uint32_t refreshes; /* of the held queue, at the last load */
     int64_t held_after; /* no covered row up to here is or will be held */

@@ -50,13 +50,13 @@ struct expiry {
     int64_t due_us;     /* the next pass; INT64_MAX: none */
     uint32_t changes;   /* saves and refreshes at the last _plan */
     int64_t held_after; /* the next pass continues after this held row */
-    /* After the bulk cursor, up to here, there are only urgent rows and this
-       many for other destinations. */
+    /* Between the bulk cursor and bulk_after there are only urgent rows, and
+       bulk_others rows for other destinations. */
     int64_t bulk_after;
     int bulk_others;
     struct first_seen seen;
     int is_seen_unsaved;
-    int64_t mark_us; /* no new first-seen mark before */
+    int64_t mark_us; /* earliest time of the next first-seen mark */
     struct discards discards;
 };
 

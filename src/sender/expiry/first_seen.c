@@ -31,9 +31,10 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* How much younger than they may be would the rows of a mark seem without it,
- * in thousandths?  The oldest of them came right after the mark before.  Before
- * the first mark nobody knows, so it stays. */
+/* The cost of removing mark i: by how many thousandths the age of its rows could
+ * then be underestimated.  Its oldest row may have been put right after the
+ * previous mark.  The first mark has no such bound, so it gets the highest
+ * cost. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -83,7 +84,8 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* held rows are as old as the first mark that covers all of them says */
+    /* For held rows, the first mark of a boot that covers all of them is
+       enough. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

@@ -25,7 +25,7 @@ struct first_seen {
     int count;
 };
 
-/* The rows up to seq are there now. */
+/* Records that the rows up to seq exist now. */
 void postbag__first_seen_add(
     struct first_seen *s, int64_t seq, const struct moment *now);
 /* The rows whose age is still needed: all after `settled`, and some from
@@ -45,9 +45,9 @@ int postbag__first_seen_fix_clock(
 int64_t postbag__first_seen_newest(
     const struct first_seen *s, const struct moment *now);
 /*
- * How long ago the row was there, at least: by CLOCK_BOOTTIME since it was seen
- * in this boot, by the wall clock since it was in another, if that clock was
- * set then and is now.
+ * Returns a lower bound on the row's age.  A mark of this boot is compared by
+ * CLOCK_BOOTTIME.  A mark of another boot is compared by the wall clock, if that
+ * was set then and is set now.
  */
 int64_t postbag__first_seen_age_ms(
     const struct first_seen *s, int64_t seq, const struct moment *now);

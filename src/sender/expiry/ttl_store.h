@@ -32,7 +32,8 @@ POSTBAG_CHECK int postbag__ttl_held(
  * the unconfirmed rows. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
-/* Read the first-seen times, and replace them in a fenced transaction. */
+/* _load reads the first-seen times. _save replaces them, and must run in a fenced
+ * transaction. */
 POSTBAG_CHECK int postbag__ttl_load(
     const struct dest *d, struct first_seen *out);
 POSTBAG_CHECK int postbag__ttl_save(

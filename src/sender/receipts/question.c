@@ -39,8 +39,9 @@ static int is_due(const struct receipt *row, int64_t now_us)
            (row->state == RECEIPT_MISSING && row->due_us <= now_us);
 }
 
-/* Rows that are not due only fill a question up.  After one that was too small
- * they are left out, or they could keep later rows out for ever. */
+/* Rows that are not due are included only to fill up a question.  After a
+ * truncated question they are left out, or they could displace later rows for
+ * ever. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
@@ -170,7 +171,7 @@ static int append_ranges(const struct question *q, struct arena *out)
     return ranges;
 }
 
-/* Into ctx->arena.  Returns the number of ranges, or ENOMEM. */
+/* Writes the question to ctx->arena.  Returns the number of ranges, or ENOMEM. */
 static int format_question(struct question *q, int64_t floor)
 {
     const struct postbag_config *config = q->ctx->config;
@@ -269,8 +270,9 @@ void postbag__question_close(struct question *q)
         postbag__free(atomic_exchange(&q->arrivals[i], NULL));
 }
 
-/* The answer was probably lost with the last connection.  But if the question
- * may have ended that, the backoff goes on, so that messages go in between. */
+/* The answer was probably lost with the last connection, so ask again at once.
+ * But if the question may have caused the disconnect, keep the backoff, so that
+ * messages can be sent in between. */
 void postbag__question_link_up(struct question *q)
 {
     if (!q->was_cut) {
@@ -354,7 +356,7 @@ void postbag__question_arrived(
     shared->port->wake(shared->port->ctx, shared->wake);
 }
 
-/* 1, 0 or an error. */
+/* Is the text a valid answer to the open question?  Returns 1, 0 or an error. */
 static int is_the_answer(const struct question *q, const char *text)
 {
     char nonce[NONCE_SIZE];

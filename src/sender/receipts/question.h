@@ -28,18 +28,18 @@ struct question {
 
     int is_open;
     int was_truncated;     /* the last one could not name every row */
-    char stream[33];       /* all its rows have the same one */
-    const char *source;    /* likewise */
+    char stream[33];       /* the stream of all its rows */
+    const char *source;    /* the source of all its rows */
     int64_t upto;          /* every copy has named its rows up to here */
     size_t cost;           /* of the last copy; see number_cost */
     size_t max_cost;       /* learnt from unanswered copies; 0: no limit */
-    int64_t opened_us;     /* rows were marked as asked */
-    int64_t sent_us;       /* its last copy */
-    int64_t repeat_us;     /* its next copy */
+    int64_t opened_us;     /* when its rows were marked as asked */
+    int64_t sent_us;       /* when its last copy was sent */
+    int64_t repeat_us;     /* when its next copy is due */
     int64_t round_trip_us; /* of the last answer */
     uint32_t copies;       /* on this connection */
     int is_in_flight;      /* a copy waits for its PUBACK */
-    int was_cut;           /* the last connection ended meanwhile */
+    int was_cut;           /* a disconnect came before that PUBACK */
 
     /* Shared with the transport's thread: */
     atomic_uint nonce[2];
@@ -61,8 +61,8 @@ int64_t postbag__question_timeout(const struct question *q);
 /* A message on the answer topic.  Any thread; never blocks. */
 void postbag__question_arrived(
     struct question *q, const struct postbag_frame *frame);
-/* Returns 1 if the question is answered: of the rows that are asked, those that
- * the consumer has now have is_confirmed.  Else 0 or an error. */
+/* Returns 1 if the question is answered, 0 if not, or an error.  An answer sets
+ * is_confirmed on each asked row that the consumer has. */
 POSTBAG_CHECK int postbag__question_take_answer(
     struct question *q, int64_t now_us);
 

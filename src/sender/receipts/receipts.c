@@ -19,9 +19,10 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* When no answer prompts a save: rows that need no receipt have passed. */
+    /* Delay of a save that no answer prompts, as when only rows that need no
+       receipt have passed. */
     SAVE_US = 5 * 1000 * 1000,
-    /* For the answer to the first question after a start. */
+    /* Time allowed for the answer to the first question after a start. */
     FIRST_ANSWER_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
     READ_ROWS = 10000 /* of a lane: the largest receipt_window */
@@ -81,8 +82,9 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* A few rows that the consumer never gets must not stop the lane, so those that
- * rest count only against the option. */
+/* A few rows that the consumer never gets must not stop the lane.  So `resting`
+ * rows count only against option receipt_window, not against the lane's own
+ * window. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -165,7 +167,8 @@ static int add_from_log(void *arg, const struct row *row)
     return err;
 }
 
-/* A part at a time: release 0.1.0 may have delivered very many. */
+/* Reads a part at a time, because release 0.1.0 may have delivered very many
+ * rows. */
 static int read_log(struct receipts *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
@@ -324,8 +327,9 @@ static void note_missing(
     row->due_us = now_us + lesser(wait_us, interval_us(r));
 }
 
-/* It shrinks by what was lost, at most to a half.  Once the lane has caught up,
- * that loss no longer says anything about the broker. */
+/* The window shrinks by the weight of the lost rows, but at most by half.  It is
+ * restored once the lane has caught up, since the old loss then says nothing
+ * about the broker. */
 static void adapt_window(
     struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
 {
@@ -376,8 +380,8 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Nothing up to here will be asked about, even after a crash.  Only a held row
- * that is sent later can lower it again. */
+/* Returns the floor: no row up to this seq will be asked about, even after a
+ * crash.  Only a held row that is sent later can lower it again. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -396,7 +400,8 @@ static int64_t find_floor(const struct receipts *r)
     return floor;
 }
 
-/* Has a lane any row to ask about, or else half a window of them? */
+/* Does some lane have half a window of rows to ask about?  With is_any_enough,
+ * one row suffices. */
 static int has_unasked(const struct receipts *r, int is_any_enough)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
@@ -406,8 +411,8 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
     return 0;
 }
 
-/* A pause in deliveries is worth one question per receipt_s, and one at the end
- * of a backlog. */
+/* A pause in deliveries causes at most one question per receipt_s, and one more
+ * at the end of a backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;

@@ -57,7 +57,7 @@ struct receipts {
     struct arena inherited_texts;
     char answer_topic[QUESTION_TOPIC_SIZE];
 
-    int is_on;      /* and loaded */
+    int is_on;      /* receipts are on, and their state is loaded */
     int is_adopted; /* the stored options are ours, so messages may leave */
     int is_ending;  /* they are being switched off, so messages wait */
     struct receipt_change change;
@@ -68,10 +68,11 @@ struct receipts {
         int64_t read, read_end;
         uint32_t window; /* shrinks on loss; up to option receipt_window */
     } lanes[POSTBAG__LANES];
-    uint32_t unit_bytes; /* a row counts once, and again for each of these */
+    uint32_t unit_bytes; /* a row's weight is 1 + its bytes / unit_bytes */
     int64_t delivered_us;
-    int64_t pause_ask_us; /* a pause in deliveries causes no question before */
-    int64_t first_ask_us; /* since the load; 0: no question yet */
+    /* Before this time, a pause in deliveries causes no question. */
+    int64_t pause_ask_us;
+    int64_t first_ask_us; /* first question since the load; 0: none yet */
     int64_t save_us;      /* INT64_MAX: nothing to save */
     struct unconfirmed_list list;
     struct question question;

@@ -116,7 +116,7 @@ static int fetch_lost(const struct receipts *r, const struct turn *t,
 
     if (row->is_damaged)
         return RECEIPT_DAMAGED;
-    if (found <= 0) /* the rebuild of its table has recorded it */
+    if (found <= 0) /* a table rebuild has recorded the loss */
         return found < 0 ? found : RECEIPT_DONE;
     found = row->coalesces ? postbag__receipt_is_replaced(&ctx->dest, seq) : 0;
     if (found != 0)

@@ -18,7 +18,8 @@ static struct receipt_options own_options(
 }
 
 /* Release 0.2.0 stores no options, so any row that it left between the cursors
- * may need a receipt.  Ours stay stale until the change has handled those rows. */
+ * may need a receipt.  Our options are stored as not yet current until the change
+ * has handled those rows. */
 static int write_start(struct sender_context *ctx, struct streams *streams,
     int64_t confirmed[POSTBAG__LANES])
 {

@@ -19,9 +19,9 @@
  * off, and then fills the arguments; 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES]);
-/* One transaction towards our own options.  No message may be sent until
- * change->is_done.  Call it once per engine step, so that checkpoints and the
- * purge keep up.  It may move the confirmed cursors, and returns them. */
+/* Runs one transaction of the change to this relay's options.  No message may be
+ * sent until change->is_done.  Call it once per engine step, so that checkpoints
+ * and the purge keep up.  It may move the confirmed cursors, and returns them. */
 POSTBAG_CHECK int postbag__receipt_setup_change(struct sender_context *ctx,
     struct receipt_change *change, int64_t confirmed[POSTBAG__LANES]);
 

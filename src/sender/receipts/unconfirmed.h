@@ -21,7 +21,7 @@ enum { RECEIPT_GRACE_US = 1000 * 1000 };
 
 enum receipt_state {
     RECEIPT_SENT,
-    RECEIPT_MISSING, /* in one answer */
+    RECEIPT_MISSING, /* one answer did not confirm it */
     RECEIPT_LOST,    /* missing again: send it again */
     RECEIPT_RESENDING,
     RECEIPT_DONE, /* stays in the list only while it is owed */

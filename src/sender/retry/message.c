@@ -15,9 +15,10 @@ static int restart_lane(struct retry *r, int err)
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
-/* If older rows of its key are held, the row joins them.  It waits in the log
- * instead if the key is full, or if they are few and none was refused: those
- * leave soon.  If they may wait for long, it stays until it is in the way. */
+/* If older rows of its key are held, the row is held behind them.  It stays in
+ * the log instead if the key is at held_max_per_key, or if those rows are few and
+ * none was refused, since they then leave soon.  If they may wait for long, the
+ * row stays in the log until it blocks others (pass.c). */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
     uint32_t most = r->held->limit.max_per_key;
@@ -97,8 +98,8 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* A row that is due, as after its key's head has gone, is parked unsent if its
- * topic is blocked. */
+/* A due row is parked without a send if its topic is blocked.  It may have become
+ * due because the row before it in its key has left. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);
@@ -157,7 +158,7 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     int is_turned = is_turned_down(result);
 
     if (slot->is_resend) {
-        /* max_attempts bounds those, so they are never suspects */
+        /* max_attempts bounds resends, so they are never suspects */
     } else if (is_answer(result)) {
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
@@ -174,7 +175,7 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
         postbag__flow_note_turned_down(r->flow, result->reason, now_us);
 }
 
-/* What a refusal means for a row that has then had so many attempts. */
+/* Decides how a refused row is held.  `attempts` includes the refused attempt. */
 static enum hold_kind fate_of(struct retry *r, const struct slot *slot,
     int reason, int64_t attempts, int is_new)
 {
@@ -197,8 +198,8 @@ static int is_the_cause(const struct flow *f, struct entry *e)
     return e->turned_down >= SUSPICION_FAILURES;
 }
 
-/* The first refused rows are held at once, with the broker's own words.  That is
- * what tools show, and what tells the next relay of the refusals. */
+/* The first refused rows are held at once, with the broker's Reason String.
+ * Tools show that error, and the next relay learns of the refusals from it. */
 static int record_log_row(
     struct retry *r, const struct slot *slot, const struct settled *result)
 {

@@ -15,38 +15,40 @@ struct topic {
     int64_t accepted; /* highest accepted seq since it was blocked; 0: none */
     int64_t refused;  /* seq of the last refused message */
     uint32_t hash;
-    uint8_t refusals; /* messages in a row */
+    uint8_t refusals; /* consecutive refused messages */
     uint8_t is_blocked;
     uint8_t probed;  /* bit i: lane i has had its probe of this round */
     uint8_t is_idle; /* not refused for many rounds */
 };
 
 struct probe_round {
-    int64_t due_ms;  /* of the next one; INT64_MAX: nothing waits */
+    int64_t due_ms;  /* the next round; INT64_MAX: nothing waits */
     int64_t from;    /* probes have a higher seq */
     int64_t after;   /* the last parked row that was tried or skipped */
     int64_t offered; /* the parked row that is being tried */
-    uint32_t number; /* since the last sweep; sets the backoff */
+    uint32_t number; /* rounds since the last sweep; sets the backoff */
     uint32_t probes, skips;
-    int is_walking; /* over the parked rows */
+    int is_walking; /* the round is going through the parked rows */
     int is_sweep;
 };
 
 struct probe {
     struct topic topics[KNOWN_TOPICS];
-    uint32_t known, blocked, next_to_replace; /* of those */
+    /* The number of topics in use, how many are blocked, and the next to
+       reuse. */
+    uint32_t known, blocked, next_to_replace;
     uint32_t changes;  /* lets others notice that topics were unblocked */
-    uint32_t refusals; /* messages, up to FIRST_REFUSALS + 1 */
+    uint32_t refusals; /* refused messages, up to FIRST_REFUSALS + 1 */
     int reason;        /* of the last refusal */
     int accepts; /* a message was accepted since a topic began to be refused */
     int is_refusing; /* no waiting row was accepted since the last refusal */
     int has_hung_up; /* the last connection ended over a refusal */
-    int64_t end_ms;  /* all is forgotten then, if nothing is held */
+    int64_t end_ms;  /* the topics are forgotten then, if no row is held */
     struct probe_round rounds[POSTBAG__LANES];
 };
 
 struct pass_lane {
-    int64_t since_us; /* a row waits since then; 0: none */
+    int64_t since_us; /* since when a row has waited; 0: none */
     int64_t alone_to; /* a group has failed: up to here, copy rows singly */
     int64_t searched; /* beyond the look-ahead, all rows up to here must wait */
     int64_t next;     /* the row after those; 0: not found */
@@ -56,7 +58,7 @@ struct pass_lane {
 
 struct passing {
     struct pass_lane lanes[POSTBAG__LANES];
-    uint32_t changes;   /* of the probe, when the searches began */
+    uint32_t changes;   /* probe.changes when the searches began */
     uint32_t refreshes; /* of the held queue, when the fill was read */
     int is_filling;     /* a size limit is half used */
     int64_t due_us;
@@ -64,16 +66,16 @@ struct passing {
 
 struct poison {
     struct suspicion suspicion;
-    uint32_t hang_ups;      /* over refusals, since the last PUBACK */
-    uint32_t suspect_topic; /* of the last suspect ... */
-    uint32_t suspects;      /* ... and how many it has had in a row */
+    uint32_t hang_ups; /* disconnects over refusals since the last PUBACK */
+    uint32_t suspect_topic; /* topic hash of the last suspect */
+    uint32_t suspects;      /* consecutive suspects on that topic */
     uint32_t deferrals;     /* connections that ended while a suspect waited */
 
     /* This connection. */
-    struct slot denied;     /* the last message that was not authorized ... */
-    int64_t denied_us;      /* ... and when; 0: none */
-    struct slot oldest;     /* in flight at its end */
-    struct slot lost_probe; /* likewise; seq 0: none */
+    struct slot denied;     /* the last message that was not authorized */
+    int64_t denied_us;      /* when it was denied; 0: none */
+    struct slot oldest;     /* the oldest message in flight at its end */
+    struct slot lost_probe; /* a probe in flight at its end; seq 0: none */
     int lost_batch;
     int has_deferred; /* a suspect is due, but may not be sent yet */
 };
@@ -95,10 +97,11 @@ struct retry {
 /* ---- probe.c ---- */
 
 POSTBAG_CHECK int postbag__probe_load(struct retry *r);
-/* Is this the reason code for a topic, with no limit on attempts set? */
+/* Is the reason "not authorized", while option max_attempts is unset? */
 int postbag__probe_is_denial(const struct retry *r, int reason);
-/* A refusal that may pass.  is_new: not a repeat of a message that uses its
- * attempts.  Returns 1 if the row waits for a probe, and uses no attempt. */
+/* Records a refusal that may be temporary. is_new is 0 for a retry of a message
+ * that uses up its attempts.  Returns 1 if the row is to wait for a probe, which
+ * uses no attempt. */
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
 /* Each refusal of this topic costs a connection: block it, and probe rarely. */
@@ -111,7 +114,7 @@ void postbag__probe_note_waiting(struct retry *r, int lane);
 void postbag__probe_sweep(struct retry *r);
 /* Does the broker keep refusing messages, with no sweep under way? */
 int postbag__probe_is_refusing(const struct retry *r);
-/* Was this message left to a probe at its refusal? */
+/* Does this refused message wait for a probe instead of using its attempts? */
 int postbag__probe_is_waiting(struct retry *r, const struct slot *slot);
 int postbag__probe_is_blocked(struct retry *r, uint32_t topic);
 /* Was its last message accepted, and has no new refusal begun since? */

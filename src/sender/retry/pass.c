@@ -13,9 +13,9 @@
  *   - max_rows or max_bytes is half used.
  *
  * Unless the broker is known to accept the other message, the copies stop while
- * the queue is still small (held_limit.h).  That message is then sent from where
- * it stands, as a probe, and again when the cursor gets there.  If the broker
- * does accept it, the queue may fill its share.  Beyond that, dead letters are
+ * the queue is still small (held_limit.h).  That message is then sent out of
+ * turn, as a probe, and again when the cursor gets there.  If the broker does
+ * accept it, the queue may fill its share.  Beyond that, dead letters are
  * dropped, and then the oldest waiting messages, bulk first.
  */
 #include "sender/retry/retry.h"
@@ -220,7 +220,7 @@ static int search(struct retry *r, int lane)
     return POSTBAG_OK;
 }
 
-/* May waiting rows be copied, although no other message is sure to gain? */
+/* May waiting rows be copied even if no other message is sure to benefit? */
 static int may_copy(const struct retry *r)
 {
     return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
@@ -232,9 +232,9 @@ static int is_worth_passing(struct retry *r, const struct pass_lane *w)
     return may_copy(r) || postbag__probe_is_accepted(r, w->topic);
 }
 
-/* The row is not in the look-ahead, so its result only teaches the topics.  It
- * is sent again later, and only then with RETAIN.  Returns an attempt_result or
- * an error. */
+/* The row is not in the look-ahead, so its result only updates the table of
+ * topics (probe.c).  It is sent again later, and only then with RETAIN.  Returns
+ * an attempt_result or an error. */
 static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
 {
     struct sender_context *ctx = r->ctx;
@@ -289,8 +289,8 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 
 /* ---- when to copy ---- */
 
-/* How many rows at the head of the look-ahead a later one needs out of its way.
- * *passed_out: the number of such later ones. */
+/* Returns how many rows at the head of the look-ahead must be moved for the sake
+ * of a later row.  *passed_out counts those later rows. */
 static uint32_t rows_in_the_way(
     const struct retry *r, struct lane *l, uint32_t *passed_out)
 {
@@ -326,7 +326,8 @@ static int read_fill(struct retry *r)
     return err;
 }
 
-/* For a row beyond the look-ahead, or before a size limit refuses puts. */
+/* Must all waiting rows be copied?  That is so if a row beyond the look-ahead
+ * should pass them, or before a size limit refuses puts. */
 static int must_all_leave(struct retry *r, int lane)
 {
     const struct pass_lane *w = &r->passing.lanes[lane];

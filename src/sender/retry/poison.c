@@ -14,11 +14,12 @@
 
 #include "base/config.h"
 
-/* For this long, a new connection may still get messages that prove it. */
+/* For this long after a connect, a suspect waits for another message to prove
+ * that the connection works. */
 enum { YOUNG_US = 5 * 1000000 };
 /* A broker that hangs up after a refusal does so within this time. */
 enum { HANG_UP_US = 2 * 1000000 };
-/* So many suspects in a row, and their topic is to blame. */
+/* After this many consecutive suspects on one topic, the topic is blocked. */
 enum { TOPIC_SUSPECTS = 12 };
 
 static const struct {
@@ -177,8 +178,9 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         r, postbag__held_queue_dead_letter(r->held, seq, errors[end].dead, 0));
 }
 
-/* The broker has refused the only message in flight, by DISCONNECT.  Returns 1
- * if that is the topic's fault, 0, or an error.  A suspect is then cleared. */
+/* The broker has refused the only message in flight, by DISCONNECT.  Returns 1 if
+ * the topic is the cause, and the message is then no longer a suspect.  Otherwise
+ * returns 0 or an error. */
 static int park_lost(struct retry *r)
 {
     const struct slot *slot = &r->poison.oldest;

@@ -18,7 +18,9 @@
 
 enum {
     IN_A_ROW = 3,
-    FIRST_REFUSALS = 100, /* use their attempts before the broker is blamed */
+    /* This many refused messages use their attempts before the broker is
+       blamed. */
+    FIRST_REFUSALS = 100,
     UNSPECIFIED_ERROR = 0x80,
     DAY_MS = 86400000,
     ROUND_PROBES = 12,   /* bounds the traffic if there are many topics */
@@ -133,7 +135,7 @@ static void block(struct retry *r, struct topic *topic)
             " accepts them");
 }
 
-/* One more refusal blocks it again. */
+/* After this, a single refusal blocks the topic again. */
 static void unblock(struct probe *p, struct topic *topic)
 {
     if (!topic->is_blocked)
@@ -161,9 +163,10 @@ int postbag__probe_is_denial(const struct retry *r, int reason)
     return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
 }
 
-/* A denied message uses its attempts only if a later one of its topic has passed,
- * or one attempt if the topic was passing until now.  Other refused messages use
- * theirs unless there are many. */
+/* Returns 1 if the topic is the cause of the refusal, so that the message uses no
+ * attempt.  A denied message uses its attempts only if a later one of its topic
+ * was accepted.  It uses one attempt if the topic was accepted until now.  Other
+ * refused messages use their attempts unless very many were refused. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
@@ -213,9 +216,9 @@ void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
     r->probe.has_hung_up = 1;
 }
 
-/* After a hang-up, other topics have the connection for one backoff, since each
- * probe costs a connection.  The first follows soon if it disturbs no backlog,
- * since the broker may have hung up over an expired token. */
+/* Each probe of a topic that causes hang-ups costs a connection, so other topics
+ * get the new connection for one backoff.  The first probe comes early if there
+ * is no backlog to disturb, since the cause may have been an expired token. */
 void postbag__probe_link_up(struct retry *r)
 {
     for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
@@ -304,8 +307,8 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
                    slot->seq > known->accepted));
 }
 
-/* An unknown topic costs one of the round's probes where trying all would be
- * dear: among the parked rows, and when refused rows would fill the disk. */
+/* A row of an unknown topic counts as a probe where trying all such rows would be
+ * expensive: among the parked rows, and when refused rows would fill the disk. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
@@ -351,8 +354,9 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Lets each topic have another probe.  One whose messages lie beyond the
- * look-ahead gets none, so it is unblocked after many rounds without a refusal. */
+/* Lets each topic have another probe.  A topic whose messages lie beyond the
+ * look-ahead gets none, so it is unblocked after many rounds without a
+ * refusal. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
@@ -366,8 +370,9 @@ static void renew_topics(struct probe *p, int lane)
     p->changes += (uint32_t)forgets;
 }
 
-/* Two rounds in three start at a random row.  The first ones may be bad in
- * themselves, and a round does not reach the end of a long backlog. */
+/* Two rounds in three start at a random row, because the first rows may be
+ * refused for their own sake, and a round does not reach the end of a long
+ * backlog. */
 static int begin_round(struct retry *r, int lane)
 {
     const struct postbag_port *port = r->ctx->port;
@@ -471,7 +476,7 @@ void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq)
     r->probe.rounds[lane].offered = 0;
 }
 
-/* A walk waits for room in the window. */
+/* A round that is under way waits for room in the window, so it is polled. */
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us)
 {

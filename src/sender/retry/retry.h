@@ -7,7 +7,7 @@
  *   probe.c      keeps a refused topic's messages back, and probes the topic
  *   pass.c       lets other messages pass those that wait in the log
  *   poison.c     a message that ends the connection or the process
- *   suspicion.c  tells such a message from a bad link (pure)
+ *   suspicion.c  distinguishes such a message from a bad link (pure)
  *
  * The rows that it sets aside are in the held queue (sender/held_queue.h).
  */
@@ -18,14 +18,16 @@
 
 /* ---- before a send (message.c): an attempt_result or an error ---- */
 
-/* A reserved row of the log, before it is read: is an older row of its key held,
- * or has it crashed the process? */
+/* Checks a reserved row of the log before it is read.  Is an older row of its key
+ * held, or has the row crashed the process? */
 POSTBAG_CHECK int postbag__retry_check_entry(
     struct retry *r, int lane, struct entry *e);
-/* Then last of all: is its topic blocked?  *may_batch: others may join it. */
+/* The last check: is its topic blocked?  *may_batch is set if other rows may join
+ * it in a batch. */
 POSTBAG_CHECK int postbag__retry_admit(struct retry *r, int lane,
     struct entry *e, const struct row *row, int *may_batch);
-/* All of that for a held row, and its room in the window. */
+/* Checks a held row for a blocked topic, for being a suspect, and for room in the
+ * window. */
 POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
     const struct turn *t, const struct row *row, int *is_alone);
 
@@ -43,7 +45,8 @@ POSTBAG_CHECK int postbag__retry_record(
 
 /* Returns the lanes, as bits, with parked rows to try, or an error. */
 POSTBAG_CHECK int postbag__retry_begin_sends(struct retry *r, int64_t now_us);
-/* The next of those: 1, 0 or an error.  It comes again until _note_tried. */
+/* Fetches the lane's next parked row.  Returns 1, 0 or an error.  The same row is
+ * returned until _note_tried is called. */
 POSTBAG_CHECK int postbag__retry_next_parked(
     struct retry *r, int lane, struct row *out);
 void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq);
@@ -51,7 +54,7 @@ POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
 /* Moves waiting rows out of the way of others, if that is due or force is set. */
 POSTBAG_CHECK int postbag__retry_save(
     struct retry *r, int64_t now_us, int force);
-/* *send_us: when to send next.  Returns when to save. */
+/* Returns when _save is due, and sets *send_us to the time of the next send. */
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us);
 

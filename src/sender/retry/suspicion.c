@@ -71,12 +71,12 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* other lanes have used up the last isolation before it had its turn */
+    /* Other lanes used up the last isolation before this message had its turn. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
-/* The count stays, in case the verdict cannot be written. */
+/* The failure count is not reset, in case the verdict cannot be stored. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
@@ -87,7 +87,8 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
 }
 
 /* A timeout counts against a message that the broker has skipped, or that alone
- * keeps others waiting.  If several do, isolation tells them apart. */
+ * keeps others waiting.  If several do, isolation finds the one that is the
+ * cause. */
 static enum suspicion_verdict count_timeout(
     struct suspicion *s, uint32_t lost, int blocks_others)
 {
@@ -160,6 +161,6 @@ enum suspicion_verdict postbag__suspicion_disconnect(
         return count_timeout(s, lost, d->blocks_others);
     count_disconnect(s, lost, end);
     if (end == SUSPICION_QUOTA && s->was_acked)
-        return SUSPICION_NONE; /* other messages have used it up */
+        return SUSPICION_NONE; /* other messages used up the quota */
     return lost == 1 ? count_failure(s) : SUSPICION_NONE;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tells a message that ends connections from a bad link.  Pure.
+ * Distinguishes a message that ends connections from a bad link.  Pure.
  *
  * The rule: an outage never kills a message.
  *
@@ -24,16 +24,17 @@
 enum {
     SUSPICION_DISCONNECTS = 2, /* in a row, before isolating */
     SUSPICION_FAILURES = 3,    /* of one message, before it is set aside */
-    SUSPICION_ROWS = 32 /* lanes and their held rows take turns in failing */
+    /* The number of records.  The lanes and their held rows may fail in turn. */
+    SUSPICION_ROWS = 32
 };
 
 /* What to do with the message `oldest`. */
 enum suspicion_verdict {
     SUSPICION_NONE,
     SUSPICION_SET_ASIDE,
-    SUSPICION_RETRY,  /* later, without counting an attempt */
+    SUSPICION_RETRY,  /* retry later, without counting an attempt */
     SUSPICION_OUTAGE, /* likewise, and its attempts start again at zero */
-    SUSPICION_COUNT,  /* an attempt; it is dead after a few */
+    SUSPICION_COUNT,  /* count an attempt; it is dead after a few */
     SUSPICION_DEAD
 };
 
@@ -43,14 +44,14 @@ struct disconnect {
     int is_outage; /* according to the transport */
     enum transfer_state transfer;
     int is_suspect;
-    int has_met_outage; /* as a suspect */
+    int has_met_outage; /* it met an outage while it was a suspect */
     int is_slow;        /* the link needs several round trips for it */
-    int blocks_others;  /* they waited for its room or for its key */
+    int blocks_others;  /* others waited for its room or its key */
 };
 
 struct suspicion_record {
     int64_t seq;              /* 0: unused */
-    uint32_t failures;        /* alone, or skipped */
+    uint32_t failures;        /* while alone in flight, or when skipped */
     uint32_t shared_failures; /* as the oldest of several */
     int was_skipped;          /* the broker has answered a later message */
 };
@@ -58,11 +59,11 @@ struct suspicion_record {
 struct suspicion {
     uint32_t disconnects; /* in a row, with messages in flight and no success */
     uint32_t to_isolate;  /* messages still to be sent one at a time */
-    uint32_t set_aside;   /* since the last success */
+    uint32_t set_aside;   /* suspects set aside since the last success */
     int64_t unreliable_until_us; /* an outage is recent until then */
     int is_provisional; /* the last COUNT is void if the reconnect fails */
     struct suspicion_record records[SUSPICION_ROWS];
-    uint32_t recorded; /* since the start */
+    uint32_t recorded; /* records created since the start */
 
     /* This connection.  Its sends are numbered from 1. */
     int is_up;
@@ -74,10 +75,11 @@ struct suspicion {
 };
 
 void postbag__suspicion_link_up(struct suspicion *s);
-/* A refusal proves no connection, since some brokers hang up after one. */
+/* Records an answer.  A refusal does not prove that the connection works, since
+ * some brokers hang up after one. */
 void postbag__suspicion_answered(
     struct suspicion *s, uint64_t nth, int is_success);
-/* The broker has answered this message, so it ends no connection. */
+/* The broker has answered this message, so it is not the cause of disconnects. */
 void postbag__suspicion_forget(struct suspicion *s, int64_t seq);
 /* For each message in flight at a disconnect. */
 void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth);
