@@ -100,7 +100,7 @@ int postbag__app_prepare(
     return POSTBAG_OK;
 }
 
-/* Only a URI can carry psow. */
+/* The database is opened by URI, because SQLite's parameter psow needs one. */
 static char *uri_of(const struct postbag_config *c)
 {
     sqlite3_str *uri = sqlite3_str_new(NULL);
@@ -189,8 +189,8 @@ int postbag__app_finish(struct postbag_app **out, struct app *a, int err)
 
 /* ---- opening without a file ---- */
 
-/* It connects only if there is a consumer.  The will belongs to the connection
- * that sends. */
+/* Creates the transport for commands, which connects only if there is a consumer.
+ * The will belongs to the connection that sends. */
 static int new_inbound(struct app_settings *s, struct postbag_fault *why)
 {
     struct postbag_paho_config mqtt = s->mqtt;
@@ -224,7 +224,7 @@ int postbag_app_open(struct postbag_app **out, const char *db_path,
     const struct postbag_app_config *config)
 {
     struct app_settings s = {0};
-    char source[NAME_BYTES]; /* one that is cut here is too long anyway */
+    char source[NAME_BYTES]; /* a truncated source is too long anyway */
     struct app *a;
     int err;
 

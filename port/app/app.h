@@ -31,7 +31,7 @@ struct app_settings {
 /* Logs the text if code is an error.  Returns code. */
 int postbag__app_report(const struct app *a, int code, const char *text);
 
-/* NULL: no memory. */
+/* Returns NULL if there is no memory. */
 struct app *postbag__app_new(void);
 
 /* Copy config into the zeroed s, and choose the log and the port. */

@@ -46,7 +46,7 @@ static int refuse_options(const struct config *c, const struct app_settings *s)
     return POSTBAG_OK;
 }
 
-/* As relay --check. */
+/* Makes the same checks as `postbag relay --check`. */
 static int read_and_check(
     struct config *c, const char *path, const struct app_settings *s)
 {
@@ -206,7 +206,8 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
     return err == POSTBAG_OK ? set_up(a, s) : err;
 }
 
-/* The engine and the transports copy their options, so the file can go. */
+/* The engine and the transports copy their options, so the file's contents are
+ * freed afterwards. */
 static int open_with_file(
     struct app *a, struct app_settings *s, const char *path)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See check.h.  The library is the judge of its options, so the engine
- * is really opened, on a port that has no storage: postbag_open checks the
- * options first, and stops when it asks whether the database can live there.
+ * See check.h.  Only the library can validate its options, so this opens an
+ * engine on a port that has no storage. postbag_open checks the options first,
+ * and stops when it asks whether the database can live there.
  */
 #include "ini/check.h"
 
@@ -97,7 +97,7 @@ static const char *pin_file(const char *key_file, char path[PATH_MAX])
     return strchr(path, '%') == NULL ? path : NULL;
 }
 
-/* The relay waits for such a file, so it is no error. */
+/* A missing file is only a warning, because the relay waits for it. */
 static void warn_of_files(
     const struct config *c, const struct postbag_paho_config *mqtt)
 {

@@ -50,7 +50,8 @@ struct span command_line_of(const char *rest)
     int is_quoted;
     struct span inside = ini_value(rest, 0, &is_quoted);
 
-    /* Quotes around the whole value, as other keys may have them. */
+    /* Remove quotes around the whole value, as for other keys, unless they
+       enclose the path of an existing file. */
     if (is_quoted && !is_file(inside))
         return inside;
     struct span left = {rest, strlen(rest)};
@@ -111,7 +112,8 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    size_t most = rest.len / 2 + 2; /* words and the NULL, or marks */
+    /* An upper bound on the words plus the NULL, and on the number of %n. */
+    size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);
 

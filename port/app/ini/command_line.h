@@ -12,11 +12,13 @@
 /* The command line in rest (as in struct ini_line), without its comment. */
 struct span command_line_of(const char *rest);
 
-/* NULL, or what is wrong with it, to follow the key in a message. */
+/* Returns NULL if the line is valid, or else an error text to print after the
+ * key. */
 const char *command_line_objection(const char *line);
 
-/* The words and a NULL, in one block for free(); NULL: no memory.  If name is
- * not empty, it replaces each %n (databases.h). */
+/* Returns a NULL-terminated array of the words, in one block for free(), or NULL
+ * if there is no memory.  If name is not empty, it replaces each %n
+ * (databases.h). */
 char **command_line_split(const char *line, const char *name);
 
 #endif

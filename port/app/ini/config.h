@@ -24,7 +24,7 @@ struct config {
     const char *path; /* borrowed; for messages */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;
-    int lines[OPTION_COUNT]; /* where each option stands; 0: nowhere */
+    int lines[OPTION_COUNT]; /* each option's line number; 0: not given */
     unsigned char uses_variable[OPTION_COUNT];
     size_t used;
     int section_count;
@@ -35,10 +35,10 @@ struct config {
 /* Where the value of an option, or of a section's key, is kept. */
 void *config_field(const struct config *c, const struct option_row *o);
 void *config_section_field(const struct section *s, const struct option_row *o);
-/* Add bytes to `texts`.  0: there is no room. */
+/* Add bytes to `texts`.  Returns 0 if there is no room. */
 int config_append(struct config *c, const char *text, size_t len);
 
-/* Switch the will off, whatever describes it. */
+/* Clear all options of the will. */
 void config_drop_will(struct postbag_paho_config *mqtt);
 
 /* How many sections of this kind it has. */
@@ -50,7 +50,7 @@ int config_uses_variable(const struct config *c, const char *key);
 /* Would commands come on the connection that sends? */
 int config_has_single_connection(const struct config *c);
 
-/* Forget the passwords. */
+/* Overwrite all texts, since they may include passwords. */
 void config_wipe(struct config *c);
 
 /* Log an error, or with POSTBAG_OK a warning.  Returns err. */
@@ -60,7 +60,8 @@ __attribute__((format(printf, 3, 4))) int config_report(
 /* The line of the option that the library refused; 0: none in the file. */
 int config_line_of(const struct config *c, const struct postbag_fault *why);
 
-/* Log a fault after its file and line, or else after `what`.  Returns its code. */
+/* Log a fault, prefixed with the file and line of its option, or else with
+ * `what`.  Returns its code. */
 int config_report_fault(
     const struct config *c, const char *what, const struct postbag_fault *why);
 

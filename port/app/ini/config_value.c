@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * See config_value.h.  Release 0.1.0 took quotes, # and "none" as part of a
- * value.  A device that was set up so has its login, its session and its data
- * under that text, so identities, secrets and existing paths keep it.
+ * value.  The login, session and data of an existing device may depend on that
+ * reading.  So identities, secrets and existing paths are still read literally.
  */
 #include "ini/config_value.h"
 
@@ -43,7 +43,8 @@ static int is_path(const struct option_row *o)
            ends_with(o->name, "_path") || ends_with(o->name, "_dir");
 }
 
-/* With * or %n (databases.h): does any file fit? */
+/* Does the file exist?  If the path has * or %n (databases.h), any match
+ * counts. */
 static int exists(struct span path)
 {
     char name[PATH_MAX];
@@ -64,7 +65,8 @@ static int exists(struct span path)
     return result == 0;
 }
 
-/* What the literal text has that the plain value lacks, or NULL. */
+/* Returns a warning that names what the literal text has beyond the plain value,
+ * or NULL if they are the same. */
 static const char *surplus(
     struct span literal, struct span plain, int is_quoted)
 {
@@ -98,7 +100,8 @@ static const char *literal_warning(
     return NULL;
 }
 
-/* Release 0.2.0 took the rest for a comment, so this cannot be an error. */
+/* A second command after a semicolon only gets a warning, because release 0.2.0
+ * accepted it as a comment. */
 static struct config_value exec_value(const char *rest)
 {
     struct config_value value = {.span = command_line_of(rest)};
@@ -121,7 +124,8 @@ struct config_value config_value_read(
     struct span literal = ini_literal(rest);
     const char *extra = surplus(literal, plain, is_quoted);
     int says_none = o->is_text && !is_quoted && span_is(plain, "none");
-    /* An option with a default has the word as a value: dest, run_dir. */
+    /* For an option with a default, such as dest or run_dir, "none" is a
+       value. */
     int is_none = says_none && o->standard[0] == '\0';
 
     if (strcmp(o->name, "exec") == 0 && !is_none)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Which part of a configuration line is an option's value: where comments,
- * quotes and "none" are understood, and where the text stays as written. */
+/* Extracts an option's value from a configuration line.  For most options,
+ * comments, quotes and "none" are interpreted.  For some, the text stays as
+ * written. */
 #ifndef POSTBAG_INI_CONFIG_VALUE_H
 #define POSTBAG_INI_CONFIG_VALUE_H
 
@@ -10,8 +11,9 @@
 struct config_value {
     struct span span; /* empty: not given */
     int is_none;      /* not given, by the word "none" */
-    /* NULL, or how it was read, where the writer may have meant something
-       else.  It follows the key in a warning, and never shows the value. */
+    /* NULL, or a warning that says how the value was read, if the user may have
+       meant something else.  It is printed after the key, and never shows the
+       value. */
     const char *warning;
 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a [consumer NAME] section means to an engine. */
+/* Applies a [consumer NAME] section to an engine. */
 #ifndef POSTBAG_INI_CONSUMER_H
 #define POSTBAG_INI_CONSUMER_H
 

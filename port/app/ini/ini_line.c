@@ -55,8 +55,8 @@ struct span ini_literal(const char *rest)
     return (struct span){rest + start, end > start ? end - start : 0};
 }
 
-/* What stands between quotes, if no more than a comment follows them; else
- * text is NULL.  There are no escapes. */
+/* Returns the text between the quotes, if at most a comment follows them.
+ * Otherwise the span's text is NULL.  There are no escapes. */
 static struct span unquote(struct span all)
 {
     static const char *const pairs[][2] = {{"\"", "\""}, {"'", "'"},

@@ -22,7 +22,7 @@ const struct option_row option_rows[OPTION_COUNT] = {
     {"postbag", "db", 1, offsetof(struct postbag_config, db_path), 1, 4095, "",
         "", "the application's database; required"},
     POSTBAG_OPTION_MAP(ENGINE_ROW) POSTBAG_PAHO_OPTION_MAP(PAHO_ROW)
-    /* The command's own; its field follows the library's struct. */
+    /* Only a file has this option.  Its field follows the library's struct. */
     {"mqtt", "inbound_client_id", 1, sizeof(struct postbag_paho_config), 1, 255,
         "", "",
         "only in a file: client ID of the connection for commands; unset: "
@@ -94,7 +94,8 @@ const struct option_row *option_nearest_among(
         const char *known = rows[i].name;
         size_t d = distance(name, known);
 
-        /* Shortened or lengthened: user, db_path.  Or without its unit. */
+        /* A shortened or lengthened name, such as user or db_path, is a close
+           match.  A name without its unit is closer still. */
         if (len > 2 && strncasecmp(name, known, least(len, strlen(known))) == 0)
             d = least(d, strlen(known) > len && known[len] == '_' &&
                                  strlen(known) - len <= strlen("_ms")

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of what may stand in a configuration file, made of the X-macros
- * of the public headers. */
+/* The table of the options that a configuration file may set.  It is built from
+ * the X-macros of the public headers. */
 #ifndef POSTBAG_INI_OPTIONS_H
 #define POSTBAG_INI_OPTIONS_H
 
@@ -27,7 +27,8 @@ struct option_row {
 
 extern const struct option_row option_rows[OPTION_COUNT];
 
-/* In any case, and with - for _.  NULL: there is none. */
+/* Finds an option by name, ignoring case and treating - as _.  Returns NULL if
+ * there is none. */
 const struct option_row *option_find(const char *section, const char *name);
 
 /* Likewise, in any table. */
@@ -41,19 +42,20 @@ const struct option_row *option_nearest(const char *name);
 const struct option_row *option_nearest_among(
     const struct option_row *rows, int count, const char *name);
 
-/* How the value of an option that is no text may be written. */
+/* The kind of quantity that a numeric option takes. */
 enum quantity option_quantity(const struct option_row *o);
 
-/* 1 if the option is a limit that can be lifted, with that value in *out. */
+/* If the option accepts "unlimited", returns 1 and sets *out to the number for
+ * it. */
 int option_unlimited(const struct option_row *o, uint32_t *out);
 
 /* Is its value one of a few fixed words, whose case does not matter? */
 int option_is_keyword(const struct option_row *o);
 
-/* One MQTT topic filter. */
+/* Is its value a single MQTT topic filter? */
 int option_is_filter(const struct option_row *o);
 
-/* A password itself, not the path of one. */
+/* Is its value a password itself, and not the path of one? */
 int option_is_secret(const struct option_row *o);
 
 #endif

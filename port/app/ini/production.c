@@ -41,7 +41,8 @@ static int is_loopback(const char *host)
            (starts_with(host, "localhost") && len == strlen("localhost"));
 }
 
-/* All brokers of a list have TLS or none, so the first one tells. */
+/* Either all brokers of a list use TLS or none does, so the first scheme
+ * decides. */
 static int is_in_clear(const char *uri)
 {
     if (!starts_with(uri, "tcp:") && !starts_with(uri, "mqtt:") &&
@@ -55,7 +56,8 @@ static int is_in_clear(const char *uri)
     return 0;
 }
 
-/* A password in such a file is an error.  These only look like secrets. */
+/* Can all users read the file, while its username or URI may be a token?  That is
+ * only a guess, so it is a warning.  A password in such a file is an error. */
 static int shows_token(const struct config *c)
 {
     const char *user = c->mqtt.username;
@@ -81,7 +83,8 @@ static int has_bulk_replies(const struct config *c)
     return 0;
 }
 
-/* The sender takes the first reply, which may be the other one's rejection. */
+/* A command's sender takes the first reply, which may be a rejection by the other
+ * consumer. */
 static void warn_of_overlap(
     const struct config *c, const struct section *a, const struct section *b)
 {

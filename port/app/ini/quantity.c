@@ -47,7 +47,7 @@ static const struct word mqtt_versions[] = {
     {NULL, 0},
 };
 
-/* In any case; -1: it is none of them. */
+/* Returns the word's value, ignoring case, or -1 if it is not in the table. */
 static int64_t look_up(const struct word *words, const char *text, size_t len)
 {
     for (; words->names != NULL; words++)
@@ -63,7 +63,7 @@ static const char *skip_blanks(const char *text)
     return text + text_blanks(text, strlen(text));
 }
 
-/* Digits, appended to *n; how many, or -1 on overflow. */
+/* Appends the digits at *at to *n.  Returns their count, or -1 on overflow. */
 static int take_digits(const char **at, int64_t *n)
 {
     int count = 0;
@@ -75,7 +75,8 @@ static int take_digits(const char **at, int64_t *n)
     return count;
 }
 
-/* A decimal number times its unit; -1 unless that is a whole number. */
+/* Parses a decimal number and its unit.  Returns their product, or -1 if the text
+ * is invalid or the product is not a whole number. */
 static int64_t take_term(const char **at, const struct word *units)
 {
     int64_t n = 0;

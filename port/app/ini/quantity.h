@@ -17,7 +17,8 @@ enum quantity {
     QUANTITY_MQTT_VERSION /* 3.1.1 is 4 */
 };
 
-/* 0, or -1 if it is no such quantity, is negative, or exceeds int64_t. */
+/* Returns 0, or -1 if the text is not such a quantity, is negative, or exceeds
+ * int64_t. */
 int quantity_read(enum quantity kind, const char *text, int64_t *out);
 
 /* For an error message: the other ways to write it, as ", or ..."; or "". */

@@ -29,7 +29,7 @@ _Static_assert(
         offsetof(struct config, mqtt) + sizeof(struct postbag_paho_config),
     "its row in options.c has this offset");
 
-/* Each may hold a secret.  Too large for a stack. */
+/* Each buffer may hold a secret.  The struct is too large for a stack. */
 struct buffers {
     char stream[BUFSIZ];
     char line[LINE_BYTES + 1];
@@ -47,13 +47,14 @@ struct reading {
     char section[NAME_BYTES];
     struct section *named;       /* the current section, if it has a name */
     struct variables *variables; /* NULL before [variables] */
-    int literal_use_line;        /* of the first ${ before it */
+    int literal_use_line;        /* line of the first ${ before [variables] */
     int has_secret;
     int has_no_will; /* will_topic = none */
     int err;         /* of the first error */
 };
 
-/* Only the first: the rest may follow from it.  Never shows a value. */
+/* Logs only the first error, because later ones may follow from it.  The message
+ * must not show a text value, which may be a secret. */
 __attribute__((format(printf, 2, 3))) static void refuse(
     struct reading *r, const char *format, ...)
 {
@@ -125,7 +126,8 @@ static void take_variable(struct reading *r, const struct ini_line *pair)
         refuse(r, "%s", r->variables->objection);
 }
 
-/* Pages that were never written cost no memory. */
+/* Wipes the buffers only if they were used, because pages that are never written
+ * cost no memory. */
 static void forget_variables(const struct reading *r)
 {
     if (r->variables == NULL)
@@ -142,7 +144,7 @@ static void *current_field(struct reading *r, const struct option_row *o)
                             : config_field(r->out, o);
 }
 
-/* Cut to fit. */
+/* Truncates the text to fit. */
 static void copy_span(char out[NAME_BYTES], struct span s)
 {
     (void)snprintf(out, NAME_BYTES, "%.*s", (int)s.len, s.text);
@@ -164,7 +166,8 @@ static void set_number(
         const char *hint = quantity_forms(kind);
         char excess[2 * NAME_BYTES];
 
-        /* With a unit, the reader cannot see that it is out of range. */
+        /* If the value has a unit, show it converted, so that the user can see
+           why it is out of range. */
         if (is_number && text[strspn(text, "-0123456789")] != '\0') {
             (void)snprintf(excess, sizeof(excess),
                 ": %s is %lld, which is too %s", text, (long long)n,
@@ -538,8 +541,9 @@ static void check_mode(struct reading *r)
             (unsigned)info.st_mode & 0777u);
 }
 
-/* One that is not there yet is no mistake: the relay waits for it.  A group may
- * have been made to share it. */
+/* Refuses a secret file that all users can access.  A missing file is no error,
+ * because the relay waits for it.  Group access is allowed, because a group may
+ * exist to share the file. */
 static void check_file(struct reading *r, const char *option, const char *path)
 {
     struct stat info;

@@ -18,8 +18,9 @@ struct ini_reader {
        others are skipped, so their secrets and variables need not be at hand. */
     int is_location;
     int needs_name; /* with is_location: read client_id too */
-    /* Required unless one of those is set: what is wrong with a `topic` or
-       `exclude` of [forward], or NULL. */
+    /* These validate a `topic` or `exclude` of [forward], and return an error
+       text or NULL.  They are required unless is_firmware or is_location is
+       set. */
     const char *(*topic_objection)(struct span line);
     const char *(*exclude_objection)(const char *text);
 };

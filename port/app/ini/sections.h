@@ -53,7 +53,7 @@ struct section_kind {
     const char *name;
     const struct option_row *rows; /* with offsets into section.keys */
     int row_count;
-    int required_count; /* so many of the first rows */
+    int required_count; /* number of leading rows that are required */
 };
 
 extern const struct section_kind section_kinds[SECTION_TYPES];
@@ -62,7 +62,7 @@ struct section {
     enum section_type type;
     char name[SECTION_NAME_MAX + 1];
     int line;
-    int lines[SECTION_KEYS_MOST]; /* where each key stands; 0: nowhere */
+    int lines[SECTION_KEYS_MOST]; /* each key's line number; 0: not given */
     union {
         struct consumer_keys consumer;
         struct forward_keys forward;

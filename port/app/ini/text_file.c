@@ -7,7 +7,8 @@
 
 #include "text.h"
 
-/* Looks beyond the first line where that cannot block, so not in a pipe. */
+/* Checks that the start of the file is text, without consuming it.  A pipe is not
+ * checked here, because reading ahead could block. */
 static const char *peek(FILE *from)
 {
     char start[512];
@@ -60,7 +61,7 @@ enum text_result text_file_next(struct text_file *f)
             f->objection = "is too large";
     } while (f->objection != NULL ||
              (result == TEXT_LINE && text_blanks(f->line, f->len) == f->len));
-    /* On any line: files get concatenated. */
+    /* Skip a byte order mark on any line, because files get concatenated. */
     bom = text_bom(f->line, f->len);
     f->len -= bom;
     memmove(f->line, f->line + bom, f->len + 1);

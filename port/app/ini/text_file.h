@@ -12,7 +12,7 @@
 /* The caller sets the first four members and zeroes the rest. */
 struct text_file {
     FILE *from;
-    char *line; /* ends with NUL, and may contain some */
+    char *line; /* NUL-terminated; may also contain NUL bytes */
     size_t size;
     uint64_t max_bytes; /* of the whole file; 0: no limit */
 

@@ -40,8 +40,8 @@ static const struct variable *find(const struct variables *v, struct span name)
     return NULL;
 }
 
-/* A use takes the variable of its own spelling, or else the only one that
- * differs in case.  NULL: `objection` is set. */
+/* Finds the variable with exactly this name, or else the only one that differs in
+ * case.  Otherwise returns NULL and sets `objection`. */
 static const struct variable *resolve(
     struct variables *v, const char *key, struct span name)
 {
@@ -68,8 +68,9 @@ static const struct variable *resolve(
 
 /* ---- definitions ------------------------------------------------------- */
 
-/* Without a byte order mark, blanks and line ends.  A device tree's property
- * ends with a NUL. */
+/* Stores the text without a byte order mark and without surrounding blanks and
+ * line ends.  Trailing NULs go too, because a device tree's property ends with
+ * one. */
 static int set_value(
     struct variables *v, struct variable *to, const char *text, size_t len)
 {
@@ -152,7 +153,7 @@ static int read_source(struct variables *v, struct variable *to, char *source)
         char name[256] = "";
 
         (void)gethostname(name, sizeof(name) - 1);
-        /* the kernel's word for no name */
+        /* the kernel reports "(none)" if no name is set */
         return set_value(
             v, to, name, strcmp(name, "(none)") == 0 ? 0 : strlen(name));
     }
@@ -191,7 +192,8 @@ int variables_define(struct variables *v, struct span name, struct span source)
 
 /* ---- uses -------------------------------------------------------------- */
 
-/* What would change the structure of this key's value. */
+/* Returns the characters that a variable must not contain, because they would
+ * change the structure of this key's value. */
 static const char *forbidden_in(const char *key)
 {
     if (strcmp(key, "exec") == 0)

@@ -15,7 +15,7 @@ struct variables {
     struct variable {
         char name[VARIABLE_NAME_MAX + 1];
         char value[VARIABLE_VALUE_MAX + 1];
-        int is_unread; /* then value says why */
+        int is_unread; /* reading failed; value has the error text */
     } list[VARIABLES_MOST];
     char objection[200];
 };
@@ -28,7 +28,8 @@ int variables_define(struct variables *v, struct span name, struct span source);
 int variables_expand(struct variables *v, const char *key, struct span *value,
     char *out, size_t size);
 
-/* As variables_define, but one that cannot be read fails only when used. */
+/* Like variables_define, but an unreadable variable fails only when it is
+ * used. */
 void variables_try(struct variables *v, struct span name, struct span source);
 
 #endif
