@@ -106,7 +106,7 @@ static int copy_struct(struct postbag_paho_config *out,
 
 /* ---- validation ---------------------------------------------------------- */
 
-/* Valid: NULL, or a comma-separated list without empty names. */
+/* Returns 1 for NULL, or for a comma-separated list without empty names. */
 static unsigned is_alpn(const char *names)
 {
     while (names != NULL) {
@@ -249,7 +249,8 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
         err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
-    /* MQTT 3.1.1, 3.1.3.1: only with a clean session */
+    /* MQTT 3.1.1 (3.1.3.1) allows an empty client ID only with a clean
+       session. */
     if (c->client_id == NULL && c->mqtt_version == 4)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "client_id: is required when mqtt_version is 4");
@@ -343,8 +344,9 @@ int postbag__paho_check(struct postbag_transport *base,
     return check_keepalive(c, p, why);
 }
 
-/* Would the two take over each other's session?  Not without a client ID: the
-   broker assigns one to each.  Two spellings of one broker are not detected. */
+/* Would the two transports take over each other's session?  They cannot without
+   a client ID, because the broker assigns one to each.  Two spellings of one
+   broker are not detected. */
 int postbag__paho_is_rival(
     const struct postbag_transport *base, const struct postbag_transport *other)
 {

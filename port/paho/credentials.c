@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * User name and password of one attempt: as configured, or what password_file
- * holds now, or what the application's callback says now.  Copies of ours from
- * the connect until the CONNECT was handed to Paho (whose own copy is not
- * wiped), since an attempt may begin later, on the resolver's thread.
+ * The user name and password for one connection attempt.  They come from the
+ * options, from the current contents of password_file, or from the
+ * application's callback.
  *
- * take and the callback run on the engine's thread.
+ * An attempt may begin later, on the resolver's thread, so we keep copies until
+ * Paho has the CONNECT.  Then we wipe them.  Paho does not wipe its own copy.
+ *
+ * postbag__paho_credentials_take and the callback run on the engine's thread.
  */
 #include <stdlib.h>
 #include <string.h>

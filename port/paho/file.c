@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Small files that options name: certificates, keys, passwords.  They are read
- * whole, anew for each connect, so that they can be replaced at any time; what
- * was read is wiped when it is freed.  Called on the engine's thread.
+ * Reading the small files that options name: certificates, keys and passwords.
+ * Each connect reads them again in full, so they can be replaced at any time.
+ * The contents are wiped when they are freed.  Runs on the engine's thread.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include "paho_transport.h"
 #include "text.h"
 
-/* Four times the CAs of a distribution. */
+/* Four times the size of a distribution's CA bundle. */
 #define FILE_MAX_BYTES 1048576
 
 int postbag__paho_refuse_file(
@@ -25,7 +25,7 @@ int postbag__paho_refuse_file(
         why, POSTBAG_ELINK, "%s: %s: %s", option, path, reason);
 }
 
-/* 0 if it could not be read; size bytes at most. */
+/* Reads at most size bytes.  Returns 0 after a read error. */
 static unsigned read_all(int fd, struct bytes *out, size_t size)
 {
     while (out->len < size) {
@@ -39,7 +39,8 @@ static unsigned read_all(int fd, struct bytes *out, size_t size)
     return 1;
 }
 
-/* What stands against reading it, or NULL; size: its bytes. */
+/* Returns why the file cannot be used, or NULL.  *size gets its length in
+   bytes. */
 static const char *objection(int fd, size_t *size)
 {
     struct stat s;
@@ -84,7 +85,8 @@ int postbag__paho_file_read(struct bytes *out, const char *option,
 }
 
 /* Keeps the file's one line, with its spaces but without a byte order mark and
-   the blank lines around it.  NULL, or why there is no such line. */
+   the blank lines around it.  Returns NULL, or the reason why there is no such
+   line. */
 static const char *keep_line(struct bytes *b)
 {
     char *text = (char *)b->data;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The libraries in the process: whether its Paho is fit, and keeping ours loaded.
+ * Checks that the Paho libraries in the process are usable, and keeps our own
+ * library loaded.
  *
  * Paho's four libraries export the same names, and the first one loaded wins,
  * even for calls within another.  libpaho-mqtt3a thus replaces all of 3as.  3c
@@ -88,7 +89,8 @@ int postbag__paho_libraries_check(
             "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
             "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
             async_library());
-    /* One would pass the other's tracked blocks to free(). */
+    /* With different allocators, one library would pass the other's tracked
+       blocks to free(). */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)

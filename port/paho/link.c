@@ -134,7 +134,8 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* A connection that we drop here has made the session that the next finds. */
+    /* If we drop a connection here, it has still created a session on the
+       broker.  The next connection must not report that session as present. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)
@@ -248,7 +249,8 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* a lengthened keep alive may be the cause, and 3.1.1 cannot say so */
+    /* The cause may be a keep alive that we lengthened.  MQTT 3.1.1 has no code
+       for that, so go back to the original value. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);
@@ -261,7 +263,7 @@ static void refused_by(struct paho *t, int code, const char *where)
     report_lost(t, POSTBAG_EREFUSED, code, text);
 }
 
-/* code: the broker's answer if positive, else Paho's error. */
+/* A positive code is the broker's CONNACK code.  Any other is Paho's error. */
 static void failed(struct paho *t, int code, const char *message)
 {
     char text[TLS_TEXT_BYTES + HOST_BYTES + 240];
@@ -380,7 +382,8 @@ static int add_number(
     return postbag__paho_error(MQTTProperties_add(p, &property));
 }
 
-/* A will waits no longer than the session lives (MQTT 5, 3.1.2.5). */
+/* The broker publishes a will when the session ends, so the session must last
+   at least as long as the will's delay (MQTT 5, 3.1.2.5). */
 static uint32_t session_expiry(
     const struct paho *t, const struct postbag_connect *c)
 {

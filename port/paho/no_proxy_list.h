@@ -64,7 +64,7 @@ static inline int no_proxy_is_in_network(
     return 1;
 }
 
-/* Without the dot of the root. */
+/* The length of a name without its trailing dot. */
 static inline size_t no_proxy_name_len(const char *name)
 {
     size_t len = strlen(name);

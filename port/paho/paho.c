@@ -144,7 +144,8 @@ static int check_attempt(struct paho *t, struct postbag_fault *why)
     return POSTBAG_OK;
 }
 
-/* Load the current credentials and certificates; 0: reported as lost. */
+/* Load the current credentials and certificates.  After a failure, report the
+   connection as lost and return 0. */
 static unsigned get_ready(struct paho *t)
 {
     struct postbag_fault why;
@@ -193,7 +194,8 @@ static void end_connection(struct paho *t)
     t->up = NULL;
 }
 
-/* At exit (tls_exit.c).  The engine sees a lost connection. */
+/* Runs at process exit (tls_exit.c).  If it ends the connection, the engine
+   sees an ordinary loss. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;

@@ -28,13 +28,13 @@
 #define SLOT_COUNT 1024
 /* Give up on a peer that acknowledges no data for at least this long. */
 #define USER_TIMEOUT_MS 30000u
-#define TEXT_BYTES 160 /* of an error message */
+#define TEXT_BYTES 160 /* size of an error message */
 #define TLS_TEXT_BYTES 256
 #define HOST_BYTES 256 /* a DNS name has at most 253 */
 #define ALIAS_BYTES (HOST_BYTES + 16)
-#define STRING_MAX 65535u    /* of an MQTT string */
+#define STRING_MAX 65535u    /* longest MQTT string */
 #define PAHO_NO_MEMORY (-99) /* in no public header of Paho */
-/* A DNS lookup with glibc takes less than a quarter. */
+/* A DNS lookup with glibc uses less than a quarter of this stack. */
 #define SMALL_STACK_BYTES 131072u
 
 /* Part of Paho's heap tracking, which PAHO_HIGH_PERFORMANCE leaves out. */
@@ -48,10 +48,10 @@ struct server {
     unsigned is_numeric;   /* host is an IP address */
     unsigned port;
     char good[HOST_BYTES]; /* the address that worked last, see target.c */
-    uint32_t tries;        /* since then */
+    uint32_t tries;        /* attempts since an address last worked */
     struct tls_session *session; /* tls_session.c; NULL: none */
     char *assigned_id; /* client ID from this broker; it names our session */
-    const char *path;  /* of a WebSocket, not terminated; else NULL */
+    const char *path;  /* WebSocket path, without a NUL; or NULL */
     size_t path_len;
     uint32_t keepalive_s;
     unsigned is_keepalive_fixed; /* by the user or the broker */
@@ -67,7 +67,7 @@ struct servers {
     struct server *list;
     size_t count; /* at least 1 */
     unsigned is_tls;
-    unsigned has_tunnel, has_direct; /* some are tunneled; some are not */
+    unsigned has_tunnel, has_direct; /* some use a tunnel; some do not */
     struct server proxy;             /* port 0: none */
     char *proxy_login;               /* "user:password", or NULL */
 };
@@ -95,8 +95,9 @@ struct deferred_pubacks {
     unsigned is_listed;
     unsigned char *bytes; /* PUBACKs that Paho believes it has written */
     size_t start, end, capacity;
-    size_t allowed;          /* bytes that may leave; can exceed those held */
-    unsigned is_paho_midway; /* it has written only part of a packet */
+    /* The number of bytes that may be sent.  It can exceed the number held. */
+    size_t allowed;
+    unsigned is_paho_midway; /* Paho wrote only part of a packet */
     int64_t written_s;       /* when the broker last got a packet */
 };
 
@@ -104,33 +105,33 @@ struct deferred_pubacks {
 struct at_exit {
     struct paho *next;
     void *(*leave)(void *transport);
-    _Atomic pid_t process; /* that made the last attempt */
+    _Atomic pid_t process; /* the process that made the last attempt */
     pthread_t thread;
     unsigned has_thread;
 };
 
 /* The message that is arriving; see path.c. */
 struct download {
-    int64_t base;      /* bytes received minus bytes sent, before it */
-    uint32_t since_ms; /* it began no earlier */
-    unsigned was_late; /* an earlier one outlasted the keep alive, */
-    uint32_t late_ms;  /* and arrived at this time */
+    int64_t base;      /* bytes received minus bytes sent, at its start */
+    uint32_t since_ms; /* earliest time at which it can have begun */
+    unsigned was_late; /* an earlier message outlasted the keep alive */
+    uint32_t late_ms;  /* when that message arrived */
 };
 
 /* How an attempt or a connection ended. */
 enum ending {
     ENDED_OTHERWISE,
     ENDED_UNREACHABLE,     /* TCP did not connect */
-    ENDED_UNANSWERED,      /* TCP did, but the handshake got no answer */
+    ENDED_UNANSWERED,      /* TCP connected; the handshake got no answer */
     ENDED_HANDSHAKE_STALL, /* likewise, and segments were lost */
     ENDED_STALL,           /* data stopped moving after the CONNACK */
 };
 
 enum link_state {
     LINK_NONE,       /* no attempt, no handle */
-    LINK_CONNECTING, /* neither up nor lost was reported */
+    LINK_CONNECTING, /* neither `up` nor `lost` was reported yet */
     LINK_UP,
-    LINK_LOST, /* lost was reported */
+    LINK_LOST, /* `lost` was reported */
 };
 
 struct paho {
@@ -144,8 +145,8 @@ struct paho {
     struct at_exit at_exit;
     char certificate_name[POSTBAG_PAHO_NAME_SIZE]; /* at the last attempt */
     uint64_t bytes_sent, bytes_received;           /* of earlier connections */
-    /* At exit another thread destroys the handle.  Its users only try for the
-       read lock, since they may be in a callback. */
+    /* At exit another thread destroys the handle.  Code that uses the handle
+       takes the read lock with tryrdlock, since it may run in a callback. */
     pthread_rwlock_t handle_in_use;
 
     /* The current connection. */
@@ -160,11 +161,13 @@ struct paho {
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
-    uint32_t address_round;         /* see struct postbag_path */
-    uint32_t keepalive_s;           /* in its CONNECT */
-    unsigned needs_keepalive;       /* it ended for want of a longer one */
+    uint32_t address_round;   /* see struct postbag_path */
+    uint32_t keepalive_s;     /* the value sent in the CONNECT */
+    unsigned needs_keepalive; /* ended because the keep alive was too short */
     _Atomic uint32_t first_trip_ms; /* round trip at CONNECT, then at CONNACK */
-    _Atomic uint32_t answered_ms;   /* when that was, or DNS or TCP began */
+    /* When first_trip_ms was measured.  Before that, when the DNS lookup or the
+       TCP connect began. */
+    _Atomic uint32_t answered_ms;
     _Atomic int
         tls_fd; /* a duplicate of Paho's socket during TLS's handshake */
     uint32_t user_timeout_ms;
@@ -172,9 +175,12 @@ struct paho {
     struct paho *next_traced; /* workarounds/socket_trace.c */
     uint32_t max_packet;      /* the broker's limit; 0: none */
     unsigned is_retain_refused;
-    unsigned round; /* of two-way requests, see subscribe.c; under the lock */
-    enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state; /* likewise */
-    /* 1 + the server whose CONNACK without a session was not reported */
+    /* The current round of two-way subscriptions, and its state; see
+       subscribe.c.  The lock guards both. */
+    unsigned round;
+    enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
+    /* 1 + the index of the server whose CONNACK said "no session" without the
+       engine learning of it; 0 if there is none. */
     unsigned sessionless_server;
     unsigned has_filter_ids; /* the broker has Subscription Identifiers */
     struct deferred_pubacks deferred;
@@ -224,13 +230,15 @@ int postbag__paho_error(int rc);
 /* version.c */
 unsigned postbag__paho_has_tls(void);
 
-/* libraries.c.  check returns EINVAL if they cannot serve this transport. */
+/* libraries.c.  The check returns EINVAL if the loaded Paho libraries cannot
+   serve this transport. */
 int postbag__paho_libraries_check(
     const struct paho *t, struct postbag_fault *why);
 const char *postbag__paho_mixture_warning(void); /* or NULL */
 int postbag__paho_check_receiving(
     struct postbag_transport *base, struct postbag_fault *why);
-/* Survive dlclose: threads and OpenSSL's callbacks outlive a transport. */
+/* Keep this library loaded after dlclose, because threads and OpenSSL's
+   callbacks outlive a transport. */
 void postbag__paho_stay_loaded(void);
 
 /* threads.c.  Start a SCHED_OTHER thread that blocks all signals except those
@@ -270,19 +278,19 @@ int postbag__paho_servers_parse(struct servers *out,
 /* "host:port", with brackets around an IPv6 address; port 0 is left out. */
 void postbag__paho_host_and_port(
     const char *host, unsigned port, char *out, size_t size);
-/* In place; 0 for an invalid escape or %00. */
+/* Decodes in place.  Returns 0 for an invalid escape or for %00. */
 unsigned postbag__paho_percent_decode(char *text);
 
 /* target.c.  Choose the server of an attempt and return its first hop; then
    choose one of the hop's addresses. */
 const struct server *postbag__paho_target_server(struct paho *t, uint32_t n);
-/* ELINK: Paho can use none of these. */
+/* Returns ELINK if Paho can use none of these addresses. */
 int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list);
 /* The broker has answered: prefer this address next time. */
 void postbag__paho_target_worked(struct paho *t);
-/* For Paho: "tcp://[2001:db8::1]:1883". */
+/* The address as a URI for Paho: "tcp://[2001:db8::1]:1883". */
 void postbag__paho_target_uri(const struct paho *t, char *out, size_t size);
-/* For messages: "broker.example (192.0.2.1:1883)". */
+/* The address for error messages: "broker.example (192.0.2.1:1883)". */
 void postbag__paho_target_text(const struct paho *t, char *out, size_t size);
 
 /* tunnel.c, or tls_none.c.  start sets t->tunnel; the others need it. */
@@ -340,7 +348,8 @@ int postbag__paho_link_begin(
 /* Shut the socket down and report the loss, once per connection. */
 void postbag__paho_link_drop(
     struct paho *t, int err, int reason, const char *text);
-/* Before a send.  ELINK: it needs a new connection; the loss is reported. */
+/* Call before a send.  If the message needs a new connection with a longer keep
+   alive, this reports the current one as lost and returns ELINK. */
 int postbag__paho_link_admit(struct paho *t, size_t bytes);
 /* Like postbag__paho_error.  A code without a translation drops the connection
    with Paho's text, and gives ELINK. */
@@ -354,16 +363,17 @@ int postbag__paho_socket_adopt(struct paho *t, int fd);
 int postbag__paho_socket_ready(struct paho *t);
 /* Afterwards nothing is sent on this connection, in particular no PUBACK. */
 void postbag__paho_socket_shut(struct paho *t);
-/* Nagle's algorithm.  Turning it off sends the bytes that wait. */
+/* Turn Nagle's algorithm on or off. Turning it off sends the buffered bytes. */
 void postbag__paho_socket_gather(struct paho *t, unsigned is_on);
 void postbag__paho_socket_close(struct paho *t);
 
 /* path.c.  Call end after destroying the handle, and before closing sockets. */
 uint32_t postbag__paho_now_ms(void); /* wraps */
 void postbag__paho_path_note_answer(struct paho *t, int fd);
-/* In the callback of the CONNACK and of each incoming message. */
+/* Call in the callback for the CONNACK and for each incoming message. */
 void postbag__paho_path_note_packet(struct paho *t);
-/* In the callback of a loss: did a download outlast the keep alive? */
+/* Call in the callback for a lost connection.  Returns 1 if a download
+   outlasted the keep alive. */
 unsigned postbag__paho_path_is_download_cut(struct paho *t);
 /* Call before shutting the socket down. */
 enum ending postbag__paho_path_ending(struct paho *t);
@@ -381,7 +391,7 @@ const char *postbag__paho_segments_warning(const struct paho *t);
 
 /* tcp.c */
 void postbag__paho_socket_no_delay(int fd);
-/* After POLLERR: is the connection healthy all the same? */
+/* Call after POLLERR.  Returns 1 if the connection is healthy despite it. */
 int postbag__paho_socket_is_alive(int fd);
 
 /* send.c */

@@ -19,12 +19,12 @@
 enum {
     TIMEOUT_TRIPS = 30,
     TIMEOUT_MAX_MS = 300000,
-    OUTAGE_MS = 10000,    /* of unanswered retransmissions */
+    OUTAGE_MS = 10000,    /* duration of unanswered retransmissions */
     LONG_BACKOFF = 4,     /* TCP then waits 16 times its usual timeout */
     BACKLOG_BYTES = 1024, /* more than a few PUBACKs and a DISCONNECT */
     SLOW_TRIP_US = 1000000,
-    STALL_MS = 1000,  /* the least silence that counts as a stall */
-    SMALL_BYTES = 536 /* every path carries such a segment */
+    STALL_MS = 1000,  /* shortest silence that counts as a stall */
+    SMALL_BYTES = 536 /* a segment size that every path carries */
 };
 
 struct sample {
@@ -33,8 +33,9 @@ struct sample {
     int fd;         /* -1: unknown; stays open only if is_up */
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
-    unsigned is_awaiting; /* an answer that may be queued behind a command */
-    int64_t incoming;     /* bytes of a message that is still arriving */
+    /* We wait for an answer that may be queued behind an incoming message. */
+    unsigned is_awaiting;
+    int64_t incoming; /* bytes of a message that is still arriving */
     union {
         struct sockaddr any;
         struct sockaddr_in6 in6;
@@ -120,7 +121,8 @@ static void add_bytes(
     *received += i->tcpi_bytes_received + headers * i->tcpi_segs_in;
 }
 
-/* A retransmission waits in the modem's queue like any other packet. */
+/* Scale the timeout with the round trip, because a retransmission waits in the
+   modem's queue like any other packet. */
 static void adapt_user_timeout(struct paho *t, const struct sample *s)
 {
     uint32_t ms = round_trip_ms(s) * TIMEOUT_TRIPS;
@@ -189,8 +191,9 @@ static unsigned has_seen_gap(const struct sample *s)
 #endif
 }
 
-/* A stall on the way out is a large segment that TCP repeats in vain.  On the way
-   in, the peer's TCP acknowledges our packets, but no answer arrives. */
+/* An outbound stall shows as a large segment that TCP retransmits without
+   success.  In an inbound stall, the peer's TCP acknowledges our packets, but
+   no answer arrives. */
 enum ending postbag__paho_path_ending(struct paho *t)
 {
     struct sample s;

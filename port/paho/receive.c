@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Messages on their way up.
+ * Passing incoming messages to the engine.
  *
- * Paho sends the PUBACK when on_message has returned, whatever it returned.
- * So the event "arrived" has stored the message before that; and if it could
- * not, the socket is shut down first: the PUBACK cannot leave, the connection
- * dies, and the broker sends the message again on the next one.  For a
+ * Paho sends the PUBACK when on_message has returned, whatever it returned.  So
+ * the event `arrived` must store the message before that.  If it cannot, we
+ * shut the socket down first.  The PUBACK is then never sent, the connection
+ * ends, and the broker resends the message on the next connection.  For a
  * connection that must stay open, see workarounds/withhold.c, and for a group
  * commit workarounds/deferred_pubacks.c.
  *
- * Once the socket is shut nothing more is handed up.  Paho may still find
- * messages in its buffers (or OpenSSL in its); they get no PUBACK either and
- * come again.  on_message always returns 1: after a 0 Paho would keep the
- * message, acknowledge it all the same, and acknowledge later ones before we
- * have seen them (issues 564, 1345).
+ * Once the socket is shut down, no more messages go to the engine.  Paho may
+ * still find messages in its buffers or in OpenSSL's.  These get no PUBACK
+ * either, so the broker resends them.  on_message always returns 1: after a 0
+ * Paho would keep the message, acknowledge it all the same, and acknowledge
+ * later ones before we have seen them (issues 564, 1345).
  *
  * The callbacks run on Paho's receiving thread, one message after the other.
  */
@@ -22,7 +22,8 @@
 
 #include "paho_transport.h"
 
-/* Texts come without a final NUL; this holds copies until arrived returns. */
+/* Paho's strings have no final NUL.  This holds terminated copies until the
+   event `arrived` returns. */
 struct texts {
     struct postbag_property *users;
     char *next;
@@ -92,13 +93,14 @@ static void take_user(
 static void take_property(
     struct postbag_frame *f, struct texts *x, const MQTTProperty *p)
 {
-    /* unsigned, since of the many codes only these concern a message */
+    /* The cast avoids a warning about the many codes that do not concern a
+       message. */
     switch ((unsigned)p->identifier) {
     case MQTTPROPERTY_CODE_PAYLOAD_FORMAT_INDICATOR:
         f->is_text = p->value.byte != 0;
         break;
     case MQTTPROPERTY_CODE_MESSAGE_EXPIRY_INTERVAL:
-        /* 0 is less than a second, which the broker rounded down */
+        /* 0 means less than a second: the broker has rounded down. */
         f->expiry_s = p->value.integer4 > 0 ? p->value.integer4 : 1;
         break;
     case MQTTPROPERTY_CODE_CONTENT_TYPE:

@@ -24,8 +24,8 @@ static unsigned is_loopback(const char *address)
 }
 
 /* An outage or a hung broker can look like such a path.  Small segments add
-   under 1 % to a transfer, so they stay.  The smallest add 6 %, so they need
-   better evidence and last for one connection. */
+   under 1 % to a transfer, so later connections keep them.  The smallest add 6
+   %, so they need better evidence and last for one connection. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending)
 {
     struct server *s = t->hop;

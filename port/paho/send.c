@@ -127,7 +127,7 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
         settle(ctx, POSTBAG_ELINK, 0, NULL);
 }
 
-/* After an error no callback follows. */
+/* Pass a message to Paho.  If this returns an error, no callback follows. */
 static int publish(struct paho *t, const struct publish *m)
 {
     MQTTAsync_responseOptions r = MQTTAsync_responseOptions_initializer;

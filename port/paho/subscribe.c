@@ -4,9 +4,10 @@
  *
  * With RETAIN as published, a replay of a retained message looks like a new
  * one.  So a two-way filter is subscribed twice: first with the replay and an
- * odd Subscription Identifier, then without it and with the next even one.
- * Their upper bits number the round of requests, which tells the session's
- * backlog from what that round has caused.
+ * odd Subscription Identifier, then without it and with the next even one.  The
+ * upper bits of an identifier hold the number of the round of requests.  They
+ * distinguish the session's backlog from the messages that the current round
+ * has caused.
  *
  * A request may be made while others are pending, also from the event `up`.
  * `subscribed` is then reported when all are answered.
@@ -21,7 +22,7 @@
 
 enum { SEND_RETAINED = 0, SEND_RETAINED_IF_NEW = 1, SEND_NO_RETAINED = 2 };
 
-enum { IDS_PER_ROUND = 1 << 14, ROUNDS = 127 }; /* three bytes in all */
+enum { IDS_PER_ROUND = 1 << 14, ROUNDS = 127 }; /* an ID fits in three bytes */
 
 static void note_answer(struct paho *t)
 {
@@ -39,9 +40,10 @@ static void refused(struct paho *t, int reason)
     postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason, text);
 }
 
-/* The context of each request is its struct postbag_subscription.  All those of
-   the plain subscribe share t->plain: there, anything less than QoS 1 ends the
-   connection: QoS 0 can lose commands, and there is no other way to say so. */
+/* The context of each request is its struct postbag_subscription.  All requests
+   of the operation `subscribe` share t->plain.  For those, a grant below QoS 1
+   ends the connection: QoS 0 can lose commands, and that operation has no other
+   way to report it. */
 static void answered(struct postbag_subscription *request, int reason)
 {
     struct paho *t = request->transport_data;
@@ -76,7 +78,8 @@ static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
     answered(ctx, (int)d->reasonCode);
 }
 
-/* Other codes: the connection died, which is reported by itself. */
+/* Any other code means that the connection died, which is reported
+   separately. */
 static void on_refused(void *ctx, MQTTAsync_failureData *d)
 {
     if (d->code >= SUBACK_REFUSED)
@@ -101,7 +104,8 @@ static int expect_answers(struct paho *t, size_t count)
     return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
 }
 
-/* From the text, since messages in the session outlive a change of the list. */
+/* The identifier is a hash of the filter's text, not its position, because
+   messages in the session outlive a change of the filter list. */
 static unsigned even_id(const char *filter)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
@@ -134,7 +138,8 @@ unsigned postbag__paho_replay_hints(
     pthread_mutex_lock(&t->lock);
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
-    /* An identifier without a round is an older release's, or the broker's. */
+    /* An identifier without a round number comes from an older release or from
+       the broker. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;
@@ -142,7 +147,8 @@ unsigned postbag__paho_replay_hints(
     return is_replay ? hints | POSTBAG_HINT_REPLAY : hints;
 }
 
-/* The first is arbitrary, so that it seldom equals an earlier process's last. */
+/* The first round number is arbitrary, so that it seldom equals the last one of
+   an earlier process. */
 static void begin_round(struct paho *t)
 {
     struct timespec now = {0};
@@ -181,8 +187,8 @@ static int subscribe_twice(struct paho *t, const char *filter, int qos,
     return MQTTAsync_subscribe(t->handle, filter, qos, second);
 }
 
-/* One packet per filter: Paho reports a refusal within a longer one as success,
-   and leaks its options when the connection dies. */
+/* Send one packet per filter.  In a packet with several filters, Paho reports a
+   refusal as success, and it leaks the options when the connection dies. */
 static int send_request(
     struct paho *t, const char *filter, struct postbag_subscription *request)
 {
@@ -195,7 +201,7 @@ static int send_request(
         r.subscribeOptions.retainAsPublished = request->is_bridge != 0;
         r.subscribeOptions.retainHandling =
             request->is_bridge ? SEND_RETAINED_IF_NEW : SEND_RETAINED;
-        /* a protocol error for a shared subscription */
+        /* No Local is a protocol error for a shared subscription. */
         r.subscribeOptions.noLocal =
             is_two_way && strncmp(filter, "$share/", strlen("$share/")) != 0;
     } else {

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Where an attempt goes: which of the transport's servers, and which of its
- * addresses.
+ * Choosing the server and the address for a connection attempt.
  *
  * The first attempt takes the address that worked last, or else the resolver's
  * first (RFC 6724).  Further ones alternate between IPv6 and IPv4, because a
  * whole family is often broken.  (Paho would try one address per name.)
  *
- * Called with the lock of resolve.c held, but for worked and text, which are
- * for the callbacks of the connection too.
+ * Call these with the resolver's lock held.  target_worked and target_text may
+ * also be called from the connection's callbacks.
  */
 #include <netdb.h>
 #include <netinet/in.h>
@@ -42,7 +41,8 @@ static unsigned is_usable(const struct addrinfo *a)
     return in6->sin6_scope_id == 0;
 }
 
-/* The usable address number n of a family, from 0; 0 if there are fewer. */
+/* Copy the family's usable address number n (from 0) to out.  Returns 0 if
+   there is no such address. */
 static unsigned find(
     const struct addrinfo *list, unsigned is_v6, uint32_t n, char *out)
 {

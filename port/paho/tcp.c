@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What Paho's socket and those of a tunnel have in common. */
+/* Helpers for both Paho's socket and the sockets of a tunnel. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>

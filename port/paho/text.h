@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What editors leave in text files.  The transport reads secrets by these
- * rules, and the command its configuration and put --lines.  They are inline
- * so that both share them without a symbol in the library's ABI.
+ * Byte order marks, blanks and encodings that editors leave in text files.  The
+ * transport reads secrets by these rules.  The command uses them for its
+ * configuration and for put --lines.  They are inline so that both share them
+ * without a symbol in the library's ABI.
  */
 #ifndef POSTBAG_PAHO_TEXT_H
 #define POSTBAG_PAHO_TEXT_H

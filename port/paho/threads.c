@@ -4,9 +4,9 @@
  *
  * MQTTAsync_connect starts Paho's two threads, which inherit the caller's
  * priority and signal mask and also serve the application's own clients.  So a
- * launcher thread makes that call.  Raising a priority takes privileges, so
- * while engines run, one launcher waits that postbag_start's caller created.
- * Otherwise each call gets its own.
+ * launcher thread makes that call.  Raising a priority needs privileges, so the
+ * caller of postbag_start creates one launcher, which stays while engines run.
+ * If no engine runs, each call starts its own launcher.
  */
 #include <errno.h>
 #include <semaphore.h>
@@ -15,9 +15,9 @@
 
 #include "paho_transport.h"
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards: */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards launcher */
 static struct {
-    _Atomic pid_t process; /* in which it runs; 0: none */
+    _Atomic pid_t process; /* the process that it runs in; 0: none */
     unsigned users;
     pthread_t thread;
     sem_t asked, answered;
@@ -42,7 +42,7 @@ int postbag__paho_thread_start(
         (void)sigdelset(&mask, faults[i]);
     (void)pthread_sigmask(SIG_SETMASK, &mask, &before);
     int error = pthread_create(out, &attributes, run, arg);
-    if (error == EINVAL) /* the program's thread-local data fills that stack */
+    if (error == EINVAL) /* thread-local data does not fit that stack */
         error = pthread_create(out, NULL, run, arg);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)pthread_attr_destroy(&attributes);

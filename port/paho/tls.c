@@ -272,12 +272,13 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out)
     *out = (MQTTAsync_SSLOptions)MQTTAsync_SSLOptions_initializer;
     out->enableServerCertAuth = 1;
     out->disableDefaultTrustStore = 1;
-    out->verify = 0; /* set_name checks it; Paho knows only an address */
+    /* set_name checks the server's name, because Paho knows only an address. */
+    out->verify = 0;
     out->ssl_error_cb = on_error;
     out->ssl_error_context = t;
 }
 
-/* Like Paho's, the context has no trust store. */
+/* Like Paho's context, this one has no trust store. */
 SSL *postbag__paho_tls_client(struct paho *t, int fd)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());

@@ -76,7 +76,8 @@ static void on_cleanup(void)
     enter(EXIT_NO_OPENSSL);
 }
 
-/* Its default allocator can be replaced until the first allocation. */
+/* OpenSSL accepts a new allocator only until its first allocation.  That shows
+   whether it has been used. */
 static unsigned is_openssl_unused(void)
 {
     CRYPTO_malloc_fn allocate = NULL;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a TLS attempt needs, read from the files that the options name, anew
- * for each attempt: so they can be replaced, or appear late, without a
- * restart.  A file that cannot be used ends the attempt before anything is
- * sent, with a text that names option and file.
+ * Loads the certificates and keys for a TLS attempt.  Each attempt reads the
+ * files again, so they can be replaced, or appear late, without a restart.  An
+ * unusable file ends the attempt before anything is sent.  The error names the
+ * option and the file.
  *
- * Runs on the engine's thread; leaves OpenSSL's error queue as it was.
+ * Runs on the engine's thread, and leaves OpenSSL's error queue unchanged.
  */
 #include <arpa/inet.h>
 #include <openssl/err.h>
@@ -27,7 +27,7 @@ int64_t postbag__paho_tls_end_of(const X509 *certificate)
     return (int64_t)timegm(&tm);
 }
 
-/* ---- what a PEM file is opened with -------------------------------------- */
+/* ---- reading PEM files --------------------------------------------------- */
 
 /* OpenSSL skips a byte order mark, but reads no lines that end in CR alone. */
 static int read_pem(struct bytes *out, const char *option, const char *path,
@@ -62,9 +62,9 @@ static int on_key_password(char *out, int size, int is_writing, void *ctx)
     return (int)len;
 }
 
-/* ---- whom we trust ------------------------------------------------------- */
+/* ---- the trust store ----------------------------------------------------- */
 
-/* How many were added, or -1. */
+/* Returns the number of certificates added, or -1. */
 static int add_authorities(X509_STORE *store, const STACK_OF(X509_INFO) * found)
 {
     int added = 0;
@@ -113,7 +113,7 @@ static int load_ca_file(
     return err;
 }
 
-/* OpenSSL reads from it when it needs one. */
+/* OpenSSL reads a certificate from the folder only when it needs it. */
 static int load_ca_path(
     struct tls *s, const char *path, struct postbag_fault *why)
 {
@@ -151,7 +151,7 @@ static int load_store(struct tls *s, const struct postbag_paho_config *c,
     return err;
 }
 
-/* ---- who we are ---------------------------------------------------------- */
+/* ---- the client certificate and its key ---------------------------------- */
 
 /* The first certificate is ours, the others lead to its CA. */
 static int parse_chain(
@@ -201,8 +201,8 @@ static unsigned can_sign(EVP_PKEY *key)
     return is_signed;
 }
 
-/* A TPM checks the password only when the key signs, so a new one is tried out
-   here, under the guard, and not in each handshake. */
+/* A TPM checks the password only when the key signs.  So a new password is
+   tested here, under tls_key_guard.c, instead of failing in each handshake. */
 static int parse_key(struct key_attempt *a, struct postbag_fault *why)
 {
     BIO *bio = BIO_new_mem_buf(a->source, (int)a->source_len);
@@ -306,7 +306,7 @@ static int load_own(struct tls *s, const struct postbag_paho_config *c,
     return err == POSTBAG_OK ? load_key(s, c, why) : err;
 }
 
-/* ---- a key that both sides know ------------------------------------------ */
+/* ---- the pre-shared key -------------------------------------------------- */
 
 static unsigned digit(unsigned char c)
 {
@@ -351,9 +351,9 @@ static int load_psk(struct tls *s, const struct postbag_paho_config *c,
     return err;
 }
 
-/* ---- all ----------------------------------------------------------------- */
+/* ---- loading everything -------------------------------------------------- */
 
-/* "a,b" becomes 1 a 1 b; config.c has checked it. */
+/* Encode "a,b" in wire format, as 1 a 1 b.  config.c has validated the list. */
 static void load_alpn(struct tls *s, const char *names)
 {
     while (names != NULL) {
@@ -365,7 +365,8 @@ static void load_alpn(struct tls *s, const char *names)
     }
 }
 
-/* No certificate names "example.org.", with the dot of the root. */
+/* Drop the trailing dot of a name such as "example.org.", because no
+   certificate has it. */
 static void load_name(struct tls *s, const char *name)
 {
     unsigned char address[sizeof(struct in6_addr)];

@@ -24,7 +24,8 @@ static struct record *records;
 static unsigned digest_of(const struct key_attempt *a, unsigned char *out)
 {
     const char *pin = a->pin != NULL ? a->pin : "";
-    /* The configuration may prefer a TPM, which need not see every PIN. */
+    /* OpenSSL's configuration may prefer a TPM for hashing.  Use the default
+       provider, so that the PIN does not go there. */
     EVP_MD *sha256 = EVP_MD_fetch(NULL, "SHA256", "?provider=default");
     EVP_MD_CTX *md = EVP_MD_CTX_new();
     unsigned is_done = sha256 != NULL && md != NULL &&
@@ -37,8 +38,9 @@ static unsigned digest_of(const struct key_attempt *a, unsigned char *out)
     return is_done;
 }
 
-/* Made before the load, so that a rejection is always recorded.  NULL if there
-   is no memory. */
+/* Find or create the record for this key and PIN.  It is created before the
+   load, so that a rejection can always be recorded.  Returns NULL if out of
+   memory. */
 static struct record *record_of(const struct key_attempt *a)
 {
     struct record fresh = {.next = records};

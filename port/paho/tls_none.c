@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Replaces tls*.c and tunnel*.c without OpenSSL: config.c has refused both. */
+/* Stubs for tls*.c and tunnel*.c in a build without OpenSSL.  There, config.c
+   rejects the options that need TLS or a tunnel. */
 #include "workarounds/workarounds.h"
 
 int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why)

@@ -14,12 +14,14 @@
 #define PEM_LABEL "PKCS#11 PROVIDER URI"
 
 struct request {
-    char *uri;            /* without the PIN */
-    char *attributes;     /* a copy of the URI, cut into pieces */
-    size_t size;          /* of both */
-    struct bytes file;    /* of pin-source */
-    const char *pin;      /* NULL: none */
-    unsigned is_from_pem; /* then module-* is ignored, as its provider does */
+    char *uri;         /* without the PIN */
+    char *attributes;  /* a copy of the URI, cut into pieces */
+    size_t size;       /* size of each of these two buffers */
+    struct bytes file; /* contents of the pin-source file */
+    const char *pin;   /* NULL: none */
+    /* The URI is from a PEM file.  Its module-* attributes are then ignored, as
+       pkcs11-provider does. */
+    unsigned is_from_pem;
 };
 
 static int refuse(struct postbag_fault *why, const char *what)
@@ -99,7 +101,7 @@ int postbag__paho_pkcs11_load(
     return load(out, &r, uri, why);
 }
 
-/* A copy of the URI in that sequence, or NULL. */
+/* Returns a copy of the URI in the file's DER sequence, or NULL. */
 static char *uri_in(const unsigned char *der, long len)
 {
     char *uri = NULL;
@@ -113,7 +115,8 @@ static char *uri_in(const unsigned char *der, long len)
     return uri;
 }
 
-/* OpenSSL could decode it too, but would log in several times at each try. */
+/* OpenSSL could decode this file too, but it would log in to the token several
+   times per attempt. */
 int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
     const char *pin, struct postbag_fault *why)
 {

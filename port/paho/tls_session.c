@@ -102,7 +102,8 @@ void postbag__paho_session_prepare(struct paho *t)
     (void)ERR_pop_to_mark();
 }
 
-/* Keep and offer copies: OpenSSL spoils the session of a connection that breaks. */
+/* Store and offer only copies, because OpenSSL invalidates the session of a
+   connection that breaks. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
     struct tls_session *kept = postbag__paho_tls_of(ssl)->session;

@@ -12,15 +12,15 @@
 #define PSK_IDENTITY_BYTES 129
 #define PSK_BYTES 256
 
-/* Owned by a transport and by the SSL objects that were given it; the last one
-   frees. */
+/* Reference-counted.  The transport owns one reference, and so does each SSL
+   object that uses it. */
 struct tls {
     unsigned owners;
 
-    /* fixed once loaded */
-    char name[HOST_BYTES]; /* that the broker's certificate must have */
-    unsigned is_address;   /* the name is one */
-    X509_STORE *store;     /* whom we trust; empty with a PSK */
+    /* These fields do not change once they are loaded. */
+    char name[HOST_BYTES]; /* required in the broker's certificate */
+    unsigned is_address;   /* name is an IP address */
+    X509_STORE *store;     /* trusted CAs; empty with a PSK */
     unsigned has_ca_path;
     X509 *certificate; /* ours; NULL: none */
     STACK_OF(X509) * chain;
@@ -35,17 +35,19 @@ struct tls {
     unsigned lacks_identity;                      /* hashing failed */
     struct tls_session *session; /* the server's; NULL: do not resume */
 
-    /* noticed in the handshake; these and owners are guarded by tls.c */
+    /* Results of the handshake.  tls_lock in tls.c guards these fields and
+       owners. */
     SSL *ssl; /* Paho's, for use in its callbacks */
     unsigned is_begun;
     unsigned is_alpn_missed;
     int64_t server_end_s;
-    char text[TLS_TEXT_BYTES]; /* the first thing that went wrong, or "" */
+    char text[TLS_TEXT_BYTES]; /* the first error, or "" */
 };
 
 /* workarounds/tls_hook.c reports the handshakes that are ours. */
 struct tls_hook {
-    /* For the life of the SSL object; retain runs under the hook's lock. */
+    /* An SSL object holds a reference for its lifetime.  retain runs under the
+       hook's lock. */
     void (*retain)(struct tls *s);
     void (*release)(struct tls *s);
     void (*on_start)(SSL *ssl, struct tls *s);
@@ -77,9 +79,9 @@ struct key_attempt {
     int (*load)(struct key_attempt *a, struct postbag_fault *why);
     const char *source; /* a URI, or the text of a file */
     size_t source_len;
-    const char *option, *path; /* of a file */
-    const char *pin;           /* or password; NULL: none */
-    unsigned has_worked;       /* with this source and PIN, in this process */
+    const char *option, *path; /* for errors about a key file */
+    const char *pin;           /* PIN or password; NULL: none */
+    unsigned has_worked;       /* this source and PIN worked in this process */
     unsigned is_asked;         /* OpenSSL wanted the PIN */
     unsigned is_rejected;      /* set by load: never try this PIN again */
     EVP_PKEY *key;
@@ -99,12 +101,12 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why);
 /* workarounds/tls_write_guard.c: call when the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);
 
-/* tls_files.c: ELINK or ENOMEM, and why names option and file.  clear frees
-   what load made, whatever it returned. */
+/* tls_files.c.  load fails with ELINK or ENOMEM, and *why names the option and
+   the file.  clear frees what load allocated, also after an error. */
 int postbag__paho_tls_load(struct tls *out, const char *name,
     const struct postbag_paho_config *c, struct postbag_fault *why);
 void postbag__paho_tls_clear(struct tls *s);
-/* Seconds since 1970. */
+/* The certificate's expiry time, in seconds since 1970. */
 int64_t postbag__paho_tls_end_of(const X509 *certificate);
 
 /* tls_name.c: copy the common name.  Returns NULL, or why it cannot. */
@@ -112,11 +114,11 @@ const char *postbag__paho_common_name(
     const X509 *certificate, char name[POSTBAG_PAHO_NAME_SIZE]);
 
 /* tls_words.c */
-/* The chain was not accepted: code is an X509_V_ERR_ of the certificate at
-   depth (0: the broker's own). */
+/* Describe why the chain was rejected.  code is the X509_V_ERR_ value for the
+   certificate at depth (0: the broker's own). */
 void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
     X509 *certificate, const struct tls *s);
-/* The broker sent this fatal alert. */
+/* Describe a fatal alert that the broker sent. */
 void postbag__paho_tls_alert_text(
     char *out, size_t size, int alert, const struct tls *s);
 

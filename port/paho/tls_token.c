@@ -51,7 +51,8 @@ static int on_prompt(UI *ui, UI_STRING *prompt)
     return UI_set_result(ui, prompt, pin) == 0;
 }
 
-/* Never freed: libp11's provider keeps it. */
+/* The method is never freed, because libp11's provider keeps a pointer to
+   it. */
 static UI_METHOD *prompter(void)
 {
     static UI_METHOD *method;
@@ -88,7 +89,7 @@ static unsigned is_logged_in(const char *uri)
     return !without_pin.is_asked;
 }
 
-/* 0 if there is no provider.  *pin gets the PIN error. */
+/* Returns 0 if there is no provider.  *pin gets the PIN error. */
 static unsigned try_provider(struct key_attempt *a, int *pin)
 {
     OSSL_STORE_LOADER *loader = OSSL_STORE_LOADER_fetch(NULL, "pkcs11", NULL);
@@ -140,7 +141,7 @@ static unsigned try_engine(struct key_attempt *a, int *pin)
 }
 #endif
 
-/* ---- either -------------------------------------------------------------- */
+/* ---- provider or engine -------------------------------------------------- */
 
 int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
 {
@@ -149,7 +150,7 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
     unsigned has_provider = try_provider(a, &pin);
     unsigned has_engine = 0;
 #ifdef POSTBAG_WITH_ENGINE
-    /* A provider that has reached the token has the last word. */
+    /* Once a provider has reached the token, the engine is not tried. */
     static unsigned has_reached;
     has_reached |= a->key != NULL || a->is_asked || pin != 0;
     if (!has_reached)

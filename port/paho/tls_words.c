@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Why TLS failed, in words that say what to do.  The core keeps the first 120
- * bytes or so, hence what matters stands first.  Names from a certificate are
- * the broker's to choose: what is not printable is shown as '?'.
+ * Error messages for TLS failures, with advice.  The core keeps only about the
+ * first 120 bytes, so the important part comes first.  The broker chooses the
+ * names in its certificate, so unprintable bytes are shown as '?'.
  *
  * Called by tls.c, on Paho's threads.
  */
@@ -44,7 +44,7 @@ static void clean(char *text)
 
 /* ---- names in certificates ----------------------------------------------- */
 
-/* The common name, else all of it. */
+/* Format the common name, or the whole name if it has none. */
 static void name_text(char *out, size_t size, const X509_NAME *name)
 {
     int index = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
@@ -74,7 +74,8 @@ static unsigned general_name(char *out, size_t size, const GENERAL_NAME *name)
                (socklen_t)size) != NULL;
 }
 
-/* "a, b, 192.0.2.1": whom it is for, or its subject if it does not say. */
+/* List the certificate's alternative names, as in "a, b, 192.0.2.1".  If it has
+   none, use its subject. */
 static void names_text(char *out, size_t size, X509 *certificate)
 {
     char one[64];

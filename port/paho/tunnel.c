@@ -5,7 +5,7 @@
  *
  *     Paho --TCP--> tunnel --[CONNECT] [TLS] [WebSocket]--> broker
  *
- * Paho's own support (1.3.12 to 1.3.16) does not serve.  It keeps partly read
+ * Paho's own support (1.3.12 to 1.3.16) is not usable.  It keeps partly read
  * frames in global buffers, so two connections get each other's bytes.  To put
  * the real name into Host it must resolve that name, under its global mutex.
  * It waits up to 10 s for a proxy under that mutex, and drops the status code.
@@ -160,7 +160,8 @@ static void flush(struct tunnel *n)
         (void)SSL_shutdown(n->remote.ssl);
 }
 
-/* Until Paho closes its socket, or free shuts ours down. */
+/* Discard Paho's writes until it closes its socket, or until
+   postbag__paho_tunnel_free shuts ours down. */
 static void discard(struct tunnel *n)
 {
     struct pollfd paho = {.fd = n->paho.fd, .events = POLLIN};
@@ -224,7 +225,7 @@ static void release(struct tunnel *n)
     }
     (void)pthread_cond_destroy(&n->closed);
     (void)pthread_mutex_destroy(&n->lock);
-    explicit_bzero(n, sizeof(*n)); /* the buffers have held CONNECT */
+    explicit_bzero(n, sizeof(*n)); /* the buffers have held credentials */
     free(n);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * WebSocket frames (RFC 6455, 5).  MQTT treats them as a byte stream, so no
- * frame is collected and its size does not matter.
+ * WebSocket frames (RFC 6455, 5).  MQTT treats them as a byte stream, so frames
+ * are not buffered whole, and their size does not matter.
  */
 #include <stdio.h>
 #include <sys/random.h>
@@ -25,7 +25,7 @@ unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode)
     size_t len = b->end - b->at;
     unsigned char *payload = b->bytes + b->at;
     unsigned char *mask = payload - 4;
-    /* Not RAND_bytes, which may ask a TPM each time. */
+    /* Avoid RAND_bytes, which may query a TPM on each call. */
     if (getrandom(mask, 4, 0) != 4)
         return 0;
     for (size_t i = 0; i < len; i++)

@@ -33,7 +33,8 @@ struct headers {
     unsigned has_other_protocol, has_extension;
 };
 
-/* Formats into n->out, which the limits of the options cannot fill. */
+/* Formats the text in n->out and sends it.  The options' length limits ensure
+   that it fits. */
 __attribute__((format(printf, 3, 4))) static unsigned send_text(
     struct tunnel *n, struct stream *s, const char *format, ...)
 {
@@ -85,7 +86,8 @@ static char *value_of(char *line, const char *name)
     return strncasecmp(line, name, len) == 0 ? line + len : NULL;
 }
 
-/* list, which may be NULL, is cut into pieces. */
+/* Does the comma-separated list contain token?  Modifies list, which may be
+   NULL. */
 static unsigned has_token(char *list, const char *token)
 {
     while (list != NULL) {
@@ -139,7 +141,8 @@ static int read_status(struct tunnel *n, size_t *budget)
                                            : NOT_HTTP;
 }
 
-/* Likewise, after any interim responses (RFC 9110, 15.2). */
+/* Like read_status, but skips interim responses (RFC 9110, 15.2).  It also
+   reads the headers of a 1xx or 2xx response. */
 static int read_response(struct tunnel *n, struct headers *out)
 {
     size_t budget = HEAD_MAX_BYTES;

@@ -8,7 +8,7 @@
 #include "tls_state.h"
 
 #define TUNNEL_BUFFER_BYTES 16384 /* one TLS record */
-#define WS_HEADER_BYTES 8         /* of a frame that we send, at most */
+#define WS_HEADER_BYTES 8         /* longest header of a frame we send */
 #define WS_CONTROL_BYTES 125      /* RFC 6455, 5.5 */
 #define WS_BINARY 0x2
 #define WS_CLOSE 0x8
@@ -19,7 +19,7 @@
 struct stream {
     int fd;
     SSL *ssl;
-    short events; /* what the calls that made no progress wait for */
+    short events; /* poll events that the blocked calls wait for */
 };
 
 /* The bytes from at to end are still to be written. */
@@ -32,7 +32,7 @@ struct buffer {
 struct ws_reader {
     unsigned char header[10];
     size_t header_len;
-    uint64_t left; /* of its payload */
+    uint64_t left; /* payload bytes still to come */
     unsigned char ping[WS_CONTROL_BYTES];
     size_t ping_len;
     unsigned is_pong_due;
@@ -51,7 +51,7 @@ struct tunnel {
     char address[sizeof("127.0.0.1:65535")];
     unsigned is_paho_proxy; /* workarounds/proxy.c */
 
-    /* The thread's own. */
+    /* Only the tunnel's thread uses these. */
     int listener;
     struct stream paho, remote;
     struct buffer out, in;
@@ -64,13 +64,14 @@ struct tunnel {
     char text[TEXT_BYTES]; /* the first error, or "" */
 };
 
-/* tunnel_stream.c.  Bytes moved; 0: wait for s->events; -1: the end. */
+/* tunnel_stream.c.  These return the number of bytes moved, 0 if the caller
+   must wait for s->events, or -1 after an error or the end of the stream. */
 ssize_t postbag__paho_stream_read(struct stream *s, void *bytes, size_t size);
 ssize_t postbag__paho_stream_write(
     struct stream *s, const void *bytes, size_t len);
 /* One step of the TLS handshake; 1 when it is done. */
 ssize_t postbag__paho_stream_handshake(struct stream *s);
-/* Wait for s->events.  0 if the tunnel was told to stop. */
+/* Wait for s->events.  Returns 0 if the tunnel must stop. */
 unsigned postbag__paho_stream_wait(const struct tunnel *n, struct stream *s);
 /* Record an error, and return 0. */
 unsigned postbag__paho_tunnel_fail(struct tunnel *n, const char *format, ...)

@@ -180,7 +180,8 @@ static int add_server(
     const char *what = parse_server(s, entry, scheme);
     if (what != NULL)
         return bad_uri(entry, what, why);
-    /* With a proxy, no broker is left to Paho, which would follow http_proxy. */
+    /* With a proxy, every broker is tunneled, because Paho itself would follow
+       http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());

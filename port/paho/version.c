@@ -8,7 +8,7 @@ static pthread_once_t once = PTHREAD_ONCE_INIT;
 static const char *version = "unknown";
 static unsigned has_tls;
 
-/* Once, because Paho rewrites a static table in each call. */
+/* Runs only once, because Paho rewrites a static table in each call. */
 static void read_version(void)
 {
     for (const MQTTAsync_nameValue *item = MQTTAsync_getVersionInfo();

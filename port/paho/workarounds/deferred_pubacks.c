@@ -52,7 +52,7 @@ static int flush(struct paho *t)
         send(t->fd, d->bytes + d->start, due, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent < 0 && (errno == EAGAIN || errno == EINTR))
         return POSTBAG_EAGAIN;
-    if (sent > PUBACK_BYTES) /* a lone message costs no further packet */
+    if (sent > PUBACK_BYTES) /* for a single PUBACK, save the extra packet */
         acknowledge_segments_at_once(t->fd);
     /* After another error the connection is over, which Paho notices. */
     size_t gone = sent < 0 ? due : (size_t)sent;

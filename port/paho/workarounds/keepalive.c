@@ -13,7 +13,7 @@ enum {
     SHIFT_STEP = 2,
     SHIFT_MAX = 4, /* 960 s, which every profile allows */
     SLOW_TRIP_MS = 3000,
-    AHEAD_BYTES = 12000,   /* in the queue, and retransmissions */
+    AHEAD_BYTES = 12000,   /* allowance for queued and resent bytes */
     BYTES_PER_SECOND = 375 /* 2 kbit/s, for 1.5 times the keep alive */
 };
 
@@ -23,7 +23,7 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-/* On a slow link, a ping also waits behind the other connection's bytes. */
+/* On a slow link, a ping also waits behind the bytes of another connection. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {

@@ -19,7 +19,8 @@
 
 static const char *variable(const char *name)
 {
-    /* changing the environment beside threads breaks Paho too */
+    /* This is unsafe only if another thread changes the environment, which
+       would break Paho too. */
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
 }
 

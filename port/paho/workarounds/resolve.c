@@ -4,16 +4,16 @@
  * mutex, so a resolver that hangs would stop every connection of the process
  * (issues 690, 915, 1016).  We look names up here and give Paho addresses.
  *
- * getaddrinfo cannot be told to stop.  So it runs on a detached thread that
- * nobody ever waits for, at most one per transport.  Who does not want its
- * answer any more says so (forget), and who asks again for the same name while
- * it hangs gets the answer of that one.
+ * getaddrinfo cannot be cancelled.  So it runs on a detached thread, at most
+ * one per transport.  A caller that no longer needs the answer calls
+ * resolver_forget.  A second request for the same name shares the lookup that
+ * is still running.
  *
- * The lock stands for the life of a connection: it is held while one begins or
- * ends and while an answer is handed over, which may begin one.  So after
- * disconnect, which takes it, no answer can start anything.  It is the
- * outermost lock and it lives here, because the thread may be there still when
- * its transport is gone: whoever of the two is last frees.
+ * The lock serializes the start and the end of a connection.  It is also held
+ * while an answer is delivered, because that may start a connection.  So no
+ * answer can start one after disconnect, which takes the lock.  It is the
+ * outermost lock.  It belongs to the resolver, because the thread may outlive
+ * its transport.  Whichever of the two ends last frees the resolver.
  */
 #include <errno.h>
 #include <netdb.h>
@@ -25,10 +25,10 @@
 
 struct resolver {
     pthread_mutex_t lock; /* guards what follows */
-    unsigned owners;      /* the transport, and the thread */
+    unsigned owners;      /* references: the transport and the thread */
     unsigned is_asking;   /* the thread exists */
     char host[HOST_BYTES];
-    resolver_answer *answer; /* NULL: nobody waits for it */
+    resolver_answer *answer; /* NULL: the answer is not needed */
     void *ctx;
 };
 
@@ -53,7 +53,8 @@ void postbag__paho_resolver_unlock(struct resolver *r)
     pthread_mutex_unlock(&r->lock);
 }
 
-/* Takes the lock, which is held. */
+/* Drop a reference, and free the resolver if it was the last.  The caller holds
+   the lock, and this releases it. */
 static void leave(struct resolver *r)
 {
     unsigned owners = --r->owners;
@@ -111,7 +112,7 @@ static void *look_up(void *arg)
     return NULL;
 }
 
-/* ---- questions, with the lock held --------------------------------------- */
+/* ---- lookups; call these with the lock held ------------------------------ */
 
 const char *postbag__paho_resolver_busy(
     const struct resolver *r, const char *host)

@@ -3,12 +3,13 @@
  * Workaround for Paho 1.3.12 to 1.3.16: a write to a dead socket raises
  * SIGPIPE, which can end the process that hosts us (issues 1346, 1386).
  *
- * Paho writes without MSG_NOSIGNAL and has the signal ignored instead, once,
- * with the process's first connection.  An application may have other plans
- * for it, and we change no signal of the process.  So the signal is blocked on
- * the threads that write: on Paho's, which inherit that (threads.c), and on
- * ours while a handle is destroyed, which writes a DISCONNECT.  A write raises
- * it on its own thread, where it waits; ours is cleared of it.
+ * Paho writes without MSG_NOSIGNAL.  Instead it sets the signal to be ignored,
+ * once, at the first connection of the process.  The application may want to
+ * handle the signal, and we never change its disposition.  So we block it on
+ * the threads that write.  Paho's threads inherit the mask (threads.c).  Our
+ * thread blocks it while it destroys a handle, which writes a DISCONNECT.  The
+ * signal stays pending on the thread that wrote, so we consume it before we
+ * restore our mask.
  */
 #include <errno.h>
 #include <time.h>

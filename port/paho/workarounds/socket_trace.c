@@ -28,8 +28,9 @@ static _Thread_local void (*listener)(void);
 static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct paho *traced; /* linked by next_traced */
 
-/* Over plain TCP, only the line of the CONNECT shows that the peer has answered.
-   Two transports may share a client ID, so this is good only for timeouts. */
+/* Over plain TCP, only the trace line for the CONNECT shows that the TCP
+   handshake is done.  Two transports may share a client ID, so the match is
+   reliable enough only for timeouts. */
 static void note_connect(const char *text)
 {
     pthread_mutex_lock(&list_lock);

@@ -23,7 +23,8 @@
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static int slot_index = -1; /* in the ex_data of SSL objects */
-static pthread_mutex_t hook_lock = PTHREAD_MUTEX_INITIALIZER; /* guards: */
+/* Guards the three variables below. */
+static pthread_mutex_t hook_lock = PTHREAD_MUTEX_INITIALIZER;
 static const struct tls_hook *hook; /* set once, before the first attempt */
 static struct paho *connecting;     /* linked by next_tls */
 static uint32_t attempts;

@@ -3,9 +3,9 @@
  * Workaround for Paho 1.3.12 to 1.3.16: a double free after a failed write,
  * here for TLS.  write_guard.c describes the fault.
  *
- * It also keeps an error message: with TLS 1.3 a broker rejects our certificate
- * after our handshake is done, with an alert, and hangs up.  If Paho saw its
- * CONNECT fail, it would give up without reading that alert.
+ * The guard also preserves an error message.  With TLS 1.3 a broker rejects our
+ * certificate after our handshake is done, with an alert, and hangs up.  If
+ * Paho saw its CONNECT fail, it would give up without reading that alert.
  */
 #include <openssl/err.h>
 #include <sys/socket.h>
@@ -54,8 +54,9 @@ static long on_write_block(BIO *bio, int what, const char *data, size_t len,
  * write of that length counts as its retry: it sends the record, and its own
  * bytes are never read.
  *
- * Ours fails if a write of Paho is unfinished, because the buffers differ.  It
- * is not tried while a handshake message would take its place.
+ * Our write fails if Paho has an unfinished write, because the buffers differ.
+ * We do not try it while a handshake message is pending, because that message
+ * would take its place.
  */
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len)

@@ -26,12 +26,13 @@ enum { PACKET_BYTES = 4 };
 
 static const unsigned char pings[PACKET_BYTES] = {0xc0, 0, 0xc0, 0};
 
-/* Of Paho's receiving thread, between the callback and the trace. */
+/* The state of Paho's receiving thread between the message callback and the
+   trace of the PUBACK. */
 static _Thread_local struct diversion {
     unsigned is_active;
     unsigned packet_id;
     int paho_fd, broker_fd, reader;
-    ino_t sink; /* what paho_fd was pointed at */
+    ino_t sink; /* inode of the local socket that paho_fd now refers to */
 } diversion;
 
 static ino_t socket_inode(int fd)
@@ -49,7 +50,8 @@ static int has_only_puback(const struct diversion *d)
            memcmp(bytes, puback, PACKET_BYTES) == 0;
 }
 
-/* Once Paho has closed its descriptor, neither number is ours any more. */
+/* Restore Paho's descriptor.  If Paho has closed it meanwhile, paho_fd and
+   broker_fd may have been reused, so the inode is checked first. */
 static void end_diversion(void)
 {
     const struct diversion d = diversion;

@@ -34,7 +34,8 @@
 
 #include "paho_transport.h"
 
-/* sigpipe.c.  Between the two, writing to a dead socket raises no signal. */
+/* sigpipe.c.  Between block and restore, writing to a dead socket raises no
+   signal. */
 struct sigpipe {
     sigset_t before;
     int was_pending;
@@ -49,11 +50,12 @@ int postbag__paho_acknowledge(struct postbag_transport *base, size_t count);
 int postbag__paho_deferral_begin(struct paho *t);
 void postbag__paho_deferral_end(struct paho *t);
 
-/* handles.c.  Create, connect and destroy handles only between the two. */
+/* handles.c.  Create, connect and destroy handles only between lock and
+   unlock. */
 void postbag__paho_handles_lock(struct sigpipe *s);
 void postbag__paho_handles_unlock(const struct sigpipe *s);
 
-/* idle_handle.c.  Both may be repeated. */
+/* idle_handle.c.  Both calls are idempotent. */
 int postbag__paho_idle_handle_acquire(struct paho *t);
 void postbag__paho_idle_handle_release(struct paho *t);
 
@@ -62,7 +64,8 @@ void postbag__paho_idle_handle_release(struct paho *t);
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
 unsigned postbag__paho_keepalive_can_grow(const struct paho *t);
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
-/* At the end of a connection.  was_short: it cut off a moving transfer. */
+/* Call at the end of a connection, to choose the next keep alive.  was_short
+   means that the keep alive cut off a transfer that was making progress. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short);
 
@@ -92,7 +95,8 @@ int postbag__paho_resolver_ask(
     struct resolver *r, const char *host, resolver_answer *answer, void *ctx);
 void postbag__paho_resolver_forget(struct resolver *r);
 
-/* socket_trace.c.  In a CONNACK's callback, socket returns Paho's, or -1. */
+/* socket_trace.c.  In the callback for a CONNACK, trace_socket returns Paho's
+   descriptor, or -1. */
 void postbag__paho_trace_begin(struct paho *t);
 int postbag__paho_trace_socket(void);
 void postbag__paho_trace_end(struct paho *t);
@@ -112,7 +116,8 @@ int postbag__paho_tls_replace_write(
 
 /* write_guard.c.  Mark a socket as one that postbag_paho_writev protects. */
 void postbag__paho_write_guard_mark(int fd);
-/* Also pass its writes to `to`, which is the same for all.  OK or ELINK. */
+/* Also pass the socket's writes to `to`, which must be the same function for
+   all sockets.  Returns OK or ELINK. */
 typedef ssize_t writev_function(int fd, const struct iovec *parts, int count);
 int postbag__paho_write_guard_divert(int fd, writev_function *to);
 /* Does the program's writev call postbag_paho_writev? */
@@ -129,8 +134,9 @@ static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
     return value < INT32_MAX ? value : INT32_MAX;
 }
 
-/* What to give Paho so that it writes 0xFFFFFFFF.  Up to 1.3.12 it divides a
-   signed number, and each of this one's four quotients is -1. */
+/* The value to give Paho so that it writes 0xFFFFFFFF.  Up to 1.3.12 it splits
+   the value into bytes by signed division, and for -0x01010101 each of the four
+   bytes is -1. */
 static inline uint32_t postbag__paho_all_ones(void)
 {
     return strverscmp(postbag_paho_version(NULL), "1.3.13") < 0

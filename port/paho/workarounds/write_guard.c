@@ -31,10 +31,12 @@
 #define MARK SIGPIPE
 #define DIVERTED_MARK SIGTTOU
 
-/* While it is NULL, a write costs no system call to look for that mark. */
+/* While this is NULL, writes skip the system call that checks for
+   DIVERTED_MARK. */
 static writev_function *_Atomic diversion;
 
-/* No system call gets this array: it only asks whose writev the process has. */
+/* A sentinel for postbag_paho_writev.  Passing it to writev shows whether the
+   program has installed the guard. */
 static const struct iovec probe;
 
 void postbag__paho_write_guard_mark(int fd)
