@@ -7,7 +7,8 @@
 
 enum { VALID_MS = 60 * 1000 };
 
-/* Where to start the search.  A short queue needs no bookmark. */
+/* Set *from to the arrival at which the search starts.  A short queue needs no
+ * bookmark. */
 static int find_start(struct bookmark *b, struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *from)
 {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Requests that come by other ways than MQTT: rows of the inbox that
- * no worker handles, in the caller's own transaction, on the caller's own
- * connection and thread.
+ * Deduplicates requests that do not arrive by MQTT.  They are inbox rows that
+ * no worker handles.  The calls run in the caller's transaction, on the
+ * caller's connection and thread.
  *
  *     claim --> claimed --> done         (deleted by inbox_retention.h)
  *
- * One statement claims and finds out, so that no other writer can come in
- * between, and the UNIQUE constraint of the table is what decides.
+ * A single statement both claims a request and detects an earlier claim, so no
+ * other writer can come in between.  The table's UNIQUE constraint decides.
  */
 #include "postbag/inbox.h"
 
@@ -24,7 +24,7 @@
 
 enum { CONSUMER_MAX = 64, NAME_MAX_BYTES = 255 };
 
-/* ---- what may be asked ------------------------------------------------- */
+/* ---- validation ---------------------------------------------------------- */
 
 static int is_between(const char *text, size_t least, size_t most)
 {
@@ -60,7 +60,8 @@ static void name_request(struct identity *name, const struct postbag_request *r)
     postbag__sha256(r->content, r->content_len, name->content);
 }
 
-/* The row of the statement lives no longer than the statement. */
+/* Copy the result, because the row is valid only until the statement is
+ * finished. */
 static int copy_result(
     struct postbag_writer *w, struct stmt *s, struct postbag_claim *c)
 {
@@ -119,7 +120,7 @@ static int claim(struct postbag_writer *w, const struct postbag_request *r,
         SQL_INT(port->mono_us(port->ctx) / 1000));
     if (err == 1) {
         err = read_claim(w, &s, c);
-        if (err == POSTBAG_OK) /* to the end, which can still fail */
+        if (err == POSTBAG_OK) /* step to the end, which can still fail */
             err = postbag__row(&s);
     }
     postbag__finish(&s);

@@ -19,8 +19,10 @@ struct identity {
     int id_is_text;      /* else a blob */
     int found;           /* 0: the frame has no id */
     int is_random;       /* a new id for each delivery */
-    const char *missing; /* why none was found; static */
-    const char *place;   /* where the id was found; lives like the options */
+    const char *missing; /* why no id was found; a static string */
+    /* Where the id was found.  The string is valid as long as the options
+     * are. */
+    const char *place;
     uint8_t content[SHA256_BYTES];
     uint8_t stable[SHA256_BYTES];
 };

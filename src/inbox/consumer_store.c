@@ -11,7 +11,8 @@
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
-/* Frees the object.  An empty one needs no row. */
+/* Frees *j.  An empty object is not stored unless it replaces an earlier
+ * value. */
 static int save_if_changed(
     struct lease *lease, const char *prefix, struct jsonobject *j)
 {

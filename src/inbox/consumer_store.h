@@ -27,7 +27,7 @@
 #define CONSUMER_SELECT_REPLY_PRIORITY \
     "SELECT j.value & 3" CONSUMER_PRIORITIES " AND j.key = ?1"
 
-/* In a transaction of its own, and only if they have changed. */
+/* Save the consumers if they have changed.  Uses transactions of its own. */
 POSTBAG_CHECK int postbag__consumers_save(
     struct lease *lease, const struct consumers *c);
 /* OK if the name is saved or has rows in the inbox.  Otherwise ENOTFOUND, and

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The list of consumers, in the order of their registration, but for the slow
- * ones, which are moved behind the others: so each kind is one piece. */
+/* Consumers are listed in the order of registration, except that those with a
+ * slow part come after all others.  Each kind is thus a contiguous slice. */
 #include "inbox/consumers.h"
 
 #include <string.h>
@@ -73,7 +73,7 @@ int postbag_consumer_options_check(
     return err;
 }
 
-/* 0: no memory. */
+/* Returns 0 if out of memory. */
 static int copy_option(char **to, const char *text)
 {
     *to = text == NULL ? NULL : postbag__copy(text);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Who gets which commands: names, filters and handlers.
+ * The list of consumers, with their names, topic filters and handlers.
  *
- * Filled by postbag_on before anything runs, only read after that, so any
- * thread may look without a lock.
+ * postbag_on fills the list before the engine runs.  After that it is
+ * read-only, so any thread may read it without a lock.
  */
 #ifndef POSTBAG_SRC_CONSUMERS_H
 #define POSTBAG_SRC_CONSUMERS_H
@@ -17,7 +17,8 @@
 
 enum order_rule { ORDER_ACCEPT, ORDER_REFUSE, ORDER_DEFER };
 
-/* The options version_..., or a consumer's own; all zero accepts. */
+/* The version_* options, or a consumer's own rules.  All zeros accepts every
+ * version. */
 struct order_rules {
     enum order_rule gap; /* the only one that may be ORDER_DEFER */
     enum order_rule repeat;
@@ -31,8 +32,8 @@ struct consumer {
     const char *filter;
     postbag_handler handler; /* NULL: its commands are pulled (inbox.h) */
     void *ctx;
-    postbag_slow_part slow;      /* goes before the handler; NULL: none */
-    struct order_rules versions; /* as the list's when it was added */
+    postbag_slow_part slow;      /* runs before the handler; NULL: none */
+    struct order_rules versions; /* copied from the list when it was added */
     char *identity, *no_identity, *reply_topic; /* its own, or NULL */
     const char *(*slow_error)(void *ctx);       /* or NULL */
     /* As in struct postbag_consumer_options. */
@@ -42,32 +43,33 @@ struct consumer {
     void (*unlock)(void *ctx);
 };
 
-/* All zero is the empty list.  The slow ones stand last. */
+/* All zeros is the empty list.  Consumers with a slow part come last. */
 struct consumers {
     struct consumer *list;
     size_t count;
-    struct order_rules versions; /* of those without rules of their own */
+    struct order_rules versions;           /* default rules for new consumers */
     const struct postbag_profile *profile; /* of the broker; may be NULL */
 };
 
-/* name and filter are copied.  OK, EINVAL (also a name that is there), ENOMEM;
- * *why (may be NULL) tells. */
+/* Add a consumer, and copy its name and filter.  Returns OK, EINVAL (also for a
+ * duplicate name) or ENOMEM.  *why describes an error; why may be NULL. */
 POSTBAG_CHECK int postbag__consumers_add(
     struct consumers *c, const struct consumer *one, struct postbag_fault *why);
-/* Replace a consumer's own options by copies.  OK, EINVAL or ENOMEM. */
+/* Replace a consumer's own options with copies of those in *o.  Returns OK,
+ * EINVAL or ENOMEM. */
 POSTBAG_CHECK int postbag__consumer_set_options(struct consumer *who,
     const struct postbag_consumer_options *o, struct postbag_fault *why);
-/* How many have no slow part. */
+/* The number of consumers without a slow part. */
 size_t postbag__consumers_quick(const struct consumers *c);
-/* NULL: there is none of that name. */
+/* Returns NULL if no consumer has that name. */
 struct consumer *postbag__consumers_find(struct consumers *c, const char *name);
 /* Does any consumer's filter match this topic? */
 int postbag__consumers_match(const struct consumers *c, const char *topic);
 /* The filter that the broker accepts for consumer n: its own, or a wider one. */
 const char *postbag__consumers_subscription(
     const struct consumers *c, size_t n);
-/* The filters, for a transport's subscribe: count of them, borrowed from the
- * list; the array is yours.  NULL: no memory. */
+/* Returns an array of c->count filters for a transport's subscribe, or NULL if
+ * out of memory.  The caller owns the array, but the strings are borrowed. */
 const char **postbag__consumers_filters(const struct consumers *c);
 /* Release that array.  NULL is fine. */
 void postbag__consumers_free_filters(const char **filters);

@@ -33,8 +33,10 @@ void postbag__decoder_close(struct command_decoder *d)
 
 static const char expirytime[] = "expirytime";
 
-/* A service sends 0 or a time before 1970 for none.  Its invalid time is used
- * if there is no other, so that it is reported. */
+/* Should the service's expiry time `text` replace the command's own?  The
+ * earlier one wins.  A service sends 0 or a time before 1970 for no expiry.  An
+ * invalid time is used only if the command has none, so that it gets
+ * reported. */
 static int replaces(const char *text, const char *own)
 {
     int64_t ms;
@@ -103,8 +105,9 @@ static int may_reply(const struct command_decoder *d, const char *topic)
            postbag__filters_match(allowed == NULL ? "" : allowed, topic);
 }
 
-/* A template overrides what the command says.  The topic of a service or an RPC
- * is used only if reply_topics allows it, because nobody asked for it. */
+/* A template overrides the command's own response topic.  A topic derived for a
+ * service or an RPC is used only if reply_topics allows it, because neither the
+ * sender nor the consumer asked for it. */
 static int find_response_topic(
     struct command_decoder *d, const struct consumer *who)
 {
@@ -141,7 +144,7 @@ static int find_response_topic(
 
 /* ---- the command -------------------------------------------------------- */
 
-/* 1 if text is a whole number that fits. */
+/* Returns 1 if text is an integer that fits in 64 bits. */
 static int read_number(const char *text, int64_t *out)
 {
     char *end;

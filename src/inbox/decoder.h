@@ -23,16 +23,17 @@ struct command_decoder {
     struct inbox_arrival arrival; /* without its consumer */
     struct identity identity;
     const struct postbag_frame *frame; /* see postbag__identified_frame */
-    const struct request_rule *rule;   /* of the broker's service; never NULL */
+    /* The rule of the broker's service for this topic; never NULL. */
+    const struct request_rule *rule;
     int is_unanswerable;         /* its reply template could not be filled */
-    const char *forbidden_topic; /* for its reply, by reply_topics; or NULL */
+    const char *forbidden_topic; /* a reply topic that reply_topics forbids */
     char bad_expiry[64]; /* its expirytime if that is invalid, else "" */
 
     /* What `arrival` points to. */
     char *headers;
     struct arena rpc_topic;
     char reply_topic[TEMPLATE_RESULT_SIZE];
-    const struct consumer *decoded_for; /* NULL: the next frame is a new one */
+    const struct consumer *decoded_for; /* NULL between frames */
 };
 
 /* The arguments are borrowed until close.  All errors are described in
@@ -45,7 +46,7 @@ void postbag__decoder_close(struct command_decoder *d);
  * no error: arrival.dead says why. */
 POSTBAG_CHECK int postbag__decode(struct command_decoder *d,
     const struct postbag_frame *f, const struct consumer *who);
-/* After the frame's last consumer, also after an error.  Invalidates
+/* Call after the frame's last consumer, also after an error.  Invalidates
  * `arrival`. */
 void postbag__decoder_end_frame(struct command_decoder *d);
 

@@ -38,10 +38,10 @@ POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
     const struct identity *identity, enum inbox_accepted *out);
 
 /*
- * Its first step: insert the row, or count a duplicate in `seen`.  A conflict
- * changes nothing.  A duplicate must change its row, because an empty commit
- * does not sync: it would be acknowledged while the first copy may not be on
- * disk yet.
+ * The first step of the function above: insert the row, or count a duplicate in
+ * `seen`.  A conflict changes nothing.  A duplicate must change its row,
+ * because an empty commit does not sync: it would be acknowledged while the
+ * first copy may not be on disk yet.
  */
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);

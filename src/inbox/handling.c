@@ -92,12 +92,13 @@ static int abandon(struct handling *h, int err)
 {
     postbag__finish(&h->selected);
     postbag__rollback(&h->db);
-    postbag_rollback(h->writer); /* it forgets the messages that were put */
+    postbag_rollback(h->writer); /* makes the writer forget its puts */
     return err;
 }
 
-/* Commit, unless err is an error or the drain would be left without room.  Even
- * a small update needs room for a second copy of the whole row. */
+/* Commit, unless err is an error or the commit would leave too little disk
+ * space to drain the outbox.  Even a small update needs space for a second copy
+ * of the whole row. */
 static int end(struct handling *h, int err)
 {
     if (err == POSTBAG_OK && !h->may_use_reserve)
@@ -189,8 +190,9 @@ static const char *status_of(const struct outcome *o)
     return o->is == POSTBAG_REJECT ? "rejected" : "failed";
 }
 
-/* If the reply cannot be put (as when its topic is not allowed)
- * the command is still dead.  Otherwise it would run again just for a reply. */
+/* If the reply cannot be put, for example because its topic is not allowed, the
+ * command still becomes dead.  Otherwise it would run again just for a
+ * reply. */
 static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -269,7 +271,7 @@ static void measure(struct handling *h, const struct inbox_row *row)
             &m->command_sent_to_done, now.wall_ms - row->sent_ms);
 }
 
-/* first_seq: of the messages that the handler put. */
+/* first_seq is the lowest seq that the handler's messages can have. */
 static int record_done(
     struct handling *h, const struct inbox_row *row, int64_t first_seq)
 {
@@ -292,8 +294,9 @@ static int record_done(
 
 /* ---- call the handler -------------------------------------------------- */
 
-/* A storage error or a limit is met either by a call on the writer, or by the
- * handler's own last statement, such as one whose trigger puts a message. */
+/* Find the handler's error.  A storage error or a limit can come from a call on
+ * the writer, or from the handler's own last statement, for example through a
+ * trigger that puts a message. */
 static const struct postbag_fault *handler_fault(struct handling *h)
 {
     const struct postbag_fault *of_writer = &h->writer->db.fault;
@@ -453,7 +456,7 @@ static int handle_slow(
     if (!consumer->has_outside_effect)
         return record_slow(h, consumer, row, &o);
     row->has_acted = 1;
-    h->open_attempt = 0; /* it counts, whatever happens now */
+    h->open_attempt = 0; /* the attempt stays counted, whatever follows */
     h->unrecorded = (struct unrecorded){consumer, *row, o};
     return record_outside_effect(h);
 }
@@ -468,9 +471,9 @@ static int handle_slow(
  * finished the row meanwhile, or an error.
  *
  * This costs a sync, so first attempts skip it once one of the consumer's has
- * returned.  A command that crashed the last process is the oldest of those
- * never tried, or soon will be, so it is counted in the end.  A consumer with
- * outside effects or its own max_attempts never skips it.
+ * returned.  A command that crashed the previous process is, or will soon be,
+ * the oldest one that was never tried.  So its attempt is eventually counted.
+ * A consumer with outside effects or its own max_attempts never skips it.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -481,7 +484,8 @@ static int count_attempt_first(
 
     if (is_proven && row->attempts == 0)
         return 1;
-    /* first, so that waiting for room does not write the row again and again */
+    /* Check for space first, so that the row is not rewritten again and again
+     * while the disk is full. */
     err = postbag__db_check_room(
         &h->db, h->config.port, (int64_t)row->command.payload_len);
     if (err == POSTBAG_OK)
@@ -515,7 +519,7 @@ static int undo_open_attempt(struct handling *h)
     err = postbag__inbox_retry(&h->db, h->open_attempt, &at, 0, -1,
         "the storage failed while the handler ran, or it lost its turn");
     err = end(h, err);
-    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* or finished by now */
+    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* already finished */
         return err;
     h->open_attempt = 0;
     return POSTBAG_OK;
@@ -548,7 +552,8 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     return 1;
 }
 
-/* Did our own output cause this command?  Warn only once: it may be meant. */
+/* Did our own output cause this command?  Warn only once, because that may be
+ * intended. */
 static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];
@@ -645,7 +650,8 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     return end_turn(h, err);
 }
 
-/* NORMAL: if a power cut undoes this, the row is overdue again. */
+/* This commit needs no sync: if a power cut undoes it, the row is overdue
+ * again. */
 int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer)
 {

@@ -32,14 +32,17 @@ enum { HANDLING_LOCK_WAIT_MS = 1000 };
 /* The result of one attempt. */
 struct outcome {
     enum postbag_outcome is;
-    int is_uncounted;         /* does not count towards max_attempts */
-    struct postbag_fault why; /* unless DONE */
-    const char *status;       /* of the reply, if dead; NULL: the default */
-    int is_silent;            /* no reply, even if dead */
+    /* The attempt does not count towards max_attempts. */
+    int is_uncounted;
+    struct postbag_fault why; /* the cause, unless DONE */
+    /* The status for the reply if the command is dead; NULL for the default. */
+    const char *status;
+    int is_silent;                       /* no reply, even if dead */
     char reason[POSTBAG_REASON_MAX + 1]; /* from postbag_reject; "": none */
 };
 
-/* A slow part has had its outside effect, and the result is not committed. */
+/* The result of a slow part that has had its outside effect, kept until it is
+ * committed. */
 struct unrecorded {
     const struct consumer *consumer; /* NULL: there is none */
     struct inbox_row row;            /* as for postbag__inbox_reload */
@@ -57,11 +60,11 @@ struct handling {
     int has_warned_of_echo;
     int holds_gate;
     int in_handler;             /* SQLite denies BEGIN and COMMIT meanwhile */
-    uint32_t uncounted_retries; /* in a row, caused by storage or a limit */
+    uint32_t uncounted_retries; /* consecutive retries for storage or a limit */
     int64_t open_attempt; /* row whose counted attempt has no result; 0: none */
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    int may_use_reserve; /* commit even if the drain is left without room */
+    int may_use_reserve; /* commit even without free space for the drain */
 };
 
 /* On an error see h->db.fault.  Call close in either case. */
@@ -82,8 +85,8 @@ POSTBAG_CHECK int postbag__handling_run(struct handling *h,
     const struct consumer *consumer, int64_t from, unsigned char *is_proven,
     int *did_out);
 
-/* While h->unrecorded has a consumer, call this instead of run.  After an error
- * it still has, unless is_last_try is set. */
+/* While h->unrecorded.consumer is set, call this instead of run.  After an
+ * error it stays set, unless is_last_try is set. */
 POSTBAG_CHECK int postbag__handling_record(struct handling *h, int is_last_try);
 
 /* Release a deferred command whose wait for a missing version has timed out. */

@@ -20,7 +20,8 @@
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
 
-/* A forwarded message has only this word; a command also has the reason. */
+/* A forwarded message's error is only this word.  A command's error adds the
+ * reason. */
 #define INBOX_EXPIRED "expired"
 #define INBOX_COMMAND_EXPIRED \
     INBOX_EXPIRED ": it was valid for a shorter time than it waited"

@@ -11,8 +11,8 @@ int postbag__has_kept_table(struct db *db)
     return postbag__has_column(db, "inbox_reply", "is_allowed");
 }
 
-/* From the first and the last row, without a scan.  Urgent replies that have
- * overtaken the first still count. */
+/* The totals come from the first and the last row, which avoids a scan.  So
+ * urgent replies that were sent ahead of the first row are still counted. */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
     int64_t rows = 0;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How much of the inbox is open (due, deferred or claimed), and how
- * much may be: table inbox_sum, whose counters the triggers of
- * schema/ddl.c keep.  Kept replies (reply_store.h) count as open.
+ * The size of the inbox and its limits.  They apply to open rows (due, deferred
+ * or claimed) and to kept replies (reply_store.h).  Table inbox_sum holds the
+ * counters, and the triggers of schema/ddl.c maintain them.
  *
  * Done commands have a limit of their own, or remembered ids would fill the
  * inbox.
@@ -13,15 +13,16 @@
 #include "db/db.h"
 
 struct inbox_fill {
-    int64_t rows;      /* open */
+    int64_t rows;      /* open rows */
     int64_t bytes;     /* of their payloads and headers */
-    int64_t max_rows;  /* 0: any number */
-    int64_t max_bytes; /* 0: any number */
+    int64_t max_rows;  /* 0: no limit */
+    int64_t max_bytes; /* 0: no limit */
     int64_t done_rows;
-    int64_t forgotten; /* done rows that went before their time */
+    int64_t forgotten; /* done rows deleted before inbox_keep_s */
 };
 
-/* By the schema as the last statement saw it. */
+/* Does table inbox_reply exist?  This uses the schema as the connection last
+ * loaded it. */
 int postbag__has_kept_table(struct db *db);
 /* Adds the rows and bytes of the kept replies. */
 POSTBAG_CHECK int postbag__add_kept_replies(
@@ -29,10 +30,10 @@ POSTBAG_CHECK int postbag__add_kept_replies(
 
 POSTBAG_CHECK int postbag__inbox_fill(struct db *db, struct inbox_fill *out);
 
-/* What options inbox_max_rows and inbox_max_bytes say is stored: 0 stays as it
- * is, POSTBAG__NO_LIMIT (limit_store.h) is none.  In a transaction of its own;
- * writes nothing if all is so already.  was and now are filled where it
- * succeeds. */
+/* Store the options inbox_max_rows and inbox_max_bytes.  0 keeps the stored
+ * limit, and POSTBAG__NO_LIMIT (limit_store.h) removes it.  Uses a transaction
+ * of its own, and writes only if a limit changes.  On success, *was and *now
+ * hold the old and the new values. */
 POSTBAG_CHECK int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     uint32_t max_bytes, struct inbox_fill *was, struct inbox_fill *now);
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A requeued row keeps arrival and id: it is handled in its old place among
- * those of its key, and a redelivery is still a duplicate.  A discarded one
- * stays as a done one does, by its identity, for the same reason.
+ * A requeued row keeps its arrival and id.  So it is handled in its old place
+ * among the commands of its key, and a redelivery is still a duplicate.  A
+ * discarded row becomes a done row, so it too keeps its id to detect
+ * duplicates.
  */
 #include "inbox/inbox_repair.h"
 
@@ -10,7 +11,8 @@
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* Named ones need not be dead yet; ?1 to ?4 are CHOICE_ARGS. */
+/* Selects dead commands.  A command that is named by arrival or id is also
+ * selected if it meets the condition `named`. ?1 to ?4 are CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -32,15 +34,17 @@ static int is_named(const struct postbag_inbox_choice *which)
         SQL_BLOB_IF((which)->id != NULL, (which)->id, (which)->id_len), \
         SQL_INT(is_named(which))
 
-/* After an update with the result `err`. */
+/* Call after an update, with its result in err.  If rows have changed, it
+ * resets the bookmarks. */
 static int count_changes(struct db *db, int err, int64_t *count_out)
 {
     *count_out = err == POSTBAG_OK ? postbag__changes(db) : 0;
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* What was refused at the door counts from now on as taken: those after it
- * would else be refused for ever.  It has no processed_ms. */
+/* Record the versions of the chosen commands that were refused on arrival,
+ * which are those without processed_ms.  Otherwise the later versions of their
+ * keys would be refused for ever. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {
@@ -57,8 +61,8 @@ static int take_versions(
         CHOICE_ARGS(which));
 }
 
-/* Without its payload (it was too large) a command cannot be handled, nor what
- * is left of a damaged one. */
+/* A command cannot be requeued if it is damaged, or if its payload was too
+ * large to store. */
 int postbag__inbox_requeue(
     struct db *db, const struct postbag_inbox_choice *which, int64_t *count_out)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An operator decides about commands that were given up.  Any
- * thread, on its own connection, in a FULL transaction of the caller.
+ * Lets an operator requeue or discard commands.  Call these on any thread, with
+ * that thread's connection, inside a FULL transaction.
  */
 #ifndef POSTBAG_SRC_INBOX_REPAIR_H
 #define POSTBAG_SRC_INBOX_REPAIR_H
@@ -10,7 +10,8 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Both: count_out tells how many; none is no error. */
+/* Both set *count_out to the number of commands changed.  Zero is not an
+ * error. */
 
 POSTBAG_CHECK int postbag__inbox_requeue(struct db *db,
     const struct postbag_inbox_choice *which, int64_t *count_out);

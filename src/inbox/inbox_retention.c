@@ -35,14 +35,16 @@ struct range {
         SQL_INT(POSTBAG_CLOCK_IS_SET_MS), SQL_INT((r)->from), SQL_INT((r)->to)
 #define DONE_IN_RANGE "arrival > ?5 AND arrival <= ?6 AND state = 'done'"
 #define DONE_MS "coalesce(processed_ms, received_ms)"
-/* The least time since a row was done: postbag__moment_age_ms in SQL. */
+/* A lower bound on the time since a row was done: postbag__moment_age_ms in
+ * SQL. */
 #define AGE \
     "iif(boot IS ?1, ?2 - mono_ms, max(iif(boot IS NULL, 0, ?2)," \
     " iif(" DONE_MS " >= ?4 AND ?3 > 0, ?3 - " DONE_MS ", 0)))"
-/* It was done before the clock was set, and the clock is set now. */
+/* The row was done before the clock was set, and the clock is set now. */
 #define UNDATED "(?3 > 0 AND " DONE_MS " < ?4)"
 
-/* Each query that uses this may return no row, which leaves its result 0. */
+/* Reduce the result of SQL_FIND to OK or an error.  A query that returns no row
+ * leaves its outputs at 0. */
 static int error_of(int found)
 {
     return found < 0 ? found : POSTBAG_OK;
@@ -166,8 +168,8 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     return POSTBAG_OK;
 }
 
-/* Stored replies only answer repeats, but the result of a claim is the
- * application's data until its id may go. */
+/* A stored reply only answers repeats, so it may be deleted at any age.  The
+ * result of a claim is the application's data, so it stays for keep_ms. */
 int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
     int64_t after, int64_t *arrival_out)
 {
@@ -219,9 +221,10 @@ int postbag__inbox_cap_dead(
     return err;
 }
 
-/* Dead commands have no total.  Arrivals that are neither open nor done are dead
- * or deleted, so their increase bounds the number that have died since the last
- * count.  Counting waits until that bound exceeds the limit. */
+/* inbox_sum has no counter for dead commands.  Arrivals that are neither open
+ * nor done are dead or deleted, so their increase bounds the number that have
+ * died since the last count.  Counting waits until that bound exceeds the
+ * limit. */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \
     " FROM main.inbox_sum"
@@ -246,7 +249,8 @@ static int cap_dead_if_needed(struct inbox_retention *r,
 
 /* ---- scheduling and logging -------------------------------------------- */
 
-/* Only once: at the same command rate the condition never ends. */
+/* Log this only once, because the condition lasts as long as commands arrive at
+ * the same rate. */
 static void log_forgotten(struct inbox_retention *r)
 {
     int64_t excess = r->sweep.excess + r->sweep.forgotten;

@@ -29,7 +29,7 @@ struct inbox_sweep {
     int64_t youngest_ms; /* the age of the youngest of them */
 };
 
-/* The owner sets db to options, and zeroes the rest. */
+/* The owner sets the fields from db to options, and zeroes the rest. */
 struct inbox_retention {
     struct db *db;
     struct shared *shared;
@@ -39,7 +39,9 @@ struct inbox_retention {
     int64_t next_us; /* the earliest time for the next batch */
     int is_due;      /* the database has changed, or a limit is exceeded */
     struct inbox_sweep sweep;
-    int64_t dead, ended; /* at the last count of dead commands */
+    /* The number of dead commands, and the value of ENDED (inbox_retention.c),
+     * when they were last counted. */
+    int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
     struct log_limit log_limit;
@@ -88,12 +90,12 @@ POSTBAG_CHECK int postbag__inbox_cap_dead(
 
 /* ---- for inbox_yield.c ---- */
 
-/* Discards so many of the oldest dead commands up to that arrival, in the
- * caller's transaction. */
+/* Discard at most `rows` of the oldest dead commands, up to arrival `upto`, in
+ * the caller's transaction. */
 POSTBAG_CHECK int postbag__inbox_discard_dead(
     struct db *db, const struct moment *now, int64_t upto, int64_t rows);
-/* Finds a large result that may yield, in the next p->rows arrivals.  1, 0 or an
- * error. */
+/* Find a large result that may be deleted to free space, among the p->rows
+ * arrivals that follow `after`.  Returns 1, 0 if there is none, or an error. */
 POSTBAG_CHECK int postbag__inbox_find_result(struct db *db,
     const struct inbox_purge *p, int64_t after, int64_t *arrival_out);
 

@@ -16,12 +16,14 @@ static int is_backlog(const struct inbox_fill *f)
     return f->rows > FEW_ROWS || f->bytes > FEW_BYTES;
 }
 
-/* Is less left than half of the reserve and `extra`?  If the reserve cannot hold a
- * message, it is not the database that has filled the disk. */
+/* Is the free space above min_free_bytes at most half of the reserve plus
+ * `extra`?  Returns 0 if the reserve is too small for a message, because then
+ * something other than the database has filled the disk. */
 static int takes_reserve(const struct room *r, int64_t extra)
 {
     int64_t reserve = room_reserve(r);
-    /* the files give this back as the disk fills */
+    /* This counts as free, because the spare file and the database file release
+     * it as the disk fills. */
     int64_t held_back =
         r->spare_share +
         greater(r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES, 0);
@@ -30,7 +32,8 @@ static int takes_reserve(const struct room *r, int64_t extra)
            postbag__room_is_below(r, extra - reserve / 2 - held_back);
 }
 
-/* Finishing a row needs the WAL, which gets only what the file's share leaves. */
+/* Is there space to finish a row of this size later?  That needs space in the
+ * WAL, which gets only what the database file's share of the disk leaves. */
 static int can_finish(const struct room *r, int64_t bytes)
 {
     int64_t margin = lesser(FINISH_BYTES, r->disk_size_bytes / 8);
@@ -40,7 +43,8 @@ static int can_finish(const struct room *r, int64_t bytes)
                : bytes + margin <= r->free_page_bytes + r->growth_bytes;
 }
 
-/* Ids never yield, so many of them count as a backlog. */
+/* The ids of done commands are never deleted to free space, so many of them
+ * count as a backlog. */
 int postbag__inbox_check_room(
     struct room *r, const struct inbox_fill *fill, int64_t bytes)
 {

@@ -39,7 +39,8 @@
 
 /* ---- reading ----------------------------------------------------------- */
 
-/* 0: none, or not readable.  Times before 1970 count as its first ms. */
+/* Returns 0 if the time is missing or invalid.  A time at or before the start
+ * of 1970 gives 1. */
 static int64_t load_time(struct stmt *s, int column)
 {
     int64_t ms = 0;
@@ -75,7 +76,9 @@ static void load_order(struct stmt *s, struct postbag_command *c)
         has_previous ? &c->previous_version : NULL);
 }
 
-/* The search skips the second level, because a device may be named "cmd". */
+/* The command's name: the part of the topic after "/cmd/", or else its last
+ * level.  The search skips the second level, because a device may be named
+ * "cmd". */
 static const char *name_in(const char *topic)
 {
     const char *first = topic == NULL ? NULL : strchr(topic, '/');
@@ -162,7 +165,8 @@ static ptrdiff_t add_text(struct arena *a, const char *text)
     return postbag__arena_add(a, text, text == NULL ? 0 : strlen(text));
 }
 
-/* Offsets first: the arena may move while it grows. */
+/* Collect offsets first and pointers last, because the arena may move while it
+ * grows. */
 int postbag__command_copy(struct arena *a, struct postbag_command *c)
 {
     const char **const strings[] = {&c->consumer, &c->source, &c->topic,
@@ -218,7 +222,8 @@ int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now)
 {
     struct moment at = {.wall_ms = now->wall_ms, .mono_ms = now->mono_ms};
-    /* The clock may have been set when it came, and lost in a reboot. */
+    /* If the clock is not set now, use the time of arrival.  The clock may have
+     * been set then, and reset by a reboot. */
     int64_t wall_ms = now->wall_ms >= POSTBAG_CLOCK_IS_SET_MS
                           ? now->wall_ms
                           : row->received.wall_ms;

@@ -70,7 +70,8 @@
 
 #define POSTBAG__INBOX_WRONG(column, is_valid, replacement) \
     " WHEN NOT (" is_valid ") THEN '" column "'"
-/* The name of a wrong column in a due or deferred row, or NULL. */
+/* The name of a column with an invalid value in a due or deferred row, or
+ * NULL. */
 #define POSTBAG__INBOX_DAMAGE \
     " CASE WHEN typeof(id) NOT IN ('text', 'blob') OR length(id) = 0" \
     " THEN 'id' WHEN typeof(processed_ms) NOT IN ('integer', 'null')" \
@@ -87,7 +88,7 @@ struct inbox_now {
     int64_t wall_ms;
     int64_t furthest_ms; /* later retry times count as due, see moment.h */
 };
-/* The greatest retry_cap_ms and version_defer_ms. */
+/* The largest allowed value of retry_cap_ms and version_defer_ms. */
 #define POSTBAG__INBOX_DELAY_MS INT64_C(86400000)
 
 /* `boot` is borrowed. */
@@ -156,8 +157,9 @@ struct inbox_row {
 POSTBAG_CHECK int postbag__inbox_next(struct db *db, struct stmt *s,
     const char *consumer, int64_t from, const struct inbox_now *now,
     struct inbox_row *row);
-/* Select the row again in a later transaction, if it is still due.  Unless it
- * has acted, it must also be the first of its key.  Result and `s` as above. */
+/* Select the row again in a later transaction, if it is still due.  Unless
+ * has_acted is set, it must also be the first of its key.  The result and `s`
+ * are as for postbag__inbox_next. */
 POSTBAG_CHECK int postbag__inbox_reload(
     struct db *db, struct stmt *s, struct inbox_row *row);
 /* Reset the arena and move what *c points to into it, so that the command can
@@ -165,8 +167,9 @@ POSTBAG_CHECK int postbag__inbox_reload(
 POSTBAG_CHECK int postbag__command_copy(
     struct arena *a, struct postbag_command *c);
 
-/* Has its Message Expiry Interval passed, or its expirytime by a clock that is
- * set?  INBOX_COMMAND_EXPIRED is the stored error. */
+/* Has the command expired?  Either its Message Expiry Interval has passed, or
+ * its expirytime has.  The latter counts only if the clock is set.  The caller
+ * stores INBOX_COMMAND_EXPIRED as the error. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
 /* Count a command that is dead because it expired, or to end a feedback loop.

@@ -8,7 +8,8 @@
 
 enum { LOG_US = 600 * 1000 * 1000 };
 
-/* A claim without its result would give a wrong answer, so it goes whole. */
+/* A claim without its result would give a wrong answer, so its whole row is
+ * deleted. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;
@@ -62,7 +63,8 @@ int postbag__yield_result(
     return 1;
 }
 
-/* This reads the newest dead commands, so it waits until they have changed. */
+/* Set y->dead_upto.  The search reads the newest dead commands, so it runs only
+ * when the set of dead commands has changed. */
 static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
 {
     int64_t mark = 0;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Frees what finished commands take beyond their ids; engine/reclaim.h decides
- * when.  Each call is one short step.  It returns 1 if another step should follow,
- * 0 if there is nothing to do now, or an error.
+ * Frees disk space by deleting the results of done commands and the payloads of
+ * dead ones.  engine/reclaim.h decides when.  Each call is one short step.  It
+ * returns 1 if another step should follow, 0 if there is nothing to do now, or
+ * an error.
  */
 #ifndef POSTBAG_SRC_INBOX_INBOX_YIELD_H
 #define POSTBAG_SRC_INBOX_INBOX_YIELD_H
@@ -18,10 +19,12 @@ struct inbox_yield {
     struct log_limit log_limit;
 };
 
-/* The oldest large result.  `with` lends its connection and options. */
+/* Delete the oldest large result.  `with` provides the connection and the
+ * options. */
 POSTBAG_CHECK int postbag__yield_result(
     struct inbox_yield *y, const struct inbox_retention *with);
-/* The oldest dead commands, while they take more of the disk than `share`. */
+/* Discard up to `most` of the oldest dead commands, if the dead commands use
+ * more than `share` bytes. */
 POSTBAG_CHECK int postbag__yield_dead_commands(struct inbox_yield *y,
     const struct inbox_retention *with, int64_t share, int most);
 

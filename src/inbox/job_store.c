@@ -14,7 +14,8 @@
 int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id)
 {
-    /* in case the message that withdrew it was an old one, delivered again */
+    /* Restore this job if it was withdrawn.  The message that withdrew it may
+     * have been an old one, delivered again. */
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET expires_ms = NULL" DUE_JOBS " AND " IS_NEXT
         " AND expires_ms = 1",

@@ -7,10 +7,10 @@
 #include "inbox/inbox_store.h"
 
 /*
- * The service says that only this job is next, or none if has_id is 0.  The
- * consumer's other due commands of that topic expire at once.  So every way of
- * handling them skips them, while a run that has begun is still recorded.
- * Returns how many, or an error.
+ * Call this when the service names job `a` as the next one, or names none
+ * (has_id is 0).  The consumer's other unfinished commands on that topic expire
+ * at once.  Workers and pullers then skip them, but a run that has begun is
+ * still recorded.  Returns the number of commands withdrawn, or an error.
  */
 POSTBAG_CHECK int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id);

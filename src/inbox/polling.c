@@ -22,7 +22,8 @@ static size_t find_filter(const struct consumers *c, const char *filter)
     return i;
 }
 
-/* Where to ask for the commands of a filter.  0: nowhere. */
+/* Find the topic on which to request the commands of a filter.  Returns 0 if
+ * there is none. */
 static int find_topic(
     const struct polling *p, const char *filter, char out[TEMPLATE_RESULT_SIZE])
 {
@@ -36,8 +37,8 @@ static int find_topic(
 
 /* ---- the transport's thread ---- */
 
-/* A consumer whose filter matches the answer gets it under its own topic, and
- * the consumers of the announcement do not. */
+/* Will the announcement's consumers get the answer in its place?  They will not
+ * if a consumer's filter matches the answer, which then keeps its own topic. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -138,8 +139,8 @@ static void check_answers(struct polling *p, int64_t now_us)
         " wait; asking again");
 }
 
-/* Only after the SUBACKs, so that no change falls between the answer and the
- * service's announcements. */
+/* Requests wait for the SUBACKs, so that no change is missed between the answer
+ * and the service's first announcement. */
 static int is_ready(const struct polling *p)
 {
     return p->link->state == LINK_UP && p->link->is_subscribed;

@@ -17,7 +17,7 @@
 #include "mqtt/link.h"
 #include "outbox/lease.h"
 
-/* Set the first four, all borrowed, and zero the rest. */
+/* Set the first four fields, all borrowed, and zero the rest. */
 struct polling {
     struct link *link;
     struct lease *lease;
@@ -26,18 +26,19 @@ struct polling {
     const char *topics;
     int has_put; /* a request was queued; the caller resets it */
 
-    atomic_int is_wanted;  /* since the last step */
-    atomic_int unanswered; /* of the last requests */
-    int64_t put_us;        /* when to queue the requests; 0: they are */
+    atomic_int is_wanted;  /* a change was announced since the last step */
+    atomic_int unanswered; /* latest requests still without an answer */
+    int64_t put_us;        /* when to queue the requests; 0: done */
     int64_t check_us;      /* when their answers are overdue; 0: none */
     uint32_t repeats;
-    int has_warned; /* the transport's thread */
+    int has_warned; /* used only by the transport's thread */
 };
 
-/* Look at an incoming message, on the transport's thread.  Returns 1 if it only
- * announces a change: it is then no command, and the engine must be woken. */
+/* Inspect an incoming message, on the transport's thread.  Returns 1 if it only
+ * announces a change.  It is then not a command, and the caller must wake the
+ * engine. */
 int postbag__polling_take(struct polling *p, const char *topic);
-/* After each step of the link, with what that returned. */
+/* Call after each step of the link, with that step's result. */
 void postbag__polling_step(
     struct polling *p, enum link_change change, int64_t now_us);
 int64_t postbag__polling_deadline(const struct polling *p);

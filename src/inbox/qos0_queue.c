@@ -8,7 +8,7 @@
 #include "base/utf8.h"
 
 enum {
-    RETRY_WAIT_MS = 10, /* for the database, on the engine's thread */
+    RETRY_WAIT_MS = 10, /* wait for the database, on the engine's thread */
     RETRY_BUSY_US = 100 * 1000,
     RETRY_FAILING_US = 1000 * 1000,
     /* The engine holds the gate for one commit, so only a disk that hangs
@@ -142,13 +142,13 @@ static void pop(struct qos0_queue *q)
     postbag__free(e);
 }
 
-/* Such an error would come again, and block every command behind it. */
+/* Such an error would recur on each retry, and block the rest of the queue. */
 static int is_permanent(int err)
 {
     return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
 }
 
-/* OK: the first entry has left the queue. */
+/* Returns OK if the first entry has left the queue, whether stored or lost. */
 static int store_first(
     struct qos0_queue *q, struct receiver *r, uint32_t wait_ms)
 {

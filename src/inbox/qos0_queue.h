@@ -26,19 +26,20 @@ struct qos0_queue {
     int64_t retry_us;  /* engine thread */
 };
 
-/* Fails if the port has no gate to give. */
+/* Fails if the port cannot create a gate. */
 POSTBAG_CHECK int postbag__qos0_open(struct qos0_queue *q,
     struct shared *shared, const struct log *log, uint32_t accept_ms);
-/* postbag__receiver_accept for a message of any QoS.  Never fails for QoS 0,
- * which is stored, queued or counted as lost.  The transport's thread. */
+/* Like postbag__receiver_accept, for a message of any QoS.  It never fails for
+ * QoS 0, which is stored, queued or counted as lost.  Call on the transport's
+ * thread. */
 POSTBAG_CHECK int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     uint32_t generation, const struct postbag_frame *f, unsigned qos);
 /* Store some of the queued commands.  Call on the engine's thread. */
 void postbag__qos0_step(
     struct qos0_queue *q, struct receiver *r, int64_t now_us);
 int64_t postbag__qos0_deadline(const struct qos0_queue *q);
-/* One last attempt; the rest is logged as lost.  No message may arrive any
- * more.  A zeroed queue is fine. */
+/* Try once more to store the queued commands, and log the rest as lost.  Call
+ * it only when no more messages can arrive.  Accepts a zeroed queue. */
 void postbag__qos0_close(struct qos0_queue *q, struct receiver *r);
 
 #endif

@@ -64,7 +64,7 @@ struct receiver {
     struct db db;
     uint8_t boot[16];
     struct command_decoder decoder;
-    struct postbag_writer *writer; /* of replies */
+    struct postbag_writer *writer; /* puts replies */
     struct echo_counter echoes;
     int has_warned_of_health;
     int has_warned_of_repeat;
@@ -77,7 +77,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    _Atomic(const char *) conflict_place; /* of the last conflict's id */
+    /* Where the id of the last conflict was found. */
+    _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
     atomic_uint unmatched;
@@ -169,7 +170,7 @@ static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
     int err;
 
-    /* Nobody waits for the answer to a retained copy; and an answer on the
+    /* Nobody waits for the answer to a retained copy.  An answer on the
      * command's own topic might come back as the next duplicate. */
     if (a->is_retained || a->response_topic == NULL ||
         strcmp(a->response_topic, a->topic) == 0)
@@ -192,7 +193,7 @@ static int store_row(struct receiver *r, const struct consumer *who,
     enum inbox_accepted what;
     size_t bytes =
         a->payload_len + (a->headers == NULL ? 0 : strlen(a->headers));
-    /* also for a duplicate: counting it rewrites the row */
+    /* A duplicate needs space too, because counting it rewrites the row. */
     int err = postbag__inbox_check_room(
         &r->writer->gauge.room, &t->before, (int64_t)bytes);
 
@@ -252,14 +253,16 @@ static int store_for(
         if (!identity->found)
             return POSTBAG_OK;
     }
-    /* The message that clears a retained command is no command. */
+    /* The empty message that clears a retained command is not itself a
+     * command. */
     if (!identity->found && d->frame->payload_len == 0) {
         int found = postbag__retained_has_topic(&r->db, who->name, a.topic);
 
         if (found != 0)
             return found < 0 ? found : POSTBAG_OK;
     }
-    /* A dead one is not recorded: with other options it may be handled. */
+    /* A dead command is not recorded as seen, because it may be handled once
+     * the options have changed. */
     if (a.is_retained && a.dead == NULL)
         err = postbag__retained_note(
             &r->db, r->config.port, who->name, d->frame, identity, &is_known);
@@ -273,7 +276,7 @@ static int store_for(
                : err;
 }
 
-/* Our own health message and last will are no commands, except for a consumer
+/* Our own health message and last will are not commands, except for a consumer
  * that subscribes to exactly that topic. */
 static int is_own_health(const struct receiver *r, const char *topic)
 {
@@ -331,7 +334,7 @@ static int end(struct receiver *r, int err)
     if (err == POSTBAG_OK)
         postbag__writer_committed(r->writer, 1);
     else
-        postbag_rollback(r->writer); /* it forgets the replies that were put */
+        postbag_rollback(r->writer); /* makes the writer forget its replies */
     return err;
 }
 
@@ -389,7 +392,8 @@ static void warn_of_reply_topic(struct receiver *r, const char *topic)
         text);
 }
 
-/* Without DUP, it is the sender that has repeated it, perhaps as a new command. */
+/* Without the DUP flag, the repeat comes from the sender, which may have meant
+ * it as a new command. */
 static void warn_of_repeat(struct receiver *r, const struct postbag_frame *f)
 {
     char topic[128];
@@ -439,7 +443,8 @@ static void hash_frame(const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
     postbag__sha256_end(&h, out);
 }
 
-/* A retained copy has no place in the order. */
+/* Remember the oldest refused frame.  Retained copies are ignored, because they
+ * have no place in the order. */
 static void note_refusal(struct refusal *r, const struct postbag_frame *f)
 {
     if (r->is_expected || f->retain)
@@ -449,8 +454,9 @@ static void note_refusal(struct refusal *r, const struct postbag_frame *f)
     postbag__printable(r->topic, sizeof(r->topic), f->topic);
 }
 
-/* A QoS 1 command was stored.  Is it the first new one to arrive before the
- * refused one?  Duplicates rightly come first if their PUBACKs were lost. */
+/* Call after storing a QoS 1 command.  Returns 1 if it is the first new command
+ * to overtake the refused one.  Duplicates may come first, if their PUBACKs
+ * were lost. */
 static int overtakes_refusal(
     struct refusal *r, const struct postbag_frame *f, int is_new)
 {

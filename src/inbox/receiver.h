@@ -21,8 +21,8 @@
 
 struct receiver;
 
-/* Rows, not frames: a frame for two consumers counts twice.  nacks and
- * unmatched count frames.  All modulo 2^32. */
+/* These count rows, so a frame for two consumers counts twice.  Only nacks and
+ * unmatched count frames.  All wrap at 2^32. */
 struct receiver_counts {
     uint32_t accepted; /* new rows that are due, or wait for a version */
     uint32_t duplicates;
@@ -37,18 +37,20 @@ POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
     const struct inbox_config *c, struct postbag_fault *why);
 
 /*
- * Store one message for each consumer that it matches, in one transaction; of
- * a command that is done and comes again, put its reply once more.
- * POSTBAG_OK: on disk (or nobody wants it): send the PUBACK.
- * Negative: nothing was stored, do not acknowledge; every later frame of this
- * generation gets ESTATE, so that no command overtakes the refused one.
+ * Store one message in one transaction, with a row for each consumer that it
+ * matches.  If it repeats a done command, put that command's reply again.
+ *
+ * After POSTBAG_OK, send the PUBACK: the message is on disk, or no consumer
+ * matches it.  After an error nothing was stored, so do not acknowledge it.
+ * Every later frame of this generation then gets ESTATE, so that no command
+ * overtakes the refused one.
  */
 POSTBAG_CHECK int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f);
 
 /* The two halves of accept, for qos0_queue.c, which lets one thread in at a
- * time.  store waits for wait_ms in place of accept_ms, and a failure has no
- * effect on later frames.  refuse records that one is not acknowledged, and
+ * time.  store waits for wait_ms instead of accept_ms, and a failure has no
+ * effect on later frames.  refuse records that a frame is not acknowledged, and
  * returns err. */
 POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);
@@ -56,11 +58,12 @@ int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
     const struct postbag_frame *f, int err);
 
 /* Log commands that were stored as dead: the first at once, then a count each
- * minute.  Returns when to call again, or INT64_MAX.  The engine's thread. */
+ * minute.  Returns when to call again, or INT64_MAX.  Call on the engine's
+ * thread. */
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us);
 /* Any thread. */
 void postbag__receiver_counts(struct receiver *r, struct receiver_counts *out);
-/* When no event can come any more.  NULL is fine. */
+/* Call only when no more events can arrive.  Accepts NULL. */
 void postbag__receiver_close(struct receiver *r);
 
 #endif

@@ -19,11 +19,11 @@
 
 enum { REPLY_PRIORITY = 3 };
 
-/* All zero: put the reply now. */
+/* Options for put().  All zeros puts the reply now. */
 struct putting {
     int only_checks;
     int is_allowed;     /* reply_topics was applied when it was kept */
-    int64_t waited_ms;  /* since then */
+    int64_t waited_ms;  /* time since it was kept */
     const char *status; /* of a kept reply to a dead command */
 };
 
@@ -101,7 +101,8 @@ static int check(struct postbag_writer *w, const struct postbag_command *cmd,
     return POSTBAG_OK;
 }
 
-/* `buffer` gets the topic with another three-digit status in that level. */
+/* Replace the three-digit status in that level of the topic.  `buffer` holds
+ * the new topic. */
 static void set_status(struct postbag_message *m, unsigned level,
     const char *status, char buffer[TEMPLATE_RESULT_SIZE])
 {
@@ -214,7 +215,8 @@ static int keep(struct postbag_writer *w, const struct postbag_command *cmd,
     return postbag__kept_add(w, cmd, &kept);
 }
 
-/* Replies that are kept already go first. */
+/* Put the reply, or keep it if the outbox is full.  If other replies are
+ * already kept, keep this one too, so that they go first. */
 static int put_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m,
     struct postbag_id *id_out)
@@ -249,7 +251,8 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
 
 /* ---- a handler's reply ------------------------------------------------- */
 
-/* The work is done, so a repeat whose topic is allowed must get the reply. */
+/* Store a reply whose topic is not allowed.  The work is done, so a later
+ * repeat with an allowed topic must get the reply. */
 static int store_refused(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -332,8 +335,8 @@ static int is_half(int64_t value, int64_t limit)
     return limit > 0 && 2 * value >= limit;
 }
 
-/* Repeats are never refused, so their replies need a bound of their own.  It
- * leaves half of the inbox to new commands. */
+/* The inbox's limits never refuse a repeat, so the kept replies to repeats need
+ * a bound of their own.  It leaves half of the inbox to new commands. */
 static int answer_repeat(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -369,8 +372,8 @@ int postbag__reply_again(
     return err;
 }
 
-/* The reply never has inbox.error.  An error of the handler's SQL may name
- * tables, and the recipient is anybody who may send commands. */
+/* The reply never includes inbox.error.  An error from the handler's SQL may
+ * name tables, and anyone who can send commands could read it. */
 int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

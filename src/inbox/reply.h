@@ -16,7 +16,7 @@
 /*
  * Answer a duplicate with the stored reply, because its sender may have missed
  * that.  The reply keeps its id, but takes the response topic and correlation
- * data of this delivery, which must have that topic.  Does nothing if the
+ * data of this delivery, which must have a response topic.  Does nothing if the
  * command is not done or was not answered.
  */
 POSTBAG_CHECK int postbag__reply_again(
@@ -31,7 +31,8 @@ POSTBAG_CHECK int postbag__reply_again(
 POSTBAG_CHECK int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason);
 
-/* Log that one of those two has failed, and count it for `check`. */
+/* Log that one of the two functions above has failed, and count it for `postbag
+ * check`. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why);
 
@@ -45,7 +46,7 @@ static inline int reply_error_is_permanent(int err)
 /* Put a kept reply.  The caller deletes its row. */
 POSTBAG_CHECK int postbag__reply_release(
     struct postbag_writer *w, const struct reply_row *r);
-/* Would it be put with a priority above 0? */
+/* Would the reply be put with a priority above 0? */
 int postbag__reply_is_urgent(const struct reply_row *r);
 
 #endif

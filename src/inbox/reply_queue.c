@@ -14,7 +14,7 @@ enum {
     BATCH_ROWS = 64,
     BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
     LOCKED_US = 50 * 1000,
-    WAIT_US = 2 * 1000 * 1000 /* free disk space comes without a commit */
+    WAIT_US = 2 * 1000 * 1000 /* disk space can free up without a commit */
 };
 
 struct batch {
@@ -52,7 +52,8 @@ static int release(struct postbag_writer *w, const struct reply_row *r)
     return err;
 }
 
-/* Returns 1 if the row is finished with, 0 if it must wait, or an error. */
+/* Try to put a kept reply.  Returns 1 if it was put or dropped, 0 if it must
+ * wait, or an error. */
 static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
 {
     struct postbag_writer *w = q->writer;

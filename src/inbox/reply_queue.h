@@ -13,18 +13,18 @@
 #include "base/shared.h"
 #include "db/db.h"
 
-/* The owner sets db to is_judge, and zeroes the rest. */
+/* The owner sets the fields from db to is_judge, and zeroes the rest. */
 struct reply_queue {
     struct db *db;
     struct shared *shared;
     const struct log *log;
     const char *reply_topics; /* NULL: none */
     int reply_dead;
-    /* Drop the replies that those two options forbid.  Otherwise they wait for
-     * the engine that has their consumer. */
+    /* If set, drop the replies that the two options above forbid.  Otherwise
+     * they wait for the engine that has their consumer. */
     int is_judge;
 
-    int64_t next_us;   /* the next step, even if nothing changes */
+    int64_t next_us;   /* time of the next step, even without a change */
     int is_waiting;    /* replies were kept at the last step */
     int is_paused;     /* after an error: no step before next_us */
     int64_t bulk_upto; /* no kept reply up to this number is urgent */

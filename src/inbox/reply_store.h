@@ -5,8 +5,8 @@
  *
  * - The stored reply, in the command's row, answers repeats of the command.
  * - A kept reply, in table inbox_reply, waits for room in the outbox.  Its row
- *   needs no other, so the command may be purged first.  The table is created
- *   on first use, here or by boards/host/examples/replies.sql.
+ *   is self-contained, so the command may be purged first.  The table is
+ *   created on first use, here or by boards/host/examples/replies.sql.
  *
  * Calls that write are part of the caller's transaction.
  *
@@ -29,7 +29,7 @@ struct reply_row {
     struct stmt row;
     struct postbag_message message;
     struct postbag_id id;
-    /* The rest only for a kept reply. */
+    /* The other fields are set only for a kept reply. */
     int64_t n;
     struct postbag_command command;
     const char *status; /* of a dead command that was pulled, or NULL */

@@ -89,7 +89,7 @@ int postbag__retained_note_purged(struct stmt *row)
     int found;
     int err;
 
-    /* a claim has no topic; the rest is for damaged rows */
+    /* Skip claims, which have no topic, and damaged rows. */
     if (!postbag__col_i64(row, 5) || content_len != SHA256_BYTES || arrival < 0)
         return POSTBAG_OK;
     found = read_block(row->db, first, block);
@@ -109,7 +109,8 @@ int postbag__retained_note_purged(struct stmt *row)
         SQL_INT(first - RETAINED_PURGED_MAX));
 }
 
-/* Was it purged, having arrived after `since`?  1, 0 or an error. */
+/* Did this command arrive after `since`, and was it then purged?  Returns 1, 0
+ * or an error. */
 static int was_purged(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
@@ -144,8 +145,9 @@ static int was_purged(struct db *db, const char *consumer,
     return err;
 }
 
-/* The index costs a page per command, so only a long search creates it, and
- * only if the disk has ample room. */
+/* Create an index on the content hash.  It costs a page write per command, so
+ * it is created only for a long search, and only if the disk has ample
+ * space. */
 static int index_contents(
     struct db *db, const struct postbag_port *port, int64_t since)
 {
@@ -188,11 +190,12 @@ struct topic {
     uint8_t message[SHA256_BYTES];
     int exists;
     int is_same;
-    int64_t arrival; /* the newest in the inbox when it was last written */
+    int64_t arrival; /* newest arrival when this record was written */
 };
 
-/* All that the publisher chose, so that no option changes the hash.  The
- * Message Expiry Interval is left out: the broker counts it down. */
+/* Hash everything that the publisher chose, so that none of our options changes
+ * the hash.  The Message Expiry Interval is left out, because the broker counts
+ * it down. */
 static void hash_message(
     const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
 {
@@ -240,7 +243,8 @@ static int write_topic(struct db *db, const struct topic *t)
         SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES));
 }
 
-/* Drops the topic that the broker has not sent for the longest time. */
+/* If the record is full, drop the topic that the broker has not sent for the
+ * longest time. */
 static int make_room(struct db *db)
 {
     return SQL_RUN(db,
@@ -274,8 +278,9 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)
         return err;
-    /* A new retained message was published after the last one was sent: an
-     * older command with the same content is not this one. */
+    /* A changed retained message was published after the broker last sent this
+     * topic.  So only later arrivals are searched: an older command with the
+     * same content is a different one. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);

@@ -24,8 +24,9 @@
 
 enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
 
-/* Record a message with the flag.  *is_known: the consumer has had it; if not,
- * the inbox may still know its id. */
+/* Record a message that has the RETAIN flag.  *is_known is set if the consumer
+ * has received it before.  If it is not set, the inbox may still know the
+ * id. */
 POSTBAG_CHECK int postbag__retained_note(struct db *db,
     const struct postbag_port *port, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,
@@ -40,7 +41,7 @@ POSTBAG_CHECK int postbag__retained_has_topic(
     "arrival, consumer, source, id, content_hash, topic NOT NULL"
 enum { RETAINED_COLUMN_COUNT = 6 };
 
-/* Record the row that such a statement stands on. */
+/* Record the current row of such a statement as purged. */
 POSTBAG_CHECK int postbag__retained_note_purged(struct stmt *row);
 
 #endif

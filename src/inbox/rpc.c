@@ -49,7 +49,8 @@ const char *postbag__rpc_response_topic(struct arena *out, const char *topic)
     postbag__arena_reset(out);
     if (!ends_in(topic, len, "rpc/request/"))
         return NULL;
-    /* With its NUL, the copy has room for the one character more. */
+    /* The copy includes the NUL, which leaves space for the one extra character
+     * of "response/". */
     text = postbag__arena_at(out, postbag__arena_add(out, topic, size));
     if (text == NULL)
         return NULL;

@@ -30,7 +30,7 @@ static void log_filter(const struct session *s, int level,
  * each destination and server.  The row also says that there was a session. */
 #define KEY "'" META_SESSION "' || ?1 || '/' || ?2"
 
-/* With one more NUL, in case the value is damaged. */
+/* The copy gets an extra NUL, in case the stored value is damaged. */
 static int copy_list(struct stmt *s, struct filter_list *out)
 {
     size_t len = 0;
@@ -133,7 +133,7 @@ static void save(struct session *s, int64_t now_us)
     s->stored = list;
 }
 
-/* Once, and also while offline. */
+/* Save the consumers' names.  This happens once, even while offline. */
 static void save_names(struct session *s, int64_t now_us)
 {
     int err = postbag__consumers_save(s->lease, s->consumers);
@@ -143,7 +143,8 @@ static void save_names(struct session *s, int64_t now_us)
 
 /* ---- requests ---- */
 
-/* For a transport without update_subscriptions: all or nothing. */
+/* For a transport without update_subscriptions.  One refused filter fails them
+ * all. */
 static void subscribe_plainly(struct session *s, int64_t now_us)
 {
     const char **filters = postbag__consumers_filters(s->consumers);
@@ -171,7 +172,7 @@ static void take_unsuback(
     f->strikes = FILTER_STRIKES; /* until the next start */
 }
 
-/* Logs changes only. */
+/* Store the answer to a SUBSCRIBE, and log it only if it has changed. */
 static void take_suback(struct session *s, struct session_filter *f, int reason)
 {
     const struct request_rule *rule =
@@ -179,7 +180,7 @@ static void take_suback(struct session *s, struct session_filter *f, int reason)
     int was_refused = filter_is_refused(f);
 
     if (reason == 0 && rule != NULL && rule->is_sent_once)
-        reason = FILTER_GRANTED; /* the service has nothing better */
+        reason = FILTER_GRANTED; /* the service offers only QoS 0 */
     if (reason >= FILTER_FIRST_ERROR && reason != f->reason)
         log_filter(s, POSTBAG_LOG_ERROR, f,
             "the broker refused the subscription: ",
@@ -220,7 +221,7 @@ static void take_answer(void *arg, struct session_filter *f, int reason)
         take_suback(arg, f, reason);
 }
 
-/* All are answered, or the connection has ended. */
+/* Call when all requests are answered, or when the connection has ended. */
 static void take_answers(struct session *s, int64_t now_us)
 {
     s->filters.is_refusing = s->refused_generation != 0;
@@ -312,8 +313,9 @@ void postbag__session_note_command(
     s->refused_generation = err == POSTBAG_OK ? 0 : generation;
 }
 
-/* A refusal ends its connection.  If a later one lasts, the broker no longer
- * has the command. */
+/* When the record of a refused command expires.  A refusal ends its connection.
+ * If a later connection stays up for REDELIVERY_US, the broker no longer has
+ * the command. */
 static int64_t refusal_ends_us(const struct session *s, unsigned refused)
 {
     const struct link *l = s->link;

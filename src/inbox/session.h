@@ -20,7 +20,7 @@ struct filter_list {
     size_t len;
 };
 
-/* Set the first four, all borrowed, and zero the rest. */
+/* Set the first four fields, all borrowed, and zero the rest. */
 struct session {
     struct link *link;
     struct lease *lease;
@@ -31,26 +31,28 @@ struct session {
 
     /* the connection whose last command could not be stored; 0: none */
     atomic_uint refused_generation;
-    int64_t down_us; /* not subscribed since; 0: it is, or never started */
+    /* Since when the link has not been subscribed.  0 if it is subscribed or
+     * off. */
+    int64_t down_us;
 
     int has_connected;
     uint32_t server;           /* of the last connection */
     int64_t granted_s;         /* its Session Expiry, if has_expiry */
-    int has_expiry;            /* else the broker or transport did not say */
+    int has_expiry;            /* 0: the broker or transport did not say */
     struct filter_list stored; /* what the database holds for that server */
-    int is_loaded;             /* stored could be read */
+    int is_loaded;             /* `stored` was read successfully */
     int64_t save_us;           /* when to try again; 0: nothing to save */
-    int64_t names_us; /* when to save the consumers; INT64_MAX: they are */
+    int64_t names_us;          /* when to save the consumers; INT64_MAX: done */
 };
 
-/* A QoS 1 command was stored, or refused with err.  Any thread. */
+/* Record that a QoS 1 command was stored, or refused with err.  Any thread. */
 void postbag__session_note_command(
     struct session *s, uint32_t generation, int err);
-/* After each step of the link, with what that returned. */
+/* Call after each step of the link, with that step's result. */
 void postbag__session_step(
     struct session *s, enum link_change change, int64_t now_us);
 int64_t postbag__session_deadline(const struct session *s);
-/* After the link has stopped. */
+/* Call after the link has stopped. */
 void postbag__session_close(struct session *s);
 
 #endif

@@ -9,8 +9,9 @@
 
 #include "mqtt/link.h"
 
-/* Some brokers refuse a filter by closing the connection.  One that was the
- * first without an answer so many times in a row counts as refused. */
+/* Some brokers refuse a filter by closing the connection.  When a connection
+ * ends, the first unanswered filter gets a strike.  After this many strikes in
+ * a row, it counts as refused. */
 enum { FILTER_STRIKES = 3 };
 enum { FILTER_GRANTED = 1, FILTER_FIRST_ERROR = 0x80 };
 
@@ -21,18 +22,20 @@ struct session_filter {
     unsigned strikes, qos0;
 };
 
-/* Set the first two and zero the rest. */
+/* Set link and is_bridge, and zero the rest. */
 struct session_filters {
-    int is_refusing; /* our refusal of a message ends connections: no strikes */
+    /* We are ending connections ourselves by refusing a message, so no filter
+     * gets a strike. */
+    int is_refusing;
     struct link *link;
-    unsigned is_bridge; /* for each request */
+    unsigned is_bridge; /* copied into each request */
 
     struct session_filter *list;
     size_t count;
-    struct postbag_subscription *requests; /* room for count */
-    size_t pending;                        /* of them, at the transport */
-    size_t next_retry;                     /* index of list */
-    uint32_t retries;                      /* in a row without a grant */
+    struct postbag_subscription *requests; /* has `count` elements */
+    size_t pending;                        /* requests at the transport */
+    size_t next_retry;                     /* index into list */
+    uint32_t retries;                      /* retries since the last grant */
     int64_t retry_us;                      /* 0: nothing is refused */
 };
 
@@ -42,8 +45,9 @@ static inline int filter_is_refused(const struct session_filter *f)
            (f->reason >= FILTER_FIRST_ERROR || f->strikes >= FILTER_STRIKES);
 }
 
-/* Does nothing if it is listed.  Add stale filters last, so that no message
- * falls between an old filter and its replacement.  No request may be pending. */
+/* Does nothing if the filter is already listed.  Add stale filters last, so
+ * that no message falls between an old filter and its replacement.  No request
+ * may be pending. */
 POSTBAG_CHECK int postbag__filters_add(
     struct session_filters *s, const char *text, int is_stale);
 void postbag__filters_forget(
@@ -53,13 +57,15 @@ void postbag__filters_forget_stale(struct session_filters *s);
 void postbag__filters_clear(struct session_filters *s);
 
 void postbag__filters_request_all(struct session_filters *s, int64_t now_us);
-/* One at a time, in turn, in case it ends the connection. */
+/* Request one refused filter again.  They take turns, one at a time, because a
+ * request may end the connection. */
 void postbag__filters_request_refused(
     struct session_filters *s, int64_t now_us);
 
-/* Stores the answer in f, or forgets f.  POSTBAG_UNANSWERED: its last strike. */
+/* The callback stores the answer in f, or forgets f.  The reason
+ * POSTBAG_UNANSWERED means that f has just had its last strike. */
 typedef void filter_answer_fn(void *arg, struct session_filter *f, int reason);
-/* All requests are answered, or the connection has ended. */
+/* Call when all requests are answered, or when the connection has ended. */
 void postbag__filters_take_answers(
     struct session_filters *s, filter_answer_fn *take, void *arg);
 /* Sets retry_us, and returns the number of refused filters. */

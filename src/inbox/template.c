@@ -23,7 +23,7 @@ int postbag__template_expand(char out[TEMPLATE_RESULT_SIZE], const char *text,
 
     for (; text < end && *text != '}'; text++) {
         char value[TEMPLATE_VALUE_SIZE];
-        const char *last = text; /* of this character or field */
+        const char *last = text; /* end of this character or field */
         size_t size = 1;
 
         value[0] = *text;

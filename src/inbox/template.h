@@ -39,8 +39,8 @@ const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len);
 size_t postbag__topic_query(
     char *out, const char *topic, const char *name, size_t name_len);
 
-/* Replace the last `levels` levels of a topic by `tail`.  0: it has too few, or
- * the result is too long. */
+/* Replace the last `levels` levels of a topic by `tail`.  Returns 0 if the
+ * topic has too few, or the result is too long. */
 int postbag__topic_sibling(char out[TEMPLATE_RESULT_SIZE], const char *topic,
     unsigned levels, const char *tail);
 

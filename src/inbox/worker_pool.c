@@ -38,7 +38,7 @@ struct worker {
     size_t turn;     /* the consumer to try first */
     uint32_t failed; /* storage errors in a row */
     int64_t pause_until_us;
-    int is_locked_out; /* in the last round */
+    int is_locked_out; /* a try_lock failed in the last round */
     atomic_int stop;
 };
 
@@ -129,7 +129,8 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* 1, 0 or an error.  Takes no lock. */
+/* Is a command of this consumer ready?  Returns 1, 0 or an error.  Takes no
+ * lock. */
 static int has_due_command(struct worker *w, size_t index, int64_t *from_out)
 {
     struct inbox_now at = postbag__handling_now(&w->handling);

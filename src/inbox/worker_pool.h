@@ -39,7 +39,7 @@ POSTBAG_CHECK int postbag__worker_open(struct worker **out,
     const struct inbox_config *c, struct postbag_fault *why);
 /*
  * Handle one command if one is due.
- * did_out       1: a handler ran
+ * did_out       1: a handler ran, or a command was dead-lettered
  * next_us_out   when to call again at the latest, in the port's mono_us
  * Returns OK.  After EBUSY, EIO, ENOSPC, ENOMEM or ECORRUPT the command is
  * unchanged, and calls do nothing until *next_us_out.
@@ -52,7 +52,7 @@ void postbag__worker_loop(void *worker);
 void postbag__worker_stop(struct worker *w);
 /* The error of the last failed run_one.  The worker's thread only. */
 const struct postbag_fault *postbag__worker_fault(const struct worker *w);
-/* Not while the loop runs.  Accepts NULL. */
+/* Do not call this while the loop runs.  Accepts NULL. */
 void postbag__worker_close(struct worker *w);
 
 #endif

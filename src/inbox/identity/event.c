@@ -39,7 +39,8 @@ const char *postbag__frame_property(
     return NULL;
 }
 
-/* Bytes of padding that the text begins with. */
+/* The length of the byte order mark, blank or control character at the start of
+ * the text, or 0. */
 static size_t padding(const char *text, size_t len)
 {
     if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
@@ -118,9 +119,9 @@ static int copy_members(
 
     if (err != 1)
         return err;
-    /* SQLite would cut a text at an escaped NUL; as another control character
-     * it is seen and left out.  An id that SQLite would round is left out
-     * too. */
+    /* SQLite would cut a text at an escaped NUL.  So the query turns it into
+     * another control character, and the loop below then skips that member.  An
+     * id that SQLite would round is skipped too. */
     err = SQL_SELECT(e->db, &s,
         "SELECT key, iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
         " FROM json_each("

@@ -32,7 +32,7 @@ struct event {
 
 /* Free what the last read has allocated. */
 void postbag__event_clear(struct event *e);
-/* A payload of more than max_payload bytes (0: no limit) is not looked into. */
+/* A payload of more than max_payload bytes (0: no limit) is not parsed. */
 POSTBAG_CHECK int postbag__event_read(
     struct event *e, const struct postbag_frame *f, size_t max_payload);
 

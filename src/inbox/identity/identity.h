@@ -74,8 +74,8 @@ POSTBAG_CHECK int postbag__identifier_open(struct identifier **out,
 void postbag__identifier_close(struct identifier *i);
 /* Does option identity have its default value? */
 int postbag__identifier_is_default(const struct identifier *i);
-/* For the next frames: a service's rule, and a consumer's own options, which
- * must be valid.  NULL: none. */
+/* Set the rules for the following frames: a service's rule, and a consumer's
+ * own options, which must be valid.  Each may be NULL. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);
@@ -85,13 +85,14 @@ POSTBAG_CHECK int postbag__identify(
 
 /* ---- the frame last identified ---- */
 
-/* It has the attributes of a structured event as user properties. */
+/* The frame, with the attributes of a structured event added as user
+ * properties. */
 const struct postbag_frame *postbag__identified_frame(
     const struct identifier *i);
-/* Fill a template from it, as template.h says. */
+/* Expand a template (template.h) with values from the frame. */
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
-/* Would it have this hash, had it come on that topic? */
+/* Would the frame have this hash if it had arrived on `topic`? */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 
@@ -108,7 +109,8 @@ void postbag__identity_set_id(
  * it. */
 void postbag__identity_origin(
     char out[IDENTITY_ORIGIN_SIZE], const char *place);
-/* The id under which a conflict is stored: the same for the same content. */
+/* Derive the id under which a conflict is stored.  The same id and content
+ * always give the same result. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);
 

@@ -16,7 +16,7 @@ struct id_location {
         ID_IN_QUERY,
         ID_IN_TEMPLATE
     } kind;
-    const char *path; /* or the name, or the template; in the option's text */
+    const char *path; /* JSON path, query name or template; borrowed */
     size_t path_len;
     uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
     const char *word; /* in the option's text, up to a comma or its end */

@@ -159,7 +159,8 @@ static int search_query(struct identifier *i, const struct postbag_frame *f,
 
 static const char no_source[] = INBOX_NO_ID ": the event has no source";
 
-/* With a byte order mark, or beginning with a brace; in either byte order. */
+/* Does the payload begin with a UTF-16 byte order mark or brace, in either byte
+ * order? */
 static int is_utf16(const struct postbag_frame *f)
 {
     static const char starts[][2] = {
@@ -171,7 +172,8 @@ static int is_utf16(const struct postbag_frame *f)
     return 0;
 }
 
-/* Encoded twice, or with the quotes of a shell left on. */
+/* Is the payload JSON within quotes, as after double encoding or a shell
+ * quoting mistake? */
 static int is_quoted_json(const struct postbag_frame *f)
 {
     const char *p = f->payload;
@@ -305,7 +307,7 @@ static int search_location(struct identifier *i, const struct postbag_frame *f,
     return POSTBAG_OK;
 }
 
-/* A template_lookup in the frame last identified. */
+/* A template_lookup that takes its values from the frame last identified. */
 static int look_up(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE])
 {
@@ -485,7 +487,8 @@ static int search_all(
     return err;
 }
 
-/* If that finds no id either, the source stays that of the frame itself. */
+/* Search again, with the event's attributes as user properties.  If that finds
+ * no id either, the source stays that of the original frame. */
 static int search_attributes(struct identifier *i, struct identity *out)
 {
     struct identity other = *out;

@@ -10,7 +10,7 @@
 #include "schema/meta_keys.h"
 
 enum {
-    REPEAT_COST = 8, /* of a step that only repeats its command */
+    REPEAT_COST = 8, /* cost of a step that only repeats its command */
     ECHOES_MAX = 16384,
     TRIM_EVERY = 256
 };
@@ -25,7 +25,7 @@ enum {
 #define ECHO_IS_LOOP "CAST(substr(value, 49, 1) AS INTEGER)"
 #define ECHO_CHAIN "CAST(substr(value, 50) AS INTEGER)"
 #define SERIAL "CAST(substr(key, -12) AS INTEGER)"
-/* Of a command: its id attribute in the form of ECHO_ID, or NULL. */
+/* A command's id attribute in the form of ECHO_ID, or NULL. */
 #define COMMAND_ID \
     "CASE WHEN typeof(headers) = 'text' AND json_valid(headers)" \
     " THEN replace(json_extract(headers, '$.id'), '-', '') END"
@@ -113,7 +113,7 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
 
 /* ---- finding a command's origin ---------------------------------------- */
 
-/* `command` stands on the row that postbag__loops_trace selects. */
+/* The current row of `command` is the one that postbag__loops_trace selects. */
 static int find_echo(struct db *db, struct stmt *command, struct echo *out)
 {
     /* The raw envelope sends no id, but its payload may be an event with one.
@@ -188,8 +188,8 @@ int postbag__loops_next_seq(struct db *db, int64_t *out)
         db, "SELECT ifnull(max(seq), 0) + 1 FROM main.outbox", SQL_TO(out));
 }
 
-/* Now and then it also deletes old echoes, and the chains that have none
- * left. */
+/* Get the next serial number.  Every TRIM_EVERY numbers, also delete old echoes
+ * and the chains that have none left. */
 static int next_serial(struct db *db, int64_t *out)
 {
     int err = SQL_RUN(db,

@@ -4,12 +4,13 @@
  * subscribes to, the message comes back as a command, and so on.
  *
  * Programs may send commands to themselves on purpose, so such a message is
- * handled like any other, but it is traced.  What a handler puts for one of
- * our own filters is recorded in outbox_meta, in the handler's transaction,
- * and found again by its id or payload, whatever the envelope.  The commands
- * that descend from one such message are a chain.  Each of them that feeds the
- * chain again uses up some of its budget; what is put beyond the budget is
- * published, but is dead when it comes back.
+ * handled like any other, but it is traced.  A message that a handler puts, and
+ * that one of our own filters matches, is recorded in outbox_meta, in the
+ * handler's transaction, and found again by its id or payload, whatever the
+ * envelope.  The commands that descend from one such message are a chain.  Each
+ * command that extends the chain uses some of the chain's budget.  A message
+ * beyond the budget is still published, but it is dead-lettered when it comes
+ * back.
  *
  * Nothing is written for handlers that publish to other topics, and messages
  * that are put outside handlers are never limited.  Keys, all bounded:
@@ -69,10 +70,10 @@ POSTBAG_CHECK int postbag__loops_trace(
 int postbag__loops_is_echo(const struct echo *e);
 /* If this is true, dead-letter the command instead of handling it. */
 int postbag__loops_is_over_budget(const struct echo *e);
-/* Before the handler: the lowest seq that its messages can have. */
+/* Call before the handler, to get the lowest seq that its messages can have. */
 POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
-/* The command is finished, and has caused the messages from first_seq on
- * (0: none). */
+/* Record that the command is finished, and that it has put the messages from
+ * first_seq on (0: none). */
 POSTBAG_CHECK int postbag__loops_note_finished(
     struct db *db, const struct echo *cause, int64_t first_seq);
 

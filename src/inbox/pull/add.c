@@ -46,7 +46,8 @@ static int check_limits(
             &db->fault, POSTBAG_ETOOBIG, "payload is larger than max_payload");
     if (err == POSTBAG_OK)
         err = postbag__inbox_fill(db, &fill);
-    /* forwarded messages are bulk: they must not shut out commands */
+    /* Forwarded messages get only the bulk share of the limits, so that they
+     * cannot shut out commands. */
     if (strncmp(c->consumer, "forward/", strlen("forward/")) == 0) {
         fill.max_rows = postbag__bulk_part(fill.max_rows);
         fill.max_bytes = postbag__bulk_part(fill.max_bytes);

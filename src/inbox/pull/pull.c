@@ -37,9 +37,9 @@ static struct inbox_now now_of(const struct postbag_writer *w)
 /*
  * A mark says where a writer continues its search for a consumer's next
  * command.  Unlike a worker (bookmark.h), a writer shares the consumer with
- * other processes, and its transactions are the application's.  So it starts
- * again whenever a retry falls due, after an operator's requeue or discard, and
- * once a minute.
+ * other processes, and its transactions are the application's.  So the search
+ * starts again whenever a retry falls due, after an operator's requeue or
+ * discard, and once a minute.
  */
 enum { VALID_MS = 60 * 1000, CONSUMERS = 8 };
 
@@ -47,14 +47,15 @@ struct mark {
     char consumer[65];
     int64_t from; /* earlier commands wait for a retry, or behind one */
     int64_t repairs, since_ms, until_ms;
-    unsigned version; /* of the file, at the last find or change */
+    unsigned version; /* data version at the last find or change */
 };
 
 struct pull_bookmarks {
     struct mark marks[CONSUMERS];
 };
 
-/* Further consumers share the last mark. */
+/* Find or create the consumer's mark.  When all are in use, further consumers
+ * share the last one. */
 static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
 {
     struct mark *m = b->marks;
@@ -68,9 +69,9 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
     return m;
 }
 
-/* Returns 1 if the mark is still valid, 0 if it starts again, or an error.  A
- * short queue needs no mark.  Deferred commands rule one out, because they may
- * become due unnoticed. */
+/* Returns 1 if the mark is still valid, 0 if it was reset, or an error.  A
+ * short queue needs no mark.  No mark is used while commands are deferred,
+ * because they may become due unnoticed. */
 static int check_mark(struct mark *m, struct db *db,
     const struct inbox_now *now, int64_t *newest_out)
 {
@@ -125,7 +126,7 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
         &w->db, s, consumer, lesser(m->from, newest), now, row);
     if (found < 0)
         return found;
-    /* never pass a change that may still be rolled back */
+    /* Never move the mark past a change that may still be rolled back. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
@@ -147,7 +148,7 @@ static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 
 /* ---- next -------------------------------------------------------------- */
 
-/* A transaction of ours, unless the caller's is open. */
+/* Begin a transaction of our own, unless the caller has one open. */
 static int begin_own(struct postbag_writer *w, int *is_own)
 {
     *is_own = !postbag__in_transaction(&w->db);
@@ -187,7 +188,7 @@ static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
     err = end_own(w, is_own, err);
     if (err == POSTBAG_OK && row->damage.text[0] == '\0')
         postbag__inbox_count_stale(w->shared, is_loop);
-    /* somebody else finished it meanwhile */
+    /* ENOTFOUND: another process has finished the command meanwhile. */
     return err == POSTBAG_ENOTFOUND ? POSTBAG_OK : err;
 }
 
@@ -247,8 +248,9 @@ int postbag_inbox_next(
     size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
-    /* Under the write lock, all that is put from now on is the command's
-     * effect, also by plain SQL; without it, only what this writer puts. */
+    /* Under the write lock, every message put from now on is an effect of the
+     * command, even one inserted by plain SQL.  Without the lock, only this
+     * writer's puts count. */
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
         err = postbag__loops_next_seq(&w->db, &w->first_put);
@@ -312,7 +314,7 @@ static int count_attempts(
     return err == 1 ? POSTBAG_OK : err;
 }
 
-/* In a transaction. */
+/* Call this in a transaction. */
 static int put_off(struct postbag_writer *w, int64_t arrival,
     const struct postbag_put_off *how, int *is_dead)
 {

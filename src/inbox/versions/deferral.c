@@ -47,7 +47,7 @@ int postbag__versions_check(
     return POSTBAG_OK;
 }
 
-/* arrival 0: the row that was inserted last. */
+/* An arrival of 0 means the row that was inserted last. */
 static int record_version(struct db *db, const char *consumer, const char *key,
     int64_t version, int64_t arrival)
 {
@@ -208,7 +208,8 @@ int postbag__versions_note_stored(
 
 /* ---- timeouts ---------------------------------------------------------- */
 
-/* 1, 0 or an error.  Finish `s` in every case. */
+/* Select an overdue deferred row.  Returns 1, 0 if there is none, or an error.
+ * Finish `s` in every case. */
 static int select_overdue(struct db *db, struct stmt *s,
     const struct consumer *who, const struct inbox_now *now)
 {

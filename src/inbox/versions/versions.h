@@ -47,12 +47,12 @@ POSTBAG_CHECK int postbag__versions_check(
 POSTBAG_CHECK int postbag__versions_note_stored(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a);
 
-/* Has the wait of a deferred command timed out?  A wait from another boot has.
- * 1, 0 or an error.  Only reads. */
+/* Has the wait of a deferred command timed out?  A wait that began in another
+ * boot counts as timed out.  Returns 1, 0 or an error.  Only reads. */
 POSTBAG_CHECK int postbag__versions_has_overdue(
     struct db *db, const struct consumer *who, const struct inbox_now *now);
-/* If so, release the lowest version of its key despite the gap, and the
- * versions that follow it. */
+/* If a wait has timed out, release the lowest version of its key despite the
+ * gap, and the versions that follow it. */
 POSTBAG_CHECK int postbag__versions_release_overdue(
     struct db *db, const struct consumer *who, const struct inbox_now *now);
 
