@@ -25,7 +25,8 @@ static int is_over_idle(int64_t now_us)
     return postbag__ack_timeout_is_over(&p, now_us, WAIT, NULL);
 }
 
-static void test_ack_timeout_looks_at_half_and_at_the_end(void **state)
+static void test_ack_timeout_is_checked_at_half_time_and_at_the_end(
+    void **state)
 {
     (void)state;
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 600);
@@ -33,7 +34,7 @@ static void test_ack_timeout_looks_at_half_and_at_the_end(void **state)
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 1100);
 }
 
-static void test_ack_timeout_nothing_under_way_is_over_at_the_end(void **state)
+static void test_ack_timeout_expires_when_no_bytes_are_queued(void **state)
 {
     (void)state;
     assert_false(is_over_idle(600));
@@ -41,15 +42,14 @@ static void test_ack_timeout_nothing_under_way_is_over_at_the_end(void **state)
     assert_true(is_over_idle(1100));
 }
 
-static void test_ack_timeout_bytes_that_stand_still_are_over_at_the_end(
-    void **state)
+static void test_ack_timeout_expires_when_the_transfer_stalls(void **state)
 {
     (void)state;
     assert_false(is_over_at(600, 5000));
     assert_true(is_over_at(1100, 5000));
 }
 
-static void test_ack_timeout_bytes_that_move_begin_anew(void **state)
+static void test_ack_timeout_restarts_when_bytes_move(void **state)
 {
     (void)state;
     assert_false(is_over_at(600, 5000));
@@ -59,7 +59,7 @@ static void test_ack_timeout_bytes_that_move_begin_anew(void **state)
     assert_true(is_over_at(2100, 5002));
 }
 
-/* What moves only at the end is the next message or a PINGREQ. */
+/* Bytes that first move at the deadline are the next message or a PINGREQ. */
 static void test_ack_timeout_bytes_at_the_end_alone_are_no_progress(
     void **state)
 {
@@ -77,14 +77,14 @@ static void test_ack_timeout_the_last_bytes_are_progress_too(void **state)
     assert_true(is_over_idle(2100));
 }
 
-/* Nobody looked at half of it: nothing is known, and the wait was long. */
-static void test_ack_timeout_looked_at_late_is_over(void **state)
+/* Without a check at half time, no progress is known at the deadline. */
+static void test_ack_timeout_expires_if_first_checked_late(void **state)
 {
     (void)state;
     assert_true(is_over_at(5000, 5000));
 }
 
-static void test_ack_timeout_progress_forgets_what_was_seen(void **state)
+static void test_ack_timeout_restart_clears_the_half_time_sample(void **state)
 {
     (void)state;
     assert_false(is_over_at(600, 5000));
@@ -94,7 +94,7 @@ static void test_ack_timeout_progress_forgets_what_was_seen(void **state)
     assert_true(is_over_at(1700, 6000));
 }
 
-/* ---- one that is passed over ---- */
+/* ---- a message that the broker skips ---- */
 
 static struct overtaking o;
 
@@ -104,7 +104,7 @@ static int is_overtaken_at(int64_t now_us, uint64_t oldest, uint64_t answered)
     return postbag__overtaking_check(&o, now_us, WAIT, oldest, answered);
 }
 
-static void test_overtaking_is_over_a_wait_after_it_was_seen(void **state)
+static void test_overtaking_expires_one_timeout_after_it_is_seen(void **state)
 {
     (void)state;
     postbag__overtaking_restart(&o, 100, WAIT);
@@ -114,7 +114,7 @@ static void test_overtaking_is_over_a_wait_after_it_was_seen(void **state)
     assert_true(is_overtaken_at(2100, 1, 50));
 }
 
-static void test_overtaking_another_begins_anew(void **state)
+static void test_overtaking_restarts_for_another_message(void **state)
 {
     (void)state;
     postbag__overtaking_restart(&o, 100, WAIT);
@@ -125,7 +125,7 @@ static void test_overtaking_another_begins_anew(void **state)
     assert_false(is_overtaken_at(5000, 1, 3));
 }
 
-static void test_overtaking_in_order_never_ends_it(void **state)
+static void test_overtaking_never_expires_with_pubacks_in_order(void **state)
 {
     (void)state;
     postbag__overtaking_restart(&o, 100, WAIT);
@@ -136,17 +136,17 @@ static void test_overtaking_in_order_never_ends_it(void **state)
 
 static const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup(name, begin)
-    TEST(test_ack_timeout_looks_at_half_and_at_the_end),
-    TEST(test_ack_timeout_nothing_under_way_is_over_at_the_end),
-    TEST(test_ack_timeout_bytes_that_stand_still_are_over_at_the_end),
-    TEST(test_ack_timeout_bytes_that_move_begin_anew),
+    TEST(test_ack_timeout_is_checked_at_half_time_and_at_the_end),
+    TEST(test_ack_timeout_expires_when_no_bytes_are_queued),
+    TEST(test_ack_timeout_expires_when_the_transfer_stalls),
+    TEST(test_ack_timeout_restarts_when_bytes_move),
     TEST(test_ack_timeout_bytes_at_the_end_alone_are_no_progress),
     TEST(test_ack_timeout_the_last_bytes_are_progress_too),
-    TEST(test_ack_timeout_looked_at_late_is_over),
-    TEST(test_ack_timeout_progress_forgets_what_was_seen),
-    TEST(test_overtaking_is_over_a_wait_after_it_was_seen),
-    TEST(test_overtaking_another_begins_anew),
-    TEST(test_overtaking_in_order_never_ends_it),
+    TEST(test_ack_timeout_expires_if_first_checked_late),
+    TEST(test_ack_timeout_restart_clears_the_half_time_sample),
+    TEST(test_overtaking_expires_one_timeout_after_it_is_seen),
+    TEST(test_overtaking_restarts_for_another_message),
+    TEST(test_overtaking_never_expires_with_pubacks_in_order),
 };
 
 int main(void)

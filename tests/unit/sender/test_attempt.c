@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The pace of bulk, or of all lanes: how many messages and bytes a second,
- * and who does not wait for it. */
+/*
+ * Tests the rate limits in messages and bytes per second, for bulk or for all
+ * lanes, and which messages are exempt from them.
+ */
 #include "sender/sender.h"
 
 #include <sqlite3.h>
@@ -21,7 +23,7 @@ static void put_lane(
         count, topic, size, lane);
 }
 
-/* Each send is acknowledged at once. */
+/* Starts a relay with these rate limits.  Each send is acknowledged at once. */
 static struct relay *paced(struct bench *b, uint32_t rate, uint32_t bytes_rate)
 {
     b->r.options.bulk_rate = rate;
@@ -43,11 +45,11 @@ static void test_send_bulk_keeps_its_pace(void **state)
     steps = r->steps;
     relay_run_ms(r, 10000);
     assert_int_equal(r->out->count - before, 400);
-    /* it sleeps until a message may leave */
+    /* The relay sleeps until the next message may be sent. */
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-static void test_send_burst_after_a_pause_is_an_eighth(void **state)
+static void test_send_burst_after_a_pause_is_an_eighth_of_the_rate(void **state)
 {
     struct bench *b = *state;
     struct relay *r = paced(b, 40, 0);
@@ -60,7 +62,7 @@ static void test_send_burst_after_a_pause_is_an_eighth(void **state)
     assert_int_equal(r->out->count, 44);
 }
 
-static void test_send_large_message_leaves_and_the_next_pay_for_it(void **state)
+static void test_send_large_message_is_sent_and_delays_the_next(void **state)
 {
     struct bench *b = *state;
     struct relay *r = paced(b, 0, 1000);
@@ -73,7 +75,7 @@ static void test_send_large_message_leaves_and_the_next_pay_for_it(void **state)
     sent_us = b->w.sim.mono_us;
     while (r->out->count == 1)
         relay_idle_ms(r, 10);
-    /* its packet has 10,000 bytes and an envelope */
+    /* The large packet has 10,000 bytes plus an envelope. */
     assert_in_range(b->w.sim.mono_us - sent_us, 10000000, 10500000);
 }
 
@@ -98,12 +100,13 @@ static void test_send_urgent_messages_do_not_wait_for_the_pace(void **state)
     relay_run_ms(r, 100);
     assert_int_equal(fake_count(r->out, "urgent"), 500);
     assert_in_range(fake_count(r->out, "bulk"), 0, 1);
-    /* nor do they cost bulk anything */
+    /* Urgent messages do not use up the bulk rate either. */
     relay_run_ms(r, 10000);
     assert_in_range(fake_count(r->out, "bulk"), 9, 11);
 }
 
-static void test_send_pace_of_all_lanes_lets_urgent_messages_first(void **state)
+static void test_send_rate_for_all_lanes_sends_urgent_messages_first(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -118,7 +121,7 @@ static void test_send_pace_of_all_lanes_lets_urgent_messages_first(void **state)
     assert_in_range(r->out->count, 31, 33);
 }
 
-/* Small ones would else keep the bucket from ever being full. */
+/* Otherwise small messages would keep the token bucket from ever filling. */
 static void test_send_large_urgent_message_is_paced_before_small_bulk(
     void **state)
 {
@@ -147,15 +150,15 @@ static void test_send_held_bulk_keeps_the_pace(void **state)
     put_lane(r, "bulk", 0, 100, 10);
     relay_run_ms(r, 5000);
     assert_in_range(r->out->count, 190, 201);
-    /* and what waits behind them is not forgotten */
+    /* Once the broker accepts messages again, all of them are delivered. */
     r->out->reason = 0;
     relay_run_ms(r, 5000);
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 100);
 }
 
-/* What the transport did not take costs nothing. */
-static void test_send_that_failed_is_not_charged(void **state)
+/* A send that the transport rejects uses no tokens. */
+static void test_send_that_failed_uses_no_tokens(void **state)
 {
     struct bench *b = *state;
     struct relay *r = paced(b, 1, 0);
@@ -169,9 +172,8 @@ static void test_send_that_failed_is_not_charged(void **state)
     assert_int_equal(r->out->count, 1);
 }
 
-/* A link that is down, or a broker that said "slow", is not asked at the
- * bucket's pace. */
-static void test_send_pace_wakes_nobody_while_nothing_can_be_sent(void **state)
+/* While the link is down, the relay does not wake up for each new token. */
+static void test_send_rate_limit_causes_no_wakeups_while_offline(void **state)
 {
     struct bench *b = *state;
     struct relay *r = paced(b, 40, 0);
@@ -192,15 +194,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_send_bulk_keeps_its_pace),
-        BENCH(test_send_burst_after_a_pause_is_an_eighth),
-        BENCH(test_send_large_message_leaves_and_the_next_pay_for_it),
+        BENCH(test_send_burst_after_a_pause_is_an_eighth_of_the_rate),
+        BENCH(test_send_large_message_is_sent_and_delays_the_next),
         BENCH(test_send_both_rates_hold),
         BENCH(test_send_urgent_messages_do_not_wait_for_the_pace),
-        BENCH(test_send_pace_of_all_lanes_lets_urgent_messages_first),
+        BENCH(test_send_rate_for_all_lanes_sends_urgent_messages_first),
         BENCH(test_send_large_urgent_message_is_paced_before_small_bulk),
         BENCH(test_send_held_bulk_keeps_the_pace),
-        BENCH(test_send_that_failed_is_not_charged),
-        BENCH(test_send_pace_wakes_nobody_while_nothing_can_be_sent),
+        BENCH(test_send_that_failed_uses_no_tokens),
+        BENCH(test_send_rate_limit_causes_no_wakeups_while_offline),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Coalescing with a relay: the newest value always arrives, and last; what is
- * in flight is not replaced; and put = delivered + held + dropped at the end.
+ * Tests coalescing with a relay.  The newest value always arrives, and arrives
+ * last.  A value in flight is not replaced.  At the end, put = delivered + held
+ * + dropped.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -36,7 +37,7 @@ static const char *held(struct bench *b)
         b->w.t.app, "SELECT topic, state FROM outbox_held ORDER BY seq");
 }
 
-/* All that was put is settled, and where it went is known. */
+/* Asserts that every message is settled and that the ledger balances. */
 static void expect_balance(struct bench *b)
 {
     assert_string_equal(
@@ -61,7 +62,7 @@ static void test_coalesce_offline_values_are_one_send(void **state)
     struct bench *b = *state;
     struct relay *r = bench_up(b);
 
-    /* the reservation is ahead of what comes next */
+    /* The first send extends the reservation over the next rows. */
     r->out->auto_settle = 1;
     put(b, "first", "", "");
     relay_run_ms(r, 5000);
@@ -100,7 +101,10 @@ static void test_coalesce_value_in_flight_is_not_replaced(void **state)
     expect_balance(b);
 }
 
-/* What stays in the log says so, though one save tells of two. */
+/*
+ * Replaced rows that stay in the log are shown as dropped, even when one save
+ * of the cursor records two of them.
+ */
 static void test_coalesce_reserved_values_that_stay_are_dropped(void **state)
 {
     struct bench *b = *state;
@@ -124,7 +128,7 @@ static void test_coalesce_reserved_values_that_stay_are_dropped(void **state)
     expect_balance(b);
 }
 
-/* It stands in the ring, unreserved, when a writer deletes it. */
+/* The row is in the ring, but not reserved, when a writer deletes it. */
 static void test_coalesce_row_replaced_behind_the_relay_is_counted_once(
     void **state)
 {
@@ -162,7 +166,7 @@ static void test_coalesce_refused_value_gives_way_to_a_newer_one(void **state)
     expect_balance(b);
 }
 
-/* Refuses topic 1, and is in no hurry to try it again. */
+/* Starts a relay with a long retry delay.  The broker refuses topic "1". */
 static struct relay *up_and_refusing(struct bench *b)
 {
     b->w.sim.random_byte = 0xff;
@@ -199,8 +203,8 @@ static void test_coalesce_held_value_of_a_key_gives_way_too(void **state)
     check_held(*state, "k");
 }
 
-/* One between them keeps its place. */
-static void test_coalesce_rows_between_of_the_key_keep_their_order(void **state)
+/* A message of the same key between the two values keeps its position. */
+static void test_coalesce_keeps_the_order_of_other_rows_of_the_key(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_and_refusing(b);
@@ -215,7 +219,9 @@ static void test_coalesce_rows_between_of_the_key_keep_their_order(void **state)
     expect_balance(b);
 }
 
-/* The held one is in flight again: the newer one waits for its answer. */
+/*
+ * Leaves a held value in flight again, and a newer one waiting for its PUBACK.
+ */
 static struct relay *held_and_newer(struct bench *b)
 {
     struct relay *r = bench_up(b);
@@ -275,7 +281,9 @@ static void test_coalesce_value_refused_again_gives_way(void **state)
     expect_balance(b);
 }
 
-/* A row for another destination is passed, and may be replaced: once of both.
+/*
+ * A row for another destination is counted once, even if it is both passed and
+ * replaced.
  */
 static void test_coalesce_row_of_another_destination_is_counted_once(
     void **state)
@@ -324,7 +332,7 @@ static void test_coalesce_kill_before_the_save_counts_once(void **state)
     expect_balance(b);
 }
 
-/* ---- at random ---- */
+/* ---- random operations ---- */
 
 enum { VALUES = 4 };
 
@@ -342,7 +350,7 @@ static unsigned pick(struct play *p, unsigned n)
     return (p->random >> 8) % n;
 }
 
-/* 0: everything that waits is reserved. */
+/* Puts a message.  Returns 0 if the outbox is full of reserved rows. */
 static int take(
     struct play *p, const char *topic, const char *coalesce, const char *key)
 {
@@ -375,7 +383,10 @@ static void put_some(struct play *p)
     }
 }
 
-/* An answer to one message in flight; older values never come after newer. */
+/*
+ * Answers a random message in flight, and checks that no older value arrives
+ * after a newer one.
+ */
 static void answer(struct play *p, struct fake_transport *out)
 {
     size_t k = out->count == 0 ? 0 : pick(p, (unsigned)out->count);
@@ -407,7 +418,7 @@ static void start(struct play *p)
     (void)bench_up(p->b);
 }
 
-/* As after kill -9. */
+/* Restarts the relay as after kill -9. */
 static void start_again(struct play *p)
 {
     relay_kill(&p->b->r);
@@ -460,12 +471,13 @@ static void play(struct bench *b, uint32_t max_rows)
     expect_balance(b);
 }
 
-static void test_coalesce_random_play_ends_with_the_last_values(void **state)
+static void test_coalesce_random_run_delivers_the_last_values(void **state)
 {
     play(*state, 0);
 }
 
-static void test_coalesce_random_play_within_a_limit_balances(void **state)
+static void test_coalesce_random_run_with_a_limit_balances_the_ledger(
+    void **state)
 {
     struct bench *b = *state;
 
@@ -484,14 +496,14 @@ int main(void)
         BENCH(test_coalesce_refused_value_gives_way_to_a_newer_one),
         BENCH(test_coalesce_held_value_gives_way_to_a_newer_one),
         BENCH(test_coalesce_held_value_of_a_key_gives_way_too),
-        BENCH(test_coalesce_rows_between_of_the_key_keep_their_order),
+        BENCH(test_coalesce_keeps_the_order_of_other_rows_of_the_key),
         BENCH(test_coalesce_newer_value_waits_for_a_held_one_in_flight),
         BENCH(test_coalesce_held_value_that_is_due_gives_way),
         BENCH(test_coalesce_value_refused_again_gives_way),
         BENCH(test_coalesce_row_of_another_destination_is_counted_once),
         BENCH(test_coalesce_kill_before_the_save_counts_once),
-        BENCH(test_coalesce_random_play_ends_with_the_last_values),
-        BENCH(test_coalesce_random_play_within_a_limit_balances),
+        BENCH(test_coalesce_random_run_delivers_the_last_values),
+        BENCH(test_coalesce_random_run_with_a_limit_balances_the_ledger),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

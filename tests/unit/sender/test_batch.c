@@ -5,7 +5,7 @@
 #include "sound.h"
 #include "unit.h"
 
-/* Each packet as the number of its messages, like "3 1 2". */
+/* The number of messages in each packet sent, such as "3 1 2". */
 static char packets[400];
 
 static size_t count_raw(const unsigned char *at, size_t len)
@@ -54,7 +54,7 @@ static void put_many(struct bench *b, int count, const char *payload)
             "INSERT INTO outbox(topic, payload) VALUES ('t', %s)", payload);
 }
 
-/* As postbag_put() would have, age_ms ago. */
+/* Inserts a row as postbag_put() would have done age_ms ago. */
 static void put_with_ttl(struct bench *b, int ttl_ms, int age_ms)
 {
     sql_run(b->w.t.app,
@@ -102,7 +102,7 @@ static void test_lifetimes_differ_by_an_eighth_at_most(void **state)
     assert_int_equal(b->r.out->sent[2].expiry_s, 0);
 }
 
-static void test_an_expired_message_does_not_ride_along(void **state)
+static void test_an_expired_message_is_left_out_of_a_batch(void **state)
 {
     struct bench *b = *state;
 
@@ -138,7 +138,7 @@ static void test_raw_messages_share_their_content_type(void **state)
     assert_string_equal(send_all(b), "2 1 2");
 }
 
-/* Only where a consumer would take it for a batch. */
+/* It is wrapped only where a consumer would mistake it for a batch. */
 static void test_a_payload_that_looks_like_a_batch_is_wrapped(void **state)
 {
     struct bench *b = *state;
@@ -248,7 +248,8 @@ static void test_a_pipelined_key_waits_when_its_topic_changes(void **state)
     assert_string_equal(rounds(*state), "3 2 1");
 }
 
-static void test_retained_and_coalescing_messages_fly_alone(void **state)
+static void test_retained_and_coalescing_messages_are_not_pipelined(
+    void **state)
 {
     put(*state, ", key, retain, coalesce",
         "('a', '', 'k', 0, NULL), ('a', 'x', 'k', 1, NULL),"
@@ -320,7 +321,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_requests_and_replies_go_alone),
         BENCH(test_lifetimes_differ_by_an_eighth_at_most),
-        BENCH(test_an_expired_message_does_not_ride_along),
+        BENCH(test_an_expired_message_is_left_out_of_a_batch),
         BENCH(test_a_malformed_message_dies_alone),
         BENCH(test_raw_messages_share_their_content_type),
         BENCH(test_a_payload_that_looks_like_a_batch_is_wrapped),
@@ -330,7 +331,7 @@ int main(void)
         BENCH(test_a_batch_that_the_transport_refuses_is_split),
         BENCH(test_deflate_needs_a_port_that_has_it),
         BENCH(test_a_pipelined_key_waits_when_its_topic_changes),
-        BENCH(test_retained_and_coalescing_messages_fly_alone),
+        BENCH(test_retained_and_coalescing_messages_are_not_pipelined),
         BENCH(test_a_batch_does_not_overtake_its_key),
         BENCH(test_a_batch_does_not_overtake_a_held_message),
         BENCH(test_an_oversize_column_kills_only_its_message),

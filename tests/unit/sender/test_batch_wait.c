@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Option batch_wait_ms: what waits, and what ends the wait. */
+/*
+ * Tests the option batch_wait_ms: which messages wait, and what ends the wait.
+ */
 #include "relay.h"
 #include "unit.h"
 
@@ -50,7 +52,8 @@ static void assert_leaves_with(struct bench *b, unsigned count)
     assert_int_equal(sent(b), count);
 }
 
-static void test_the_oldest_sets_the_time_whatever_the_clock(void **state)
+static void test_the_wait_follows_the_oldest_row_not_the_wall_clock(
+    void **state)
 {
     struct bench *b = start(*state);
 
@@ -88,7 +91,7 @@ static void fail_on_pressure(
     assert_int_equal(level, 0);
 }
 
-static void test_it_ends_before_the_outbox_is_half_full(void **state)
+static void test_the_wait_ends_before_the_outbox_is_half_full(void **state)
 {
     struct bench *b = *state;
 
@@ -97,7 +100,7 @@ static void test_it_ends_before_the_outbox_is_half_full(void **state)
     assert_leaves_with(start(b), 6);
 }
 
-static void test_a_filling_disk_ends_it(void **state)
+static void test_a_filling_disk_ends_the_wait(void **state)
 {
     struct bench *b = *state;
 
@@ -115,7 +118,7 @@ static void test_urgent_messages_do_not_wait(void **state)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-static void test_a_ttl_shortens_it(void **state)
+static void test_a_ttl_shortens_the_wait(void **state)
 {
     put(start(*state), "ttl_ms", "720000");
     assert_leaves_in(*state, 6 * MINUTE_MS, 2);
@@ -123,7 +126,7 @@ static void test_a_ttl_shortens_it(void **state)
     assert_int_equal(sent(*state), 3);
 }
 
-static void test_it_ends_before_a_detach(void **state)
+static void test_the_wait_ends_before_a_detach(void **state)
 {
     struct bench *b = *state;
 
@@ -131,7 +134,7 @@ static void test_it_ends_before_a_detach(void **state)
     assert_leaves_in(start(b), 5 * MINUTE_MS, 1);
 }
 
-static void test_replies_and_requests_end_it(void **state)
+static void test_replies_and_requests_end_the_wait(void **state)
 {
     put(start(*state), "headers", "'{\"causationid\":\"c\"}'");
     assert_int_equal(sent(*state), 2);
@@ -139,7 +142,7 @@ static void test_replies_and_requests_end_it(void **state)
     assert_int_equal(sent(*state), 3);
 }
 
-static void test_retained_and_forwarded_messages_end_it(void **state)
+static void test_retained_and_forwarded_messages_end_the_wait(void **state)
 {
     put(start(*state), "retain", "1");
     assert_int_equal(sent(*state), 2);
@@ -158,7 +161,7 @@ static void test_a_value_that_is_always_replaced_leaves(void **state)
     }
 }
 
-static void test_it_does_not_miss_the_bulk_window(void **state)
+static void test_the_wait_does_not_miss_the_bulk_window(void **state)
 {
     struct bench *b = *state;
 
@@ -169,7 +172,7 @@ static void test_it_does_not_miss_the_bulk_window(void **state)
     assert_int_equal(sent(b), 2);
 }
 
-static void test_a_new_connection_ends_it(void **state)
+static void test_a_new_connection_ends_the_wait(void **state)
 {
     struct bench *b = start(*state);
 
@@ -178,7 +181,7 @@ static void test_a_new_connection_ends_it(void **state)
     assert_int_equal(sent(b), 1);
 }
 
-static void test_a_drain_ends_it(void **state)
+static void test_a_drain_ends_the_wait(void **state)
 {
     struct bench *b = start(*state);
 
@@ -187,7 +190,7 @@ static void test_a_drain_ends_it(void **state)
     assert_int_equal(sent(b), 1);
 }
 
-static void test_a_drain_on_a_standby_ends_it(void **state)
+static void test_a_drain_on_a_standby_ends_the_wait(void **state)
 {
     static struct relay standby;
     struct bench *b = start(*state);
@@ -235,21 +238,21 @@ static void test_health_reports_no_delay(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_the_oldest_sets_the_time_whatever_the_clock),
+        BENCH(test_the_wait_follows_the_oldest_row_not_the_wall_clock),
         BENCH(test_waiting_neither_polls_nor_writes),
         BENCH(test_a_full_batch_leaves),
-        BENCH(test_it_ends_before_the_outbox_is_half_full),
-        BENCH(test_a_filling_disk_ends_it),
+        BENCH(test_the_wait_ends_before_the_outbox_is_half_full),
+        BENCH(test_a_filling_disk_ends_the_wait),
         BENCH(test_urgent_messages_do_not_wait),
-        BENCH(test_a_ttl_shortens_it),
-        BENCH(test_it_ends_before_a_detach),
-        BENCH(test_replies_and_requests_end_it),
-        BENCH(test_retained_and_forwarded_messages_end_it),
+        BENCH(test_a_ttl_shortens_the_wait),
+        BENCH(test_the_wait_ends_before_a_detach),
+        BENCH(test_replies_and_requests_end_the_wait),
+        BENCH(test_retained_and_forwarded_messages_end_the_wait),
         BENCH(test_a_value_that_is_always_replaced_leaves),
-        BENCH(test_it_does_not_miss_the_bulk_window),
-        BENCH(test_a_new_connection_ends_it),
-        BENCH(test_a_drain_ends_it),
-        BENCH(test_a_drain_on_a_standby_ends_it),
+        BENCH(test_the_wait_does_not_miss_the_bulk_window),
+        BENCH(test_a_new_connection_ends_the_wait),
+        BENCH(test_a_drain_ends_the_wait),
+        BENCH(test_a_drain_on_a_standby_ends_the_wait),
         BENCH(test_a_standby_does_not_take_over),
         BENCH(test_health_reports_no_delay),
     };

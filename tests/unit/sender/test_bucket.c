@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* How fast tokens come, how many at once, and that none is won or lost. */
+/*
+ * Tests the token bucket: its rate, its burst size, and that rounding neither
+ * adds nor loses tokens.
+ */
 #include "sender/bucket.h"
 #include "unit.h"
 
@@ -7,7 +10,10 @@ static const int64_t second = 1000 * 1000;
 
 static struct bucket b;
 
-/* Take one token after the other as soon as it may be, until that time. */
+/*
+ * Takes each token as soon as it is available, until end_us.  Returns the
+ * count.
+ */
 static int64_t take_all(int64_t from_us, int64_t end_us)
 {
     int64_t taken = 0;
@@ -40,7 +46,10 @@ static void test_bucket_begins_empty(void **state)
     assert_int_equal(postbag__bucket_ready_us(&b, 1), 500 + 25000);
 }
 
-/* After an hour's pause, and ever after: the rate and an eighth of it. */
+/*
+ * After an idle hour the burst is an eighth of the rate.  Then the rate
+ * applies.
+ */
 static void test_bucket_no_second_has_more_than_rate_and_burst(void **state)
 {
     static const uint32_t rates[] = {1, 3, 7, 8, 9, 40, 1000, 333333};
@@ -64,8 +73,10 @@ static void test_bucket_rate_is_kept_to_the_token_for_a_day(void **state)
     assert_int_equal(take_all(0, 86400 * second + 1), 31 * 86400);
 }
 
-/* Who comes back late, as a busy engine does, loses nothing within a burst. */
-static void test_bucket_lateness_costs_nothing(void **state)
+/*
+ * A late caller, such as a busy engine, loses no tokens up to the burst size.
+ */
+static void test_bucket_late_caller_loses_no_tokens(void **state)
 {
     int64_t taken = 0;
 
@@ -79,15 +90,15 @@ static void test_bucket_lateness_costs_nothing(void **state)
     assert_in_range(taken, 3995, 4000);
 }
 
-static void test_bucket_full_gives_more_than_it_holds(void **state)
+static void test_bucket_when_full_grants_more_than_its_capacity(void **state)
 {
     (void)state;
     postbag__bucket_init(&b, 800, 0);
-    /* full after an eighth of a second, whatever the size */
+    /* No request waits longer than it takes to fill the bucket: 1/8 second. */
     assert_int_equal(postbag__bucket_ready_us(&b, 60), 75000);
     assert_int_equal(postbag__bucket_ready_us(&b, 5000), 125000);
     postbag__bucket_take(&b, 5000, 125000);
-    /* 4900 are owed; the next 100 and 1 come after them */
+    /* The debt of 4900 tokens is repaid before the next request is granted. */
     assert_int_equal(
         postbag__bucket_ready_us(&b, 100), 125000 + 5000 * second / 800);
     assert_int_equal(
@@ -109,7 +120,8 @@ static void test_bucket_long_pause_and_large_debt_do_not_overflow(void **state)
         postbag__bucket_ready_us(&b, 1), 10 * second + UINT32_MAX * second);
 }
 
-static void test_bucket_clock_that_stands_gives_nothing(void **state)
+static void test_bucket_gains_no_tokens_while_the_clock_stands_still(
+    void **state)
 {
     (void)state;
     postbag__bucket_init(&b, 1000, 5 * second);
@@ -123,10 +135,10 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test(test_bucket_begins_empty),
     cmocka_unit_test(test_bucket_no_second_has_more_than_rate_and_burst),
     cmocka_unit_test(test_bucket_rate_is_kept_to_the_token_for_a_day),
-    cmocka_unit_test(test_bucket_lateness_costs_nothing),
-    cmocka_unit_test(test_bucket_full_gives_more_than_it_holds),
+    cmocka_unit_test(test_bucket_late_caller_loses_no_tokens),
+    cmocka_unit_test(test_bucket_when_full_grants_more_than_its_capacity),
     cmocka_unit_test(test_bucket_long_pause_and_large_debt_do_not_overflow),
-    cmocka_unit_test(test_bucket_clock_that_stands_gives_nothing),
+    cmocka_unit_test(test_bucket_gains_no_tokens_while_the_clock_stands_still),
 };
 
 int main(void)

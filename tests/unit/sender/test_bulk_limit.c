@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The limit on a mock of GPRS: a packet takes a second, as does the round trip. */
+/*
+ * Tests the bulk limit on a simulated GPRS link, where sending a packet takes
+ * one second and the round trip takes another.
+ */
 #include "sender/bulk_limit.h"
 
 #include "unit.h"
@@ -38,7 +41,7 @@ static void step(struct path *p, int64_t extra_s)
     p->window.packets -= PACKET;
 }
 
-/* Ends when the round trip is about to be measured again. */
+/* Runs until the round trip is about to be measured again. */
 static void run_until_drained(struct path *p)
 {
     postbag__bulk_limit_restart(&p->limit, 5 * SECOND);
@@ -56,7 +59,7 @@ static void test_bulk_limit_is_four_packets_on_gprs(void **state)
     assert_in_range(p.limit.bytes, 3 * PACKET + 1, 4 * PACKET);
 }
 
-static void test_bulk_limit_takes_one_loss_for_no_longer_path(void **state)
+static void test_bulk_limit_does_not_grow_after_one_late_puback(void **state)
 {
     struct path p = {0};
 
@@ -69,7 +72,7 @@ static void test_bulk_limit_takes_one_loss_for_no_longer_path(void **state)
     }
 }
 
-static void test_bulk_limit_follows_a_path_that_stays_longer(void **state)
+static void test_bulk_limit_grows_when_the_round_trip_stays_longer(void **state)
 {
     struct path p = {0};
 
@@ -84,8 +87,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bulk_limit_is_four_packets_on_gprs),
-        cmocka_unit_test(test_bulk_limit_takes_one_loss_for_no_longer_path),
-        cmocka_unit_test(test_bulk_limit_follows_a_path_that_stays_longer),
+        cmocka_unit_test(test_bulk_limit_does_not_grow_after_one_late_puback),
+        cmocka_unit_test(
+            test_bulk_limit_grows_when_the_round_trip_stays_longer),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

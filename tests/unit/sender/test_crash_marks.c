@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Whose fault is it that the process ends: all that can happen, in order. */
+/* Tests how crashes are counted against the message that was in flight. */
 #include "sender/crash_marks.h"
 
 #include <string.h>
@@ -8,7 +8,7 @@
 
 enum { LANE = 1, WINDOW = 3 };
 
-/* What a process finds that follows one without an orderly end. */
+/* Returns the marks as a process finds them after a crash. */
 static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
 {
     struct crash_marks t;
@@ -20,7 +20,9 @@ static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
     return t;
 }
 
-/* Sends a row of the lane; what the database must say of it then, 0: nothing.
+/*
+ * Sends a row.  Returns the crash count that must be saved first, or 0 if
+ * nothing must be saved.
  */
 static int send_row(struct crash_marks *t, int64_t seq)
 {
@@ -65,8 +67,7 @@ static void test_crash_marks_row_that_was_not_in_flight_is_not_marked(
     assert_int_equal(send_row(&t, 10), 0);
 }
 
-static void test_crash_marks_second_end_is_counted_the_third_is_alone(
-    void **state)
+static void test_crash_marks_isolation_starts_at_a_count_of_two(void **state)
 {
     struct crash_marks t = after(9, 5, 1);
 
@@ -80,7 +81,7 @@ static void test_crash_marks_second_end_is_counted_the_third_is_alone(
     assert_int_equal(send_row(&t, 5), 4);
 }
 
-static void test_crash_marks_another_row_begins_at_one(void **state)
+static void test_crash_marks_count_restarts_for_another_row(void **state)
 {
     struct crash_marks t = after(9, 5, 1);
 
@@ -88,7 +89,7 @@ static void test_crash_marks_another_row_begins_at_one(void **state)
     assert_int_equal(send_row(&t, 6), 1);
 }
 
-static void test_crash_marks_marks_each_row_as_alone(void **state)
+static void test_crash_marks_every_row_is_marked_during_isolation(void **state)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -100,7 +101,8 @@ static void test_crash_marks_marks_each_row_as_alone(void **state)
     assert_int_equal(send_row(&t, 20), 3);
 }
 
-static void test_crash_marks_ends_with_a_window_of_answers(void **state)
+static void test_crash_marks_isolation_ends_after_a_window_of_answers(
+    void **state)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -114,7 +116,7 @@ static void test_crash_marks_ends_with_a_window_of_answers(void **state)
     assert_int_equal(send_row(&t, 8), 0);
 }
 
-static void test_crash_marks_ends_with_what_may_have_been_in_flight(
+static void test_crash_marks_isolation_ends_past_the_rows_in_flight(
     void **state)
 {
     struct crash_marks t = after(6, 5, 2);
@@ -128,8 +130,8 @@ static void test_crash_marks_ends_with_what_may_have_been_in_flight(
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-/* Others may be answered in between: urgent ones. */
-static void test_crash_marks_does_not_end_before_the_row_it_is_about(
+/* Answers to urgent messages do not end the isolation. */
+static void test_crash_marks_isolation_lasts_until_the_row_is_settled(
     void **state)
 {
     struct crash_marks t = after(9, 5, 2);
@@ -140,11 +142,11 @@ static void test_crash_marks_does_not_end_before_the_row_it_is_about(
         postbag__marks_note_answer(&t, LANE + 1, seq);
     }
     assert_int_equal(postbag__marks_isolate(&t), 1);
-    postbag__marks_note_cursor(&t, LANE, 5); /* dropped, say */
+    postbag__marks_note_cursor(&t, LANE, 5); /* for example, it was dropped */
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-static void test_crash_marks_by_a_held_row_is_not_over_with_the_lanes(
+static void test_crash_marks_isolation_for_a_held_row_ignores_cursors(
     void **state)
 {
     struct crash_marks t;
@@ -158,7 +160,7 @@ static void test_crash_marks_by_a_held_row_is_not_over_with_the_lanes(
     assert_int_equal(postbag__marks_isolate(&t), 1);
 }
 
-static void test_crash_marks_lost_connection_is_taken_back(void **state)
+static void test_crash_marks_disconnect_undoes_the_count(void **state)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -168,12 +170,12 @@ static void test_crash_marks_lost_connection_is_taken_back(void **state)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     postbag__marks_note_saved(&t);
-    postbag__marks_note_disconnect(&t); /* once */
+    postbag__marks_note_disconnect(&t); /* changes nothing */
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     assert_int_equal(send_row(&t, 5), 3);
 }
 
-static void test_crash_marks_send_that_is_put_off_is_counted_once(void **state)
+static void test_crash_marks_postponed_send_is_counted_once(void **state)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -184,13 +186,13 @@ static void test_crash_marks_send_that_is_put_off_is_counted_once(void **state)
     assert_int_equal(t.marks[LANE].crashes, 3);
 }
 
-static void test_crash_marks_another_is_sent_in_its_place(void **state)
+static void test_crash_marks_sending_another_row_undoes_the_count(void **state)
 {
     struct crash_marks t = after(9, 5, 2);
 
     (void)state;
     assert_int_equal(send_row(&t, 5), 3);
-    postbag__marks_note_alone(&t, LANE, 5); /* its turn once more */
+    postbag__marks_note_alone(&t, LANE, 5); /* the same row again */
     assert_int_equal(t.marks[LANE].crashes, 3);
     postbag__marks_note_alone(&t, LANE, 6);
     assert_int_equal(t.marks[LANE].crashes, 2);
@@ -200,7 +202,7 @@ static void test_crash_marks_another_is_sent_in_its_place(void **state)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
 }
 
-static void test_crash_marks_that_proves_nothing_charges_nothing(void **state)
+static void test_crash_marks_inconclusive_send_is_not_counted(void **state)
 {
     struct crash_marks t;
 
@@ -220,21 +222,21 @@ int main(void)
         cmocka_unit_test(test_crash_marks_first_row_is_marked_and_no_other),
         cmocka_unit_test(
             test_crash_marks_row_that_was_not_in_flight_is_not_marked),
+        cmocka_unit_test(test_crash_marks_isolation_starts_at_a_count_of_two),
+        cmocka_unit_test(test_crash_marks_count_restarts_for_another_row),
+        cmocka_unit_test(test_crash_marks_every_row_is_marked_during_isolation),
         cmocka_unit_test(
-            test_crash_marks_second_end_is_counted_the_third_is_alone),
-        cmocka_unit_test(test_crash_marks_another_row_begins_at_one),
-        cmocka_unit_test(test_crash_marks_marks_each_row_as_alone),
-        cmocka_unit_test(test_crash_marks_ends_with_a_window_of_answers),
+            test_crash_marks_isolation_ends_after_a_window_of_answers),
         cmocka_unit_test(
-            test_crash_marks_ends_with_what_may_have_been_in_flight),
+            test_crash_marks_isolation_ends_past_the_rows_in_flight),
         cmocka_unit_test(
-            test_crash_marks_does_not_end_before_the_row_it_is_about),
+            test_crash_marks_isolation_lasts_until_the_row_is_settled),
         cmocka_unit_test(
-            test_crash_marks_by_a_held_row_is_not_over_with_the_lanes),
-        cmocka_unit_test(test_crash_marks_lost_connection_is_taken_back),
-        cmocka_unit_test(test_crash_marks_send_that_is_put_off_is_counted_once),
-        cmocka_unit_test(test_crash_marks_another_is_sent_in_its_place),
-        cmocka_unit_test(test_crash_marks_that_proves_nothing_charges_nothing),
+            test_crash_marks_isolation_for_a_held_row_ignores_cursors),
+        cmocka_unit_test(test_crash_marks_disconnect_undoes_the_count),
+        cmocka_unit_test(test_crash_marks_postponed_send_is_counted_once),
+        cmocka_unit_test(test_crash_marks_sending_another_row_undoes_the_count),
+        cmocka_unit_test(test_crash_marks_inconclusive_send_is_not_counted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

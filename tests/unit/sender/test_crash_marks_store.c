@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL of marks: what is read at the start, written, forgotten. */
+/* Tests how crash marks are loaded, saved and cleared in the database. */
 #include "sender/crash_marks.h"
 
 #include <stdlib.h>
@@ -77,7 +77,7 @@ static int64_t stored_crashes(const struct dest *d, int64_t seq)
     return row.crashes;
 }
 
-static void test_crash_marks_store_mark_of_a_lane_comes_back(void **state)
+static void test_crash_marks_store_loads_the_saved_mark_of_a_lane(void **state)
 {
     struct shelf *s = *state;
 
@@ -92,7 +92,7 @@ static void test_crash_marks_store_mark_of_a_lane_comes_back(void **state)
     assert_int_equal(s->trial.marks[0].is_open, 0);
 }
 
-static void test_crash_marks_store_mark_of_a_settled_row_counts_for_nothing(
+static void test_crash_marks_store_ignores_the_mark_of_a_settled_row(
     void **state)
 {
     struct shelf *s = *state;
@@ -123,7 +123,8 @@ static void test_crash_marks_store_held_rows_count_until_they_are_suspects(
     assert_int_equal(stored_crashes(&s->s, 99), 0);
 }
 
-static void test_crash_marks_store_suspect_is_put_off_and_says_why(void **state)
+static void test_crash_marks_store_postpones_a_suspect_with_a_reason(
+    void **state)
 {
     struct shelf *s = *state;
 
@@ -134,7 +135,7 @@ static void test_crash_marks_store_suspect_is_put_off_and_says_why(void **state)
         "6|77|01000000000000000000000000000000|" HELD_CRASH_SUSPECT);
 }
 
-static void test_crash_marks_store_writes_what_is_owed_alone(void **state)
+static void test_crash_marks_store_writes_only_unsaved_marks(void **state)
 {
     struct shelf *s = *state;
 
@@ -145,7 +146,7 @@ static void test_crash_marks_store_writes_what_is_owed_alone(void **state)
     assert_string_equal(held(s, 4), "3|NULL||e");
 }
 
-static void test_crash_marks_store_end_forgets_all_but_suspects(void **state)
+static void test_crash_marks_store_clear_keeps_only_suspects(void **state)
 {
     struct shelf *s = *state;
 
@@ -168,13 +169,12 @@ static void test_crash_marks_store_end_forgets_all_but_suspects(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_crash_marks_store_mark_of_a_lane_comes_back),
-        TEST_IN(
-            test_crash_marks_store_mark_of_a_settled_row_counts_for_nothing),
+        TEST_IN(test_crash_marks_store_loads_the_saved_mark_of_a_lane),
+        TEST_IN(test_crash_marks_store_ignores_the_mark_of_a_settled_row),
         TEST_IN(test_crash_marks_store_held_rows_count_until_they_are_suspects),
-        TEST_IN(test_crash_marks_store_suspect_is_put_off_and_says_why),
-        TEST_IN(test_crash_marks_store_writes_what_is_owed_alone),
-        TEST_IN(test_crash_marks_store_end_forgets_all_but_suspects),
+        TEST_IN(test_crash_marks_store_postpones_a_suspect_with_a_reason),
+        TEST_IN(test_crash_marks_store_writes_only_unsaved_marks),
+        TEST_IN(test_crash_marks_store_clear_keeps_only_suspects),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

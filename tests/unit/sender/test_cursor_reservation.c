@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * While the link is down, what was reserved and not sent is given back, so
- * that coalescing and limits may drop it.  An orderly end repeats nothing that
- * was acknowledged.
+ * While the link is down, the reservation of unsent rows is released, so that
+ * coalescing and limits may drop them.  After a clean stop, no acknowledged
+ * message is sent again.
  */
 #include <sqlite3.h>
 
@@ -23,7 +23,7 @@ static void go_down(struct relay *r)
     relay_run_ms(r, 3000);
 }
 
-static void test_release_of_what_was_not_sent_when_the_link_goes(void **state)
+static void test_release_unreserves_unsent_rows_on_a_disconnect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -42,7 +42,7 @@ static void test_release_of_what_was_not_sent_when_the_link_goes(void **state)
     assert_true(reserved(b, 0) > 4);
 }
 
-/* What a cursor that is saved meanwhile reserves is given back, too. */
+/* A cursor save after the disconnect does not leave unsent rows reserved. */
 static void test_release_outlives_a_late_save(void **state)
 {
     struct bench *b = *state;
@@ -61,7 +61,7 @@ static void test_release_outlives_a_late_save(void **state)
         "1|3");
 }
 
-/* It is not known which of the stored rows were sent; later ones were not. */
+/* After a kill, any stored row may have been sent, but no future row was. */
 static void test_release_after_a_kill_ends_at_the_newest_row(void **state)
 {
     struct bench *b = *state;
@@ -103,7 +103,7 @@ static void test_release_lets_a_full_outbox_drop(void **state)
         "31|11|20");
 }
 
-/* It is done once for each time that the link was up. */
+/* The reservation is released only once per disconnect. */
 static void test_release_writes_nothing_more_while_offline(void **state)
 {
     struct bench *b = *state;
@@ -118,7 +118,7 @@ static void test_release_writes_nothing_more_while_offline(void **state)
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), version);
 }
 
-/* ---- an orderly end ---- */
+/* ---- a clean stop ---- */
 
 static const char *held(struct bench *b)
 {
@@ -127,8 +127,7 @@ static const char *held(struct bench *b)
         " ', '), '') FROM (SELECT * FROM outbox_held ORDER BY seq)");
 }
 
-/* b1 and b2 are acknowledged, a1 is in flight, and the others of its key wait.
- */
+/* Leaves b1 and b2 acknowledged and a1 in flight.  a2 to a4 wait behind a1. */
 static struct relay *overtaken(struct bench *b)
 {
     static const char *const rows[][2] = {{"a1", "a"}, {"a2", "a"}, {"b1", "b"},
@@ -146,7 +145,10 @@ static struct relay *overtaken(struct bench *b)
     return r;
 }
 
-/* The next life, with a broker that answers: what it sends. */
+/*
+ * Starts a new relay whose broker acknowledges everything.  Returns the topics
+ * sent.
+ */
 static const char *next_life(struct bench *b)
 {
     struct relay *r = &b->r;
@@ -163,7 +165,7 @@ static void test_release_repeats_nothing_that_was_acknowledged(void **state)
     struct bench *b = *state;
     struct relay *r = overtaken(b);
 
-    fake_settle(r->out, 0, 0); /* a2 may not leave any more */
+    fake_settle(r->out, 0, 0); /* the relay stops before it sends a2 */
     relay_close(r);
     assert_string_equal(held(b), "a2 retry 0, a3 behind 0");
     assert_int_equal(
@@ -184,7 +186,7 @@ static void test_release_keeps_what_was_not_acknowledged_in_order(void **state)
     assert_string_equal(next_life(b), "a1 a2 a3 a4");
 }
 
-static void test_release_holds_no_more_of_a_key_than_may_be(void **state)
+static void test_release_respects_held_max_per_key(void **state)
 {
     struct bench *b = *state;
 
@@ -195,9 +197,11 @@ static void test_release_holds_no_more_of_a_key_than_may_be(void **state)
     assert_string_equal(held(b), "");
 }
 
-/* Row 9 waited in the ring for k1, and was not reserved, when a newer value
- * dropped it: it is counted already. */
-static void test_release_does_not_keep_what_a_writer_dropped(void **state)
+/*
+ * Row 9 waits in the ring for k1, unreserved, when a newer value replaces it.
+ * The writer has already counted it as dropped.
+ */
+static void test_release_does_not_hold_a_row_that_a_writer_dropped(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -224,7 +228,7 @@ static void test_release_does_not_keep_what_a_writer_dropped(void **state)
         "11|8|1");
 }
 
-/* Else all that waits of that key would be copied, too. */
+/* Otherwise the whole backlog of that key would be copied to outbox_held. */
 static void test_release_lets_the_next_of_the_key_wait_in_the_log(void **state)
 {
     struct bench *b = *state;
@@ -237,8 +241,11 @@ static void test_release_lets_the_next_of_the_key_wait_in_the_log(void **state)
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
 }
 
-/* So many of one key, of which the first was refused once, and arrived; then
- * one more of it, and one of another key, both seen.  The ring has 12 rows. */
+/*
+ * Puts `rows` messages of one key.  The first is refused once and then
+ * delivered.  Then puts one more message of that key and one of another key,
+ * and lets the relay read both.  The ring has 12 rows.
+ */
 static struct relay *long_queue(struct bench *b, int rows)
 {
     struct relay *r;
@@ -250,7 +257,7 @@ static struct relay *long_queue(struct bench *b, int rows)
     relay_run_ms(r, 100);
     fake_settle(r->out, 0, 0x80);
     relay_run_ms(r, 3000);
-    fake_settle(r->out, 1, 0); /* nobody refused the next */
+    fake_settle(r->out, 1, 0); /* the next was never refused */
     relay_run_ms(r, 100);
     relay_put_key(r, "late", "a");
     relay_put_key(r, "b", "b");
@@ -265,7 +272,10 @@ static int64_t is_held(struct bench *b, const char *topic)
         "SELECT count(*) FROM outbox_held WHERE topic = '%s'", topic);
 }
 
-/* To wait for one that is longer than the look-ahead would pin the log. */
+/*
+ * Waiting in the log behind a queue longer than the ring would block the
+ * cursor.
+ */
 static void test_release_joins_a_queue_longer_than_the_ring(void **state)
 {
     struct bench *b = *state;
@@ -287,7 +297,7 @@ static void test_release_makes_no_queue_longer_than_the_ring(void **state)
     assert_int_equal(is_held(b, "late"), 0);
 }
 
-static void test_release_holds_nothing_that_overtook_nothing(void **state)
+static void test_release_holds_nothing_if_pubacks_came_in_order(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -336,19 +346,19 @@ static void test_delivered_rows_do_not_fill_max_rows(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_release_of_what_was_not_sent_when_the_link_goes),
+        BENCH(test_release_unreserves_unsent_rows_on_a_disconnect),
         BENCH(test_release_outlives_a_late_save),
         BENCH(test_release_after_a_kill_ends_at_the_newest_row),
         BENCH(test_release_lets_a_full_outbox_drop),
         BENCH(test_release_writes_nothing_more_while_offline),
         BENCH(test_release_repeats_nothing_that_was_acknowledged),
         BENCH(test_release_keeps_what_was_not_acknowledged_in_order),
-        BENCH(test_release_holds_no_more_of_a_key_than_may_be),
-        BENCH(test_release_does_not_keep_what_a_writer_dropped),
+        BENCH(test_release_respects_held_max_per_key),
+        BENCH(test_release_does_not_hold_a_row_that_a_writer_dropped),
         BENCH(test_release_lets_the_next_of_the_key_wait_in_the_log),
         BENCH(test_release_joins_a_queue_longer_than_the_ring),
         BENCH(test_release_makes_no_queue_longer_than_the_ring),
-        BENCH(test_release_holds_nothing_that_overtook_nothing),
+        BENCH(test_release_holds_nothing_if_pubacks_came_in_order),
         BENCH(test_delivered_rows_do_not_fill_max_bytes),
         BENCH(test_delivered_rows_do_not_fill_max_rows),
     };

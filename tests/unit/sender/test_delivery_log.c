@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Attempts: counted by their outcome, timed, and told. */
+/* Tests that attempts are counted by outcome, timed and logged. */
 #include "relay.h"
 #include "unit.h"
 
@@ -35,7 +35,7 @@ static void test_note_each_attempt_has_one_outcome(void **state)
     assert_null(strstr(r->log, "event=attempt"));
 }
 
-static void test_note_what_cannot_be_sent_dies_without_an_attempt(void **state)
+static void test_note_unsendable_row_is_dead_without_an_attempt(void **state)
 {
     struct relay *r = bench_up(*state);
 
@@ -46,7 +46,7 @@ static void test_note_what_cannot_be_sent_dies_without_an_attempt(void **state)
     assert_int_equal(stats(r).dead_unsendable, 1);
 }
 
-static void test_note_latency_is_from_the_put_on(void **state)
+static void test_note_latency_is_measured_from_the_put(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -56,13 +56,13 @@ static void test_note_latency_is_from_the_put_on(void **state)
         (long long)b->w.sim.wall_ms - 4000);
     relay_step(r);
     sim_pass_ms(&b->w.sim, 70);
-    b->w.sim.wall_ms += 86400000; /* somebody sets the clock */
+    b->w.sim.wall_ms += 86400000; /* the clock is set forward */
     fake_settle(r->out, 0, 0);
     relay_step(r);
     assert_int_equal(stats(r).put_to_puback.sum_ms, 4070);
 }
 
-static void test_note_each_attempt_is_a_line_if_asked_for(void **state)
+static void test_note_log_attempts_logs_each_attempt(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -89,9 +89,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_note_each_attempt_has_one_outcome),
-        BENCH(test_note_what_cannot_be_sent_dies_without_an_attempt),
-        BENCH(test_note_latency_is_from_the_put_on),
-        BENCH(test_note_each_attempt_is_a_line_if_asked_for),
+        BENCH(test_note_unsendable_row_is_dead_without_an_attempt),
+        BENCH(test_note_latency_is_measured_from_the_put),
+        BENCH(test_note_log_attempts_logs_each_attempt),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What leaves, and when: the window, the reservation, lanes, the order of
- * keys, and rows that can never leave.
+ * Tests which messages are sent and when: the window, the reservation, lanes
+ * and the order within a key.
  */
 #include "sender/sender.h"
 
@@ -83,7 +83,7 @@ static void test_fill_bytes_in_flight_are_bounded(void **state)
         (void)fake_settle_all(r->out, 0);
     }
     assert_int_equal(r->out->count, 30);
-    /* bulk: seven eighths, in rows of 100 bytes */
+    /* Bulk may use seven eighths of the bytes, and each row has 100. */
     assert_int_equal(r->out->most_bytes, 800);
 }
 
@@ -107,7 +107,7 @@ static void test_fill_row_larger_than_the_window_goes_alone(void **state)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-/* RAM, look-ahead and duplicates are bounded behind one lost PUBACK. */
+/* One lost PUBACK causes only bounded memory use, read-ahead and duplicates. */
 static void test_fill_stops_four_windows_behind_an_unsettled_row(void **state)
 {
     struct bench *b = *state;
@@ -132,7 +132,7 @@ static void test_fill_stops_four_windows_behind_an_unsettled_row(void **state)
 /* ---- the reservation ---- */
 
 struct watcher {
-    struct sqlite3 *db; /* another process that looks at the file */
+    struct sqlite3 *db; /* a second connection to the database */
     int looked;
 };
 
@@ -193,7 +193,7 @@ static void test_fill_urgent_overtakes_a_backlog(void **state)
     assert_int_equal(r->out->count, 3);
     put_sql(b, "topic, payload, priority", "('alarm', '', 3)");
     relay_run_ms(r, 10);
-    /* at once, though bulk has filled its part of the window */
+    /* The alarm is sent at once, although bulk has filled its share. */
     assert_string_equal(fake_topics(r->out, 3), "alarm");
     put_sql(b, "topic, payload, priority", "('low', '', 1), ('high', '', 2)");
     relay_run_ms(r, 10);
@@ -226,8 +226,10 @@ static void test_fill_one_message_of_a_key_is_in_flight(void **state)
     assert_string_equal(fake_topics(r->out, 3), "a2 a3");
 }
 
-/* 3000 random messages of 20 keys, settled in random order: each key's leave
- * in the order of their commit, and never two at once. */
+/*
+ * 3000 messages of 20 keys are acknowledged in random order.  The messages of
+ * each key must be sent in commit order.
+ */
 static void test_fill_random_keys_keep_their_order(void **state)
 {
     struct bench *b = *state;
@@ -275,7 +277,7 @@ static int has_scanned_urgent(struct relay *r)
     return s != NULL;
 }
 
-static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
+static void test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -294,7 +296,7 @@ static void test_fill_urgent_lanes_look_only_where_bulk_has_a_gap(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_fill_urgent_lanes_look_only_where_bulk_has_a_gap),
+        BENCH(test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap),
         BENCH(test_fill_window_is_never_exceeded),
         BENCH(test_fill_receive_maximum_bounds_the_window),
         BENCH(test_fill_receive_maximum_of_one_still_sends_bulk),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The order of keys around a refused message, what an operator requeues, and
- * the books: whatever happens, every message is delivered or dead.
+ * Tests the order within a key when a message is refused or requeued, and that
+ * the ledger balances: every message ends up delivered or dead.
  */
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -23,7 +23,7 @@ static void put_keys(struct relay *r, const char *const topics[])
         relay_put_key(r, topics[i], topics[i][0] == 'a' ? "a" : "b");
 }
 
-/* a1 was refused once and waits; a2, a3 and b1 were put behind it. */
+/* Puts a1, a2, b1 and a3.  The broker refuses a1 with this reason. */
 static struct relay *holding(struct bench *b, int reason)
 {
     static const char *const topics[] = {"a1", "a2", "b1", "a3", NULL};
@@ -114,7 +114,7 @@ static void test_keys_next_of_a_released_key_may_be_refused_too(void **state)
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a1 a2 a2 a3");
 }
 
-static void test_keys_of_urgent_lanes_are_their_own(void **state)
+static void test_keys_do_not_block_the_same_key_in_another_lane(void **state)
 {
     struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
@@ -140,9 +140,11 @@ static void test_keys_held_order_survives_a_restart(void **state)
     assert_string_equal(held(b), "");
 }
 
-/* a1 was acknowledged behind one that was not: so the cursor did not pass it,
- * and it is sent again, while a2 is held. */
-static void test_keys_older_one_refused_after_a_crash_holds_the_later_back(
+/*
+ * a1 is acknowledged while an older message is not, so the cursor does not pass
+ * it.  After the crash it is sent again, while a2 is held.
+ */
+static void test_keys_older_row_refused_after_a_crash_blocks_newer_rows(
     void **state)
 {
     struct bench *b = *state;
@@ -192,8 +194,9 @@ static void test_keys_held_row_of_an_earlier_boot_is_due_at_once(void **state)
     assert_string_equal(fake_topics(r->out, 0), "a1 a2 a3");
 }
 
-/* As in a container whose time namespace is made anew. */
-static void test_keys_held_row_of_a_clock_that_begins_anew_is_due(void **state)
+/* The monotonic clock restarts, as in a container with a new time namespace. */
+static void test_keys_held_row_is_due_after_a_monotonic_clock_reset(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -250,8 +253,7 @@ static void test_keys_requeued_messages_of_a_key_leave_in_order(void **state)
     postbag_admin_close(a);
 }
 
-static void test_keys_refused_while_an_older_one_is_requeued_waits_for_it(
-    void **state)
+static void test_keys_refused_row_waits_for_an_older_requeued_row(void **state)
 {
     struct bench *b = *state;
     struct relay *r = holding(b, TOO_LARGE);
@@ -305,7 +307,7 @@ static void test_keys_held_row_removed_in_flight_is_forgotten(void **state)
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
 }
 
-/* ---- the books ---- */
+/* ---- the ledger ---- */
 
 static unsigned draw(unsigned *random, unsigned below)
 {
@@ -313,7 +315,7 @@ static unsigned draw(unsigned *random, unsigned below)
     return (*random >> 16) % below;
 }
 
-/* Settle something at random, or lose the link. */
+/* Answers random messages with random reasons, and sometimes drops the link. */
 static void fate(struct relay *r, unsigned *random)
 {
     static const int reasons[] = {0, 0, 0, 0, REFUSED, TOO_LARGE, 0x97, 0x10};
@@ -335,7 +337,7 @@ static void check_books(struct bench *b)
     postbag_admin_close(a);
 }
 
-static void test_keys_books_balance_whatever_happens(void **state)
+static void test_keys_ledger_balances_after_random_results(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -378,17 +380,17 @@ int main(void)
         BENCH(test_keys_dead_message_releases_the_next),
         BENCH(test_keys_message_that_dies_while_held_releases_the_next),
         BENCH(test_keys_next_of_a_released_key_may_be_refused_too),
-        BENCH(test_keys_of_urgent_lanes_are_their_own),
+        BENCH(test_keys_do_not_block_the_same_key_in_another_lane),
         BENCH(test_keys_held_order_survives_a_restart),
-        BENCH(test_keys_older_one_refused_after_a_crash_holds_the_later_back),
+        BENCH(test_keys_older_row_refused_after_a_crash_blocks_newer_rows),
         BENCH(test_keys_held_row_of_an_earlier_boot_is_due_at_once),
-        BENCH(test_keys_held_row_of_a_clock_that_begins_anew_is_due),
+        BENCH(test_keys_held_row_is_due_after_a_monotonic_clock_reset),
         BENCH(test_keys_requeued_message_leaves_with_its_id),
         BENCH(test_keys_requeued_messages_of_a_key_leave_in_order),
-        BENCH(test_keys_refused_while_an_older_one_is_requeued_waits_for_it),
+        BENCH(test_keys_refused_row_waits_for_an_older_requeued_row),
         BENCH(test_keys_discarded_head_lets_the_next_go_in_order),
         BENCH(test_keys_held_row_removed_in_flight_is_forgotten),
-        BENCH(test_keys_books_balance_whatever_happens),
+        BENCH(test_keys_ledger_balances_after_random_results),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lanes beside each other: urgent messages first, and a share for whoever
- * waits below them; whatever is large, held, or cannot be read.
+ * Tests scheduling between lanes.  Urgent messages go first and each lower lane
+ * gets a share, also when messages are large, held or unreadable.
  */
 #include "sender/sender.h"
 
@@ -12,7 +12,7 @@
 
 enum { REFUSED = 0x80 };
 
-/* So many messages of a lane, with that topic and size. */
+/* Puts `count` messages of this topic and size into a lane. */
 static void put_lane(
     struct relay *r, const char *topic, int lane, int count, int size)
 {
@@ -24,7 +24,9 @@ static void put_lane(
         count, topic, size, lane);
 }
 
-/* So many PUBACKs, each for the oldest in flight, each followed by a step. */
+/*
+ * Acknowledges the oldest message in flight and runs a step, `pubacks` times.
+ */
 static void settle(struct relay *r, int pubacks)
 {
     relay_step(r);
@@ -51,7 +53,7 @@ static int count_topic(
 
 /* ---- the share ---- */
 
-static void test_lanes_bulk_has_one_of_eight_beside_urgent_messages(
+static void test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows(
     void **state)
 {
     struct bench *b = *state;
@@ -78,7 +80,7 @@ static void test_lanes_share_is_an_option(void **state)
     assert_int_equal(count_topic(r, "bulk", 0, 800), 8);
 }
 
-static void test_lanes_all_move_where_the_broker_takes_one_at_a_time(
+static void test_lanes_all_get_a_share_with_a_receive_maximum_of_one(
     void **state)
 {
     struct bench *b = *state;
@@ -98,9 +100,11 @@ static void test_lanes_all_move_where_the_broker_takes_one_at_a_time(
     assert_int_equal(count_topic(r, "l3", 0, 512), 343);
 }
 
-/* What bulk leaves free has room for many alarms: they do not wait for it. */
-static void test_lanes_bulk_on_its_turn_stops_no_alarm_that_has_room(
-    void **state)
+/*
+ * Many alarms fit into the bytes that bulk leaves free, so they do not wait for
+ * bulk's turn.
+ */
+static void test_lanes_turn_of_bulk_blocks_no_alarm_that_fits(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -116,8 +120,12 @@ static void test_lanes_bulk_on_its_turn_stops_no_alarm_that_has_room(
     assert_int_equal(fake_count(r->out, "bulk"), 24);
 }
 
-/* Overtaken often, but nobody waits above it now: it leaves the slot again. */
-static void test_lanes_bulk_takes_the_last_slot_only_before_others(void **state)
+/*
+ * Bulk is due for a turn, but no higher lane is waiting, so it leaves the last
+ * slot free.
+ */
+static void test_lanes_bulk_takes_the_last_slot_only_if_others_wait(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -160,7 +168,7 @@ static void test_lanes_throttled_broker_starves_no_lane(void **state)
 
 /* ---- large messages ---- */
 
-/* Small ones of another lane take no byte that is freed for it. */
+/* Small bulk messages do not take the bytes that are being freed for it. */
 static void test_lanes_large_urgent_message_is_not_kept_out_by_bulk(
     void **state)
 {
@@ -188,11 +196,11 @@ static void test_lanes_large_bulk_message_has_its_turn(void **state)
     put_lane(r, "bulk", 0, 2, 6000);
     settle(r, 100);
     assert_int_equal(fake_count(r->out, "bulk"), 2);
-    /* alone, as it is larger than the window */
+    /* It is sent alone, because it is larger than the window. */
     assert_int_equal(r->out->most_bytes, 6004);
 }
 
-/* ---- what is held ---- */
+/* ---- held messages ---- */
 
 static struct relay *refusing(struct bench *b, const char *topic)
 {
@@ -202,7 +210,7 @@ static struct relay *refusing(struct bench *b, const char *topic)
     return bench_up(b);
 }
 
-/* Refused once, then due: these come as bulk comes. */
+/* Retries of bulk messages have the same limit as other bulk messages. */
 static void test_lanes_held_bulk_leaves_the_last_slot(void **state)
 {
     struct bench *b = *state;
@@ -249,7 +257,7 @@ static void test_lanes_held_bulk_waits_for_its_turn(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-/* A due message is looked at again at each PUBACK, not only by the clock. */
+/* A due retry is considered after each PUBACK, not only on a timer. */
 static void test_lanes_held_message_is_not_kept_out_by_a_backlog(void **state)
 {
     struct bench *b = *state;
@@ -264,16 +272,15 @@ static void test_lanes_held_message_is_not_kept_out_by_a_backlog(void **state)
     relay_run_ms(r, 50);
     r->out->auto_settle = 0;
     put_lane(r, "bulk", 0, 50, 10);
-    relay_run_ms(r, 1950); /* the clock looked, and found no room */
+    relay_run_ms(r, 1950); /* the retry is due, but no slot is free */
     assert_int_equal(r->out->count, 2);
     fake_settle(r->out, 1, 0);
     relay_step(r);
     assert_string_equal(r->out->sent[2].topic, "held");
 }
 
-/* Refused again and again, on a link that takes one at a time. */
-static void test_lanes_held_messages_leave_every_other_send_to_the_log(
-    void **state)
+/* The held messages are always refused, and the Receive Maximum is 1. */
+static void test_lanes_retries_alternate_with_new_messages(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -301,10 +308,11 @@ static void test_lanes_held_messages_leave_every_other_send_to_the_log(
     assert_int_equal(fake_count(r->out, "good"), 100);
 }
 
-/* Too large for the broker as it is now: each is buried in a step of its own,
- * and none keeps the next waiting. */
-static void test_lanes_held_messages_that_can_never_leave_die_at_once(
-    void **state)
+/*
+ * The held messages exceed the broker's new packet limit.  Each is
+ * dead-lettered in its own step, without delaying the next.
+ */
+static void test_lanes_unsendable_held_messages_are_dead_at_once(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -324,7 +332,7 @@ static void test_lanes_held_messages_that_can_never_leave_die_at_once(
         5);
 }
 
-/* What the log may not send now does not keep held messages from leaving. */
+/* Held messages are retried while the held limit blocks new ones in the log. */
 static void test_lanes_held_messages_are_tried_while_the_log_must_wait(
     void **state)
 {
@@ -346,9 +354,12 @@ static void test_lanes_held_messages_are_tried_while_the_log_must_wait(
     assert_int_equal(fake_count(r->out, "good"), 20);
 }
 
-/* ---- what cannot be read ---- */
+/* ---- unreadable rows ---- */
 
-/* One of a page that is damaged, say: found by the scan, or by the fetch. */
+/*
+ * Makes one bulk row unreadable, as a damaged page would.  bulk_before decides
+ * whether the scan or the fetch fails on it.
+ */
 static void check_unreadable(struct bench *b, int bulk_before)
 {
     struct relay *r = bench_up(b);
@@ -387,8 +398,10 @@ static void test_lanes_row_that_cannot_be_fetched_stops_its_lane_only(
     check_unreadable(*state, 70);
 }
 
-/* A lane needs a reservation and finds that the lease is lost: the others
- * send nothing more, and what else went wrong before does not hide it. */
+/*
+ * One lane needs a reservation and finds that the lease is lost.  The other
+ * lanes must stop sending, and an earlier read error must not hide the loss.
+ */
 static void test_lanes_lost_lease_stops_every_lane(void **state)
 {
     struct bench *b = *state;
@@ -413,19 +426,19 @@ static void test_lanes_lost_lease_stops_every_lane(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_lanes_bulk_has_one_of_eight_beside_urgent_messages),
+        BENCH(test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows),
         BENCH(test_lanes_share_is_an_option),
-        BENCH(test_lanes_all_move_where_the_broker_takes_one_at_a_time),
-        BENCH(test_lanes_bulk_takes_the_last_slot_only_before_others),
-        BENCH(test_lanes_bulk_on_its_turn_stops_no_alarm_that_has_room),
+        BENCH(test_lanes_all_get_a_share_with_a_receive_maximum_of_one),
+        BENCH(test_lanes_bulk_takes_the_last_slot_only_if_others_wait),
+        BENCH(test_lanes_turn_of_bulk_blocks_no_alarm_that_fits),
         BENCH(test_lanes_throttled_broker_starves_no_lane),
         BENCH(test_lanes_large_urgent_message_is_not_kept_out_by_bulk),
         BENCH(test_lanes_large_bulk_message_has_its_turn),
         BENCH(test_lanes_held_bulk_leaves_the_last_slot),
         BENCH(test_lanes_held_bulk_waits_for_its_turn),
         BENCH(test_lanes_held_message_is_not_kept_out_by_a_backlog),
-        BENCH(test_lanes_held_messages_leave_every_other_send_to_the_log),
-        BENCH(test_lanes_held_messages_that_can_never_leave_die_at_once),
+        BENCH(test_lanes_retries_alternate_with_new_messages),
+        BENCH(test_lanes_unsendable_held_messages_are_dead_at_once),
         BENCH(test_lanes_held_messages_are_tried_while_the_log_must_wait),
         BENCH(test_lanes_row_that_cannot_be_scanned_stops_its_lane_only),
         BENCH(test_lanes_row_that_cannot_be_fetched_stops_its_lane_only),

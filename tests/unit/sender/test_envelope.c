@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What stands in the properties of MQTT 5, and what can never leave. */
+/* Tests the MQTT 5 properties of a message, and rows that cannot be sent. */
 #include "press.h"
 
 /* User properties as "name=value name=value". */
@@ -44,7 +44,8 @@ static void test_envelope_v5_attributes_are_user_properties(void **state)
     assert_int_equal(p->f.is_text, 0);
 }
 
-static void test_envelope_v5_least_row_has_the_required_attributes(void **state)
+static void test_envelope_v5_minimal_row_has_the_required_attributes(
+    void **state)
 {
     struct press *p = *state;
 
@@ -59,7 +60,7 @@ static void test_envelope_v5_least_row_has_the_required_attributes(void **state)
     assert_int_equal(p->f.is_text, 1);
 }
 
-static void test_envelope_v5_replay_says_so(void **state)
+static void test_envelope_v5_replay_is_marked(void **state)
 {
     struct press *p = *state;
 
@@ -77,7 +78,7 @@ static void test_envelope_v5_replay_says_so(void **state)
         properties(p), "replay=true id=00112233-4455-4677-8899-aabbccddeeff");
 }
 
-static void test_envelope_v5_time_of_the_headers_replaces_ours(void **state)
+static void test_envelope_v5_time_header_overrides_the_put_time(void **state)
 {
     struct press *p = *state;
     const char *time;
@@ -93,7 +94,10 @@ static void test_envelope_v5_time_of_the_headers_replaces_ours(void **state)
     assert_has(properties(p), " time=2027-01-15T08:00:00.125Z ");
 }
 
-/* A row from before the clock was set, in boot 7; the clocks say so now. */
+/*
+ * Builds a row that was put in boot 7 before the clock was set, given the
+ * current boot and wall time.  Returns its first time property.
+ */
 static const char *time_of_old_row(
     struct press *p, int boot, int64_t wall_ms, const char *headers)
 {
@@ -149,7 +153,7 @@ static void test_envelope_v5_time_of_an_unsynchronized_clock(void **state)
     assert_null(strstr(properties(p), "timequality"));
 }
 
-static void test_envelope_v5_response_and_correlation_are_mqtts_own(
+static void test_envelope_v5_response_and_correlation_use_mqtt_fields(
     void **state)
 {
     struct press *p = *state;
@@ -168,7 +172,7 @@ static void test_envelope_v5_response_and_correlation_are_mqtts_own(
     assert_null(p->f.response_topic);
 }
 
-static void test_envelope_v5_baggage_stays_here(void **state)
+static void test_envelope_v5_baggage_is_not_sent(void **state)
 {
     struct press *p = *state;
 
@@ -190,7 +194,7 @@ static void test_envelope_minimal_has_the_id_only(void **state)
     assert_memory_equal(p->f.payload, "plain", 5);
 }
 
-static void test_envelope_raw_has_nothing_of_ours(void **state)
+static void test_envelope_raw_adds_nothing_to_the_message(void **state)
 {
     struct press *p = *state;
 
@@ -229,7 +233,7 @@ static void test_envelope_same_row_gives_the_same_bytes(void **state)
     }
 }
 
-/* ---- what is left of the TTL ---- */
+/* ---- the remaining TTL ---- */
 
 static uint32_t expiry_at(struct press *p, int64_t wall_ms)
 {
@@ -249,7 +253,7 @@ static void test_envelope_expiry_is_what_is_left_of_the_ttl(void **state)
         assert_int_equal(expiry_at(p, put + 1), 60);
         assert_int_equal(expiry_at(p, put + 1000), 59);
         assert_int_equal(expiry_at(p, put + 59500), 1);
-        /* over: not for ever, and not as if it were fresh */
+        /* After the TTL, the interval is 1, because 0 would mean no expiry. */
         assert_int_equal(expiry_at(p, put + 60000), 1);
         assert_int_equal(expiry_at(p, put + 999999), 1);
     }
@@ -277,7 +281,7 @@ static void test_envelope_without_a_ttl_does_not_expire(void **state)
     assert_int_equal(expiry_at(p, INT64_C(1900000000000)), 0);
 }
 
-/* ---- rows that can never leave ---- */
+/* ---- rows that cannot be sent ---- */
 
 static void test_envelope_v5_what_mqtt_cannot_carry_is_refused(void **state)
 {
@@ -313,8 +317,8 @@ static void test_envelope_v5_what_mqtt_cannot_carry_is_refused(void **state)
     }
 }
 
-/* No table takes them; a damaged one may have them. */
-static void test_envelope_topic_that_nobody_could_put_is_refused(void **state)
+/* The schema rejects these topics, but a damaged table may contain them. */
+static void test_envelope_empty_or_wildcard_topic_is_refused(void **state)
 {
     static const char *const topics[] = {"", "t+u", "t/#"};
     struct press *p = *state;
@@ -330,7 +334,7 @@ static void test_envelope_topic_that_nobody_could_put_is_refused(void **state)
     }
 }
 
-static void test_envelope_header_of_our_own_name_is_refused(void **state)
+static void test_envelope_header_with_a_reserved_name_is_refused(void **state)
 {
     struct press *p = *state;
 
@@ -341,7 +345,9 @@ static void test_envelope_header_of_our_own_name_is_refused(void **state)
     assert_has(p->db.fault.text, "the name of one of our attributes");
 }
 
-/* A trigger refuses them; a writer that takes it away does not. */
+/*
+ * A trigger rejects these headers, but a writer may have dropped the trigger.
+ */
 static void test_envelope_headers_that_are_no_object_are_refused(void **state)
 {
     static const char *const all[] = {"5", "\"a\"", "[1,2]", " \t[", ""};
@@ -360,7 +366,7 @@ static void test_envelope_headers_that_are_no_object_are_refused(void **state)
     }
 }
 
-/* A receiver tells by the content type that the payload is the event. */
+/* With these content types, a receiver would take the payload for the event. */
 static void test_envelope_event_in_an_event_is_refused(void **state)
 {
     static const char *const types[] = {"application/cloudevents",
@@ -397,7 +403,7 @@ static void test_envelope_content_type_that_mqtt_cannot_carry_is_refused(
     assert_has(p->db.fault.text, "content_type");
 }
 
-/* ---- both ---- */
+/* ---- general ---- */
 
 static void test_envelope_text_that_is_not_utf8_is_not_marked_as_text(
     void **state)
@@ -425,7 +431,7 @@ static int use_kind(struct envelope *e, const char *name)
     return err;
 }
 
-static void test_envelope_kind_knows_its_names(void **state)
+static void test_envelope_option_selects_the_kind_by_name(void **state)
 {
     struct envelope e = {.kind = ENVELOPE_RAW};
 
@@ -463,9 +469,11 @@ static void test_envelope_frame_size_is_an_upper_bound(void **state)
     };
 
     (void)state;
-    /* PUBLISH: 1 + 1, topic 2 + 5, packet id 2, property length 1, content
-       type 3 + 2, response 3 + 2, correlation 3 + 2, user 1 + 2 + 4 + 2 + 5,
-       payload 7 */
+    /*
+     * The packet has 48 bytes: header 1 + 1, topic 2 + 5, packet id 2, property
+     * length 1, content type 3 + 2, response topic 3 + 2, correlation data 3 +
+     * 2, user property 1 + 2 + 4 + 2 + 5, and payload 7.
+     */
     assert_in_range(postbag__frame_size(&f), 48, 48 + 30);
 }
 
@@ -473,27 +481,27 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         PRESS(test_envelope_v5_attributes_are_user_properties),
-        PRESS(test_envelope_v5_least_row_has_the_required_attributes),
-        PRESS(test_envelope_v5_replay_says_so),
-        PRESS(test_envelope_v5_time_of_the_headers_replaces_ours),
+        PRESS(test_envelope_v5_minimal_row_has_the_required_attributes),
+        PRESS(test_envelope_v5_replay_is_marked),
+        PRESS(test_envelope_v5_time_header_overrides_the_put_time),
         PRESS(test_envelope_v5_time_before_the_clock_was_set),
         PRESS(test_envelope_v5_time_of_an_unsynchronized_clock),
-        PRESS(test_envelope_v5_response_and_correlation_are_mqtts_own),
-        PRESS(test_envelope_v5_baggage_stays_here),
+        PRESS(test_envelope_v5_response_and_correlation_use_mqtt_fields),
+        PRESS(test_envelope_v5_baggage_is_not_sent),
         PRESS(test_envelope_minimal_has_the_id_only),
-        PRESS(test_envelope_raw_has_nothing_of_ours),
+        PRESS(test_envelope_raw_adds_nothing_to_the_message),
         PRESS(test_envelope_same_row_gives_the_same_bytes),
         PRESS(test_envelope_expiry_is_what_is_left_of_the_ttl),
         PRESS(test_envelope_expiry_fits_its_four_bytes),
         PRESS(test_envelope_without_a_ttl_does_not_expire),
         PRESS(test_envelope_v5_what_mqtt_cannot_carry_is_refused),
-        PRESS(test_envelope_topic_that_nobody_could_put_is_refused),
-        PRESS(test_envelope_header_of_our_own_name_is_refused),
+        PRESS(test_envelope_empty_or_wildcard_topic_is_refused),
+        PRESS(test_envelope_header_with_a_reserved_name_is_refused),
         PRESS(test_envelope_headers_that_are_no_object_are_refused),
         PRESS(test_envelope_event_in_an_event_is_refused),
         PRESS(test_envelope_content_type_that_mqtt_cannot_carry_is_refused),
         PRESS(test_envelope_text_that_is_not_utf8_is_not_marked_as_text),
-        PRESS(test_envelope_kind_knows_its_names),
+        PRESS(test_envelope_option_selects_the_kind_by_name),
         PRESS(test_envelope_without_a_stream_id_is_corrupt),
         PRESS(test_envelope_frame_size_is_an_upper_bound),
     };

@@ -2,7 +2,7 @@
 /* The event as one JSON object, for MQTT 3.1.1. */
 #include "press.h"
 
-/* A value of the JSON payload, by SQLite's own functions. */
+/* Returns the type and value at this path of the JSON payload, or "none". */
 static const char *json(struct press *p, const char *path)
 {
     static char out[300];
@@ -57,7 +57,7 @@ static void test_envelope_v4_is_a_structured_cloud_event(void **state)
     assert_string_equal(p->f.topic, "t");
 }
 
-static void test_envelope_v4_key_version_is_there(void **state)
+static void test_envelope_v4_includes_the_key_version(void **state)
 {
     struct press *p = *state;
 
@@ -68,7 +68,7 @@ static void test_envelope_v4_key_version_is_there(void **state)
     assert_string_equal(json(p, "$.keyversion"), "none");
 }
 
-static void test_envelope_v4_replay_says_so(void **state)
+static void test_envelope_v4_replay_is_marked(void **state)
 {
     struct press *p = *state;
 
@@ -79,7 +79,7 @@ static void test_envelope_v4_replay_says_so(void **state)
     assert_string_equal(json(p, "$.replay"), "true 1");
 }
 
-static void test_envelope_v4_time_of_the_headers_replaces_ours(void **state)
+static void test_envelope_v4_time_header_overrides_the_put_time(void **state)
 {
     struct press *p = *state;
 
@@ -91,7 +91,7 @@ static void test_envelope_v4_time_of_the_headers_replaces_ours(void **state)
     assert_string_equal(json(p, "$.time"), "text 2027-01-15T08:00:00.125Z");
 }
 
-/* Attributes have letters and digits only. */
+/* Attribute names may contain only letters and digits. */
 static void test_envelope_v4_response_and_correlation_are_attributes(
     void **state)
 {
@@ -134,7 +134,7 @@ static void test_envelope_v4_ttl_becomes_a_date(void **state)
         press_ok(p, ENVELOPE_CLOUDEVENTS, 4, all[i].columns, all[i].values);
         assert_string_equal(json(p, "$.expirytime"), all[i].expiry);
     }
-    /* put before the clock was set */
+    /* A row that was put before the clock was set has no expiry time. */
     press_ok(
         p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, ttl_ms", "'t', '', 5");
     p->row.created_ms = 60000;
@@ -142,7 +142,9 @@ static void test_envelope_v4_ttl_becomes_a_date(void **state)
     assert_string_equal(json(p, "$.expirytime"), "none");
 }
 
-/* In boot 7, a minute ago. */
+/*
+ * Builds a row that was put a minute ago in boot 7, before the clock was set.
+ */
 static void press_old_row(struct press *p, const char *headers)
 {
     press_ok(
@@ -177,7 +179,7 @@ static void test_envelope_v4_time_before_the_clock_was_set(void **state)
     assert_string_equal(json(p, "$.timequality"), "text bad");
 }
 
-/* What a consumer makes of the payload, with and without a content type. */
+/* Checks how a consumer sees each payload, with and without a content type. */
 static void test_envelope_v4_payload_comes_back_as_it_was(void **state)
 {
 #define JSON "'application/json'"
@@ -244,7 +246,7 @@ static void test_envelope_v4_payload_comes_back_as_it_was(void **state)
     }
 }
 
-/* Only the blanks between the tokens go. */
+/* Only the whitespace between tokens is removed. */
 static void test_envelope_v4_json_keeps_its_tokens(void **state)
 {
     static const char data[] = "\"data\":{\"b\":1.50e+07,\"a\":\"\\u00e9/\","
@@ -285,8 +287,10 @@ static void test_envelope_v4_text_that_is_not_utf8_is_refused(void **state)
     }
 }
 
-/* As on MQTT 5: an attribute is a text. */
-static void test_envelope_v4_attributes_of_the_headers_are_texts(void **state)
+/*
+ * These header values become strings, as on MQTT 5.  Booleans keep their type.
+ */
+static void test_envelope_v4_header_attributes_become_strings(void **state)
 {
     static const char *const all[][2] = {
         {"$.xtime", "text Inf"},
@@ -310,8 +314,8 @@ static void test_envelope_v4_attributes_of_the_headers_are_texts(void **state)
         assert_string_equal(json(p, all[i][0]), all[i][1]);
 }
 
-/* However often it is there, and however it is written. */
-static void test_envelope_v4_baggage_stays_here(void **state)
+/* Baggage is removed even if it is repeated or its name is escaped. */
+static void test_envelope_v4_baggage_is_not_sent(void **state)
 {
     struct press *p = *state;
 
@@ -323,7 +327,7 @@ static void test_envelope_v4_baggage_stays_here(void **state)
     assert_null(memmem(p->f.payload, p->f.payload_len, "secret", 6));
 }
 
-/* Such rows came past the guard, or are texts that SQLite takes for JSON. */
+/* Such headers have bypassed the trigger, or SQLite accepts them as JSON. */
 static void test_envelope_headers_that_no_event_can_hold_are_refused(
     void **state)
 {
@@ -396,9 +400,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         PRESS(test_envelope_v4_is_a_structured_cloud_event),
-        PRESS(test_envelope_v4_key_version_is_there),
-        PRESS(test_envelope_v4_replay_says_so),
-        PRESS(test_envelope_v4_time_of_the_headers_replaces_ours),
+        PRESS(test_envelope_v4_includes_the_key_version),
+        PRESS(test_envelope_v4_replay_is_marked),
+        PRESS(test_envelope_v4_time_header_overrides_the_put_time),
         PRESS(test_envelope_v4_response_and_correlation_are_attributes),
         PRESS(test_envelope_v4_ttl_becomes_a_date),
         PRESS(test_envelope_v4_time_before_the_clock_was_set),
@@ -406,8 +410,8 @@ int main(void)
         PRESS(test_envelope_v4_json_keeps_its_tokens),
         PRESS(test_envelope_v4_large_binary_payload_is_whole),
         PRESS(test_envelope_v4_text_that_is_not_utf8_is_refused),
-        PRESS(test_envelope_v4_attributes_of_the_headers_are_texts),
-        PRESS(test_envelope_v4_baggage_stays_here),
+        PRESS(test_envelope_v4_header_attributes_become_strings),
+        PRESS(test_envelope_v4_baggage_is_not_sent),
         PRESS(test_envelope_headers_that_no_event_can_hold_are_refused),
         PRESS(test_envelope_interruption_is_not_the_rows_fault),
         PRESS(test_envelope_v4_invalid_attributes_are_renamed),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A message whose ttl_ms is over: dropped instead of sent, counted with the
- * cursor, recorded, and its key goes on.
+ * A message whose ttl_ms has passed is dropped instead of sent.  It is counted
+ * in the cursor and recorded in outbox_lost, and its key continues.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -13,7 +13,10 @@
 
 enum { REFUSED = 0x80 };
 
-/* By a writer of ours: with a stamp of the boot clock.  ttl 0: none. */
+/*
+ * Inserts a row with a boot clock timestamp, as postbag_put() does.  A ttl of 0
+ * means none.
+ */
 static void put_in(struct bench *b, int lane, const char *topic,
     const char *key, const char *coalesce, int ttl)
 {
@@ -53,7 +56,7 @@ static const char *cursor(struct bench *b)
         " WHERE lane = 0");
 }
 
-static void test_expire_rows_over_are_dropped_and_others_sent(void **state)
+static void test_expire_drops_expired_rows_and_sends_the_others(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -75,8 +78,8 @@ static void test_expire_rows_over_are_dropped_and_others_sent(void **state)
         "dropped dropped published dropped published");
 }
 
-/* The first at once, the others together. */
-static void test_expire_tells_how_many_were_dropped(void **state)
+/* The first drop is logged at once, and later drops in one line. */
+static void test_expire_logs_how_many_were_dropped(void **state)
 {
     static const char told[] = "expired messages dropped (ttl_ms): ";
     struct bench *b = *state;
@@ -93,7 +96,7 @@ static void test_expire_tells_how_many_were_dropped(void **state)
     assert_has(r->log, "expired messages dropped (ttl_ms): 3, see outbox_lost");
 }
 
-static void test_expire_of_a_requeued_row_is_told(void **state)
+static void test_expire_of_a_requeued_row_is_logged(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -110,7 +113,7 @@ static void test_expire_of_a_requeued_row_is_told(void **state)
     assert_has(r->log, "expired messages dropped (ttl_ms): 1, see outbox_lost");
 }
 
-/* The newest entry grows also when a save came between. */
+/* The newest entry is extended even across saves of the cursor. */
 static void test_expire_contiguous_drops_are_one_entry(void **state)
 {
     struct bench *b = *state;
@@ -125,7 +128,7 @@ static void test_expire_contiguous_drops_are_one_entry(void **state)
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-static void test_expire_row_waits_for_older_ones_unsent(void **state)
+static void test_expire_row_stays_unsent_until_older_rows_settle(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -177,7 +180,10 @@ static void test_expire_held_row_frees_its_key(void **state)
     assert_string_equal(cursor(b), "3|3|1|2");
 }
 
-/* What is not saved is done again, once; books and record never differ. */
+/*
+ * An unsaved drop is repeated after the kill.  The ledger and outbox_lost both
+ * count it once.
+ */
 static void test_expire_kill_before_the_save_drops_once(void **state)
 {
     struct bench *b = *state;
@@ -208,12 +214,12 @@ static struct relay *up_in_the_dark(struct bench *b)
     return &b->r;
 }
 
-static void test_expire_offline_rows_over_make_room(void **state)
+static void test_expire_offline_expired_rows_free_space(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
 
-    b->r.options.max_rows = 11; /* ten of bulk */
+    b->r.options.max_rows = 11; /* 10 for bulk */
     r = up_in_the_dark(b);
     for (int i = 0; i < 10; i++)
         put(b, "a", i % 2 ? "k" : "", 1000);
@@ -247,8 +253,11 @@ static void test_expire_offline_many_rows_go_in_few_transactions(void **state)
     assert_true(r->e.db.commits - commits <= 12);
 }
 
-/* The cursor is a prefix; and what waits costs nothing. */
-static void test_expire_offline_row_behind_one_that_lives_waits(void **state)
+/*
+ * The cursor cannot skip the unexpired row.  Waiting causes no commits or
+ * spinning.
+ */
+static void test_expire_offline_row_waits_behind_an_unexpired_row(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -283,8 +292,8 @@ static void test_expire_offline_row_is_kept_until_its_time(void **state)
     assert_string_equal(lost(b), "1|1|1|3|ttl");
 }
 
-/* The engine does not spin for what it has not noticed yet. */
-static void test_expire_offline_unnoticed_row_waits_for_the_next_look(
+/* The engine does not spin on an expired row that it has not read yet. */
+static void test_expire_offline_unread_row_waits_for_the_next_refresh(
     void **state)
 {
     struct bench *b = *state;
@@ -301,7 +310,7 @@ static void test_expire_offline_unnoticed_row_waits_for_the_next_look(
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-static void test_expire_offline_rows_of_others_are_passed(void **state)
+static void test_expire_offline_passes_rows_of_other_destinations(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -323,7 +332,7 @@ static void test_expire_offline_rows_of_others_are_passed(void **state)
         "701|700|1|701");
 }
 
-static void test_expire_offline_urgent_rows_go_in_their_lane(void **state)
+static void test_expire_offline_urgent_row_is_dropped_in_its_lane(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -337,8 +346,12 @@ static void test_expire_offline_urgent_rows_go_in_their_lane(void **state)
         1);
 }
 
-/* Dropped in memory and not saved yet: a writer must leave it alone. */
-static void test_expire_offline_row_is_reserved_before_it_goes(void **state)
+/*
+ * The row is dropped in memory but not saved yet, so a writer must not replace
+ * it.
+ */
+static void test_expire_offline_row_is_reserved_before_it_is_dropped(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -352,7 +365,7 @@ static void test_expire_offline_row_is_reserved_before_it_goes(void **state)
     assert_string_equal(cursor(b), "1|1|0|1");
 }
 
-/* The row stands in the ring, and a writer deletes it before it is too old. */
+/* The row is in the ring when a writer deletes it, before it expires. */
 static void test_expire_offline_row_dropped_by_others_counts_once(void **state)
 {
     struct bench *b = *state;
@@ -421,7 +434,10 @@ static void test_expire_held_row_in_flight_is_not_dropped(void **state)
     assert_string_equal(cursor(b), "1|1|1|0");
 }
 
-/* Without its copy it would be found in the log, and counted again. */
+/*
+ * If the held copy were dropped first, the row would be found in the log and
+ * counted again.
+ */
 static void test_expire_held_row_waits_for_the_cursor(void **state)
 {
     struct bench *b = *state;
@@ -440,8 +456,8 @@ static void test_expire_held_row_waits_for_the_cursor(void **state)
     assert_string_equal(cursor(b), "2|2|1|1");
 }
 
-/* The table of held rows is not full of dead ends. */
-static void test_expire_many_held_rows_go_in_turn(void **state)
+/* Expired held rows are found even behind many unexpired ones. */
+static void test_expire_finds_expired_rows_among_many_held_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -465,27 +481,27 @@ static void test_expire_many_held_rows_go_in_turn(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_expire_rows_over_are_dropped_and_others_sent),
-        BENCH(test_expire_tells_how_many_were_dropped),
-        BENCH(test_expire_of_a_requeued_row_is_told),
+        BENCH(test_expire_drops_expired_rows_and_sends_the_others),
+        BENCH(test_expire_logs_how_many_were_dropped),
+        BENCH(test_expire_of_a_requeued_row_is_logged),
         BENCH(test_expire_contiguous_drops_are_one_entry),
-        BENCH(test_expire_row_waits_for_older_ones_unsent),
+        BENCH(test_expire_row_stays_unsent_until_older_rows_settle),
         BENCH(test_expire_row_in_flight_is_not_dropped),
         BENCH(test_expire_held_row_frees_its_key),
         BENCH(test_expire_kill_before_the_save_drops_once),
-        BENCH(test_expire_offline_rows_over_make_room),
+        BENCH(test_expire_offline_expired_rows_free_space),
         BENCH(test_expire_offline_many_rows_go_in_few_transactions),
-        BENCH(test_expire_offline_row_behind_one_that_lives_waits),
+        BENCH(test_expire_offline_row_waits_behind_an_unexpired_row),
         BENCH(test_expire_offline_row_is_kept_until_its_time),
-        BENCH(test_expire_offline_unnoticed_row_waits_for_the_next_look),
-        BENCH(test_expire_offline_rows_of_others_are_passed),
-        BENCH(test_expire_offline_urgent_rows_go_in_their_lane),
-        BENCH(test_expire_offline_row_is_reserved_before_it_goes),
+        BENCH(test_expire_offline_unread_row_waits_for_the_next_refresh),
+        BENCH(test_expire_offline_passes_rows_of_other_destinations),
+        BENCH(test_expire_offline_urgent_row_is_dropped_in_its_lane),
+        BENCH(test_expire_offline_row_is_reserved_before_it_is_dropped),
         BENCH(test_expire_offline_row_dropped_by_others_counts_once),
         BENCH(test_expire_offline_held_rows_go_and_free_their_key),
         BENCH(test_expire_held_row_in_flight_is_not_dropped),
         BENCH(test_expire_held_row_waits_for_the_cursor),
-        BENCH(test_expire_many_held_rows_go_in_turn),
+        BENCH(test_expire_finds_expired_rows_among_many_held_rows),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

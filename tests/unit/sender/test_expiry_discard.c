@@ -79,7 +79,7 @@ static void test_other_topics_and_later_puts_are_sent(void **state)
     assert_int_equal(requests(b), 0);
 }
 
-static void test_backlog_goes_offline_and_after_a_restart(void **state)
+static void test_backlog_is_discarded_offline_after_a_restart(void **state)
 {
     struct bench *b = *state;
     struct relay *r = refuse(b, DENIED);
@@ -109,7 +109,7 @@ static void test_topic_that_is_not_refused_loses_only_dead_rows(void **state)
     assert_string_equal(lost(b), "main|discarded|1");
 }
 
-static void test_requeued_row_is_no_refusal(void **state)
+static void test_requeued_row_does_not_mark_its_topic_as_refused(void **state)
 {
     struct bench *b = *state;
     struct postbag_admin *a;
@@ -123,7 +123,7 @@ static void test_requeued_row_is_no_refusal(void **state)
     assert_string_equal(resume(b), "no/a no/a");
 }
 
-/* An older row in flight keeps the cursor before the held one. */
+/* An older row in flight keeps the cursor from passing the held row. */
 static void test_relay_drops_a_row_that_the_tool_cannot(void **state)
 {
     struct bench *b = *state;
@@ -191,7 +191,7 @@ static void test_other_destination_gets_the_rows(void **state)
     assert_string_equal(lost(b), "main|discarded|3");
 }
 
-/* A row that cannot go yet keeps the request alive. */
+/* A pending row keeps the discard request active during the replay. */
 static void test_later_replay_is_not_discarded(void **state)
 {
     struct bench *b = *state;
@@ -241,9 +241,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_other_topics_and_later_puts_are_sent),
-        BENCH(test_backlog_goes_offline_and_after_a_restart),
+        BENCH(test_backlog_is_discarded_offline_after_a_restart),
         BENCH(test_topic_that_is_not_refused_loses_only_dead_rows),
-        BENCH(test_requeued_row_is_no_refusal),
+        BENCH(test_requeued_row_does_not_mark_its_topic_as_refused),
         BENCH(test_relay_drops_a_row_that_the_tool_cannot),
         BENCH(test_refused_entry_at_the_head_is_dropped),
         BENCH(test_request_of_another_stream_is_void),

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A message whose own stamps do not tell its age, as one of plain SQL: it ages
- * from when a relay of its destination saw it first, across restarts, and
- * across boots where the wall clock was set at both ends.
+ * Tests the expiry of messages without a usable timestamp, such as those
+ * inserted with plain SQL.  Their age counts from when a relay of their
+ * destination first saw them.  It survives restarts, and reboots if the wall
+ * clock was set in both boots.
  */
 #include <sqlite3.h>
 
@@ -28,7 +29,7 @@ static struct relay *up_in_the_dark(struct bench *b)
     return &b->r;
 }
 
-/* The relay ends, and another begins. */
+/* Kills the relay and starts a new one with the link down. */
 static struct relay *again_in_the_dark(struct bench *b)
 {
     relay_kill(&b->r);
@@ -70,8 +71,8 @@ static void test_seen_row_is_young_when_the_relay_starts(void **state)
     assert_string_equal(fake_topics(r->out, 0), "a");
 }
 
-/* Its clock may have been set since, by years. */
-static void test_seen_row_does_not_age_by_the_wall_in_its_boot(void **state)
+/* Within one boot the wall clock is ignored, because it may jump by years. */
+static void test_seen_row_ignores_the_wall_clock_within_a_boot(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -109,7 +110,8 @@ static struct relay *in_another_boot(struct bench *b, int64_t off_ms)
     return up_in_the_dark(b);
 }
 
-static void test_seen_row_ages_over_a_power_off_by_the_wall(void **state)
+static void test_seen_row_ages_by_the_wall_clock_across_a_power_off(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -130,7 +132,8 @@ static void check_begins_anew(struct bench *b, struct relay *r)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-static void test_seen_row_begins_anew_if_the_clock_was_not_set(void **state)
+static void test_seen_row_age_restarts_if_the_old_boot_had_no_clock(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -142,7 +145,8 @@ static void test_seen_row_begins_anew_if_the_clock_was_not_set(void **state)
     check_begins_anew(b, in_another_boot(b, 20000LL * DAY));
 }
 
-static void test_seen_row_begins_anew_if_the_clock_is_not_set(void **state)
+static void test_seen_row_age_restarts_if_the_new_boot_has_no_clock(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
@@ -152,7 +156,10 @@ static void test_seen_row_begins_anew_if_the_clock_is_not_set(void **state)
     check_begins_anew(b, in_another_boot(b, -b->w.sim.wall_ms));
 }
 
-/* Set after it was seen: as good as if it had been set then. */
+/*
+ * The first-seen time is corrected when the clock is set later in the same
+ * boot.
+ */
 static void test_seen_row_gets_the_time_when_the_clock_is_set(void **state)
 {
     struct bench *b = *state;
@@ -171,7 +178,7 @@ static void test_seen_row_gets_the_time_when_the_clock_is_set(void **state)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-/* With a stamp, but of another boot, and nobody knows when that was. */
+/* The row has a timestamp, but from another boot whose clock was not set. */
 static void test_seen_row_put_before_the_clock_was_set_ages_too(void **state)
 {
     struct bench *b = *state;
@@ -250,7 +257,7 @@ static void test_seen_held_row_is_dropped_too(void **state)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-/* Refused for good as soon as it was put. */
+/* Puts a message that the broker refuses permanently at the first attempt. */
 static struct relay *dead_at_once(struct bench *b, int ttl_ms)
 {
     struct relay *r;
@@ -310,7 +317,9 @@ static void test_seen_dead_row_keeps_its_age_over_a_restart(void **state)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-/* However long it stays: what leaves at once beside it costs nothing. */
+/*
+ * A dead row needs one first-seen mark.  Rows that are sent at once add none.
+ */
 static void test_seen_dead_row_costs_one_mark(void **state)
 {
     struct bench *b = *state;
@@ -330,11 +339,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_seen_row_ages_while_the_relay_waits),
         BENCH(test_seen_row_is_young_when_the_relay_starts),
-        BENCH(test_seen_row_does_not_age_by_the_wall_in_its_boot),
+        BENCH(test_seen_row_ignores_the_wall_clock_within_a_boot),
         BENCH(test_seen_row_keeps_its_age_over_a_restart),
-        BENCH(test_seen_row_ages_over_a_power_off_by_the_wall),
-        BENCH(test_seen_row_begins_anew_if_the_clock_was_not_set),
-        BENCH(test_seen_row_begins_anew_if_the_clock_is_not_set),
+        BENCH(test_seen_row_ages_by_the_wall_clock_across_a_power_off),
+        BENCH(test_seen_row_age_restarts_if_the_old_boot_had_no_clock),
+        BENCH(test_seen_row_age_restarts_if_the_new_boot_has_no_clock),
         BENCH(test_seen_row_gets_the_time_when_the_clock_is_set),
         BENCH(test_seen_row_put_before_the_clock_was_set_ages_too),
         BENCH(test_seen_rows_that_leave_at_once_cost_no_write),

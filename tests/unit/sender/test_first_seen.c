@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What a few marks tell of the age of many rows, and in another boot. */
+/*
+ * Tests how a few first-seen marks give the ages of many rows, also after a
+ * reboot.
+ */
 #include "sender/expiry/first_seen.h"
 
 #include "unit.h"
@@ -17,7 +20,7 @@ static struct moment at(int boot, int64_t mono_ms, int64_t wall_ms)
     return m;
 }
 
-/* In boot 1, which the wall clock does not matter to. */
+/* Adds a mark in boot 1, where the wall clock does not matter. */
 static void see(int64_t seq, int64_t mono_ms)
 {
     struct moment now = at(1, mono_ms, 0);
@@ -51,7 +54,7 @@ static void test_first_seen_row_ages_from_the_first_mark_that_covers_it(
     assert_int_equal(age(21, 9000), 0);
 }
 
-static void test_first_seen_newest_is_that_of_this_boot(void **state)
+static void test_first_seen_newest_considers_only_this_boot(void **state)
 {
     struct moment here = at(1, 0, 0);
     struct moment elsewhere = at(2, 0, 0);
@@ -71,7 +74,7 @@ static int forget(int64_t settled, int64_t first_held, int64_t last_held)
     return postbag__first_seen_forget(&s, &who);
 }
 
-static void test_first_seen_of_settled_rows_are_forgotten(void **state)
+static void test_first_seen_marks_of_settled_rows_are_removed(void **state)
 {
     (void)state;
     see(10, 1000);
@@ -84,7 +87,7 @@ static void test_first_seen_of_settled_rows_are_forgotten(void **state)
     assert_int_equal(s.count, 0);
 }
 
-static void test_first_seen_that_tell_of_held_rows_stay(void **state)
+static void test_first_seen_marks_of_held_rows_are_kept(void **state)
 {
     (void)state;
     see(10, 1000);
@@ -97,9 +100,8 @@ static void test_first_seen_that_tell_of_held_rows_stay(void **state)
     assert_int_equal(age(25, 5000), 2000);
 }
 
-/* Nobody may know how old that other one is. */
-static void test_first_seen_of_this_boot_stay_beside_those_of_others(
-    void **state)
+/* The age of the mark from the other boot may be unknown. */
+static void test_first_seen_marks_of_both_boots_are_kept(void **state)
 {
     struct moment elsewhere = at(2, 500, 0);
 
@@ -110,9 +112,11 @@ static void test_first_seen_of_this_boot_stay_beside_those_of_others(
     assert_int_equal(s.count, 2);
 }
 
-/* A row per 5 s for some days: any age is told, but for a third of it, and none
- * is too high. */
-static void test_first_seen_thin_out_with_age(void **state)
+/*
+ * One row is seen every 5 s for five days.  No age is overestimated, and none
+ * is underestimated by more than about a third.
+ */
+static void test_first_seen_marks_thin_out_with_age(void **state)
 {
     int64_t rows = 0;
     int64_t now = 0;
@@ -132,8 +136,7 @@ static void test_first_seen_thin_out_with_age(void **state)
     }
 }
 
-static void test_first_seen_of_another_boot_count_by_a_clock_set_at_both_ends(
-    void **state)
+static void test_first_seen_age_across_boots_needs_both_clocks_set(void **state)
 {
     static const struct {
         int64_t then, now, age;
@@ -154,7 +157,7 @@ static void test_first_seen_of_another_boot_count_by_a_clock_set_at_both_ends(
     }
 }
 
-static void test_first_seen_of_both_boots_the_older_counts(void **state)
+static void test_first_seen_uses_the_older_mark_of_two_boots(void **state)
 {
     struct moment then = at(1, 50000, day_of_2026);
     struct moment again = at(2, 1000, day_of_2026 + 60000);
@@ -165,11 +168,12 @@ static void test_first_seen_of_both_boots_the_older_counts(void **state)
     postbag__first_seen_add(&s, 20, &again);
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 62000);
     assert_int_equal(postbag__first_seen_age_ms(&s, 11, &now), 2000);
-    now.wall_ms = 62000; /* nobody knows */
+    now.wall_ms = 62000; /* the clock is not set */
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 2000);
 }
 
-static void test_first_seen_get_the_time_when_the_clock_is_set(void **state)
+static void test_first_seen_marks_are_corrected_when_the_clock_is_set(
+    void **state)
 {
     struct moment then = at(1, 50000, 5);
     struct moment unset = at(1, 51000, 1005);
@@ -185,8 +189,8 @@ static void test_first_seen_get_the_time_when_the_clock_is_set(void **state)
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &later), 11000);
 }
 
-/* What cannot be used goes first. */
-static void test_first_seen_of_a_boot_without_time_make_room(void **state)
+/* Marks that cannot give an age are evicted first. */
+static void test_first_seen_unusable_marks_are_evicted_first(void **state)
 {
     struct moment then = at(2, 50000, 5);
 
@@ -206,23 +210,22 @@ int main(void)
             test_first_seen_row_ages_from_the_first_mark_that_covers_it,
             set_up),
         cmocka_unit_test_setup(
-            test_first_seen_newest_is_that_of_this_boot, set_up),
+            test_first_seen_newest_considers_only_this_boot, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_of_settled_rows_are_forgotten, set_up),
+            test_first_seen_marks_of_settled_rows_are_removed, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_that_tell_of_held_rows_stay, set_up),
+            test_first_seen_marks_of_held_rows_are_kept, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_of_this_boot_stay_beside_those_of_others, set_up),
-        cmocka_unit_test_setup(test_first_seen_thin_out_with_age, set_up),
+            test_first_seen_marks_of_both_boots_are_kept, set_up),
+        cmocka_unit_test_setup(test_first_seen_marks_thin_out_with_age, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_of_another_boot_count_by_a_clock_set_at_both_ends,
-            set_up),
+            test_first_seen_age_across_boots_needs_both_clocks_set, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_of_both_boots_the_older_counts, set_up),
+            test_first_seen_uses_the_older_mark_of_two_boots, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_get_the_time_when_the_clock_is_set, set_up),
+            test_first_seen_marks_are_corrected_when_the_clock_is_set, set_up),
         cmocka_unit_test_setup(
-            test_first_seen_of_a_boot_without_time_make_room, set_up),
+            test_first_seen_unusable_marks_are_evicted_first, set_up),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Frames may wait for a PUBACK only where the next one is about to come. */
+/* The transport is corked only while the next PUBACK is expected very soon. */
 #include "sender/sender.h"
 
 #include "relay.h"
 #include "unit.h"
 
-/* A backlog on a link of this round trip: in how many of 20 it was corked. */
+/*
+ * Sends a backlog for 20 round trips.  Returns how many left the transport
+ * corked.
+ */
 static int corked_trips(struct bench *b, int64_t trip_us)
 {
     struct relay *r = &b->r;
@@ -21,7 +24,7 @@ static int corked_trips(struct bench *b, int64_t trip_us)
     return count;
 }
 
-static void test_cork_is_for_links_that_are_near(void **state)
+static void test_cork_is_used_only_with_short_round_trips(void **state)
 {
     struct bench *b = *state;
 
@@ -30,8 +33,8 @@ static void test_cork_is_for_links_that_are_near(void **state)
     assert_in_range(corked_trips(b, 4000), 16, 20);
 }
 
-/* Also at a stop, where nothing more is sent. */
-static void test_cork_is_pulled_a_millisecond_after_the_last_puback(
+/* This also holds during a stop, when nothing more is sent. */
+static void test_cork_is_released_a_millisecond_after_the_last_puback(
     void **state)
 {
     struct bench *b = *state;
@@ -49,7 +52,7 @@ static void test_cork_is_pulled_a_millisecond_after_the_last_puback(
     }
 }
 
-static void test_cork_is_pulled_where_the_lease_cannot_be_renewed(void **state)
+static void test_cork_is_released_if_the_lease_cannot_be_renewed(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -77,7 +80,7 @@ static void put_urgent(struct bench *b, int count)
         count);
 }
 
-static void test_cork_is_pulled_while_an_alarm_overtakes_bulk(void **state)
+static void test_cork_is_released_while_an_alarm_overtakes_bulk(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -117,10 +120,10 @@ static void test_cork_is_not_asked_of_an_older_transport(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_cork_is_for_links_that_are_near),
-        BENCH(test_cork_is_pulled_a_millisecond_after_the_last_puback),
-        BENCH(test_cork_is_pulled_where_the_lease_cannot_be_renewed),
-        BENCH(test_cork_is_pulled_while_an_alarm_overtakes_bulk),
+        BENCH(test_cork_is_used_only_with_short_round_trips),
+        BENCH(test_cork_is_released_a_millisecond_after_the_last_puback),
+        BENCH(test_cork_is_released_if_the_lease_cannot_be_renewed),
+        BENCH(test_cork_is_released_while_an_alarm_overtakes_bulk),
         BENCH(test_cork_stays_in_a_drain_of_urgent_rows),
         BENCH(test_cork_is_not_asked_of_an_older_transport),
     };

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Connections that do not end by themselves, and those that are only slow. */
+/* The relay aborts a stuck connection, but keeps one that is only slow. */
 #include "sender/sender.h"
 
 #include "relay.h"
 #include "unit.h"
 
-static void test_leave_without_pubacks_is_stuck_after_the_timeout(void **state)
+static void test_leave_aborts_the_link_after_the_ack_timeout(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -33,8 +33,8 @@ static void test_leave_large_message_on_a_slow_link_is_waited_for(void **state)
     relay_put(r, "t", 1);
     relay_run_ms(r, 600 * 1000);
     assert_int_equal(r->out->disconnects, 0);
-    r->out->takes = 0;       /* it stands still */
-    relay_idle_ms(r, 30100); /* one wait, and no second one */
+    r->out->takes = 0;       /* the transfer stalls */
+    relay_idle_ms(r, 30100); /* a single timeout is enough */
     assert_int_equal(r->out->aborts, 1);
     assert_has(r->log, "no PUBACK in time");
 }
@@ -51,16 +51,18 @@ static void test_leave_idle_link_is_never_stuck(void **state)
     assert_int_equal(r->out->count, 1);
 }
 
-/* So long, in pieces: a transport that takes nothing is asked often. */
+/*
+ * Runs one second at a time, because a transport that rejects sends causes many
+ * steps.
+ */
 static void run_seconds(struct relay *r, int count)
 {
     for (int i = 0; i < count; i++)
         relay_run_ms(r, 1000);
 }
 
-/* One that says so for a while is waited for. */
-static void test_leave_link_that_takes_nothing_and_does_not_end_is_left(
-    void **state)
+/* The relay keeps the connection if sends fail for less than 30 seconds. */
+static void test_leave_aborts_a_link_that_rejects_every_send(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -85,10 +87,10 @@ static void test_leave_link_that_takes_nothing_and_does_not_end_is_left(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_leave_without_pubacks_is_stuck_after_the_timeout),
+        BENCH(test_leave_aborts_the_link_after_the_ack_timeout),
         BENCH(test_leave_large_message_on_a_slow_link_is_waited_for),
         BENCH(test_leave_idle_link_is_never_stuck),
-        BENCH(test_leave_link_that_takes_nothing_and_does_not_end_is_left),
+        BENCH(test_leave_aborts_a_link_that_rejects_every_send),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* How much may be held: where bulk stops, where urgent rows do, and when that
- * is told. */
+/*
+ * Tests the limit on held rows for bulk and for urgent lanes, and when reaching
+ * it is reported.
+ */
 #include "sender/held_limit.h"
 
 #include "unit.h"
@@ -18,7 +20,7 @@ static void test_held_limit_bulk_leaves_an_eighth_to_urgent_rows(void **state)
     assert_false(postbag__held_limit_allows(&all, 0, 8000, 0));
 }
 
-static void test_held_limit_of_one_takes_one(void **state)
+static void test_held_limit_of_one_allows_one_row(void **state)
 {
     const struct held_limit one = {.max_rows = 1, .max_bytes = 1};
 
@@ -29,8 +31,9 @@ static void test_held_limit_of_one_takes_one(void **state)
     }
 }
 
-/* So that a log does not fill with a bound that comes and goes. */
-static void test_held_limit_is_told_once_until_an_eighth_is_free(void **state)
+/* Hysteresis keeps the log from filling when usage hovers around the limit. */
+static void test_held_limit_is_reported_once_until_an_eighth_is_free(
+    void **state)
 {
     static const struct {
         int64_t rows, bytes;
@@ -72,8 +75,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_held_limit_bulk_leaves_an_eighth_to_urgent_rows),
-        cmocka_unit_test(test_held_limit_of_one_takes_one),
-        cmocka_unit_test(test_held_limit_is_told_once_until_an_eighth_is_free),
+        cmocka_unit_test(test_held_limit_of_one_allows_one_row),
+        cmocka_unit_test(
+            test_held_limit_is_reported_once_until_an_eighth_is_free),
         cmocka_unit_test(test_held_limit_largest_options_do_not_overflow),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How much is held is bounded: what would come on top waits in the log, in
- * order, and nobody is needed to get it going again.
+ * Tests the limits on held messages.  At a limit, new messages wait in the log
+ * in order, and sending resumes without an operator.
  */
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -54,7 +54,7 @@ static struct relay *revoked(struct bench *b)
     return bench_up(b);
 }
 
-static void test_bound_rows_beyond_it_wait_in_the_log(void **state)
+static void test_bound_keeps_further_rows_in_the_log(void **state)
 {
     struct bench *b = *state;
     struct relay *r = revoked(b);
@@ -69,7 +69,7 @@ static void test_bound_rows_beyond_it_wait_in_the_log(void **state)
         (void)snprintf(topic, sizeof(topic), "t%d", i);
         assert_int_equal(fake_count(r->out, topic), 0);
     }
-    assert_true(r->out->count > 14 + 14); /* what is held is tried again */
+    assert_true(r->out->count > 14 + 14); /* held messages are retried */
     assert_int_equal(told(r, "new ones wait until there are fewer"), 1);
     r->out->reason = 0;
     relay_run_ms(r, 600000);
@@ -97,7 +97,7 @@ static void test_bound_leaves_room_for_urgent_messages(void **state)
     assert_int_equal(fake_count(r->out, "alarm2"), 0);
 }
 
-static void test_bound_in_bytes_is_passed_by_the_last_at_most(void **state)
+static void test_bound_in_bytes_is_exceeded_by_one_row_at_most(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -114,7 +114,7 @@ static void test_bound_in_bytes_is_passed_by_the_last_at_most(void **state)
     assert_int_equal(cursor(b), 3);
 }
 
-/* What flies may be refused, too. */
+/* Messages in flight count, because they may be refused too. */
 static void test_bound_counts_what_is_in_flight(void **state)
 {
     struct bench *b = *state;
@@ -129,8 +129,11 @@ static void test_bound_counts_what_is_in_flight(void **state)
     assert_int_equal(live(b), 14);
 }
 
-/* A revoked ACL, and nobody comes: all die in turn, then the good ones go. */
-static void test_bound_revoked_acl_for_days_needs_nobody(void **state)
+/*
+ * Nobody fixes a revoked ACL.  All messages become dead in turn, and later ones
+ * are still sent.
+ */
+static void test_bound_revoked_acl_for_days_needs_no_operator(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -160,7 +163,10 @@ static void test_bound_revoked_acl_for_days_needs_nobody(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-/* Of a key three messages may be held, and the first of eight is refused. */
+/*
+ * Three messages per key may be held.  Puts eight, of which the first is
+ * refused.
+ */
 static struct relay *key_a_refused(struct bench *b)
 {
     b->r.options.held_max_per_key = 3;
@@ -189,7 +195,7 @@ static void test_bound_of_a_key_stops_that_key_only(void **state)
     assert_has(fake_topics(r->out, 0), "a1 a2 a3 a4 a5 a6 a7 a8");
 }
 
-/* As the sender sorts them. */
+/* Computes the same hash bucket for a key as the sender does. */
 static uint32_t bucket_of(const char *key)
 {
     uint32_t hash = 2166136261u;
@@ -199,7 +205,7 @@ static uint32_t bucket_of(const char *key)
     return (hash ^ hash >> 16) % 1024;
 }
 
-/* Its rows go on beside the rows that stay, one at a time. */
+/* Another key in the same bucket is still sent, one message at a time. */
 static void test_bound_of_a_key_stops_no_other_of_its_bucket(void **state)
 {
     struct bench *b = *state;
@@ -226,9 +232,10 @@ static void test_bound_of_a_key_stops_no_other_of_its_bucket(void **state)
     assert_int_equal(cursor(b), 0);
 }
 
-/* All that is held came after the oldest row, and is more than the bound,
- * which was lowered: held rows wait for the cursor, and the cursor for the
- * oldest row. */
+/*
+ * The held rows are all newer than the oldest row, and exceed a lowered limit.
+ * They wait for the cursor, which waits for the oldest row, so it must be sent.
+ */
 static void test_bound_never_keeps_the_oldest_row_back_for_ever(void **state)
 {
     struct bench *b = *state;
@@ -249,8 +256,10 @@ static void test_bound_never_keeps_the_oldest_row_back_for_ever(void **state)
     assert_int_equal(cursor(b), 30);
 }
 
-/* Only that row goes: while the broker wants it later, none in its place. */
-static void test_bound_lets_no_other_go_for_the_oldest_row(void **state)
+/*
+ * Only the oldest row is exempt.  While it is throttled, no other row is sent.
+ */
+static void test_bound_exempts_only_the_oldest_row(void **state)
 {
     enum { QUOTA = 0x97 };
     struct bench *b = *state;
@@ -277,9 +286,11 @@ static void test_bound_lets_no_other_go_for_the_oldest_row(void **state)
     assert_int_equal(cursor(b), 50);
 }
 
-/* Only suspects are held, and at the bound no other message can prove the
- * connection. */
-static void test_bound_full_of_suspects_is_no_dead_end(void **state)
+/*
+ * Only suspects are held, and the limit blocks every other message that could
+ * show that the connection works.
+ */
+static void test_bound_full_of_suspects_does_not_deadlock(void **state)
 {
     struct bench *b = *state;
     struct relay *r = revoked(b);
@@ -295,7 +306,9 @@ static void test_bound_full_of_suspects_is_no_dead_end(void **state)
     assert_int_equal(cursor(b), 44);
 }
 
-/* None of those that wait may be sent, so it need not wait for them. */
+/*
+ * The limit blocks all waiting messages, so a suspect need not wait for them.
+ */
 static void test_bound_full_of_suspects_tries_one_on_a_young_link(void **state)
 {
     struct bench *b = *state;
@@ -328,7 +341,9 @@ static void test_bound_ends_when_an_operator_discards(void **state)
     assert_int_equal(fake_count(r->out, "t15"), 1);
 }
 
-/* Dead at once, and dead after their attempts: both make room. */
+/*
+ * The limit applies to rows that are dead at once and after their last attempt.
+ */
 static void test_bound_of_the_dead_drops_the_oldest(void **state)
 {
     static const int reasons[] = {REFUSED, TOO_LARGE};
@@ -370,8 +385,8 @@ static int64_t overflowed(struct bench *b)
                                " WHERE reason = 'dead_overflow'");
 }
 
-/* None of them may go before the cursor is saved behind it. */
-static void test_bound_of_the_dead_holds_though_no_more_die(void **state)
+/* A dead row may be dropped only after the saved cursor has passed it. */
+static void test_bound_of_the_dead_is_enforced_without_new_deaths(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -388,7 +403,7 @@ static void test_bound_of_the_dead_holds_though_no_more_die(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-/* The cursor passed them when they were held, and is not saved again. */
+/* The cursor passed these rows when they were held, and is not saved again. */
 static void test_bound_of_the_dead_holds_for_used_up_attempts(void **state)
 {
     struct bench *b = *state;
@@ -445,19 +460,19 @@ static void test_bound_holds_after_a_restart(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_bound_rows_beyond_it_wait_in_the_log),
+        BENCH(test_bound_keeps_further_rows_in_the_log),
         BENCH(test_bound_leaves_room_for_urgent_messages),
-        BENCH(test_bound_in_bytes_is_passed_by_the_last_at_most),
+        BENCH(test_bound_in_bytes_is_exceeded_by_one_row_at_most),
         BENCH(test_bound_counts_what_is_in_flight),
-        BENCH(test_bound_revoked_acl_for_days_needs_nobody),
+        BENCH(test_bound_revoked_acl_for_days_needs_no_operator),
         BENCH(test_bound_of_a_key_stops_that_key_only),
         BENCH(test_bound_of_a_key_stops_no_other_of_its_bucket),
         BENCH(test_bound_never_keeps_the_oldest_row_back_for_ever),
-        BENCH(test_bound_lets_no_other_go_for_the_oldest_row),
-        BENCH(test_bound_full_of_suspects_is_no_dead_end),
+        BENCH(test_bound_exempts_only_the_oldest_row),
+        BENCH(test_bound_full_of_suspects_does_not_deadlock),
         BENCH(test_bound_full_of_suspects_tries_one_on_a_young_link),
         BENCH(test_bound_ends_when_an_operator_discards),
-        BENCH(test_bound_of_the_dead_holds_though_no_more_die),
+        BENCH(test_bound_of_the_dead_is_enforced_without_new_deaths),
         BENCH(test_bound_of_the_dead_holds_for_used_up_attempts),
         BENCH(test_bound_of_the_dead_may_be_lowered),
         BENCH(test_bound_holds_after_a_restart),

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a message came to is committed, and the look that follows fails: it is
- * done all the same, once, and the next step looks.
+ * The result of a send is committed, but the following refresh of the held
+ * queue fails.  The result must still count exactly once, and the next step
+ * refreshes.
  */
 #include "sender/sender.h"
 
@@ -30,7 +31,7 @@ static void arm(void)
     fails_after_commit = 1;
 }
 
-/* A step in which the look after the next commit fails. */
+/* Runs a step in which the refresh after the next commit fails. */
 static void step_blindly(struct relay *r)
 {
     arm();
@@ -39,7 +40,7 @@ static void step_blindly(struct relay *r)
     assert_int_equal(r->sender->held.is_stale, 1);
 }
 
-/* One message was refused, and is held, due at most so much later. */
+/* Leaves one refused message held, due for a retry within retry_ms. */
 static struct relay *holding(struct bench *b, uint32_t retry_ms)
 {
     struct relay *r;
@@ -56,7 +57,7 @@ static struct relay *holding(struct bench *b, uint32_t retry_ms)
     return r;
 }
 
-static void test_look_after_a_hold_fails_and_it_is_held_once(void **state)
+static void test_look_fails_after_a_hold_and_the_row_is_held_once(void **state)
 {
     struct bench *b = *state;
     struct relay *r = holding(b, 1000);
@@ -68,7 +69,8 @@ static void test_look_after_a_hold_fails_and_it_is_held_once(void **state)
     assert_int_equal(r->out->count, 2);
 }
 
-static void test_look_after_a_refusal_fails_and_it_is_charged_once(void **state)
+static void test_look_fails_after_a_refusal_and_one_attempt_is_counted(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = holding(b, 1000);
@@ -83,7 +85,7 @@ static void test_look_after_a_refusal_fails_and_it_is_charged_once(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-static void test_look_after_a_delivery_fails_and_it_is_counted_once(
+static void test_look_fails_after_a_delivery_and_the_row_counts_once(
     void **state)
 {
     struct bench *b = *state;
@@ -99,7 +101,8 @@ static void test_look_after_a_delivery_fails_and_it_is_counted_once(
     assert_string_equal(cursor(b), "1|1|0");
 }
 
-static void test_look_after_a_death_fails_and_it_is_told_once(void **state)
+static void test_look_fails_after_dead_lettering_and_the_row_stays_dead(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -116,7 +119,8 @@ static void test_look_after_a_death_fails_and_it_is_told_once(void **state)
     assert_string_equal(cursor(b), "1|0|0");
 }
 
-static void test_look_after_a_revival_fails_and_it_is_sent_once(void **state)
+static void test_look_fails_after_a_requeue_and_the_row_is_sent_once(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -141,7 +145,8 @@ static void test_look_after_a_revival_fails_and_it_is_sent_once(void **state)
     assert_string_equal(cursor(b), "1|1|0");
 }
 
-static void test_look_after_an_expiry_fails_and_it_is_dropped_once(void **state)
+static void test_look_fails_after_an_expiry_and_the_row_is_dropped_once(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -171,7 +176,10 @@ static int64_t slow_clock_us(void *sim)
     return ((struct sim_port *)sim)->mono_us += 1000;
 }
 
-/* Each step then reads the held rows later than it has read the clock. */
+/*
+ * The clock advances at each reading, so a step reads the held rows later than
+ * its own start time.
+ */
 static void test_steady_puts_on_a_slow_device_delay_no_retry(void **state)
 {
     struct bench *b = *state;
@@ -187,7 +195,7 @@ static void test_steady_puts_on_a_slow_device_delay_no_retry(void **state)
     assert_string_equal(held(b), "");
 }
 
-/* A time long past would look like a stalled engine to a watchdog. */
+/* A deadline far in the past would look like a stalled engine to a watchdog. */
 static void test_retry_that_is_due_asks_for_a_step_now(void **state)
 {
     struct bench *b = *state;
@@ -203,12 +211,12 @@ static void test_retry_that_is_due_asks_for_a_step_now(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_look_after_a_hold_fails_and_it_is_held_once),
-        BENCH(test_look_after_a_refusal_fails_and_it_is_charged_once),
-        BENCH(test_look_after_a_delivery_fails_and_it_is_counted_once),
-        BENCH(test_look_after_a_death_fails_and_it_is_told_once),
-        BENCH(test_look_after_a_revival_fails_and_it_is_sent_once),
-        BENCH(test_look_after_an_expiry_fails_and_it_is_dropped_once),
+        BENCH(test_look_fails_after_a_hold_and_the_row_is_held_once),
+        BENCH(test_look_fails_after_a_refusal_and_one_attempt_is_counted),
+        BENCH(test_look_fails_after_a_delivery_and_the_row_counts_once),
+        BENCH(test_look_fails_after_dead_lettering_and_the_row_stays_dead),
+        BENCH(test_look_fails_after_a_requeue_and_the_row_is_sent_once),
+        BENCH(test_look_fails_after_an_expiry_and_the_row_is_dropped_once),
         BENCH(test_steady_puts_on_a_slow_device_delay_no_retry),
         BENCH(test_retry_that_is_due_asks_for_a_step_now),
     };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Dead messages that come back by themselves, once (option dead_requeue_s). */
+/* Tests the option dead_requeue_s, which requeues each dead message once. */
 #include <sqlite3.h>
 
 #include "relay.h"
@@ -14,7 +14,7 @@ static const char *held(struct bench *b)
         "SELECT topic, state, revived FROM outbox_held ORDER BY seq");
 }
 
-/* a1, a2 and b1 are dead after two refusals each, and come back in a day. */
+/* Makes a1, a2 and b1 dead with this reason.  dead_requeue_s is one day. */
 static struct relay *all_dead(struct bench *b, int reason)
 {
     struct relay *r;
@@ -33,7 +33,7 @@ static struct relay *all_dead(struct bench *b, int reason)
     return r;
 }
 
-static void test_revive_after_the_time_in_order_with_the_ids(void **state)
+static void test_revive_resends_in_order_with_the_same_ids(void **state)
 {
     struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
@@ -51,7 +51,7 @@ static void test_revive_after_the_time_in_order_with_the_ids(void **state)
     assert_has(r->log, "are requeued (dead_requeue_s)");
 }
 
-static void test_revive_together_one_of_a_key_is_in_flight(void **state)
+static void test_revive_sends_one_row_of_a_key_at_a_time(void **state)
 {
     struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
@@ -80,7 +80,7 @@ static void test_revive_is_once_for_each_row(void **state)
     assert_int_equal(r->out->count, 2 * 2 * 3);
 }
 
-static void test_revive_what_can_never_work_stays_dead(void **state)
+static void test_revive_skips_permanently_refused_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r = all_dead(b, TOO_LARGE);
@@ -107,8 +107,8 @@ static void test_revive_is_off_unless_wanted(void **state)
         1);
 }
 
-/* Dead at the first refusal, too. */
-static void test_revive_counts_from_the_only_attempt(void **state)
+/* A message that is dead after its first refusal is requeued too. */
+static void test_revive_also_applies_with_max_attempts_of_one(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -126,7 +126,7 @@ static void test_revive_counts_from_the_only_attempt(void **state)
     assert_string_equal(held(b), "");
 }
 
-static void test_revive_in_another_boot_waits_anew(void **state)
+static void test_revive_delay_restarts_after_a_reboot(void **state)
 {
     struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
@@ -144,7 +144,8 @@ static void test_revive_in_another_boot_waits_anew(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-static void test_revive_by_a_clock_that_begins_anew_waits_anew(void **state)
+static void test_revive_delay_restarts_after_a_monotonic_clock_reset(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -163,7 +164,7 @@ static void test_revive_by_a_clock_that_begins_anew_waits_anew(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-/* No more than may be held, and the rest when there is room again. */
+/* Rows are requeued up to the held limit, and the rest when there is space. */
 static void test_revive_keeps_to_the_bound(void **state)
 {
     struct bench *b = *state;
@@ -196,13 +197,13 @@ static void test_revive_keeps_to_the_bound(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_revive_after_the_time_in_order_with_the_ids),
-        BENCH(test_revive_together_one_of_a_key_is_in_flight),
-        BENCH(test_revive_what_can_never_work_stays_dead),
+        BENCH(test_revive_resends_in_order_with_the_same_ids),
+        BENCH(test_revive_sends_one_row_of_a_key_at_a_time),
+        BENCH(test_revive_skips_permanently_refused_rows),
         BENCH(test_revive_is_off_unless_wanted),
-        BENCH(test_revive_counts_from_the_only_attempt),
-        BENCH(test_revive_in_another_boot_waits_anew),
-        BENCH(test_revive_by_a_clock_that_begins_anew_waits_anew),
+        BENCH(test_revive_also_applies_with_max_attempts_of_one),
+        BENCH(test_revive_delay_restarts_after_a_reboot),
+        BENCH(test_revive_delay_restarts_after_a_monotonic_clock_reset),
         BENCH(test_revive_keeps_to_the_bound),
     };
     const struct CMUnitTest long_tests[] = {

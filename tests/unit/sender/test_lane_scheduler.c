@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* Whose turn it is, and that every lane that waits gets its share. */
+/* Tests which lane sends next, and that every waiting lane gets its share. */
 #include "sender/lane_scheduler.h"
 #include "unit.h"
 
 enum { BULK = 1, LOW = 2, MIDDLE = 4, HIGH = 8, ALL = 15 };
 
-/* How often each lane sends, of so many sends while these wait. */
+/*
+ * Picks a lane `sends` times among those waiting, and counts the picks per
+ * lane.
+ */
 static void send(
     struct lane_scheduler *c, unsigned waiting, int sends, int out[4])
 {
@@ -43,9 +46,8 @@ static void test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane(
     assert_int_equal(out[2], 700);
 }
 
-/* Bulk 1/8; lane 1 an eighth of the rest; lane 2 an eighth of what is left. */
-static void test_lane_scheduler_every_lane_has_its_share_of_itself_and_above(
-    void **state)
+/* Bulk gets an eighth, lane 1 an eighth of the rest, and likewise lane 2. */
+static void test_lane_scheduler_every_waiting_lane_gets_its_share(void **state)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
@@ -58,7 +60,7 @@ static void test_lane_scheduler_every_lane_has_its_share_of_itself_and_above(
     assert_int_equal(out[3], 2744);
 }
 
-static void test_lane_scheduler_share_of_two_starves_nobody(void **state)
+static void test_lane_scheduler_share_of_two_starves_no_lane(void **state)
 {
     struct lane_scheduler c = {.share = 2};
     int out[4];
@@ -71,7 +73,7 @@ static void test_lane_scheduler_share_of_two_starves_nobody(void **state)
     assert_int_equal(out[3], 100);
 }
 
-static void test_lane_scheduler_who_does_not_wait_saves_nothing(void **state)
+static void test_lane_scheduler_idle_lane_earns_no_turns(void **state)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
@@ -81,7 +83,7 @@ static void test_lane_scheduler_who_does_not_wait_saves_nothing(void **state)
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK | HIGH), 3);
 }
 
-/* A lane that was due all along, but found no room, has one send at once. */
+/* A lane that missed many turns gets only one send to make up for them. */
 static void test_lane_scheduler_turn_that_was_missed_counts_once(void **state)
 {
     struct lane_scheduler c = {.share = 8};
@@ -99,10 +101,9 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test(test_lane_scheduler_highest_lane_goes_first),
     cmocka_unit_test(
         test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane),
-    cmocka_unit_test(
-        test_lane_scheduler_every_lane_has_its_share_of_itself_and_above),
-    cmocka_unit_test(test_lane_scheduler_share_of_two_starves_nobody),
-    cmocka_unit_test(test_lane_scheduler_who_does_not_wait_saves_nothing),
+    cmocka_unit_test(test_lane_scheduler_every_waiting_lane_gets_its_share),
+    cmocka_unit_test(test_lane_scheduler_share_of_two_starves_no_lane),
+    cmocka_unit_test(test_lane_scheduler_idle_lane_earns_no_turns),
     cmocka_unit_test(test_lane_scheduler_turn_that_was_missed_counts_once),
 };
 

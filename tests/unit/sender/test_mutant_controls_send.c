@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* No transaction, of reading or of writing, is open while the transport is
- * called; and the window after a quota is the broker's. */
+/*
+ * No read or write transaction is open while the transport is called.  The
+ * window keeps its limits, also after "quota exceeded".
+ */
 #include <sqlite3.h>
 
 #include "relay.h"
@@ -43,8 +45,10 @@ static void test_send_has_no_transaction_open(void **state)
     assert_int_equal(w.looked, 6);
 }
 
-/* A programming error of ours must not become a lock held for a round trip:
- * the row stays, and the log tells. */
+/*
+ * A bug in the relay must not hold a lock for a round trip.  The step fails,
+ * and the row is sent later.
+ */
 static void test_send_inside_a_transaction_is_refused(void **state)
 {
     struct bench *b = *state;
@@ -83,7 +87,7 @@ static void test_send_window_never_grows_over_receive_maximum(void **state)
     assert_in_range(r->out->most_in_flight, 3, 4);
 }
 
-/* An alarm's bytes find room beside bulk that has taken all it may. */
+/* An alarm still fits when bulk has used all the bytes that it may. */
 static void test_send_bulk_leaves_an_eighth_of_the_bytes(void **state)
 {
     struct bench *b = *state;

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * What is on disk when it must be, and what does not pay for it: the syncs of
- * the WAL, duty by duty.
- */
+/* Tests which operations sync the WAL and which do not. */
 #include "wal_syncs.h"
 
 #include "outbox/writer.h"
@@ -10,7 +7,7 @@
 #include "relay.h"
 #include "unit.h"
 
-/* The relay with rows t1 ... in flight; the count starts. */
+/* Starts a relay with rows t1, t2, ... in flight, and resets the sync count. */
 static struct relay *sending(struct bench *b, int rows)
 {
     struct relay *r = bench_up(b);
@@ -31,7 +28,7 @@ static void expect_synced(void *ctx, const struct fake_sent *s)
     ++*(int *)ctx;
 }
 
-static void test_sync_one_goes_before_a_batch_of_a_normal_writer(void **state)
+static void test_sync_precedes_sending_rows_of_a_normal_writer(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -46,7 +43,7 @@ static void test_sync_one_goes_before_a_batch_of_a_normal_writer(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_what_a_full_writer_committed_needs_none(void **state)
+static void test_sync_is_skipped_for_rows_of_a_full_sync_writer(void **state)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .payload = ""};
@@ -82,9 +79,9 @@ static void test_sync_that_fails_sends_nothing(void **state)
     assert_int_equal(r->out->count, 2);
 }
 
-/* ---- what may be lost at a power cut ---- */
+/* ---- changes that a power cut may undo ---- */
 
-static void test_sync_saved_cursor_needs_none(void **state)
+static void test_sync_is_skipped_for_a_cursor_save(void **state)
 {
     struct bench *b = *state;
     struct relay *r = sending(b, 2);
@@ -97,7 +94,7 @@ static void test_sync_saved_cursor_needs_none(void **state)
     assert_int_equal(wal_syncs, 0);
 }
 
-static void test_sync_retry_time_needs_none(void **state)
+static void test_sync_is_skipped_for_a_retry_time(void **state)
 {
     struct bench *b = *state;
     struct relay *r = sending(b, 1);
@@ -109,16 +106,16 @@ static void test_sync_retry_time_needs_none(void **state)
     assert_int_equal(wal_syncs, 0);
 }
 
-/* ---- what may not ---- */
+/* ---- changes that must survive a power cut ---- */
 
 static void test_sync_follows_the_lease(void **state)
 {
     struct bench *b = *state;
 
     relay_open(&b->r);
-    relay_put(&b->r, "t", 1); /* so that the WAL has begun */
+    relay_put(&b->r, "t", 1); /* so that the WAL exists */
     b->r.out->connect_err = POSTBAG_ELINK;
-    /* without a pin to place, no checkpoint adds a sync */
+    /* With the pin connection closed, no checkpoint adds a sync. */
     postbag__db_close(&b->r.e.housekeeper.checkpointer.pin);
     b->r.e.witness.next_us = INT64_MAX;
     wal_syncs = 0;
@@ -127,7 +124,7 @@ static void test_sync_follows_the_lease(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_follows_a_death_at_once(void **state)
+static void test_sync_follows_immediate_dead_lettering(void **state)
 {
     struct bench *b = *state;
     struct relay *r = sending(b, 1);
@@ -139,7 +136,7 @@ static void test_sync_follows_a_death_at_once(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-/* A refused row in flight again; the count starts. */
+/* Leaves a refused row in flight again, and resets the sync count. */
 static struct relay *sending_again(struct bench *b)
 {
     struct relay *r;
@@ -154,7 +151,7 @@ static struct relay *sending_again(struct bench *b)
     return r;
 }
 
-static void test_sync_follows_a_suspicion(void **state)
+static void test_sync_follows_setting_a_suspect_aside(void **state)
 {
     struct bench *b = *state;
     struct relay *r = sending(b, 1);
@@ -183,7 +180,7 @@ static void test_sync_follows_the_delivery_of_a_held_row(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_follows_the_death_of_a_held_row(void **state)
+static void test_sync_follows_dead_lettering_a_held_row(void **state)
 {
     struct bench *b = *state;
     struct relay *r = sending_again(b);
@@ -217,16 +214,16 @@ static void test_sync_follows_a_requeue(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_sync_one_goes_before_a_batch_of_a_normal_writer),
-        BENCH(test_sync_what_a_full_writer_committed_needs_none),
+        BENCH(test_sync_precedes_sending_rows_of_a_normal_writer),
+        BENCH(test_sync_is_skipped_for_rows_of_a_full_sync_writer),
         BENCH(test_sync_that_fails_sends_nothing),
-        BENCH(test_sync_saved_cursor_needs_none),
-        BENCH(test_sync_retry_time_needs_none),
+        BENCH(test_sync_is_skipped_for_a_cursor_save),
+        BENCH(test_sync_is_skipped_for_a_retry_time),
         BENCH(test_sync_follows_the_lease),
-        BENCH(test_sync_follows_a_death_at_once),
-        BENCH(test_sync_follows_a_suspicion),
+        BENCH(test_sync_follows_immediate_dead_lettering),
+        BENCH(test_sync_follows_setting_a_suspect_aside),
         BENCH(test_sync_follows_the_delivery_of_a_held_row),
-        BENCH(test_sync_follows_the_death_of_a_held_row),
+        BENCH(test_sync_follows_dead_lettering_a_held_row),
         BENCH(test_sync_follows_a_requeue),
     };
 

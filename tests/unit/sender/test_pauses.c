@@ -12,7 +12,7 @@ static void set_paused(struct bench *b, unsigned is_paused)
     postbag_admin_close(a);
 }
 
-static void test_pause_settles_what_flies_and_sends_no_more(void **state)
+static void test_pause_settles_rows_in_flight_and_sends_no_more(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -22,7 +22,7 @@ static void test_pause_settles_what_flies_and_sends_no_more(void **state)
     set_paused(b, 1);
     relay_put(r, "b", 2);
     fake_settle(r->out, 0, 0);
-    fake_settle(r->out, 1, 0x87); /* due again, in the pause */
+    fake_settle(r->out, 1, 0x87); /* its retry is due during the pause */
     r->out->auto_settle = 1;
     r->steps = 0;
     relay_run_ms(r, 600000);
@@ -50,7 +50,7 @@ static void test_pause_holds_for_a_relay_that_starts_later(void **state)
     assert_has(b->r.log, "paused");
 }
 
-static void test_pause_where_it_cannot_be_read_nothing_leaves(void **state)
+static void test_pause_flag_that_is_unreadable_stops_sending(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -67,9 +67,9 @@ static void test_pause_where_it_cannot_be_read_nothing_leaves(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_pause_settles_what_flies_and_sends_no_more),
+        BENCH(test_pause_settles_rows_in_flight_and_sends_no_more),
         BENCH(test_pause_holds_for_a_relay_that_starts_later),
-        BENCH(test_pause_where_it_cannot_be_read_nothing_leaves),
+        BENCH(test_pause_flag_that_is_unreadable_stops_sending),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* An engine whose window for bulk opens and closes. */
+/* Tests the hours in which the engine may send bulk messages. */
 #include "bench_admin.h"
 
 #define PUT_ALARM \
@@ -25,7 +25,10 @@ static void test_bulk_waits_for_its_hours_and_urgent_does_not(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-/* a1 is delivered, a2 refused, b1 put: all after the window has closed. */
+/*
+ * Disallows bulk while a1 and a2 are in flight.  Then b1 is put, a1 is
+ * delivered and a2 is refused.
+ */
 static struct relay *close_in_flight(struct bench *b)
 {
     struct relay *r = bench_up(b);

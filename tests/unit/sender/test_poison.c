@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What messages that end the connection cost the others with the default
- * options, each delay being as long as it can be.
+ * Tests how long messages that end the connection delay the others, with the
+ * default options and the longest possible backoffs.
  */
 #include "sender/sender.h"
 
@@ -13,7 +13,10 @@ static struct relay *slowest(struct bench *b)
     return bench_up(b);
 }
 
-/* Seconds until the good ones are delivered and the bad ones dead. */
+/*
+ * Returns the seconds until the good messages are delivered and the bad ones
+ * dead.
+ */
 static int64_t take_s(struct bench *b, int good, int bad)
 {
     struct sqlite3 *db = b->w.t.app;
@@ -32,7 +35,10 @@ static void check_head(struct bench *b, int bad, int most_s)
     relay_put(r, "bad", bad);
     relay_put(r, "good", 100);
     assert_true(take_s(b, 100, bad) < most_s);
-    /* twice in company, three times alone, then once more each */
+    /*
+     * Two disconnects with a full window, then per bad message three alone and
+     * one as a suspect.
+     */
     assert_true(r->out->connects <= 1u + 2 + 4 * (unsigned)bad);
 }
 
@@ -46,7 +52,10 @@ static void test_poison_three_at_the_head_cost_a_minute(void **state)
     check_head(*state, 3, 60);
 }
 
-/* Nothing yet speaks against a broker that ends every connection. */
+/*
+ * Until a message is accepted, this looks like a broker that ends every
+ * connection.
+ */
 static void test_poison_ten_at_the_head_cost_the_longest_waits(void **state)
 {
     check_head(*state, 10, 2800);
@@ -64,7 +73,7 @@ static void test_poison_among_good_ones_costs_seconds_each(void **state)
     assert_true(take_s(b, 100, 10) < 10 * 20);
 }
 
-/* It refuses "bad", and hangs up before it reads on. */
+/* The broker refuses "bad" and disconnects before it reads the next message. */
 static void refuse_and_hang_up(struct relay *r)
 {
     relay_run_ms(r, 100);
@@ -114,8 +123,7 @@ static void test_poison_refused_with_a_hang_up_lets_the_others_flow(
     refuse_until_delivered(b, 10);
 }
 
-static void test_poison_refused_with_a_hang_up_keeps_no_suspect_out(
-    void **state)
+static void test_poison_refused_with_a_hang_up_starves_no_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = tries_often(b);
@@ -134,7 +142,7 @@ int main(void)
         BENCH(test_poison_ten_at_the_head_cost_the_longest_waits),
         BENCH(test_poison_among_good_ones_costs_seconds_each),
         BENCH(test_poison_refused_with_a_hang_up_lets_the_others_flow),
-        BENCH(test_poison_refused_with_a_hang_up_keeps_no_suspect_out),
+        BENCH(test_poison_refused_with_a_hang_up_starves_no_suspect),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

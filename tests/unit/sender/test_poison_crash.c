@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a process does that follows one without an orderly end: what it writes
- * before a send, when it sends one row at a time, and when not.  The ends are
- * those of relay_kill; test_poison_crash_counts.c has real ones.
+ * Tests a relay that starts after a crash: what it writes before a send, and
+ * when it sends one row at a time.  Crashes are simulated with relay_kill;
+ * test_poison_crash_counts.c kills real processes.
  */
 #include "sender/sender.h"
 
@@ -12,9 +12,9 @@
 #include "sound.h"
 #include "wal_syncs.h"
 
-/* ---- ends in order ---- */
+/* ---- clean stops ---- */
 
-static void test_trial_orderly_end_leaves_nothing_to_try(void **state)
+static void test_trial_clean_stop_leaves_no_crash_marks(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -36,9 +36,11 @@ static void test_trial_orderly_end_leaves_nothing_to_try(void **state)
     assert_string_equal(mark(b, 0), "0|0");
 }
 
-/* What is held or dropped is decided, sent or not: a trigger that drops what is
- * above the reservation would drop and count it again. */
-static void test_trial_orderly_end_keeps_what_is_decided_reserved(void **state)
+/*
+ * Held and dropped rows stay reserved even if they were never sent.  Otherwise
+ * a trigger that drops unreserved rows would drop and count them again.
+ */
+static void test_trial_clean_stop_keeps_held_rows_reserved(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -60,7 +62,7 @@ static void test_trial_orderly_end_keeps_what_is_decided_reserved(void **state)
     relay_init(r, &b->w);
 }
 
-static void test_trial_orderly_end_between_two_others_begins_anew(void **state)
+static void test_trial_clean_stop_resets_the_crash_count(void **state)
 {
     struct bench *b = *state;
 
@@ -74,7 +76,7 @@ static void test_trial_orderly_end_between_two_others_begins_anew(void **state)
     assert_string_equal(mark(b, 0), "1|1");
 }
 
-static void test_trial_after_an_orderly_end_another_takes_over_at_once(
+static void test_trial_standby_takes_over_at_once_after_a_clean_stop(
     void **state)
 {
     struct bench *b = *state;
@@ -89,13 +91,13 @@ static void test_trial_after_an_orderly_end_another_takes_over_at_once(
     relay_run_ms(&other, 1100);
     assert_int_equal(other.e.lease.is_owner, 1);
     assert_int_equal(other.e.lease.follows_crash, 0);
-    /* who was stopped and goes on stands by */
+    /* The stopped engine becomes a standby when it runs again. */
     relay_run_ms(r, 3000);
     assert_int_equal(r->e.lease.is_owner, 0);
     relay_close(&other);
 }
 
-static void test_trial_stopped_engine_goes_on(void **state)
+static void test_trial_stopped_engine_can_resume(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -107,9 +109,12 @@ static void test_trial_stopped_engine_goes_on(void **state)
     assert_int_equal(r->out->in_flight, 1);
 }
 
-/* ---- what an end costs ---- */
+/* ---- the cost of a crash ---- */
 
-/* Syncs of a life after one that ended with rows in flight, in order or not. */
+/*
+ * Counts the syncs of a run whose predecessor ended with rows in flight, by a
+ * clean stop or by a crash.
+ */
 static unsigned count_syncs(struct bench *b, int was_orderly)
 {
     struct relay *r = bench_up(b);
@@ -133,7 +138,8 @@ static unsigned count_syncs(struct bench *b, int was_orderly)
     return syncs;
 }
 
-static void test_trial_first_end_costs_one_mark_and_no_sync_more(void **state)
+static void test_trial_first_crash_costs_one_mark_and_no_extra_sync(
+    void **state)
 {
     struct bench *b = *state;
     unsigned syncs = count_syncs(b, 1);
@@ -158,7 +164,7 @@ static void test_trial_rows_put_after_the_start_are_not_marked(void **state)
     assert_string_equal(mark(b, 0), "0|0");
 }
 
-static void test_trial_cuts_without_a_link_cost_and_charge_nothing(void **state)
+static void test_trial_power_cuts_while_offline_are_not_counted(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -178,9 +184,11 @@ static void test_trial_cuts_without_a_link_cost_and_charge_nothing(void **state)
     assert_int_equal(r->out->in_flight, 5);
 }
 
-/* Sent, the link lost without an answer, then the power: nothing was in
- * flight. */
-static void test_trial_cut_after_the_link_was_lost_charges_nothing(void **state)
+/*
+ * The link is lost without an answer before the power fails, so no message is
+ * in flight at the crash.
+ */
+static void test_trial_power_cut_after_a_disconnect_is_not_counted(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -201,7 +209,7 @@ static void test_trial_cut_after_the_link_was_lost_charges_nothing(void **state)
     }
 }
 
-static void test_trial_lost_link_is_taken_back_once_the_database_is_free(
+static void test_trial_disconnect_undoes_the_count_after_a_busy_lock(
     void **state)
 {
     struct bench *b = *state;
@@ -222,7 +230,7 @@ static void test_trial_lost_link_is_taken_back_once_the_database_is_free(
 
 /* ---- one row at a time ---- */
 
-static void test_trial_third_start_sends_one_at_a_time(void **state)
+static void test_trial_three_crashes_lead_to_single_sends(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -256,9 +264,11 @@ static void test_trial_third_start_sends_one_at_a_time(void **state)
     expect_no_trace(b, 105);
 }
 
-/* While nothing can be saved each lane has its turn, and one of them at last:
- * the end of the process says nothing of the others. */
-static void test_trial_row_whose_turn_went_by_is_not_charged(void **state)
+/*
+ * While the database is locked, each lane gets a turn but cannot send.  A later
+ * crash counts only against the row that was finally sent.
+ */
+static void test_trial_crash_does_not_count_against_an_unsent_row(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -284,7 +294,7 @@ static void test_trial_row_whose_turn_went_by_is_not_charged(void **state)
         "3|6");
 }
 
-static void test_trial_goes_on_in_the_next_life(void **state)
+static void test_trial_continues_after_another_crash(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -325,7 +335,7 @@ static void test_trial_stops_after_a_window_of_answers(void **state)
         relay_step(r);
     }
     assert_true(r->out->in_flight > 1);
-    assert_string_equal(mark(b, 0), "4|3"); /* settled: not looked at */
+    assert_string_equal(mark(b, 0), "4|3"); /* ignored: row 4 is settled */
     die(b);
     (void)bench_up(b);
     assert_true(r->out->in_flight > 1);
@@ -370,19 +380,19 @@ static void test_trial_answer_clears_the_mark(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_trial_orderly_end_leaves_nothing_to_try),
-        BENCH(test_trial_orderly_end_keeps_what_is_decided_reserved),
-        BENCH(test_trial_orderly_end_between_two_others_begins_anew),
-        BENCH(test_trial_after_an_orderly_end_another_takes_over_at_once),
-        BENCH(test_trial_stopped_engine_goes_on),
-        BENCH(test_trial_first_end_costs_one_mark_and_no_sync_more),
+        BENCH(test_trial_clean_stop_leaves_no_crash_marks),
+        BENCH(test_trial_clean_stop_keeps_held_rows_reserved),
+        BENCH(test_trial_clean_stop_resets_the_crash_count),
+        BENCH(test_trial_standby_takes_over_at_once_after_a_clean_stop),
+        BENCH(test_trial_stopped_engine_can_resume),
+        BENCH(test_trial_first_crash_costs_one_mark_and_no_extra_sync),
         BENCH(test_trial_rows_put_after_the_start_are_not_marked),
-        BENCH(test_trial_cuts_without_a_link_cost_and_charge_nothing),
-        BENCH(test_trial_cut_after_the_link_was_lost_charges_nothing),
-        BENCH(test_trial_lost_link_is_taken_back_once_the_database_is_free),
-        BENCH(test_trial_third_start_sends_one_at_a_time),
-        BENCH(test_trial_row_whose_turn_went_by_is_not_charged),
-        BENCH(test_trial_goes_on_in_the_next_life),
+        BENCH(test_trial_power_cuts_while_offline_are_not_counted),
+        BENCH(test_trial_power_cut_after_a_disconnect_is_not_counted),
+        BENCH(test_trial_disconnect_undoes_the_count_after_a_busy_lock),
+        BENCH(test_trial_three_crashes_lead_to_single_sends),
+        BENCH(test_trial_crash_does_not_count_against_an_unsent_row),
+        BENCH(test_trial_continues_after_another_crash),
         BENCH(test_trial_stops_after_a_window_of_answers),
         BENCH(test_trial_urgent_row_has_a_mark_of_its_own),
         BENCH(test_trial_answer_clears_the_mark),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A message that kills the process, and processes that are killed for other
- * reasons.  Each life is a process of its own, on the virtual clock, that dies
- * within a send; the clock and what was sent are in memory that all share.
+ * Tests a message that kills the process, and processes that are killed for
+ * other reasons.  Each run is a child process on the virtual clock, which may
+ * die during a send.  The clock and the record of sends are in shared memory.
  */
 #include <signal.h>
 #include <sqlite3.h>
@@ -16,7 +16,9 @@
 
 #include "unit.h"
 
-/* Processes die here, not machines: for SQLite, too. */
+/*
+ * Only processes die here, not the machine, so SQLite's syncs can be skipped.
+ */
 int fsync(int fd)
 {
     (void)fd;
@@ -33,8 +35,8 @@ enum { LOG = 20000, LIFE_MS = 400 * 1000 };
 
 struct scene {
     struct world w;
-    const char *poison; /* kills at once */
-    int sends_left;     /* the process dies in this one; 0: never */
+    const char *poison; /* sending this topic kills the process */
+    int sends_left;     /* the process dies in this send; 0: never */
     int is_silent;      /* the broker answers nothing */
     uint32_t max_attempts;
     size_t count;
@@ -62,7 +64,7 @@ static int tear_down(void **state)
     return munmap(sc, sizeof(*sc));
 }
 
-/* ---- a life ---- */
+/* ---- one run of the relay ---- */
 
 static void on_send(void *ctx, const struct fake_sent *s)
 {
@@ -93,7 +95,10 @@ static void live(struct scene *sc, int64_t ms)
     _exit(r.errors == 0 ? 0 : 2);
 }
 
-/* 1: it was killed.  SQLite must not be open across a fork. */
+/*
+ * Runs a relay in a child process, and returns 1 if it was killed.  SQLite must
+ * not be open across a fork.
+ */
 static int run_life(struct scene *sc, int64_t ms)
 {
     pid_t child;
@@ -131,7 +136,10 @@ static size_t sends_of(const struct scene *sc, const char *topic)
     return n;
 }
 
-/* First sends of a key ascend: its topics are numbers. */
+/*
+ * Asserts that a key's messages were first sent in order.  Their topics are
+ * numbers.
+ */
 static void expect_order(const struct scene *sc, const char *key, long rows)
 {
     long newest = 0;
@@ -162,9 +170,12 @@ static void expect_all_delivered_but(struct scene *sc, int dead)
         0);
 }
 
-/* ---- a message that kills ---- */
+/* ---- a message that kills the process ---- */
 
-/* Each life brings a new message, since the others must prove the link. */
+/*
+ * Restarts the relay until it survives, and returns the number of crashes.
+ * Each run gets a new message, whose delivery shows that the link works.
+ */
 static int die_of(struct scene *sc, const char *poison, int reboots)
 {
     int deaths = 0;
@@ -192,7 +203,10 @@ static void check_killer(struct scene *sc, int reboots)
     put(sc, "next", "k");
     for (int i = 0; i < 30; i++)
         put(sc, "z", "");
-    /* the first after an orderly start, 2 in company, 3 alone, 12 proven */
+    /*
+     * It crashes once after the clean start, twice with a full window, three
+     * times alone and 12 times as a suspect.
+     */
     assert_int_equal(die_of(sc, "bad", reboots), 1 + 2 + 3 + 12);
     assert_string_equal(held(sc), "bad|dead|1");
     assert_int_equal(sends_of(sc, "bad"), 18);
@@ -202,18 +216,19 @@ static void check_killer(struct scene *sc, int reboots)
     expect_all_delivered_but(sc, 1);
 }
 
-static void test_deaths_killer_is_found_and_all_others_leave(void **state)
+static void test_deaths_poison_message_is_found_and_others_are_sent(
+    void **state)
 {
     check_killer(*state, 0);
 }
 
-/* It takes the machine along: a watchdog, a supervisor that reboots. */
-static void test_deaths_killer_of_the_machine_is_found(void **state)
+/* Each crash also reboots the machine, as a watchdog or a supervisor may do. */
+static void test_deaths_poison_message_is_found_across_reboots(void **state)
 {
     check_killer(*state, 1);
 }
 
-static void test_deaths_max_attempts_bounds_them(void **state)
+static void test_deaths_are_bounded_by_max_attempts(void **state)
 {
     struct scene *sc = *state;
 
@@ -223,8 +238,7 @@ static void test_deaths_max_attempts_bounds_them(void **state)
     expect_all_delivered_but(sc, 1);
 }
 
-static void test_deaths_killer_that_an_operator_requeued_is_found_again(
-    void **state)
+static void test_deaths_requeued_poison_message_is_found_again(void **state)
 {
     struct scene *sc = *state;
 
@@ -240,7 +254,7 @@ static void test_deaths_killer_that_an_operator_requeued_is_found_again(
     expect_all_delivered_but(sc, 1);
 }
 
-static void test_deaths_two_killers_are_found(void **state)
+static void test_deaths_two_poison_messages_are_found(void **state)
 {
     struct scene *sc = *state;
 
@@ -252,7 +266,7 @@ static void test_deaths_two_killers_are_found(void **state)
     expect_all_delivered_but(sc, 2);
 }
 
-static void test_deaths_urgent_killer_is_found(void **state)
+static void test_deaths_urgent_poison_message_is_found(void **state)
 {
     struct scene *sc = *state;
 
@@ -266,7 +280,7 @@ static void test_deaths_urgent_killer_is_found(void **state)
     expect_all_delivered_but(sc, 1);
 }
 
-/* ---- kills that have another reason ---- */
+/* ---- crashes with other causes ---- */
 
 static unsigned draw(unsigned *random, unsigned below)
 {
@@ -274,7 +288,10 @@ static unsigned draw(unsigned *random, unsigned below)
     return (*random >> 16) % below;
 }
 
-/* A last life, long enough for every suspect's turn. */
+/*
+ * Runs once more, long enough to retry every suspect, and expects all
+ * delivered.
+ */
 static void expect_recovery(struct scene *sc)
 {
     sc->poison = NULL;
@@ -305,7 +322,7 @@ static void test_deaths_at_random_kill_no_message(void **state)
     expect_recovery(sc);
 }
 
-/* The modem draws the supply down whenever something is sent. */
+/* The modem causes a brownout whenever something is sent. */
 static void test_deaths_at_each_first_send_kill_no_message(void **state)
 {
     struct scene *sc = *state;
@@ -323,8 +340,10 @@ static void test_deaths_at_each_first_send_kill_no_message(void **state)
     expect_recovery(sc);
 }
 
-/* The application dies of something else, always as long after its start: a
- * suspect of its first phase must not be convicted in the second. */
+/*
+ * The application keeps crashing for an unrelated reason.  A message that
+ * becomes a suspect in the first loop must not be dead-lettered in the second.
+ */
 static void test_deaths_of_a_crash_loop_kill_no_message(void **state)
 {
     struct scene *sc = *state;
@@ -352,12 +371,12 @@ static void test_deaths_of_a_crash_loop_kill_no_message(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_deaths_killer_is_found_and_all_others_leave),
-        TEST_IN(test_deaths_killer_of_the_machine_is_found),
-        TEST_IN(test_deaths_max_attempts_bounds_them),
-        TEST_IN(test_deaths_killer_that_an_operator_requeued_is_found_again),
-        TEST_IN(test_deaths_two_killers_are_found),
-        TEST_IN(test_deaths_urgent_killer_is_found),
+        TEST_IN(test_deaths_poison_message_is_found_and_others_are_sent),
+        TEST_IN(test_deaths_poison_message_is_found_across_reboots),
+        TEST_IN(test_deaths_are_bounded_by_max_attempts),
+        TEST_IN(test_deaths_requeued_poison_message_is_found_again),
+        TEST_IN(test_deaths_two_poison_messages_are_found),
+        TEST_IN(test_deaths_urgent_poison_message_is_found),
         TEST_IN(test_deaths_at_random_kill_no_message),
         TEST_IN(test_deaths_at_each_first_send_kill_no_message),
         TEST_IN(test_deaths_of_a_crash_loop_kill_no_message),

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Held rows that may be what ends the process; and suspects, what they wait for
- * and what counts against them. */
+/*
+ * Tests held rows that may be crashing the process, when suspects are retried,
+ * and which crashes count against them.
+ */
 #include "sender/sender.h"
 
 #include <string.h>
@@ -10,7 +12,9 @@
 
 /* ---- held rows ---- */
 
-/* Refused once, and due in every life: of another boot. */
+/*
+ * Leaves rows held after one refusal.  They are due at once in each new boot.
+ */
 static void hold(struct bench *b, int rows)
 {
     struct relay *r = bench_up(b);
@@ -36,11 +40,12 @@ static void test_trial_held_row_is_marked_and_found(void **state)
     b->w.sim.boot++;
     (void)bench_up(b);
     relay_run_ms(&b->r, 20 * 1000);
-    assert_int_equal(b->r.out->count, 0); /* suspect: the link is too young */
+    assert_int_equal(b->r.out->count, 0); /* a suspect needs an older link */
     assert_string_equal(held(b), "t1|retry|1|5");
 }
 
-static void test_trial_refused_held_row_is_harmless(void **state)
+static void test_trial_refusal_resets_the_crash_count_of_a_held_row(
+    void **state)
 {
     struct bench *b = *state;
 
@@ -81,7 +86,8 @@ static void test_trial_held_rows_go_one_at_a_time(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-static void test_trial_orderly_end_forgets_what_is_not_suspect(void **state)
+static void test_trial_clean_stop_keeps_only_the_counts_of_suspects(
+    void **state)
 {
     struct bench *b = *state;
 
@@ -96,7 +102,7 @@ static void test_trial_orderly_end_forgets_what_is_not_suspect(void **state)
 
 /* ---- suspects ---- */
 
-/* t1 was alone in flight at three ends. */
+/* Opens a relay after t1 was alone in flight at three crashes. */
 static struct relay *with_suspect(struct bench *b)
 {
     struct relay *r = &b->r;
@@ -129,7 +135,7 @@ static void test_trial_suspect_is_set_aside_with_its_followers(void **state)
     assert_string_equal(fake_topics(r->out, 0), "u1 u2 u3");
 }
 
-static void test_trial_suspect_waits_for_a_link_that_lives(void **state)
+static void test_trial_suspect_waits_for_a_stable_link(void **state)
 {
     struct bench *b = *state;
     struct relay *r = with_suspect(b);
@@ -144,7 +150,7 @@ static void test_trial_suspect_waits_for_a_link_that_lives(void **state)
     expect_no_trace(b, 5);
 }
 
-static void test_trial_suspect_is_charged_before_it_is_sent(void **state)
+static void test_trial_crash_is_counted_before_a_suspect_is_sent(void **state)
 {
     struct bench *b = *state;
     struct relay *r = with_suspect(b);
@@ -162,14 +168,14 @@ static void test_trial_suspect_is_charged_before_it_is_sent(void **state)
     assert_true(sql_get(b->w.t.app,
                     "SELECT due_ms FROM outbox_held"
                     " WHERE seq = 1") > b->w.sim.mono_us / 1000 + 50 * 1000);
-    /* the link is lost: not its doing */
+    /* A lost link does not count against the suspect. */
     r->out->connect_err = POSTBAG_ELINK;
     fake_lose(r->out, POSTBAG_ELINK, 0);
     relay_step(r);
     assert_string_equal(held(b), "t1|retry|0|5 next|behind|0|0");
 }
 
-static void test_trial_suspect_flies_alone_on_a_busy_link(void **state)
+static void test_trial_suspect_is_sent_alone_on_a_busy_link(void **state)
 {
     struct bench *b = *state;
     struct relay *r = with_suspect(b);
@@ -184,7 +190,7 @@ static void test_trial_suspect_flies_alone_on_a_busy_link(void **state)
     assert_int_equal(r->out->in_flight, 5);
     relay_put(r, "w", 5);
     relay_run_ms(r, 10);
-    assert_int_equal(r->out->in_flight, 5); /* what flies comes to its end */
+    assert_int_equal(r->out->in_flight, 5); /* the window must drain first */
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 10);
     assert_string_equal(fake_topics(r->out, 25), "t1");
@@ -192,11 +198,11 @@ static void test_trial_suspect_flies_alone_on_a_busy_link(void **state)
     assert_int_equal(r->out->in_flight, 1);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 10);
-    assert_int_equal(r->out->in_flight, 6); /* and its follower */
+    assert_int_equal(r->out->in_flight, 6); /* w1 to w5, and "next" */
 }
 
-/* No other was answered in this life: it may be anything. */
-static void test_trial_suspect_without_others_is_not_charged(void **state)
+/* No other message was answered in this run, so a crash would prove nothing. */
+static void test_trial_crash_is_not_counted_without_other_answers(void **state)
 {
     struct bench *b = *state;
     struct relay *r = with_suspect(b);
@@ -210,7 +216,7 @@ static void test_trial_suspect_without_others_is_not_charged(void **state)
                     " WHERE seq = 1") > b->w.sim.mono_us / 1000 + 50 * 1000);
 }
 
-static void test_trial_dead_at_last_and_its_follower_goes(void **state)
+static void test_trial_dead_suspect_releases_its_key(void **state)
 {
     struct bench *b = *state;
     struct relay *r = with_suspect(b);
@@ -229,8 +235,10 @@ static void test_trial_dead_at_last_and_its_follower_goes(void **state)
     assert_has(r->log, "1 message is dead: the relay died with it in flight");
 }
 
-/* The transport has no room: the mark stands, nobody died. */
-static void test_trial_send_that_is_put_off_is_no_death(void **state)
+/*
+ * The transport is full.  The mark stays, but retrying the send adds no crash.
+ */
+static void test_trial_postponed_send_of_a_held_row_is_no_crash(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -253,7 +261,7 @@ static void test_trial_send_that_is_put_off_is_no_death(void **state)
     expect_no_trace(b, 1);
 }
 
-static void test_trial_send_of_a_lane_that_is_put_off_is_no_death(void **state)
+static void test_trial_postponed_send_from_the_log_is_no_crash(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -271,17 +279,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_trial_held_row_is_marked_and_found),
-        BENCH(test_trial_refused_held_row_is_harmless),
+        BENCH(test_trial_refusal_resets_the_crash_count_of_a_held_row),
         BENCH(test_trial_held_rows_go_one_at_a_time),
-        BENCH(test_trial_orderly_end_forgets_what_is_not_suspect),
-        BENCH(test_trial_send_that_is_put_off_is_no_death),
-        BENCH(test_trial_send_of_a_lane_that_is_put_off_is_no_death),
+        BENCH(test_trial_clean_stop_keeps_only_the_counts_of_suspects),
+        BENCH(test_trial_postponed_send_of_a_held_row_is_no_crash),
+        BENCH(test_trial_postponed_send_from_the_log_is_no_crash),
         BENCH(test_trial_suspect_is_set_aside_with_its_followers),
-        BENCH(test_trial_suspect_waits_for_a_link_that_lives),
-        BENCH(test_trial_suspect_is_charged_before_it_is_sent),
-        BENCH(test_trial_suspect_flies_alone_on_a_busy_link),
-        BENCH(test_trial_suspect_without_others_is_not_charged),
-        BENCH(test_trial_dead_at_last_and_its_follower_goes),
+        BENCH(test_trial_suspect_waits_for_a_stable_link),
+        BENCH(test_trial_crash_is_counted_before_a_suspect_is_sent),
+        BENCH(test_trial_suspect_is_sent_alone_on_a_busy_link),
+        BENCH(test_trial_crash_is_not_counted_without_other_answers),
+        BENCH(test_trial_dead_suspect_releases_its_key),
     };
 
     wal_syncs_install();

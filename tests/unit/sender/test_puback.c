@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What each outcome of a send means for its row: delivered, sent again, held,
- * dead.  Nothing but a refusal by the broker is charged to a message.
+ * Tests what each result of a send does to its row: delivered, sent again, held
+ * or dead.  Only a refusal by the broker counts as an attempt.
  */
 #include "sender/sender.h"
 
@@ -88,7 +88,7 @@ static void test_settle_warnings_below_0x80_are_success(void **state)
 
 /* ---- the link ---- */
 
-static void test_settle_lost_link_sends_the_same_ids_and_charges_nothing(
+static void test_settle_lost_link_resends_same_ids_and_counts_no_attempt(
     void **state)
 {
     struct bench *b = *state;
@@ -108,7 +108,7 @@ static void test_settle_lost_link_sends_the_same_ids_and_charges_nothing(
     assert_int_equal(cursor(b), 4);
 }
 
-static void test_settle_weeks_offline_charge_nothing(void **state)
+static void test_settle_weeks_offline_count_no_attempt(void **state)
 {
     struct bench *b = *state;
     struct relay *r = sending(b, 2);
@@ -144,7 +144,7 @@ static void test_settle_late_answer_of_an_old_link_is_not_counted(void **state)
 
 /* ---- refusals ---- */
 
-/* The broker's words, for the log and for who looks at the table. */
+/* The broker's reason string appears in the log and in outbox_held. */
 static void test_settle_refusal_keeps_the_reason_string(void **state)
 {
     struct bench *b = *state;
@@ -174,7 +174,7 @@ static void test_settle_refused_row_waits_and_comes_again(void **state)
 
     b->r.options.ack_delay_ms = 1;
     r = sending(b, 2);
-    b->w.sim.random_byte = 0xff; /* the whole of each backoff */
+    b->w.sim.random_byte = 0xff; /* the longest backoff */
     fake_settle(r->out, 0, REFUSED);
     fake_settle(r->out, 1, 0);
     relay_run_ms(r, 900);
@@ -194,7 +194,10 @@ static void test_settle_refused_row_waits_and_comes_again(void **state)
         "2|2|2");
 }
 
-/* The cursor passed it when it was held; it was delivered seconds later. */
+/*
+ * The cursor passes the row when it is held, but published_at must be the later
+ * time of its delivery.
+ */
 static void test_settle_held_row_is_published_when_it_is_delivered(void **state)
 {
     static const char told[] =
@@ -268,7 +271,7 @@ static void test_settle_refused_row_backs_off_and_dies_at_the_limit(
         1);
 }
 
-static void test_settle_hopeless_reason_is_dead_at_once(void **state)
+static void test_settle_permanent_refusal_is_dead_at_once(void **state)
 {
     static const int hopeless[] = {0x90, TOO_LARGE, 0x99};
     struct bench *b = *state;
@@ -284,7 +287,7 @@ static void test_settle_hopeless_reason_is_dead_at_once(void **state)
     assert_int_equal(r->out->count, 4);
 }
 
-/* What the broker confuses is the connection, not the message. */
+/* This reason is a problem of the connection, not of the message. */
 static void test_settle_packet_id_in_use_connects_again(void **state)
 {
     struct bench *b = *state;
@@ -342,7 +345,7 @@ static void test_settle_every_puback_has_its_outcome(void **state)
     }
 }
 
-static void test_settle_quota_slows_down_and_charges_nothing(void **state)
+static void test_settle_quota_slows_down_and_counts_no_attempt(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -399,8 +402,10 @@ static void test_settle_quota_beside_a_due_row_does_not_spin(void **state)
     assert_string_equal(fake_topics(r->out, 2), "t1 t2");
 }
 
-/* Delivered before its lane's cursor is past it, it would be found again
- * after a crash. */
+/*
+ * If it were delivered before the cursor passed it, it would be found in the
+ * log again after a crash.
+ */
 static void test_settle_held_row_waits_for_the_cursor(void **state)
 {
     struct bench *b = *state;
@@ -422,16 +427,16 @@ int main(void)
         BENCH(test_settle_cursor_moves_only_after_the_puback),
         BENCH(test_settle_cursor_is_the_settled_prefix),
         BENCH(test_settle_warnings_below_0x80_are_success),
-        BENCH(test_settle_lost_link_sends_the_same_ids_and_charges_nothing),
-        BENCH(test_settle_weeks_offline_charge_nothing),
+        BENCH(test_settle_lost_link_resends_same_ids_and_counts_no_attempt),
+        BENCH(test_settle_weeks_offline_count_no_attempt),
         BENCH(test_settle_late_answer_of_an_old_link_is_not_counted),
         BENCH(test_settle_refused_row_waits_and_comes_again),
         BENCH(test_settle_held_row_is_published_when_it_is_delivered),
         BENCH(test_settle_refused_row_backs_off_and_dies_at_the_limit),
-        BENCH(test_settle_hopeless_reason_is_dead_at_once),
+        BENCH(test_settle_permanent_refusal_is_dead_at_once),
         BENCH(test_settle_packet_id_in_use_connects_again),
         BENCH(test_settle_every_puback_has_its_outcome),
-        BENCH(test_settle_quota_slows_down_and_charges_nothing),
+        BENCH(test_settle_quota_slows_down_and_counts_no_attempt),
         BENCH(test_settle_quota_amid_dead_rows_does_not_spin),
         BENCH(test_settle_quota_beside_a_due_row_does_not_spin),
         BENCH(test_settle_held_row_waits_for_the_cursor),

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Outcomes of sends that cannot be written: while the database is busy they
- * wait, else their rows are sent again. */
+/*
+ * Tests send results that cannot be written.  If the database is busy, the
+ * results wait.  After other errors, the rows are sent again.
+ */
 #include "sender/sender.h"
 
 #include <sqlite3.h>
@@ -59,7 +61,9 @@ static void test_sender_busy_outcome_that_cannot_be_written_is_not_lost(
     (void)sqlite3_close(foreign);
 }
 
-/* While its fate cannot be recorded the row is not sent in a loop. */
+/*
+ * While its result cannot be recorded, the row is not resent in a tight loop.
+ */
 static void test_sender_busy_outcome_that_cannot_be_written_does_not_flood(
     void **state)
 {
@@ -80,7 +84,9 @@ static void test_sender_busy_outcome_that_cannot_be_written_does_not_flood(
 
 /* ---- the database is busy ---- */
 
-/* Refused and sent again, so that their rows stand in outbox_held. */
+/*
+ * Leaves n rows in flight for the second time, so that they are in outbox_held.
+ */
 static struct relay *sending_held(struct bench *b, size_t n)
 {
     struct relay *r;
@@ -113,7 +119,7 @@ static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 3);
     sql_run(b->w.t.app, "COMMIT");
     b->w.sim.random_byte = 0xff;
-    relay_idle_ms(r, 300); /* the longest pause for a lock, and some */
+    relay_idle_ms(r, 300); /* more than the longest lock backoff */
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
     assert_int_equal(postbag__sender_status(r->sender).delivered, 1);
     assert_int_equal(r->out->count, 6);
@@ -123,7 +129,9 @@ static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
         1);
 }
 
-/* A refused row of the log; what comes after it waits a moment. */
+/*
+ * The refused row is not held yet.  The results after it wait for the lock too.
+ */
 static void test_sender_busy_refused_row_is_sent_once_beside_a_writer(
     void **state)
 {
@@ -145,8 +153,10 @@ static void test_sender_busy_refused_row_is_sent_once_beside_a_writer(
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
 }
 
-/* The connection ends meanwhile: what needs no write is settled, and only the
- * rest sent again. */
+/*
+ * The link is lost while the database is busy.  Results that need no write are
+ * settled, and only the other rows are sent again.
+ */
 static void test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows(
     void **state)
 {

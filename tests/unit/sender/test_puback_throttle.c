@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A broker that turns messages down without a verdict on them: "slow down"
- * (0x97), "packet id in use" (0x91).  All of them, or always the same one.
+ * Tests refusals that do not blame the message: "quota exceeded" (0x97) and
+ * "packet id in use" (0x91), for all messages or always for the same one.
  */
 #include "sender/sender.h"
 
@@ -9,8 +9,10 @@
 
 enum { SLOW = 0x97, IN_USE = 0x91, DENIED = 0x87, HANG_UP = 0x100 };
 
-/* A broker that answers topics that begin with "bad" with this reason, and
- * hangs up then or not. */
+/*
+ * Runs a broker that answers topics beginning with "bad" with the reason in
+ * `how`.  With HANG_UP it then disconnects.
+ */
 static void answer(struct relay *r, int tenths, int how)
 {
     for (int i = 0; i < tenths; i++) {
@@ -23,14 +25,14 @@ static void answer(struct relay *r, int tenths, int how)
             if (is_bad && (how & HANG_UP) != 0)
                 fake_lose(r->out, POSTBAG_ELINK, 0);
             if (is_bad && how != SLOW)
-                break; /* we hang up, before it comes to the others */
+                break; /* the connection ends before the other answers */
         }
         if (r->out->in_flight == 0)
             r->out->count = 0;
     }
 }
 
-/* One that turns down all. */
+/* Runs a broker that refuses every message with this reason. */
 static void turn_down(struct relay *r, int seconds, int reason)
 {
     for (int i = 0; i < seconds; i++) {
@@ -46,7 +48,7 @@ static const char *error(struct bench *b)
         b->w.t.app, "SELECT error FROM outbox_held WHERE state = 'retry'");
 }
 
-/* More rows than the look-ahead. */
+/* There are more rows than the relay reads ahead. */
 static void test_throttle_of_one_sets_it_aside_and_all_others_arrive(
     void **state)
 {
@@ -82,8 +84,9 @@ static void test_throttle_of_one_is_an_attempt_while_others_flow(void **state)
     assert_int_equal(delivered(b), 60);
 }
 
-/* Down to one at a time, by what is there alone. */
-static void test_throttle_of_the_only_one_lets_later_ones_go_first(void **state)
+/* With only bad messages pending, the window shrinks to one. */
+static void test_throttle_of_all_pending_rows_lets_later_rows_go_first(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -99,7 +102,7 @@ static void test_throttle_of_the_only_one_lets_later_ones_go_first(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 2);
 }
 
-static void test_throttle_of_every_second_one_blocks_nobody(void **state)
+static void test_throttle_of_every_second_row_blocks_no_others(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -111,12 +114,12 @@ static void test_throttle_of_every_second_one_blocks_nobody(void **state)
         relay_put(r, "t", 1);
     }
     answer(r, 2400 * 10, SLOW);
-    relay_put(r, "u", 5); /* the last bad one had nothing beside it */
+    relay_put(r, "u", 5); /* the last bad message was alone */
     answer(r, 60 * 10, SLOW);
     assert_int_equal(delivered(b), 305);
 }
 
-static void test_throttle_and_hang_up_blocks_nobody(void **state)
+static void test_throttle_and_hang_up_block_no_other_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -135,7 +138,8 @@ static void test_throttle_and_hang_up_blocks_nobody(void **state)
     assert_int_equal(delivered(b), 200);
 }
 
-static void test_throttle_packet_id_in_use_of_one_blocks_nobody(void **state)
+static void test_throttle_packet_id_in_use_of_one_row_blocks_no_others(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -152,8 +156,8 @@ static void test_throttle_packet_id_in_use_of_one_blocks_nobody(void **state)
     assert_int_equal(delivered(b), 200);
 }
 
-/* Also not what is held for another reason, and was about to die. */
-static void test_throttle_of_all_for_a_day_charges_nobody(void **state)
+/* That includes a message held for another reason, with one attempt left. */
+static void test_throttle_of_all_rows_for_a_day_counts_no_attempt(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -173,8 +177,11 @@ static void test_throttle_of_all_for_a_day_charges_nobody(void **state)
     assert_int_equal(delivered(b), 16);
 }
 
-/* Held for another reason; the second is watched after the first. */
-static void test_throttle_of_what_is_held_is_charged_at_the_third(void **state)
+/*
+ * Both messages are already held for another reason.  The relay tracks the
+ * second after the first.
+ */
+static void test_throttle_of_held_rows_counts_towards_max_attempts(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -199,12 +206,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_throttle_of_one_sets_it_aside_and_all_others_arrive),
         BENCH(test_throttle_of_one_is_an_attempt_while_others_flow),
-        BENCH(test_throttle_of_the_only_one_lets_later_ones_go_first),
-        BENCH(test_throttle_of_every_second_one_blocks_nobody),
-        BENCH(test_throttle_and_hang_up_blocks_nobody),
-        BENCH(test_throttle_packet_id_in_use_of_one_blocks_nobody),
-        BENCH(test_throttle_of_all_for_a_day_charges_nobody),
-        BENCH(test_throttle_of_what_is_held_is_charged_at_the_third),
+        BENCH(test_throttle_of_all_pending_rows_lets_later_rows_go_first),
+        BENCH(test_throttle_of_every_second_row_blocks_no_others),
+        BENCH(test_throttle_and_hang_up_block_no_other_rows),
+        BENCH(test_throttle_packet_id_in_use_of_one_row_blocks_no_others),
+        BENCH(test_throttle_of_all_rows_for_a_day_counts_no_attempt),
+        BENCH(test_throttle_of_held_rows_counts_towards_max_attempts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A broker that hangs up on one message, and one that hangs up on all: the
- * first loses that message to outbox_held, the second loses none.
+ * If the broker disconnects on one message, that message is set aside and ends
+ * up dead.  If it disconnects on every message, none does.
  */
 #include "sender/sender.h"
 
@@ -39,7 +39,10 @@ static void test_suspect_one_that_kills_the_link_is_set_aside_then_dead(
     assert_int_equal(sql_get(b->w.t.app, "SELECT error LIKE 'the link died"
                                          "%%and again%%' FROM outbox_held"),
         1);
-    /* all others, and bounded: in company twice, alone 3 times, once more */
+    /*
+     * All others are delivered.  The bad message is sent twice with a full
+     * window, three times alone and once as a suspect.
+     */
     assert_int_equal(fake_count(r->out, "next"), 1);
     assert_int_equal(fake_count(r->out, "bad"), 6);
     assert_int_equal(sql_get(b->w.t.app,
@@ -63,7 +66,7 @@ static void test_suspect_followers_of_its_key_wait_behind_it(void **state)
     serve(r, 20, "bad");
     assert_string_equal(held_now(b), "bad retry 0, next behind 0");
     assert_int_equal(fake_count(r->out, "next"), 0);
-    /* the broker was repaired: in order, and no trace is left */
+    /* Once the broker is fixed, both are delivered in order. */
     serve(r, 2000, "-");
     assert_string_equal(held_now(b), "");
     assert_string_equal(fake_topics(r->out, r->out->count - 2), "bad next");
@@ -83,8 +86,10 @@ static void test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing(
                                          " WHERE state = 'dead'"
                                          " OR attempts <> 0"),
         0);
-    /* about as many as the highest ceiling allows without any suspicion: 86400
-     * by the mean of its draws, 165 s, is 524 */
+    /*
+     * This is about the number of reconnects at the longest backoff: 86400 s
+     * divided by the mean delay of 165 s is 524.
+     */
     assert_in_range(sent, 300, 600);
     serve(r, 4000, "-");
     assert_string_equal(held_now(b), "");
@@ -119,8 +124,8 @@ static void test_suspect_isolation_sends_one_at_a_time(void **state)
     assert_true(r->out->in_flight > 1);
 }
 
-/* The broker goes with one row in flight and stays away for an hour. */
-static void test_suspect_outage_with_one_row_in_flight_charges_nothing(
+/* The broker goes down for an hour while one row is in flight. */
+static void test_suspect_outage_with_one_row_in_flight_counts_no_attempt(
     void **state)
 {
     struct bench *b = *state;
@@ -145,7 +150,7 @@ static void test_suspect_outage_with_one_row_in_flight_charges_nothing(
     assert_int_equal(fake_count(r->out, "a2"), 2);
 }
 
-static void test_suspect_our_own_hanging_up_suspects_nobody(void **state)
+static void test_suspect_is_not_created_by_an_ack_timeout_alone(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -159,8 +164,8 @@ static void test_suspect_our_own_hanging_up_suspects_nobody(void **state)
     assert_int_equal(r->sender->retry.poison.suspicion.records[0].failures, 0);
 }
 
-/* Something is always in flight, until the suspect's turn comes. */
-static void test_suspect_flies_alone_on_a_busy_link(void **state)
+/* Other messages are always in flight until it is the suspect's turn. */
+static void test_suspect_is_sent_alone_on_a_busy_link(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up(b);
@@ -190,9 +195,9 @@ int main(void)
         BENCH(test_suspect_one_that_kills_the_link_is_set_aside_then_dead),
         BENCH(test_suspect_followers_of_its_key_wait_behind_it),
         BENCH(test_suspect_isolation_sends_one_at_a_time),
-        BENCH(test_suspect_outage_with_one_row_in_flight_charges_nothing),
-        BENCH(test_suspect_our_own_hanging_up_suspects_nobody),
-        BENCH(test_suspect_flies_alone_on_a_busy_link),
+        BENCH(test_suspect_outage_with_one_row_in_flight_counts_no_attempt),
+        BENCH(test_suspect_is_not_created_by_an_ack_timeout_alone),
+        BENCH(test_suspect_is_sent_alone_on_a_busy_link),
     };
     const struct CMUnitTest long_tests[] = {
         BENCH(test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing),

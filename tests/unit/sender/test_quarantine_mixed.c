@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Messages that end the connection in different ways take turns: one hangs up,
- * one is never answered, one is too much.  Each is found out all the same, and
- * the good ones arrive.
+ * Different poison messages alternate: one causes a disconnect, one is never
+ * answered and one exceeds a quota.  Each is detected, and good messages
+ * arrive.
  */
 #include "sender/sender.h"
 
@@ -16,7 +16,9 @@ static void put(struct relay *r, const char *topic, const char *key, int lane)
         topic, key, lane);
 }
 
-/* The broker's answer to what its topic names.  0: it is gone. */
+/*
+ * Answers message i as its topic says.  Returns 0 if the broker disconnected.
+ */
 static int answer(struct relay *r, size_t i)
 {
     const struct fake_sent *sent = &r->out->sent[i];
@@ -44,7 +46,7 @@ static void serve_tenth(struct relay *r)
             is_there = answer(r, k);
 }
 
-/* A second of it; and a good message comes. */
+/* Puts a good message and runs the broker for one second. */
 static void serve_all(struct relay *r)
 {
     relay_put(r, "good", 1);
@@ -70,7 +72,9 @@ static void serve_for(struct relay *r, int seconds)
         serve_all(r);
 }
 
-/* How many good ones left before one of their key that was put before. */
+/*
+ * Counts how often a good message was sent before an older message of its key.
+ */
 static int out_of_order(const struct fake_transport *out)
 {
     int count = 0;
@@ -84,9 +88,12 @@ static int out_of_order(const struct fake_transport *out)
     return count;
 }
 
-/* What is held, released when the head of its key is dead, and the first of
- * the log. */
-static void test_mixed_hang_up_and_silence_end_each_others_turns(void **state)
+/*
+ * A held message, released when the head of its key is dead, alternates with
+ * the first message of the log.
+ */
+static void test_mixed_alternating_hang_up_and_silence_are_detected(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = up(b);
@@ -99,7 +106,8 @@ static void test_mixed_hang_up_and_silence_end_each_others_turns(void **state)
     assert_int_equal(delivered(b), 60);
 }
 
-static void test_mixed_kinds_in_three_lanes_end_and_keep_the_order(void **state)
+static void test_mixed_kinds_in_three_lanes_are_detected_in_key_order(
+    void **state)
 {
     static const char *const kinds[] = {"bad", "close", "silent", "close"};
     static const char *const keys[] = {"a", "b", "c"};
@@ -120,8 +128,8 @@ static void test_mixed_kinds_in_three_lanes_end_and_keep_the_order(void **state)
     assert_int_equal(out_of_order(r->out), 0);
 }
 
-/* Each quota makes it wait for minutes. */
-static void test_mixed_with_a_quota_end_all_the_same(void **state)
+/* Each "quota exceeded" makes the relay wait for minutes. */
+static void test_mixed_kinds_with_a_quota_are_all_detected(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up(b);
@@ -137,9 +145,11 @@ static void test_mixed_with_a_quota_end_all_the_same(void **state)
     assert_int_equal(delivered(b), 1201);
 }
 
-/* It is never alone, nor is there a connection without a PUBACK: when one comes
- * up, an urgent message waits. */
-static void test_mixed_with_urgent_ones_keeps_no_bulk_waiting(void **state)
+/*
+ * An urgent message waits at each reconnect, so every connection gets a PUBACK
+ * before the bad message ends it.
+ */
+static void test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row(void **state)
 {
     struct bench *b = *state;
     struct relay *r = up(b);
@@ -157,8 +167,11 @@ static void test_mixed_with_urgent_ones_keeps_no_bulk_waiting(void **state)
     assert_int_equal(fake_count(r->out, "close"), 3 + 3 + 1);
 }
 
-/* A suspect waits to be alone, and so all others wait for the one in flight. */
-static void test_mixed_one_in_flight_keeps_no_suspect_waiting(void **state)
+/*
+ * A suspect waits for an empty window, so one unanswered message blocks all
+ * others.
+ */
+static void test_mixed_unanswered_row_does_not_starve_a_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -180,8 +193,12 @@ static void test_mixed_one_in_flight_keeps_no_suspect_waiting(void **state)
     assert_int_equal(delivered(b), 20);
 }
 
-/* It ends nothing, who is answered: between the ends it is refused. */
-static void test_mixed_refusal_clears_the_row_it_is_for(void **state)
+/*
+ * Disconnects alternate with refusals.  Each refusal is an answer, so it resets
+ * the row's count of disconnects.
+ */
+static void test_mixed_refusal_resets_the_disconnect_count_of_its_row(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -208,12 +225,12 @@ static void test_mixed_refusal_clears_the_row_it_is_for(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_mixed_hang_up_and_silence_end_each_others_turns),
-        BENCH(test_mixed_kinds_in_three_lanes_end_and_keep_the_order),
-        BENCH(test_mixed_with_a_quota_end_all_the_same),
-        BENCH(test_mixed_with_urgent_ones_keeps_no_bulk_waiting),
-        BENCH(test_mixed_one_in_flight_keeps_no_suspect_waiting),
-        BENCH(test_mixed_refusal_clears_the_row_it_is_for),
+        BENCH(test_mixed_alternating_hang_up_and_silence_are_detected),
+        BENCH(test_mixed_kinds_in_three_lanes_are_detected_in_key_order),
+        BENCH(test_mixed_kinds_with_a_quota_are_all_detected),
+        BENCH(test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row),
+        BENCH(test_mixed_unanswered_row_does_not_starve_a_suspect),
+        BENCH(test_mixed_refusal_resets_the_disconnect_count_of_its_row),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* A device of one key, and a broker that never answers its first message:
- * nothing is left to be sent beside it. */
+/*
+ * All messages have one key, and the broker never answers the first.  No other
+ * message can be sent to test the connection.
+ */
 #include "bench_admin.h"
 #include "poison.h"
 #include "sender/sender.h"
 
-/* As an operator does, while the relay runs. */
+/* Discards a message as an operator does, while the relay runs. */
 static void discard(struct bench *b, int64_t seq)
 {
     struct postbag_admin *a = open_admin(b);
@@ -14,8 +16,10 @@ static void discard(struct bench *b, int64_t seq)
     postbag_admin_close(a);
 }
 
-/* All that waits is of its key, so that nothing is ever sent beside it: an
- * operator can reach it, and the others go on. */
+/*
+ * The message is set aside although nothing else can be sent.  An operator can
+ * then discard it, and the rest of its key is delivered.
+ */
 static void test_only_key_first_never_answered_is_set_aside(void **state)
 {
     struct bench *b = *state;
@@ -40,7 +44,9 @@ static void test_only_key_first_never_answered_is_set_aside(void **state)
     assert_int_equal(delivered(b), 2);
 }
 
-/* Nothing can prove the connection while all others wait for it. */
+/*
+ * All other messages wait behind the suspect, so none can test the connection.
+ */
 static void test_only_key_at_its_bound_is_tried_again(void **state)
 {
     struct bench *b = *state;
@@ -57,7 +63,10 @@ static void test_only_key_at_its_bound_is_tried_again(void **state)
     assert_int_equal(delivered(b), 5);
 }
 
-/* Others that are in flight may still prove the connection, and more may go. */
+/*
+ * A message in flight may still show that the connection works, so the suspect
+ * waits and more messages are sent.
+ */
 static void test_only_key_suspect_keeps_no_other_from_leaving(void **state)
 {
     struct bench *b = *state;
@@ -79,7 +88,9 @@ static void test_only_key_suspect_keeps_no_other_from_leaving(void **state)
     assert_int_equal(r->out->in_flight, 2);
 }
 
-/* A broker that says "slow down" to the first of each connection is slow. */
+/*
+ * Throttling the first message of each connection does not make it a suspect.
+ */
 static void test_only_key_throttled_is_no_suspect(void **state)
 {
     struct bench *b = *state;

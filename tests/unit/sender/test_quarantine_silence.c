@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A broker that never answers one message, but the others; one that answers
- * none; and one that says with its DISCONNECT that it was too much.
+ * Tests brokers that never answer one message, that answer none, and that
+ * disconnect with "quota exceeded".
  */
 #include "sender/sender.h"
 
@@ -13,10 +13,12 @@ static int64_t has_error(struct bench *b, const char *like)
         "SELECT count(*) FROM outbox_held WHERE error LIKE '%s'", like);
 }
 
-/* ---- passed over ---- */
+/* ---- one message is never answered ---- */
 
-/* More rows than the look-ahead: after the first connection nothing is left
- * to be answered beside it. */
+/*
+ * There are more rows than the relay reads ahead, so after the first connection
+ * no other message can be sent with the bad one.
+ */
 static void test_silence_of_one_sets_it_aside_and_all_others_arrive(
     void **state)
 {
@@ -39,7 +41,7 @@ static void test_silence_of_one_sets_it_aside_and_all_others_arrive(
     assert_int_equal(fake_count(r->out, "t400"), 1);
 }
 
-/* There is always a PUBACK, only not for the one. */
+/* PUBACKs keep arriving for all messages but the bad one. */
 static void test_silence_of_one_is_noticed_while_others_flow(void **state)
 {
     struct bench *b = *state;
@@ -56,8 +58,11 @@ static void test_silence_of_one_is_noticed_while_others_flow(void **state)
     assert_int_equal(delivered(b), 300);
 }
 
-/* Nothing but it is left, so that nothing proves the connection. */
-static void test_silence_of_a_suspect_alone_is_not_its_death(void **state)
+/*
+ * Only the suspect is left, so no other message shows that the connection
+ * works.
+ */
+static void test_silence_does_not_dead_letter_a_lone_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -73,8 +78,8 @@ static void test_silence_of_a_suspect_alone_is_not_its_death(void **state)
     assert_int_equal(delivered(b), 11);
 }
 
-/* Two hang-ups made it one row at a time. */
-static void test_silence_in_isolation_blocks_nobody_for_ever(void **state)
+/* After two disconnects, the relay sends one row at a time. */
+static void test_silence_in_isolation_does_not_block_other_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -91,7 +96,7 @@ static void test_silence_in_isolation_blocks_nobody_for_ever(void **state)
     assert_int_equal(delivered(b), 10);
 }
 
-/* Nothing can be answered beside it, since there is no room for another. */
+/* The unanswered message fills the window, so no other can be sent with it. */
 static void never_answered_in_the_way(struct bench *b, const char *payload)
 {
     struct relay *r = bench_up(b);
@@ -114,7 +119,7 @@ static void never_answered_in_the_way(struct bench *b, const char *payload)
     assert_int_equal(fake_count(r->out, "bad"), 3 + 1);
 }
 
-static void test_silence_where_one_may_be_in_flight_blocks_nobody(void **state)
+static void test_silence_with_one_slot_does_not_block_other_rows(void **state)
 {
     struct bench *b = *state;
 
@@ -122,8 +127,8 @@ static void test_silence_where_one_may_be_in_flight_blocks_nobody(void **state)
     never_answered_in_the_way(b, "''");
 }
 
-/* Bulk leaves the second slot to what is urgent. */
-static void test_silence_where_two_may_be_in_flight_blocks_nobody(void **state)
+/* Bulk leaves the second slot free for urgent messages. */
+static void test_silence_with_two_slots_does_not_block_other_rows(void **state)
 {
     struct bench *b = *state;
 
@@ -131,9 +136,10 @@ static void test_silence_where_two_may_be_in_flight_blocks_nobody(void **state)
     never_answered_in_the_way(b, "''");
 }
 
-/* Bulk leaves the third slot: two that are never answered fill the window. */
-static void test_silence_of_as_many_as_there_are_slots_blocks_nobody(
-    void **state)
+/*
+ * Bulk leaves the third slot free, so two unanswered messages fill its window.
+ */
+static void test_silence_in_every_slot_does_not_block_other_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -147,7 +153,7 @@ static void test_silence_of_as_many_as_there_are_slots_blocks_nobody(
     assert_int_equal(delivered(b), 10);
 }
 
-static void test_silence_of_one_that_fills_the_transport_blocks_nobody(
+static void test_silence_with_a_full_transport_does_not_block_others(
     void **state)
 {
     struct bench *b = *state;
@@ -164,7 +170,9 @@ static void test_silence_of_one_that_fills_the_transport_blocks_nobody(
     assert_int_equal(delivered(b), 10);
 }
 
-/* Nor is anything sent beside two with followers, where all is of their keys.
+/*
+ * All other messages wait behind the two unanswered ones, which have their
+ * keys.
  */
 static void test_silence_in_the_way_of_two_keys_sets_both_aside(void **state)
 {
@@ -180,7 +188,7 @@ static void test_silence_in_the_way_of_two_keys_sets_both_aside(void **state)
         held_now(b), "bad retry 0, bad retry 0, t behind 0, t behind 0");
 }
 
-static void test_silence_of_one_as_large_as_the_window_blocks_nobody(
+static void test_silence_of_a_window_sized_row_does_not_block_others(
     void **state)
 {
     never_answered_in_the_way(*state, "zeroblob(60000)");
@@ -188,7 +196,7 @@ static void test_silence_of_one_as_large_as_the_window_blocks_nobody(
 
 /* ---- not the message's fault ---- */
 
-static void test_silence_for_a_day_of_one_in_flight_charges_nobody(void **state)
+static void test_silence_for_a_day_with_one_slot_counts_no_attempt(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -209,7 +217,8 @@ static void test_silence_for_a_day_of_one_in_flight_charges_nobody(void **state)
     assert_int_equal(delivered(b), 40);
 }
 
-static void test_silence_for_hours_of_a_full_window_charges_nobody(void **state)
+static void test_silence_for_hours_with_a_full_window_counts_no_attempt(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -230,8 +239,8 @@ static void test_silence_for_hours_of_a_full_window_charges_nobody(void **state)
     assert_int_equal(delivered(b), 40);
 }
 
-/* Nobody waits for it. */
-static void test_silence_of_one_row_alone_suspects_nobody(void **state)
+/* No other message is waiting for it. */
+static void test_silence_of_one_row_alone_creates_no_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -244,7 +253,7 @@ static void test_silence_of_one_row_alone_suspects_nobody(void **state)
     assert_string_equal(held_now(b), "");
 }
 
-static void test_silence_of_a_broker_for_a_day_suspects_nobody(void **state)
+static void test_silence_of_a_broker_for_a_day_creates_no_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -255,8 +264,11 @@ static void test_silence_of_a_broker_for_a_day_suspects_nobody(void **state)
     assert_string_equal(held_now(b), "");
 }
 
-/* It takes what is in flight along, whatever it answered before. */
-static void test_silence_after_answers_suspects_nobody(void **state)
+/*
+ * The broker falls silent after answering the older messages, so it skipped
+ * none.
+ */
+static void test_silence_after_answers_creates_no_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -278,7 +290,7 @@ static void test_silence_after_answers_suspects_nobody(void **state)
     assert_int_equal(delivered(b), 50);
 }
 
-static void test_silence_of_a_slow_link_suspects_nobody(void **state)
+static void test_silence_of_a_slow_link_creates_no_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -295,8 +307,8 @@ static void test_silence_of_a_slow_link_suspects_nobody(void **state)
     assert_int_equal(delivered(b), 6);
 }
 
-/* "Slow down" is no answer to a message. */
-static void test_silence_of_a_broker_that_throttles_suspects_nobody(
+/* Throttling the other messages does not count as answering them. */
+static void test_silence_of_a_broker_that_throttles_creates_no_suspect(
     void **state)
 {
     struct bench *b = *state;
@@ -314,10 +326,12 @@ static void test_silence_of_a_broker_that_throttles_suspects_nobody(
     assert_string_equal(held_now(b), "");
 }
 
-/* ---- too much ---- */
+/* ---- quota exceeded ---- */
 
-/* A broker that ends the connection with "quota exceeded" at these topics, and
- * takes so many messages of a connection. */
+/*
+ * Runs a broker that disconnects with "quota exceeded" on the `poison` topics,
+ * or after `quota` messages of a connection.
+ */
 static void meter(struct relay *r, int tenths, const char *poison, int quota)
 {
     unsigned connects = 0;
@@ -349,7 +363,7 @@ static void test_quota_at_one_message_sets_it_aside_slowly(void **state)
     r = bench_up(b);
     relay_put(r, "bad", 1);
     relay_put(r, "t", 40);
-    /* in company, then three times alone: after 60, 120, 240 s */
+    /* It is sent with the others, then alone after 60, 120 and 240 s. */
     meter(r, 415 * 10, "bad", 1000);
     assert_string_equal(held_now(b), "");
     meter(r, 50 * 10, "bad", 1000);
@@ -365,7 +379,7 @@ static void test_quota_at_one_message_sets_it_aside_slowly(void **state)
     assert_int_equal(delivered(b), 80);
 }
 
-static void test_quota_of_a_connection_suspects_nobody(void **state)
+static void test_quota_of_a_connection_creates_no_suspect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -376,7 +390,7 @@ static void test_quota_of_a_connection_suspects_nobody(void **state)
     assert_string_equal(held_now(b), "");
 }
 
-static void test_quota_used_up_for_a_day_charges_nobody(void **state)
+static void test_quota_used_up_for_a_day_counts_no_attempt(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -397,26 +411,26 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_silence_of_one_sets_it_aside_and_all_others_arrive),
         BENCH(test_silence_of_one_is_noticed_while_others_flow),
-        BENCH(test_silence_of_a_suspect_alone_is_not_its_death),
-        BENCH(test_silence_in_isolation_blocks_nobody_for_ever),
-        BENCH(test_silence_where_one_may_be_in_flight_blocks_nobody),
-        BENCH(test_silence_where_two_may_be_in_flight_blocks_nobody),
-        BENCH(test_silence_of_as_many_as_there_are_slots_blocks_nobody),
-        BENCH(test_silence_of_one_that_fills_the_transport_blocks_nobody),
+        BENCH(test_silence_does_not_dead_letter_a_lone_suspect),
+        BENCH(test_silence_in_isolation_does_not_block_other_rows),
+        BENCH(test_silence_with_one_slot_does_not_block_other_rows),
+        BENCH(test_silence_with_two_slots_does_not_block_other_rows),
+        BENCH(test_silence_in_every_slot_does_not_block_other_rows),
+        BENCH(test_silence_with_a_full_transport_does_not_block_others),
         BENCH(test_silence_in_the_way_of_two_keys_sets_both_aside),
-        BENCH(test_silence_of_one_as_large_as_the_window_blocks_nobody),
-        BENCH(test_silence_for_hours_of_a_full_window_charges_nobody),
-        BENCH(test_silence_of_one_row_alone_suspects_nobody),
-        BENCH(test_silence_of_a_broker_for_a_day_suspects_nobody),
-        BENCH(test_silence_after_answers_suspects_nobody),
-        BENCH(test_silence_of_a_slow_link_suspects_nobody),
-        BENCH(test_silence_of_a_broker_that_throttles_suspects_nobody),
+        BENCH(test_silence_of_a_window_sized_row_does_not_block_others),
+        BENCH(test_silence_for_hours_with_a_full_window_counts_no_attempt),
+        BENCH(test_silence_of_one_row_alone_creates_no_suspect),
+        BENCH(test_silence_of_a_broker_for_a_day_creates_no_suspect),
+        BENCH(test_silence_after_answers_creates_no_suspect),
+        BENCH(test_silence_of_a_slow_link_creates_no_suspect),
+        BENCH(test_silence_of_a_broker_that_throttles_creates_no_suspect),
         BENCH(test_quota_at_one_message_sets_it_aside_slowly),
     };
     const struct CMUnitTest long_tests[] = {
-        BENCH(test_silence_for_a_day_of_one_in_flight_charges_nobody),
-        BENCH(test_quota_of_a_connection_suspects_nobody),
-        BENCH(test_quota_used_up_for_a_day_charges_nobody),
+        BENCH(test_silence_for_a_day_with_one_slot_counts_no_attempt),
+        BENCH(test_quota_of_a_connection_creates_no_suspect),
+        BENCH(test_quota_used_up_for_a_day_counts_no_attempt),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL) +

@@ -14,7 +14,7 @@ static struct {
     struct postbag_transport_ops ops;
     const struct postbag_transport_ops *inner;
     char question[8192]; /* the last one */
-    char health[1024];   /* likewise */
+    char health[1024];   /* the last one */
     unsigned questions, messages, replays;
 } wire;
 

@@ -18,14 +18,19 @@ static const char *losses(struct bench *b)
         "SELECT reason, sum(n), sum(bytes) FROM outbox_lost GROUP BY 1");
 }
 
-/* Lets the purge pass everything that may go. */
+/*
+ * Puts and delivers enough other rows for the purge to delete the older ones.
+ */
 static void put_other_rows(struct relay *r)
 {
     relay_put(r, "other", 600);
     serve_s(r, 30);
 }
 
-/* The value "open" is lost, and has left the log. */
+/*
+ * Loses the value "open" on its way to the consumer, and purges it from the
+ * log.
+ */
 static struct relay *lose_open(struct bench *b)
 {
     struct relay *r = &b->r;
@@ -79,7 +84,7 @@ static void test_a_lost_value_without_a_successor_is_resent(void **state)
     assert_string_equal(losses(b), "");
 }
 
-static void test_off_replays_no_replaced_value(void **state)
+static void test_receipts_off_replays_no_replaced_value(void **state)
 {
     struct relay *r = lose_open(*state);
 
@@ -91,7 +96,7 @@ static void test_off_replays_no_replaced_value(void **state)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-static void test_a_new_value_replaces_what_off_has_queued(void **state)
+static void test_a_new_value_replaces_a_replay_of_receipts_off(void **state)
 {
     struct relay *r;
 
@@ -136,7 +141,10 @@ static void test_lost_rows_that_expired_are_recorded_once(void **state)
     assert_string_equal(losses(b), "ttl|10|20");
 }
 
-/* The released trigger spares rows within the range that it records. */
+/*
+ * The trigger of the earlier release keeps some rows inside the range that it
+ * records as dropped.
+ */
 static void test_drop_oldest_with_coalescing_cancels_no_receipt(void **state)
 {
     const struct limits limits = {.max_rows = 80, .drop_oldest = 1};
@@ -208,8 +216,8 @@ int main(void)
         TEST_IN(test_a_lost_value_does_not_follow_its_successor),
         TEST_IN(test_a_lost_value_does_not_follow_a_purged_successor),
         TEST_IN(test_a_lost_value_without_a_successor_is_resent),
-        TEST_IN(test_off_replays_no_replaced_value),
-        TEST_IN(test_a_new_value_replaces_what_off_has_queued),
+        TEST_IN(test_receipts_off_replays_no_replaced_value),
+        TEST_IN(test_a_new_value_replaces_a_replay_of_receipts_off),
         TEST_IN(test_lost_rows_that_expired_are_recorded_once),
         TEST_IN(test_drop_oldest_with_coalescing_cancels_no_receipt),
         TEST_IN(test_expired_rows_are_purged_during_a_pause),

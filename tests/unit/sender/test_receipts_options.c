@@ -80,7 +80,7 @@ static void test_only_messages_that_need_a_receipt_are_unconfirmed(void **state)
     assert_int_equal(status(lose_an_event(*state)).unconfirmed, 1);
 }
 
-static void test_off_repeats_only_what_needed_a_receipt(void **state)
+static void test_receipts_off_resends_only_unconfirmed_messages(void **state)
 {
     struct relay *r = lose_an_event(*state);
 
@@ -328,7 +328,7 @@ int main(void)
         TEST_IN(test_a_message_with_a_foreign_source_is_sent_once),
         TEST_IN(test_other_forwarded_properties_keep_the_receipt),
         TEST_IN(test_only_messages_that_need_a_receipt_are_unconfirmed),
-        TEST_IN(test_off_repeats_only_what_needed_a_receipt),
+        TEST_IN(test_receipts_off_resends_only_unconfirmed_messages),
         TEST_IN(test_a_narrower_filter_forgets_no_unconfirmed_message),
         TEST_IN(test_a_new_raw_topic_forgets_no_unconfirmed_message),
         TEST_IN(test_a_wider_filter_repeats_nothing),

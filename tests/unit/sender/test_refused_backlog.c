@@ -13,8 +13,8 @@ static int rows = 1500, minutes = 90;
 static int64_t written;
 static struct broker {
     const char *denied;  /* pattern of topics; NULL: none */
-    int poison;          /* it also refuses each such seq; 0: none */
-    int sends, accepted; /* the latter without repeats */
+    int poison;          /* also refuses multiples of this seq; 0: none */
+    int sends, accepted; /* accepted excludes repeats */
     int repeats;
     long long last_of_key[KEYS], retained;
     char has[MAX_ROWS];
@@ -90,7 +90,7 @@ static int tear_down(void **state)
     return bench_tear_down(state);
 }
 
-/* values: SQL for topic, key and retain, of the number i. */
+/* `values` is SQL for topic, key and retain, and may use the row number i. */
 static void put(struct bench *b, int count, const char *values)
 {
     sql_run(b->w.t.app,
@@ -146,7 +146,7 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
         broker.sends - allowed, (long long)total(b, "dead_rows"),
         (long long)refused_bytes);
     assert_int_equal(total(b, "dead_rows"), 0);
-    /* the commits of the first 100 cost the same for any backlog */
+    /* The commits for the first 100 messages cost the same for any backlog. */
     assert_in_range(
         written, 0, rows == 60000 ? 8000 * rows : 8000 * rows + 15000000);
     assert_in_range(broker.sends - allowed, 0, rows + 1500 + 8 * minutes);
@@ -156,12 +156,12 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
     assert_int_equal(broker.repeats, 0);
 }
 
-static void test_one_topic(void **state)
+static void test_backlog_of_one_refused_topic_waits(void **state)
 {
     refuse_then_allow(*state, 0, "'no/a', NULL, 0");
 }
 
-static void test_a_topic_per_message(void **state)
+static void test_backlog_with_a_topic_per_message_waits(void **state)
 {
     refuse_then_allow(*state, 0, "'no/' || i, NULL, 0");
 }
@@ -171,17 +171,17 @@ static void test_keys(void **state)
     refuse_then_allow(*state, 0, "'no/a', i % 50, 0");
 }
 
-static void test_many_keys(void **state)
+static void test_refused_backlog_with_many_keys_waits(void **state)
 {
     refuse_then_allow(*state, 0, "'no/a', i * 617 % 1000, 0");
 }
 
-static void test_beside_an_allowed_topic(void **state)
+static void test_refused_backlog_does_not_block_an_allowed_topic(void **state)
 {
     refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
 }
 
-static void test_one_key_beside_an_allowed_one(void **state)
+static void test_refused_key_does_not_block_an_allowed_key(void **state)
 {
     refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), i % 2, 0");
 }
@@ -260,7 +260,7 @@ static void test_kills_and_outages_lose_nothing(void **state)
     assert_int_equal(broker.accepted, 1500);
 }
 
-static void test_at_the_users_limit_they_die_in_turn(void **state)
+static void test_refused_rows_die_in_turn_at_held_max_rows(void **state)
 {
     struct bench *b = *state;
 
@@ -279,7 +279,7 @@ static void test_at_the_users_limit_they_die_in_turn(void **state)
     assert_all_arrive(b);
 }
 
-static void test_beyond_their_share_the_oldest_go_on_record(void **state)
+static void test_refused_rows_beyond_their_disk_share_are_recorded(void **state)
 {
     struct bench *b = *state;
     const int64_t disk = 4 << 20;
@@ -339,18 +339,18 @@ static void test_retained_value_that_was_overtaken_never_wins(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_one_topic),
-        TEST_IN(test_a_topic_per_message),
+        TEST_IN(test_backlog_of_one_refused_topic_waits),
+        TEST_IN(test_backlog_with_a_topic_per_message_waits),
         TEST_IN(test_keys),
-        TEST_IN(test_many_keys),
-        TEST_IN(test_beside_an_allowed_topic),
-        TEST_IN(test_one_key_beside_an_allowed_one),
+        TEST_IN(test_refused_backlog_with_many_keys_waits),
+        TEST_IN(test_refused_backlog_does_not_block_an_allowed_topic),
+        TEST_IN(test_refused_key_does_not_block_an_allowed_key),
         TEST_IN(test_one_of_two_topics_is_allowed_again),
         TEST_IN(test_with_max_attempts_only_the_first_hundred_die),
         TEST_IN(test_bad_messages_on_an_accepted_topic_die),
         TEST_IN(test_kills_and_outages_lose_nothing),
-        TEST_IN(test_at_the_users_limit_they_die_in_turn),
-        TEST_IN(test_beyond_their_share_the_oldest_go_on_record),
+        TEST_IN(test_refused_rows_die_in_turn_at_held_max_rows),
+        TEST_IN(test_refused_rows_beyond_their_disk_share_are_recorded),
         TEST_IN(test_old_retained_value_never_wins),
         TEST_IN(test_retained_value_that_was_overtaken_never_wins),
     };

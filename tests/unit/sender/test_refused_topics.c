@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A broker's mistake costs no more than an outage.  Default options, a mock
- * broker with an ACL, a mock disk, and simulated time. */
+/*
+ * A wrong ACL on the broker costs no more than an outage.  The tests use
+ * default options, a mock broker with an ACL, a mock disk, and simulated time.
+ */
 #include <fnmatch.h>
 
 #include "limited_disk.h"
@@ -13,7 +15,7 @@ enum manner {
     REFUSES,          /* with PUBACK 0x87 */
     REFUSES_HANGS_UP, /* and then closes the connection */
     DISCONNECTS,      /* with DISCONNECT 0x87, and no PUBACK */
-    HANGS_UP          /* without a word, as on MQTT 3.1.1 */
+    HANGS_UP          /* without a reason, as on MQTT 3.1.1 */
 };
 
 static struct broker {
@@ -48,7 +50,7 @@ static void serve(struct fake_transport *t)
             fake_lose(t, POSTBAG_ELINK, 0);
     }
     if (t->in_flight == 0)
-        t->count = 0; /* or its record would overflow */
+        t->count = 0; /* keeps the mock's record from overflowing */
 }
 
 static void run_seconds(struct bench *b, int64_t seconds)
@@ -72,7 +74,7 @@ static void run_seconds(struct bench *b, int64_t seconds)
     }
 }
 
-/* values: SQL for topic, key and priority, of the number i. */
+/* `values` is SQL for topic, key and priority, and may use the row number i. */
 static void put(struct bench *b, int count, const char *values)
 {
     sql_run(b->w.t.app,
@@ -166,12 +168,12 @@ static void test_keyed_backlog_on_a_half_full_disk(void **state)
     refuse_for_a_day(*state, "'no/' || (i % 5), 'device', 0");
 }
 
-static void test_gateway_that_is_up_to_date(void **state)
+static void test_day_of_refusals_without_a_backlog_loses_nothing(void **state)
 {
     refuse_for_a_day(*state, "'no/a', NULL, 0");
 }
 
-static void test_one_message_in_a_day(void **state)
+static void test_one_message_survives_a_day_of_refusals(void **state)
 {
     struct bench *b = *state;
 
@@ -181,7 +183,7 @@ static void test_one_message_in_a_day(void **state)
     assert_all_arrive(b);
 }
 
-static void test_topic_that_was_accepted_until_now(void **state)
+static void test_newly_refused_topic_loses_nothing(void **state)
 {
     struct bench *b = *state;
 
@@ -209,7 +211,10 @@ static void test_recovery_is_logged_once(void **state)
     assert_null(strstr(line + 1, "accepts a refused topic again"));
 }
 
-/* The relay cannot know them all, and still stops long before the disk is full. */
+/*
+ * The relay cannot remember every refused topic, but still stops holding rows
+ * long before the disk is full.
+ */
 static void test_a_topic_per_message_on_a_half_full_disk(void **state)
 {
     struct bench *b = *state;
@@ -224,7 +229,7 @@ static void test_a_topic_per_message_on_a_half_full_disk(void **state)
 
 /* ---- other topics go on ---- */
 
-static void test_message_behind_half_a_disk_costs_nothing(void **state)
+static void test_message_behind_a_refused_backlog_causes_no_drop(void **state)
 {
     struct bench *b = *state;
 
@@ -275,7 +280,7 @@ static void test_probe_does_not_replace_a_newer_retained_value(void **state)
     assert_int_equal(broker.retained, newest(b));
 }
 
-static void test_nothing_gives_way_to_a_message_behind_its_key(void **state)
+static void test_nothing_is_dropped_for_a_message_behind_its_key(void **state)
 {
     struct bench *b = *state;
 
@@ -362,7 +367,10 @@ static void test_oldest_bulk_gives_way_to_an_accepted_topic(void **state)
         5 + total(b, "dropped"));
 }
 
-/* The held rows exceed their share only because another program took the room. */
+/*
+ * The held rows exceed their share only because another program filled the
+ * disk.
+ */
 static void test_restart_on_a_disk_that_has_filled_drops_nothing(void **state)
 {
     struct bench *b = *state;
@@ -476,8 +484,8 @@ static void test_single_disconnect_delays_a_message_by_seconds(void **state)
     }
 }
 
-/* At first, this looks like so many poison messages. */
-static void test_broker_that_hangs_up_without_a_word(void **state)
+/* At first, each forbidden message looks like a poison message. */
+static void test_broker_that_hangs_up_without_a_reason(void **state)
 {
     struct bench *b = *state;
 
@@ -530,17 +538,17 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_backlog_on_a_half_full_disk),
         TEST_IN(test_keyed_backlog_on_a_half_full_disk),
-        TEST_IN(test_gateway_that_is_up_to_date),
-        TEST_IN(test_one_message_in_a_day),
-        TEST_IN(test_topic_that_was_accepted_until_now),
+        TEST_IN(test_day_of_refusals_without_a_backlog_loses_nothing),
+        TEST_IN(test_one_message_survives_a_day_of_refusals),
+        TEST_IN(test_newly_refused_topic_loses_nothing),
         TEST_IN(test_recovery_is_logged_once),
         TEST_IN(test_a_topic_per_message_on_a_half_full_disk),
-        TEST_IN(test_message_behind_half_a_disk_costs_nothing),
+        TEST_IN(test_message_behind_a_refused_backlog_causes_no_drop),
         TEST_IN(test_probe_overtakes_no_message_of_its_key),
         TEST_IN(test_probe_gets_its_turn_beside_many_topics),
         TEST_IN(test_probe_overtakes_no_held_message_of_its_key),
         TEST_IN(test_probe_does_not_replace_a_newer_retained_value),
-        TEST_IN(test_nothing_gives_way_to_a_message_behind_its_key),
+        TEST_IN(test_nothing_is_dropped_for_a_message_behind_its_key),
         TEST_IN(test_expired_message_behind_a_waiting_one_frees_its_key),
         TEST_IN(test_disconnect_beside_a_writer_strands_no_message),
         TEST_IN(test_oldest_bulk_gives_way_to_an_accepted_topic),
@@ -550,7 +558,7 @@ int main(int argc, char **argv)
         TEST_IN(test_broker_that_refuses_and_hangs_up),
         TEST_IN(test_broker_that_disconnects_with_the_reason),
         TEST_IN(test_single_disconnect_delays_a_message_by_seconds),
-        TEST_IN(test_broker_that_hangs_up_without_a_word),
+        TEST_IN(test_broker_that_hangs_up_without_a_reason),
         TEST_IN(test_everything_is_forbidden_in_each_manner),
         TEST_IN(test_batches_are_split_and_then_wait),
     };

@@ -44,7 +44,7 @@ static void restart(struct bench *b)
     relay_init(&b->r, &b->w);
 }
 
-static void test_every_pair_of_priorities(void **state)
+static void test_newest_value_wins_for_every_pair_of_priorities(void **state)
 {
     struct bench *b = *state;
 
@@ -63,7 +63,7 @@ static void test_every_pair_of_priorities(void **state)
     }
 }
 
-static void test_a_long_backlog_and_a_restart(void **state)
+static void test_newest_value_wins_after_a_backlog_and_a_restart(void **state)
 {
     struct bench *b = *state;
 
@@ -141,8 +141,8 @@ static void test_records_are_few_and_do_not_pile_up(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_every_pair_of_priorities),
-        BENCH(test_a_long_backlog_and_a_restart),
+        BENCH(test_newest_value_wins_for_every_pair_of_priorities),
+        BENCH(test_newest_value_wins_after_a_backlog_and_a_restart),
         BENCH(test_a_refused_newer_value_does_not_count),
         BENCH(test_another_destinations_value_does_not_count),
         BENCH(test_records_are_few_and_do_not_pile_up),

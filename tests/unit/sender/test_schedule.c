@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* At which minutes bulk may be sent. */
+/* Tests the schedule that says when bulk messages may be sent. */
 #include "postbag/port.h"
 #include "sender/schedule.h"
 #include "unit.h"
@@ -8,7 +8,10 @@
 #define SECOND INT64_C(1000000)
 #define FOUR "01:00-02:00,01:00-02:00,01:00-02:00,01:30-03:00"
 
-/* The minutes since boot at which it opens and closes, for 25 hours. */
+/*
+ * Lists the minutes since boot at which the schedule opens (+) and closes (-),
+ * over 25 hours.
+ */
 static const char *changes(const char *hours, int64_t boot_ms)
 {
     static char text[100];
@@ -52,7 +55,7 @@ static void test_schedule_without_a_clock_counts_from_the_boot(void **state)
         changes("22:00-23:00,21:50-21:59", 0), "+5-65+1435-1444+1445");
 }
 
-static void test_schedule_that_is_none_is_refused(void **state)
+static void test_schedule_that_is_invalid_is_refused(void **state)
 {
     static const char *const texts[] = {"night", "1:0-2:0", "01:00",
         "01:00-01:00", "24:00-01:00", "01:00-24:01", "01:60-03:00",
@@ -90,7 +93,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_schedule_is_open_in_its_hours),
         cmocka_unit_test(test_schedule_without_a_clock_counts_from_the_boot),
-        cmocka_unit_test(test_schedule_that_is_none_is_refused),
+        cmocka_unit_test(test_schedule_that_is_invalid_is_refused),
         cmocka_unit_test(test_schedule_is_overruled_for_a_while),
     };
 

@@ -64,7 +64,7 @@ static void test_sender_saves_all_lanes_in_one_transaction(void **state)
         "4|1 4|1 4|1 4|1");
 }
 
-static void test_sender_without_news_writes_nothing(void **state)
+static void test_sender_writes_nothing_while_idle(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -183,7 +183,10 @@ static void test_sender_crash_before_a_save_costs_duplicates_only(void **state)
         10);
 }
 
-/* Killed at a random moment again and again: each row is seen, and ids stay. */
+/*
+ * The relay is killed at random times.  Every row is sent, always with the same
+ * id.
+ */
 static void test_sender_many_crashes_lose_no_row(void **state)
 {
     struct bench *b = *state;
@@ -268,7 +271,7 @@ static void test_sender_has_work_until_the_cursor_is_saved(void **state)
     assert_int_equal(postbag__sender_has_work(r->sender), 0);
 }
 
-/* As with a trigger of the application that calls one of its functions. */
+/* The application has a trigger that calls a function unknown to the relay. */
 static void test_sender_does_not_open_on_a_table_it_cannot_write(void **state)
 {
     static const char *const writes[] = {"UPDATE ON outbox_cursor",
@@ -296,7 +299,7 @@ int main(void)
         BENCH(test_sender_does_not_open_on_a_table_it_cannot_write),
         BENCH(test_sender_saves_when_the_oldest_puback_waited),
         BENCH(test_sender_saves_all_lanes_in_one_transaction),
-        BENCH(test_sender_without_news_writes_nothing),
+        BENCH(test_sender_writes_nothing_while_idle),
         BENCH(test_sender_kept_rows_get_their_time_of_delivery),
         BENCH(test_sender_rows_not_kept_leave_no_times),
         BENCH(test_sender_busy_database_delays_the_save_only),

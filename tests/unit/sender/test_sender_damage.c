@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What is damaged in the database: what becomes of it, and what is told. */
+/* Tests how damaged rows and pages are handled and reported. */
 #include <sqlite3.h>
 
 #include "damaged_rows.h"
@@ -13,7 +13,7 @@ static const char *lost(struct bench *b)
         "SELECT lo, hi, n, reason, exact FROM outbox_lost ORDER BY lo");
 }
 
-static void test_engine_tell_damaged_row_is_dropped_and_named(void **state)
+static void test_engine_tell_damaged_row_is_dropped_and_recorded(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -45,8 +45,11 @@ static void test_engine_tell_damaged_row_waits_for_older_ones(void **state)
     assert_string_equal(lost(b), "2|2|1|damaged|1");
 }
 
-/* Two reasons between two saves of the cursor. */
-static void test_engine_tell_damage_is_told_from_age(void **state)
+/*
+ * Rows are dropped for two different reasons between two saves of the cursor.
+ */
+static void test_engine_tell_damage_and_expiry_are_recorded_separately(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -65,7 +68,8 @@ static void test_engine_tell_damage_is_told_from_age(void **state)
     assert_string_equal(fake_topics(r->out, 0), "t1");
 }
 
-static void test_engine_tell_damaged_held_row_is_dropped_and_named(void **state)
+static void test_engine_tell_damaged_held_row_is_dropped_and_recorded(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -84,9 +88,12 @@ static void test_engine_tell_damaged_held_row_is_dropped_and_named(void **state)
     assert_string_equal(lost(b), "2|2|1|damaged|1");
 }
 
-/* ---- what cannot be read ---- */
+/* ---- unreadable pages ---- */
 
-/* The cached page is old: a new relay reads it anew. */
+/*
+ * Zeroes the leaf page that holds row n.  Only a new connection sees the
+ * damage, because an open one may have the page cached.
+ */
 static void zero_leaf_of_row(struct bench *b, int64_t n)
 {
     int64_t page;
@@ -141,14 +148,17 @@ static void test_engine_tell_unreadable_page_stops_its_lane_only(void **state)
     r->errors = 0;
     steps = r->steps;
     relay_idle_ms(r, 300 * 1000);
-    assert_int_equal(r->errors, 1); /* that it is rebuilt */
+    assert_int_equal(r->errors, 1); /* reports the rebuild */
     assert_in_range(r->steps - steps, 10, 400);
     assert_int_equal(fake_count(r->out, "t600"), 1);
     assert_null(strstr(live_state(r), "stalled=corrupt"));
     assert_has(live_state(r), "database_damage=1");
 }
 
-/* Two ways to one page: to delete what it has would free it for others. */
+/*
+ * In a damaged file, a page may be referenced twice.  A purge could then free a
+ * page that is still in use.
+ */
 static void test_engine_tell_nothing_is_purged_of_a_damaged_file(void **state)
 {
     struct bench *b = *state;
@@ -188,10 +198,10 @@ static void test_engine_tell_damaged_row_behind_a_held_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_engine_tell_damaged_row_is_dropped_and_named),
+        BENCH(test_engine_tell_damaged_row_is_dropped_and_recorded),
         BENCH(test_engine_tell_damaged_row_waits_for_older_ones),
-        BENCH(test_engine_tell_damage_is_told_from_age),
-        BENCH(test_engine_tell_damaged_held_row_is_dropped_and_named),
+        BENCH(test_engine_tell_damage_and_expiry_are_recorded_separately),
+        BENCH(test_engine_tell_damaged_held_row_is_dropped_and_recorded),
         BENCH(test_engine_tell_unreadable_page_stops_its_lane_only),
         BENCH(test_engine_tell_nothing_is_purged_of_a_damaged_file),
         BENCH(test_engine_tell_damaged_row_behind_a_held_one),

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Rows that can never be sent, or not now, or need not; and what must be on
- * disk before a row is. */
+/*
+ * Tests rows that cannot be sent, must wait or are skipped, and what must be
+ * synced before a send.
+ */
 #include "sender/sender.h"
 
 #include "relay.h"
@@ -13,7 +15,7 @@ static void put_sql(struct bench *b, const char *columns, const char *values)
 
 /* ---- rows that cannot be sent, or need not ---- */
 
-/* columns of: topic, key, type, content_type, headers */
+/* Values for the columns topic, key, type, content_type and headers. */
 static const char *const malformed[] = {
     "CAST(x'61ff' AS TEXT), NULL, NULL, NULL, NULL",
     "'t', CAST(x'c080' AS TEXT), NULL, NULL, NULL",
@@ -29,7 +31,7 @@ static const char *const malformed[] = {
 
 static void check_malformed(struct bench *b, unsigned mqtt_version)
 {
-    /* the guard refuses what is not JSON; a file may have been repaired */
+    /* The trigger rejects invalid JSON, but a repaired file may contain it. */
     sql_run(b->w.t.app, "DROP TRIGGER outbox_check");
     for (size_t i = 0; i < COUNT(malformed); i++)
         sql_run(b->w.t.app,
@@ -61,7 +63,7 @@ static void test_fill_malformed_rows_die_on_mqtt_311_too(void **state)
     check_malformed(*state, 4);
 }
 
-/* The hold that ends a pass names no later deadline for the rows behind. */
+/* Dead-lettering a row ends the step, but must not delay the rows behind it. */
 static void test_fill_rows_behind_a_dead_one_leave_at_once(void **state)
 {
     struct bench *b = *state;
@@ -104,7 +106,7 @@ static void test_fill_row_that_the_transport_cannot_carry_is_dead(void **state)
         sql_text(b->w.t.app, "SELECT seq, state FROM outbox_held"), "2|dead");
 }
 
-static void test_fill_transport_without_room_gets_it_later(void **state)
+static void test_fill_retries_when_the_transport_is_full(void **state)
 {
     static const int later[] = {POSTBAG_EAGAIN, POSTBAG_ELINK};
     struct bench *b = *state;
@@ -128,7 +130,7 @@ static void test_fill_transport_without_room_gets_it_later(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_fill_transport_without_memory_gets_it_later(void **state)
+static void test_fill_retries_when_the_transport_is_out_of_memory(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -165,7 +167,9 @@ static void test_fill_rows_for_another_destination_are_passed(void **state)
         "4|4|2|2");
 }
 
-/* Whoever deletes an unsent row counts it. */
+/*
+ * The writer that deletes an unsent row must count it, so the relay does not.
+ */
 static void test_fill_row_that_was_deleted_is_passed_uncounted(void **state)
 {
     struct bench *b = *state;
@@ -188,7 +192,7 @@ static void test_fill_row_that_was_deleted_is_passed_uncounted(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-/* ---- what is on disk before it is sent ---- */
+/* ---- syncing before a send ---- */
 
 static void test_fill_marks_what_it_synced_as_durable(void **state)
 {
@@ -214,8 +218,10 @@ static void test_fill_does_not_sync_when_told_to_skip_it(void **state)
     assert_int_equal(postbag__is_durable(&r->e.shared, 3), 0);
 }
 
-/* Sends one row that its writer has synced.  Did the relay sync as well?  Then
- * the row behind it is durable too. */
+/*
+ * Sends one row that its writer has synced.  Returns 1 if the relay synced as
+ * well, which makes the next row durable too.
+ */
 static int send_syncs(struct relay *r)
 {
     int64_t seq = (int64_t)r->out->count + 1;
@@ -229,7 +235,10 @@ static int send_syncs(struct relay *r)
     return postbag__is_durable(&r->e.shared, seq + 1);
 }
 
-/* Or after a power cut, drop_oldest could take unconfirmed rows for unsent. */
+/*
+ * Otherwise, after a power cut, drop_oldest could mistake unconfirmed rows for
+ * unsent ones.
+ */
 static void test_receipts_sync_each_reservation_once(void **state)
 {
     struct bench *b = *state;
@@ -242,7 +251,7 @@ static void test_receipts_sync_each_reservation_once(void **state)
         assert_int_equal(send_syncs(&b->r), i % 33 == 0);
 }
 
-/* That option vouches for the writers' commits, not for the relay's. */
+/* That option covers the writers' commits, not the relay's. */
 static void test_receipts_sync_despite_skip_sync_before_send(void **state)
 {
     struct bench *b = *state;
@@ -270,8 +279,8 @@ int main(void)
         BENCH(test_fill_rows_behind_a_dead_one_leave_at_once),
         BENCH(test_fill_row_over_the_brokers_packet_size_is_dead),
         BENCH(test_fill_row_that_the_transport_cannot_carry_is_dead),
-        BENCH(test_fill_transport_without_room_gets_it_later),
-        BENCH(test_fill_transport_without_memory_gets_it_later),
+        BENCH(test_fill_retries_when_the_transport_is_full),
+        BENCH(test_fill_retries_when_the_transport_is_out_of_memory),
         BENCH(test_fill_rows_for_another_destination_are_passed),
         BENCH(test_fill_row_that_was_deleted_is_passed_uncounted),
         BENCH(test_fill_marks_what_it_synced_as_durable),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Whose fault is it that connections die: all that can happen, in order. */
+/* Tests whether disconnects are blamed on a message or on the link. */
 #include "sender/retry/suspicion.h"
 
 #include <string.h>
@@ -7,7 +7,8 @@
 #include "ends.h"
 #include "unit.h"
 
-static void test_suspicion_two_deaths_without_an_answer_isolate(void **state)
+static void test_suspicion_two_disconnects_without_an_answer_isolate(
+    void **state)
 {
     struct suspicion s = {0};
 
@@ -39,7 +40,7 @@ static void test_alarms_do_not_shield_a_bad_message(void **state)
     assert_int_equal(s.oldest, 7);
 }
 
-static void test_suspicion_answer_begins_the_count_of_deaths_anew(void **state)
+static void test_suspicion_answer_resets_the_disconnect_count(void **state)
 {
     struct suspicion s = {0};
 
@@ -63,8 +64,8 @@ static void test_suspicion_idle_connection_counts_for_nothing(void **state)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-/* A broker that is down after it took a row along: refused, again and again. */
-static void test_suspicion_attempts_that_fail_count_nothing(void **state)
+/* The broker goes down with a row in flight, and then every connect fails. */
+static void test_suspicion_failed_connects_are_not_counted(void **state)
 {
     struct suspicion s = {0};
 
@@ -105,20 +106,20 @@ static void test_suspicion_isolation_ends_when_all_lost_rows_settled(
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-static void test_suspicion_third_death_alone_sets_aside(void **state)
+static void test_suspicion_third_disconnect_alone_sets_aside(void **state)
 {
     struct suspicion s = {0};
 
     (void)state;
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
-    /* an answer to others before it does not clear it */
+    /* Answers to other messages do not reset its count. */
     assert_int_equal(die(&s, 2, "a", 0), SUSPICION_NONE);
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
-    /* it could not be written: the next one tells again */
+    /* If the verdict could not be written, the next disconnect repeats it. */
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_company_or_another_row_is_no_third_death(
+static void test_suspicion_counts_only_disconnects_of_the_row_alone(
     void **state)
 {
     struct suspicion s = {0};
@@ -145,7 +146,7 @@ static void test_suspicion_setting_aside_counts_as_settled(void **state)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-static void test_suspicion_suspect_is_guilty_only_where_others_were_answered(
+static void test_suspicion_suspect_is_dead_only_if_others_were_answered(
     void **state)
 {
     struct suspicion s = {0};
@@ -158,7 +159,9 @@ static void test_suspicion_suspect_is_guilty_only_where_others_were_answered(
 
 /* ---- a broker that hangs up after a refusal ---- */
 
-/* It answers row 1 so, and ends with this one in flight. */
+/*
+ * The broker answers the first send, then disconnects with this row in flight.
+ */
 static enum suspicion_verdict hang_up_after(
     struct suspicion *s, int is_success, char row, int is_suspect)
 {
@@ -169,7 +172,7 @@ static enum suspicion_verdict hang_up_after(
         s, SUSPICION_HANG_UP, &(struct disconnect){.is_suspect = is_suspect});
 }
 
-static void test_suspicion_refusal_clears_no_connection(void **state)
+static void test_suspicion_refusal_does_not_prove_the_connection(void **state)
 {
     struct suspicion s = {0};
 
@@ -183,7 +186,10 @@ static void test_suspicion_refusal_clears_no_connection(void **state)
 
 /* ---- no PUBACK in time ---- */
 
-/* The broker answers what was sent after this row, then we give up. */
+/*
+ * The broker skips this row but answers a later send, and the ack timeout
+ * expires.
+ */
 static enum suspicion_verdict pass_over(struct suspicion *s, int64_t row)
 {
     postbag__suspicion_link_up(s);
@@ -202,7 +208,7 @@ static enum suspicion_verdict fall_silent(
     return end_with(s, answers, rows, SUSPICION_SILENCE, 0);
 }
 
-static void test_suspicion_third_time_passed_over_sets_aside(void **state)
+static void test_suspicion_row_skipped_three_times_is_set_aside(void **state)
 {
     struct suspicion s = {0};
 
@@ -214,9 +220,8 @@ static void test_suspicion_third_time_passed_over_sets_aside(void **state)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-/* All others are settled by then. */
-static void test_suspicion_once_passed_over_silence_speaks_against_it(
-    void **state)
+/* By the second timeout, all other rows are settled. */
+static void test_suspicion_silence_counts_against_a_skipped_row(void **state)
 {
     struct suspicion s = {0};
 
@@ -226,7 +231,7 @@ static void test_suspicion_once_passed_over_silence_speaks_against_it(
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_passing_over_one_says_nothing_of_another(
+static void test_suspicion_skipped_row_does_not_count_against_another(
     void **state)
 {
     struct suspicion s = {0};
@@ -238,7 +243,7 @@ static void test_suspicion_passing_over_one_says_nothing_of_another(
         assert_int_equal(fall_silent(&s, 0, "z"), SUSPICION_NONE);
 }
 
-/* What it answered was sent before. */
+/* The broker answered only earlier sends, so it skipped nothing. */
 static void test_suspicion_silence_after_answers_counts_for_nothing(
     void **state)
 {
@@ -253,7 +258,10 @@ static void test_suspicion_silence_after_answers_counts_for_nothing(
     assert_int_equal(s.disconnects, 0);
 }
 
-/* A window of one, or a row as large as the window: nothing can pass it. */
+/*
+ * With a window of one, or a row as large as the window, no other row can be
+ * sent.
+ */
 static void test_suspicion_silence_in_the_way_of_others_sets_aside(void **state)
 {
     static const enum suspicion_verdict expected[] = {
@@ -284,7 +292,7 @@ static void test_suspicion_silence_in_isolation_sets_aside(void **state)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_silent_suspect_is_guilty_where_others_were_answered(
+static void test_suspicion_silent_suspect_is_dead_if_others_are_answered(
     void **state)
 {
     struct suspicion s = {0};
@@ -296,9 +304,10 @@ static void test_suspicion_silent_suspect_is_guilty_where_others_were_answered(
         end_with(&s, 1, "a", SUSPICION_SILENCE, 1), SUSPICION_DEAD);
 }
 
-/* ---- too much ---- */
+/* ---- quota exceeded ---- */
 
-static void test_suspicion_quota_sets_aside_who_alone_exceeds_it(void **state)
+static void test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone(
+    void **state)
 {
     struct suspicion s = {0};
 
@@ -325,9 +334,10 @@ static void test_suspicion_quota_that_others_used_up_counts_for_nothing(
     assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 1), SUSPICION_RETRY);
 }
 
-/* ---- the rest ---- */
+/* ---- other cases ---- */
 
-static void test_suspicion_ends_of_the_link_count_for_nothing(void **state)
+static void test_suspicion_disconnects_unrelated_to_rows_are_ignored(
+    void **state)
 {
     struct suspicion s = {0};
 
@@ -357,9 +367,11 @@ static void test_suspicion_rows_set_aside_are_counted_until_an_answer(
     assert_int_equal(s.set_aside, 0);
 }
 
-/* All short histories of a connection that never answers: nobody is guilty,
- * and nobody is set aside before its third death alone. */
-static void test_suspicion_silent_connection_never_finds_guilt(void **state)
+/*
+ * Tries all histories of eight connections without an answer.  No row becomes
+ * dead, and none is set aside before its third disconnect alone.
+ */
+static void test_suspicion_silent_connection_never_dead_letters(void **state)
 {
     static const char *const flights[] = {"", "a", "b", "ab"};
 
@@ -384,40 +396,42 @@ static void test_suspicion_silent_connection_never_finds_guilt(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_suspicion_refusal_clears_no_connection),
-        cmocka_unit_test(test_suspicion_two_deaths_without_an_answer_isolate),
+        cmocka_unit_test(test_suspicion_refusal_does_not_prove_the_connection),
+        cmocka_unit_test(
+            test_suspicion_two_disconnects_without_an_answer_isolate),
         cmocka_unit_test(test_alarms_do_not_shield_a_bad_message),
-        cmocka_unit_test(test_suspicion_answer_begins_the_count_of_deaths_anew),
+        cmocka_unit_test(test_suspicion_answer_resets_the_disconnect_count),
         cmocka_unit_test(test_suspicion_idle_connection_counts_for_nothing),
-        cmocka_unit_test(test_suspicion_attempts_that_fail_count_nothing),
+        cmocka_unit_test(test_suspicion_failed_connects_are_not_counted),
         cmocka_unit_test(test_suspicion_blame_isolates_at_once),
         cmocka_unit_test(
             test_suspicion_isolation_ends_when_all_lost_rows_settled),
-        cmocka_unit_test(test_suspicion_third_death_alone_sets_aside),
+        cmocka_unit_test(test_suspicion_third_disconnect_alone_sets_aside),
         cmocka_unit_test(
-            test_suspicion_company_or_another_row_is_no_third_death),
+            test_suspicion_counts_only_disconnects_of_the_row_alone),
         cmocka_unit_test(test_suspicion_setting_aside_counts_as_settled),
         cmocka_unit_test(
-            test_suspicion_suspect_is_guilty_only_where_others_were_answered),
-        cmocka_unit_test(test_suspicion_third_time_passed_over_sets_aside),
+            test_suspicion_suspect_is_dead_only_if_others_were_answered),
+        cmocka_unit_test(test_suspicion_row_skipped_three_times_is_set_aside),
+        cmocka_unit_test(test_suspicion_silence_counts_against_a_skipped_row),
         cmocka_unit_test(
-            test_suspicion_once_passed_over_silence_speaks_against_it),
-        cmocka_unit_test(
-            test_suspicion_passing_over_one_says_nothing_of_another),
+            test_suspicion_skipped_row_does_not_count_against_another),
         cmocka_unit_test(
             test_suspicion_silence_after_answers_counts_for_nothing),
         cmocka_unit_test(
             test_suspicion_silence_in_the_way_of_others_sets_aside),
         cmocka_unit_test(test_suspicion_silence_in_isolation_sets_aside),
         cmocka_unit_test(
-            test_suspicion_silent_suspect_is_guilty_where_others_were_answered),
-        cmocka_unit_test(test_suspicion_quota_sets_aside_who_alone_exceeds_it),
+            test_suspicion_silent_suspect_is_dead_if_others_are_answered),
+        cmocka_unit_test(
+            test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone),
         cmocka_unit_test(
             test_suspicion_quota_that_others_used_up_counts_for_nothing),
-        cmocka_unit_test(test_suspicion_ends_of_the_link_count_for_nothing),
+        cmocka_unit_test(
+            test_suspicion_disconnects_unrelated_to_rows_are_ignored),
         cmocka_unit_test(
             test_suspicion_rows_set_aside_are_counted_until_an_answer),
-        cmocka_unit_test(test_suspicion_silent_connection_never_finds_guilt),
+        cmocka_unit_test(test_suspicion_silent_connection_never_dead_letters),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* What is remembered of a row while others end connections, too. */
+/*
+ * Tests that a row's failures are remembered while other rows end connections
+ * too.
+ */
 #include "sender/retry/suspicion.h"
 
 #include "ends.h"
 #include "unit.h"
 
-/* Others are answered on each connection, but it is not. */
-static void test_suspicion_third_time_lost_first_isolates(void **state)
+/* Each connection answers another row, but never row a. */
+static void test_suspicion_isolates_after_a_row_is_lost_first_3_times(
+    void **state)
 {
     struct suspicion s = {0};
 
@@ -20,8 +24,7 @@ static void test_suspicion_third_time_lost_first_isolates(void **state)
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-/* One hangs up, the next is never answered, and so on: who was first last time
- * need not be first again. */
+/* Eight rows take turns in failing, by a disconnect or by a missing PUBACK. */
 static void test_suspicion_rows_that_take_turns_are_each_set_aside(void **state)
 {
     struct suspicion s = {0};
@@ -38,7 +41,7 @@ static void test_suspicion_rows_that_take_turns_are_each_set_aside(void **state)
     }
 }
 
-static void test_suspicion_answer_clears_the_row_it_is_for(void **state)
+static void test_suspicion_answer_resets_only_the_count_of_its_row(void **state)
 {
     struct suspicion s = {0};
 
@@ -53,8 +56,8 @@ static void test_suspicion_answer_clears_the_row_it_is_for(void **state)
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
-/* An operator has it sent once more. */
-static void test_suspicion_row_that_was_judged_begins_anew(void **state)
+/* The dead row is sent again, as after a requeue by an operator. */
+static void test_suspicion_count_restarts_after_a_row_is_dead(void **state)
 {
     struct suspicion s = {0};
 
@@ -70,11 +73,13 @@ static void test_suspicion_row_that_was_judged_begins_anew(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_suspicion_third_time_lost_first_isolates),
+        cmocka_unit_test(
+            test_suspicion_isolates_after_a_row_is_lost_first_3_times),
         cmocka_unit_test(
             test_suspicion_rows_that_take_turns_are_each_set_aside),
-        cmocka_unit_test(test_suspicion_answer_clears_the_row_it_is_for),
-        cmocka_unit_test(test_suspicion_row_that_was_judged_begins_anew),
+        cmocka_unit_test(
+            test_suspicion_answer_resets_only_the_count_of_its_row),
+        cmocka_unit_test(test_suspicion_count_restarts_after_a_row_is_dead),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A message leaves as it left before, whatever happened in between; only what
- * is left of its TTL is counted down. */
+/*
+ * Every attempt sends the same frame, whatever happened in between.  Only the
+ * remaining TTL decreases.
+ */
 #include "sender/sender.h"
 
 #include "relay.h"
@@ -36,7 +38,7 @@ static void expect_again(struct relay *r, struct sent *first)
     first->expiry_s = now->expiry_s;
 }
 
-/* As after kill -9, perhaps in another boot. */
+/* Restarts the relay as after kill -9. */
 static void start_again(struct bench *b, const char *envelope, unsigned version)
 {
     if (b->r.is_open)
@@ -108,7 +110,7 @@ static void test_frames_every_attempt_is_the_same_when_raw(void **state)
     check_every_attempt(*state, "raw", 5);
 }
 
-/* A stamped row ages by CLOCK_BOOTTIME, whatever the wall says. */
+/* A row with a boot timestamp ages by CLOCK_BOOTTIME, not by the wall clock. */
 static void test_frames_expiry_ignores_a_wall_clock_that_jumps(void **state)
 {
     struct bench *b = *state;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the broker's profile means for sending: rows that were put before its
- * rules held, and bytes in flight.
+ * Tests how the broker's profile affects sending: rows that were put before the
+ * profile applied, and the limit on bytes in flight.
  */
 #include "sender/sender.h"
 
@@ -21,7 +21,7 @@ static int64_t dead_of(struct bench *b, const char *error)
         error);
 }
 
-/* ---- rows that were there before ---- */
+/* ---- rows that were put before the profile applied ---- */
 
 static void test_fill_rows_that_break_a_new_profile_die_unsent(void **state)
 {
@@ -48,7 +48,7 @@ static void test_fill_rows_too_large_for_a_new_profile_die_unsent(void **state)
 {
     struct bench *b = *state;
 
-    /* the envelope counts: 64 bytes are not enough for it */
+    /* The envelope counts towards the limit, and needs more than 64 bytes. */
     put_sql(b, "topic, payload, retain",
         "('v1/large', zeroblob(65536 - 64), 0), ('v1/fine', '', 0)");
     b->r.options.profile = "thingsboard";
@@ -72,7 +72,7 @@ static void test_fill_retained_rows_have_their_own_limit(void **state)
     assert_int_equal(dead_of(b, "max_retained is 65536"), 1);
 }
 
-/* Held by a broker that knew no such rule. */
+/* The row was held before the profile was set. */
 static void test_fill_held_row_that_breaks_a_new_profile_dies(void **state)
 {
     struct bench *b = *state;
@@ -97,9 +97,12 @@ static void test_fill_held_row_that_breaks_a_new_profile_dies(void **state)
     assert_int_equal(dead_of(b, "profile aws"), 1);
 }
 
-/* ---- what was put by the rules ---- */
+/* ---- rows that were put under the profile ---- */
 
-/* A message that put takes fits with all that goes along on MQTT 5. */
+/*
+ * The largest message that a put accepts fits a packet with its MQTT 5
+ * properties.
+ */
 static void test_fill_messages_taken_at_put_fit_the_packet(void **state)
 {
     static char source[256];
@@ -131,7 +134,7 @@ static void test_fill_messages_taken_at_put_fit_the_packet(void **state)
     assert_int_equal(dead_of(b, ""), 0);
 }
 
-/* And in a JSON event, where the profile rules out MQTT 5. */
+/* The same holds for a JSON event, where the profile rules out MQTT 5. */
 static void test_fill_bytes_taken_at_put_fit_the_packet_as_base64(void **state)
 {
     static const char put[] =
@@ -177,7 +180,7 @@ static void test_fill_packets_in_flight_are_bounded_by_the_profile(void **state)
     used = r->out->count;
     packet = r->sender->flow.window.packets / used;
     assert_true(packet > 300);
-    /* bulk: seven eighths */
+    /* Bulk may use seven eighths of the bytes. */
     assert_true(used * packet <= 57344 && (used + 1) * packet > 57344);
     for (int i = 0; i < 500; i++)
         sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, priority)"
@@ -185,7 +188,9 @@ static void test_fill_packets_in_flight_are_bounded_by_the_profile(void **state)
     relay_run_ms(r, 100);
     used = r->out->count;
     assert_true(used * packet <= 65536 && (used + 1) * packet > 65536);
-    /* waiting for room is no failure; each PUBACK makes some for one */
+    /*
+     * A full window is not an error.  Each PUBACK frees space for one packet.
+     */
     assert_ok(r->err);
     assert_int_equal(r->errors, 0);
     fake_settle(r->out, 0, 0);
@@ -198,7 +203,8 @@ static void test_fill_packets_in_flight_are_bounded_by_the_profile(void **state)
     assert_int_equal(r->out->count, 1000);
 }
 
-static void test_fill_packet_above_the_profiles_bytes_goes_alone(void **state)
+static void test_fill_packet_above_the_profile_window_is_sent_alone(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -310,7 +316,7 @@ int main(void)
         BENCH(test_fill_messages_taken_at_put_fit_the_packet),
         BENCH(test_fill_bytes_taken_at_put_fit_the_packet_as_base64),
         BENCH(test_fill_packets_in_flight_are_bounded_by_the_profile),
-        BENCH(test_fill_packet_above_the_profiles_bytes_goes_alone),
+        BENCH(test_fill_packet_above_the_profile_window_is_sent_alone),
         BENCH(test_fill_packets_start_afresh_with_a_connection),
         BENCH(test_fill_iothub_topic_gets_the_id_once),
         BENCH(test_fill_text_that_grows_beyond_the_profile_dies),

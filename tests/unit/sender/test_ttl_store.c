@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What is asked of rows that may become too old, found by seeks. */
+/*
+ * Tests the queries that find rows that may expire, and that they use indexes.
+ */
 #include "sender/expiry/ttl_store.h"
 
 #include "tempdb.h"
@@ -69,7 +71,7 @@ static void test_ttl_rows_ahead_come_in_order_of_their_lane(void **state)
     check_ahead(w, 3, 0, 9, "");
 }
 
-static void test_ttl_row_ahead_says_what_its_age_is_told_by(void **state)
+static void test_ttl_row_ahead_includes_its_ttl_and_timestamps(void **state)
 {
     struct world *w = *state;
     struct ageing found;
@@ -115,7 +117,8 @@ static void test_ttl_held_rows_that_wait_come_in_order(void **state)
     assert_int_equal(postbag__ttl_held(&w->ttl, 5, &found), 0);
 }
 
-static void test_ttl_newest_unstamped_row_may_not_know_its_age(void **state)
+static void test_ttl_finds_the_newest_row_without_a_usable_timestamp(
+    void **state)
 {
     struct world *w = *state;
     static const struct {
@@ -144,8 +147,8 @@ static void test_ttl_newest_unstamped_row_may_not_know_its_age(void **state)
     }
 }
 
-/* Dead ones, too. */
-static void test_ttl_held_unstamped_rows_are_between_two(void **state)
+/* The range includes dead rows. */
+static void test_ttl_finds_the_range_of_unstamped_held_rows(void **state)
 {
     struct world *w = *state;
     struct live_rows who;
@@ -166,7 +169,7 @@ static void test_ttl_held_unstamped_rows_are_between_two(void **state)
     assert_int_equal(who.last_held, 5);
 }
 
-static void test_ttl_what_was_seen_is_read_as_it_was_saved(void **state)
+static void test_ttl_first_seen_marks_are_loaded_as_saved(void **state)
 {
     struct world *w = *state;
     static struct first_seen seen, found;
@@ -221,11 +224,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_ttl_rows_ahead_come_in_order_of_their_lane),
-        TEST_IN(test_ttl_row_ahead_says_what_its_age_is_told_by),
+        TEST_IN(test_ttl_row_ahead_includes_its_ttl_and_timestamps),
         TEST_IN(test_ttl_held_rows_that_wait_come_in_order),
-        TEST_IN(test_ttl_newest_unstamped_row_may_not_know_its_age),
-        TEST_IN(test_ttl_held_unstamped_rows_are_between_two),
-        TEST_IN(test_ttl_what_was_seen_is_read_as_it_was_saved),
+        TEST_IN(test_ttl_finds_the_newest_row_without_a_usable_timestamp),
+        TEST_IN(test_ttl_finds_the_range_of_unstamped_held_rows),
+        TEST_IN(test_ttl_first_seen_marks_are_loaded_as_saved),
         TEST_IN(test_ttl_queries_are_seeks),
     };
 

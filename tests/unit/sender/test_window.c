@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Slots, and which tokens still mean something. */
+/* Tests the window's slots, and which tokens are still valid. */
 #include "sender/window.h"
 
 #include "failing_mem.h"
@@ -49,7 +49,7 @@ static void test_window_token_finds_its_slot(void **state)
         assert_ptr_equal(postbag__window_of(w, tokens[i]), slots[i]);
 }
 
-static void test_window_that_is_full_gives_nothing(void **state)
+static void test_window_that_is_full_returns_no_slot(void **state)
 {
     struct window *w = *state;
     uint32_t token;
@@ -76,7 +76,7 @@ static void test_window_slot_given_back_is_free_again(void **state)
     assert_ptr_equal(postbag__window_take(w, &token), first);
 }
 
-static void test_window_token_of_an_older_connection_means_nothing(void **state)
+static void test_window_token_of_an_older_connection_is_invalid(void **state)
 {
     struct window *w = *state;
     uint32_t old[SIZE];
@@ -118,7 +118,7 @@ static void test_window_generation_beyond_16_bits_is_found(void **state)
     }
 }
 
-static void test_window_token_of_no_slot_means_nothing(void **state)
+static void test_window_token_without_a_used_slot_is_invalid(void **state)
 {
     struct window *w = *state;
 
@@ -127,7 +127,7 @@ static void test_window_token_of_no_slot_means_nothing(void **state)
     assert_null(postbag__window_of(w, 1u << 16)); /* free */
 }
 
-static void test_window_held_rows_are_told_from_rows_of_the_log(void **state)
+static void test_window_distinguishes_held_rows_from_log_rows(void **state)
 {
     struct window *w = *state;
     struct slot *held;
@@ -164,7 +164,7 @@ static void test_window_oldest_is_what_was_sent_first(void **state)
     assert_int_equal(take(w, 1, &token)->nth, 1);
 }
 
-static void test_window_without_memory_is_no_memory(void **state)
+static void test_window_init_reports_out_of_memory(void **state)
 {
     struct window w;
 
@@ -178,15 +178,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_window_token_finds_its_slot),
-        TEST_IN(test_window_that_is_full_gives_nothing),
+        TEST_IN(test_window_that_is_full_returns_no_slot),
         TEST_IN(test_window_slot_given_back_is_free_again),
-        TEST_IN(test_window_token_of_an_older_connection_means_nothing),
+        TEST_IN(test_window_token_of_an_older_connection_is_invalid),
         TEST_IN(test_window_restart_leaves_nothing_in_flight),
         TEST_IN(test_window_generation_beyond_16_bits_is_found),
-        TEST_IN(test_window_token_of_no_slot_means_nothing),
-        TEST_IN(test_window_held_rows_are_told_from_rows_of_the_log),
+        TEST_IN(test_window_token_without_a_used_slot_is_invalid),
+        TEST_IN(test_window_distinguishes_held_rows_from_log_rows),
         TEST_IN(test_window_oldest_is_what_was_sent_first),
-        TEST_IN(test_window_without_memory_is_no_memory),
+        TEST_IN(test_window_init_reports_out_of_memory),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
