@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A search with a bookmark finds what a search from the start finds. */
+/* A search from a bookmark finds the same command as a search from the start. */
 #include "inbox/bookmark.h"
 #include "inbox/inbox_repair.h"
 #include "inbox_world.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A request that comes again takes no effect again, and is given the result of
- * the first one; what a crash or an unknown COMMIT leaves behind.
+ * A repeated request has no second effect, and gets the result of the first. This
+ * also holds after a crash, or after a COMMIT whose outcome is unknown.
  */
 #include "wal_syncs.h"
 
@@ -28,7 +28,7 @@ static void expect_result(struct desk *d, const char *text)
     assert_memory_equal(d->claim.result, text, strlen(text));
 }
 
-/* ---- what a claim says ------------------------------------------------- */
+/* ---- claim results ----------------------------------------------------- */
 
 static void test_claim_again_gives_the_result_and_no_effect(void **state)
 {
@@ -109,7 +109,7 @@ static void test_claim_of_another_scope_is_another_request(void **state)
         "text text text blob blob");
 }
 
-static void test_claim_done_without_a_result_has_none(void **state)
+static void test_claim_distinguishes_no_result_from_an_empty_one(void **state)
 {
     struct desk *d = *state;
 
@@ -138,13 +138,13 @@ static void test_claim_a_done_row_holds_key_hash_and_result(void **state)
                         " processed_ms >= received_ms, topic, payload"
                         " FROM inbox"),
         "http||a|32|done|1|201|1|NULL|NULL");
-    /* as docs/commands.md says, so that others can write it */
+    /* The hash is as docs/commands.md specifies, so other programs can write it. */
     assert_string_equal(
         sql_text(d->db, "SELECT lower(hex(content_hash)) FROM inbox"),
         "2348f998744212575d85959674f9607ab26f67708a917157472832386337c904");
 }
 
-/* ---- what is refused --------------------------------------------------- */
+/* ---- invalid calls ----------------------------------------------------- */
 
 static void test_claim_needs_a_transaction(void **state)
 {
@@ -155,7 +155,7 @@ static void test_claim_needs_a_transaction(void **state)
     assert_int_equal(sql_get(d->db, "SELECT count(*) FROM inbox"), 0);
 }
 
-static void test_claim_refuses_what_names_no_request(void **state)
+static void test_claim_refuses_invalid_request_fields(void **state)
 {
     static const char long_text[] = /* 65 bytes */
         "01234567890123456789012345678901234567890123456789012345678901234";
@@ -188,7 +188,7 @@ static void test_claim_refuses_what_names_no_request(void **state)
     postbag_rollback(d->w);
 }
 
-static void test_claim_refuses_structs_that_it_does_not_know(void **state)
+static void test_claim_refuses_null_and_unknown_struct_sizes(void **state)
 {
     struct desk *d = *state;
     struct postbag_request r = {.consumer = "c", .id = "a", .id_len = 1};
@@ -227,8 +227,8 @@ static void test_finish_refuses_a_result_that_is_too_long(void **state)
     assert_int_equal(d->claim.result_len, POSTBAG_RESULT_MAX);
 }
 
-/* Of two that reconcile one request, one must not write its effect. */
-static void test_finish_is_given_once(void **state)
+/* If two callers reconcile the same request, only one may write its effect. */
+static void test_finish_succeeds_only_once(void **state)
 {
     struct desk *d = *state;
 
@@ -244,13 +244,13 @@ static void test_finish_is_given_once(void **state)
 
 /* ---- crashes ----------------------------------------------------------- */
 
-/* A process that serves a request and is killed at this point of it. */
+/* The point in serving a request at which the process exits. */
 enum point { CLAIMED, ACTED, FINISHED, COMMITTED, COMMIT_UNKNOWN };
 
 static void serve_until(struct desk *d, enum point end)
 {
     desk_connect(d);
-    /* the WAL has begun */
+    /* Write once first, so that the WAL already has its header. */
     sql_run(d->db, "PRAGMA synchronous=FULL; PRAGMA user_version=1");
     assert_ok(postbag_begin(d->w));
     assert_ok(desk_claim(d, "a", "open"));
@@ -268,7 +268,7 @@ static void serve_until(struct desk *d, enum point end)
     _exit(0);
 }
 
-/* In a child; afterwards there is a new connection. */
+/* Runs `serve` in a child process until `end`, and then reconnects. */
 static void crash(
     struct desk *d, void (*serve)(struct desk *, enum point), enum point end)
 {
@@ -311,7 +311,7 @@ static void test_claim_crash_after_the_commit_is_done(void **state)
     assert_int_equal(desk_effects(d), 1);
 }
 
-/* Effects after a crash, and after the request came again. */
+/* Crashes at `end`, repeats the request, and returns the number of effects. */
 static int64_t effects_after(
     struct desk *d, void (*serve)(struct desk *, enum point), enum point end)
 {
@@ -322,8 +322,10 @@ static int64_t effects_after(
     return desk_effects(d);
 }
 
-/* Controls: the marker in a transaction of its own, after or before the
- * effect's. */
+/*
+ * A negative control: the claim and the effect use separate transactions, and the
+ * process exits after only one of them.
+ */
 static void serve_marking_alone(struct desk *d, enum point end)
 {
     desk_connect(d);
@@ -348,7 +350,7 @@ static void test_claim_marker_in_its_own_transaction_is_caught(void **state)
     assert_int_equal(effects_after(d, serve_marking_alone, ACTED), 2);
 }
 
-/* With an effect outside the claim is committed before it. */
+/* For an external effect, the claim is committed first and finished later. */
 static void claim_alone(struct desk *d, enum point end)
 {
     desk_connect(d);
@@ -384,8 +386,9 @@ static void test_claim_crash_between_claim_and_finish_is_in_progress(
 
 /* ---- a COMMIT whose outcome is unknown --------------------------------- */
 
-/* The process lives on: what may be in the WAL is written over. */
-static void test_claim_after_an_unknown_commit_is_new_here(void **state)
+/* The process survives, so its next commit overwrites the failed one in the WAL. */
+static void test_claim_after_an_unknown_commit_without_a_crash_is_new(
+    void **state)
 {
     struct desk *d = *state;
 
@@ -401,7 +404,7 @@ static void test_claim_after_an_unknown_commit_is_new_here(void **state)
     assert_int_equal(desk_effects(d), 1);
 }
 
-/* The process ends, too: what is in the WAL is found by recovery. */
+/* The process exits too, so recovery finds the commit in the WAL. */
 static void test_claim_after_an_unknown_commit_and_a_crash_is_done(void **state)
 {
     struct desk *d = *state;
@@ -413,8 +416,10 @@ static void test_claim_after_an_unknown_commit_and_a_crash_is_done(void **state)
     assert_int_equal(desk_effects(d), 1);
 }
 
-/* What DONE and IN_PROGRESS say is on disk when their COMMIT returns, also if
- * the first one's was not. */
+/*
+ * The COMMIT of a repeated claim syncs the WAL. So the reported state is on disk,
+ * even if the first claim's commit was not synced.
+ */
 static void test_claim_repetition_is_synced(void **state)
 {
     struct desk *d = *state;
@@ -436,18 +441,18 @@ int main(void)
         TEST_IN(test_claim_result_survives_a_restart),
         TEST_IN(test_claim_of_other_content_is_a_conflict),
         TEST_IN(test_claim_of_another_scope_is_another_request),
-        TEST_IN(test_claim_done_without_a_result_has_none),
+        TEST_IN(test_claim_distinguishes_no_result_from_an_empty_one),
         TEST_IN(test_claim_a_done_row_holds_key_hash_and_result),
         TEST_IN(test_claim_needs_a_transaction),
-        TEST_IN(test_claim_refuses_what_names_no_request),
-        TEST_IN(test_claim_refuses_structs_that_it_does_not_know),
+        TEST_IN(test_claim_refuses_invalid_request_fields),
+        TEST_IN(test_claim_refuses_null_and_unknown_struct_sizes),
         TEST_IN(test_finish_refuses_a_result_that_is_too_long),
-        TEST_IN(test_finish_is_given_once),
+        TEST_IN(test_finish_succeeds_only_once),
         TEST_IN(test_claim_crash_before_the_commit_leaves_nothing),
         TEST_IN(test_claim_crash_after_the_commit_is_done),
         TEST_IN(test_claim_marker_in_its_own_transaction_is_caught),
         TEST_IN(test_claim_crash_between_claim_and_finish_is_in_progress),
-        TEST_IN(test_claim_after_an_unknown_commit_is_new_here),
+        TEST_IN(test_claim_after_an_unknown_commit_without_a_crash_is_new),
         TEST_IN(test_claim_after_an_unknown_commit_and_a_crash_is_done),
         TEST_IN(test_claim_repetition_is_synced),
     };

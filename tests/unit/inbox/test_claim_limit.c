@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* How many claims may be open at once. */
+/* The limit on the number of unfinished claims. */
 #include "claim_desk.h"
 
-static void test_claim_at_the_limit_is_refused_and_no_repetition(void **state)
+static void test_claim_limit_refuses_new_claims_but_not_repeats(void **state)
 {
     struct desk *d = *state;
 
@@ -18,7 +18,7 @@ static void test_claim_at_the_limit_is_refused_and_no_repetition(void **state)
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, NULL, 0));
     assert_ok(postbag_commit(d->w));
     assert_int_equal(desk_effects(d), 1);
-    /* what is done makes room */
+    /* A finished claim no longer counts against the limit. */
     assert_int_equal(desk_look(d, "c", "open"), POSTBAG_CLAIM_NEW);
     assert_int_equal(sql_get(d->db, "SELECT open_rows FROM inbox_sum"), 2);
 }
@@ -32,8 +32,8 @@ static void test_claim_without_a_limit_is_never_refused(void **state)
     assert_int_equal(desk_look(d, "b", "open"), POSTBAG_CLAIM_NEW);
 }
 
-/* So one that forgets its claims fills neither disk nor inbox by plain SQL. */
-static void test_claim_by_plain_sql_is_refused_likewise(void **state)
+/* A plain SQL client that never finishes its claims must not fill the disk. */
+static void test_claim_limit_also_applies_to_plain_sql(void **state)
 {
     struct desk *d = *state;
 
@@ -47,9 +47,9 @@ static void test_claim_by_plain_sql_is_refused_likewise(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DESK(test_claim_at_the_limit_is_refused_and_no_repetition),
+        DESK(test_claim_limit_refuses_new_claims_but_not_repeats),
         DESK(test_claim_without_a_limit_is_never_refused),
-        DESK(test_claim_by_plain_sql_is_refused_likewise),
+        DESK(test_claim_limit_also_applies_to_plain_sql),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Eight threads in four processes claim the same id at once: one effect, the
- * others see a duplicate, none an error.  The same race with guards left out
- * shows that it would tell.
+ * Eight threads in four processes claim the same id at once. One writes the effect,
+ * the others see a duplicate, and none gets an error. A negative control without
+ * the guards shows that the test can detect a race.
  */
 #include "claim_desk.h"
 
@@ -14,14 +14,16 @@
 
 enum { PROCESSES = 4, THREADS = 2, RACERS = PROCESSES * THREADS, ROUNDS = 50 };
 
-/* How one racer serves a request: 1 if it is its own, 0 if a duplicate,
- * negative: an error. */
+/*
+ * Serves a request. Returns 1 if it was new, 0 for a duplicate, and a negative
+ * value on an error.
+ */
 typedef int (*serve_fn)(struct desk *d, const char *id);
 
-/* What the processes share. */
+/* The state that the processes share. */
 struct track {
     pthread_barrier_t start;
-    pthread_barrier_t looked; /* of the control that looks before it acts */
+    pthread_barrier_t looked; /* between the control's read and its write */
     int outcome[RACERS][ROUNDS];
 };
 
@@ -62,8 +64,7 @@ static int serve_by_claim(struct desk *d, const char *id)
                : -1;
 }
 
-/* Claims in the application's own plain transaction, which begins to write
- * with the claim. */
+/* Claims inside a plain BEGIN, so the claim is the transaction's first write. */
 static int serve_by_plain_begin(struct desk *d, const char *id)
 {
     int err;
@@ -78,7 +79,7 @@ static int serve_by_plain_begin(struct desk *d, const char *id)
     return err != POSTBAG_OK ? err : d->claim.is == POSTBAG_CLAIM_NEW;
 }
 
-/* Control: a table without the constraint, and a look before the write. */
+/* A negative control: it checks and then inserts, without a unique constraint. */
 static int serve_after_a_look(struct desk *d, const char *id)
 {
     int is_known =
@@ -143,7 +144,9 @@ static void race(const struct desk *home, serve_fn serve, int rounds)
     assert_racers_succeed(pids, PROCESSES);
 }
 
-/* Rounds in which one racer had the effect and all others a duplicate. */
+/*
+ * Counts the rounds in which one racer had the effect and all others a duplicate.
+ */
 static int right_rounds(const struct desk *home, int rounds)
 {
     struct desk d = *home;
@@ -211,7 +214,7 @@ static void test_claim_race_in_plain_transactions_has_one_effect(void **state)
     assert_int_equal(right_rounds(d, ROUNDS), ROUNDS);
 }
 
-static void test_claim_race_catches_a_look_before_the_write(void **state)
+static void test_claim_race_catches_a_check_before_the_insert(void **state)
 {
     struct desk *d = *state;
     struct desk own = *d;
@@ -228,7 +231,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_claim_race_has_one_effect_and_no_error),
         TEST_IN(test_claim_race_in_plain_transactions_has_one_effect),
-        TEST_IN(test_claim_race_catches_a_look_before_the_write),
+        TEST_IN(test_claim_race_catches_a_check_before_the_insert),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What stands in a request's row: an id of any length, as a command's would,
- * and when it was finished, whatever the clocks said at its claim.
+ * The contents of a request's row. An id of any length is stored like a command's
+ * id. The timestamps are those of the finish, not of the claim.
  */
 #include <stdlib.h>
 
@@ -31,7 +31,7 @@ static int boot_id(void *ctx, uint8_t out[16])
     return POSTBAG_OK;
 }
 
-/* As after a restart of the machine. */
+/* Simulates a reboot, and opens a new writer. */
 static void boot(struct office *o)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c)};
@@ -74,7 +74,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* ---- when it was finished ----------------------------------------------- */
+/* ---- the time of the finish --------------------------------------------- */
 
 static void begin_request(struct office *o)
 {
@@ -98,9 +98,8 @@ static void expect_moment(struct office *o, const char *moment)
         moment);
 }
 
-/* Else it would be forgotten as long after its claim as others after their
- * end. */
-static void test_claim_row_is_as_old_as_its_end(void **state)
+/* Otherwise the retention period would start at the claim instead of the finish. */
+static void test_claim_row_age_counts_from_the_finish(void **state)
 {
     struct office *o = *state;
 
@@ -112,7 +111,7 @@ static void test_claim_row_is_as_old_as_its_end(void **state)
     expect_moment(o, "01|86400000|60000");
 }
 
-static void test_claim_row_that_was_finished_in_another_boot(void **state)
+static void test_claim_row_records_the_boot_of_its_finish(void **state)
 {
     struct office *o = *state;
 
@@ -142,7 +141,7 @@ static void test_claim_row_of_a_long_id_has_its_hash(void **state)
     assert_int_equal(desk_look(d, id, ""), POSTBAG_CLAIM_NEW);
     assert_int_equal(desk_look(d, id, ""), POSTBAG_CLAIM_IN_PROGRESS);
     assert_int_equal(desk_look(d, id, "else"), POSTBAG_CLAIM_CONFLICT);
-    /* not the same up to its end */
+    /* An id that differs only in its last byte is another request. */
     id[299] = 'y';
     assert_int_equal(desk_look(d, id, ""), POSTBAG_CLAIM_NEW);
     id[299] = 'x';
@@ -156,8 +155,8 @@ static void test_claim_row_of_a_long_id_has_its_hash(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_claim_row_is_as_old_as_its_end),
-        TEST_IN(test_claim_row_that_was_finished_in_another_boot),
+        TEST_IN(test_claim_row_age_counts_from_the_finish),
+        TEST_IN(test_claim_row_records_the_boot_of_its_finish),
         TEST_IN(test_claim_row_of_a_long_id_has_its_hash),
     };
 

@@ -55,7 +55,7 @@ static enum postbag_outcome take_long(
     return POSTBAG_DONE;
 }
 
-static void test_consumers_slow_ones_stand_last_in_order(void **state)
+static void test_consumers_slow_ones_are_listed_last_in_order(void **state)
 {
     const char *const wanted[] = {"q1", "q2", "q3", "s1", "s2"};
     const struct consumer slow[] = {
@@ -104,7 +104,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_consumers_added_are_copied_in_order),
-        cmocka_unit_test(test_consumers_slow_ones_stand_last_in_order),
+        cmocka_unit_test(test_consumers_slow_ones_are_listed_last_in_order),
         cmocka_unit_test(test_consumers_bad_one_is_refused_and_named),
     };
 

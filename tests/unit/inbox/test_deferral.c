@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands wait for missing versions; not for ever, and not any number. */
+/* Commands wait for missing versions, within limits on time and number. */
 #include "inbox/versions/versions.h"
 
 #include "inbox_versions.h"
@@ -23,8 +23,7 @@ static int64_t waiting(struct inbox_world *w)
         &w->t, "SELECT count(*) FROM inbox WHERE state = 'deferred'");
 }
 
-static void test_deferral_goes_on_in_order_once_the_missing_one_came(
-    void **state)
+static void test_deferral_resumes_in_order_when_the_gap_is_filled(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -39,8 +38,7 @@ static void test_deferral_goes_on_in_order_once_the_missing_one_came(
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-static void test_deferral_holds_up_no_other_key_nor_the_missing_one(
-    void **state)
+static void test_deferral_does_not_block_other_keys(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -52,7 +50,7 @@ static void test_deferral_holds_up_no_other_key_nor_the_missing_one(
     assert_int_equal(waiting(w), 1);
 }
 
-static void test_deferral_ends_as_a_gap_after_its_time(void **state)
+static void test_deferral_ends_as_a_gap_after_its_timeout(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -68,9 +66,11 @@ static void test_deferral_ends_as_a_gap_after_its_time(void **state)
     expect_told(3, 7, 4, POSTBAG_ORDER_GAP);
 }
 
-/* The lowest goes first, and what it does not let go on waits out its time. */
-static void test_deferral_of_a_higher_version_ends_behind_the_lower(
-    void **state)
+/*
+ * When version 7 times out, the lower version 4 runs first. Version 9 does not
+ * follow 7 directly, so it waits for its own timeout.
+ */
+static void test_deferral_timeout_runs_lower_versions_first(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -98,7 +98,7 @@ static void test_deferral_worker_wakes_when_it_ends(void **state)
     assert_int_equal(next_us, w->mono_us + WAIT_MS * 1000);
 }
 
-static void test_deferral_ends_with_the_boot(void **state)
+static void test_deferral_ends_at_a_reboot(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -110,7 +110,7 @@ static void test_deferral_ends_with_the_boot(void **state)
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-static void test_deferral_ends_with_a_clock_that_begins_anew(void **state)
+static void test_deferral_ends_when_the_monotonic_clock_restarts(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -136,7 +136,7 @@ static void test_deferral_survives_a_restart_of_the_process(void **state)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-static void test_deferral_of_too_many_lets_the_key_go_on(void **state)
+static void test_deferral_ends_when_too_many_commands_wait(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -152,8 +152,8 @@ static void test_deferral_of_too_many_lets_the_key_go_on(void **state)
     expect_told(4, 8, 6, POSTBAG_ORDER_GAP);
 }
 
-/* The missing one could not get in. */
-static void test_deferral_that_fills_the_inbox_lets_the_key_go_on(void **state)
+/* Otherwise the inbox would have no space for the missing version. */
+static void test_deferral_ends_at_the_inbox_row_limit(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -172,7 +172,7 @@ static void test_deferral_that_fills_the_inbox_lets_the_key_go_on(void **state)
     expect_told(4, 2, 7, POSTBAG_ORDER_BACK);
 }
 
-static void test_deferral_that_fills_the_bytes_lets_the_key_go_on(void **state)
+static void test_deferral_ends_at_the_inbox_byte_limit(void **state)
 {
     struct inbox_world *w = begin(state);
 
@@ -209,9 +209,8 @@ static void test_deferral_redelivery_of_one_that_waits_is_a_duplicate(
         2 * ROWS);
 }
 
-/* Two of one version wait; the rule for repeats is for the second. */
-static void test_deferral_that_became_a_repeat_is_refused_if_asked_for(
-    void **state)
+/* Two commands with version 3 wait. The rule for repeats applies to the second. */
+static void test_deferral_applies_the_repeat_rule_on_release(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -227,7 +226,7 @@ static void test_deferral_that_became_a_repeat_is_refused_if_asked_for(
         1);
 }
 
-static void test_deferral_goes_on_whatever_the_rule_is_by_then(void **state)
+static void test_deferral_resumes_in_order_after_a_rule_change(void **state)
 {
     static const struct order_rules accept = {
         .back = ORDER_REFUSE, .defer_ms = WAIT_MS, .defer_rows = ROWS};
@@ -257,7 +256,10 @@ static void test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then(
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-/* And for no longer than they, so that the new rule holds before long. */
+/*
+ * An accepted gap waits no longer than the lower versions do, so the new rule soon
+ * takes effect.
+ */
 static void test_deferral_accepted_gap_waits_behind_lower_ones_only(
     void **state)
 {
@@ -283,21 +285,21 @@ static void test_deferral_accepted_gap_waits_behind_lower_ones_only(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_deferral_goes_on_in_order_once_the_missing_one_came),
-        TEST_IN(test_deferral_holds_up_no_other_key_nor_the_missing_one),
-        TEST_IN(test_deferral_ends_as_a_gap_after_its_time),
-        TEST_IN(test_deferral_of_a_higher_version_ends_behind_the_lower),
+        TEST_IN(test_deferral_resumes_in_order_when_the_gap_is_filled),
+        TEST_IN(test_deferral_does_not_block_other_keys),
+        TEST_IN(test_deferral_ends_as_a_gap_after_its_timeout),
+        TEST_IN(test_deferral_timeout_runs_lower_versions_first),
         TEST_IN(test_deferral_worker_wakes_when_it_ends),
-        TEST_IN(test_deferral_ends_with_the_boot),
-        TEST_IN(test_deferral_ends_with_a_clock_that_begins_anew),
+        TEST_IN(test_deferral_ends_at_a_reboot),
+        TEST_IN(test_deferral_ends_when_the_monotonic_clock_restarts),
         TEST_IN(test_deferral_survives_a_restart_of_the_process),
-        TEST_IN(test_deferral_of_too_many_lets_the_key_go_on),
-        TEST_IN(test_deferral_that_fills_the_inbox_lets_the_key_go_on),
-        TEST_IN(test_deferral_that_fills_the_bytes_lets_the_key_go_on),
+        TEST_IN(test_deferral_ends_when_too_many_commands_wait),
+        TEST_IN(test_deferral_ends_at_the_inbox_row_limit),
+        TEST_IN(test_deferral_ends_at_the_inbox_byte_limit),
         TEST_IN(test_deferral_of_one_key_is_not_ended_by_another),
         TEST_IN(test_deferral_redelivery_of_one_that_waits_is_a_duplicate),
-        TEST_IN(test_deferral_that_became_a_repeat_is_refused_if_asked_for),
-        TEST_IN(test_deferral_goes_on_whatever_the_rule_is_by_then),
+        TEST_IN(test_deferral_applies_the_repeat_rule_on_release),
+        TEST_IN(test_deferral_resumes_in_order_after_a_rule_change),
         TEST_IN(test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then),
         TEST_IN(test_deferral_accepted_gap_waits_behind_lower_ones_only),
     };

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that come again in another form, or that come too late: cases that
- * need a clock, or a database, that the test controls. */
+/*
+ * Commands that are redelivered in another form or arrive too late. These cases
+ * need a clock or a database that the test controls.
+ */
 #include "inbox_world.h"
 
 #include "inbox/inbox_retention.h"
@@ -135,7 +137,7 @@ static void test_expirytime_counts_once_the_clock_is_set(void **state)
     assert_int_equal(runs(f), 0);
 }
 
-static void test_expired_stays_so_when_the_clock_is_lost(void **state)
+static void test_expired_command_stays_expired_without_a_clock(void **state)
 {
     struct fixture *f = *state;
 
@@ -188,7 +190,7 @@ static void test_retained_topics_are_bounded(void **state)
         RETAINED_TOPICS_MAX);
 }
 
-/* By age, unlike in the test with mosquitto. */
+/* Purges by age, unlike the test with mosquitto. */
 static void purge_all_before(struct fixture *f, int64_t arrival)
 {
     struct inbox_purge p = {.now = {.wall_ms = f->w->wall_ms + 100000},
@@ -237,7 +239,7 @@ int main(void)
         TEST(test_waiting_rpc_takes_its_new_number),
         TEST(test_expirytime_needs_a_clock_that_is_set),
         TEST(test_expirytime_counts_once_the_clock_is_set),
-        TEST(test_expired_stays_so_when_the_clock_is_lost),
+        TEST(test_expired_command_stays_expired_without_a_clock),
         TEST(test_members_that_mqtt_cannot_carry_are_left_out),
         TEST(test_retained_is_known_under_other_identity_options),
         TEST(test_retained_topics_are_bounded),

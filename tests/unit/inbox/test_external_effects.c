@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Effects outside the database, which no transaction of ours undoes: the
- * patterns of docs/commands.md, each ended at every point and begun again, and
- * beside each what happens without it.
+ * Tests the patterns of docs/commands.md for effects outside the database, which a
+ * rollback cannot undo. Each pattern is interrupted and restarted. A control shows
+ * what happens without the pattern.
  */
 #include "inbox_world.h"
 
@@ -11,9 +11,9 @@
 #include "outbox/writer.h"
 #include "postbag/claim.h"
 
-/* ---- the outside ------------------------------------------------------- */
+/* ---- the external system ----------------------------------------------- */
 
-/* A provider, or a device, and what it did. */
+/* A mock provider or device, which records its effects. */
 static struct {
     char keys[8][16];
     int effects;
@@ -27,14 +27,14 @@ static int was_done(const char *key)
     return 0;
 }
 
-/* Each call has its effect. */
+/* A call that is not idempotent: it always has an effect. */
 static void call(const char *key)
 {
     (void)snprintf(
         outside.keys[outside.effects++], sizeof(outside.keys[0]), "%s", key);
 }
 
-/* It leaves out what it did under the same key. */
+/* An idempotent call: a repeated key has no effect. */
 static void call_with_key(const char *key)
 {
     if (!was_done(key))
@@ -43,7 +43,7 @@ static void call_with_key(const char *key)
 
 typedef void (*call_fn)(const char *key);
 
-/* Where the process ends. */
+/* The point at which the process crashes. */
 enum end { BEFORE_CALL, AFTER_CALL, NEVER, ENDS };
 
 /* ---- a world with one handler ------------------------------------------ */
@@ -74,7 +74,10 @@ static void open_world(
 
 /* ---- 1. the command's id as the provider's idempotency key ------------- */
 
-/* Calls nobody, which would hold the write lock: notes what is to be called. */
+/*
+ * Records the call in the table todo. Making the call here would hold the write
+ * lock for its duration.
+ */
 static enum postbag_outcome note(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -89,7 +92,7 @@ static enum postbag_outcome note(
                : POSTBAG_RETRY;
 }
 
-/* On a thread of the application's: calls, then strikes out. */
+/* Acts as an application thread: makes the call, then deletes its todo row. */
 static void work_off(
     struct inbox_world *w, const char *id, call_fn provider, enum end end)
 {
@@ -101,7 +104,10 @@ static void work_off(
         sql_run(w->t.db.handle, "DELETE FROM todo WHERE id = '%s'", id);
 }
 
-/* Effects of one command that comes twice, with an end at this point. */
+/*
+ * Delivers a command three times, with a crash at `end` the first time. Returns the
+ * number of effects.
+ */
 static int effects_of_noted(
     struct inbox_world *w, const char *id, call_fn provider, enum end end)
 {
@@ -115,7 +121,8 @@ static int effects_of_noted(
     return outside.effects;
 }
 
-static void test_external_effects_key_of_the_provider(void **state)
+static void test_external_effects_happen_once_with_an_idempotency_key(
+    void **state)
 {
     static const char *const ids[ENDS] = {"0", "1", "2"};
     struct inbox_world *w = *state;
@@ -123,15 +130,15 @@ static void test_external_effects_key_of_the_provider(void **state)
     open_world(w, note, NULL);
     for (enum end end = BEFORE_CALL; end < ENDS; end++)
         assert_int_equal(effects_of_noted(w, ids[end], call_with_key, end), 1);
-    /* without the key */
+    /* Control: without an idempotency key, the effect happens twice. */
     assert_int_equal(effects_of_noted(w, "3", call, AFTER_CALL), 2);
 }
 
 /* ---- 2. a row for a second destination instead of a call --------------- */
 
-/* What a handler does before it asks for another try, and once more after. */
+/* The handler acts on each attempt, and asks for a retry after the first. */
 struct plan {
-    int calls; /* 0: it puts */
+    int calls; /* nonzero: call the provider; 0: put a message */
     int tries;
 };
 
@@ -152,7 +159,8 @@ static enum postbag_outcome tell(
     return cmd->attempt == 1 ? POSTBAG_RETRY : POSTBAG_DONE;
 }
 
-static void test_external_effects_row_for_a_second_destination(void **state)
+static void test_external_effects_happen_once_via_a_second_destination(
+    void **state)
 {
     struct inbox_world *w = *state;
     struct plan p = {0};
@@ -169,7 +177,7 @@ static void test_external_effects_row_for_a_second_destination(void **state)
     assert_int_equal(
         temp_db_get(&w->t, "SELECT count(*) FROM outbox WHERE dest = 'valves'"),
         1);
-    /* a call, in the handler */
+    /* Control: a direct call in the handler is repeated by the retry. */
     p.calls = 1;
     world_deliver(w, "2", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -180,7 +188,7 @@ static void test_external_effects_row_for_a_second_destination(void **state)
 
 /* ---- 3. claimed, then finished, and reconciled ------------------------- */
 
-/* What a writer does with a request that is in progress. */
+/* How the application treats a request that is in progress. */
 enum belief { WAITS, DOES_IT_AGAIN, TAKES_IT_FOR_DONE };
 
 static void finish(struct postbag_writer *writer, int64_t arrival)
@@ -190,7 +198,7 @@ static void finish(struct postbag_writer *writer, int64_t arrival)
     assert_ok(postbag_commit(writer));
 }
 
-/* The claim's answer. */
+/* Serves a request up to `end`, and returns the claim's status. */
 static int serve(struct postbag_writer *writer, const char *id, enum end end,
     enum belief belief)
 {
@@ -214,7 +222,10 @@ static int serve(struct postbag_writer *writer, const char *id, enum end end,
     return c.is;
 }
 
-/* At start, before requests are taken: only the outside knows. */
+/*
+ * Finishes the open claims at startup, before any request is served. Only the
+ * external system knows whether their effect happened.
+ */
 static void reconcile(struct inbox_world *w, struct postbag_writer *writer)
 {
 #define LEFT " FROM inbox WHERE consumer = 'http' AND state = 'claimed'"
@@ -229,7 +240,7 @@ static void reconcile(struct inbox_world *w, struct postbag_writer *writer)
     }
 }
 
-/* Effects of a request that comes again after an end at this point. */
+/* Crashes at `end`, repeats the request, and returns the number of effects. */
 static int effects_of_claimed(
     struct inbox_world *w, const char *id, enum end end, enum belief belief)
 {
@@ -254,7 +265,7 @@ static void test_external_effects_reconciled_after_a_crash(void **state)
 
     for (enum end end = BEFORE_CALL; end < ENDS; end++)
         assert_int_equal(effects_of_claimed(w, ids[end], end, WAITS), 1);
-    /* without asking the outside */
+    /* Control: without reconciliation, the effect is repeated or lost. */
     assert_int_equal(effects_of_claimed(w, "3", AFTER_CALL, DOES_IT_AGAIN), 2);
     assert_int_equal(
         effects_of_claimed(w, "4", BEFORE_CALL, TAKES_IT_FOR_DONE), 0);
@@ -265,8 +276,8 @@ static void test_external_effects_reconciled_after_a_crash(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_external_effects_key_of_the_provider),
-        TEST(test_external_effects_row_for_a_second_destination),
+        TEST(test_external_effects_happen_once_with_an_idempotency_key),
+        TEST(test_external_effects_happen_once_via_a_second_destination),
         TEST(test_external_effects_reconciled_after_a_crash),
     };
 

@@ -4,9 +4,9 @@
 #include "command_desk.h"
 
 static struct {
-    int puts;                   /* of each run of the handler */
-    int is_counting;            /* each has another payload */
-    const char *response_topic; /* of what comes back */
+    int puts;                   /* messages put by each run of the handler */
+    int is_counting;            /* each run uses a different payload */
+    const char *response_topic; /* of the echoed messages */
     size_t echoed;              /* sends that have come back */
 } loop;
 
@@ -105,7 +105,7 @@ static void test_a_loop_without_ids_ends(void **state)
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-/* Its branches share one limit; a limit for each would allow 2^16 runs. */
+/* The branches share one limit. A limit for each would allow 2^16 runs. */
 static void test_a_loop_that_doubles_ends(void **state)
 {
     struct desk *d = *state;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A handler's effects, its messages and the mark of its command are one
- * transaction, whatever the handler, the storage or a crash does to it.
+ * A handler's effects, its messages and its command's new state commit in one
+ * transaction, despite handler errors, storage errors and crashes.
  */
 #include <sys/wait.h>
 
@@ -24,8 +24,8 @@ static void test_handling_done_commits_effect_mark_and_message(void **state)
     assert_int_equal(script.ran, 1);
 }
 
-/* Else the connection would keep its snapshot and see no later command. */
-static void test_handling_a_statement_left_open_holds_up_nothing(void **state)
+/* An open statement would keep its snapshot, and hide all later commands. */
+static void test_handling_resets_a_statement_left_open(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -55,8 +55,8 @@ static void test_handling_runs_the_applications_own_triggers(void **state)
     assert_int_equal(in_state(w, "done"), 1);
 }
 
-/* The relay need not sync the WAL for rows that a FULL commit brought. */
-static void test_handling_done_tells_the_relay(void **state)
+/* The relay need not sync the WAL for rows committed with synchronous=FULL. */
+static void test_handling_done_wakes_the_relay_with_durable_rows(void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_port *port = postbag_linux_port();
@@ -69,7 +69,7 @@ static void test_handling_done_tells_the_relay(void **state)
     assert_int_equal(port->wait(port->ctx, w->shared.wake, 0), POSTBAG_WOKEN);
 }
 
-static void test_handling_retry_undoes_and_comes_back_later(void **state)
+static void test_handling_retry_rolls_back_and_runs_again_later(void **state)
 {
     struct inbox_world *w = *state;
     int64_t next_us;
@@ -114,12 +114,12 @@ static void test_handling_retry_is_dead_after_max_attempts(void **state)
     assert_int_equal(world_run_one(w), 0);
     assert_int_equal(
         temp_db_get(&w->t, "SELECT attempts FROM inbox"), WORLD_MAX_ATTEMPTS);
-    /* kept whole, for whoever repairs it */
+    /* The payload is kept, so that an operator can requeue the command. */
     assert_int_equal(
         temp_db_get(&w->t, "SELECT payload = x'676f' FROM inbox"), 1);
 }
 
-static void test_handling_reject_undoes_and_is_dead(void **state)
+static void test_handling_reject_rolls_back_and_is_dead(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -132,7 +132,7 @@ static void test_handling_reject_undoes_and_is_dead(void **state)
     assert_int_equal(world_run_one(w), 0);
 }
 
-/* ---- handlers that go astray ------------------------------------------- */
+/* ---- misbehaving handlers ---------------------------------------------- */
 
 static void test_handling_handler_cannot_end_the_transaction(void **state)
 {
@@ -177,8 +177,10 @@ static void test_handling_postbag_end_is_refused(void **state)
     expect_error(w, "a handler cannot end its transaction");
 }
 
-/* The statement ends the transaction by its conflict clause, which nothing
- * denies; what the handler writes after it would commit on its own. */
+/*
+ * OR ROLLBACK ends the transaction, and the authorizer cannot deny it. Without a
+ * guard, the handler's later writes would commit on their own.
+ */
 static void test_handling_lost_transaction_leaves_no_effect(void **state)
 {
     struct inbox_world *w = *state;
@@ -225,7 +227,7 @@ static void test_handling_write_after_lost_transaction_is_refused(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
 }
 
-/* The commit fails for what the handler wrote, so the handler is charged. */
+/* The handler's own write makes the commit fail, so the attempt is counted. */
 static void test_handling_effect_that_cannot_commit_is_a_retry(void **state)
 {
     struct inbox_world *w = *state;
@@ -235,7 +237,7 @@ static void test_handling_effect_that_cannot_commit_is_a_retry(void **state)
                        " DEFERRABLE INITIALLY DEFERRED)");
     world_deliver(w, "0", NULL);
     assert_int_equal(world_run_one(w), 1);
-    /* on the worker's connection, between two commands */
+    /* Enable foreign keys on the worker's connection, between two commands. */
     assert_int_equal(
         sqlite3_exec(script.db, "PRAGMA foreign_keys = ON", NULL, NULL, NULL),
         SQLITE_OK);
@@ -252,7 +254,7 @@ static void test_handling_effect_that_cannot_commit_is_a_retry(void **state)
 
 /* ---- storage errors ---------------------------------------------------- */
 
-static void test_handling_busy_database_charges_nothing_and_pauses(void **state)
+static void test_handling_busy_database_pauses_and_uses_no_attempt(void **state)
 {
     struct inbox_world *w = *state;
     int64_t next_us;
@@ -272,7 +274,7 @@ static void test_handling_busy_database_charges_nothing_and_pauses(void **state)
     assert_int_equal(effects(w), 1);
 }
 
-/* Only the commit itself fails: the disk has room again right after it. */
+/* Lifts the file size limit right after the commit, so only the commit fails. */
 static void lift_limit(void *ctx, const char *point)
 {
     (void)ctx;
@@ -280,7 +282,7 @@ static void lift_limit(void *ctx, const char *point)
         limit_files(RLIM_INFINITY);
 }
 
-static void test_handling_failed_commit_charges_nothing_and_is_tried_again(
+static void test_handling_failed_commit_is_retried_and_uses_no_attempt(
     void **state)
 {
     struct inbox_world *w = *state;
@@ -327,8 +329,10 @@ static void close_all(struct inbox_world *w)
     w->worker = NULL;
 }
 
-/* A process of its own handles one command and is killed at the point, or in
- * the handler. */
+/*
+ * Handles one command in a child process, which is killed at the hook point or in
+ * the handler.
+ */
 static void handle_and_die(struct inbox_world *w, const char *point)
 {
     pid_t child;
@@ -358,7 +362,7 @@ static void expect_nothing_happened(struct inbox_world *w)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM outbox"), 0);
     assert_int_equal(in_state(w, "due"), 1);
     script.kill = 0;
-    /* it was the first of its process, so it reads like a failed try */
+    /* A process counts its first attempt in advance, so the crash used one. */
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
     world_pass_ms(w, WORLD_RETRY_BASE_MS);
     assert_int_equal(world_run_one(w), 1);
@@ -394,19 +398,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_handling_done_commits_effect_mark_and_message),
-        TEST(test_handling_done_tells_the_relay),
+        TEST(test_handling_done_wakes_the_relay_with_durable_rows),
         TEST(test_handling_runs_the_applications_own_triggers),
-        TEST(test_handling_a_statement_left_open_holds_up_nothing),
-        TEST(test_handling_retry_undoes_and_comes_back_later),
+        TEST(test_handling_resets_a_statement_left_open),
+        TEST(test_handling_retry_rolls_back_and_runs_again_later),
         TEST(test_handling_retry_is_dead_after_max_attempts),
-        TEST(test_handling_reject_undoes_and_is_dead),
+        TEST(test_handling_reject_rolls_back_and_is_dead),
         TEST(test_handling_handler_cannot_end_the_transaction),
         TEST(test_handling_postbag_end_is_refused),
         TEST(test_handling_lost_transaction_leaves_no_effect),
         TEST(test_handling_write_after_lost_transaction_is_refused),
         TEST(test_handling_effect_that_cannot_commit_is_a_retry),
-        TEST(test_handling_busy_database_charges_nothing_and_pauses),
-        TEST(test_handling_failed_commit_charges_nothing_and_is_tried_again),
+        TEST(test_handling_busy_database_pauses_and_uses_no_attempt),
+        TEST(test_handling_failed_commit_is_retried_and_uses_no_attempt),
         TEST(test_handling_killed_in_handler_has_no_effect),
         TEST(test_handling_killed_before_commit_has_no_effect),
         TEST(test_handling_killed_after_commit_has_one_effect),

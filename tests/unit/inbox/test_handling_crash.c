@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A handler that ends the process: its command is charged an attempt and ends
- * among the dead, others go on, and who lives pays next to nothing for it.
+ * A handler that crashes the process uses an attempt each time, until its command
+ * is dead. Other commands continue. Handlers that do not crash rarely pay for the
+ * extra commit that this needs.
  */
 #include "file_limit.h"
 #include "inbox_life.h"
 
-/* ---- lives ------------------------------------------------------------- */
+/* ---- crashes ----------------------------------------------------------- */
 
-/* Of the command with this id the handler ends the process. */
+/* The handler crashes on the command with this id. */
 static char deadly;
 
 static enum postbag_outcome die_or(
@@ -32,7 +33,7 @@ static int set_up_lives(void **state)
     return err;
 }
 
-/* Lives until one is survived; how many were not. */
+/* Restarts the process until it survives, and returns the number of crashes. */
 static int count_deaths(struct inbox_world *w)
 {
     int deaths = 0;
@@ -44,7 +45,8 @@ static int count_deaths(struct inbox_world *w)
     return deaths;
 }
 
-static void test_handling_trial_killer_is_dead_after_max_attempts(void **state)
+static void test_handling_crashing_command_is_dead_after_max_attempts(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -56,14 +58,16 @@ static void test_handling_trial_killer_is_dead_after_max_attempts(void **state)
                            " AND state = 'dead' AND payload NOT NULL"
                            " AND error LIKE 'the process ended while%'"),
         WORLD_MAX_ATTEMPTS);
-    /* and its key goes on */
+    /* The next command of the same key has run. */
     assert_int_equal(effects(w), 1);
     assert_int_equal(in_state(w, "done"), 1);
 }
 
-/* After a crash it waits like any other retry, so that each life does some
- * work first. */
-static void test_handling_trial_killer_holds_up_no_others(void **state)
+/*
+ * After a crash the command backs off like any other retry, so the next process
+ * handles other commands first.
+ */
+static void test_handling_crashing_command_blocks_no_others(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -79,9 +83,11 @@ static void test_handling_trial_killer_holds_up_no_others(void **state)
         1);
 }
 
-/* Others that were never tried are handled before it in each life, and one
- * that is tried again and again, too; it is charged all the same. */
-static void test_handling_trial_killer_behind_others_is_found(void **state)
+/*
+ * New commands and a command that keeps retrying run before the crashing one. Its
+ * attempts are still counted, apart from the first.
+ */
+static void test_handling_crashing_command_behind_others_is_found(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -99,9 +105,11 @@ static void test_handling_trial_killer_behind_others_is_found(void **state)
     assert_int_equal(effects(w), 2);
 }
 
-/* ---- what it costs those who live --------------------------------------- */
+/* ---- the cost for handlers that do not crash ---------------------------- */
 
-/* What another process sees of the command while its handler runs. */
+/*
+ * The command's attempts, as another connection sees them while the handler runs.
+ */
 static int64_t attempts_seen;
 
 static enum postbag_outcome look_at_attempts(
@@ -126,7 +134,7 @@ static void expect_charged_ahead(struct inbox_world *w, int64_t attempts)
     assert_int_equal(attempts_seen, attempts);
 }
 
-static void test_handling_trial_only_the_suspicious_are_charged(void **state)
+static void test_handling_counts_only_suspect_attempts_in_advance(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -145,7 +153,7 @@ static void test_handling_trial_only_the_suspicious_are_charged(void **state)
     script.outcome = POSTBAG_DONE;
     expect_charged_ahead(w, 2);
     assert_int_equal(script.attempt, 2);
-    /* another consumer has not come back from anything yet */
+    /* The other consumer's handler has never returned, so it is not trusted yet. */
     assert_int_equal(world_deliver_on(w, "cmd/b", "4", NULL, "go"), POSTBAG_OK);
     expect_charged_ahead(w, 1);
     assert_int_equal(in_state(w, "done"), 4);
@@ -164,7 +172,7 @@ static void fill_disk(void *ctx, const char *point)
         limit_files(RLIM_INFINITY);
 }
 
-static void test_handling_trial_failed_commit_is_not_charged(void **state)
+static void test_handling_failed_commit_undoes_the_counted_attempt(void **state)
 {
     struct inbox_world *w = *state;
     int64_t next_us;
@@ -184,8 +192,9 @@ static void test_handling_trial_failed_commit_is_not_charged(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
 }
 
-/* Nothing is known of a charge whose commit failed, so nothing runs on it. */
-static void test_handling_trial_no_handler_without_its_charge(void **state)
+/* If the commit that counts the attempt fails, the handler must not run. */
+static void test_handling_runs_no_handler_if_counting_the_attempt_fails(
+    void **state)
 {
     struct inbox_world *w = *state;
     int64_t next_us;
@@ -210,12 +219,12 @@ static void test_handling_trial_no_handler_without_its_charge(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        LIVES(test_handling_trial_killer_is_dead_after_max_attempts),
-        LIVES(test_handling_trial_killer_holds_up_no_others),
-        LIVES(test_handling_trial_killer_behind_others_is_found),
-        TEST(test_handling_trial_only_the_suspicious_are_charged),
-        TEST(test_handling_trial_failed_commit_is_not_charged),
-        TEST(test_handling_trial_no_handler_without_its_charge),
+        LIVES(test_handling_crashing_command_is_dead_after_max_attempts),
+        LIVES(test_handling_crashing_command_blocks_no_others),
+        LIVES(test_handling_crashing_command_behind_others_is_found),
+        TEST(test_handling_counts_only_suspect_attempts_in_advance),
+        TEST(test_handling_failed_commit_undoes_the_counted_attempt),
+        TEST(test_handling_runs_no_handler_if_counting_the_attempt_fails),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

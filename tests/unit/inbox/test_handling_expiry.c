@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What waited for longer than it was valid is dead, and no handler sees it. */
+/* A command that expires while it waits becomes dead, and no handler runs. */
 #include "inbox_script.h"
 
 static void deliver_for(struct inbox_world *w, const char *id, uint32_t s)
@@ -37,7 +37,7 @@ static void test_handling_expiry_in_time_is_handled(void **state)
     assert_int_equal(effects(w), 2);
 }
 
-static void test_handling_expiry_too_late_is_dead_unseen(void **state)
+static void test_handling_expiry_too_late_is_dead_without_a_run(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -55,7 +55,7 @@ static void test_handling_expiry_too_late_is_dead_unseen(void **state)
     assert_string_equal(script.ids, "2 ");
 }
 
-/* A retry is a turn like any other. */
+/* Expiry is checked before a retry, as before the first attempt. */
 static void test_handling_expiry_counts_between_two_tries(void **state)
 {
     struct inbox_world *w = *state;
@@ -93,7 +93,7 @@ static void test_handling_expiry_over_a_reboot(void **state)
     assert_int_equal(script.ran, 0);
 }
 
-/* Without a clock it is at least as old as this boot, and no older. */
+/* Without a wall clock, a command of an earlier boot is as old as the uptime. */
 static void test_handling_expiry_over_a_reboot_without_a_clock(void **state)
 {
     struct inbox_world *w = *state;
@@ -113,7 +113,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_handling_expiry_in_time_is_handled),
-        TEST(test_handling_expiry_too_late_is_dead_unseen),
+        TEST(test_handling_expiry_too_late_is_dead_without_a_run),
         TEST(test_handling_expiry_counts_between_two_tries),
         TEST(test_handling_expiry_does_not_follow_a_clock_that_jumps),
         TEST(test_handling_expiry_over_a_reboot),

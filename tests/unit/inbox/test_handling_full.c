@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A full outbox is not the command's fault: it may stay full for as long as
- * the broker is away, and no command dies of that.
+ * A full outbox is not the command's fault. It may stay full for as long as the
+ * broker is unreachable, and no command becomes dead because of that.
  */
 #include "inbox_script.h"
 
@@ -46,7 +46,7 @@ static void expect_it_waits_for_room(struct inbox_world *w)
     }
     expect_error(w, "outbox is full");
     assert_int_equal(effects(w), 0);
-    /* ever rarer, since each try writes */
+    /* The retries back off to the cap, because each one writes to the disk. */
     assert_int_equal((next_us - w->mono_us) / 1000, 4 * WORLD_RETRY_BASE_MS);
     temp_db_run(&w->t, "UPDATE outbox_cursor SET settled_rows = 1");
     w->mono_us = next_us;
@@ -55,7 +55,7 @@ static void expect_it_waits_for_room(struct inbox_world *w)
     assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_full_outbox_charges_no_attempt(void **state)
+static void test_handling_full_outbox_uses_no_attempt(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -78,7 +78,7 @@ static enum postbag_outcome write_or_retry(
 }
 
 /* The application's own statement fails, since its trigger puts a message. */
-static void test_handling_full_outbox_in_a_trigger_charges_none(void **state)
+static void test_handling_full_outbox_in_a_trigger_uses_no_attempt(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -132,8 +132,8 @@ static void test_handling_without_memory_frees_the_write_lock(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_handling_full_outbox_charges_no_attempt),
-        TEST(test_handling_full_outbox_in_a_trigger_charges_none),
+        TEST(test_handling_full_outbox_uses_no_attempt),
+        TEST(test_handling_full_outbox_in_a_trigger_uses_no_attempt),
         TEST(test_handling_reject_for_a_full_outbox_is_dead),
         TEST(test_handling_without_memory_frees_the_write_lock),
     };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A slow part holds nothing while it runs, and whatever happens meanwhile, the
- * effect of its command comes once: in order, or not at all.
+ * A consumer's slow part runs without a lock or a snapshot. Whatever happens
+ * meanwhile, its command takes effect at most once, and in order.
  */
 #include <pthread.h>
 
@@ -10,12 +10,11 @@
 
 /* ---- what the slow part does ------------------------------------------- */
 
-/* Of consumer a.  Its ctx is the script, which its handler shares. */
+/* The slow part of consumer a. It shares its ctx, the script, with the handler. */
 static struct {
     struct inbox_world *w;
     enum postbag_outcome outcome;
-    void (*meanwhile)(
-        struct inbox_world *w); /* the first time; NULL: nothing */
+    void (*meanwhile)(struct inbox_world *w); /* first run only; may be NULL */
     int kill;
     int ran;
     unsigned attempt;
@@ -136,7 +135,7 @@ static void test_handling_slow_outside_failure_is_recorded_later(void **state)
     assert_int_equal(in_state(*state, "dead"), 1);
 }
 
-static void test_handling_slow_options_that_do_not_fit(void **state)
+static void test_handling_slow_refuses_inconsistent_options(void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_consumer_options wrong[] = {
@@ -148,9 +147,12 @@ static void test_handling_slow_options_that_do_not_fit(void **state)
         assert_int_equal(set_options(w, wrong[i]), POSTBAG_EINVAL);
 }
 
-/* ---- nothing is held --------------------------------------------------- */
+/* ---- no locks are held ------------------------------------------------- */
 
-/* Each fails if the worker has a transaction or a statement open. */
+/*
+ * The write or the checkpoint fails if the worker has a transaction or a statement
+ * open.
+ */
 static void write_and_checkpoint(struct inbox_world *w)
 {
     w->t.db.busy_ms = 0;
@@ -178,8 +180,8 @@ static void pass_the_gate(struct inbox_world *w)
     postbag__gate_leave(&w->shared);
 }
 
-/* The gate lets in whoever comes when it is free. */
-static void test_handling_slow_leaves_the_gate_and_comes_back(void **state)
+/* The slow part can enter the gate only if the worker has left it. */
+static void test_handling_slow_releases_the_gate_while_it_runs(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -194,10 +196,12 @@ static void test_handling_slow_leaves_the_gate_and_comes_back(void **state)
     w->shared.gate = NULL;
 }
 
-/* ---- what it is given -------------------------------------------------- */
+/* ---- the command that it receives -------------------------------------- */
 
-/* Other statements of this connection and a writer of the table run between
- * the copy and the look at it. */
+/*
+ * Updates the command's row before checking the fields. They must stay valid,
+ * because the slow part gets a copy.
+ */
 static enum postbag_outcome compare_all(
     void *ctx, const struct postbag_command *c)
 {
@@ -267,7 +271,7 @@ static enum postbag_outcome compare_none(
     return POSTBAG_DONE;
 }
 
-static void test_handling_slow_is_given_null_for_what_is_not_there(void **state)
+static void test_handling_slow_is_given_null_for_absent_fields(void **state)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {
@@ -282,7 +286,7 @@ static void test_handling_slow_is_given_null_for_what_is_not_there(void **state)
     assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_slow_without_memory_is_not_charged(void **state)
+static void test_handling_slow_out_of_memory_uses_no_attempt(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -291,7 +295,7 @@ static void test_handling_slow_without_memory_is_not_charged(void **state)
     assert_int_equal(run_and_fail(w), POSTBAG_ENOMEM);
     mem_is_out = 0;
     assert_int_equal(slow.ran, 0);
-    world_pass_ms(w, WORLD_RETRY_BASE_MS); /* of the charge ahead */
+    world_pass_ms(w, WORLD_RETRY_BASE_MS); /* backoff of the counted attempt */
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(slow.attempt, 1);
     assert_int_equal(script.attempt, 1);
@@ -301,7 +305,7 @@ static void test_handling_slow_without_memory_is_not_charged(void **state)
 
 /* ---- outcomes ---------------------------------------------------------- */
 
-static void test_handling_slow_retry_is_charged_and_comes_later(void **state)
+static void test_handling_slow_retry_uses_an_attempt_and_backs_off(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -356,7 +360,8 @@ static void pass_a_minute(struct inbox_world *w)
     world_pass_ms(w, 60000);
 }
 
-static void test_handling_slow_begun_in_time_is_brought_to_its_end(void **state)
+static void test_handling_slow_completes_if_the_command_expires_meanwhile(
+    void **state)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {.topic = "cmd/a",
@@ -373,7 +378,7 @@ static void test_handling_slow_begun_in_time_is_brought_to_its_end(void **state)
     assert_int_equal(in_state(w, "done"), 1);
 }
 
-/* ---- somebody else has it ---------------------------------------------- */
+/* ---- the command changes meanwhile ------------------------------------- */
 
 static void discard(struct inbox_world *w)
 {
@@ -381,7 +386,8 @@ static void discard(struct inbox_world *w)
                        " payload = NULL, due_ms = NULL, due_boot = NULL");
 }
 
-static void test_handling_slow_of_a_discarded_command_is_in_vain(void **state)
+static void test_handling_slow_skips_the_handler_of_a_discarded_command(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -396,7 +402,8 @@ static void test_handling_slow_of_a_discarded_command_is_in_vain(void **state)
     assert_string_equal(script.ids, "2 ");
 }
 
-static void test_handling_slow_that_failed_in_vain_kills_nothing(void **state)
+static void test_handling_slow_reject_leaves_a_discarded_command_done(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -408,14 +415,14 @@ static void test_handling_slow_that_failed_in_vain_kills_nothing(void **state)
     expect_error(w, "discarded");
 }
 
-/* Unlike a done one it keeps its payload: only its state tells. */
+/* Unlike a done command, a dead one keeps its payload. Only its state differs. */
 static void reject_elsewhere(struct inbox_world *w)
 {
     temp_db_run(&w->t,
         "UPDATE inbox SET state = 'dead', error = 'no', processed_ms = 1");
 }
 
-static void test_handling_slow_of_a_command_that_died_is_in_vain(void **state)
+static void test_handling_slow_skips_the_handler_of_a_dead_command(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -425,12 +432,12 @@ static void test_handling_slow_of_a_command_that_died_is_in_vain(void **state)
     assert_int_equal(script.ran, 0);
 }
 
-/* As another process with the same consumer does. */
+/* Handles the command as another process with the same consumer would. */
 static void handle_in_another_worker(struct inbox_world *w)
 {
     struct worker *mine = w->worker;
 
-    world_pass_ms(w, WORLD_RETRY_BASE_MS); /* of the charge ahead */
+    world_pass_ms(w, WORLD_RETRY_BASE_MS); /* backoff of the counted attempt */
     world_open_worker(w, "");
     assert_int_equal(world_run_one(w), 1);
     postbag__worker_close(w->worker);
@@ -457,7 +464,8 @@ static void requeue_the_elder(struct inbox_world *w)
                        " processed_ms = NULL WHERE id = '0'");
 }
 
-static void test_handling_slow_lets_a_requeued_elder_go_first(void **state)
+static void test_handling_slow_lets_an_older_requeued_command_go_first(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -471,13 +479,13 @@ static void test_handling_slow_lets_a_requeued_elder_go_first(void **state)
         ;
     assert_string_equal(script.ids, "0 1 ");
     assert_int_equal(slow.ran, 3);
-    /* what ran in vain does not count */
+    /* The run whose result was discarded does not count as an attempt. */
     assert_int_equal(attempts(w), 1);
 }
 
-/* ---- the process ends -------------------------------------------------- */
+/* ---- crashes ----------------------------------------------------------- */
 
-static void test_handling_slow_killer_is_dead_after_max_attempts(void **state)
+static void test_handling_slow_crash_is_dead_after_max_attempts(void **state)
 {
     struct inbox_world *w = *state;
     int deaths = 0;
@@ -495,14 +503,14 @@ static void test_handling_slow_killer_is_dead_after_max_attempts(void **state)
         WORLD_MAX_ATTEMPTS);
 }
 
-/* ---- the lock is busy when it ends ------------------------------------- */
+/* ---- the write lock is busy when the slow part returns ----------------- */
 
 static pthread_t owner;
 
 static void *let_go(void *arg)
 {
     const struct timespec longer = {
-        .tv_sec = 1, .tv_nsec = 400000000}; /* than for a quick one */
+        .tv_sec = 1, .tv_nsec = 400000000}; /* exceeds a quick handler's wait */
 
     (void)nanosleep(&longer, NULL);
     temp_db_run(&((struct inbox_world *)arg)->t, "COMMIT");
@@ -535,21 +543,21 @@ int main(void)
         SLOW(test_handling_slow_holds_no_lock_and_no_snapshot),
         SLOW(test_handling_slow_outside_success_is_recorded_later),
         SLOW(test_handling_slow_outside_failure_is_recorded_later),
-        SLOW(test_handling_slow_options_that_do_not_fit),
-        SLOW(test_handling_slow_leaves_the_gate_and_comes_back),
+        SLOW(test_handling_slow_refuses_inconsistent_options),
+        SLOW(test_handling_slow_releases_the_gate_while_it_runs),
         SLOW(test_handling_slow_is_given_the_whole_command),
-        SLOW(test_handling_slow_is_given_null_for_what_is_not_there),
-        SLOW(test_handling_slow_without_memory_is_not_charged),
-        SLOW(test_handling_slow_retry_is_charged_and_comes_later),
+        SLOW(test_handling_slow_is_given_null_for_absent_fields),
+        SLOW(test_handling_slow_out_of_memory_uses_no_attempt),
+        SLOW(test_handling_slow_retry_uses_an_attempt_and_backs_off),
         SLOW(test_handling_slow_reject_is_dead),
         SLOW(test_handling_slow_runs_again_when_its_handler_retries),
-        SLOW(test_handling_slow_begun_in_time_is_brought_to_its_end),
-        SLOW(test_handling_slow_of_a_discarded_command_is_in_vain),
-        SLOW(test_handling_slow_that_failed_in_vain_kills_nothing),
-        SLOW(test_handling_slow_of_a_command_that_died_is_in_vain),
+        SLOW(test_handling_slow_completes_if_the_command_expires_meanwhile),
+        SLOW(test_handling_slow_skips_the_handler_of_a_discarded_command),
+        SLOW(test_handling_slow_reject_leaves_a_discarded_command_done),
+        SLOW(test_handling_slow_skips_the_handler_of_a_dead_command),
         SLOW(test_handling_slow_in_two_workers_has_one_effect),
-        SLOW(test_handling_slow_lets_a_requeued_elder_go_first),
-        SLOW(test_handling_slow_killer_is_dead_after_max_attempts),
+        SLOW(test_handling_slow_lets_an_older_requeued_command_go_first),
+        SLOW(test_handling_slow_crash_is_dead_after_max_attempts),
         SLOW(test_handling_slow_waits_for_a_lock_longer_than_others),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which name a frame gets, from each of the places where one may stand. */
+/* The id that a frame gets, from each location that can hold one. */
 #include "temp_db.h"
 
 #include <string.h>
@@ -49,7 +49,7 @@ static struct identity identify(void **state, const struct postbag_frame *f)
     return out;
 }
 
-/* A frame on topic "cmd" with a JSON payload that names an id itself. */
+/* Returns a frame on the topic "cmd" with this payload. */
 static struct postbag_frame frame(const char *payload)
 {
     struct postbag_frame f = {
@@ -66,7 +66,7 @@ static void expect_text(const struct identity *i, const char *id)
     assert_memory_equal(i->id, id, i->id_len);
 }
 
-static void test_identity_property_goes_before_all(void **state)
+static void test_identity_property_has_the_highest_precedence(void **state)
 {
     const struct postbag_property p[] = {
         {"source", "/scada"}, {"id", "p-1"}, {"id", "p-2"}};
@@ -82,7 +82,7 @@ static void test_identity_property_goes_before_all(void **state)
     assert_string_equal(i.source, "/scada");
 }
 
-static void test_identity_correlation_goes_before_payload(void **state)
+static void test_identity_correlation_has_precedence_over_payload(void **state)
 {
     struct postbag_frame f = frame("{\"id\":\"j-1\",\"source\":\"/x\"}");
     struct identity i;
@@ -97,7 +97,7 @@ static void test_identity_correlation_goes_before_payload(void **state)
     assert_string_equal(i.source, "");
 }
 
-static void test_identity_empty_names_are_none(void **state)
+static void test_identity_empty_property_is_ignored(void **state)
 {
     const struct postbag_property p[] = {{"id", ""}};
     struct postbag_frame f = frame("{\"id\":\"j-1\"}");
@@ -109,7 +109,7 @@ static void test_identity_empty_names_are_none(void **state)
     expect_text(&i, "j-1");
 }
 
-static void test_identity_stands_in_json_payload(void **state)
+static void test_identity_is_read_from_a_json_payload(void **state)
 {
     static const struct {
         const char *payload, *id, *source;
@@ -135,7 +135,7 @@ static void test_identity_stands_in_json_payload(void **state)
     }
 }
 
-static void test_identity_other_payloads_name_none(void **state)
+static void test_identity_is_not_found_in_other_payloads(void **state)
 {
     static const char *const all[] = {"", "open", "{", "{\"id\":}",
         "[{\"id\":1}]", "{\"id\":true}", "{\"id\":null}", "{\"id\":1.5}",
@@ -167,7 +167,7 @@ static void test_identity_json_ends_at_a_nul(void **state)
     assert_int_equal(identify(state, &f).found, 0);
 }
 
-static void test_identity_nameless_frames_differ_by_topic_and_payload(
+static void test_identity_frames_without_id_differ_by_topic_and_payload(
     void **state)
 {
     struct postbag_frame f = frame("open");
@@ -236,8 +236,10 @@ static void test_identity_content_covers_topic_payload_and_type(void **state)
         identify(state, &all[0]).content, first.content, SHA256_BYTES);
 }
 
-/* An event is named by both; the pair goes before the Correlation Data, and a
- * pair that is not whole is left to the other places. */
+/*
+ * A CloudEvent is identified by both id and source. If either is missing, the next
+ * configured location is used.
+ */
 static void test_identity_event_needs_id_and_source(void **state)
 {
     const struct postbag_property p[] = {{"source", "/scada"}, {"id", "p-1"}};
@@ -265,7 +267,8 @@ static void test_identity_event_needs_id_and_source(void **state)
     expect_text(&i, "t");
 }
 
-static void test_identity_places_are_asked_in_the_order_configured(void **state)
+static void test_identity_locations_are_tried_in_the_configured_order(
+    void **state)
 {
     const struct postbag_property p[] = {{"id", "p-1"}};
     static const struct {
@@ -288,7 +291,7 @@ static void test_identity_places_are_asked_in_the_order_configured(void **state)
     }
 }
 
-static void test_identity_place_that_is_not_named_is_not_asked(void **state)
+static void test_identity_unconfigured_locations_are_ignored(void **state)
 {
     const struct postbag_property p[] = {{"id", "p-1"}, {"source", "/s"},
         {"correlationid", "9"}, {"traceparent", "00-1-2-00"}};
@@ -302,8 +305,8 @@ static void test_identity_place_that_is_not_named_is_not_asked(void **state)
     assert_int_equal(identify(state, &f).found, 0);
 }
 
-/* One trace spans many commands. */
-static void test_identity_trace_is_none(void **state)
+/* A trace spans many commands, so it cannot identify one. */
+static void test_identity_is_not_taken_from_trace_properties(void **state)
 {
     const struct postbag_property p[] = {{"correlationid", "9"},
         {"traceparent", "00-1-2-00"}, {"tracestate", "a=b"}};
@@ -316,9 +319,11 @@ static void test_identity_trace_is_none(void **state)
     assert_int_equal(i.found, 0);
 }
 
-/* Any path that the option allows is one to SQLite, whatever it is asked of:
- * an error would refuse the command again and again. */
-static void test_identity_path_meets_any_payload(void **state)
+/*
+ * SQLite must accept every path that the option allows, with any payload. An error
+ * would refuse the command at each redelivery.
+ */
+static void test_identity_json_path_causes_no_error_on_any_payload(void **state)
 {
     static const char *const paths[] = {"json:$[0]", "json:$.a[0].b",
         "json:$.a.b[1]", "json:$.\"a\".b", "json:$.\"a[\"", "json:$.#",
@@ -336,7 +341,7 @@ static void test_identity_path_meets_any_payload(void **state)
     }
 }
 
-static void test_identity_hash_is_one_if_asked_for(void **state)
+static void test_identity_is_the_content_hash_if_configured(void **state)
 {
     struct postbag_frame f = frame("open");
     struct postbag_frame other = frame("close");
@@ -390,10 +395,11 @@ static void test_identity_without_random_bytes_is_an_error(void **state)
     assert_int_equal(postbag__identify(w->identifier, &f, &i), POSTBAG_EIO);
 }
 
-/* Two requesters that both begin to count at 1 are not each other's
- * duplicates. */
-static void test_identity_correlation_of_other_requester_is_other_content(
-    void **state)
+/*
+ * Two requesters may both start their Correlation Data at 1. Their commands are not
+ * duplicates of each other.
+ */
+static void test_identity_by_correlation_hashes_the_response_topic(void **state)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -444,23 +450,23 @@ static void test_identity_payload_that_begins_with_nul_is_no_json(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_identity_property_goes_before_all),
-        TEST(test_identity_correlation_goes_before_payload),
-        TEST(test_identity_empty_names_are_none),
-        TEST(test_identity_stands_in_json_payload),
-        TEST(test_identity_other_payloads_name_none),
+        TEST(test_identity_property_has_the_highest_precedence),
+        TEST(test_identity_correlation_has_precedence_over_payload),
+        TEST(test_identity_empty_property_is_ignored),
+        TEST(test_identity_is_read_from_a_json_payload),
+        TEST(test_identity_is_not_found_in_other_payloads),
         TEST(test_identity_json_ends_at_a_nul),
-        TEST(test_identity_nameless_frames_differ_by_topic_and_payload),
+        TEST(test_identity_frames_without_id_differ_by_topic_and_payload),
         TEST(test_identity_over_255_bytes_is_hashed),
         TEST(test_identity_content_covers_topic_payload_and_type),
-        TEST(test_identity_correlation_of_other_requester_is_other_content),
+        TEST(test_identity_by_correlation_hashes_the_response_topic),
         TEST(test_identity_derived_differs_by_content),
         TEST(test_identity_event_needs_id_and_source),
-        TEST(test_identity_places_are_asked_in_the_order_configured),
-        TEST(test_identity_place_that_is_not_named_is_not_asked),
-        TEST(test_identity_trace_is_none),
-        TEST(test_identity_path_meets_any_payload),
-        TEST(test_identity_hash_is_one_if_asked_for),
+        TEST(test_identity_locations_are_tried_in_the_configured_order),
+        TEST(test_identity_unconfigured_locations_are_ignored),
+        TEST(test_identity_is_not_taken_from_trace_properties),
+        TEST(test_identity_json_path_causes_no_error_on_any_payload),
+        TEST(test_identity_is_the_content_hash_if_configured),
         TEST(test_identity_unprotected_is_never_the_same),
         TEST(test_identity_without_random_bytes_is_an_error),
         TEST(test_identity_payload_that_begins_with_nul_is_no_json),

@@ -3,7 +3,7 @@
 
 #include "inbox/identity/identity_options.h"
 
-static void test_locations_stand_in_the_order_of_the_option(void **state)
+static void test_locations_keep_the_order_of_the_option(void **state)
 {
     struct id_locations p;
 
@@ -23,8 +23,8 @@ static void test_locations_stand_in_the_order_of_the_option(void **state)
     assert_int_equal(p.list[4].kind, ID_IN_CLOUDEVENT);
 }
 
-/* Above all: a trace names no command. */
-static void test_locations_other_words_are_refused_by_name(void **state)
+/* In particular, trace properties are refused: they do not identify a command. */
+static void test_locations_invalid_entries_are_refused_and_named(void **state)
 {
     static const char *const all[] = {"", "id,", ",id", "ID", "ids",
         "traceparent", "tracestate", "correlationid", "hash", "json",
@@ -46,7 +46,7 @@ static void test_locations_other_words_are_refused_by_name(void **state)
     assert_non_null(strstr(why.text, "'traceparent'"));
 }
 
-static void test_no_identity_is_one_of_three(void **state)
+static void test_no_identity_accepts_only_its_three_values(void **state)
 {
     enum no_id_policy n;
 
@@ -85,9 +85,9 @@ static void test_locations_topic_segment_is_found_or_empty(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_locations_stand_in_the_order_of_the_option),
-        cmocka_unit_test(test_locations_other_words_are_refused_by_name),
-        cmocka_unit_test(test_no_identity_is_one_of_three),
+        cmocka_unit_test(test_locations_keep_the_order_of_the_option),
+        cmocka_unit_test(test_locations_invalid_entries_are_refused_and_named),
+        cmocka_unit_test(test_no_identity_accepts_only_its_three_values),
         cmocka_unit_test(test_locations_topic_segment_is_found_or_empty),
     };
 

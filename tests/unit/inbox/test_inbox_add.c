@@ -20,7 +20,7 @@ static void add(struct pullers *p, const struct postbag_command *c, int ttl_ms)
     assert_ok(postbag_commit(p->w[0]));
 }
 
-/* The transaction stays open, and has nothing of it. */
+/* Expects the add to fail, store nothing and leave the transaction open. */
 static void expect_refusal(struct pullers *p, const struct postbag_command *c,
     int64_t ttl_ms, int err, const char *text)
 {
@@ -55,7 +55,7 @@ static void test_add_keeps_the_fields(void **state)
     assert_string_equal(p->cmd.headers, c.headers);
 }
 
-static void test_add_takes_no_message_for_a_duplicate(void **state)
+static void test_add_does_not_deduplicate(void **state)
 {
     struct pullers *p = *state;
     struct postbag_command c = plain;
@@ -132,7 +132,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_add_keeps_the_fields),
-        TEST_IN(test_add_takes_no_message_for_a_duplicate),
+        TEST_IN(test_add_does_not_deduplicate),
         TEST_IN(test_add_is_part_of_the_transaction),
         TEST_IN(test_add_with_a_ttl_expires),
         TEST_IN(test_add_refuses_bad_arguments),

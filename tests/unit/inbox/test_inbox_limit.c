@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What is open is counted as it comes and goes, whoever writes it. */
+/* The counters of open commands follow every change, also by plain SQL. */
 #include "inbox/inbox_limit.h"
 
 #include "outbox/limit_store.h"
@@ -46,7 +46,7 @@ static void run(struct temp_db *t, const char *sql, int64_t rows, int64_t bytes,
     " VALUES ('c', " id ", '" state "', 'xé', '{}', 1)"
 #define SET(id, set) "UPDATE inbox SET " set " WHERE id = " id
 
-static void test_inbox_limit_counts_what_comes_and_goes(void **state)
+static void test_inbox_limit_counters_follow_each_state_change(void **state)
 {
     struct temp_db *t = *state;
 
@@ -87,7 +87,7 @@ static void take(struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
         postbag__inbox_limits_take(&t->db, max_rows, max_bytes, &was, &now));
 }
 
-static void test_inbox_limit_not_given_stays(void **state)
+static void test_inbox_limit_that_is_not_given_keeps_its_value(void **state)
 {
     struct temp_db *t = *state;
 
@@ -102,7 +102,7 @@ static void test_inbox_limit_not_given_stays(void **state)
     assert_int_equal(fill(t).max_bytes, 0);
 }
 
-static void test_inbox_limit_that_is_so_already_writes_nothing(void **state)
+static void test_inbox_limit_that_is_unchanged_writes_nothing(void **state)
 {
     struct temp_db *t = *state;
     uint32_t commits = t->db.commits;
@@ -112,7 +112,7 @@ static void test_inbox_limit_that_is_so_already_writes_nothing(void **state)
     assert_int_equal(t->db.commits, commits);
 }
 
-static void test_inbox_limit_without_its_row_is_told(void **state)
+static void test_inbox_limit_without_its_row_reports_corruption(void **state)
 {
     struct temp_db *t = *state;
     struct inbox_fill was;
@@ -128,11 +128,11 @@ static void test_inbox_limit_without_its_row_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_inbox_limit_counts_what_comes_and_goes),
+        TEST(test_inbox_limit_counters_follow_each_state_change),
         TEST(test_inbox_limit_duplicate_is_counted_once),
-        TEST(test_inbox_limit_not_given_stays),
-        TEST(test_inbox_limit_that_is_so_already_writes_nothing),
-        TEST(test_inbox_limit_without_its_row_is_told),
+        TEST(test_inbox_limit_that_is_not_given_keeps_its_value),
+        TEST(test_inbox_limit_that_is_unchanged_writes_nothing),
+        TEST(test_inbox_limit_without_its_row_reports_corruption),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What an operator makes of commands: handled again in their old place, or
- * given up and still known. */
+/*
+ * An operator's actions on commands. A requeued command runs again in its old
+ * position. A discarded command is still recognized as a duplicate.
+ */
 #include "inbox/inbox_repair.h"
 
 #include "inbox_script.h"
@@ -29,7 +31,7 @@ static struct postbag_inbox_choice by_id(const char *id)
     return c;
 }
 
-/* Commands 1 to n of key k, all rejected. */
+/* Delivers commands 1 to n of key k, and lets the handler reject them all. */
 static void reject(struct inbox_world *w, int n)
 {
     script.outcome = POSTBAG_REJECT;
@@ -65,13 +67,13 @@ static void test_inbox_repair_requeued_is_handled_in_its_old_place(void **state)
     run_all(w);
     assert_string_equal(script.ids, "2 4 ");
     assert_int_equal(in_state(w, "dead"), 2);
-    /* it kept its id */
+    /* The requeued command kept its id, so a redelivery is a duplicate. */
     world_deliver(w, "2", "k");
     run_all(w);
     assert_int_equal(effects(w), 2);
 }
 
-static void test_inbox_repair_all_takes_only_what_is_dead(void **state)
+static void test_inbox_repair_requeue_all_takes_only_dead_commands(void **state)
 {
     struct inbox_world *w = *state;
     struct postbag_inbox_choice of_b = {.consumer = "b"};
@@ -88,7 +90,7 @@ static void test_inbox_repair_all_takes_only_what_is_dead(void **state)
         1);
 }
 
-static void test_inbox_repair_named_retry_is_hurried(void **state)
+static void test_inbox_repair_requeue_by_id_makes_a_retry_due_now(void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = by_id("1");
@@ -144,7 +146,7 @@ static void test_inbox_repair_discarded_is_still_a_duplicate(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 2);
 }
 
-static void test_inbox_repair_discard_lets_its_key_go_on(void **state)
+static void test_inbox_repair_discard_unblocks_its_key(void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = by_id("1");
@@ -159,7 +161,7 @@ static void test_inbox_repair_discard_lets_its_key_go_on(void **state)
     assert_string_equal(script.ids, "1 2 ");
 }
 
-/* Whoever claimed a request finishes it. */
+/* Only the application that claimed a request may finish it. */
 static void test_inbox_repair_leaves_claims_alone(void **state)
 {
     struct inbox_world *w = *state;
@@ -176,12 +178,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_inbox_repair_requeued_is_handled_in_its_old_place),
-        TEST(test_inbox_repair_all_takes_only_what_is_dead),
-        TEST(test_inbox_repair_named_retry_is_hurried),
+        TEST(test_inbox_repair_requeue_all_takes_only_dead_commands),
+        TEST(test_inbox_repair_requeue_by_id_makes_a_retry_due_now),
         TEST(test_inbox_repair_without_payload_stays_dead),
         TEST(test_inbox_repair_done_is_never_handled_again),
         TEST(test_inbox_repair_discarded_is_still_a_duplicate),
-        TEST(test_inbox_repair_discard_lets_its_key_go_on),
+        TEST(test_inbox_repair_discard_unblocks_its_key),
         TEST(test_inbox_repair_leaves_claims_alone),
     };
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What an operator makes of a command whose version was never taken: those
- * after it do not miss it. */
+/*
+ * An operator requeues or discards a command whose version was never accepted.
+ * Later versions then do not count it as a gap.
+ */
 #include "inbox/inbox_repair.h"
 #include "inbox_versions.h"
 
@@ -27,7 +29,7 @@ static struct postbag_inbox_choice by_id(const char *id)
     return c;
 }
 
-/* id NULL: all that are dead. */
+/* Requeues the command with this id, or all dead commands if id is NULL. */
 static void requeue(struct inbox_world *w, const char *id, int64_t count)
 {
     const struct postbag_inbox_choice all = {0};
@@ -57,7 +59,7 @@ static int64_t last_version(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT last_version FROM inbox_key");
 }
 
-/* What is delivered again is a duplicate of the dead one. */
+/* A redelivery would be a duplicate of the dead command, so it cannot help. */
 static void test_inbox_repair_requeued_gap_ends_the_refusals(void **state)
 {
     struct inbox_world *w = begin(state, &refuse);
@@ -71,7 +73,8 @@ static void test_inbox_repair_requeued_gap_ends_the_refusals(void **state)
     assert_int_equal(told_count, 4);
 }
 
-static void test_inbox_repair_all_requeued_take_the_highest(void **state)
+static void test_inbox_repair_requeue_all_records_the_highest_version(
+    void **state)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -87,7 +90,8 @@ static void test_inbox_repair_all_requeued_take_the_highest(void **state)
     expect_told(5, 7, 6, POSTBAG_ORDER_NEXT);
 }
 
-static void test_inbox_repair_requeued_step_back_lowers_nothing(void **state)
+static void test_inbox_repair_requeue_never_lowers_the_last_version(
+    void **state)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -96,8 +100,12 @@ static void test_inbox_repair_requeued_step_back_lowers_nothing(void **state)
     assert_int_equal(last_version(w), 5);
 }
 
-/* It was taken before its handler rejected it, and the sender began anew. */
-static void test_inbox_repair_requeued_once_taken_raises_nothing(void **state)
+/*
+ * Version 9 was accepted before its command died. The sender has since restarted at
+ * version 1.
+ */
+static void test_inbox_repair_requeue_does_not_record_a_version_twice(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -121,7 +129,7 @@ static void test_inbox_repair_discarded_gap_ends_the_refusals(void **state)
     expect_told(2, 5, 4, POSTBAG_ORDER_NEXT);
 }
 
-static void test_inbox_repair_discarded_wait_is_no_gap(void **state)
+static void test_inbox_repair_discarded_deferred_version_is_no_gap(void **state)
 {
     struct inbox_world *w = begin(state, &defer);
 
@@ -136,9 +144,11 @@ static void test_inbox_repair_discarded_wait_is_no_gap(void **state)
     expect_told(2, 4, 3, POSTBAG_ORDER_NEXT);
 }
 
-/* What others lack is not what it lacks itself. */
-static void test_inbox_repair_version_after_a_discarded_one_is_no_repeat(
-    void **state)
+/*
+ * A discarded version closes the gap for later versions. It is not recorded as
+ * accepted, so the same version can still arrive under another id.
+ */
+static void test_inbox_repair_discarded_version_can_be_sent_again(void **state)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -156,12 +166,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_inbox_repair_requeued_gap_ends_the_refusals),
-        TEST_IN(test_inbox_repair_all_requeued_take_the_highest),
-        TEST_IN(test_inbox_repair_requeued_step_back_lowers_nothing),
-        TEST_IN(test_inbox_repair_requeued_once_taken_raises_nothing),
+        TEST_IN(test_inbox_repair_requeue_all_records_the_highest_version),
+        TEST_IN(test_inbox_repair_requeue_never_lowers_the_last_version),
+        TEST_IN(test_inbox_repair_requeue_does_not_record_a_version_twice),
         TEST_IN(test_inbox_repair_discarded_gap_ends_the_refusals),
-        TEST_IN(test_inbox_repair_discarded_wait_is_no_gap),
-        TEST_IN(test_inbox_repair_version_after_a_discarded_one_is_no_repeat),
+        TEST_IN(test_inbox_repair_discarded_deferred_version_is_no_gap),
+        TEST_IN(test_inbox_repair_discarded_version_can_be_sent_again),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the housekeeper does to commands that are done or dead. */
+/* The housekeeper's retention of done and dead commands. */
 #include "inbox/inbox_retention.h"
 
 #include "relay.h"
@@ -11,7 +11,10 @@ static int64_t in_state(struct bench *b, const char *name)
         b->w.t.app, "SELECT count(*) FROM inbox WHERE state = '%s'", name);
 }
 
-/* It looks at the inbox after a change, some rows at a time. */
+/*
+ * Puts messages and runs the relay. The housekeeper checks the inbox after a
+ * change, a batch of rows at a time.
+ */
 static void run_with_changes(struct relay *r, int times)
 {
     for (int i = 0; i < times; i++) {
@@ -41,7 +44,7 @@ static void test_inbox_keep_caps_dead_commands(void **state)
     assert_int_equal(in_state(b, "dead"), 3);
 }
 
-static void test_inbox_keep_tells_of_the_dead_given_up_once_a_minute(
+static void test_inbox_keep_logs_discarded_dead_commands_once_a_minute(
     void **state)
 {
     struct bench *b = *state;
@@ -49,7 +52,7 @@ static void test_inbox_keep_tells_of_the_dead_given_up_once_a_minute(
 
     b->r.options.inbox_dead_max_rows = 3;
     r = bench_up(b);
-    r->out->auto_settle = 1; /* or its log is of the link alone */
+    r->out->auto_settle = 1; /* keeps link warnings out of the log */
     put_dead(b);
     run_with_changes(r, 2);
     assert_has(r->log, "64 dead commands were discarded");
@@ -65,7 +68,7 @@ static void test_inbox_keep_tells_of_the_dead_given_up_once_a_minute(
     assert_has(r->log, "200 dead commands were discarded");
 }
 
-/* 1100 that are done now. */
+/* Inserts 1100 commands that became done just now. */
 static void put_done(struct bench *b)
 {
     sql_run(b->w.t.app,
@@ -77,7 +80,7 @@ static void put_done(struct bench *b)
         (long long)(b->w.sim.mono_us / 1000));
 }
 
-/* Without a clock that is set: the time since boot is enough. */
+/* The wall clock is not set. The time since boot is enough. */
 static void test_inbox_keep_forgets_done_commands(void **state)
 {
     struct bench *b = *state;
@@ -147,7 +150,7 @@ static void test_inbox_keep_of_an_endless_session_is_limited_by_rows(
     assert_int_equal(in_state(b, "done"), 1050);
 }
 
-/* What was done in this boot does not age with the wall clock. */
+/* A command that became done in this boot does not age with the wall clock. */
 static void test_inbox_keep_is_not_misled_by_a_clock_that_leaps(void **state)
 {
     struct bench *b = *state;
@@ -163,14 +166,15 @@ static void test_inbox_keep_is_not_misled_by_a_clock_that_leaps(void **state)
     assert_int_equal(in_state(b, "done"), 1100);
 }
 
-static void test_inbox_keep_forgets_too_many_done_and_says_so_once(void **state)
+static void test_inbox_keep_purges_excess_done_commands_and_logs_once(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r;
 
     b->r.options.inbox_done_max_rows = 1050;
     r = bench_up(b);
-    r->out->auto_settle = 1; /* or its log is of the link alone */
+    r->out->auto_settle = 1; /* keeps link warnings out of the log */
     put_done(b);
     run_with_changes(r, 4);
     assert_int_equal(in_state(b, "done"), 1050);
@@ -190,8 +194,8 @@ static struct relay *bench_up_narrow(struct bench *b)
     return bench_up(b);
 }
 
-/* Without any news: it goes on by itself, as it does after an end. */
-static void test_inbox_keep_idle_comes_within_the_bounds(void **state)
+/* The housekeeper continues without further changes, and also after a restart. */
+static void test_inbox_keep_enforces_the_limits_while_idle(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -217,7 +221,7 @@ static void test_inbox_keep_idle_comes_within_the_bounds(void **state)
         postbag__housekeeper_deadline(&r->e.housekeeper), INT64_MAX);
 }
 
-/* More than it deletes at once, all the time. */
+/* Each second adds more done commands than the housekeeper deletes in one batch. */
 static void test_inbox_keep_keeps_the_bound_under_load(void **state)
 {
     struct bench *b = *state;
@@ -232,7 +236,7 @@ static void test_inbox_keep_keeps_the_bound_under_load(void **state)
         put_done(b);
         relay_run_ms(r, 1000);
         now = in_state(b, "done");
-        /* the first look was before there was anything */
+        /* Skip the first seconds: the first check found an empty inbox. */
         most = i >= 12 && now > most ? now : most;
     }
     assert_true(most <= 1000 + 2 * 1100);
@@ -242,15 +246,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_inbox_keep_caps_dead_commands),
-        BENCH(test_inbox_keep_tells_of_the_dead_given_up_once_a_minute),
+        BENCH(test_inbox_keep_logs_discarded_dead_commands_once_a_minute),
         BENCH(test_inbox_keep_forgets_done_commands),
         BENCH(test_inbox_keep_unset_follows_a_long_session),
         BENCH(test_inbox_keep_unset_is_at_least_a_week),
         BENCH(test_inbox_keep_that_is_set_ignores_the_session),
         BENCH(test_inbox_keep_of_an_endless_session_is_limited_by_rows),
         BENCH(test_inbox_keep_is_not_misled_by_a_clock_that_leaps),
-        BENCH(test_inbox_keep_forgets_too_many_done_and_says_so_once),
-        BENCH(test_inbox_keep_idle_comes_within_the_bounds),
+        BENCH(test_inbox_keep_purges_excess_done_commands_and_logs_once),
+        BENCH(test_inbox_keep_enforces_the_limits_while_idle),
         BENCH(test_inbox_keep_keeps_the_bound_under_load),
     };
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* More dead commands than may be kept: the oldest shrink to their identity. */
+/* Above the limit on dead commands, the oldest keep only their identity. */
 #include "inbox/inbox_retention.h"
 
 #include "inbox_script.h"
 
-/* Commands 1 to 5, and one that is due. */
+/* Creates the dead commands 1 to 5, and one command that is due. */
 static int set_up_dead(void **state)
 {
     int err = set_up(state);
@@ -35,7 +35,7 @@ static int64_t cap(struct inbox_world *w, int64_t most, int64_t rows)
     return dropped;
 }
 
-static void test_inbox_cap_oldest_go_some_at_a_time(void **state)
+static void test_inbox_cap_drops_the_oldest_in_batches(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -51,7 +51,7 @@ static void test_inbox_cap_oldest_go_some_at_a_time(void **state)
     assert_int_equal(in_state(w, "due"), 1);
 }
 
-static void test_inbox_cap_what_goes_is_still_a_duplicate(void **state)
+static void test_inbox_cap_dropped_command_is_still_a_duplicate(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -77,7 +77,7 @@ static void test_inbox_cap_at_the_limit_writes_nothing(void **state)
     assert_int_equal(in_state(w, "dead"), 5);
 }
 
-static void test_inbox_cap_busy_database_is_told(void **state)
+static void test_inbox_cap_reports_a_busy_database(void **state)
 {
     const struct inbox_purge p = {.dead_max_rows = 1, .rows = 10};
     struct inbox_world *w = *state;
@@ -101,10 +101,10 @@ static void test_inbox_cap_busy_database_is_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DEAD(test_inbox_cap_oldest_go_some_at_a_time),
-        DEAD(test_inbox_cap_what_goes_is_still_a_duplicate),
+        DEAD(test_inbox_cap_drops_the_oldest_in_batches),
+        DEAD(test_inbox_cap_dropped_command_is_still_a_duplicate),
         DEAD(test_inbox_cap_at_the_limit_writes_nothing),
-        DEAD(test_inbox_cap_busy_database_is_told),
+        DEAD(test_inbox_cap_reports_a_busy_database),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

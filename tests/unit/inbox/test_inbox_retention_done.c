@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which done commands are forgotten, and when. */
+/* Which done commands are purged, and when. */
 #include "temp_db.h"
 
 #include "inbox/inbox_retention.h"
@@ -45,7 +45,7 @@ static void put(struct world *w, int n, const char *rows_state, int64_t at)
     temp_db_run(&w->t, sql);
 }
 
-/* Sweep to the end, at what the clocks say; returns how many rows went. */
+/* Runs a full sweep at the time `now`, and returns the number of deleted rows. */
 static int64_t purge_at(struct world *w, struct moment now, int64_t rows)
 {
     const struct inbox_purge p = {.now = now,
@@ -74,7 +74,7 @@ static int64_t purge(struct world *w, int64_t now, int64_t rows)
     return purge_at(w, at, rows);
 }
 
-static void test_inbox_purge_old_done_rows_go(void **state)
+static void test_inbox_purge_deletes_old_done_rows(void **state)
 {
     struct world *w = *state;
 
@@ -117,13 +117,15 @@ static void test_inbox_purge_unset_clock_deletes_nothing(void **state)
     put(w, INBOX_KEEP_NEWEST, "due", 1000);
     assert_int_equal(purge(w, 10 * HOUR, 100), 0);
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1010);
-    /* nor does it stamp anything with a time that is as wrong */
+    /* The purge also does not restamp the rows with the unset clock's time. */
     assert_int_equal(
         temp_db_get(&w->t, "SELECT max(processed_ms) FROM inbox"), 1000);
 }
 
-/* Done in 1970, so nobody knows how old they are: they age from the moment
- * at which that is seen, neither at once nor never. */
+/*
+ * The rows became done while the clock said 1970, so their age is unknown. They age
+ * from the first purge that has a valid clock.
+ */
 static void test_inbox_purge_rows_of_unset_clock_age_from_now(void **state)
 {
     struct world *w = *state;
@@ -135,7 +137,10 @@ static void test_inbox_purge_rows_of_unset_clock_age_from_now(void **state)
     assert_int_equal(purge(w, NOW + HOUR + 1, 100), 10);
 }
 
-/* Ten rows, done in boot 1, 5 ms after it began, and enough that are newer. */
+/*
+ * Inserts ten rows that became done 5 ms into boot 1, and enough newer rows that
+ * the ten can be purged.
+ */
 static void put_of_boot(struct world *w, int64_t processed_ms)
 {
     put(w, 10, "done", processed_ms);
@@ -152,13 +157,13 @@ static struct moment at(uint8_t boot, int64_t mono_ms, int64_t wall_ms)
     return now;
 }
 
-static void test_inbox_purge_a_clock_that_jumps_moves_nothing(void **state)
+static void test_inbox_purge_ignores_clock_jumps_within_a_boot(void **state)
 {
     struct world *w = *state;
 
     put_of_boot(w, NOW);
     assert_int_equal(purge_at(w, at(1, 6, NOW + 1000 * HOUR), 100), 0);
-    /* nor does it go without one */
+    /* Within a boot only monotonic time counts, even if the wall clock is unset. */
     assert_int_equal(purge_at(w, at(1, 5 + HOUR, NOW - HOUR), 100), 0);
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, 1000), 100), 10);
 }
@@ -173,8 +178,9 @@ static void test_inbox_purge_later_boot_counts_by_the_wall_clock(void **state)
     assert_int_equal(purge_at(w, at(2, 7, NOW + HOUR + 1), 100), 10);
 }
 
-/* Without a clock they are at least as old as the boot that is later. */
-static void test_inbox_purge_later_boot_counts_itself(void **state)
+/* Without a wall clock, rows of an earlier boot are as old as the uptime. */
+static void test_inbox_purge_later_boot_without_a_clock_uses_the_uptime(
+    void **state)
 {
     struct world *w = *state;
 
@@ -183,8 +189,8 @@ static void test_inbox_purge_later_boot_counts_itself(void **state)
     assert_int_equal(purge_at(w, at(2, HOUR + 1, 1000), 100), 10);
 }
 
-/* The time server answers: a row that was done in 1970 is an hour old. */
-static void test_inbox_purge_dates_what_was_done_before_the_clock(void **state)
+/* Once the clock is set, a row stamped 1970 is redated by its monotonic age. */
+static void test_inbox_purge_redates_rows_once_the_clock_is_set(void **state)
 {
     struct world *w = *state;
 
@@ -217,7 +223,7 @@ static void test_inbox_purge_without_work_writes_nothing(void **state)
     postbag__db_close(&other);
 }
 
-static void test_inbox_purge_busy_database_is_told_and_kept(void **state)
+static void test_inbox_purge_reports_a_busy_database_and_resumes(void **state)
 {
     struct world *w = *state;
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
@@ -247,14 +253,14 @@ static void test_inbox_purge_busy_database_is_told_and_kept(void **state)
     postbag__db_close(&other);
 }
 
-/* ---- too many ---- */
+/* ---- the limit on done rows ---- */
 
 static int64_t forgotten(struct world *w)
 {
     return temp_db_get(&w->t, "SELECT forgotten FROM inbox_sum");
 }
 
-static void test_inbox_purge_of_too_many_the_oldest_go(void **state)
+static void test_inbox_purge_deletes_the_oldest_above_the_limit(void **state)
 {
     struct world *w = *state;
 
@@ -274,8 +280,8 @@ static void test_inbox_purge_of_too_many_the_oldest_go(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1033);
 }
 
-/* In the midst of a sweep, which has passed the oldest. */
-static void test_inbox_purge_that_comes_to_be_too_much_starts_afresh(
+/* The limit drops in the middle of a sweep that has passed the oldest rows. */
+static void test_inbox_purge_restarts_its_sweep_when_over_the_limit(
     void **state)
 {
     struct inbox_purge p = {.now = {.wall_ms = NOW},
@@ -301,7 +307,7 @@ static void test_inbox_purge_that_comes_to_be_too_much_starts_afresh(
     assert_int_equal(forgotten(w), 15);
 }
 
-static void test_inbox_purge_what_is_old_is_not_too_many(void **state)
+static void test_inbox_purge_does_not_count_expired_rows_as_excess(void **state)
 {
     struct world *w = *state;
 
@@ -313,7 +319,8 @@ static void test_inbox_purge_what_is_old_is_not_too_many(void **state)
     assert_int_equal(forgotten(w), 2);
 }
 
-static void test_inbox_purge_says_how_old_the_youngest_was(void **state)
+static void test_inbox_purge_reports_the_age_of_the_youngest_excess_row(
+    void **state)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
@@ -335,7 +342,8 @@ static void test_inbox_purge_says_how_old_the_youngest_was(void **state)
     assert_int_equal(w->sweep.forgotten, 0);
 }
 
-static void test_inbox_purge_newest_thousand_are_never_too_many(void **state)
+static void test_inbox_purge_keeps_the_newest_thousand_above_the_limit(
+    void **state)
 {
     struct world *w = *state;
 
@@ -349,22 +357,22 @@ static void test_inbox_purge_newest_thousand_are_never_too_many(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_inbox_purge_old_done_rows_go),
+        TEST(test_inbox_purge_deletes_old_done_rows),
         TEST(test_inbox_purge_unfinished_and_dead_rows_stay),
         TEST(test_inbox_purge_newest_thousand_stay),
         TEST(test_inbox_purge_unset_clock_deletes_nothing),
         TEST(test_inbox_purge_rows_of_unset_clock_age_from_now),
-        TEST(test_inbox_purge_a_clock_that_jumps_moves_nothing),
+        TEST(test_inbox_purge_ignores_clock_jumps_within_a_boot),
         TEST(test_inbox_purge_later_boot_counts_by_the_wall_clock),
-        TEST(test_inbox_purge_later_boot_counts_itself),
-        TEST(test_inbox_purge_dates_what_was_done_before_the_clock),
+        TEST(test_inbox_purge_later_boot_without_a_clock_uses_the_uptime),
+        TEST(test_inbox_purge_redates_rows_once_the_clock_is_set),
         TEST(test_inbox_purge_without_work_writes_nothing),
-        TEST(test_inbox_purge_busy_database_is_told_and_kept),
-        TEST(test_inbox_purge_of_too_many_the_oldest_go),
-        TEST(test_inbox_purge_that_comes_to_be_too_much_starts_afresh),
-        TEST(test_inbox_purge_what_is_old_is_not_too_many),
-        TEST(test_inbox_purge_says_how_old_the_youngest_was),
-        TEST(test_inbox_purge_newest_thousand_are_never_too_many),
+        TEST(test_inbox_purge_reports_a_busy_database_and_resumes),
+        TEST(test_inbox_purge_deletes_the_oldest_above_the_limit),
+        TEST(test_inbox_purge_restarts_its_sweep_when_over_the_limit),
+        TEST(test_inbox_purge_does_not_count_expired_rows_as_excess),
+        TEST(test_inbox_purge_reports_the_age_of_the_youngest_excess_row),
+        TEST(test_inbox_purge_keeps_the_newest_thousand_above_the_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

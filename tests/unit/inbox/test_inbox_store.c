@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL of inbox rows, each statement against rows in the file. */
+/* Tests each SQL statement of the inbox store against a database file. */
 #include "temp_db.h"
 
 #include <sqlite3.h>
@@ -80,7 +80,7 @@ static int select_next(
         &w->t.db, &w->selected, consumer, INT64_MIN, &w->now, row);
 }
 
-/* The arrival of the next row, 0 for none. */
+/* Returns the arrival number of the next due row, or 0 if there is none. */
 static int64_t next(struct world *w, const char *consumer)
 {
     struct inbox_row row;
@@ -148,7 +148,7 @@ static void test_inbox_store_other_content_changes_nothing(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT sum(seen) FROM inbox"), 1);
 }
 
-static void test_inbox_store_other_name_is_other_row(void **state)
+static void test_inbox_store_other_identity_gets_its_own_row(void **state)
 {
     struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
@@ -164,7 +164,7 @@ static void test_inbox_store_other_name_is_other_row(void **state)
     assert_int_equal(put(w, &a), INBOX_NEW);
 }
 
-/* What one statement's bindings left behind must not show in the next row. */
+/* The bindings of one insert must not leak into the next row. */
 static void test_inbox_store_absent_fields_are_null(void **state)
 {
     struct world *w = *state;
@@ -295,7 +295,7 @@ static void test_inbox_store_retry_waits_for_its_time(void **state)
         POSTBAG_ENOTFOUND);
 }
 
-/* Its deadline counts from a boot that is over. */
+/* The retry's deadline refers to the monotonic clock of an earlier boot. */
 static void test_inbox_store_retry_of_other_boot_is_due(void **state)
 {
     struct world *w = *state;
@@ -311,7 +311,8 @@ static void test_inbox_store_retry_of_other_boot_is_due(void **state)
         POSTBAG_ENOTFOUND);
 }
 
-static void test_inbox_store_key_waits_for_its_elder_only(void **state)
+static void test_inbox_store_row_waits_only_for_older_rows_of_its_key(
+    void **state)
 {
     struct world *w = *state;
 
@@ -331,7 +332,8 @@ static void test_inbox_store_key_waits_for_its_elder_only(void **state)
     assert_int_equal(next(w, "c"), 2);
 }
 
-static void test_inbox_store_key_of_other_consumer_does_not_hold(void **state)
+static void test_inbox_store_key_of_another_consumer_does_not_block(
+    void **state)
 {
     struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
@@ -343,7 +345,7 @@ static void test_inbox_store_key_of_other_consumer_does_not_hold(void **state)
     assert_int_equal(next(w, "d"), 2);
 }
 
-/* Work of the statement for the next row: steps of SQLite's machine. */
+/* Returns the number of SQLite VM steps needed to find the next row. */
 static int64_t steps_of_next(struct world *w, int64_t expected)
 {
     struct inbox_row row;
@@ -357,7 +359,10 @@ static int64_t steps_of_next(struct world *w, int64_t expected)
     return steps;
 }
 
-/* A retrying row of each key and one behind it: one look at each, no more. */
+/*
+ * Each key has a row that waits for a retry, and another row behind it. The search
+ * must cost only a constant amount per row.
+ */
 static void test_inbox_store_next_behind_many_retries_is_found_soon(
     void **state)
 {
@@ -375,7 +380,7 @@ static void test_inbox_store_next_behind_many_retries_is_found_soon(
     assert_int_equal(steps_of_next(w, 2 * KEYS + 1) < 2 * KEYS * 50, 1);
 }
 
-static void test_inbox_store_born_dead_is_not_due(void **state)
+static void test_inbox_store_command_dead_on_arrival_is_not_due(void **state)
 {
     struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
@@ -398,17 +403,17 @@ int main(void)
         TEST(test_inbox_store_trace_is_handed_over),
         TEST(test_inbox_store_same_content_is_counted_in_its_row),
         TEST(test_inbox_store_other_content_changes_nothing),
-        TEST(test_inbox_store_other_name_is_other_row),
+        TEST(test_inbox_store_other_identity_gets_its_own_row),
         TEST(test_inbox_store_absent_fields_are_null),
         TEST(test_inbox_store_row_comes_back_as_a_command),
         TEST(test_inbox_store_done_forgets_payload_not_identity),
         TEST(test_inbox_store_outcome_of_finished_row_is_refused),
         TEST(test_inbox_store_retry_waits_for_its_time),
         TEST(test_inbox_store_retry_of_other_boot_is_due),
-        TEST(test_inbox_store_key_waits_for_its_elder_only),
-        TEST(test_inbox_store_key_of_other_consumer_does_not_hold),
+        TEST(test_inbox_store_row_waits_only_for_older_rows_of_its_key),
+        TEST(test_inbox_store_key_of_another_consumer_does_not_block),
         TEST(test_inbox_store_next_behind_many_retries_is_found_soon),
-        TEST(test_inbox_store_born_dead_is_not_due),
+        TEST(test_inbox_store_command_dead_on_arrival_is_not_due),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Copies of commands: nothing of the original is needed any more. */
+/* A copy of a command does not refer to the original's memory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -42,7 +42,7 @@ static const struct postbag_command whole = {
     .order = POSTBAG_ORDER_BACK,
 };
 
-static void test_command_copy_has_all(void **state)
+static void test_command_copy_copies_every_field(void **state)
 {
     struct postbag_command c = whole;
     struct arena a = {0};
@@ -71,7 +71,7 @@ static void test_command_copy_has_all(void **state)
     postbag__arena_free(&a);
 }
 
-/* Larger than the arena begins with, which moves while it grows. */
+/* The payload exceeds the arena's initial size, so the arena moves as it grows. */
 static void test_command_copy_of_a_large_one_is_whole(void **state)
 {
     enum { SIZE = 100000 };
@@ -92,7 +92,7 @@ static void test_command_copy_of_a_large_one_is_whole(void **state)
     postbag__arena_free(&a);
 }
 
-static void test_command_copy_leaves_out_what_is_not_there(void **state)
+static void test_command_copy_keeps_absent_fields_null(void **state)
 {
     struct postbag_command c = {.consumer = "c", .source = "", .topic = "t"};
     struct arena a = {0};
@@ -109,9 +109,9 @@ static void test_command_copy_leaves_out_what_is_not_there(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_command_copy_has_all),
+        cmocka_unit_test(test_command_copy_copies_every_field),
         cmocka_unit_test(test_command_copy_of_a_large_one_is_whole),
-        cmocka_unit_test(test_command_copy_leaves_out_what_is_not_there),
+        cmocka_unit_test(test_command_copy_keeps_absent_fields_null),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands of a damaged database: none reaches a handler, none stops another,
- * and all are dead with what is wrong. */
+/*
+ * Damaged commands never reach a handler and never block other commands. Each
+ * becomes dead, with an error that names the damaged column.
+ */
 
 #include "inbox/inbox_repair.h"
 #include "inbox/inbox_store.h"
@@ -11,14 +13,16 @@
 
 #define SCHEMA_SQL "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = "
 #define OF_INBOX " WHERE name = 'inbox'; PRAGMA writable_schema=OFF"
-/* A table that takes anything anywhere. */
+/* Rewrites the table's definition so that any column accepts any value. */
 #define LAX \
     "replace(replace(replace(replace(replace(replace(sql, ') STRICT', ')')," \
     " ' INTEGER,', ' BLOB,'), ' INTEGER NOT NULL', ' BLOB')," \
     " ' TEXT NOT NULL', ' BLOB'), ' TEXT', ' BLOB'), ' ANY', ' BLOB')"
 
-/* As a damaged page would have it: no statement writes such a row into a STRICT
- * table, so that the table is none for a moment. */
+/*
+ * Updates rows as a damaged page might. A STRICT table refuses values of the wrong
+ * type, so the schema is relaxed during the update.
+ */
 static void spoil(struct inbox_world *w, const char *set)
 {
     sqlite3 *db = tempdb_connect(&w->t.file);
@@ -68,7 +72,7 @@ static const char *const spoilt[][2] = {
         "topic"},
 };
 
-/* The rows that are dead of damage in that column. */
+/* Counts the commands that are dead because of damage in this column. */
 static int64_t dead_of(struct inbox_world *w, const char *column)
 {
     char sql[200];
@@ -106,15 +110,15 @@ static void check_one(const char *set, const char *column)
     (void)tear_down(&state);
 }
 
-static void test_inbox_damage_is_dead_unseen_and_holds_up_nobody(void **state)
+static void test_inbox_damage_is_dead_unhandled_and_blocks_nothing(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(spoilt) / sizeof(spoilt[0]); i++)
         check_one(spoilt[i][0], spoilt[i][1]);
 }
 
-/* What is ours and set anew by whatever comes next is no reason. */
-static void test_inbox_damage_of_a_retry_time_means_now(void **state)
+/* The next attempt overwrites due_ms and error, so damage there is harmless. */
+static void test_inbox_damage_of_a_retry_time_makes_it_due_now(void **state)
 {
     struct inbox_world *w;
 
@@ -144,7 +148,7 @@ static void test_inbox_damage_is_not_requeued(void **state)
     assert_ok(postbag__inbox_requeue(&w->t.db, &one, &count));
     assert_int_equal(count, 0);
     assert_int_equal(dead_of(w, "key"), 1);
-    /* but a redelivery is known, and answered to the broker */
+    /* A redelivery is still recognized as a duplicate, and acknowledged. */
     world_deliver(w, "c1", "k");
     assert_int_equal(temp_db_get(&w->t, "SELECT seen FROM inbox"), 2);
     (void)tear_down(state);
@@ -178,8 +182,11 @@ static void test_inbox_damage_is_not_pulled(void **state)
     (void)tear_down(state);
 }
 
-/* A row that waits for a version has no worker to look at it. */
-static void test_inbox_damage_waits_for_nothing(void **state)
+/*
+ * A deferred row is not selected for a handler, so its damage must be detected when
+ * the deferral ends.
+ */
+static void test_inbox_damage_of_a_deferred_command_makes_it_dead(void **state)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 10};
@@ -239,11 +246,12 @@ static void test_inbox_damage_is_listed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_inbox_damage_is_dead_unseen_and_holds_up_nobody),
-        cmocka_unit_test(test_inbox_damage_of_a_retry_time_means_now),
+        cmocka_unit_test(
+            test_inbox_damage_is_dead_unhandled_and_blocks_nothing),
+        cmocka_unit_test(test_inbox_damage_of_a_retry_time_makes_it_due_now),
         cmocka_unit_test(test_inbox_damage_is_not_requeued),
         cmocka_unit_test(test_inbox_damage_is_not_pulled),
-        cmocka_unit_test(test_inbox_damage_waits_for_nothing),
+        cmocka_unit_test(test_inbox_damage_of_a_deferred_command_makes_it_dead),
         cmocka_unit_test(test_inbox_damage_is_listed),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * No PUBACK and no effect without its row on disk: the syncs of the WAL while
- * commands are accepted and handled.
+ * A command's row must be on disk before its PUBACK, and with its effect. These
+ * tests count the WAL's syncs while commands are accepted and handled.
  */
 #include "wal_syncs.h"
 
@@ -18,14 +18,17 @@ static int64_t commands(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-static void test_inbox_sync_goes_before_every_puback(void **state)
+static void test_inbox_sync_precedes_every_puback(void **state)
 {
     struct inbox_world *w = *state;
 
-    assert_int_equal(deliver(w, "0"), POSTBAG_OK); /* the WAL has begun */
+    assert_int_equal(
+        deliver(w, "0"), POSTBAG_OK); /* this also starts the WAL */
     assert_int_equal(deliver(w, "1"), POSTBAG_OK);
     assert_int_equal(wal_syncs, 1);
-    /* the first may have been acknowledged to somebody who then lost power */
+    /*
+     * A duplicate is synced too, in case the first copy has not reached the disk.
+     */
     for (int again = 0; again < 3; again++) {
         assert_int_equal(deliver(w, "1"), POSTBAG_OK);
         assert_int_equal(wal_syncs, 1);
@@ -87,7 +90,7 @@ static void test_inbox_retry_time_needs_no_sync(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_inbox_sync_goes_before_every_puback),
+        TEST(test_inbox_sync_precedes_every_puback),
         TEST(test_inbox_commit_that_fails_is_not_acknowledged),
         TEST(test_inbox_done_is_synced_with_its_effect),
         TEST(test_inbox_death_is_synced),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQLite fails in any statement while commands come in and are handled; then
- * it works.  What was refused is delivered again, as a broker does; in the end
- * each command has had its one effect.
+ * SQL statements fail at random while commands are received and handled, and later
+ * they work again. Refused commands are redelivered, as by a broker. In the end
+ * each command has had exactly one effect, or is dead.
  */
 #include "failing_sql.h"
 #include "inbox_world.h"
@@ -42,12 +42,12 @@ static int deliver(struct inbox_world *w, int number)
 
     (void)snprintf(id, sizeof(id), "%d", number);
     (void)snprintf(key, sizeof(key), "k%d", number % 4);
-    /* each NACK ends the connection */
+    /* Use a new connection, because a refusal ends the previous one. */
     w->generation++;
     return postbag__receiver_accept(w->receiver, w->generation, &f);
 }
 
-/* What the broker has had no PUBACK for comes (again). */
+/* Delivers unacknowledged commands, and at random repeats acknowledged ones. */
 static void deliver_some(struct inbox_world *w, char acked[COMMANDS])
 {
     for (int i = 0; i < COMMANDS; i++) {

@@ -2,7 +2,7 @@
 #include "inbox/versions/order.h"
 #include "unit.h"
 
-static void test_order_is_what_the_numbers_say(void **state)
+static void test_order_follows_from_the_two_versions(void **state)
 {
     static const struct {
         int64_t version, previous;
@@ -48,7 +48,7 @@ static void test_order_is_refused_only_where_an_option_says_so(void **state)
         }
 }
 
-static void test_order_rules_are_words(void **state)
+static void test_order_rules_are_parsed_and_validated(void **state)
 {
     struct order_rules r;
     struct postbag_fault why;
@@ -81,9 +81,9 @@ static void test_order_rules_are_words(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_order_is_what_the_numbers_say),
+        cmocka_unit_test(test_order_follows_from_the_two_versions),
         cmocka_unit_test(test_order_is_refused_only_where_an_option_says_so),
-        cmocka_unit_test(test_order_rules_are_words),
+        cmocka_unit_test(test_order_rules_are_parsed_and_validated),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,8 @@
 
 #include "inbox_versions.h"
 
-static void test_order_store_handler_is_told_of_each_step(void **state)
+static void test_order_store_handler_receives_the_order_of_each_version(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -18,8 +19,11 @@ static void test_order_store_handler_is_told_of_each_step(void **state)
     expect_told(4, 3, 5, POSTBAG_ORDER_BACK);
 }
 
-/* A sender that began anew is behind once, not for as long as it lived. */
-static void test_order_store_next_is_compared_with_the_one_that_went_back(
+/*
+ * A sender that restarts its versions steps back only once. It need not catch up
+ * with its old version.
+ */
+static void test_order_store_continues_from_a_version_that_went_back(
     void **state)
 {
     struct inbox_world *w = *state;
@@ -30,7 +34,7 @@ static void test_order_store_next_is_compared_with_the_one_that_went_back(
     expect_told(2, 2, 1, POSTBAG_ORDER_NEXT);
 }
 
-static void test_order_store_duplicate_is_no_step(void **state)
+static void test_order_store_duplicate_does_not_change_the_version(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -74,8 +78,8 @@ static void test_order_store_without_key_or_version_has_no_order(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 0);
 }
 
-/* Until the missing one has come. */
-static void test_order_store_gap_is_refused_on_and_on(void **state)
+/* Later versions are refused until the missing version has arrived. */
+static void test_order_store_gap_is_refused_until_it_is_filled(void **state)
 {
     static const struct order_rules rules = {.gap = ORDER_REFUSE};
     struct inbox_world *w = *state;
@@ -106,8 +110,9 @@ static void test_order_store_repeat_and_back_are_refused(void **state)
     expect_told(1, 6, 5, POSTBAG_ORDER_NEXT);
 }
 
-/* It is handled by nobody, so that what comes next follows a gap. */
-static void test_order_store_what_is_born_dead_is_not_taken(void **state)
+/* No handler runs for version 2, so version 3 follows a gap. */
+static void test_order_store_ignores_a_version_that_is_dead_on_arrival(
+    void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_property p[] = {
@@ -136,7 +141,7 @@ static void test_order_store_is_remembered_across_a_restart(void **state)
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-/* So that there are never more keys than commands. */
+/* This ensures that there are never more keys than commands. */
 static void test_order_store_key_is_forgotten_with_its_last_command(
     void **state)
 {
@@ -150,8 +155,9 @@ static void test_order_store_key_is_forgotten_with_its_last_command(
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 0);
 }
 
-/* So that the missing one is not taken for the first. */
-static void test_order_store_key_is_kept_while_one_waits(void **state)
+/* Otherwise the missing version would be treated as the key's first. */
+static void test_order_store_key_is_kept_while_a_command_is_deferred(
+    void **state)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -193,17 +199,17 @@ static void test_order_store_key_is_forgotten_once_none_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_order_store_handler_is_told_of_each_step),
-        TEST_IN(test_order_store_next_is_compared_with_the_one_that_went_back),
-        TEST_IN(test_order_store_duplicate_is_no_step),
+        TEST_IN(test_order_store_handler_receives_the_order_of_each_version),
+        TEST_IN(test_order_store_continues_from_a_version_that_went_back),
+        TEST_IN(test_order_store_duplicate_does_not_change_the_version),
         TEST_IN(test_order_store_keys_and_consumers_count_apart),
         TEST_IN(test_order_store_without_key_or_version_has_no_order),
-        TEST_IN(test_order_store_gap_is_refused_on_and_on),
+        TEST_IN(test_order_store_gap_is_refused_until_it_is_filled),
         TEST_IN(test_order_store_repeat_and_back_are_refused),
-        TEST_IN(test_order_store_what_is_born_dead_is_not_taken),
+        TEST_IN(test_order_store_ignores_a_version_that_is_dead_on_arrival),
         TEST_IN(test_order_store_is_remembered_across_a_restart),
         TEST_IN(test_order_store_key_is_forgotten_with_its_last_command),
-        TEST_IN(test_order_store_key_is_kept_while_one_waits),
+        TEST_IN(test_order_store_key_is_kept_while_a_command_is_deferred),
         TEST_IN(test_order_store_key_is_forgotten_once_none_waits),
     };
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that the application pulls: which is next, what commits together,
- * replies, and the worker beside it. */
+/*
+ * Commands that the application pulls: their order, their transaction, their
+ * replies, and a worker that runs alongside.
+ */
 #include "pullers.h"
 
 /* ---- next and done ----------------------------------------------------- */
@@ -69,7 +71,7 @@ static void expect_all_parts(const struct postbag_command *c)
     assert_true(c->received_ms == INT64_C(1800000000000));
 }
 
-static void test_pull_all_of_a_command_is_kept_until_the_next(void **state)
+static void test_pull_command_stays_valid_until_the_next_pull(void **state)
 {
     struct pullers *p = *state;
     char consumer[] = "p";
@@ -106,7 +108,7 @@ static void test_pull_keeps_the_order_of_a_key(void **state)
     assert_string_equal(effects(p), "3 1 2");
 }
 
-static void test_pull_look_holds_nothing(void **state)
+static void test_pull_next_leaves_no_transaction_open(void **state)
 {
     struct pullers *p = *state;
 
@@ -116,8 +118,8 @@ static void test_pull_look_holds_nothing(void **state)
     sql_run(p->db[1], "BEGIN IMMEDIATE; ROLLBACK");
 }
 
-/* Both looked before either began. */
-static void test_pull_only_the_first_of_two_is_done(void **state)
+/* Both writers fetch the command before either begins a transaction. */
+static void test_pull_only_one_of_two_writers_can_mark_it_done(void **state)
 {
     struct pullers *p = *state;
     int64_t arrival;
@@ -185,7 +187,7 @@ static void test_pull_reply_commits_and_is_repeated(void **state)
         "re/1|ok|2|1");
 }
 
-static void test_pull_reply_goes_where_it_may(void **state)
+static void test_pull_reply_to_a_forbidden_topic_is_refused(void **state)
 {
     struct pullers *p = *state;
 
@@ -218,9 +220,9 @@ static void test_pull_writer_without_topics_gives_no_reply(void **state)
     assert_has(postbag_writer_fault(p->w[0])->text, "reply_topics");
 }
 
-/* ---- the worker beside it ---------------------------------------------- */
+/* ---- pulling alongside the worker -------------------------------------- */
 
-static void test_pull_worker_passes_over(void **state)
+static void test_pull_worker_skips_pulled_consumers(void **state)
 {
     struct pullers *p = *state;
 
@@ -244,7 +246,7 @@ static void deliver_version(
         postbag__receiver_accept(p->world->receiver, p->world->generation, &f));
 }
 
-static void test_pull_worker_ends_what_waits_for_a_version(void **state)
+static void test_pull_worker_ends_a_deferral_that_timed_out(void **state)
 {
     struct pullers *p = *state;
 
@@ -261,9 +263,9 @@ static void test_pull_worker_ends_what_waits_for_a_version(void **state)
     assert_int_equal(p->cmd.order, POSTBAG_ORDER_GAP);
 }
 
-/* ---- what is refused --------------------------------------------------- */
+/* ---- invalid calls ----------------------------------------------------- */
 
-static void test_pull_refuses_what_it_does_not_know(void **state)
+static void test_pull_refuses_null_and_unknown_struct_sizes(void **state)
 {
     struct pullers *p = *state;
     const struct postbag_put_off how = {0};
@@ -286,7 +288,7 @@ static void test_pull_refuses_what_it_does_not_know(void **state)
         postbag_inbox_put_off(NULL, 1, NULL, NULL), POSTBAG_EINVAL);
 }
 
-/* A program of before: nothing behind its struct is written. */
+/* An older program passes a smaller struct. Nothing beyond it may be written. */
 static void test_pull_fills_an_older_struct(void **state)
 {
     struct pullers *p = *state;
@@ -304,17 +306,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_pull_effect_and_mark_commit_together),
-        TEST_IN(test_pull_all_of_a_command_is_kept_until_the_next),
+        TEST_IN(test_pull_command_stays_valid_until_the_next_pull),
         TEST_IN(test_pull_keeps_the_order_of_a_key),
-        TEST_IN(test_pull_look_holds_nothing),
-        TEST_IN(test_pull_only_the_first_of_two_is_done),
+        TEST_IN(test_pull_next_leaves_no_transaction_open),
+        TEST_IN(test_pull_only_one_of_two_writers_can_mark_it_done),
         TEST_IN(test_pull_done_needs_the_transaction_of_its_effect),
         TEST_IN(test_pull_reply_commits_and_is_repeated),
-        TEST_IN(test_pull_reply_goes_where_it_may),
+        TEST_IN(test_pull_reply_to_a_forbidden_topic_is_refused),
         TEST_IN(test_pull_writer_without_topics_gives_no_reply),
-        TEST_IN(test_pull_worker_passes_over),
-        TEST_IN(test_pull_worker_ends_what_waits_for_a_version),
-        TEST_IN(test_pull_refuses_what_it_does_not_know),
+        TEST_IN(test_pull_worker_skips_pulled_consumers),
+        TEST_IN(test_pull_worker_ends_a_deferral_that_timed_out),
+        TEST_IN(test_pull_refuses_null_and_unknown_struct_sizes),
         TEST_IN(test_pull_fills_an_older_struct),
     };
 

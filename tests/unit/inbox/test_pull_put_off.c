@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Pulled commands that are not done: put off, given up, too old, or left by a
- * process that ends. */
+/*
+ * Pulled commands that are postponed, dead or expired, or that a crashed process
+ * leaves unfinished.
+ */
 #include "pullers.h"
 
-static void test_pull_put_off_charges_and_waits(void **state)
+static void test_pull_put_off_uses_an_attempt_and_backs_off(void **state)
 {
     struct pullers *p = *state;
     const struct postbag_put_off how = {.struct_size = sizeof(how),
@@ -27,7 +29,7 @@ static void test_pull_put_off_charges_and_waits(void **state)
     assert_ok(postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, NULL));
     assert_string_equal(
         row_is(p, "attempts, due_ms - 61000, error"), "2|80|jammed?");
-    p->world->boot++; /* whose time it is not */
+    p->world->boot++; /* a retry time of an earlier boot is due at once */
     leave(p);
     connect_one(p, 0);
     connect_one(p, 1);
@@ -99,7 +101,7 @@ static void test_pull_for_good_is_dead_at_once(void **state)
     serve(p, "2");
 }
 
-static void test_pull_put_off_is_no_part_of_a_transaction(void **state)
+static void test_pull_put_off_is_refused_inside_a_transaction(void **state)
 {
     struct pullers *p = *state;
 
@@ -112,11 +114,14 @@ static void test_pull_put_off_is_no_part_of_a_transaction(void **state)
     assert_string_equal(row_is(p, "state, attempts"), "due|0");
 }
 
-/* ---- a process that ends ----------------------------------------------- */
+/* ---- crashes ----------------------------------------------------------- */
 
 enum point { LOOKED, ACTED, MARKED, COMMITTED, POINTS };
 
-/* Its connections end with it, and what was not committed. */
+/*
+ * Serves a command up to `end`. Then it simulates a crash by reopening the
+ * connections, which rolls back uncommitted work.
+ */
 static void live_until(struct pullers *p, enum point end)
 {
     assert_ok(postbag_begin(p->w[0]));
@@ -132,7 +137,7 @@ static void live_until(struct pullers *p, enum point end)
     connect_one(p, 1);
 }
 
-static void test_pull_end_at_each_point_leaves_one_effect(void **state)
+static void test_pull_crash_at_each_point_leaves_one_effect(void **state)
 {
     static const char *const ids[POINTS] = {"0", "1", "2", "3"};
     struct pullers *p = *state;
@@ -147,8 +152,11 @@ static void test_pull_end_at_each_point_leaves_one_effect(void **state)
     assert_string_equal(effects(p), "0 1 2 3");
 }
 
-/* Put off before its slow part: charged, hidden, and done all the same. */
-static void test_pull_put_off_ahead_is_done_all_the_same(void **state)
+/*
+ * The application postpones the command before slow work. That counts an attempt
+ * and hides the command from other writers, but it can still be marked done.
+ */
+static void test_pull_postponed_command_can_still_be_marked_done(void **state)
 {
     struct pullers *p = *state;
     struct postbag_command none = {.struct_size = sizeof(none)};
@@ -164,7 +172,7 @@ static void test_pull_put_off_ahead_is_done_all_the_same(void **state)
     assert_string_equal(row_is(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
-static void test_pull_crash_loop_ends_among_the_dead(void **state)
+static void test_pull_crash_loop_makes_the_command_dead(void **state)
 {
     struct pullers *p = *state;
     const struct postbag_put_off how = {
@@ -177,14 +185,14 @@ static void test_pull_crash_loop_ends_among_the_dead(void **state)
         expect_next(p, "1");
         assert_ok(
             postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, &is_dead));
-        begun += !is_dead; /* and the process ends */
+        begun += !is_dead; /* the work begins, and the process crashes */
         world_pass_ms(p->world, 10000);
     }
     assert_int_equal(begun, 2);
     assert_string_equal(row_is(p, "state, attempts"), "dead|3");
 }
 
-/* ---- what is too old --------------------------------------------------- */
+/* ---- expiry ------------------------------------------------------------ */
 
 static void deliver_for(struct pullers *p, const char *id, uint32_t s)
 {
@@ -222,7 +230,7 @@ static void test_pull_expired_is_dead_in_the_open_transaction(void **state)
     assert_int_equal(sql_get(p->db[0], DEAD_ROWS), 1);
 }
 
-static void test_pull_expired_is_dead_after_a_look(void **state)
+static void test_pull_expired_is_dead_also_without_a_transaction(void **state)
 {
     struct pullers *p = *state;
 
@@ -286,7 +294,7 @@ static void test_pull_follows_a_command_that_is_done_early(void **state)
     serve(p, "2");
 }
 
-static void test_pull_returns_to_what_was_rolled_back(void **state)
+static void test_pull_returns_a_command_again_after_a_rollback(void **state)
 {
     struct pullers *p = *state;
 
@@ -304,20 +312,20 @@ static void test_pull_returns_to_what_was_rolled_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_pull_put_off_charges_and_waits),
+        TEST_IN(test_pull_put_off_uses_an_attempt_and_backs_off),
         TEST_IN(test_pull_put_off_beyond_an_options_range_is_refused),
         TEST_IN(test_pull_last_attempt_is_dead),
         TEST_IN(test_pull_for_good_is_dead_at_once),
-        TEST_IN(test_pull_put_off_is_no_part_of_a_transaction),
-        TEST_IN(test_pull_end_at_each_point_leaves_one_effect),
-        TEST_IN(test_pull_put_off_ahead_is_done_all_the_same),
-        TEST_IN(test_pull_crash_loop_ends_among_the_dead),
+        TEST_IN(test_pull_put_off_is_refused_inside_a_transaction),
+        TEST_IN(test_pull_crash_at_each_point_leaves_one_effect),
+        TEST_IN(test_pull_postponed_command_can_still_be_marked_done),
+        TEST_IN(test_pull_crash_loop_makes_the_command_dead),
         TEST_IN(test_pull_expired_is_dead_in_the_open_transaction),
-        TEST_IN(test_pull_expired_is_dead_after_a_look),
+        TEST_IN(test_pull_expired_is_dead_also_without_a_transaction),
         TEST_IN(test_pull_returns_to_a_retry_that_is_due),
         TEST_IN(test_pull_follows_a_retry_by_another_writer),
         TEST_IN(test_pull_follows_a_command_that_is_done_early),
-        TEST_IN(test_pull_returns_to_what_was_rolled_back),
+        TEST_IN(test_pull_returns_a_command_again_after_a_rollback),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,7 +31,7 @@ static void drain(struct desk *d)
     }
 }
 
-static void test_they_wait_in_order_and_unchanged(void **state)
+static void test_queued_commands_keep_their_order_and_content(void **state)
 {
     struct desk *d = open_full(state);
     char text[] = "second";
@@ -63,7 +63,7 @@ static void test_they_wait_in_order_and_unchanged(void **state)
     assert_int_equal(stats(d).qos0_lost.count, 0);
 }
 
-static void test_qos_1_does_not_overtake_them(void **state)
+static void test_qos_1_does_not_overtake_queued_commands(void **state)
 {
     struct desk *d = open_full(state);
 
@@ -93,7 +93,7 @@ static int deliver_id(
     return arrive(d, &f);
 }
 
-static void test_what_exceeds_a_mebibyte_is_lost_and_counted(void **state)
+static void test_commands_beyond_a_mebibyte_are_lost_and_counted(void **state)
 {
     struct desk *d = *state;
 
@@ -144,9 +144,9 @@ static void test_a_close_stores_what_fits_and_logs_the_rest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_they_wait_in_order_and_unchanged),
-        TEST_IN(test_qos_1_does_not_overtake_them),
-        TEST_IN(test_what_exceeds_a_mebibyte_is_lost_and_counted),
+        TEST_IN(test_queued_commands_keep_their_order_and_content),
+        TEST_IN(test_qos_1_does_not_overtake_queued_commands),
+        TEST_IN(test_commands_beyond_a_mebibyte_are_lost_and_counted),
         TEST_IN(test_the_wait_counts_against_the_expiry),
         TEST_IN(test_a_close_stores_what_fits_and_logs_the_rest),
     };

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What is acknowledged is on disk, what cannot be stored is not acknowledged.
- * Everything is looked at through a second connection, as after a crash.
+ * An acknowledged command is on disk, and a command that cannot be stored is not
+ * acknowledged. The tests read through a second connection, so they see only
+ * committed data.
  */
 #include "inbox_world.h"
 
@@ -42,7 +43,7 @@ static struct receiver_counts counts(struct inbox_world *w)
     return c;
 }
 
-/* Only consumer b. */
+/* Delivers a command that matches only consumer b. */
 static int deliver(struct inbox_world *w, const char *id, const char *payload)
 {
     return world_deliver_on(w, "cmd/x", id, NULL, payload);
@@ -106,7 +107,7 @@ static void test_receiver_payload_is_text_only_if_marked_and_valid(void **state)
         2);
 }
 
-static void test_receiver_odd_keyversion_is_none(void **state)
+static void test_receiver_invalid_keyversion_is_ignored(void **state)
 {
     static const char *const odd[] = {"", "x", "1x", "99999999999999999999"};
     struct inbox_world *w = *state;
@@ -138,7 +139,7 @@ static void test_receiver_duplicate_is_one_row_seen_twice(void **state)
     assert_int_equal(counts(w).duplicates, 1);
 }
 
-/* If it wrote nothing, SQLite would commit without a sync. */
+/* If a duplicate wrote nothing, SQLite would commit without a sync. */
 static void test_receiver_duplicate_is_a_write(void **state)
 {
     struct inbox_world *w = *state;
@@ -150,7 +151,7 @@ static void test_receiver_duplicate_is_a_write(void **state)
     assert_true(temp_db_get(&w->t, "PRAGMA data_version") != before);
 }
 
-static void test_receiver_conflict_is_kept_among_the_dead(void **state)
+static void test_receiver_conflict_is_stored_as_dead(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -228,8 +229,7 @@ static void test_receiver_without_id_is_handled_as_configured(void **state)
         2);
 }
 
-/* A place that is configured may be one where commands differ in nothing but
- * what is not the id. */
+/* A configured location may give different commands the same id. */
 static void test_receiver_same_topic_segment_with_other_content_is_a_conflict(
     void **state)
 {
@@ -247,7 +247,8 @@ static void test_receiver_same_topic_segment_with_other_content_is_a_conflict(
         1);
 }
 
-static void test_receiver_too_large_is_a_dead_stub(void **state)
+static void test_receiver_oversized_command_is_dead_without_its_payload(
+    void **state)
 {
     struct inbox_world *w = *state;
     char payload[1002];
@@ -298,7 +299,7 @@ static int64_t real_ms(void)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-/* The bound is on the waiting: a busy machine may add to it. */
+/* The limit applies only to the wait for the lock, so allow for a busy machine. */
 static void test_receiver_busy_database_is_nack_in_time(void **state)
 {
     struct inbox_world *w = *state;
@@ -314,8 +315,8 @@ static void test_receiver_busy_database_is_nack_in_time(void **state)
     assert_int_equal(counts(w).accepted, 0);
 }
 
-/* What came after the refused command must not overtake it. */
-static void test_receiver_after_nack_takes_nothing_of_that_connection(
+/* Later commands on the same connection must not overtake the refused one. */
+static void test_receiver_after_nack_refuses_the_rest_of_the_connection(
     void **state)
 {
     struct inbox_world *w = *state;
@@ -378,7 +379,7 @@ static void test_receiver_new_command_wakes_the_workers(void **state)
         w->port.wake_free(w->port.ctx, wakes[i]);
 }
 
-static void test_receiver_missing_database_is_told(void **state)
+static void test_receiver_reports_a_missing_database(void **state)
 {
     struct inbox_world *w = *state;
     const struct inbox_config c = {.db_path = "/nowhere/gw.db",
@@ -392,8 +393,10 @@ static void test_receiver_missing_database_is_told(void **state)
     assert_true(why.text[0] != '\0');
 }
 
-/* The worker commits back to back: a receiver that is not in the queue never
- * finds the lock free on a busy machine. */
+/*
+ * The worker commits back to back. On a busy machine, a receiver that did not queue
+ * at the gate would never find the write lock free.
+ */
 static void test_receiver_waits_for_its_turn_at_the_gate(void **state)
 {
     struct inbox_world *w = *state;
@@ -409,7 +412,8 @@ static void test_receiver_waits_for_its_turn_at_the_gate(void **state)
     w->shared.gate = NULL;
 }
 
-static void test_receiver_leaves_the_gate_whatever_came_of_it(void **state)
+static void test_receiver_leaves_the_gate_after_success_and_failure(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -441,23 +445,23 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_receiver_accepted_command_is_stored_whole),
         TEST(test_receiver_waits_for_its_turn_at_the_gate),
-        TEST(test_receiver_leaves_the_gate_whatever_came_of_it),
+        TEST(test_receiver_leaves_the_gate_after_success_and_failure),
         TEST(test_receiver_payload_is_text_only_if_marked_and_valid),
-        TEST(test_receiver_odd_keyversion_is_none),
+        TEST(test_receiver_invalid_keyversion_is_ignored),
         TEST(test_receiver_duplicate_is_one_row_seen_twice),
         TEST(test_receiver_duplicate_is_a_write),
-        TEST(test_receiver_conflict_is_kept_among_the_dead),
+        TEST(test_receiver_conflict_is_stored_as_dead),
         TEST(test_receiver_without_id_is_one_dead_row),
         TEST(test_receiver_without_id_is_handled_as_configured),
         TEST(test_receiver_same_topic_segment_with_other_content_is_a_conflict),
-        TEST(test_receiver_too_large_is_a_dead_stub),
+        TEST(test_receiver_oversized_command_is_dead_without_its_payload),
         TEST(test_receiver_each_matching_consumer_has_a_row),
         TEST(test_receiver_unmatched_is_counted_not_stored),
         TEST(test_receiver_busy_database_is_nack_in_time),
-        TEST(test_receiver_after_nack_takes_nothing_of_that_connection),
+        TEST(test_receiver_after_nack_refuses_the_rest_of_the_connection),
         TEST(test_receiver_broken_table_is_nack),
         TEST(test_receiver_new_command_wakes_the_workers),
-        TEST(test_receiver_missing_database_is_told),
+        TEST(test_receiver_reports_a_missing_database),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -33,7 +33,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Only consumer b. */
+/* Delivers a command that matches only consumer b. */
 static int deliver(struct inbox_world *w, const char *id, const char *payload)
 {
     return world_deliver_on(w, "cmd/x", id, NULL, payload);
@@ -55,8 +55,11 @@ static void crash(void *ctx, const char *point)
         (void)raise(SIGKILL);
 }
 
-/* A process of its own accepts one command and dies at the point; its exit
- * status if it does not.  The acknowledged one leaves through exit(0). */
+/*
+ * Accepts one command in a child process, which is killed at the hook point.
+ * Returns the wait status. A surviving child exits with 0 if it acknowledged the
+ * command.
+ */
 static int accept_and_die(struct inbox_world *w, const char *point)
 {
     pid_t child;
@@ -115,7 +118,7 @@ struct racer {
     int failed;
 };
 
-/* Each id is delivered by both at the same moment. */
+/* Both threads deliver each id at the same time. */
 static void *race(void *arg)
 {
     struct racer *me = arg;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Beyond its limits the inbox takes no new command, and acknowledges none. */
+/* A full inbox neither stores nor acknowledges a new command. */
 #include "inbox_script.h"
 
-/* A command on cmd/x is only for consumer c, one on cmd/a for a, too. */
+/* The topic cmd/x matches only consumer c. The topic cmd/a matches a and c. */
 static int set_up_full(void **state)
 {
     int err = set_up(state);
@@ -42,9 +42,12 @@ static void test_receiver_full_inbox_is_nack_until_there_is_room(void **state)
     assert_int_equal(rows(w), 3);
 }
 
-/* A frame for two consumers where one row fits: it gets in, or one for more
- * consumers than inbox_max_rows would be delivered for ever. */
-static void test_receiver_room_for_half_a_frame_stores_all(void **state)
+/*
+ * A frame for two consumers is stored even if only one row fits. Otherwise a frame
+ * for more consumers than inbox_max_rows would be redelivered for ever.
+ */
+static void test_receiver_stores_a_frame_for_all_consumers_if_one_fits(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -57,7 +60,7 @@ static void test_receiver_room_for_half_a_frame_stores_all(void **state)
     assert_int_equal(rows(w), 4);
 }
 
-/* What is done, dead or born dead takes no room. */
+/* Done and dead commands, even if dead on arrival, do not count for the limit. */
 static void test_receiver_finished_commands_take_no_room(void **state)
 {
     struct inbox_world *w = *state;
@@ -75,7 +78,10 @@ static void test_receiver_finished_commands_take_no_room(void **state)
     assert_int_equal(rows(w), 4);
 }
 
-/* The last one may pass the limit: a larger one is not delivered for ever. */
+/*
+ * The last command may exceed the limit. Otherwise a command larger than the limit
+ * would be redelivered for ever.
+ */
 static void test_receiver_bytes_are_bounded(void **state)
 {
     struct inbox_world *w = *state;
@@ -97,7 +103,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         FULL(test_receiver_full_inbox_is_nack_until_there_is_room),
-        FULL(test_receiver_room_for_half_a_frame_stores_all),
+        FULL(test_receiver_stores_a_frame_for_all_consumers_if_one_fits),
         FULL(test_receiver_finished_commands_take_no_room),
         FULL(test_receiver_bytes_are_bounded),
     };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the receiver tells the log. */
+/* The receiver's log messages. */
 #include "inbox_world.h"
 
 static enum postbag_outcome never(
@@ -20,7 +20,7 @@ static void keep_lines(void *ctx, const struct postbag_log_line *line)
     (void)strcat(lines, "\n");
 }
 
-/* As many as come; of the last of them it tells at the end. */
+/* Each line counts the commands since the last one. Closing logs the remainder. */
 static void test_receiver_logs_dead_commands_once_a_minute(void **state)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Eight receivers, two threads in each of four processes, get the same command
- * at the same moment; and, as a control, eight that look before they insert. */
+/*
+ * Eight receivers, two threads in each of four processes, get the same command at
+ * the same time. As a negative control, eight threads check and then insert.
+ */
 #include "inbox_world.h"
 
 #include <pthread.h>
@@ -11,7 +13,7 @@
 
 enum { PROCESSES = 4, THREADS = 2, IDS = 40, WAIT_MS = 20000 };
 
-/* Of all processes. */
+/* The state that all processes share. */
 struct track {
     pthread_barrier_t line;
     atomic_int accepted, duplicates, failed;
@@ -77,8 +79,10 @@ static void accept_all(struct inbox_world *w, struct track *track)
 
 /* ---- the control ------------------------------------------------------- */
 
-/* SELECT, then INSERT, and no constraint.  All have looked before one inserts:
- * on a busy machine they would not always meet. */
+/*
+ * Runs SELECT and then INSERT, without a unique constraint. The barrier makes all
+ * threads select before any inserts, so the race also occurs on a busy machine.
+ */
 static int look_and_insert(struct db *db, struct track *track, int number)
 {
     char sql[128];
@@ -130,7 +134,7 @@ static void *run_lane(void *arg)
     return NULL;
 }
 
-/* A process of its own. */
+/* The body of a child process. */
 static void run_threads(struct lane *l)
 {
     pthread_t threads[THREADS];

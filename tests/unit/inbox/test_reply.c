@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Answers: to the sender's topic if that is allowed, with its marks. */
+/*
+ * A reply goes to the sender's response topic, if that is allowed. It carries the
+ * command's correlation and trace headers.
+ */
 #include "inbox_world.h"
 
 #include "outbox/writer.h"
 
-/* What the handler answers, and what came of it. */
+/* The handler's reply and outcome, and the result of postbag_reply. */
 struct answer {
     struct postbag_message m;
     enum postbag_outcome outcome;
@@ -43,7 +46,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Deliver a request and handle it; the error of postbag_reply. */
+/* Delivers and handles a request. Returns the result of postbag_reply. */
 static int ask(struct inbox_world *w, const char *response_topic,
     const void *correlation, size_t correlation_len)
 {
@@ -67,7 +70,7 @@ static int64_t outbox_rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM outbox");
 }
 
-/* Is this member of the only reply's headers so?  NULL: it is not there. */
+/* Asserts the value of a header of the only reply. NULL means that it is absent. */
 static void expect_header(
     struct inbox_world *w, const char *name, const char *value)
 {
@@ -81,7 +84,8 @@ static void expect_header(
         fail_msg("%s is not %s", name, value == NULL ? "absent" : value);
 }
 
-static void test_reply_goes_to_response_topic_with_the_mark(void **state)
+static void test_reply_goes_to_response_topic_with_correlation_headers(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -218,7 +222,7 @@ static void test_reply_without_response_topic_is_not_found(void **state)
     assert_int_equal(ask(w, NULL, NULL, 0), POSTBAG_ENOTFOUND);
 }
 
-static void test_reply_wrong_arguments_are_told(void **state)
+static void test_reply_refuses_invalid_arguments(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -232,7 +236,7 @@ static void test_reply_wrong_arguments_are_told(void **state)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-/* A writer of the application has no list of topics. */
+/* This writer was opened without reply_topics. */
 static void test_reply_outside_a_handler_is_refused(void **state)
 {
     struct inbox_world *w = *state;
@@ -253,7 +257,7 @@ static void test_reply_outside_a_handler_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_reply_goes_to_response_topic_with_the_mark),
+        TEST(test_reply_goes_to_response_topic_with_correlation_headers),
         TEST(test_reply_is_undone_with_its_transaction),
         TEST(test_reply_without_correlation_has_none),
         TEST(test_reply_unprintable_correlation_is_hex),
@@ -262,7 +266,7 @@ int main(void)
         TEST(test_reply_to_other_topics_is_refused),
         TEST(test_reply_is_refused_where_nothing_is_allowed),
         TEST(test_reply_without_response_topic_is_not_found),
-        TEST(test_reply_wrong_arguments_are_told),
+        TEST(test_reply_refuses_invalid_arguments),
         TEST(test_reply_outside_a_handler_is_refused),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A command that is done and comes again is answered with the reply that it
- * had, and its handler does not run.
+ * A done command that is redelivered gets its stored reply again, and its handler
+ * does not run.
  */
 #include "inbox_world.h"
 
@@ -24,7 +24,7 @@ static enum postbag_outcome answer(
 
     a->ran++;
     a->err = postbag_reply(w, cmd, &a->m, NULL);
-    /* the row was written to under the command's own texts */
+    /* postbag_reply has updated the row. The command's strings must stay valid. */
     assert_string_equal(cmd->topic, "cmd/a");
     assert_string_equal(cmd->response_topic, "re/1");
     return a->outcome;
@@ -67,7 +67,7 @@ static void ask(struct inbox_world *w, const char *id,
     assert_ok(postbag__receiver_accept(w->receiver, w->generation, &f));
 }
 
-/* Delivered, handled and answered. */
+/* Delivers command 1 and runs its handler, which replies. */
 static void serve(struct inbox_world *w)
 {
     ask(w, "1", "re/1", "c-1");
@@ -98,8 +98,8 @@ static void test_reply_store_done_command_is_answered_again(void **state)
         1);
 }
 
-/* The relay need not sync the WAL for what a FULL commit brought. */
-static void test_reply_store_tells_the_relay(void **state)
+/* The relay need not sync the WAL for rows committed with synchronous=FULL. */
+static void test_reply_store_wakes_the_relay_with_durable_rows(void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_port *port = postbag_linux_port();
@@ -124,8 +124,8 @@ static void test_reply_store_survives_a_restart(void **state)
     assert_int_equal(reply.ran, 1);
 }
 
-/* Who asks again may have begun anew, and listens elsewhere. */
-static void test_reply_store_answers_to_where_it_is_asked_from(void **state)
+/* The requester may have restarted, and now listens on another topic. */
+static void test_reply_store_answers_on_the_new_response_topic(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -234,8 +234,9 @@ static void test_reply_store_of_a_retry_is_not_kept(void **state)
         0);
 }
 
-/* The handler's own answer will come. */
-static void test_reply_store_says_nothing_before_it_is_done(void **state)
+/* A duplicate of a pending command gets no reply. The handler will send one. */
+static void test_reply_store_sends_nothing_before_the_command_is_done(
+    void **state)
 {
     struct inbox_world *w = *state;
 
@@ -270,7 +271,7 @@ static void test_reply_store_counts_a_reply_that_cannot_be_stored(void **state)
     assert_int_equal(w->shared.meter.replies_dropped.count, 1);
 }
 
-static void test_reply_store_where_nothing_is_allowed_is_silent(void **state)
+static void test_reply_store_sends_nothing_without_reply_topics(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -281,8 +282,10 @@ static void test_reply_store_where_nothing_is_allowed_is_silent(void **state)
     assert_int_equal(outbox_rows(w), 1);
 }
 
-/* A command that came again is accepted whether there is room for its reply
- * or not: the broker would deliver it for ever. */
+/*
+ * A duplicate is acknowledged even if the outbox has no space for its reply.
+ * Otherwise the broker would redeliver it for ever.
+ */
 static void test_reply_store_full_outbox_accepts_and_keeps_the_reply(
     void **state)
 {
@@ -297,8 +300,10 @@ static void test_reply_store_full_outbox_accepts_and_keeps_the_reply(
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_reply"), 1);
 }
 
-/* One that SQLite itself rolls back took the acceptance with it, and what would
- * be written after it would commit by itself. */
+/*
+ * If storing the reply makes SQLite roll back, the acceptance is undone too. Any
+ * later write, here for consumer b, would commit on its own.
+ */
 static void test_reply_store_lost_transaction_is_not_acknowledged(void **state)
 {
     struct inbox_world *w = *state;
@@ -324,18 +329,18 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_reply_store_done_command_is_answered_again),
-        TEST(test_reply_store_tells_the_relay),
+        TEST(test_reply_store_wakes_the_relay_with_durable_rows),
         TEST(test_reply_store_survives_a_restart),
-        TEST(test_reply_store_answers_to_where_it_is_asked_from),
+        TEST(test_reply_store_answers_on_the_new_response_topic),
         TEST(test_reply_store_keeps_all_of_a_message),
         TEST(test_reply_store_keeps_coalesce),
         TEST(test_reply_store_the_last_of_several_is_kept),
         TEST(test_reply_store_too_long_a_reply_is_sent_once),
         TEST(test_reply_store_of_a_retry_is_not_kept),
-        TEST(test_reply_store_says_nothing_before_it_is_done),
+        TEST(test_reply_store_sends_nothing_before_the_command_is_done),
         TEST(test_reply_store_other_topics_are_refused_again),
         TEST(test_reply_store_counts_a_reply_that_cannot_be_stored),
-        TEST(test_reply_store_where_nothing_is_allowed_is_silent),
+        TEST(test_reply_store_sends_nothing_without_reply_topics),
         TEST(test_reply_store_full_outbox_accepts_and_keeps_the_reply),
         TEST(test_reply_store_lost_transaction_is_not_acknowledged),
     };

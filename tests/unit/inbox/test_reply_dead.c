@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Option reply_dead: whoever asked is told that the command is dead, in the
- * transaction that makes it so; and it is dead whether that can be told or not.
+ * With the option reply_dead, the transaction that makes a command dead also puts a
+ * reply to its sender. The command becomes dead even if that reply cannot be
+ * stored.
  */
 #include "inbox_script.h"
 
@@ -19,7 +20,7 @@ static int set_up_asked(void **state)
     return err;
 }
 
-/* Deliver a request that is valid for so long; 0: for ever. */
+/* Delivers a request that expires after expiry_s seconds, or never if that is 0. */
 static void ask(struct inbox_world *w, const char *id,
     const char *response_topic, uint32_t expiry_s)
 {
@@ -44,7 +45,10 @@ static int64_t outbox_rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM outbox");
 }
 
-/* One reply, and nothing else, was put: it says this, and only this. */
+/*
+ * Asserts that the command is dead, and that the outbox holds only one reply: an
+ * empty one with this status and the correlation headers.
+ */
 static void expect_told(struct inbox_world *w, const char *status)
 {
     char sql[600];
@@ -67,24 +71,24 @@ static void expect_told(struct inbox_world *w, const char *status)
         1);
 }
 
-static void test_reply_dead_tells_of_a_rejection(void **state)
+static void test_reply_dead_reports_a_rejection(void **state)
 {
     struct inbox_world *w = *state;
     const struct postbag_port *port = postbag_linux_port();
 
-    /* what the handler puts is undone, what tells of it is not */
+    /* The handler's own message is rolled back, but the reply is committed. */
     script.put = 1;
     script.outcome = POSTBAG_REJECT;
     ask(w, "1", "re/1", 0);
     assert_int_equal(world_run_one(w), 1);
     expect_told(w, "rejected");
     assert_int_equal(effects(w), 0);
-    /* and the relay knows */
+    /* The relay is woken, and knows that the reply is on disk. */
     assert_int_equal(port->wait(port->ctx, w->shared.wake, 0), POSTBAG_WOKEN);
     assert_int_equal(postbag__is_durable(&w->shared, 1), 1);
 }
 
-static void test_reply_dead_tells_of_the_last_attempt_only(void **state)
+static void test_reply_dead_reports_only_the_last_attempt(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -98,7 +102,8 @@ static void test_reply_dead_tells_of_the_last_attempt_only(void **state)
     expect_told(w, "failed");
 }
 
-static void test_reply_dead_tells_of_one_that_ended_the_process(void **state)
+static void test_reply_dead_reports_a_command_that_crashed_the_process(
+    void **state)
 {
     struct inbox_world *w = *state;
     char sql[100];
@@ -112,7 +117,7 @@ static void test_reply_dead_tells_of_one_that_ended_the_process(void **state)
     expect_told(w, "failed");
 }
 
-static void test_reply_dead_tells_of_one_that_expired(void **state)
+static void test_reply_dead_reports_an_expired_command(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -139,7 +144,7 @@ static void test_reply_dead_is_silent_unless_asked_for(void **state)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-/* ---- what comes after --------------------------------------------------- */
+/* ---- after the command is dead ------------------------------------------ */
 
 static void test_reply_dead_is_not_repeated(void **state)
 {
@@ -188,7 +193,7 @@ static void test_reply_dead_is_followed_by_the_reply_once_requeued(void **state)
         1);
 }
 
-/* ---- where nothing can be told ------------------------------------------ */
+/* ---- replies that cannot be put ----------------------------------------- */
 
 static void test_reply_dead_in_a_full_outbox_is_kept(void **state)
 {
@@ -205,7 +210,10 @@ static void test_reply_dead_in_a_full_outbox_is_kept(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_reply"), 1);
 }
 
-/* One that SQLite itself rolls back takes the mark along; it is made anew. */
+/*
+ * If storing the reply makes SQLite roll back, the state dead is undone too. The
+ * worker then writes that state again, without the reply.
+ */
 static void test_reply_dead_that_ends_the_transaction_is_left_out(void **state)
 {
     struct inbox_world *w = *state;
@@ -243,10 +251,10 @@ static void test_reply_dead_to_a_forbidden_topic_is_not_counted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_reply_dead_tells_of_a_rejection),
-        TEST(test_reply_dead_tells_of_the_last_attempt_only),
-        TEST(test_reply_dead_tells_of_one_that_ended_the_process),
-        TEST(test_reply_dead_tells_of_one_that_expired),
+        TEST(test_reply_dead_reports_a_rejection),
+        TEST(test_reply_dead_reports_only_the_last_attempt),
+        TEST(test_reply_dead_reports_a_command_that_crashed_the_process),
+        TEST(test_reply_dead_reports_an_expired_command),
         TEST(test_reply_dead_is_silent_unless_asked_for),
         TEST(test_reply_dead_is_not_repeated),
         TEST(test_reply_dead_is_followed_by_the_reply_once_requeued),

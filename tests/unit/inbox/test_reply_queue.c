@@ -53,7 +53,7 @@ static int64_t kept(struct desk *d)
     return sql_get(d->t.app, "SELECT count(*) FROM inbox_reply");
 }
 
-/* Returns the topics of the replies that leave. */
+/* Allows bulk messages, and returns the topics of the replies that are sent. */
 static const char *send_all(struct desk *d)
 {
     postbag_allow_bulk(d->p, 1, 3600);
@@ -61,7 +61,7 @@ static const char *send_all(struct desk *d)
     return fake_topics(d->out, 8);
 }
 
-static void test_an_engine_without_consumers_queues_them(void **state)
+static void test_an_engine_without_consumers_queues_kept_replies(void **state)
 {
     struct desk *d = *state;
 
@@ -77,7 +77,10 @@ static void test_an_engine_without_consumers_queues_them(void **state)
     assert_string_equal(send_all(d), "re/1 re/2");
 }
 
-/* Kept by plain SQL, so the engine's reply_topics decides. */
+/*
+ * Keeps two unchecked replies, as plain SQL would, so the engine's reply_topics
+ * decides whether they are sent.
+ */
 static void keep_unchecked(struct desk *d)
 {
     keep("other/1", 1);
@@ -85,7 +88,7 @@ static void keep_unchecked(struct desk *d)
     sql_run(d->t.app, "UPDATE inbox_reply SET is_allowed = 0");
 }
 
-static void test_a_forbidden_one_is_dropped_and_logged(void **state)
+static void test_a_forbidden_reply_is_dropped_and_logged(void **state)
 {
     struct desk *d = *state;
 
@@ -98,7 +101,7 @@ static void test_a_forbidden_one_is_dropped_and_logged(void **state)
     assert_int_equal(kept(d), 0);
 }
 
-/* The engine that has their consumer may allow them. */
+/* Another engine, which has the replies' consumer, may allow their topics. */
 static void test_an_engine_without_consumers_drops_none(void **state)
 {
     struct desk *d = *state;
@@ -111,7 +114,7 @@ static void test_an_engine_without_consumers_drops_none(void **state)
     assert_int_equal(kept(d), 2);
 }
 
-static void test_one_that_can_never_be_put_blocks_no_other(void **state)
+static void test_a_reply_that_can_never_be_put_blocks_no_other(void **state)
 {
     const struct postbag_message unknown_dest = {
         .struct_size = sizeof(unknown_dest), .dest = "nowhere"};
@@ -169,7 +172,9 @@ static void test_keeping_needs_a_transaction(void **state)
     assert_int_equal(kept(d), 1);
 }
 
-/* Its priority is raised only when it is queued. */
+/*
+ * A service reply is urgent, although its priority is set only when it is queued.
+ */
 static void test_a_reply_to_a_service_passes_kept_bulk(void **state)
 {
     struct desk *d = *state;
@@ -184,7 +189,7 @@ static void test_a_reply_to_a_service_passes_kept_bulk(void **state)
     assert_int_equal(kept(d), 1);
 }
 
-static void test_many_keep_their_order(void **state)
+static void test_many_kept_replies_keep_their_order(void **state)
 {
     struct desk *d = *state;
     const struct postbag_message m = {.struct_size = sizeof(m)};
@@ -239,14 +244,14 @@ static void test_repeats_fill_at_most_half_of_the_inbox_s_bytes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_an_engine_without_consumers_queues_them),
-        TEST(test_a_forbidden_one_is_dropped_and_logged),
+        TEST(test_an_engine_without_consumers_queues_kept_replies),
+        TEST(test_a_forbidden_reply_is_dropped_and_logged),
         TEST(test_an_engine_without_consumers_drops_none),
-        TEST(test_one_that_can_never_be_put_blocks_no_other),
+        TEST(test_a_reply_that_can_never_be_put_blocks_no_other),
         TEST(test_a_bad_reply_is_refused_also_in_a_full_outbox),
         TEST(test_keeping_needs_a_transaction),
         TEST(test_a_reply_to_a_service_passes_kept_bulk),
-        TEST(test_many_keep_their_order),
+        TEST(test_many_kept_replies_keep_their_order),
         TEST(test_repeats_fill_at_most_half_of_the_inbox_s_bytes),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A command's name, the short way to reply, and the reason of a rejection. */
+/* A command's name, postbag_reply_text, and the reason for a rejection. */
 #include "command_desk.h"
 
 static const char *text; /* of the reply or the reason */

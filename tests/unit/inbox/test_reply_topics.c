@@ -80,7 +80,7 @@ static void deliver(struct fixture *f, const char *topic, const char *payload)
         continue;
 }
 
-/* The values of the query's column x, separated by blanks. */
+/* Asserts the values of the query's column x, joined with spaces. */
 static void expect(struct fixture *f, const char *query, const char *values)
 {
     char sql[300];
@@ -146,7 +146,7 @@ static void test_values_cannot_change_the_topic(void **state)
         assert_int_equal(f->runs, i + 1);
         assert_int_equal(f->reply_err, POSTBAG_ENOTFOUND);
     }
-    /* too long for the topic, and for a value */
+    /* 255 digits make the topic too long, and 256 are too long for one value. */
     for (int digits = 255; digits <= 256; digits++) {
         (void)snprintf(payload, sizeof(payload), "{\"v\":\"%0*d\"}", digits, 1);
         deliver(f, "cmd", payload);
@@ -248,7 +248,7 @@ static void test_an_own_id_gives_no_execution_number(void **state)
     expect(f, "SELECT payload AS x FROM outbox", "{\"status\":\"SUCCEEDED\"}");
 }
 
-/* Programs that knew the service before the profile did keep their ids. */
+/* Programs written before the profile had a rule for the service keep their ids. */
 static void test_option_identity_comes_before_the_rule(void **state)
 {
     struct fixture *f = *state;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The forms of command and reply that services use, services that do not answer
- * and brokers that do not keep the order, over a mock transport and a simulated
- * clock. */
+/*
+ * The command and reply formats of cloud services, services that do not answer, and
+ * brokers that reorder commands. The tests use a mock transport and a simulated
+ * clock.
+ */
 #include "command_desk.h"
 
 #define JOBS "$aws/things/t/jobs/"
@@ -134,7 +136,10 @@ static void test_a_redelivery_in_order_is_not_reported(void **state)
 
 #define METHOD "$iothub/methods/POST/open/?$rid="
 
-/* The command's payload is the reply's header `status`, or says how to fail. */
+/*
+ * Replies with the payload as the header `status`. The payload "fail" asks for a
+ * retry instead.
+ */
 static enum postbag_outcome reply_with_status(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -179,7 +184,7 @@ static void test_another_request_number_is_the_same_call(void **state)
 {
     static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
         {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
-        /* conflicts */
+        /* The remaining pairs are conflicts. */
         {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
     struct desk *d = *state;

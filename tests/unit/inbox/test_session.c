@@ -11,7 +11,9 @@ static int deliver_inbound(struct desk *d)
     return d->in->up->arrived(d->in->up->ctx, d->in->connect.generation, &f);
 }
 
-/* What lies behind the table of release 0.1.0 is no function. */
+/*
+ * The table of release 0.1.0 ends at cork. The bytes after it must not be called.
+ */
 static void test_session_works_with_a_released_transport(void **state)
 {
     static struct postbag_transport_ops old;
@@ -66,7 +68,10 @@ static void test_session_forgets_a_refusal_that_is_not_redelivered(void **state)
     assert_int_equal(stats(d).commands_blocked.count, 0);
 }
 
-/* Returns the number of connects in 20 s. */
+/*
+ * Refuses a command on each connection because the database is locked. Returns the
+ * number of connects in 20 s.
+ */
 static unsigned meet_locks(struct desk *d, int stores_first)
 {
     unsigned connects = 0;
@@ -92,12 +97,13 @@ static unsigned meet_locks(struct desk *d, int stores_first)
     return connects;
 }
 
-static void test_session_backs_off_from_a_lock_that_stays(void **state)
+static void test_session_backs_off_while_the_database_stays_locked(void **state)
 {
     assert_in_range(meet_locks(*state, 0), 2, 12);
 }
 
-static void test_session_returns_soon_while_commands_get_through(void **state)
+static void test_session_reconnects_soon_while_commands_get_through(
+    void **state)
 {
     assert_in_range(meet_locks(*state, 1), 20, 100);
 }
@@ -105,11 +111,11 @@ static void test_session_returns_soon_while_commands_get_through(void **state)
 /* ---- a broker that answers each request ---- */
 
 static struct {
-    int granted;  /* for each SUBSCRIBE */
+    int granted;  /* the reason code of each SUBACK */
     int unsuback; /* POSTBAG_UNANSWERED: it disconnects instead */
     unsigned unsubscribes;
     uint32_t expiry_s;
-    struct desk *redelivers_to; /* a command comes before the SUBACK */
+    struct desk *redelivers_to; /* if set, a command replaces the SUBACK */
 } broker;
 
 static int answer_requests(struct postbag_transport *base,
@@ -220,7 +226,8 @@ static int64_t has_old_filter(struct desk *d)
 }
 
 /* The next start tries again, so the filter must stay on record. */
-static void test_session_remembers_a_filter_that_it_cannot_end(void **state)
+static void test_session_remembers_a_filter_that_it_cannot_unsubscribe(
+    void **state)
 {
     struct desk *d = attach_broker(state);
 
@@ -270,7 +277,8 @@ static int withhold_puback(struct postbag_transport *t)
     return 1;
 }
 
-static void test_session_reconnects_once_the_bytes_have_room(void **state)
+static void test_session_reconnects_once_the_inbox_is_below_max_bytes(
+    void **state)
 {
     struct desk *d = attach_broker(state);
 
@@ -334,15 +342,15 @@ int main(void)
         TEST_IN(test_session_works_with_a_released_transport),
         TEST_IN(test_session_is_not_written_again_at_a_reconnect),
         TEST_IN(test_session_forgets_a_refusal_that_is_not_redelivered),
-        TEST_IN(test_session_backs_off_from_a_lock_that_stays),
-        TEST_IN(test_session_returns_soon_while_commands_get_through),
+        TEST_IN(test_session_backs_off_while_the_database_stays_locked),
+        TEST_IN(test_session_reconnects_soon_while_commands_get_through),
         TEST_IN(test_session_does_not_blame_the_broker_for_our_refusal),
         TEST_IN(test_session_reports_a_filter_at_qos_0_while_it_lasts),
         TEST_IN(test_session_reports_each_shorter_expiry_once),
-        TEST_IN(test_session_remembers_a_filter_that_it_cannot_end),
+        TEST_IN(test_session_remembers_a_filter_that_it_cannot_unsubscribe),
         TEST_IN(test_session_outlasts_a_disconnect_at_unsubscribe),
         TEST_IN(test_session_that_is_lost_has_no_old_filters),
-        TEST_IN(test_session_reconnects_once_the_bytes_have_room),
+        TEST_IN(test_session_reconnects_once_the_inbox_is_below_max_bytes),
         TEST_IN(test_session_reconnects_only_when_the_disk_has_room),
     };
 

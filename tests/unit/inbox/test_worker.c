@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Whose turn it is: order, retry times, the thread, and two workers. */
+/* The worker's scheduling: order, retry times, its thread, and two workers. */
 #include "inbox_script.h"
 
 #include <pthread.h>
@@ -32,7 +32,7 @@ static void test_worker_retry_waits_twice_as_long_each_time(void **state)
     assert_int_equal(world_run_one(w), 1);
 }
 
-static void test_worker_retry_time_of_other_boot_has_come(void **state)
+static void test_worker_retry_is_due_after_a_reboot(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -47,8 +47,8 @@ static void test_worker_retry_time_of_other_boot_has_come(void **state)
     assert_int_equal(effects(w), 1);
 }
 
-/* As in a container whose time namespace is made anew. */
-static void test_worker_retry_time_of_a_clock_that_begins_anew_has_come(
+/* This happens in a container whose time namespace is recreated. */
+static void test_worker_retry_is_due_when_the_monotonic_clock_restarts(
     void **state)
 {
     struct inbox_world *w = *state;
@@ -85,7 +85,7 @@ static void test_worker_key_is_handled_in_order_of_arrival(void **state)
     assert_string_equal(script.ids, "1 3 4 1 2 ");
 }
 
-static void test_worker_dead_command_lets_its_key_go_on(void **state)
+static void test_worker_dead_command_unblocks_its_key(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -98,7 +98,7 @@ static void test_worker_dead_command_lets_its_key_go_on(void **state)
     assert_string_equal(script.ids, "1 2 ");
 }
 
-static void test_worker_poison_of_one_consumer_holds_no_other(void **state)
+static void test_worker_retry_of_one_consumer_blocks_no_other(void **state)
 {
     struct inbox_world *w = *state;
 
@@ -127,8 +127,10 @@ static void test_worker_consumers_take_turns(void **state)
     assert_int_equal(other.ran, 2);
 }
 
-/* A row whose own time has come but whose elder's has not is no reason to
- * look again at once. */
+/*
+ * A row that is due, but waits behind an older row of its key, must not wake the
+ * worker early.
+ */
 static void test_worker_blocked_row_does_not_keep_it_awake(void **state)
 {
     struct inbox_world *w = *state;
@@ -148,7 +150,7 @@ static void test_worker_blocked_row_does_not_keep_it_awake(void **state)
     assert_true(next_us == w->mono_us + WORLD_RETRY_BASE_MS * 1000);
 }
 
-/* ---- the thread, and two of them --------------------------------------- */
+/* ---- the worker's thread, and two workers ------------------------------ */
 
 static void run_loop_until_done(struct inbox_world *w, int64_t wanted)
 {
@@ -190,7 +192,7 @@ static void test_worker_idle_loop_ends_at_once_when_stopped(void **state)
     assert_int_equal(script.ran, 0);
 }
 
-/* Touches nothing that two threads share but the database. */
+/* A handler that two threads can run, because it touches only the database. */
 static enum postbag_outcome apply(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -259,11 +261,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_worker_duplicate_of_done_is_not_handled_again),
         TEST(test_worker_retry_waits_twice_as_long_each_time),
-        TEST(test_worker_retry_time_of_other_boot_has_come),
-        TEST(test_worker_retry_time_of_a_clock_that_begins_anew_has_come),
+        TEST(test_worker_retry_is_due_after_a_reboot),
+        TEST(test_worker_retry_is_due_when_the_monotonic_clock_restarts),
         TEST(test_worker_key_is_handled_in_order_of_arrival),
-        TEST(test_worker_dead_command_lets_its_key_go_on),
-        TEST(test_worker_poison_of_one_consumer_holds_no_other),
+        TEST(test_worker_dead_command_unblocks_its_key),
+        TEST(test_worker_retry_of_one_consumer_blocks_no_other),
         TEST(test_worker_consumers_take_turns),
         TEST(test_worker_blocked_row_does_not_keep_it_awake),
         TEST(test_worker_loop_handles_stops_and_starts_again),

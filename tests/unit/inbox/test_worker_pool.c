@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Each slow consumer has a worker of its own: it holds up no other. */
+/* Each slow consumer has its own worker, so it blocks no other consumer. */
 #include <pthread.h>
 
 #include "inbox/worker_pool.h"
@@ -91,7 +91,7 @@ static void open_all(struct inbox_world *w)
     world_open_receiver(w, 1000);
 }
 
-/* Threads sleep by the real clock. */
+/* Uses the real clock, because the threads sleep on it. */
 static int set_up(void **state)
 {
     struct inbox_world *w = world_new();
@@ -144,7 +144,7 @@ static void test_pool_slow_part_holds_up_no_other_consumer(void **state)
     wait_for(&begun, 1);
     deliver(w, "cmd/b", "2");
     wait_for(&handled, 1);
-    deliver(w, "cmd/c", "3"); /* and two slow ones beside each other */
+    deliver(w, "cmd/c", "3"); /* two slow parts run at the same time */
     wait_for(&begun, 2);
     assert_int_equal(ended, 0);
     note(&may_end);
@@ -210,7 +210,7 @@ static void test_pool_that_lacks_a_thread_can_start_again(void **state)
 
 /* ---- without threads --------------------------------------------------- */
 
-static void test_pool_without_threads_lets_all_take_turns(void **state)
+static void test_pool_without_threads_runs_the_workers_in_turn(void **state)
 {
     struct inbox_world *w = *state;
     int did = 1;
@@ -235,7 +235,8 @@ static void test_pool_without_threads_lets_all_take_turns(void **state)
     assert_int_equal(did, 0);
 }
 
-static void test_pool_has_a_worker_for_the_quick_and_for_each_slow(void **state)
+static void test_pool_has_one_shared_worker_and_one_per_slow_consumer(
+    void **state)
 {
     struct inbox_world *w = *state;
     size_t count;
@@ -249,7 +250,7 @@ static void test_pool_has_a_worker_for_the_quick_and_for_each_slow(void **state)
     assert_int_equal(count, 3);
 }
 
-static void test_pool_of_no_database_is_not_opened(void **state)
+static void test_pool_fails_to_open_without_a_database(void **state)
 {
     struct inbox_world *w = *state;
     struct postbag_fault why;
@@ -271,12 +272,12 @@ static void test_pool_of_no_database_is_not_opened(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_pool_has_a_worker_for_the_quick_and_for_each_slow),
+        TEST(test_pool_has_one_shared_worker_and_one_per_slow_consumer),
         TEST(test_pool_slow_part_holds_up_no_other_consumer),
         TEST(test_pool_stop_waits_for_a_slow_part_and_its_effect),
         TEST(test_pool_that_lacks_a_thread_can_start_again),
-        TEST(test_pool_without_threads_lets_all_take_turns),
-        TEST(test_pool_of_no_database_is_not_opened),
+        TEST(test_pool_without_threads_runs_the_workers_in_turn),
+        TEST(test_pool_fails_to_open_without_a_database),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
