@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Another program changes the database under a running relay.  A real file;
+/* Another program changes the database while a relay runs. The file is real,
  * the transport is a mock and the clock is virtual. */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -69,7 +69,7 @@ static void test_purge_starts_over_after_a_restore(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_newer_backup(void **state)
+static void test_restored_newer_backup_sends_its_pending_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r = start(b);
@@ -88,7 +88,8 @@ static void test_newer_backup(void **state)
     assert_sound(&b->w.t);
 }
 
-/* The relay's next access is the write of its cursor, without a look. */
+/* After the restore, the relay's next access saves its cursor, with no refresh
+ * before it. */
 static void test_stale_cursor_is_not_saved_into_a_backup(void **state)
 {
     struct bench *b = *state;
@@ -173,7 +174,8 @@ static void test_deleted_rows_are_recorded(void **state)
     assert_sound(&b->w.t);
 }
 
-/* The commit looks like a plain put, for which the stream id is not read. */
+/* The commit looks like a plain put, after which the relay does not normally
+ * read the stream id. */
 static void test_new_stream_beside_a_put_is_seen_before_sending(void **state)
 {
     struct bench *b = *state;
@@ -203,7 +205,7 @@ static void test_cursor_moved_beside_a_put_is_seen(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_vacuum_and_new_tables_are_no_change(void **state)
+static void test_vacuum_and_new_tables_cause_no_reconnect(void **state)
 {
     struct bench *b = *state;
     struct relay *r = start(b);
@@ -214,7 +216,8 @@ static void test_vacuum_and_new_tables_are_no_change(void **state)
     assert_int_equal(r->out->connects, 1);
 }
 
-/* Each sees the other's new stream id, and must not answer with one more. */
+/* Each relay sees the other's new stream id, and must not react by creating yet
+ * another. */
 static void test_two_relays_agree_on_the_new_stream(void **state)
 {
     static struct relay other;
@@ -266,7 +269,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_purge_starts_over_after_a_restore),
-        BENCH(test_newer_backup),
+        BENCH(test_restored_newer_backup_sends_its_pending_rows),
         BENCH(test_stale_cursor_is_not_saved_into_a_backup),
         BENCH(test_limits_are_applied_to_a_backup),
         BENCH(test_cursor_moved_back_sends_again),
@@ -277,7 +280,7 @@ int main(void)
         BENCH(test_put_into_a_replaced_file_is_refused),
         BENCH(test_new_stream_beside_a_put_is_seen_before_sending),
         BENCH(test_cursor_moved_beside_a_put_is_seen),
-        BENCH(test_vacuum_and_new_tables_are_no_change),
+        BENCH(test_vacuum_and_new_tables_cause_no_reconnect),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

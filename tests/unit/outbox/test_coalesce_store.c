@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which rows a newer one replaces, and that the books stay right. */
+/* Tests which rows a newer row replaces, and that the ledger stays correct. */
 #include "outbox/coalesce_store.h"
 
 #include <sqlite3.h>
@@ -30,7 +30,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* values: coalesce, key, priority, dest */
+/* `values` is SQL for the columns coalesce, key, priority and dest. */
 static void put(const char *values)
 {
     sql_run(t.app,
@@ -46,7 +46,8 @@ static const char *rows(void)
         " ORDER BY seq)");
 }
 
-/* rows, bytes, dropped and passed of a lane, and what is recorded */
+/* Returns a lane's settled rows and bytes, its dropped and passed counts, and
+ * the destination's entry in outbox_lost. */
 static const char *books(const char *dest, int lane)
 {
     return sql_text(t.app,
@@ -57,7 +58,8 @@ static const char *books(const char *dest, int lane)
         dest, lane);
 }
 
-/* What waits must be what is there, in rows and in bytes. */
+/* Checks that the ledger's pending rows and bytes match the log, and that
+ * outbox_lost records every dropped row. */
 static void expect_balance(void)
 {
     assert_int_equal(
@@ -90,14 +92,15 @@ static void test_coalesce_newest_of_a_thousand_stays(void **state)
         "'temp')");
     assert_string_equal(rows(), "1000");
     assert_int_equal(sql_get(t.app, "SELECT count(*) FROM outbox_lost"), 2);
-    /* of 256 rows at a time the bytes were never put, but for the newest */
+    /* A running total is written every 256 rows and counts only the row that
+     * still exists then. So only 3 rows add to settled_bytes. */
     assert_string_equal(
         books("main", 0), "999|12|999|0|1-999 999 3996 coalesced");
     assert_string_equal(books("cloud", 0), books("main", 0));
     expect_balance();
 }
 
-static void test_coalesce_rows_that_do_not_ask_stay(void **state)
+static void test_coalesce_keeps_rows_without_a_matching_value(void **state)
 {
     (void)state;
     put("NULL, NULL, 0, NULL");
@@ -118,7 +121,7 @@ static void test_coalesce_only_rows_addressed_alike_are_replaced(void **state)
         put(others[i]);
     put("'c', NULL, 0, 'main'");
     assert_string_equal(rows(), "1,2,3,4,5");
-    /* to all replaces to some */
+    /* A row for all destinations replaces rows for a single destination. */
     put("'c', NULL, 0, NULL");
     assert_string_equal(rows(), "1,2,6");
     assert_string_equal(books("main", 0), "3|0|2|1|3-5 2 8 coalesced");
@@ -157,7 +160,7 @@ static void test_coalesce_rollback_undoes_it(void **state)
     assert_string_equal(books("main", 0), "0|0|0|0|");
 }
 
-/* A statement's own conflict clause would overrule one in the trigger. */
+/* A statement's own conflict clause would override one in the trigger. */
 static void test_coalesce_conflict_clause_of_the_statement_is_harmless(
     void **state)
 {
@@ -172,7 +175,7 @@ static void test_coalesce_conflict_clause_of_the_statement_is_harmless(
     expect_balance();
 }
 
-static void test_coalesce_one_statement_of_many_rows(void **state)
+static void test_coalesce_works_within_a_multi_row_insert(void **state)
 {
     (void)state;
     sql_run(t.app,
@@ -184,7 +187,7 @@ static void test_coalesce_one_statement_of_many_rows(void **state)
     expect_balance();
 }
 
-/* ---- what the relay asks ---- */
+/* ---- the relay's queries ---- */
 
 static void test_coalesce_newer_row_of_the_log_is_found(void **state)
 {
@@ -237,7 +240,7 @@ static void test_coalesce_held_row_and_a_newer_one_find_each_other(void **state)
     sql_run(t.app, "UPDATE outbox_held SET replay = 0, state = 'dead'"
                    " WHERE seq = 1");
     assert_int_equal(postbag__coalesce_older_held(&store, 3, &seq), 0);
-    /* a newer one that is dead replaces nothing; one that is held does */
+    /* A newer held row replaces an older one, unless the newer row is dead. */
     hold(3, "dead");
     assert_int_equal(postbag__coalesce_newer_than_held(&store, 1), 0);
     sql_run(t.app, "UPDATE outbox_held SET state = 'behind' WHERE seq = 3");
@@ -252,12 +255,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_coalesce_newest_of_a_thousand_stays),
-        TEST(test_coalesce_rows_that_do_not_ask_stay),
+        TEST(test_coalesce_keeps_rows_without_a_matching_value),
         TEST(test_coalesce_only_rows_addressed_alike_are_replaced),
         TEST(test_coalesce_reserved_rows_stay),
         TEST(test_coalesce_rollback_undoes_it),
         TEST(test_coalesce_conflict_clause_of_the_statement_is_harmless),
-        TEST(test_coalesce_one_statement_of_many_rows),
+        TEST(test_coalesce_works_within_a_multi_row_insert),
         TEST(test_coalesce_newer_row_of_the_log_is_found),
         TEST(test_coalesce_held_row_and_a_newer_one_find_each_other),
     };

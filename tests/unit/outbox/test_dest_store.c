@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Destinations come and go, and each ledger is exact from its first moment. */
+/* Destinations are added and removed. Each ledger is exact from the start. */
 #include "outbox/dest_store.h"
 
 #include "outbox/gauge.h"
@@ -25,7 +25,7 @@ static int tear_down(void **state)
     return world_close(state);
 }
 
-/* count rows of 10 bytes: a topic of 1, a payload of 9. */
+/* Puts `count` rows of 10 bytes each: 1 of topic and 9 of payload. */
 static void put(struct world *w, int count, int priority)
 {
     sql_run(w->t.app,
@@ -36,7 +36,7 @@ static void put(struct world *w, int count, int priority)
         count, priority);
 }
 
-/* Main has delivered everything, as a relay with keep_s writes it. */
+/* Marks all rows as delivered to main, as a relay with keep_s would. */
 static void deliver_all(struct world *w)
 {
     sql_run(w->t.app,
@@ -70,7 +70,7 @@ static struct postbag_pressure pressure(struct world *w)
 
 /* ---- adding ---- */
 
-static void test_dest_from_now_gets_nothing_of_what_is_there(void **state)
+static void test_dest_from_now_skips_existing_rows(void **state)
 {
     struct world *w = *state;
     struct postbag_status s;
@@ -92,7 +92,8 @@ static void test_dest_from_now_gets_nothing_of_what_is_there(void **state)
     assert_int_equal(s.pending_bytes, 20);
 }
 
-/* The running total that is written next counts rows that are settled here. */
+/* The next running total includes rows that the new destination has already
+ * settled. */
 static void test_dest_from_now_stays_exact_over_the_next_total(void **state)
 {
     struct world *w = *state;
@@ -106,7 +107,7 @@ static void test_dest_from_now_stays_exact_over_the_next_total(void **state)
     assert_int_equal(s.pending_bytes, 5000);
 }
 
-static void test_dest_from_now_in_an_empty_log_gets_the_first(void **state)
+static void test_dest_from_now_in_an_empty_log_gets_the_first_row(void **state)
 {
     struct world *w = *state;
 
@@ -115,8 +116,9 @@ static void test_dest_from_now_in_an_empty_log_gets_the_first(void **state)
     assert_int_equal(status(w, "cloud").pending, 1);
 }
 
-/* What keep_s keeps is delivered; it waits again for who asks for it. */
-static void test_dest_beside_kept_rows_waits_only_as_asked(void **state)
+/* Rows that keep_s retains are already delivered. They are pending again only
+ * for a destination that is added "from oldest". */
+static void test_dest_gets_retained_rows_only_from_oldest(void **state)
 {
     struct limits l = {.max_rows = 57}; /* 50 for bulk */
     struct world *w = *state;
@@ -172,7 +174,7 @@ static void test_dest_from_oldest_counts_what_is_stored(void **state)
     assert_int_equal(status(w, "main").pending, 190);
 }
 
-static void test_dest_from_now_pins_nothing_older(void **state)
+static void test_dest_from_now_lets_older_rows_be_purged(void **state)
 {
     struct world *w = *state;
 
@@ -182,7 +184,7 @@ static void test_dest_from_now_pins_nothing_older(void **state)
     assert_int_equal(purge(w, 1000), 512);
 }
 
-static void test_dest_that_is_there_stays_as_it_is(void **state)
+static void test_dest_added_twice_is_unchanged(void **state)
 {
     struct world *w = *state;
 
@@ -192,7 +194,7 @@ static void test_dest_that_is_there_stays_as_it_is(void **state)
     assert_int_equal(status(w, "main").pending, 3);
 }
 
-static void test_dest_name_that_fits_no_file_is_refused(void **state)
+static void test_dest_invalid_name_is_refused(void **state)
 {
     static const char *const bad[] = {"", "a b", "a/b", "a'b", "\xc3\xa4",
         "12345678901234567890123456789012345678901234567890123456789012345"};
@@ -207,7 +209,7 @@ static void test_dest_name_that_fits_no_file_is_refused(void **state)
     assert_ok(postbag__dest_add(&w->db, "A-z_0.9", POSTBAG_FROM_NOW));
 }
 
-static void test_dest_from_is_one_of_two_words(void **state)
+static void test_dest_from_accepts_only_now_and_oldest(void **state)
 {
     enum postbag_from from;
 
@@ -266,7 +268,7 @@ static void test_dest_removed_leaves_nothing_behind(void **state)
     assert_int_equal(postbag__dest_remove(&w->db, "cloud"), POSTBAG_ENOTFOUND);
 }
 
-static void test_dest_removed_gives_its_room_back(void **state)
+static void test_dest_removal_frees_space_under_the_limit(void **state)
 {
     struct limits l = {.max_rows = 6}; /* 5 for bulk */
     struct world *w = *state;
@@ -281,7 +283,7 @@ static void test_dest_removed_gives_its_room_back(void **state)
     assert_int_equal(status(w, "main").pending, 5);
 }
 
-static void test_dest_removed_and_added_anew_begins_anew(void **state)
+static void test_dest_removed_and_added_again_starts_over(void **state)
 {
     struct world *w = *state;
 
@@ -292,7 +294,7 @@ static void test_dest_removed_and_added_anew_begins_anew(void **state)
     assert_int_equal(status(w, "main").pending, 4);
 }
 
-static void test_dest_the_last_one_stays(void **state)
+static void test_dest_last_destination_cannot_be_removed(void **state)
 {
     struct world *w = *state;
 
@@ -305,7 +307,7 @@ static void test_dest_the_last_one_stays(void **state)
     assert_int_equal(status(w, "cloud").pending, 1);
 }
 
-static void test_dest_failing_changes_nothing(void **state)
+static void test_dest_failed_add_or_remove_changes_nothing(void **state)
 {
     struct world *w = *state;
 
@@ -335,20 +337,20 @@ static void test_dest_failing_changes_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_dest_from_now_gets_nothing_of_what_is_there),
+        TEST_IN(test_dest_from_now_skips_existing_rows),
         TEST_IN(test_dest_from_now_stays_exact_over_the_next_total),
-        TEST_IN(test_dest_from_now_in_an_empty_log_gets_the_first),
-        TEST_IN(test_dest_beside_kept_rows_waits_only_as_asked),
+        TEST_IN(test_dest_from_now_in_an_empty_log_gets_the_first_row),
+        TEST_IN(test_dest_gets_retained_rows_only_from_oldest),
         TEST_IN(test_dest_from_oldest_counts_what_is_stored),
-        TEST_IN(test_dest_from_now_pins_nothing_older),
-        TEST_IN(test_dest_that_is_there_stays_as_it_is),
-        TEST_IN(test_dest_name_that_fits_no_file_is_refused),
-        TEST_IN(test_dest_from_is_one_of_two_words),
+        TEST_IN(test_dest_from_now_lets_older_rows_be_purged),
+        TEST_IN(test_dest_added_twice_is_unchanged),
+        TEST_IN(test_dest_invalid_name_is_refused),
+        TEST_IN(test_dest_from_accepts_only_now_and_oldest),
         TEST_IN(test_dest_removed_leaves_nothing_behind),
-        TEST_IN(test_dest_removed_gives_its_room_back),
-        TEST_IN(test_dest_removed_and_added_anew_begins_anew),
-        TEST_IN(test_dest_the_last_one_stays),
-        TEST_IN(test_dest_failing_changes_nothing),
+        TEST_IN(test_dest_removal_frees_space_under_the_limit),
+        TEST_IN(test_dest_removed_and_added_again_starts_over),
+        TEST_IN(test_dest_last_destination_cannot_be_removed),
+        TEST_IN(test_dest_failed_add_or_remove_changes_nothing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The oldest message that waits.  Fills have tests of their own, in
+/* Tests the age of the oldest pending message. Fill levels are tested in
  * test_writer_limits.c and test_room.c. */
 #include "outbox/gauge.h"
 
@@ -33,7 +33,7 @@ static int64_t oldest_s(struct world *w)
     return p.oldest_age_ms / 1000;
 }
 
-/* So many seconds ago, by the wall clock. */
+/* Puts a row that was created `age_s` seconds ago by the wall clock. */
 static void put(struct world *w, int age_s, int priority, const char *dest)
 {
     sql_run(w->t.app,
@@ -49,7 +49,7 @@ static void settle(struct world *w, const char *dest, int lane, int upto)
         upto, dest, lane);
 }
 
-static void test_gauge_oldest_of_all_lanes_is_told(void **state)
+static void test_gauge_reports_the_oldest_row_of_all_lanes(void **state)
 {
     struct world *w = *state;
 
@@ -78,7 +78,7 @@ static void test_gauge_slowest_destination_counts(void **state)
     put(w, 80, 0, "");     /* 2 */
     put(w, 70, 0, "cloud");
     settle(w, "main", 0, 3);
-    assert_int_equal(oldest_s(w), 80); /* the first is not cloud's */
+    assert_int_equal(oldest_s(w), 80); /* Row 1 is not for cloud. */
     settle(w, "cloud", 0, 2);
     assert_int_equal(oldest_s(w), 70);
 }
@@ -94,12 +94,13 @@ static void test_gauge_age_goes_by_the_time_since_boot(void **state)
         mono_ms - 30000);
     assert_int_equal(oldest_s(w), 30);
     sim_pass_ms(&w->sim, 10000);
-    w->sim.wall_ms = 0; /* the clock jumps, the age does not */
+    w->sim.wall_ms = 0; /* The wall clock jumps, but the age does not. */
     assert_int_equal(oldest_s(w), 40);
 }
 
-/* What stands in the way costs no walk over the backlog. */
-static void test_gauge_looks_at_a_thousand_rows_of_a_lane(void **state)
+/* The search stops after 1000 rows of other lanes, so that it never scans the
+ * whole backlog. */
+static void test_gauge_scans_at_most_1000_rows_per_lane(void **state)
 {
     struct world *w = *state;
 
@@ -117,10 +118,10 @@ static void test_gauge_looks_at_a_thousand_rows_of_a_lane(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_gauge_oldest_of_all_lanes_is_told),
+        TEST_IN(test_gauge_reports_the_oldest_row_of_all_lanes),
         TEST_IN(test_gauge_slowest_destination_counts),
         TEST_IN(test_gauge_age_goes_by_the_time_since_boot),
-        TEST_IN(test_gauge_looks_at_a_thousand_rows_of_a_lane),
+        TEST_IN(test_gauge_scans_at_most_1000_rows_per_lane),
     };
 
     return cmocka_run_group_tests_name("gauge", tests, NULL, NULL);

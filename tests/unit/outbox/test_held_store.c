@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL of held rows: copies that outlive the log, due times, keys. */
+/* Tests the SQL for held rows: copies that outlive the log, due times and
+ * keys. */
 #include <sqlite3.h>
 
 #include "held_shelf.h"
@@ -7,7 +8,7 @@
 
 static const uint8_t other_boot[16] = {2};
 
-/* seqs that are due, in the order of their time */
+/* Returns the seqs of the due rows, ordered by due time. */
 static const char *due_at(struct shelf *s, const struct due *now)
 {
     static char out[100];
@@ -51,7 +52,7 @@ static void test_held_twice_is_held_once(void **state)
     assert_int_equal(postbag__held_exists(&s->h, 2), 0);
 }
 
-static void test_held_stats_count_what_is_still_to_be_sent(void **state)
+static void test_held_stats_count_live_and_dead_rows(void **state)
 {
     struct shelf *s = *state;
     struct held_stats stats;
@@ -89,7 +90,7 @@ static void test_held_key_holds_back_later_rows_of_its_lane_only(void **state)
     assert_int_equal(before(s, 6), 0); /* dead */
 }
 
-static void test_held_rows_before_are_counted_up_to_a_bound(void **state)
+static void test_held_older_rows_are_counted_up_to_a_bound(void **state)
 {
     struct shelf *s = *state;
 
@@ -137,7 +138,7 @@ static void test_held_next_due_is_the_earliest(void **state)
     assert_int_equal(ms, 0); /* now */
 }
 
-static void test_held_deadline_that_was_never_set_so_far_has_come(void **state)
+static void test_held_due_time_too_far_ahead_counts_as_due(void **state)
 {
     struct shelf *s = *state;
     struct due now = at(100);
@@ -162,7 +163,7 @@ static void assert_seeks_due_times(const char *plan)
     assert_null(strstr(plan, "(dest=? AND priority=?)"));
 }
 
-static void test_held_looks_for_what_is_due_are_seeks(void **state)
+static void test_held_queries_for_due_rows_use_index_seeks(void **state)
 {
     struct shelf *s = *state;
     const struct due now = at(100);
@@ -176,7 +177,8 @@ static void test_held_looks_for_what_is_due_are_seeks(void **state)
     assert_null(strstr(last_plan(&s->db), "TEMP B-TREE"));
 }
 
-static void test_held_again_charges_and_plans(void **state)
+static void test_held_reschedule_counts_an_attempt_and_sets_the_time(
+    void **state)
 {
     struct shelf *s = *state;
     const struct due now = at(600);
@@ -193,7 +195,8 @@ static void test_held_again_charges_and_plans(void **state)
     assert_int_equal(ms, 900);
 }
 
-/* Whatever ends the wait of the oldest; row 2 waits for it, then row 6. */
+/* These are the three ways in which the oldest row stops blocking its key. Row
+ * 2 waits behind it, and then row 6. */
 static int bury(struct shelf *s, int64_t seq)
 {
     return postbag__held_bury(&s->h, seq, "no", 88, NULL);
@@ -209,7 +212,7 @@ static int drop(struct shelf *s, int64_t seq)
     return postbag__held_remove(&s->h, seq, "ttl", 88);
 }
 
-static void test_held_end_of_a_wait_wakes_the_oldest_behind(void **state)
+static void test_held_finished_row_makes_the_next_of_its_key_due(void **state)
 {
     static const struct {
         int (*end)(struct shelf *s, int64_t seq);
@@ -233,8 +236,8 @@ static void test_held_end_of_a_wait_wakes_the_oldest_behind(void **state)
     }
 }
 
-/* Row 2 waits for another one than the one that ends. */
-static void test_held_end_of_another_wait_wakes_nobody(void **state)
+/* Row 2 waits behind row 1, so dropping any other row does not release it. */
+static void test_held_dropping_an_unrelated_row_releases_no_row(void **state)
 {
     static const int64_t others[] = {3, 4, 5, 6, 9};
     struct shelf *s = *state;
@@ -301,16 +304,16 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_held_copy_outlives_the_log),
         TEST_IN(test_held_twice_is_held_once),
-        TEST_IN(test_held_stats_count_what_is_still_to_be_sent),
+        TEST_IN(test_held_stats_count_live_and_dead_rows),
         TEST_IN(test_held_key_holds_back_later_rows_of_its_lane_only),
-        TEST_IN(test_held_rows_before_are_counted_up_to_a_bound),
+        TEST_IN(test_held_older_rows_are_counted_up_to_a_bound),
         TEST_IN(test_held_rows_come_due_by_boot_and_time),
-        TEST_IN(test_held_deadline_that_was_never_set_so_far_has_come),
-        TEST_IN(test_held_looks_for_what_is_due_are_seeks),
+        TEST_IN(test_held_due_time_too_far_ahead_counts_as_due),
+        TEST_IN(test_held_queries_for_due_rows_use_index_seeks),
         TEST_IN(test_held_next_due_is_the_earliest),
-        TEST_IN(test_held_again_charges_and_plans),
-        TEST_IN(test_held_end_of_a_wait_wakes_the_oldest_behind),
-        TEST_IN(test_held_end_of_another_wait_wakes_nobody),
+        TEST_IN(test_held_reschedule_counts_an_attempt_and_sets_the_time),
+        TEST_IN(test_held_finished_row_makes_the_next_of_its_key_due),
+        TEST_IN(test_held_dropping_an_unrelated_row_releases_no_row),
         TEST_IN(test_held_deliver_removes_and_counts_once),
         TEST_IN(test_held_drop_removes_counts_and_records_once),
         TEST_IN(test_held_rows_of_other_destinations_are_not_seen),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Rows that were given up: why, and how many are kept. */
+/* Tests dead rows: the stored reason, and how many are kept. */
 #include "held_shelf.h"
 
-static void test_held_dead_row_tells_when_and_why(void **state)
+static void test_held_dead_row_records_time_and_reason(void **state)
 {
     struct shelf *s = *state;
 
@@ -14,7 +14,7 @@ static void test_held_dead_row_tells_when_and_why(void **state)
         "1|no|77|88 3|why|77|77");
 }
 
-/* Rows 1, 2, 3 and 5 are dead, 3 bytes each; the cursor is past row 3. */
+/* Makes rows 1, 2, 3 and 5 dead, with 3 bytes each. The cursor is at row 3. */
 static void hold_dead(struct shelf *s)
 {
     sql_run(s->t.app, "DELETE FROM outbox_held; DELETE FROM outbox_lost;"
@@ -26,7 +26,7 @@ static void hold_dead(struct shelf *s)
     hold(s, 6, "retry", 0);
 }
 
-static void test_held_dead_beyond_the_bound_the_oldest_are_dropped(void **state)
+static void test_held_dead_oldest_rows_over_the_limit_are_dropped(void **state)
 {
     static const struct {
         uint32_t rows, bytes;
@@ -59,7 +59,7 @@ static void test_held_dead_beyond_the_bound_the_oldest_are_dropped(void **state)
         sql_get(s->t.app, "SELECT sum(dropped) FROM outbox_cursor"), 7);
 }
 
-static void test_held_dead_before_the_cursor_is_past_it_is_kept(void **state)
+static void test_held_dead_row_ahead_of_the_cursor_is_kept(void **state)
 {
     struct shelf *s = *state;
 
@@ -69,7 +69,7 @@ static void test_held_dead_before_the_cursor_is_past_it_is_kept(void **state)
     assert_string_equal(states(s), "2|dead|1 3|dead|1 5|dead|1 6|retry|1");
 }
 
-/* Transactions are a few rows long, also after the option was lowered. */
+/* A transaction drops at most 256 rows, even after the limit was lowered. */
 static void test_held_dead_are_dropped_in_short_transactions(void **state)
 {
     struct shelf *s = *state;
@@ -86,7 +86,7 @@ static void test_held_dead_are_dropped_in_short_transactions(void **state)
     assert_int_equal(sql_get(s->t.app, "SELECT sum(n) FROM outbox_lost"), 390);
 }
 
-/* By whatever way it comes in. */
+/* Every function that stores an error text truncates and sanitizes it. */
 static void test_held_error_is_short_and_printable(void **state)
 {
     static const char is_sound[] =
@@ -124,9 +124,9 @@ static void test_held_error_is_short_and_printable(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_held_dead_row_tells_when_and_why),
-        TEST_IN(test_held_dead_beyond_the_bound_the_oldest_are_dropped),
-        TEST_IN(test_held_dead_before_the_cursor_is_past_it_is_kept),
+        TEST_IN(test_held_dead_row_records_time_and_reason),
+        TEST_IN(test_held_dead_oldest_rows_over_the_limit_are_dropped),
+        TEST_IN(test_held_dead_row_ahead_of_the_cursor_is_kept),
         TEST_IN(test_held_dead_are_dropped_in_short_transactions),
         TEST_IN(test_held_error_is_short_and_printable),
     };

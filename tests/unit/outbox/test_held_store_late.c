@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* When a held row was delivered, for as long as anybody can ask. */
+/* outbox_late records when a held row was delivered, for as long as the row's
+ * status can be queried. */
 #include "outbox/held_store.h"
 
 #include <stdlib.h>
@@ -13,7 +14,7 @@ struct shelf {
     struct dest h;
 };
 
-/* Rows 1 to 3 of lane 1; the cursor passed 1 and 2 at 50. */
+/* Puts rows 1 to 3 into lane 1. The cursor passed rows 1 and 2 at 50 ms. */
 static int set_up(void **state)
 {
     struct shelf *s = calloc(1, sizeof(*s));
@@ -54,7 +55,7 @@ static const char *late(struct shelf *s)
     return sql_text(s->t.app, "SELECT * FROM outbox_late");
 }
 
-static void test_late_has_time_and_attempts_of_what_was_held(void **state)
+static void test_late_records_time_and_attempts_of_a_held_row(void **state)
 {
     struct shelf *s = *state;
 
@@ -66,7 +67,7 @@ static void test_late_has_time_and_attempts_of_what_was_held(void **state)
         "1|70|4 2|50|1 3|NULL|1");
 }
 
-static void test_late_knows_no_row_that_did_not_leave(void **state)
+static void test_late_omits_dead_and_dropped_rows(void **state)
 {
     struct shelf *s = *state;
 
@@ -77,7 +78,7 @@ static void test_late_knows_no_row_that_did_not_leave(void **state)
     assert_string_equal(late(s), "");
 }
 
-/* Without keep_s nobody asks, and nothing is written. */
+/* Without keep_s no delivery times are kept, so nothing is written. */
 static void test_late_is_empty_where_no_times_are_kept(void **state)
 {
     struct shelf *s = *state;
@@ -97,7 +98,7 @@ static void test_late_is_empty_where_the_row_is_purged(void **state)
     assert_string_equal(late(s), "");
 }
 
-static void test_late_stays_with_the_first_delivery(void **state)
+static void test_late_keeps_the_first_delivery_after_a_replay(void **state)
 {
     struct shelf *s = *state;
 
@@ -116,11 +117,11 @@ static void test_late_stays_with_the_first_delivery(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_late_has_time_and_attempts_of_what_was_held),
-        TEST_IN(test_late_knows_no_row_that_did_not_leave),
+        TEST_IN(test_late_records_time_and_attempts_of_a_held_row),
+        TEST_IN(test_late_omits_dead_and_dropped_rows),
         TEST_IN(test_late_is_empty_where_no_times_are_kept),
         TEST_IN(test_late_is_empty_where_the_row_is_purged),
-        TEST_IN(test_late_stays_with_the_first_delivery),
+        TEST_IN(test_late_keeps_the_first_delivery_after_a_replay),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One lane's ring: a few cases by hand, then millions of random operations
- * against a plain array that forgets nothing.  TEST_SEED=n repeats a run.
+ * Tests one lane's ring buffer: first some hand-written cases, then many random
+ * operations that are compared with a plain array. TEST_SEED=n repeats a run.
  */
 #include "outbox/lane.h"
 
@@ -36,7 +36,7 @@ static void settle(struct lane *l, int64_t seq)
     postbag__lane_settle(l, postbag__lane_find(l, seq), OUTCOME_DELIVERED);
 }
 
-static void test_lane_begins_behind_the_saved_cursor(void **state)
+static void test_lane_starts_at_the_saved_cursor(void **state)
 {
     const struct lane *l = *state;
 
@@ -47,7 +47,7 @@ static void test_lane_begins_behind_the_saved_cursor(void **state)
     assert_int_equal(l->count, 0);
 }
 
-static void test_lane_settled_out_of_order_waits_for_its_head(void **state)
+static void test_lane_cursor_waits_for_the_oldest_unsettled_row(void **state)
 {
     struct lane *l = *state;
 
@@ -61,7 +61,7 @@ static void test_lane_settled_out_of_order_waits_for_its_head(void **state)
     assert_int_equal(l->count, 0);
 }
 
-static void test_lane_empty_moves_over_rows_that_are_not_its_own(void **state)
+static void test_lane_cursor_skips_other_lanes_rows_when_empty(void **state)
 {
     struct lane *l = *state;
 
@@ -99,8 +99,9 @@ static void test_lane_gain_counts_each_outcome(void **state)
     assert_int_equal(l->gain.passed, 1);
 }
 
-/* Each run of replaced rows is its own, as far as there is room. */
-static void test_lane_gain_tells_ranges_of_replaced_rows_apart(void **state)
+/* Each run of replaced rows gets its own range. When the ranges are used up,
+ * the last one takes all further rows. */
+static void test_lane_gain_keeps_ranges_of_replaced_rows_separate(void **state)
 {
     enum { LAST = POSTBAG__LANE_RANGES - 1 };
     struct lane *l = *state;
@@ -121,7 +122,7 @@ static void test_lane_gain_tells_ranges_of_replaced_rows_apart(void **state)
     assert_int_equal(l->gain.dropped, 2 * (LAST + 4));
 }
 
-static void test_lane_gain_waits_for_the_cursor(void **state)
+static void test_lane_gain_counts_only_rows_that_the_cursor_passed(void **state)
 {
     struct lane *l = *state;
 
@@ -131,7 +132,7 @@ static void test_lane_gain_waits_for_the_cursor(void **state)
     assert_int_equal(l->gain.rows, 0);
 }
 
-static void test_lane_release_makes_flying_rows_ready_and_no_other(void **state)
+static void test_lane_release_makes_only_in_flight_rows_ready(void **state)
 {
     struct lane *l = *state;
 
@@ -160,7 +161,7 @@ static void test_lane_restart_forgets_rows_and_gain(void **state)
     assert_null(postbag__lane_find(l, 102));
 }
 
-static void test_lane_without_memory_is_no_memory(void **state)
+static void test_lane_init_reports_out_of_memory(void **state)
 {
     struct lane l;
 
@@ -172,7 +173,8 @@ static void test_lane_without_memory_is_no_memory(void **state)
 
 /* ---- against a model ---- */
 
-/* Every row ever pushed since the restart; those before `first` have left. */
+/* The model keeps every row pushed since the restart. Rows before `first` have
+ * left the ring. */
 struct model {
     struct entry rows[4096];
     size_t first, count;
@@ -309,7 +311,7 @@ static void operate(struct lane *l, struct model *m)
     }
 }
 
-static void test_lane_does_what_a_plain_array_does(void **state)
+static void test_lane_matches_an_array_model_in_random_operations(void **state)
 {
     static struct model m;
     struct lane *l = *state;
@@ -327,7 +329,7 @@ static void test_lane_does_what_a_plain_array_does(void **state)
     }
 }
 
-static void test_lane_overtaken_is_the_head_if_a_later_one_arrived(void **state)
+static void test_lane_head_is_overtaken_by_a_later_delivery(void **state)
 {
     struct lane *l = *state;
 
@@ -337,14 +339,15 @@ static void test_lane_overtaken_is_the_head_if_a_later_one_arrived(void **state)
         (void)postbag__lane_push(l, seq, 1, 0);
     assert_null(postbag__lane_overtaken(l));
     postbag__lane_settle(l, postbag__lane_find(l, 3), OUTCOME_HELD);
-    assert_null(postbag__lane_overtaken(l)); /* is found again */
+    assert_null(postbag__lane_overtaken(l)); /* A held row does not overtake. */
     settle(l, 2);
     assert_ptr_equal(postbag__lane_overtaken(l), postbag__lane_find(l, 1));
     settle(l, 1);
     assert_null(postbag__lane_overtaken(l));
 }
 
-static void test_lane_has_follower_asks_for_a_later_one_unsettled(void **state)
+static void test_lane_has_follower_finds_later_unsettled_rows_of_a_key(
+    void **state)
 {
     struct lane *l = *state;
 
@@ -360,7 +363,8 @@ static void test_lane_has_follower_asks_for_a_later_one_unsettled(void **state)
         postbag__lane_has_follower(l, postbag__lane_find(l, 2)), 0);
 }
 
-static void test_lane_has_older_asks_for_the_same_key_unsettled(void **state)
+static void test_lane_has_older_finds_older_unsettled_rows_of_a_key(
+    void **state)
 {
     struct lane *l = *state;
 
@@ -375,8 +379,9 @@ static void test_lane_has_older_asks_for_the_same_key_unsettled(void **state)
     assert_int_equal(postbag__lane_has_older(l, 2), 0);
 }
 
-/* outbox_lost has one reason for a range. */
-static void test_lane_damage_and_age_are_two_ranges(void **state)
+/* A range in outbox_lost has only one reason. */
+static void test_lane_damaged_and_expired_rows_need_separate_ranges(
+    void **state)
 {
     struct lane *l = *state;
 
@@ -400,21 +405,21 @@ static void test_lane_damage_and_age_are_two_ranges(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_lane_begins_behind_the_saved_cursor),
-        TEST_IN(test_lane_damage_and_age_are_two_ranges),
-        TEST_IN(test_lane_settled_out_of_order_waits_for_its_head),
-        TEST_IN(test_lane_empty_moves_over_rows_that_are_not_its_own),
-        TEST_IN(test_lane_overtaken_is_the_head_if_a_later_one_arrived),
-        TEST_IN(test_lane_has_follower_asks_for_a_later_one_unsettled),
-        TEST_IN(test_lane_has_older_asks_for_the_same_key_unsettled),
+        TEST_IN(test_lane_starts_at_the_saved_cursor),
+        TEST_IN(test_lane_damaged_and_expired_rows_need_separate_ranges),
+        TEST_IN(test_lane_cursor_waits_for_the_oldest_unsettled_row),
+        TEST_IN(test_lane_cursor_skips_other_lanes_rows_when_empty),
+        TEST_IN(test_lane_head_is_overtaken_by_a_later_delivery),
+        TEST_IN(test_lane_has_follower_finds_later_unsettled_rows_of_a_key),
+        TEST_IN(test_lane_has_older_finds_older_unsettled_rows_of_a_key),
         TEST_IN(test_lane_scan_never_goes_back),
         TEST_IN(test_lane_gain_counts_each_outcome),
-        TEST_IN(test_lane_gain_tells_ranges_of_replaced_rows_apart),
-        TEST_IN(test_lane_gain_waits_for_the_cursor),
-        TEST_IN(test_lane_release_makes_flying_rows_ready_and_no_other),
+        TEST_IN(test_lane_gain_keeps_ranges_of_replaced_rows_separate),
+        TEST_IN(test_lane_gain_counts_only_rows_that_the_cursor_passed),
+        TEST_IN(test_lane_release_makes_only_in_flight_rows_ready),
         TEST_IN(test_lane_restart_forgets_rows_and_gain),
-        TEST_IN(test_lane_without_memory_is_no_memory),
-        TEST_IN(test_lane_does_what_a_plain_array_does),
+        TEST_IN(test_lane_init_reports_out_of_memory),
+        TEST_IN(test_lane_matches_an_array_model_in_random_operations),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

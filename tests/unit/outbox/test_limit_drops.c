@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A full outbox that drops its oldest bulk rows, and what it records. */
+/* Tests how a full outbox drops its oldest bulk rows and records them. */
 #include <sqlite3.h>
 
 #include "outbox/limit_store.h"
@@ -26,7 +26,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* The lowest limit of which bulk may take so much. */
+/* Returns the lowest limit whose share for bulk rows is `bulk`. */
 static uint32_t limit_for(uint32_t bulk)
 {
     uint32_t urgent = bulk / 7;
@@ -34,7 +34,7 @@ static uint32_t limit_for(uint32_t bulk)
     return bulk + (urgent == 0 && bulk > 1 ? 1 : urgent);
 }
 
-/* What bulk may take. */
+/* Sets drop_oldest, and limits that allow bulk this many rows and bytes. */
 static void set(uint32_t rows, uint32_t bytes)
 {
     struct limits l = {
@@ -44,7 +44,7 @@ static void set(uint32_t rows, uint32_t bytes)
     assert_ok(postbag__limits_set(&db, &l));
 }
 
-/* A message of so many bytes; more: further columns and their values. */
+/* Puts a message of `bytes` bytes, with optional further columns and values. */
 static void put(int bytes, const char *columns, const char *values)
 {
     sql_run(t.app,
@@ -84,7 +84,8 @@ static void reserve(int seq)
     sql_run(t.app, "UPDATE outbox_cursor SET sent_hi = %d WHERE lane = 0", seq);
 }
 
-/* What waits is what is there; what was dropped is recorded. */
+/* Checks that the ledger's pending rows and bytes match the log, and that
+ * outbox_lost records every dropped row. */
 static void expect_balance(void)
 {
     assert_string_equal(
@@ -100,7 +101,7 @@ static void expect_balance(void)
         "0|0|0");
 }
 
-static void test_drops_oldest_of_many_puts_leave(void **state)
+static void test_drops_remove_the_oldest_rows(void **state)
 {
     (void)state;
     set(5, 0);
@@ -110,7 +111,7 @@ static void test_drops_oldest_of_many_puts_leave(void **state)
     expect_balance();
 }
 
-static void test_drops_as_many_bytes_as_a_put_brings(void **state)
+static void test_drops_free_as_many_bytes_as_a_put_needs(void **state)
 {
     (void)state;
     set(0, 100);
@@ -123,8 +124,9 @@ static void test_drops_as_many_bytes_as_a_put_brings(void **state)
     expect_balance();
 }
 
-/* More rows than the first look takes in; blobs count their bytes, too. */
-static void test_drops_many_small_ones_for_a_large_one(void **state)
+/* More rows must be dropped than the first scan covers. The bytes of blob
+ * payloads count too. */
+static void test_drops_many_small_rows_for_a_large_one(void **state)
 {
     (void)state;
     set(0, 1000);
@@ -142,7 +144,7 @@ static void test_drops_many_small_ones_for_a_large_one(void **state)
     expect_balance();
 }
 
-static void test_drops_make_room_for_the_newest_alone(void **state)
+static void test_drops_keep_only_the_newest_row_at_a_limit_of_one(void **state)
 {
     (void)state;
     set(1, 0);
@@ -159,7 +161,7 @@ static void test_drops_spare_urgent_and_reserved_rows(void **state)
     put_urgent(1);
     put_bulk(2);
     reserve(1);
-    put_urgent(1); /* of the eighth that bulk leaves */
+    put_urgent(1); /* It uses the eighth that is reserved for urgent rows. */
     assert_string_equal(rows(), "1,2,3,4,5");
     put_bulk(1);
     assert_string_equal(rows(), "1,2,4,5,6");
@@ -175,7 +177,7 @@ static void test_drops_spare_urgent_and_reserved_rows(void **state)
     expect_balance();
 }
 
-/* What stands in the log between two dropped rows is not called dropped. */
+/* An urgent row between two dropped rows is not reported as dropped. */
 static void test_drops_between_urgent_rows_are_one_entry(void **state)
 {
     (void)state;
@@ -197,8 +199,9 @@ static void test_drops_between_urgent_rows_are_one_entry(void **state)
         "2|published 4|published 6|pending");
 }
 
-/* Rows between two drops were sent: the first entry has come to its end. */
-static void test_drops_after_a_drain_are_another_entry(void **state)
+/* Rows between the two drops were sent, so the first entry cannot be
+ * extended. */
+static void test_drops_after_a_drain_start_a_new_entry(void **state)
 {
     (void)state;
     set(2, 0);
@@ -208,13 +211,13 @@ static void test_drops_after_a_drain_are_another_entry(void **state)
                    " delivered = 2, settled_bytes = 0 WHERE lane = 0");
     put_bulk(3);
     assert_string_equal(lost(), "main|1|1|1|10|limit main|4|4|1|10|limit");
-    /* the reservation goes back, and there is room below */
+    /* The next drop extends the second entry. */
     put_bulk(1);
     assert_string_equal(lost(), "main|1|1|1|10|limit main|4|5|2|20|limit");
 }
 
-/* What is summed up spans rows that were sent. */
-static void test_drops_do_not_add_to_a_sum(void **state)
+/* A summary entry (exact = 0) also spans rows that were sent. */
+static void test_drops_do_not_extend_a_summary_entry(void **state)
 {
     (void)state;
     set(2, 0);
@@ -273,7 +276,7 @@ static void test_drops_are_undone_by_a_rollback(void **state)
     expect_balance();
 }
 
-/* A row that takes the place of another needs no room. */
+/* A row that replaces another needs no extra space. */
 static void test_drops_nothing_for_a_row_that_replaces_one(void **state)
 {
     const struct limits reject = {.max_rows = 4, .max_bytes = 34};
@@ -296,7 +299,8 @@ static void test_drops_nothing_for_a_row_that_replaces_one(void **state)
     expect_balance();
 }
 
-/* values: priority, key and coalesce of row i.  Each has one byte. */
+/* Puts rows of one byte each. `values` is SQL for the priority, key and
+ * coalesce of row i. */
 static void put_many(int count, const char *values)
 {
     sql_run(t.app,
@@ -328,7 +332,7 @@ static void test_drops_any_number_of_small_rows(void **state)
     expect_balance();
 }
 
-static void test_drops_other_keys_of_the_same_coalesce(void **state)
+static void test_drops_apply_to_coalescing_rows_of_other_keys(void **state)
 {
     (void)state;
     set(3, 0);
@@ -340,7 +344,7 @@ static void test_drops_other_keys_of_the_same_coalesce(void **state)
     expect_balance();
 }
 
-static void test_drops_return_to_rows_that_are_unreserved(void **state)
+static void test_drops_include_rows_whose_reservation_ended(void **state)
 {
     (void)state;
     set(105, 0);
@@ -353,7 +357,7 @@ static void test_drops_return_to_rows_that_are_unreserved(void **state)
     expect_balance();
 }
 
-static void test_drops_stop_with_the_policy(void **state)
+static void test_drops_stop_when_the_policy_becomes_reject(void **state)
 {
     const struct limits reject = {.max_rows = 2};
     struct limits l;
@@ -377,23 +381,23 @@ static void test_drops_stop_with_the_policy(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_drops_oldest_of_many_puts_leave),
-        TEST(test_drops_as_many_bytes_as_a_put_brings),
-        TEST(test_drops_many_small_ones_for_a_large_one),
-        TEST(test_drops_make_room_for_the_newest_alone),
+        TEST(test_drops_remove_the_oldest_rows),
+        TEST(test_drops_free_as_many_bytes_as_a_put_needs),
+        TEST(test_drops_many_small_rows_for_a_large_one),
+        TEST(test_drops_keep_only_the_newest_row_at_a_limit_of_one),
         TEST(test_drops_spare_urgent_and_reserved_rows),
         TEST(test_drops_between_urgent_rows_are_one_entry),
-        TEST(test_drops_after_a_drain_are_another_entry),
-        TEST(test_drops_do_not_add_to_a_sum),
+        TEST(test_drops_after_a_drain_start_a_new_entry),
+        TEST(test_drops_do_not_extend_a_summary_entry),
         TEST(test_drops_below_an_earlier_drop_are_recorded),
         TEST(test_drops_count_for_each_destination),
         TEST(test_drops_are_undone_by_a_rollback),
         TEST(test_drops_nothing_for_a_row_that_replaces_one),
         TEST(test_drops_behind_any_number_of_urgent_rows),
         TEST(test_drops_any_number_of_small_rows),
-        TEST(test_drops_other_keys_of_the_same_coalesce),
-        TEST(test_drops_return_to_rows_that_are_unreserved),
-        TEST(test_drops_stop_with_the_policy),
+        TEST(test_drops_apply_to_coalescing_rows_of_other_keys),
+        TEST(test_drops_include_rows_whose_reservation_ended),
+        TEST(test_drops_stop_when_the_policy_becomes_reject),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What may wait, and that plain SQL meets the limit. */
+/* Tests the limits on pending rows and bytes, which also bind plain SQL. */
 #include "outbox/limit_store.h"
 
 #include <sqlite3.h>
@@ -33,7 +33,7 @@ static void set(struct tempdb *t, uint32_t max_rows, uint32_t max_bytes)
     postbag__db_close(&db);
 }
 
-/* Messages of a topic and payload of 10 bytes together. */
+/* Puts messages whose topic and payload have 10 bytes together. */
 static void put_some(struct tempdb *t, int priority, int count)
 {
     sql_run(t->app,
@@ -44,7 +44,7 @@ static void put_some(struct tempdb *t, int priority, int count)
         count, priority);
 }
 
-/* Urgent ones: they may take all of a limit. */
+/* Puts urgent messages, which may use the whole limit. */
 static void put(struct tempdb *t, int count)
 {
     put_some(t, 1, count);
@@ -56,7 +56,8 @@ static void expect_full(struct tempdb *t, const char *verb, const char *text)
         "%s INTO outbox(topic, payload, priority) VALUES ('t', '', 1)", verb);
 }
 
-/* What a relay writes when it has settled messages as put() makes them. */
+/* Updates the ledger as a relay does after settling `count` messages of
+ * put(). */
 static void settle(struct tempdb *t, const char *dest, int lane, int count)
 {
     sql_run(t->app,
@@ -76,14 +77,14 @@ static void test_limit_store_rows_that_wait_are_counted(void **state)
     expect_full(t, "INSERT", full);
     expect_full(t, "INSERT OR IGNORE", full);
     expect_full(t, "INSERT OR REPLACE", full);
-    /* in every lane what is settled makes room, and no more than that */
+    /* A settled row in any lane frees space for exactly one row. */
     settle(t, "main", 0, 1);
     put(t, 1);
     expect_full(t, "INSERT", full);
     settle(t, "main", 3, 2);
     put(t, 2);
     expect_full(t, "INSERT", full);
-    /* nobody puts half of a statement */
+    /* A statement whose rows do not all fit inserts none of them. */
     settle(t, "main", 0, 5);
     sql_fails(t->app, full,
         "INSERT INTO outbox(topic, payload, priority)"
@@ -97,7 +98,7 @@ static void test_limit_store_bytes_that_wait_are_counted(void **state)
         "postbag: outbox is full: max_bytes (2991) bytes wait";
     struct tempdb *t = *state;
 
-    /* more rows than one running total, and some */
+    /* 300 rows cover one running total and some rows after it. */
     set(t, 0, 2991);
     put(t, 300);
     expect_full(t, "INSERT", full);
@@ -105,7 +106,7 @@ static void test_limit_store_bytes_that_wait_are_counted(void **state)
     put(t, 1);
     expect_full(t, "INSERT", full);
     settle(t, "main", 2, 300);
-    /* a message larger than the limit gets in as long as there is room */
+    /* A message larger than the limit is accepted while any space is left. */
     sql_run(t->app, "INSERT INTO outbox(topic, payload, priority)"
                     " VALUES ('t', zeroblob(9999), 1)");
     expect_full(t, "INSERT", full);
@@ -130,7 +131,8 @@ static void expect_bulk_full(struct tempdb *t, const char *text)
         t->app, text, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-/* An eighth, rounded down, and at least one. */
+/* The reserve is an eighth, rounded down. It is at least one row, unless the
+ * limit is 1. */
 static void test_limit_store_bulk_leaves_an_eighth_to_urgent_rows(void **state)
 {
     static const struct {
@@ -184,16 +186,17 @@ static void test_limit_store_slowest_destination_counts(void **state)
     expect_full(t, "INSERT", "max_bytes");
 }
 
-/* A new destination does not wait for what was there before it, or its outbox
- * would be full for ever. */
-static void test_limit_store_later_destination_waits_for_stored_rows(
+/* Rows that were deleted before a destination was added must not count as
+ * pending for it. Otherwise the outbox would stay full for ever. */
+static void test_limit_store_new_destination_counts_only_stored_rows(
     void **state)
 {
     struct tempdb *t = *state;
     struct db db;
 
     put(t, 600);
-    /* an urgent row may go before older bulk */
+    /* This leaves holes, as when urgent rows are purged before older bulk
+     * rows. */
     sql_run(t->app, "DELETE FROM outbox WHERE seq < 500 OR seq IN (505, 550)");
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
@@ -225,7 +228,8 @@ static void test_limit_store_held_and_dead_messages_do_not_count(void **state)
     expect_full(t, "INSERT", "max_rows");
 }
 
-static void test_limit_store_state_change_of_the_caller_stays(void **state)
+static void test_limit_store_refusal_keeps_the_callers_other_changes(
+    void **state)
 {
     struct tempdb *t = *state;
 
@@ -239,7 +243,8 @@ static void test_limit_store_state_change_of_the_caller_stays(void **state)
     assert_int_equal(sql_get(t->app, "SELECT count(*) FROM outbox"), 1);
 }
 
-static void test_limit_store_full_outbox_is_purged(void **state)
+static void test_limit_store_full_outbox_allows_deletes_and_updates(
+    void **state)
 {
     struct tempdb *t = *state;
 
@@ -275,8 +280,8 @@ static void test_limit_store_set_again_writes_nothing(void **state)
     put(t, 10);
 }
 
-/* As an older library may have left it. */
-static void test_limit_store_other_trigger_is_replaced(void **state)
+/* An older library may have left a different trigger of the same name. */
+static void test_limit_store_outdated_trigger_is_replaced(void **state)
 {
     struct tempdb *t = *state;
 
@@ -298,12 +303,12 @@ int main(void)
         TEST_IN(test_limit_store_bulk_leaves_an_eighth_to_urgent_rows),
         TEST_IN(test_limit_store_bulk_leaves_an_eighth_of_the_bytes),
         TEST_IN(test_limit_store_slowest_destination_counts),
-        TEST_IN(test_limit_store_later_destination_waits_for_stored_rows),
+        TEST_IN(test_limit_store_new_destination_counts_only_stored_rows),
         TEST_IN(test_limit_store_held_and_dead_messages_do_not_count),
-        TEST_IN(test_limit_store_state_change_of_the_caller_stays),
-        TEST_IN(test_limit_store_full_outbox_is_purged),
+        TEST_IN(test_limit_store_refusal_keeps_the_callers_other_changes),
+        TEST_IN(test_limit_store_full_outbox_allows_deletes_and_updates),
         TEST_IN(test_limit_store_set_again_writes_nothing),
-        TEST_IN(test_limit_store_other_trigger_is_replaced),
+        TEST_IN(test_limit_store_outdated_trigger_is_replaced),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What was dropped is recorded, in few entries, and found by a seek. */
+/* Dropped rows are recorded in few entries, which an index seek finds. */
 #include "outbox/lost_store.h"
 
 #include "tempdb.h"
@@ -32,7 +32,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* All rows of the range, 10 bytes each. */
+/* Records all rows from lo to hi as lost, with 10 bytes each. */
 static void note(struct world *w, int64_t lo, int64_t hi, const char *reason)
 {
     const struct lost lost = {
@@ -47,7 +47,7 @@ static const char *entries(struct world *w)
                               " FROM outbox_lost ORDER BY dest, lo");
 }
 
-static void test_lost_rows_that_follow_are_one_entry(void **state)
+static void test_lost_consecutive_rows_share_one_entry(void **state)
 {
     struct world *w = *state;
 
@@ -57,7 +57,7 @@ static void test_lost_rows_that_follow_are_one_entry(void **state)
     assert_string_equal(entries(w), "main|3|7|5|50|ttl|7");
 }
 
-static void test_lost_entry_grows_though_others_came_between(void **state)
+static void test_lost_entry_grows_after_a_later_entry_was_added(void **state)
 {
     struct world *w = *state;
 
@@ -67,8 +67,7 @@ static void test_lost_entry_grows_though_others_came_between(void **state)
     assert_string_equal(entries(w), "main|3|4|2|20|ttl|4 main|9|9|1|10|ttl|9");
 }
 
-static void test_lost_rows_apart_or_for_another_reason_are_their_own(
-    void **state)
+static void test_lost_gap_reason_or_destination_starts_a_new_entry(void **state)
 {
     struct world *w = *state;
     struct dest cloud;
@@ -84,8 +83,8 @@ static void test_lost_rows_apart_or_for_another_reason_are_their_own(
         " main|4|4|1|10|discarded|4");
 }
 
-/* As two lanes that skip the same stretch of the log. */
-static void test_lost_range_that_comes_again_adds_to_its_entry(void **state)
+/* This happens when two lanes skip the same range of the log. */
+static void test_lost_repeated_range_adds_to_its_entry(void **state)
 {
     struct world *w = *state;
 
@@ -94,8 +93,9 @@ static void test_lost_range_that_comes_again_adds_to_its_entry(void **state)
     assert_string_equal(entries(w), "main|3|6|8|80|detached|6");
 }
 
-/* Others were delivered in between, and must not be taken for dropped. */
-static void test_lost_rows_with_others_between_them_are_summed_up(void **state)
+/* Other rows in the range were delivered, and must not be reported as
+ * dropped. */
+static void test_lost_range_with_gaps_becomes_a_summary_entry(void **state)
 {
     struct world *w = *state;
     const struct lost apart = {.lo = 2, .hi = 6, .n = 3, .bytes = 30};
@@ -111,7 +111,7 @@ static void test_lost_rows_with_others_between_them_are_summed_up(void **state)
         "1|1|1|10|1|1 2|6|6|60|6|0 7|8|2|20|8|1");
 }
 
-/* ---- no more than so many ---- */
+/* ---- the limit on exact entries ---- */
 
 static const char *exact(struct world *w)
 {
@@ -127,7 +127,7 @@ static const char *sums(struct world *w)
                               " FROM outbox_lost WHERE NOT exact ORDER BY lo");
 }
 
-static void test_lost_beyond_the_most_the_oldest_are_summed_up(void **state)
+static void test_lost_oldest_entries_over_the_limit_are_summarized(void **state)
 {
     struct world *w = *state;
 
@@ -145,8 +145,10 @@ static void test_lost_beyond_the_most_the_oldest_are_summed_up(void **state)
         sql_get(w->t.app, "SELECT sum(bytes) FROM outbox_lost"), 30000);
 }
 
-/* By their place in the log, which is what tells whether one is stored. */
-static void test_lost_old_row_given_up_late_is_summed_up_first(void **state)
+/* Entries are summarized in seq order, not in the order of recording, because
+ * the seq decides whether a row is still stored. */
+static void test_lost_entry_with_the_lowest_seq_is_summarized_first(
+    void **state)
 {
     struct world *w = *state;
 
@@ -157,7 +159,7 @@ static void test_lost_old_row_given_up_late_is_summed_up_first(void **state)
     assert_string_equal(sums(w), "7|7|1|10|discarded|7");
 }
 
-static void test_lost_one_destination_leaves_the_others_alone(void **state)
+static void test_lost_entry_limit_is_per_destination(void **state)
 {
     struct world *w = *state;
     struct dest cloud;
@@ -180,8 +182,8 @@ static void test_lost_one_destination_leaves_the_others_alone(void **state)
         "cloud|1 main|1000");
 }
 
-/* As where an application's INSERT OR ... makes a trigger of a limit record
- * what it drops: its policy holds for all that follows. */
+/* An application's INSERT OR ... may fire a limit trigger that records a drop.
+ * Its conflict policy then applies to all nested statements. */
 static void test_lost_is_bounded_under_any_conflict_policy(void **state)
 {
     static const char *const policies[] = {"IGNORE", "REPLACE", "FAIL"};
@@ -209,7 +211,7 @@ static void test_lost_entry_deleted_is_not_counted(void **state)
     assert_string_equal(exact(w), "1|3|3|1|1");
 }
 
-/* Neither an append nor the view walks the table. */
+/* Neither extending an entry nor reading the status view scans the table. */
 static void test_lost_is_found_by_a_seek(void **state)
 {
     struct world *w = *state;
@@ -242,14 +244,14 @@ static void test_lost_without_the_table_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_lost_rows_that_follow_are_one_entry),
-        TEST_IN(test_lost_entry_grows_though_others_came_between),
-        TEST_IN(test_lost_rows_apart_or_for_another_reason_are_their_own),
-        TEST_IN(test_lost_range_that_comes_again_adds_to_its_entry),
-        TEST_IN(test_lost_rows_with_others_between_them_are_summed_up),
-        TEST_IN(test_lost_beyond_the_most_the_oldest_are_summed_up),
-        TEST_IN(test_lost_old_row_given_up_late_is_summed_up_first),
-        TEST_IN(test_lost_one_destination_leaves_the_others_alone),
+        TEST_IN(test_lost_consecutive_rows_share_one_entry),
+        TEST_IN(test_lost_entry_grows_after_a_later_entry_was_added),
+        TEST_IN(test_lost_gap_reason_or_destination_starts_a_new_entry),
+        TEST_IN(test_lost_repeated_range_adds_to_its_entry),
+        TEST_IN(test_lost_range_with_gaps_becomes_a_summary_entry),
+        TEST_IN(test_lost_oldest_entries_over_the_limit_are_summarized),
+        TEST_IN(test_lost_entry_with_the_lowest_seq_is_summarized_first),
+        TEST_IN(test_lost_entry_limit_is_per_destination),
         TEST_IN(test_lost_is_bounded_under_any_conflict_policy),
         TEST_IN(test_lost_entry_deleted_is_not_counted),
         TEST_IN(test_lost_is_found_by_a_seek),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Each rule of a message, with the field that the fault must name. */
+/* Tests each validation rule for messages, and that the error names the
+ * field. */
 #include "outbox/message.h"
 
 #include <stdlib.h>
@@ -74,7 +75,7 @@ static void test_message_bad_topic_is_named(void **state)
     }
 }
 
-/* Fields that are texts of MQTT. */
+/* These fields are MQTT strings. */
 static const struct {
     const char *name;
     size_t at;
@@ -174,11 +175,11 @@ static void test_message_payload_must_be_utf8_only_as_text(void **state)
     m.payload = "\xc3\xa4";
     m.payload_len = 2;
     accept(&m);
-    m.payload_len = 1; /* the end of the character is not the message's */
+    m.payload_len = 1; /* This cuts the character in half. */
     refuse(&m, "payload");
 }
 
-static void test_message_check_needs_no_fault(void **state)
+static void test_message_check_accepts_a_null_fault_pointer(void **state)
 {
     struct postbag_message m = good();
 
@@ -198,7 +199,7 @@ int main(void)
         cmocka_unit_test(test_message_highest_numbers_are_good),
         cmocka_unit_test(test_message_payload_that_is_missing_is_named),
         cmocka_unit_test(test_message_payload_must_be_utf8_only_as_text),
-        cmocka_unit_test(test_message_check_needs_no_fault),
+        cmocka_unit_test(test_message_check_accepts_a_null_fault_pointer),
     };
 
     return cmocka_run_group_tests(tests, set_up_texts, NULL);

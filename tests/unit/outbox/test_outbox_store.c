@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The SQL of the log: scans by seek, rows, cursors. */
+/* Tests the SQL for the log: scans by index seek, rows and cursors. */
 #include "outbox/outbox_store.h"
 
 #include <sqlite3.h>
@@ -44,7 +44,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* seqs of a scan, joined */
+/* Returns the seqs that a scan finds. A "-" marks a row for another
+ * destination. */
 static const char *scan(struct shelf *s, int lane, int64_t after, int limit)
 {
     static char out[200];
@@ -87,7 +88,7 @@ static void test_outbox_scan_sees_one_lane_in_order(void **state)
     assert_string_equal(scan(s, 0, 5, 10), "");
 }
 
-static void test_outbox_scan_tells_bytes_and_keys(void **state)
+static void test_outbox_scan_returns_sizes_and_key_hashes(void **state)
 {
     struct shelf *s = *state;
     struct scan rows;
@@ -101,9 +102,9 @@ static void test_outbox_scan_tells_bytes_and_keys(void **state)
     assert_int_not_equal(a.key, 0);
     postbag__scan_begin(&rows, &s->o, 0, 0, 10);
     assert_int_equal(postbag__scan_next(&rows, &b), 1);
-    assert_int_equal(b.key, 0); /* none */
+    assert_int_equal(b.key, 0); /* This row has no key. */
     assert_int_equal(postbag__scan_next(&rows, &b), 1);
-    assert_int_equal(b.key, a.key); /* of another lane, the same hash */
+    assert_int_equal(b.key, a.key); /* A key has the same hash in every lane. */
     assert_int_equal(postbag__scan_next(&rows, &b), 1);
     assert_int_not_equal(b.key, 0); /* the empty key is a key */
     postbag__scan_end(&rows);
@@ -117,7 +118,7 @@ static void assert_seeks(struct shelf *s, const char *seek)
     assert_null(strstr(plan, "TEMP B-TREE"));
 }
 
-/* What a scan costs must not grow with the backlog. */
+/* The cost of a scan must not grow with the backlog. */
 static void test_outbox_scans_are_seeks(void **state)
 {
     struct shelf *s = *state;
@@ -132,8 +133,7 @@ static void test_outbox_scans_are_seeks(void **state)
     assert_seeks(s, "USING INTEGER PRIMARY KEY (rowid=?)");
 }
 
-static void test_outbox_fetch_brings_the_row_or_says_that_it_is_gone(
-    void **state)
+static void test_outbox_fetch_returns_the_row_or_not_found(void **state)
 {
     struct shelf *s = *state;
     struct row row;
@@ -183,7 +183,8 @@ static void test_outbox_save_adds_the_gains_and_moves_forward_only(void **state)
             "SELECT acked, sent_hi, settled_rows, settled_bytes, delivered,"
             " passed FROM outbox_cursor WHERE lane = 0"),
         "9|40|10|100|6|2");
-    l.acked = 7; /* another relay was further */
+    /* The stored cursor is ahead, as if another relay had moved it. */
+    l.acked = 7;
     assert_int_equal(postbag__outbox_save(&s->o, 0, &l, 50), POSTBAG_EFENCED);
     assert_string_equal(
         sql_text(s->t.app,
@@ -213,9 +214,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_outbox_scan_sees_one_lane_in_order),
-        TEST_IN(test_outbox_scan_tells_bytes_and_keys),
+        TEST_IN(test_outbox_scan_returns_sizes_and_key_hashes),
         TEST_IN(test_outbox_scans_are_seeks),
-        TEST_IN(test_outbox_fetch_brings_the_row_or_says_that_it_is_gone),
+        TEST_IN(test_outbox_fetch_returns_the_row_or_not_found),
         TEST_IN(test_outbox_load_starts_the_lanes_at_their_cursors),
         TEST_IN(test_outbox_load_without_all_cursors_is_corrupt),
         TEST_IN(test_outbox_save_adds_the_gains_and_moves_forward_only),

@@ -60,7 +60,8 @@ static int64_t triggers(struct tempdb *t)
 
 /* ---- the rules, by plain SQL ---- */
 
-/* topic, payload, further columns; rule: NULL if it is taken */
+/* Each case has a profile, SQL for three columns, and the expected error text.
+ * `rule` is NULL if the row is accepted. */
 static const struct {
     const char *profile, *topic, *payload, *retain, *rule;
 } rows[] = {
@@ -91,7 +92,7 @@ static const struct {
     {"iothub", "'$iothub/twin/GET/'", "''", "0", NULL},
     {"iothub", "'telemetry'", "''", "0",
         "profile iothub: topic must begin with one of devices/,$iothub/"},
-    /* without MQTT 5 bytes leave as base64, and text as it is */
+    /* Without MQTT 5, a blob is sent as base64 and text is sent unchanged. */
     {"iothub", "'devices/'", "zeroblob((262144 - 1024 - 8) / 4 * 3)", "0",
         NULL},
     {"iothub", "'devices/'", "zeroblob((262144 - 1024 - 8) / 4 * 3 + 1)", "0",
@@ -123,7 +124,7 @@ static void put_all(struct tempdb *t, const char *verb)
         "%s INTO outbox(topic, payload, retain) VALUES (%s, %s, %s)";
     struct db db;
 
-    /* max_payload is another rule */
+    /* Raise max_payload, so that only the profile's rules apply. */
     assert_ok(postbag__db_open(&db, t->path, DB_WRITE, DB_NORMAL, 0));
     assert_ok(postbag__schema_ensure(&db, 1 << 20));
     postbag__db_close(&db);
@@ -143,7 +144,7 @@ static void test_profile_store_rules_hold_to_the_byte(void **state)
     put_all(*state, "INSERT");
 }
 
-static void test_profile_store_rules_speak_under_insert_or_ignore(void **state)
+static void test_profile_store_rules_raise_under_insert_or_ignore(void **state)
 {
     struct tempdb *t = *state;
 
@@ -151,8 +152,8 @@ static void test_profile_store_rules_speak_under_insert_or_ignore(void **state)
     put_all(t, "INSERT OR IGNORE");
 }
 
-/* The trigger and the check before a send are two forms of one rule. */
-static void test_profile_store_topic_rules_are_those_of_a_send(void **state)
+/* The trigger and the check before a send must enforce the same rules. */
+static void test_profile_store_topic_rules_match_the_send_check(void **state)
 {
     struct tempdb *t = *state;
 
@@ -171,7 +172,7 @@ static void test_profile_store_topic_rules_are_those_of_a_send(void **state)
     }
 }
 
-/* Everything that leaves counts, not the payload alone. */
+/* Every column that is sent counts towards the size, not only the payload. */
 static void test_profile_store_size_counts_all_columns(void **state)
 {
     static const char *const columns[] = {
@@ -189,7 +190,8 @@ static void test_profile_store_size_counts_all_columns(void **state)
     }
 }
 
-static void test_profile_store_rules_bind_what_goes_there(void **state)
+static void test_profile_store_rules_apply_only_to_their_destination(
+    void **state)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload, dest) VALUES ('1/2/3/4/5/6/7/8/9',"
@@ -209,8 +211,8 @@ static void test_profile_store_rules_bind_what_goes_there(void **state)
     sql_run(t->app, put, "'main'");
 }
 
-/* SQLite compares names of triggers without case. */
-static void test_profile_store_rules_of_names_that_differ_by_case_stay(
+/* SQLite compares trigger names case-insensitively. */
+static void test_profile_store_names_differing_in_case_keep_own_rules(
     void **state)
 {
     static const char put[] = "INSERT INTO outbox(topic, payload, dest)"
@@ -230,7 +232,7 @@ static void test_profile_store_rules_of_names_that_differ_by_case_stay(
 
 /* ---- setting and reading ---- */
 
-static void test_profile_store_is_kept_and_lifted(void **state)
+static void test_profile_store_profile_is_stored_and_removed(void **state)
 {
     struct tempdb *t = *state;
     char name[32];
@@ -258,7 +260,7 @@ static void test_profile_store_set_again_writes_nothing(void **state)
     assert_int_equal(sql_get(t->app, "PRAGMA data_version"), before);
 }
 
-/* A library with other numbers made it. */
+/* The stale trigger stands for one from a library with other limits. */
 static void test_profile_store_stale_trigger_is_replaced(void **state)
 {
     struct tempdb *t = *state;
@@ -288,7 +290,8 @@ static void test_profile_store_unknown_names_are_refused(void **state)
 }
 
 /* A destination's name has letters, digits, _ - and . */
-static void test_profile_store_takes_every_name_of_a_destination(void **state)
+static void test_profile_store_accepts_the_longest_destination_name(
+    void **state)
 {
     static const char longest[] =
         "a-b.c_d-0123456789-0123456789-0123456789-0123456789-0123456789-0";
@@ -306,16 +309,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_profile_store_rules_hold_to_the_byte),
-        TEST_IN(test_profile_store_rules_speak_under_insert_or_ignore),
-        TEST_IN(test_profile_store_topic_rules_are_those_of_a_send),
+        TEST_IN(test_profile_store_rules_raise_under_insert_or_ignore),
+        TEST_IN(test_profile_store_topic_rules_match_the_send_check),
         TEST_IN(test_profile_store_size_counts_all_columns),
-        TEST_IN(test_profile_store_rules_bind_what_goes_there),
-        TEST_IN(test_profile_store_rules_of_names_that_differ_by_case_stay),
-        TEST_IN(test_profile_store_is_kept_and_lifted),
+        TEST_IN(test_profile_store_rules_apply_only_to_their_destination),
+        TEST_IN(test_profile_store_names_differing_in_case_keep_own_rules),
+        TEST_IN(test_profile_store_profile_is_stored_and_removed),
         TEST_IN(test_profile_store_set_again_writes_nothing),
         TEST_IN(test_profile_store_stale_trigger_is_replaced),
         TEST_IN(test_profile_store_unknown_names_are_refused),
-        TEST_IN(test_profile_store_takes_every_name_of_a_destination),
+        TEST_IN(test_profile_store_accepts_the_longest_destination_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What keep_s and keep_rows keep, whatever the clocks do. */
+/* Tests which rows keep_s and keep_rows retain, even with wrong clocks. */
 #include "purge_steps.h"
 
 static void add_ack_of_boot(
@@ -14,7 +14,7 @@ static void add_ack_of_boot(
     temp_db_run(t, sql);
 }
 
-/* Of the boot before, in which the wall clock was right. */
+/* Adds an ack entry from the previous boot, whose wall clock was correct. */
 static void add_ack(struct temp_db *t, int64_t upto, int64_t at_ms)
 {
     add_ack_of_boot(t, upto, at_ms, 1, 500);
@@ -33,14 +33,13 @@ static void test_purge_keep_rows_until_their_ack_is_old(void **state)
     add_ack(&t, 300, now_ms - hour_ms / 2);
     assert_int_equal(purge_all(&t, hour_ms), 200);
     assert_int_equal(lowest(&t), 201);
-    /* the entry that settled what is left, and no other */
+    /* Only the ack entry for the remaining settled rows is left. */
     assert_int_equal(temp_db_get(&t, "SELECT min(upto) FROM outbox_acks"), 300);
     assert_int_equal(purge_all(&t, 4 * hour_ms), 0);
     temp_db_close(&t);
 }
 
-static void test_purge_keep_passes_more_entries_than_one_step_reads(
-    void **state)
+static void test_purge_keep_handles_more_acks_than_one_step_reads(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -55,7 +54,8 @@ static void test_purge_keep_passes_more_entries_than_one_step_reads(
     temp_db_close(&t);
 }
 
-/* Rows that go, of 300 with one entry and an hour to keep. */
+/* Returns how many of 300 settled rows are purged. They share one ack entry,
+ * and keep_s is one hour. */
 static int64_t expired(int64_t at_ms, int boot, int64_t mono_ms,
     int64_t now_wall_ms, int64_t now_mono_ms)
 {
@@ -74,7 +74,7 @@ static int64_t expired(int64_t at_ms, int boot, int64_t mono_ms,
     return deleted;
 }
 
-/* The wall clock may say what it likes: 1970, 2027, 1970 again. */
+/* Within one boot the wall clock is ignored, however it jumps. */
 static void test_purge_keep_within_a_boot_goes_by_boottime(void **state)
 {
     static const int64_t walls[] = {1000, 1, 1800000000000, 4000000000000};
@@ -89,21 +89,22 @@ static void test_purge_keep_within_a_boot_goes_by_boottime(void **state)
         }
 }
 
-/* By the wall clock, if it was set then and is now, and did not go back. */
+/* The wall clock is trusted if it was set both at the ack and now, and has not
+ * gone backwards. */
 static void test_purge_keep_across_boots_goes_by_a_trusted_clock(void **state)
 {
     (void)state;
     assert_int_equal(expired(now_ms - hour_ms, 1, 1, now_ms, 0), 300);
     assert_int_equal(expired(now_ms - hour_ms + 1, 1, 1, now_ms, 0), 0);
-    /* 1970 then, 1970 now, fast then */
+    /* The clock was unset at the ack, is unset now, or was ahead at the ack. */
     assert_int_equal(expired(20000, 1, 1, now_ms, 0), 0);
     assert_int_equal(expired(now_ms - 9 * hour_ms, 1, 1, 20000, 0), 0);
     assert_int_equal(expired(now_ms + 9 * hour_ms, 1, 1, now_ms, 0), 0);
 }
 
-/* What another boot wrote is as old as this boot at least: nothing stays for
- * ever, whatever the clocks were. */
-static void test_purge_keep_across_boots_ages_with_this_boot(void **state)
+/* An entry from another boot is at least as old as the current uptime. So no
+ * row is kept for ever, whatever the clocks showed. */
+static void test_purge_keep_across_boots_falls_back_to_uptime(void **state)
 {
     (void)state;
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms - 1), 0);
@@ -111,9 +112,8 @@ static void test_purge_keep_across_boots_ages_with_this_boot(void **state)
     assert_int_equal(expired(now_ms + hour_ms, 1, 1, now_ms, hour_ms), 300);
 }
 
-/* An entry before one that is old is older. */
-static void test_purge_keep_an_untrusted_entry_goes_with_a_later_one(
-    void **state)
+/* An entry that precedes an expired entry is older, so it has expired too. */
+static void test_purge_keep_untrusted_ack_expires_with_a_later_ack(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -146,13 +146,13 @@ static void test_purge_keep_rows_of_each_lane_by_number(void **state)
     temp_db_settle(&t, "main", 1, 600);
     (void)purge_by(&t, (struct purge){.keep_rows = 50}, &at);
     assert_int_equal(LANE(1, "min(seq)"), 551);
-    /* more than there are */
+    /* keep_rows exceeds the number of stored rows. */
     assert_int_equal(
         purge_by(&t, (struct purge){.keep_rows = 4000000000}, &at), 0);
     temp_db_close(&t);
 }
 
-static void test_purge_keeps_what_either_keeps(void **state)
+static void test_purge_keeps_rows_that_keep_s_or_keep_rows_retains(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -172,7 +172,8 @@ static void test_purge_keeps_what_either_keeps(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_acks_of_purged_rows_go_without_keep(void **state)
+static void test_purge_deletes_the_acks_of_purged_rows_without_keep(
+    void **state)
 {
     (void)state;
     struct temp_db t;
@@ -194,16 +195,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_purge_keep_rows_until_their_ack_is_old),
-        cmocka_unit_test(
-            test_purge_keep_passes_more_entries_than_one_step_reads),
+        cmocka_unit_test(test_purge_keep_handles_more_acks_than_one_step_reads),
         cmocka_unit_test(test_purge_keep_within_a_boot_goes_by_boottime),
         cmocka_unit_test(test_purge_keep_across_boots_goes_by_a_trusted_clock),
-        cmocka_unit_test(test_purge_keep_across_boots_ages_with_this_boot),
+        cmocka_unit_test(test_purge_keep_across_boots_falls_back_to_uptime),
         cmocka_unit_test(
-            test_purge_keep_an_untrusted_entry_goes_with_a_later_one),
+            test_purge_keep_untrusted_ack_expires_with_a_later_ack),
         cmocka_unit_test(test_purge_keep_rows_of_each_lane_by_number),
-        cmocka_unit_test(test_purge_keeps_what_either_keeps),
-        cmocka_unit_test(test_purge_acks_of_purged_rows_go_without_keep),
+        cmocka_unit_test(
+            test_purge_keeps_rows_that_keep_s_or_keep_rows_retains),
+        cmocka_unit_test(
+            test_purge_deletes_the_acks_of_purged_rows_without_keep),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the purge may take while relays run: never what is unsettled in its own
- * lane for any destination; and no lane that is idle keeps the rest.
+ * Tests the purge while relays run. It never deletes a row that any destination
+ * has not settled in the row's lane. An idle lane does not block it.
  */
 #include "outbox/purge_store.h"
 
@@ -13,7 +13,7 @@
 #include "sound.h"
 #include "unit.h"
 
-/* Rows that no purge takes: those behind the newest running total. */
+/* The purge never deletes the rows after the newest running total. */
 enum { TAIL = 256 };
 
 static int64_t rows(struct bench *b, const char *where)
@@ -43,7 +43,7 @@ static void put_one(struct bench *b, const char *topic, int priority)
         topic, priority);
 }
 
-/* Settle what is in flight, but for one topic. */
+/* Settles all messages in flight, except those on `topic`. */
 static void settle_but(struct relay *r, const char *topic)
 {
     for (size_t i = 0; i < r->out->count; i++)
@@ -52,7 +52,8 @@ static void settle_but(struct relay *r, const char *topic)
             fake_settle(r->out, i, 0);
 }
 
-/* Steps until the bulk lane is settled up to seq; the urgent row flies. */
+/* Runs until the bulk lane is settled up to seq. The urgent row stays in
+ * flight. */
 static void drain_bulk(struct bench *b, int64_t seq)
 {
     for (int i = 0; i < 1000 && b->r.sender->cursor.lanes[0].saved < seq; i++) {
@@ -64,7 +65,7 @@ static void drain_bulk(struct bench *b, int64_t seq)
     assert_in_range(b->r.sender->cursor.lanes[0].saved, seq, seq + 1);
 }
 
-static void test_purge_goes_round_an_urgent_row_that_is_unsettled(void **state)
+static void test_purge_skips_an_unsettled_urgent_row(void **state)
 {
     struct bench *b = *state;
 
@@ -86,7 +87,7 @@ static void test_purge_goes_round_an_urgent_row_that_is_unsettled(void **state)
     assert_in_range(rows(b, "1"), 1, TAIL);
 }
 
-/* Three urgent lanes were never used, or hold one old row that is settled. */
+/* Each of the three urgent lanes is unused or has one old, settled row. */
 static void test_purge_is_not_held_up_by_idle_lanes(void **state)
 {
     struct bench *b = *state;
@@ -103,7 +104,7 @@ static void test_purge_is_not_held_up_by_idle_lanes(void **state)
     }
 }
 
-/* ---- at random, with two destinations ---- */
+/* ---- random traffic for two destinations ---- */
 
 static void put_some(struct bench *b, unsigned *seed)
 {
@@ -135,7 +136,7 @@ static void run_at_random(struct bench *b, struct relay *other, unsigned seed)
     }
 }
 
-static void test_purge_at_random_takes_nothing_unsettled(void **state)
+static void test_purge_keeps_unsettled_rows_under_random_traffic(void **state)
 {
     struct bench *b = *state;
     unsigned seed = 20261130;
@@ -167,9 +168,9 @@ static void test_purge_at_random_takes_nothing_unsettled(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_purge_goes_round_an_urgent_row_that_is_unsettled),
+        BENCH(test_purge_skips_an_unsettled_urgent_row),
         BENCH(test_purge_is_not_held_up_by_idle_lanes),
-        BENCH(test_purge_at_random_takes_nothing_unsettled),
+        BENCH(test_purge_keeps_unsettled_rows_under_random_traffic),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

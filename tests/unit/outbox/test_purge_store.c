@@ -26,7 +26,7 @@ static void test_purge_empty_log_does_nothing(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_settled_rows_go_up_to_the_cursor(void **state)
+static void test_purge_deletes_settled_rows_up_to_the_cursor(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -92,7 +92,8 @@ static void test_purge_slowest_destination_decides(void **state)
     temp_db_close(&t);
 }
 
-/* As a damaged database may have it: it has settled nothing. */
+/* A damaged database may lack a cursor. The destination then counts as having
+ * settled nothing. */
 static void test_purge_destination_without_a_cursor_keeps_all(void **state)
 {
     (void)state;
@@ -115,7 +116,7 @@ static void test_purge_later_destination_does_not_need_older_rows(void **state)
 
     temp_db_open(&t);
     temp_db_put(&t, 600, 0);
-    /* "from now" */
+    /* This destination starts at row 401, as if added "from now". */
     temp_db_run(&t, "INSERT INTO outbox_dest(name, first_seq)"
                     " VALUES ('cloud', 401)");
     temp_db_settle_all(&t, "main", 600);
@@ -151,11 +152,12 @@ static void test_purge_each_lane_has_its_own_limit(void **state)
     assert_int_equal(LANE(0, "min(seq)"), 101);
     assert_int_equal(LANE(1, "min(seq)"), 202);
     assert_int_equal(LANE(2, "count(*)"), 150);
-    assert_int_equal(LANE(3, "min(seq)"), 516); /* the sum of 512 */
+    /* The last running total is at 512. */
+    assert_int_equal(LANE(3, "min(seq)"), 516);
     temp_db_close(&t);
 }
 
-static void test_purge_step_is_bounded_and_tells_of_more(void **state)
+static void test_purge_step_is_bounded_and_reports_remaining_work(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -196,8 +198,9 @@ static void test_purge_budget_is_shared_by_the_lanes(void **state)
     temp_db_close(&t);
 }
 
-/* 1000 urgent rows wait at the low end: passed once, then never seen again. */
-static void test_purge_pinned_low_end_is_passed_once(void **state)
+/* 1000 pending urgent rows are at the start of the log. The purge scans past
+ * them once, and later steps resume after them. */
+static void test_purge_scans_past_old_pending_rows_only_once(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -240,7 +243,8 @@ static void test_purge_held_copies_stay(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_sums_below_the_lowest_row_go_but_one(void **state)
+static void test_purge_keeps_one_running_total_below_the_oldest_row(
+    void **state)
 {
     (void)state;
     struct temp_db t;
@@ -290,7 +294,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_purge_nothing_settled_keeps_all),
         cmocka_unit_test(test_purge_empty_log_does_nothing),
-        cmocka_unit_test(test_purge_settled_rows_go_up_to_the_cursor),
+        cmocka_unit_test(test_purge_deletes_settled_rows_up_to_the_cursor),
         cmocka_unit_test(
             test_purge_rows_above_the_last_sum_stay_and_are_counted),
         cmocka_unit_test(test_purge_newest_row_on_a_sum_boundary_stays),
@@ -299,11 +303,12 @@ int main(void)
         cmocka_unit_test(test_purge_later_destination_does_not_need_older_rows),
         cmocka_unit_test(test_purge_without_destination_keeps_all),
         cmocka_unit_test(test_purge_each_lane_has_its_own_limit),
-        cmocka_unit_test(test_purge_step_is_bounded_and_tells_of_more),
+        cmocka_unit_test(test_purge_step_is_bounded_and_reports_remaining_work),
         cmocka_unit_test(test_purge_budget_is_shared_by_the_lanes),
-        cmocka_unit_test(test_purge_pinned_low_end_is_passed_once),
+        cmocka_unit_test(test_purge_scans_past_old_pending_rows_only_once),
         cmocka_unit_test(test_purge_held_copies_stay),
-        cmocka_unit_test(test_purge_sums_below_the_lowest_row_go_but_one),
+        cmocka_unit_test(
+            test_purge_keeps_one_running_total_below_the_oldest_row),
         cmocka_unit_test(test_purge_of_many_pages_needs_no_other_file),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the database keeps for receipts, whoever writes to it. */
+/* Tests the state that the database keeps for receipts, under any writer. */
 #include "outbox/receipt_store.h"
 
 #include "outbox/dest_store.h"
@@ -65,7 +65,7 @@ static void end_held(struct temp_db *t, int64_t seq, enum held_end how)
                              : postbag__held_remove(&held, seq, "ttl", now_ms));
 }
 
-/* A row that `deliver` has counted was refused instead. */
+/* Holds a row as if it had been refused, and undoes its count by deliver(). */
 static void hold(struct temp_db *t, int64_t seq)
 {
     temp_db_hold(t, seq, "retry");
@@ -107,7 +107,7 @@ static void test_on_starts_at_acked_only_once(void **state)
     assert_int_equal(receipts_on(&t->db, "main"), 20);
 }
 
-static void test_purge_stops_at_each_lanes_confirmed(void **state)
+static void test_purge_stops_at_each_lanes_confirmed_seq(void **state)
 {
     struct temp_db *t = *state;
     struct purge p = {.max_rows = 256};
@@ -307,7 +307,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_off_restores_schema_1_exactly),
         TEST(test_on_starts_at_acked_only_once),
-        TEST(test_purge_stops_at_each_lanes_confirmed),
+        TEST(test_purge_stops_at_each_lanes_confirmed_seq),
         TEST(test_old_purge_skips_rows_until_they_are_confirmed),
         TEST(test_old_relay_is_paused_at_the_limits),
         TEST(test_an_operators_pause_stays),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A result row of SQLite, copied out. */
+/* Tests copying an SQLite result row into a struct row. */
 #include "outbox/row.h"
 
 #include "failing_mem.h"
@@ -36,10 +36,10 @@ static int tear_down(void **state)
 }
 
 #define ID "x'000102030405060708090a0b0c0d0e0f'"
-/* what stands behind the payload when nothing is set */
+/* The columns after the payload, with no optional field set. */
 #define NOTHING "NULL, NULL, NULL, NULL, NULL, 0, 0, NULL, 0, NULL, NULL"
 
-/* One row; its first column is not row_read's. */
+/* Selects and reads one row. An extra first column tests the column offset. */
 static int read(struct world *w, const char *values)
 {
     char sql[600];
@@ -109,7 +109,7 @@ static void test_row_empty_payload_is_not_missing(void **state)
     }
 }
 
-static void test_row_text_is_told_from_blob(void **state)
+static void test_row_distinguishes_text_from_blob(void **state)
 {
     struct world *w = *state;
 
@@ -129,7 +129,7 @@ static void test_row_outlives_its_statement(void **state)
     assert_string_equal(w->row.payload, "payload");
 }
 
-static void test_row_id_that_is_none_is_corrupt(void **state)
+static void test_row_id_of_a_wrong_size_is_corrupt(void **state)
 {
     static const char *const values[] = {
         "NULL, 't', 'p', " NOTHING,
@@ -143,8 +143,8 @@ static void test_row_id_that_is_none_is_corrupt(void **state)
         assert_int_equal(read(w, values[i]), POSTBAG_ECORRUPT);
 }
 
-/* Cells of another table, read as a row of this one. */
-static void test_row_with_types_that_cannot_be_is_damaged(void **state)
+/* Such values appear if cells of another table are read as an outbox row. */
+static void test_row_with_impossible_column_values_is_damaged(void **state)
 {
     static const struct {
         const char *values, *column;
@@ -194,7 +194,7 @@ static void test_row_boot_of_a_wrong_size_is_unknown(void **state)
     assert_memory_equal(w->row.boot, zeros, sizeof(zeros));
 }
 
-static void test_row_without_memory_is_no_memory(void **state)
+static void test_row_read_reports_out_of_memory(void **state)
 {
     struct world *w = *state;
 
@@ -204,15 +204,15 @@ static void test_row_without_memory_is_no_memory(void **state)
     assert_ok(read(w, ID ", 't', 'p', " NOTHING));
 }
 
-/* ---- what is left of a TTL ---- */
+/* ---- remaining TTL ---- */
 
 #define PUT_MS INT64_C(1800000000000)
 
-static void test_row_ttl_counts_by_the_boots_clock(void **state)
+static void test_row_ttl_uses_the_boot_clock_within_a_boot(void **state)
 {
     const struct row row = {
         .ttl_ms = 10000, .created_ms = PUT_MS, .boot = {1}, .mono_ms = 60000};
-    /* the wall clock jumped by a year, which is nobody's business */
+    /* The wall clock has jumped by a year, which must have no effect. */
     struct moment now = {.wall_ms = PUT_MS + INT64_C(31536000000), .boot = {1}};
 
     (void)state;
@@ -226,7 +226,7 @@ static void test_row_ttl_counts_by_the_boots_clock(void **state)
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), 0);
 }
 
-static void test_row_ttl_counts_by_the_wall_where_boots_differ(void **state)
+static void test_row_ttl_uses_the_wall_clock_across_boots(void **state)
 {
     const struct row rows[] = {
         {.ttl_ms = 10000, .created_ms = PUT_MS, .boot = {2}, .mono_ms = 60000},
@@ -243,7 +243,7 @@ static void test_row_ttl_counts_by_the_wall_where_boots_differ(void **state)
     }
 }
 
-static void test_row_ttl_is_whole_where_no_clock_knows_the_age(void **state)
+static void test_row_ttl_is_undiminished_if_the_age_is_unknown(void **state)
 {
     const struct {
         int64_t created_ms, wall_ms;
@@ -266,8 +266,8 @@ static void test_row_ttl_is_whole_where_no_clock_knows_the_age(void **state)
     }
 }
 
-/* Plain SQL may name a boot and no time. */
-static void test_row_ttl_half_a_stamp_is_none(void **state)
+/* Plain SQL may set boot without mono_ms. */
+static void test_row_ttl_ignores_a_boot_id_without_mono_ms(void **state)
 {
     const struct row row = {.ttl_ms = 10000, .created_ms = PUT_MS, .boot = {1}};
     const struct moment now = {
@@ -277,7 +277,7 @@ static void test_row_ttl_half_a_stamp_is_none(void **state)
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), 9000);
 }
 
-static void test_row_is_over_by_what_is_sure(void **state)
+static void test_row_expiry_uses_only_trusted_timestamps(void **state)
 {
     static const struct {
         int64_t created_ms, mono_ms, seen_ms, over_in_ms;
@@ -285,8 +285,8 @@ static void test_row_is_over_by_what_is_sure(void **state)
     } all[] = {
         {PUT_MS, 60000, 0, 7000, 1},    /* this boot */
         {5, 60000, 9999, 7000, 1},      /* likewise */
-        {PUT_MS, 60000, 9999, 6000, 2}, /* another, and the clock was set */
-        {5, 60000, 2000, 8000, 2},      /* ... was not */
+        {PUT_MS, 60000, 9999, 6000, 2}, /* another boot, clock set */
+        {5, 60000, 2000, 8000, 2},      /* another boot, clock not set */
         {5, 60000, 10000, 0, 2},
         {PUT_MS, 0, 0, 10000, 0}, /* plain SQL */
         {PUT_MS, 0, 9999, 1, 0},
@@ -323,17 +323,17 @@ int main(void)
         TEST_IN(test_row_all_columns_reach_their_fields),
         TEST_IN(test_row_null_columns_are_null_or_zero),
         TEST_IN(test_row_empty_payload_is_not_missing),
-        TEST_IN(test_row_text_is_told_from_blob),
+        TEST_IN(test_row_distinguishes_text_from_blob),
         TEST_IN(test_row_outlives_its_statement),
-        TEST_IN(test_row_id_that_is_none_is_corrupt),
-        TEST_IN(test_row_with_types_that_cannot_be_is_damaged),
+        TEST_IN(test_row_id_of_a_wrong_size_is_corrupt),
+        TEST_IN(test_row_with_impossible_column_values_is_damaged),
         TEST_IN(test_row_boot_of_a_wrong_size_is_unknown),
-        TEST_IN(test_row_without_memory_is_no_memory),
-        cmocka_unit_test(test_row_ttl_counts_by_the_boots_clock),
-        cmocka_unit_test(test_row_ttl_counts_by_the_wall_where_boots_differ),
-        cmocka_unit_test(test_row_ttl_is_whole_where_no_clock_knows_the_age),
-        cmocka_unit_test(test_row_ttl_half_a_stamp_is_none),
-        cmocka_unit_test(test_row_is_over_by_what_is_sure),
+        TEST_IN(test_row_read_reports_out_of_memory),
+        cmocka_unit_test(test_row_ttl_uses_the_boot_clock_within_a_boot),
+        cmocka_unit_test(test_row_ttl_uses_the_wall_clock_across_boots),
+        cmocka_unit_test(test_row_ttl_is_undiminished_if_the_age_is_unknown),
+        cmocka_unit_test(test_row_ttl_ignores_a_boot_id_without_mono_ms),
+        cmocka_unit_test(test_row_expiry_uses_only_trusted_timestamps),
         cmocka_unit_test(test_row_without_a_ttl_never_ends),
     };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What is put shares the fate of the caller's transaction, whoever began it,
- * and nothing of the caller's connection is changed.
+ * A put commits or rolls back with the caller's transaction, however that
+ * began. The writer changes no setting of the caller's connection.
  */
 #include "outbox/writer.h"
 
@@ -91,7 +91,7 @@ static void test_writer_commit_keeps_state_and_message(void **state)
     assert_true(sqlite3_get_autocommit(d->t.app));
 }
 
-static void test_writer_rollback_leaves_neither(void **state)
+static void test_writer_rollback_discards_state_and_message(void **state)
 {
     struct desk *d = *state;
 
@@ -104,7 +104,8 @@ static void test_writer_rollback_leaves_neither(void **state)
     postbag_rollback(d->w); /* fine without a transaction */
 }
 
-static void test_writer_closed_connection_leaves_neither(void **state)
+static void test_writer_closed_connection_discards_state_and_message(
+    void **state)
 {
     struct desk *d = *state;
 
@@ -119,7 +120,7 @@ static void test_writer_closed_connection_leaves_neither(void **state)
     assert_int_equal(rows(d), 0);
 }
 
-static void test_writer_savepoint_takes_back_what_was_put_inside(void **state)
+static void test_writer_rollback_to_a_savepoint_undoes_later_puts(void **state)
 {
     struct desk *d = *state;
 
@@ -183,7 +184,7 @@ static void test_writer_changes_nothing_on_the_connection(void **state)
     for (size_t i = 0; i < COUNT(pragmas); i++)
         assert_int_equal(sql_get(d->t.app, "PRAGMA %s", pragmas[i]),
             sql_get(plain, "PRAGMA %s", pragmas[i]));
-    /* each setter answers with the hook that was there before */
+    /* Each setter returns the previous hook. */
     assert_null(sqlite3_commit_hook(d->t.app, NULL, NULL));
     assert_null(sqlite3_rollback_hook(d->t.app, NULL, NULL));
     assert_null(sqlite3_update_hook(d->t.app, NULL, NULL));
@@ -224,7 +225,7 @@ static void test_writer_every_field_is_stored(void **state)
         "|temp|900|2|1|1800000000000|0101010101010101|60000");
 }
 
-static void test_writer_least_message_stores_nulls(void **state)
+static void test_writer_minimal_message_stores_nulls(void **state)
 {
     struct desk *d = *state;
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
@@ -304,7 +305,7 @@ static void test_writer_finds_a_held_message_whose_row_is_gone(void **state)
     assert_int_equal(stored, 0);
 }
 
-/* What is refused leaves the transaction open and queues nothing. */
+/* A refused put queues nothing and leaves the transaction open. */
 static void expect_refusal(
     struct desk *d, const struct postbag_message *m, int err, const char *part)
 {
@@ -359,7 +360,7 @@ static void test_writer_bad_messages_are_named_and_the_rest_commits(
     }
 }
 
-/* Set while the writer is open: another process may do so. */
+/* Sets the profile while the writer is open, as another process may. */
 static void set_profile(struct desk *d, const char *name)
 {
     struct db db;
@@ -413,7 +414,7 @@ static void test_writer_messages_that_the_broker_refuses_are_named(void **state)
     assert_ok(postbag_commit(d->w));
 }
 
-static void test_writer_messages_of_other_versions_are_told_apart(void **state)
+static void test_writer_handles_older_and_newer_message_structs(void **state)
 {
     struct desk *d = *state;
     struct {
@@ -438,7 +439,7 @@ static void test_writer_messages_of_other_versions_are_told_apart(void **state)
         sql_text(d->t.app, "SELECT topic, key FROM outbox"), "old|NULL t|NULL");
 }
 
-static void test_writer_without_ids_queues_nothing(void **state)
+static void test_writer_queues_nothing_if_id_generation_fails(void **state)
 {
     struct desk *d = *state;
 
@@ -451,7 +452,7 @@ static void test_writer_without_ids_queues_nothing(void **state)
     assert_int_equal(rows(d), 1);
 }
 
-static void test_writer_on_a_full_file_says_so_and_recovers(void **state)
+static void test_writer_reports_a_full_file_and_recovers(void **state)
 {
     struct desk *d = *state;
     static char large[60000];
@@ -611,23 +612,23 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_writer_commit_keeps_state_and_message),
-        TEST_IN(test_writer_rollback_leaves_neither),
-        TEST_IN(test_writer_closed_connection_leaves_neither),
-        TEST_IN(test_writer_savepoint_takes_back_what_was_put_inside),
+        TEST_IN(test_writer_rollback_discards_state_and_message),
+        TEST_IN(test_writer_closed_connection_discards_state_and_message),
+        TEST_IN(test_writer_rollback_to_a_savepoint_undoes_later_puts),
         TEST_IN(test_writer_in_the_callers_own_transaction_works),
         TEST_IN(test_writer_without_a_transaction_queues_nothing),
         TEST_IN(test_writer_begin_inside_a_transaction_is_refused),
         TEST_IN(test_writer_changes_nothing_on_the_connection),
         TEST_IN(test_writer_every_field_is_stored),
-        TEST_IN(test_writer_least_message_stores_nulls),
+        TEST_IN(test_writer_minimal_message_stores_nulls),
         TEST_IN(test_writer_text_payload_stays_text),
         TEST_IN(test_writer_id_of_the_caller_is_kept),
         TEST_IN(test_writer_finds_a_held_message_whose_row_is_gone),
         TEST_IN(test_writer_bad_messages_are_named_and_the_rest_commits),
         TEST_IN(test_writer_messages_that_the_broker_refuses_are_named),
-        TEST_IN(test_writer_messages_of_other_versions_are_told_apart),
-        TEST_IN(test_writer_without_ids_queues_nothing),
-        TEST_IN(test_writer_on_a_full_file_says_so_and_recovers),
+        TEST_IN(test_writer_handles_older_and_newer_message_structs),
+        TEST_IN(test_writer_queues_nothing_if_id_generation_fails),
+        TEST_IN(test_writer_reports_a_full_file_and_recovers),
         TEST_IN(test_writer_end_names_each_cause_and_goes_on),
         TEST_IN(test_writer_end_follows_a_failed_begin),
         TEST_IN(test_writer_end_leaves_the_callers_transaction_open),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The writer in a process with a daemon's habits: a commit lasts or fails.
- * Real files, the Linux port and a mock transport. */
+/* Tests the writer in a process that forks, closes descriptors or loses its
+ * file locks. A commit must either persist or fail. The files and the Linux
+ * port are real, and the transport is a mock. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
@@ -121,7 +122,7 @@ static void assert_in_child(int (*holds)(void))
     assert_int_equal(status, 0);
 }
 
-static void test_commits_last_after_the_files_were_read(void **state)
+static void test_commits_persist_after_the_files_were_read(void **state)
 {
     struct postbag_writer *second;
 
@@ -159,7 +160,8 @@ static void test_closing_leaves_the_locks_as_they_were(void **state)
         sql_text(t.app, "PRAGMA journal_mode=DELETE"), "delete");
 }
 
-/* Guards pick one of 510 bytes, so one of these frees the writer's locks too. */
+/* Each guard picks one of 510 lock bytes, so freeing one of these guards also
+ * releases the writer's locks. */
 static void test_locks_return_after_other_guards_were_freed(void **state)
 {
     struct flock in_use = {
@@ -270,7 +272,8 @@ static void test_commit_fails_after_a_file_was_deleted(void **state)
         assert_ok(unlink(path_with(suffixes[i])));
         assert_true(has_failed(postbag_commit(w), POSTBAG_ESTORAGE, "deleted"));
         assert_has(postbag_writer_fault(w)->text, suffixes[i]);
-        /* before a COMMIT of the caller's own, the put must say it */
+        /* The caller may run its own COMMIT, so the put must report the
+         * error. */
         sql_run(t.app, "BEGIN IMMEDIATE");
         assert_int_equal(postbag_put(w, &message, NULL), POSTBAG_ESTORAGE);
         assert_ok(tear_down(state) || set_up(state));
@@ -383,12 +386,13 @@ static void test_database_in_memory_takes_puts(void **state)
     for (int i = 0; i < 300; i++)
         assert_ok(commit_one());
     assert_int_equal(sql_get(memory, "SELECT count(*) FROM outbox"), 300);
-    open_engine(); /* it would never see those messages */
+    open_engine(); /* The engine could never see these messages. */
     assert_int_equal(open_writer(&second), POSTBAG_ESTORAGE);
     assert_has(why.text, "memory");
 }
 
-/* As another connection does.  A relaxed store orders nothing for TSan. */
+/* Opens the file, as another connection would. The store is relaxed, so TSan
+ * sees no synchronization. */
 static void *open_database(void *fd)
 {
     atomic_store_explicit((atomic_int *)fd, open(t.path, O_RDWR | O_CLOEXEC),
@@ -413,14 +417,15 @@ static void test_descriptor_of_another_thread_is_no_data_race(void **state)
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     assert_ok(pthread_join(thread, NULL));
-    assert_int_equal(fd, lowest); /* so the writer has found it first */
+    /* The descriptor is the lowest, so the writer found it first. */
+    assert_int_equal(fd, lowest);
     assert_ok(close(fd));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_commits_last_after_the_files_were_read),
+        TEST_IN(test_commits_persist_after_the_files_were_read),
         TEST_IN(test_an_engine_protects_plain_sql),
         TEST_IN(test_closing_leaves_the_locks_as_they_were),
         TEST_IN(test_locks_return_after_other_guards_were_freed),

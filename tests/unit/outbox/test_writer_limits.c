@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A put at the limit, and the caller's transaction around it. */
+/* Tests a put at the limit, and its effect on the caller's transaction. */
 #include "outbox/limit_store.h"
 #include "outbox/writer.h"
 #include "postbag/pressure.h"
@@ -55,7 +55,7 @@ static void set_limits(struct desk *d, uint32_t max_rows, uint32_t max_bytes)
     postbag__db_close(&db);
 }
 
-/* What is left of the transaction is the caller's to commit. */
+/* The caller can still commit the rest of the transaction. */
 static void test_writer_limits_full_outbox_refuses_and_the_rest_commits(
     void **state)
 {
@@ -89,7 +89,7 @@ static struct postbag_pressure pressure(struct desk *d)
     return p;
 }
 
-static void test_writer_limits_pressure_tells_how_full_it_is(void **state)
+static void test_writer_limits_pressure_reports_the_fill_levels(void **state)
 {
     struct desk *d = *state;
     struct postbag_pressure p = pressure(d);
@@ -100,12 +100,12 @@ static void test_writer_limits_pressure_tells_how_full_it_is(void **state)
     assert_int_equal(p.rows_fill, 0);
     assert_int_equal(p.bytes_fill, 0);
     set_limits(d, 8, 30);
-    /* a table of the application that only looks like ours */
+    /* The application has a temporary table with the same name as ours. */
     sql_run(d->t.app, "CREATE TEMP TABLE outbox_cursor(dest, settled_rows)");
     assert_ok(postbag_begin(d->w));
     for (int i = 0; i < 5; i++)
         assert_ok(put(d, "1234"));
-    p = pressure(d); /* with what is not committed yet */
+    p = pressure(d); /* It includes the uncommitted rows. */
     assert_int_equal(p.rows, 5);
     assert_int_equal(p.bytes, 20);
     assert_int_equal(p.max_rows, 8);
@@ -121,7 +121,7 @@ static void test_writer_limits_pressure_tells_how_full_it_is(void **state)
     assert_int_equal(p.bytes_fill, 148);
 }
 
-static void test_writer_limits_pressure_fills_what_the_caller_has(void **state)
+static void test_writer_limits_pressure_respects_struct_size(void **state)
 {
     struct desk *d = *state;
     struct postbag_pressure p = {
@@ -143,8 +143,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_writer_limits_full_outbox_refuses_and_the_rest_commits),
-        TEST_IN(test_writer_limits_pressure_tells_how_full_it_is),
-        TEST_IN(test_writer_limits_pressure_fills_what_the_caller_has),
+        TEST_IN(test_writer_limits_pressure_reports_the_fill_levels),
+        TEST_IN(test_writer_limits_pressure_respects_struct_size),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

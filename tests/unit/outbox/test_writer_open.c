@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Which connections a writer takes, and how it shares SQLite's write lock
- * with the engine of its process: the gate, the wake-up, the durable mark.
+ * Tests which connections a writer accepts, and how it shares SQLite's write
+ * lock with the engine in its process: the gate, the wake-up and the durable
+ * mark.
  */
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -97,7 +98,7 @@ static int try_open(struct desk *d, struct sqlite3 *db, unsigned allow,
     return err;
 }
 
-static void test_writer_open_wants_db_and_port(void **state)
+static void test_writer_open_requires_db_and_port(void **state)
 {
     struct desk *d = *state;
     struct postbag_writer_config c = {.db = d->t.app, .port = &d->sim.port};
@@ -125,7 +126,7 @@ static void test_writer_open_without_busy_timeout_is_refused(void **state)
     assert_ok(try_open(d, d->t.app, 1, &why));
 }
 
-/* A database that can hold no outbox of ours; sql makes it. */
+/* Creates an unsuitable database with `sql`, and expects the open to fail. */
 static void expect_unfit(struct desk *d, const char *sql, int err)
 {
     struct tempdb other;
@@ -151,7 +152,7 @@ static void test_writer_open_on_an_unfit_database_is_refused(void **state)
     expect_unfit(d, "PRAGMA journal_mode=WAL", POSTBAG_ESCHEMA);
 }
 
-/* Two files would not commit as one. */
+/* A transaction over two files would not commit atomically. */
 static void test_writer_open_on_an_attached_outbox_is_refused(void **state)
 {
     struct desk *d = *state;
@@ -219,7 +220,7 @@ static void test_writer_holds_the_gate_from_begin_to_commit(void **state)
     assert_int_equal(d->sim.open_gates, 0);
 }
 
-static void test_writer_without_a_turn_begins_nothing(void **state)
+static void test_writer_begin_fails_while_another_holds_the_gate(void **state)
 {
     struct desk *d = *state;
     struct sqlite3 *db = tempdb_connect(&d->t);
@@ -271,7 +272,7 @@ static void test_writer_leaves_the_gate_of_a_transaction_ended_by_sql(
     d->w = writer_on(d, d->t.app);
 }
 
-/* ---- telling the relay ---- */
+/* ---- notifying the relay ---- */
 
 static void test_writer_commit_wakes_the_relay_if_something_was_put(
     void **state)
@@ -339,8 +340,9 @@ static int veto(void *ctx)
     return 1;
 }
 
-/* Its seq is given again: to a commit that is not synced, perhaps. */
-static void test_writer_commit_that_fails_is_neither_durable_nor_told(
+/* The seq of a failed commit is reused, perhaps by a commit that is not
+ * synced. */
+static void test_writer_failed_commit_is_not_durable_and_wakes_no_relay(
     void **state)
 {
     struct desk *d = *state;
@@ -362,7 +364,7 @@ static void test_writer_commit_that_fails_is_neither_durable_nor_told(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_writer_open_wants_db_and_port),
+        TEST_IN(test_writer_open_requires_db_and_port),
         TEST_IN(test_writer_open_without_busy_timeout_is_refused),
         TEST_IN(test_writer_open_on_an_unfit_database_is_refused),
         TEST_IN(test_writer_open_on_an_attached_outbox_is_refused),
@@ -370,13 +372,13 @@ int main(void)
         TEST_IN(test_writer_open_on_a_file_mounted_alone_is_refused),
         TEST_IN(test_writer_open_without_boot_id_fails),
         TEST_IN(test_writer_holds_the_gate_from_begin_to_commit),
-        TEST_IN(test_writer_without_a_turn_begins_nothing),
+        TEST_IN(test_writer_begin_fails_while_another_holds_the_gate),
         TEST_IN(test_writer_that_cannot_lock_leaves_the_gate),
         TEST_IN(test_writer_leaves_the_gate_of_a_transaction_ended_by_sql),
         TEST_IN(test_writer_commit_wakes_the_relay_if_something_was_put),
         TEST_IN(test_writer_commit_is_durable_only_with_synchronous_full),
         TEST_IN(test_writer_never_assumes_full_and_soon_notices_it),
-        TEST_IN(test_writer_commit_that_fails_is_neither_durable_nor_told),
+        TEST_IN(test_writer_failed_commit_is_not_durable_and_wakes_no_relay),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
