@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What yields when a small disk runs out, and what keeps its room. */
+/* Tests which data is deleted or refused when a small disk fills up, and which
+ * data keeps its space. */
 #include "device.h"
 
 #define BULK_SQL(bytes) \
@@ -29,7 +30,8 @@ static int repeat(const char *sql)
     return sql_repeat(dev.t.app, INT32_MAX, sql);
 }
 
-/* Puts bulk until it stays refused.  Returns the bytes. */
+/* Puts bulk messages until three in a row are refused. Returns the bytes
+ * stored. */
 static int64_t fill(size_t bytes)
 {
     int64_t total = 0;
@@ -129,7 +131,7 @@ static int64_t file_after_a_drain(void)
     return disk_file_bytes("");
 }
 
-static void test_alarms_and_commands_pass_a_full_backlog(void **state)
+static void test_alarms_and_commands_work_with_a_full_backlog(void **state)
 {
     (void)state;
     start_on(8);
@@ -154,7 +156,7 @@ static void test_plain_sql_leaves_the_reserve(void **state)
     assert_reserve();
 }
 
-static void test_rows_of_the_clients_are_limited_too(void **state)
+static void test_rows_with_a_client_boot_stamp_are_limited_too(void **state)
 {
     (void)state;
     start_on(8);
@@ -165,7 +167,7 @@ static void test_rows_of_the_clients_are_limited_too(void **state)
         "x'010203040506070800', 1)");
 }
 
-static void test_dead_commands_yield(void **state)
+static void test_dead_commands_are_dropped_to_free_space(void **state)
 {
     (void)state;
     start_on(8);
@@ -183,7 +185,7 @@ static void test_dead_commands_yield(void **state)
         600);
 }
 
-static void test_dead_messages_yield_after_delivered_ones(void **state)
+static void test_dead_messages_are_deleted_after_delivered_ones(void **state)
 {
     (void)state;
     make_device(8, 0);
@@ -202,7 +204,7 @@ static void test_dead_messages_yield_after_delivered_ones(void **state)
     assert_in_range(lost("dead_overflow"), 60, 85);
 }
 
-static void test_one_refusal_does_not_cost_the_backlog_of_its_key(void **state)
+static void test_one_refusal_loses_no_backlog_of_its_key(void **state)
 {
     struct postbag_message m = {
         .topic = "bad", .key = "k", .payload_len = 3000};
@@ -215,13 +217,13 @@ static void test_one_refusal_does_not_cost_the_backlog_of_its_key(void **state)
     dev.is_offline = 0;
     dev.denied = "bad";
     run_ms(300 * 1000);
-    /* the others wait in the log, where they take no more space */
+    /* The other rows stay in the log, where they need no extra space. */
     assert_in_range(query("SELECT count(*) FROM outbox_held"), 1, 200);
     assert_recovers();
     assert_int_equal(lost("*"), 0);
 }
 
-static void test_stored_replies_yield_but_ids_stay(void **state)
+static void test_stored_replies_are_deleted_but_ids_stay(void **state)
 {
     (void)state;
     start_on(8);
@@ -300,7 +302,7 @@ static void test_forwarded_messages_leave_room_for_commands(void **state)
     assert_ok(send_command("cmd", 100));
 }
 
-static void test_expired_rows_yield_to_a_limit(void **state)
+static void test_expired_rows_are_dropped_at_max_bytes(void **state)
 {
     (void)state;
     make_device(1000, 0);
@@ -308,14 +310,14 @@ static void test_expired_rows_yield_to_a_limit(void **state)
     assert_expired_rows_yield(200);
 }
 
-static void test_expired_rows_yield_to_the_disk(void **state)
+static void test_expired_rows_are_dropped_on_a_full_disk(void **state)
 {
     (void)state;
     make_device(8, 0);
     assert_expired_rows_yield(12000);
 }
 
-static void test_drop_oldest_follows_the_disk(void **state)
+static void test_drop_oldest_applies_when_the_disk_is_full(void **state)
 {
     (void)state;
     make_device(8, 0);
@@ -334,7 +336,7 @@ static void test_drop_oldest_follows_the_disk(void **state)
     assert_true(dev.has[1] && !dev.has[2] && dev.has[2501]);
 }
 
-static void test_other_files_do_not_cost_the_backlog(void **state)
+static void test_disk_filled_by_other_files_drops_no_backlog(void **state)
 {
     (void)state;
     make_device(64, 0);
@@ -370,7 +372,8 @@ static void test_wal_of_default_length_recovers(void **state)
     assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
 }
 
-/* The WAL can take more than the spare file could give to the checkpoint. */
+/* The WAL can grow larger than the space that the spare file can free for the
+ * checkpoint. */
 static void test_stop_on_a_nearly_full_disk_recovers(void **state)
 {
     static const struct {
@@ -387,7 +390,7 @@ static void test_stop_on_a_nearly_full_disk_recovers(void **state)
             run_ms(100);
         }
         stop_cleanly();
-        /* this gives the file's space ahead to the WAL */
+        /* The checkpoint gives the file's preallocated space to the WAL. */
         sql_run(dev.t.app, "INSERT INTO own VALUES (1); PRAGMA wal_checkpoint");
         assert_true(repeat(BULK_SQL(60000)) >= 2);
         start_relay();
@@ -397,7 +400,7 @@ static void test_stop_on_a_nearly_full_disk_recovers(void **state)
 }
 
 /* A large max_payload keeps the spare file small, although space is free. */
-static void test_stop_admits_what_the_wal_leaves(void **state)
+static void test_stopped_relay_lets_puts_use_half_of_the_disk(void **state)
 {
     (void)state;
     make_device(14, 0);
@@ -439,7 +442,7 @@ static void test_own_table_can_be_emptied_again(void **state)
 }
 
 /* The application has gone on inserting for hours. */
-static void test_purge_ends_the_last_jam(void **state)
+static void test_purge_recovers_a_disk_that_was_full_for_hours(void **state)
 {
     (void)state;
     start_on(8);
@@ -470,30 +473,30 @@ static void test_prepared_file_keeps_its_size(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        TEST_DEVICE(test_alarms_and_commands_pass_a_full_backlog),
+        TEST_DEVICE(test_alarms_and_commands_work_with_a_full_backlog),
         TEST_DEVICE(test_plain_sql_leaves_the_reserve),
-        TEST_DEVICE(test_rows_of_the_clients_are_limited_too),
-        TEST_DEVICE(test_dead_commands_yield),
-        TEST_DEVICE(test_dead_messages_yield_after_delivered_ones),
-        TEST_DEVICE(test_one_refusal_does_not_cost_the_backlog_of_its_key),
-        TEST_DEVICE(test_stored_replies_yield_but_ids_stay),
+        TEST_DEVICE(test_rows_with_a_client_boot_stamp_are_limited_too),
+        TEST_DEVICE(test_dead_commands_are_dropped_to_free_space),
+        TEST_DEVICE(test_dead_messages_are_deleted_after_delivered_ones),
+        TEST_DEVICE(test_one_refusal_loses_no_backlog_of_its_key),
+        TEST_DEVICE(test_stored_replies_are_deleted_but_ids_stay),
         TEST_DEVICE(test_unsent_replies_leave_the_reserve),
         TEST_DEVICE(test_absent_consumer_leaves_room_for_the_outbox),
         TEST_DEVICE(test_done_backlog_frees_its_pages),
         TEST_DEVICE(test_forwarded_messages_leave_room_for_commands),
-        TEST_DEVICE(test_expired_rows_yield_to_a_limit),
-        TEST_DEVICE(test_expired_rows_yield_to_the_disk),
-        TEST_DEVICE(test_drop_oldest_follows_the_disk),
-        TEST_DEVICE(test_other_files_do_not_cost_the_backlog),
+        TEST_DEVICE(test_expired_rows_are_dropped_at_max_bytes),
+        TEST_DEVICE(test_expired_rows_are_dropped_on_a_full_disk),
+        TEST_DEVICE(test_drop_oldest_applies_when_the_disk_is_full),
+        TEST_DEVICE(test_disk_filled_by_other_files_drops_no_backlog),
         TEST_DEVICE(test_wal_of_small_puts_recovers),
         TEST_DEVICE(test_wal_of_large_puts_recovers),
         TEST_DEVICE(test_wal_of_default_length_recovers),
         TEST_DEVICE(test_stop_on_a_nearly_full_disk_recovers),
-        TEST_DEVICE(test_stop_admits_what_the_wal_leaves),
+        TEST_DEVICE(test_stopped_relay_lets_puts_use_half_of_the_disk),
         TEST_DEVICE(test_stop_with_enough_spare_leaves_no_trigger),
         TEST_DEVICE(test_put_without_a_relay_can_use_the_disk),
         TEST_DEVICE(test_own_table_can_be_emptied_again),
-        TEST_DEVICE(test_purge_ends_the_last_jam),
+        TEST_DEVICE(test_purge_recovers_a_disk_that_was_full_for_hours),
         TEST_DEVICE(test_file_shrinks_after_a_drain),
         TEST_DEVICE(test_prepared_file_keeps_its_size),
     };

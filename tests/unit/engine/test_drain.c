@@ -21,7 +21,7 @@ static void test_waits_until_all_lanes_are_delivered(void **state)
     assert_int_equal(postbag_drain(d->p, 5000), POSTBAG_ESTATE);
 }
 
-static void test_gives_up_on_time(void **state)
+static void test_gives_up_at_the_timeout(void **state)
 {
     struct desk *d = *state;
     int64_t begun_us = d->sim.mono_us;
@@ -55,7 +55,7 @@ static void test_reports_a_dead_letter_once(void **state)
     d->out->reason = 0x87;
     open_it(d);
     put(d);
-    step_ms(d, 2000); /* it dies before the call */
+    step_ms(d, 2000); /* The message is dead before the call. */
     assert_int_equal(postbag_drain(d->p, 500), POSTBAG_EREFUSED);
     assert_ok(postbag_drain(d->p, 500));
 }
@@ -100,7 +100,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_waits_until_all_lanes_are_delivered),
-        TEST_IN(test_gives_up_on_time),
+        TEST_IN(test_gives_up_at_the_timeout),
         TEST_IN(test_waits_for_a_retry),
         TEST_IN(test_reports_a_dead_letter_once),
         TEST_IN(test_reports_an_expired_message),

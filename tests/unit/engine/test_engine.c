@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The step as a whole: what it does when nothing, or everything, happens; and
- * that nothing is lost while the database or the port fails.
+ * Tests the engine's step as a whole, both idle and busy. No message may be
+ * lost while the database or the port fails.
  */
 #include "engine/engine.h"
 
@@ -20,14 +20,15 @@ static int64_t cursor(struct bench *b)
 
 /* ---- steps ---- */
 
-static void test_engine_put_row_is_delivered_without_being_told(void **state)
+static void test_engine_delivers_a_row_without_a_wake_up(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
     relay_put(r, "t", 3);
-    relay_idle_ms(r, 7000); /* the safety poll and the lazy save */
+    /* This covers the safety poll and the delayed save of the cursor. */
+    relay_idle_ms(r, 7000);
     assert_string_equal(fake_topics(r->out, 0), "t1 t2 t3");
     assert_int_equal(cursor(b), 3);
 }
@@ -77,7 +78,7 @@ static void test_engine_offline_with_a_backlog_wakes_seldom(void **state)
     assert_true(r->steps < 3600);
 }
 
-static void test_engine_without_a_watch_looks_once_a_second(void **state)
+static void test_engine_without_a_watch_polls_once_a_second(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -118,7 +119,8 @@ static void test_engine_draining_takes_no_new_rows(void **state)
     assert_int_equal(cursor(b), 2); /* saved at once */
 }
 
-/* Rows that are due stay where they are; the engine must not spin for them. */
+/* A draining engine does not retry due rows, and must not spin because of
+ * them. */
 static void test_engine_draining_beside_a_due_row_does_not_spin(void **state)
 {
     struct bench *b = *state;
@@ -134,7 +136,7 @@ static void test_engine_draining_beside_a_due_row_does_not_spin(void **state)
     assert_int_equal(r->out->count, 2);
 }
 
-static void test_engine_shut_saves_and_says_goodbye(void **state)
+static void test_engine_shut_saves_and_disconnects_cleanly(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -160,7 +162,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-static void test_engine_live_state_tells_role_and_link(void **state)
+static void test_engine_live_state_reports_role_and_link(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -200,8 +202,8 @@ static unsigned draw(unsigned *random, unsigned below)
     return (*random >> 16) % below;
 }
 
-/* Somebody takes the write lock again and again, for up to 300 ms, while
- * messages are refused, lost and delivered. */
+/* Another connection repeatedly holds the write lock for up to 400 ms.
+ * Meanwhile messages are refused, throttled and delivered. */
 static void test_engine_beside_a_greedy_writer_loses_nothing(void **state)
 {
     static const int reasons[] = {0, 0, 0, 0x87, 0x97};
@@ -247,7 +249,8 @@ static void set_page_limit(struct relay *r, int64_t pages)
     assert_ok(postbag__exec(&r->e.db, sql));
 }
 
-/* What cannot be recorded is not pretended, and not sent again: it waits. */
+/* If a send result cannot be stored, the row waits. The cursor does not move,
+ * and the row is not sent again. */
 static void test_engine_on_a_full_file_keeps_the_row(void **state)
 {
     struct bench *b = *state;
@@ -255,7 +258,7 @@ static void test_engine_on_a_full_file_keeps_the_row(void **state)
 
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload)"
                         " VALUES ('t', zeroblob(20000))");
-    set_page_limit(r, 1); /* what there is already */
+    set_page_limit(r, 1); /* The file cannot grow beyond its current size. */
     r->out->auto_settle = 1;
     r->out->reason = 0x95;
     relay_run_ms(r, 3000);
@@ -270,13 +273,14 @@ static void test_engine_on_a_full_file_keeps_the_row(void **state)
     assert_int_equal(cursor(b), 1);
 }
 
-/* Statements of more than a few instructions are interrupted. */
+/* This progress handler interrupts all but the shortest statements while *ctx
+ * is set. */
 static int interrupt(void *ctx)
 {
     return *(const int *)ctx;
 }
 
-static void test_engine_whose_look_failed_looks_again(void **state)
+static void test_engine_retries_a_failed_refresh(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -293,7 +297,7 @@ static void test_engine_whose_look_failed_looks_again(void **state)
     sqlite3_progress_handler(r->e.db.handle, 0, NULL, NULL);
 }
 
-static void test_engine_tells_a_lasting_error_now_and_then(void **state)
+static void test_engine_rate_limits_the_log_of_a_lasting_error(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -313,7 +317,7 @@ static void test_engine_tells_a_lasting_error_now_and_then(void **state)
     sqlite3_progress_handler(r->e.db.handle, 0, NULL, NULL);
 }
 
-static void test_engine_tells_that_its_file_was_replaced(void **state)
+static void test_engine_logs_that_its_file_was_replaced(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -324,7 +328,7 @@ static void test_engine_tells_that_its_file_was_replaced(void **state)
     relay_idle_ms(r, 20000);
     assert_null(strstr(r->log, "replaced"));
     assert_int_equal(rename(b->w.t.path, aside), 0);
-    relay_put(r, "t", 1); /* to nowhere that anybody reads */
+    relay_put(r, "t", 1); /* The row goes into the renamed file. */
     relay_idle_ms(r, 20000);
     assert_has(r->log, "replaced");
     assert_int_equal(r->err, POSTBAG_ESTORAGE);
@@ -335,7 +339,7 @@ static void test_engine_tells_that_its_file_was_replaced(void **state)
     relay_put(r, "u", 3);
     relay_run_ms(r, 60 * 1000);
     assert_in_range(r->steps, 5, 10);
-    assert_int_equal(r->errors, 0); /* told once */
+    assert_int_equal(r->errors, 0); /* The error was logged only once. */
     assert_int_equal(r->out->count, sent);
     assert_int_equal(rename(aside, b->w.t.path), 0);
     r->out->auto_settle = 1;
@@ -344,7 +348,7 @@ static void test_engine_tells_that_its_file_was_replaced(void **state)
     assert_int_equal(cursor(b), 4);
 }
 
-static void test_engine_behind_a_lasting_lock_says_that_it_stalls(void **state)
+static void test_engine_reports_a_stall_behind_a_lasting_lock(void **state)
 {
     struct bench *b = *state;
     struct sqlite3 *other = tempdb_connect(&b->w.t);
@@ -371,7 +375,7 @@ static void test_engine_behind_a_lasting_lock_says_that_it_stalls(void **state)
     assert_has(live_state(r), "stalled=\n");
 }
 
-static void test_engine_asks_for_a_kept_lock_less_and_less_often(void **state)
+static void test_engine_backs_off_while_the_write_lock_stays_busy(void **state)
 {
     struct bench *b = *state;
     struct sqlite3 *other = tempdb_connect(&b->w.t);
@@ -390,7 +394,7 @@ static void test_engine_asks_for_a_kept_lock_less_and_less_often(void **state)
     (void)sqlite3_close(other);
 }
 
-/* Only then may its thread nap in a burst. */
+/* The engine's thread may sleep during a burst only if it keeps up. */
 static void test_engine_keeps_up_while_no_message_waits(void **state)
 {
     struct relay *r = bench_up(*state);
@@ -404,7 +408,7 @@ static void test_engine_keeps_up_while_no_message_waits(void **state)
 
 /* ---- a failing port ---- */
 
-static void test_engine_without_a_turn_at_the_gate_waits(void **state)
+static void test_engine_waits_while_the_gate_is_busy(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -454,26 +458,26 @@ static void test_engine_that_cannot_write_its_live_state_relays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_engine_put_row_is_delivered_without_being_told),
+        BENCH(test_engine_delivers_a_row_without_a_wake_up),
         BENCH(test_engine_idle_wakes_seldom_and_writes_nothing),
         BENCH(test_engine_idle_with_a_live_state_wakes_seldom),
         BENCH(test_engine_offline_with_a_backlog_wakes_seldom),
-        BENCH(test_engine_without_a_watch_looks_once_a_second),
+        BENCH(test_engine_without_a_watch_polls_once_a_second),
         BENCH(test_engine_watches_the_wal),
         BENCH(test_engine_draining_takes_no_new_rows),
         BENCH(test_engine_draining_beside_a_due_row_does_not_spin),
-        BENCH(test_engine_shut_saves_and_says_goodbye),
-        BENCH(test_engine_live_state_tells_role_and_link),
+        BENCH(test_engine_shut_saves_and_disconnects_cleanly),
+        BENCH(test_engine_live_state_reports_role_and_link),
         BENCH(test_engine_behind_a_foreign_writer_becomes_owner_later),
         BENCH(test_engine_beside_a_greedy_writer_loses_nothing),
         BENCH(test_engine_on_a_full_file_keeps_the_row),
-        BENCH(test_engine_whose_look_failed_looks_again),
-        BENCH(test_engine_tells_a_lasting_error_now_and_then),
-        BENCH(test_engine_tells_that_its_file_was_replaced),
-        BENCH(test_engine_behind_a_lasting_lock_says_that_it_stalls),
+        BENCH(test_engine_retries_a_failed_refresh),
+        BENCH(test_engine_rate_limits_the_log_of_a_lasting_error),
+        BENCH(test_engine_logs_that_its_file_was_replaced),
+        BENCH(test_engine_reports_a_stall_behind_a_lasting_lock),
         BENCH(test_engine_keeps_up_while_no_message_waits),
-        BENCH(test_engine_asks_for_a_kept_lock_less_and_less_often),
-        BENCH(test_engine_without_a_turn_at_the_gate_waits),
+        BENCH(test_engine_backs_off_while_the_write_lock_stays_busy),
+        BENCH(test_engine_waits_while_the_gate_is_busy),
         BENCH(test_engine_without_randomness_goes_on),
         BENCH(test_engine_that_cannot_write_its_live_state_relays),
     };

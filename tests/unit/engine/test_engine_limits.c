@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What of the limits an option gives, what stays, and what is told of it. */
+/* Tests which limits the options set, which stored limits stay, and which
+ * changes are logged. */
 #include "outbox/limit_store.h"
 #include "relay.h"
 #include "unit.h"
@@ -7,7 +8,7 @@
 static const char put[] =
     "INSERT INTO outbox(topic, payload, priority) VALUES ('t', '12345', 1)";
 
-/* Open and close with the options as they are. */
+/* Opens and closes the relay with the current options. */
 static void open_once(struct bench *b)
 {
     if (b->r.out == NULL) {
@@ -34,7 +35,7 @@ static const char *stored(struct bench *b)
         " ORDER BY key)");
 }
 
-static void test_engine_limits_of_the_options_hold(void **state)
+static void test_engine_limits_from_the_options_are_enforced(void **state)
 {
     struct bench *b = *state;
 
@@ -53,8 +54,9 @@ static void test_engine_limits_of_the_options_hold(void **state)
     assert_string_equal(stored(b), "0 0 262144 reject");
 }
 
-/* As another relay opens, or the same one with a shorter file of options. */
-static void test_engine_limits_not_given_stay(void **state)
+/* This happens when another relay opens, or the same relay with fewer
+ * options. */
+static void test_engine_limits_stay_when_the_options_are_omitted(void **state)
 {
     struct bench *b = *state;
 
@@ -82,7 +84,7 @@ static void test_engine_limits_not_given_stay(void **state)
     sql_fails(b->w.t.app, "max_rows (2)", put);
 }
 
-static void test_engine_limits_tell_what_changes(void **state)
+static void test_engine_limits_changes_are_logged(void **state)
 {
     struct bench *b = *state;
 
@@ -138,9 +140,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_limits_database_in_ram_is_warned_of),
-        BENCH(test_engine_limits_of_the_options_hold),
-        BENCH(test_engine_limits_not_given_stay),
-        BENCH(test_engine_limits_tell_what_changes),
+        BENCH(test_engine_limits_from_the_options_are_enforced),
+        BENCH(test_engine_limits_stay_when_the_options_are_omitted),
+        BENCH(test_engine_limits_changes_are_logged),
         BENCH(test_engine_limits_of_the_inbox_stay_till_others_are_given),
     };
 

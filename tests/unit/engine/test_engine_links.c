@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What the engine does for its links: leaving in good order, what it tells of
- * a lost one and of dead messages, the clock that was set. */
+/* Tests how the engine manages its links: orderly disconnects, logging of lost
+ * links and dead messages, and clock changes. */
 #include "engine/engine.h"
 
 #include <stdio.h>
@@ -17,7 +17,8 @@ static int64_t cursor(struct bench *b)
 
 /* ---- servers ---- */
 
-/* Up at the second of two servers, to be left in 100 ms. */
+/* Connects to the second of two servers, and runs until 100 ms before the link
+ * is due to return to the first. */
 static struct relay *away(struct bench *b)
 {
     struct relay *r = &b->r;
@@ -60,7 +61,7 @@ static void test_engine_waits_for_pubacks_before_it_leaves(void **state)
     assert_int_equal(r->out->count, 2);
     relay_put(r, "u", 1);
     relay_run_ms(r, 4000);
-    assert_int_equal(r->out->count, 2); /* takes nothing new */
+    assert_int_equal(r->out->count, 2); /* No new row is sent. */
     assert_int_equal(r->out->disconnects, 0);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 10);
@@ -68,7 +69,7 @@ static void test_engine_waits_for_pubacks_before_it_leaves(void **state)
     assert_int_equal(r->out->aborts, 0);
     assert_string_equal(fake_topics(r->out, 0), "t1 t2 u1");
     relay_run_ms(r, 2000);
-    assert_int_equal(cursor(b), 2); /* what was settled is not sent again */
+    assert_int_equal(cursor(b), 2); /* Settled rows are not sent again. */
 }
 
 static void test_engine_does_not_wait_for_ever_before_it_leaves(void **state)
@@ -87,7 +88,8 @@ static void test_engine_does_not_wait_for_ever_before_it_leaves(void **state)
     assert_string_equal(r->out->sent[2].id, r->out->sent[0].id);
 }
 
-static void test_engine_tells_that_a_message_may_be_the_reason(void **state)
+static void test_engine_logs_that_a_message_may_have_ended_the_link(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -121,7 +123,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-static void test_engine_live_state_keeps_the_certificates_ends(void **state)
+static void test_engine_live_state_keeps_certificate_expiry_times(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -143,7 +145,7 @@ static void test_engine_live_state_keeps_the_certificates_ends(void **state)
 
 /* ---- dead messages ---- */
 
-/* The next message is refused for good. */
+/* Puts a message, which the broker refuses permanently. */
 static void bury_one(struct relay *r)
 {
     relay_put(r, "t", 1);
@@ -152,7 +154,7 @@ static void bury_one(struct relay *r)
     relay_run_ms(r, 1);
 }
 
-static void test_engine_tells_of_a_dead_message_at_once(void **state)
+static void test_engine_logs_a_dead_message_at_once(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -164,7 +166,7 @@ static void test_engine_tells_of_a_dead_message_at_once(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_engine_tells_of_a_held_message_that_dies(void **state)
+static void test_engine_logs_a_held_message_that_becomes_dead(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -182,7 +184,7 @@ static void test_engine_tells_of_a_held_message_that_dies(void **state)
     assert_has(r->log, "1 message is dead: refused: not authorized (0x87)");
 }
 
-static void test_engine_tells_of_many_dead_messages_together(void **state)
+static void test_engine_logs_many_dead_messages_in_one_line(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -194,7 +196,7 @@ static void test_engine_tells_of_many_dead_messages_together(void **state)
     for (int i = 0; i < 17; i++)
         bury_one(r);
     assert_null(strstr(r->log, "dead"));
-    relay_idle_ms(r, 10000); /* comes by itself */
+    relay_idle_ms(r, 10000); /* The engine wakes by itself to log them. */
     assert_string_equal(r->log,
         "17 messages are dead, the last one: refused: topic name invalid"
         " (0x90); see postbag dead ls\n");
@@ -203,7 +205,7 @@ static void test_engine_tells_of_many_dead_messages_together(void **state)
     assert_null(strstr(r->log, "dead"));
 }
 
-static void test_engine_tells_of_dead_messages_before_it_ends(void **state)
+static void test_engine_logs_dead_messages_at_shutdown(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -216,9 +218,9 @@ static void test_engine_tells_of_dead_messages_before_it_ends(void **state)
 
 /* ---- the clock ---- */
 
-/* Not from when the destination became ours, long after it perhaps. */
-static void test_engine_standing_by_counts_a_hint_from_when_it_came(
-    void **state)
+/* The hold starts when the hint arrives. It does not start when the relay
+ * acquires the lease, which may be much later. */
+static void test_engine_standby_times_a_hint_from_its_arrival(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -240,7 +242,7 @@ static void test_engine_standing_by_counts_a_hint_from_when_it_came(
     assert_true(r->link->hold_us <= told_us + cap_us + 1000 * 1000);
 }
 
-static void test_engine_tries_now_when_its_clock_is_set(void **state)
+static void test_engine_connects_at_once_when_the_clock_is_set(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -257,7 +259,7 @@ static void test_engine_tries_now_when_its_clock_is_set(void **state)
     assert_int_equal(r->link->state, LINK_UP);
 }
 
-static void test_engine_names_a_message_that_nobody_asked_for(void **state)
+static void test_engine_logs_an_unsolicited_message(void **state)
 {
     const struct postbag_frame f = {.topic = "x", .payload = ""};
     struct bench *b = *state;
@@ -274,15 +276,15 @@ int main(void)
         BENCH(test_engine_goes_back_to_the_first_server),
         BENCH(test_engine_waits_for_pubacks_before_it_leaves),
         BENCH(test_engine_does_not_wait_for_ever_before_it_leaves),
-        BENCH(test_engine_tells_that_a_message_may_be_the_reason),
-        BENCH(test_engine_live_state_keeps_the_certificates_ends),
-        BENCH(test_engine_tells_of_a_dead_message_at_once),
-        BENCH(test_engine_tells_of_a_held_message_that_dies),
-        BENCH(test_engine_tells_of_many_dead_messages_together),
-        BENCH(test_engine_tells_of_dead_messages_before_it_ends),
-        BENCH(test_engine_standing_by_counts_a_hint_from_when_it_came),
-        BENCH(test_engine_tries_now_when_its_clock_is_set),
-        BENCH(test_engine_names_a_message_that_nobody_asked_for),
+        BENCH(test_engine_logs_that_a_message_may_have_ended_the_link),
+        BENCH(test_engine_live_state_keeps_certificate_expiry_times),
+        BENCH(test_engine_logs_a_dead_message_at_once),
+        BENCH(test_engine_logs_a_held_message_that_becomes_dead),
+        BENCH(test_engine_logs_many_dead_messages_in_one_line),
+        BENCH(test_engine_logs_dead_messages_at_shutdown),
+        BENCH(test_engine_standby_times_a_hint_from_its_arrival),
+        BENCH(test_engine_connects_at_once_when_the_clock_is_set),
+        BENCH(test_engine_logs_an_unsolicited_message),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Opening, or failing to with nothing left behind; and the events that the
- * transport raises. */
+/* Tests opening the engine, cleanup after a failed open, and the events that
+ * the transport raises. */
 #include <sqlite3.h>
 
 #include "base/config.h"
@@ -65,20 +65,24 @@ static void test_engine_open_names_the_option_that_is_wrong(void **state)
     assert_has(why.text, "/nowhere/at/all/gw.db");
 }
 
-/* A command that is forgotten before the broker forgets it is handled twice. */
-static void test_engine_open_warns_of_a_window_below_the_session(void **state)
+/* If the inbox forgets a command before the broker does, a redelivery is
+ * handled twice. */
+static void test_engine_open_warns_if_inbox_keep_is_below_the_session(
+    void **state)
 {
     struct bench *b = *state;
 
     b->r.options.inbox_keep_s = 604799;
     relay_open(&b->r);
-    assert_null(strstr(b->r.log, "inbox_keep_s")); /* no commands at all */
+    /* There is no inbound transport, so there is no warning. */
+    assert_null(strstr(b->r.log, "inbox_keep_s"));
     relay_close(&b->r);
     relay_init(&b->r, &b->w);
     b->r.options.inbound = &fake_transport_new()->base;
     b->r.options.session_expiry_s = 30 * 86400;
     relay_open(&b->r);
-    assert_null(strstr(b->r.log, "inbox_keep_s")); /* by default it is enough */
+    /* The default is long enough. */
+    assert_null(strstr(b->r.log, "inbox_keep_s"));
     relay_close(&b->r);
     relay_init(&b->r, &b->w);
     b->r.options.inbound = &fake_transport_new()->base;
@@ -128,7 +132,7 @@ static void test_engine_open_creates_the_file_and_its_tables(void **state)
     tempdb_remove(&fresh);
 }
 
-/* The first open remembers where the database is. */
+/* The first open writes, because it stores the database's location. */
 static void open_once(struct bench *b)
 {
     relay_open(&b->r);
@@ -148,7 +152,8 @@ static void test_engine_open_again_writes_nothing(void **state)
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), before);
 }
 
-/* The usual open asks for no lock, so a long transaction does not matter. */
+/* A normal open takes no write lock, so a long transaction does not block
+ * it. */
 static void test_engine_open_beside_a_long_transaction_does_not_wait(
     void **state)
 {
@@ -180,7 +185,8 @@ static void test_engine_open_of_an_unknown_destination_is_refused(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_dest"), 1);
 }
 
-/* What a relay sends that adds its destination after t1 and t2 were put. */
+/* Checks which topics a relay sends if it adds its destination after t1 and t2
+ * were put. */
 static void assert_sends(struct bench *b, const char *from, const char *topics)
 {
     struct relay *r = &b->r;
@@ -222,7 +228,7 @@ static void test_engine_events_wake_the_thread(void **state)
     assert_int_equal(b->w.sim.calls[SIM_WAKE], before + 2);
 }
 
-static void test_engine_told_of_too_many_settled_sends_says_so(void **state)
+static void test_engine_logs_more_send_results_than_sends(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -232,7 +238,7 @@ static void test_engine_told_of_too_many_settled_sends_says_so(void **state)
     for (uint32_t i = 0; i < 3; i++)
         r->out->up->settled(r->out->up->ctx, i, POSTBAG_OK, 0, NULL);
     assert_has(r->log, "settled more sends than it accepted");
-    relay_run_ms(r, 10); /* and ignores what names no send of ours */
+    relay_run_ms(r, 10); /* Results that match no send are ignored. */
     assert_int_equal(postbag__sender_status(r->sender).delivered, 0);
 }
 
@@ -251,7 +257,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BENCH(test_engine_open_with_a_failing_port_fails_and_frees),
         BENCH(test_engine_open_names_the_option_that_is_wrong),
-        BENCH(test_engine_open_warns_of_a_window_below_the_session),
+        BENCH(test_engine_open_warns_if_inbox_keep_is_below_the_session),
         BENCH(test_engine_open_of_an_unfit_database_is_refused),
         BENCH(test_engine_open_creates_the_file_and_its_tables),
         BENCH(test_engine_open_again_writes_nothing),
@@ -260,7 +266,7 @@ int main(void)
         BENCH(test_engine_open_adds_a_destination_from_oldest),
         BENCH(test_engine_open_adds_a_destination_from_now),
         BENCH(test_engine_events_wake_the_thread),
-        BENCH(test_engine_told_of_too_many_settled_sends_says_so),
+        BENCH(test_engine_logs_more_send_results_than_sends),
         BENCH(test_engine_counts_a_message_on_the_outbound_link),
     };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A day and a month without a network, on the virtual clock: no message is
- * charged or dead, everything leaves afterwards, and the broker is called as
- * often as the backoff says.
+ * Simulates a day and a month without a network, on the virtual clock. No
+ * message has an attempt counted or becomes dead, and all are delivered
+ * afterwards. The relay connects as often as the backoff allows.
  */
 #include "engine/engine.h"
 
@@ -24,7 +24,8 @@ static void set_trouble(struct relay *r, enum trouble what)
     r->out->auto_up = 0;
 }
 
-/* So much time; an attempt that is not refused hangs, or fails late. */
+/* Runs for `ms` during an outage. Each connection attempt is refused at once,
+ * hangs, or fails late. */
 static void endure(struct relay *r, enum trouble what, int64_t ms)
 {
     set_trouble(r, what);
@@ -46,7 +47,7 @@ static void recover(struct relay *r)
     relay_run_ms(r, 600 * 1000);
 }
 
-/* ---- what is left of it ---- */
+/* ---- checks after an outage ---- */
 
 static void expect_nothing_charged(struct bench *b)
 {
@@ -65,7 +66,8 @@ static void expect_all_delivered(struct bench *b, int64_t rows)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), rows);
 }
 
-/* Full jitter is drawn as the middle. */
+/* Returns the connection attempts expected in `ms`, if the jitter is always in
+ * the middle of its range. */
 static unsigned attempts_in(const struct relay *r, int64_t ms)
 {
     unsigned attempts = 0;
@@ -81,8 +83,7 @@ static unsigned attempts_in(const struct relay *r, int64_t ms)
 
 /* ---- outages ---- */
 
-static void test_outage_of_a_day_calls_as_often_as_the_backoff_says(
-    void **state)
+static void test_outage_of_a_day_reconnects_at_the_backoff_rate(void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -103,8 +104,9 @@ static void test_outage_of_a_day_calls_as_often_as_the_backoff_says(
     assert_int_equal(r->errors, 0);
 }
 
-/* With 62 in flight when it begins, and attempts of every kind. */
-static void test_outage_of_a_day_in_the_midst_of_sending(void **state)
+/* More than 60 messages are in flight when the outage begins. Connection
+ * attempts then fail in all three ways. */
+static void test_outage_of_a_day_during_sending_loses_nothing(void **state)
 {
     struct bench *b = *state;
     struct relay *r = bench_up(b);
@@ -118,7 +120,7 @@ static void test_outage_of_a_day_in_the_midst_of_sending(void **state)
         endure(r, (enum trouble)(hour % 3), HOUR_MS);
         relay_put(r, "u", 10);
     }
-    /* 300 s at most apart, 30 s at least but for the first ones */
+    /* After the first few, attempts are between 30 s and 300 s apart. */
     assert_in_range(r->out->connects, 288, 1000);
     expect_nothing_charged(b);
     recover(r);
@@ -126,7 +128,7 @@ static void test_outage_of_a_day_in_the_midst_of_sending(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-/* A new boot, at 1970; the one before ended by a power cut, or in order. */
+/* Reboots with the wall clock at 1970, after a clean stop or a power cut. */
 static void boot_anew(struct bench *b, int is_orderly)
 {
     struct relay *r = &b->r;
@@ -144,7 +146,8 @@ static void boot_anew(struct bench *b, int is_orderly)
     relay_open(r);
 }
 
-static void test_outage_of_a_month_with_boots_at_1970(void **state)
+static void test_outage_of_a_month_with_boots_at_1970_loses_nothing(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -173,9 +176,10 @@ static void test_outage_of_a_month_with_boots_at_1970(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-/* Each day the network is there for a moment, too short for an answer; then
- * the power goes.  The link had gone before: nothing is charged. */
-static void test_outage_of_a_month_with_links_that_answer_nothing(void **state)
+/* Each day the link is up too briefly for a PUBACK, and later the power fails.
+ * The link was lost before the power cut, so no attempt is counted. */
+static void test_outage_of_a_month_with_brief_links_counts_no_attempt(
+    void **state)
 {
     struct bench *b = *state;
     struct relay *r = &b->r;
@@ -202,10 +206,10 @@ static void test_outage_of_a_month_with_links_that_answer_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_outage_of_a_day_calls_as_often_as_the_backoff_says),
-        BENCH(test_outage_of_a_day_in_the_midst_of_sending),
-        BENCH(test_outage_of_a_month_with_boots_at_1970),
-        BENCH(test_outage_of_a_month_with_links_that_answer_nothing),
+        BENCH(test_outage_of_a_day_reconnects_at_the_backoff_rate),
+        BENCH(test_outage_of_a_day_during_sending_loses_nothing),
+        BENCH(test_outage_of_a_month_with_boots_at_1970_loses_nothing),
+        BENCH(test_outage_of_a_month_with_brief_links_counts_no_attempt),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The broker's rules at postbag_open: kept by the configuration, or refused
- * before anything is stored. */
+/* postbag_open checks the configuration against the broker's profile. It
+ * refuses a violation before it stores anything. */
 #include "mqtt/profile.h"
 
 #include "base/config.h"
 #include "relay.h"
 #include "unit.h"
 
-/* The engine took the last transport with it. */
+/* Closes the relay and creates a new transport, because the engine destroys the
+ * old one. */
 static void close_for_another(struct bench *b)
 {
     relay_close(&b->r);
@@ -20,7 +21,7 @@ static int64_t tables(struct bench *b)
     return sql_get(b->w.t.app, "SELECT count(*) FROM sqlite_schema");
 }
 
-static void test_engine_profile_unknown_lists_those_there_are(void **state)
+static void test_engine_profile_unknown_name_lists_the_known_ones(void **state)
 {
     struct bench *b = *state;
     struct postbag_fault why;
@@ -49,7 +50,7 @@ static void test_engine_profile_window_above_the_profile_is_refused(
     (void)bench_up(b);
 }
 
-/* What suits none suits nobody: the defaults must. */
+/* The default options must be valid for every profile. */
 static void test_engine_profile_defaults_suit_every_profile(void **state)
 {
     static const char *const names[] = {
@@ -84,7 +85,7 @@ static void test_engine_profile_with_one_connection_leaves_inbound_unused(
     assert_int_equal(destroyed, 1);
 }
 
-static void test_engine_profile_asks_each_transport(void **state)
+static void test_engine_profile_is_checked_by_each_transport(void **state)
 {
     struct bench *b = *state;
     struct postbag_fault why;
@@ -105,7 +106,8 @@ static void test_engine_profile_asks_each_transport(void **state)
         0);
 }
 
-static void test_engine_profile_two_of_one_client_are_refused(void **state)
+static void test_engine_profile_refuses_two_links_with_one_client_id(
+    void **state)
 {
     struct bench *b = *state;
     struct postbag_fault why;
@@ -121,8 +123,8 @@ static void test_engine_profile_two_of_one_client_are_refused(void **state)
     (void)bench_up(b);
 }
 
-/* One of a program that was built before there was a check. */
-static void test_engine_profile_with_an_older_transport_asks_nothing(
+/* The transport is from a program that was built before ops.check existed. */
+static void test_engine_profile_skips_the_check_of_an_older_transport(
     void **state)
 {
     struct bench *b = *state;
@@ -164,13 +166,13 @@ static void test_engine_profile_without_a_profile_obeys_the_stored_one(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_engine_profile_unknown_lists_those_there_are),
+        BENCH(test_engine_profile_unknown_name_lists_the_known_ones),
         BENCH(test_engine_profile_window_above_the_profile_is_refused),
         BENCH(test_engine_profile_defaults_suit_every_profile),
         BENCH(test_engine_profile_with_one_connection_leaves_inbound_unused),
-        BENCH(test_engine_profile_asks_each_transport),
-        BENCH(test_engine_profile_two_of_one_client_are_refused),
-        BENCH(test_engine_profile_with_an_older_transport_asks_nothing),
+        BENCH(test_engine_profile_is_checked_by_each_transport),
+        BENCH(test_engine_profile_refuses_two_links_with_one_client_id),
+        BENCH(test_engine_profile_skips_the_check_of_an_older_transport),
         BENCH(test_engine_profile_without_a_profile_obeys_the_stored_one),
     };
 

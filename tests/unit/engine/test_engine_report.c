@@ -12,7 +12,7 @@ static struct postbag_stats stats(struct desk *d)
     return s;
 }
 
-static void test_report_ends_of_links_are_counted_by_reason(void **state)
+static void test_report_lost_links_are_counted_by_reason(void **state)
 {
     struct desk *d = *state;
 
@@ -45,7 +45,7 @@ static void test_report_lease_of_a_dead_owner_is_a_takeover(void **state)
     assert_int_equal(stats(d).takeover_s, 60);
 }
 
-/* It is handled 30 ms after it came. */
+/* Delivers a command, and handles it 30 ms later. */
 static void command(struct desk *d, const char *id, const char *sent)
 {
     const struct postbag_property p[] = {{"id", id}, {"time", sent}};
@@ -59,7 +59,7 @@ static void command(struct desk *d, const char *id, const char *sent)
     assert_ok(postbag_work(d->p, &did));
 }
 
-static void test_report_commands_are_timed_by_clocks_that_are_set(void **state)
+static void test_report_command_latency_ignores_implausible_times(void **state)
 {
     struct desk *d = *state;
     char sent[RFC3339_SIZE];
@@ -83,7 +83,7 @@ static void test_report_commands_are_timed_by_clocks_that_are_set(void **state)
     assert_int_equal(s.command_sent_to_done.buckets[0], 0);
 }
 
-static void test_report_older_caller_gets_what_it_knows(void **state)
+static void test_report_respects_an_older_callers_struct_size(void **state)
 {
     struct desk *d = *state;
     struct postbag_stats s = {.sent = 7, .nacks = 7};
@@ -101,10 +101,10 @@ static void test_report_older_caller_gets_what_it_knows(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_report_ends_of_links_are_counted_by_reason),
+        TEST_IN(test_report_lost_links_are_counted_by_reason),
         TEST_IN(test_report_lease_of_a_dead_owner_is_a_takeover),
-        TEST_IN(test_report_commands_are_timed_by_clocks_that_are_set),
-        TEST_IN(test_report_older_caller_gets_what_it_knows),
+        TEST_IN(test_report_command_latency_ignores_implausible_times),
+        TEST_IN(test_report_respects_an_older_callers_struct_size),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The health message: when it leaves, and that rows never suffer for it. */
+/* Tests when the health message is sent, and that it never harms outbox
+ * rows. */
 #include "relay.h"
 #include "unit.h"
 
@@ -23,7 +24,7 @@ static void test_health_is_off_unless_it_has_a_topic(void **state)
     assert_null(r->out->connect.will_topic);
 }
 
-static void test_health_leaves_at_its_interval_without_a_commit(void **state)
+static void test_health_is_sent_at_its_interval_without_a_commit(void **state)
 {
     struct relay *r = up(state, 1);
     uint32_t commits = r->e.db.commits;
@@ -35,7 +36,7 @@ static void test_health_leaves_at_its_interval_without_a_commit(void **state)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-static void test_health_news_are_told_soon_but_not_each(void **state)
+static void test_health_changes_are_sent_early_but_rate_limited(void **state)
 {
     struct relay *r = up(state, 1);
 
@@ -48,7 +49,7 @@ static void test_health_news_are_told_soon_but_not_each(void **state)
     assert_int_equal(fake_count(r->out, "h"), 3);
 }
 
-static void test_health_is_told_on_each_new_connection(void **state)
+static void test_health_is_sent_on_each_new_connection(void **state)
 {
     struct relay *r = up(state, 1);
 
@@ -57,7 +58,7 @@ static void test_health_is_told_on_each_new_connection(void **state)
     assert_string_equal(fake_topics(r->out, 0), "h h");
 }
 
-static void test_health_takes_the_next_slot_and_no_more(void **state)
+static void test_health_uses_only_the_next_free_window_slot(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -105,7 +106,7 @@ static void test_health_that_ends_a_connection_blames_no_row(void **state)
     assert_has(r->log, "the reason may be one of");
 }
 
-static void test_health_that_was_accepted_shields_no_row(void **state)
+static void test_health_once_accepted_leaves_rows_under_suspicion(void **state)
 {
     struct relay *r = up(state, 1);
 
@@ -153,7 +154,7 @@ static void test_health_that_is_too_large_lets_rows_pass(void **state)
     assert_string_equal(fake_topics(up(state, 1)->out, 0), "t1");
 }
 
-static void test_health_orderly_end_has_the_will_sent(void **state)
+static void test_health_clean_stop_triggers_the_will(void **state)
 {
     struct relay *r = up(state, 1);
 
@@ -162,7 +163,7 @@ static void test_health_orderly_end_has_the_will_sent(void **state)
     assert_int_equal(r->out->aborts, 1);
 }
 
-static void test_health_of_who_was_replaced_is_not_offline(void **state)
+static void test_health_replaced_relay_does_not_trigger_the_will(void **state)
 {
     struct relay *r = up(state, 1);
 
@@ -173,7 +174,7 @@ static void test_health_of_who_was_replaced_is_not_offline(void **state)
     assert_int_equal(r->out->aborts, 0);
 }
 
-static void test_health_topic_that_cannot_be_is_refused(void **state)
+static void test_health_topic_that_breaks_the_profile_is_refused(void **state)
 {
     struct relay *r = &((struct bench *)*state)->r;
     struct postbag_fault why;
@@ -203,19 +204,19 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_health_is_off_unless_it_has_a_topic),
-        BENCH(test_health_leaves_at_its_interval_without_a_commit),
-        BENCH(test_health_news_are_told_soon_but_not_each),
-        BENCH(test_health_is_told_on_each_new_connection),
-        BENCH(test_health_takes_the_next_slot_and_no_more),
+        BENCH(test_health_is_sent_at_its_interval_without_a_commit),
+        BENCH(test_health_changes_are_sent_early_but_rate_limited),
+        BENCH(test_health_is_sent_on_each_new_connection),
+        BENCH(test_health_uses_only_the_next_free_window_slot),
         BENCH(test_health_waits_behind_a_large_row_on_a_slow_link),
         BENCH(test_health_that_ends_a_connection_blames_no_row),
-        BENCH(test_health_that_was_accepted_shields_no_row),
+        BENCH(test_health_once_accepted_leaves_rows_under_suspicion),
         BENCH(test_health_that_is_refused_is_tried_less_often),
         BENCH(test_health_that_is_never_answered_lets_rows_pass),
         BENCH(test_health_that_is_too_large_lets_rows_pass),
-        BENCH(test_health_orderly_end_has_the_will_sent),
-        BENCH(test_health_of_who_was_replaced_is_not_offline),
-        BENCH(test_health_topic_that_cannot_be_is_refused),
+        BENCH(test_health_clean_stop_triggers_the_will),
+        BENCH(test_health_replaced_relay_does_not_trigger_the_will),
+        BENCH(test_health_topic_that_breaks_the_profile_is_refused),
         BENCH(test_health_reports_when_bulk_starts_to_wait),
     };
 

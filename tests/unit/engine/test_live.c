@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The file of the live state: what stands in it, and how often it is
- * written. */
+/* Tests the contents of the live state file, and how often it is written. */
 #include "engine/live.h"
 
 #include <stdlib.h>
@@ -11,7 +10,7 @@
 #include "unit.h"
 
 struct world {
-    struct tempdb t; /* its folder only */
+    struct tempdb t; /* Only its folder is used. */
     struct sim_port sim;
     struct live live;
     struct live_facts facts;
@@ -76,9 +75,9 @@ static const char *content(const struct world *w)
     return text;
 }
 
-/* ---- what ---- */
+/* ---- contents ---- */
 
-static void test_live_file_tells_every_fact(void **state)
+static void test_live_file_contains_every_field(void **state)
 {
     struct world *w = *state;
 
@@ -123,7 +122,7 @@ static void test_live_file_tells_every_fact(void **state)
                            "put_to_puback=16 0 2 0 0 0 0 0 0 0 0 0 0\n");
 }
 
-static void test_live_role_without_office_is_standby(void **state)
+static void test_live_role_without_the_lease_is_standby(void **state)
 {
     struct world *w = *state;
 
@@ -132,9 +131,9 @@ static void test_live_role_without_office_is_standby(void **state)
     assert_has(content(w), "\nrole=standby\n");
 }
 
-static void test_live_largest_facts_fit(void **state)
+static void test_live_largest_values_fit(void **state)
 {
-    char error[280]; /* as long as a link's */
+    char error[280]; /* as long as a link's error text */
     struct world *w = *state;
 
     memset(error, 'e', sizeof(error) - 1);
@@ -168,7 +167,7 @@ static void test_live_largest_facts_fit(void **state)
     assert_has(content(w), "\nhealth=accepted\n");
 }
 
-/* 50 messages in 10 s are 5 a second, also where the counter wraps. */
+/* 50 messages in 10 s are 5 per second, even if the counter wraps. */
 static void test_live_rate_is_that_of_the_last_ten_seconds(void **state)
 {
     struct world *w = *state;
@@ -194,7 +193,7 @@ static void test_live_rate_of_a_silent_relay_falls_to_zero(void **state)
     assert_has(content(w), "\nrate_delivered_milli=0\n");
 }
 
-/* ---- when ---- */
+/* ---- write frequency ---- */
 
 static void test_live_unchanged_facts_are_not_written_again(void **state)
 {
@@ -223,8 +222,8 @@ static void test_live_facts_that_change_are_written_once_a_second(void **state)
     assert_int_equal(writes(w), 10);
 }
 
-/* Nobody may step again for a long time, unless told so. */
-static void test_live_change_within_the_second_names_a_deadline(void **state)
+/* Without a deadline, the next step might come much later. */
+static void test_live_change_within_a_second_sets_a_deadline(void **state)
 {
     struct world *w = *state;
     int64_t deadline;
@@ -240,7 +239,7 @@ static void test_live_change_within_the_second_names_a_deadline(void **state)
     assert_has(content(w), "\nlink=down\n");
 }
 
-static void test_live_told_all_there_is_no_deadline(void **state)
+static void test_live_has_no_deadline_when_the_file_is_current(void **state)
 {
     struct world *w = *state;
 
@@ -251,10 +250,9 @@ static void test_live_told_all_there_is_no_deadline(void **state)
         postbag__live_deadline(&w->live, w->sim.mono_us), INT64_MAX);
 }
 
-/* ---- trouble ---- */
+/* ---- write errors ---- */
 
-static void test_live_error_is_told_once_and_leaves_a_minute_of_rest(
-    void **state)
+static void test_live_error_is_logged_once_and_pauses_for_a_minute(void **state)
 {
     struct world *w = *state;
 
@@ -268,7 +266,7 @@ static void test_live_error_is_told_once_and_leaves_a_minute_of_rest(
     assert_int_equal(w->warnings, 1);
 }
 
-static void test_live_after_the_minute_it_is_written(void **state)
+static void test_live_write_is_retried_after_a_minute(void **state)
 {
     struct world *w = *state;
 
@@ -322,17 +320,17 @@ static void test_live_boot_id_that_cannot_be_read_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_live_file_tells_every_fact),
-        TEST_IN(test_live_role_without_office_is_standby),
-        TEST_IN(test_live_largest_facts_fit),
+        TEST_IN(test_live_file_contains_every_field),
+        TEST_IN(test_live_role_without_the_lease_is_standby),
+        TEST_IN(test_live_largest_values_fit),
         TEST_IN(test_live_rate_is_that_of_the_last_ten_seconds),
         TEST_IN(test_live_rate_of_a_silent_relay_falls_to_zero),
         TEST_IN(test_live_unchanged_facts_are_not_written_again),
         TEST_IN(test_live_facts_that_change_are_written_once_a_second),
-        TEST_IN(test_live_change_within_the_second_names_a_deadline),
-        TEST_IN(test_live_told_all_there_is_no_deadline),
-        TEST_IN(test_live_error_is_told_once_and_leaves_a_minute_of_rest),
-        TEST_IN(test_live_after_the_minute_it_is_written),
+        TEST_IN(test_live_change_within_a_second_sets_a_deadline),
+        TEST_IN(test_live_has_no_deadline_when_the_file_is_current),
+        TEST_IN(test_live_error_is_logged_once_and_pauses_for_a_minute),
+        TEST_IN(test_live_write_is_retried_after_a_minute),
         TEST_IN(test_live_run_dir_none_writes_nothing),
         TEST_IN(test_live_path_that_is_too_long_is_refused),
         TEST_IN(test_live_boot_id_that_cannot_be_read_is_an_error),

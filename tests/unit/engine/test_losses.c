@@ -123,7 +123,7 @@ static void test_a_new_finding_does_not_wait_for_the_interval(void **state)
     assert_has(health(r), "\"pressure\":\"CRITICAL\"");
 }
 
-static void test_there_is_a_heartbeat_only_in_ram(void **state)
+static void test_heartbeat_is_written_only_to_a_run_dir_in_ram(void **state)
 {
     struct bench *b = *state;
     unsigned *writes = &b->w.sim.calls[SIM_REPLACE_FILE];
@@ -150,7 +150,7 @@ int main(void)
         BENCH(test_losses_are_saved_in_batches_and_at_a_stop),
         BENCH(test_a_malformed_record_is_replaced),
         BENCH(test_a_new_finding_does_not_wait_for_the_interval),
-        BENCH(test_there_is_a_heartbeat_only_in_ram),
+        BENCH(test_heartbeat_is_written_only_to_a_run_dir_in_ram),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Two relays on one database: the one without the office sends nothing and
- * says nothing. */
+/* Two relays share one database. The relay without the lease sends nothing and
+ * does not write the live state. */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -9,7 +9,8 @@
 
 enum { LEASE_MS = 30000 };
 
-/* The first owns the destination; nothing of the second is opened yet. */
+/* The first relay owns the destination. The second is open, but has not run a
+ * step yet. */
 struct pair {
     struct world w;
     struct relay owner, standby;
@@ -25,7 +26,7 @@ static int set_up(void **state)
     relay_init(&p->standby, &p->w);
     p->owner.options.run_dir = p->w.t.folder;
     p->standby.options.run_dir = p->w.t.folder;
-    /* in flight while the owner stands still */
+    /* Messages must stay in flight while the owner is paused. */
     p->owner.options.ack_timeout_ms = 20 * LEASE_MS;
     relay_open(&p->owner);
     relay_run_ms(&p->owner, 10);
@@ -72,8 +73,8 @@ static void test_standby_leaves_the_live_state_to_the_owner(void **state)
     assert_string_equal(after, before);
 }
 
-/* Its reservation would let it send without a write, so before each send
- * past its deadline it asks whether the office is still its own. */
+/* The owner's reservation would let it send without a write. So after its
+ * deadline it checks before each send that it still holds the lease. */
 static void test_overdue_owner_with_a_reservation_sends_nothing(void **state)
 {
     struct pair *p = *state;

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQLite fails in any statement, again and again, at random; then it works.
- * Until then each step may say so and nothing else; afterwards every message
- * has left or is accounted for, and verify
- * has nothing to say.
+ * Random SQLite statements fail repeatedly, and then SQLite works again. During
+ * the failures a step may only report the error. Afterwards every message is
+ * delivered or accounted for, and verify finds nothing.
  */
 #include "base/config.h"
 #include "failing_sql.h"
@@ -92,7 +91,7 @@ static int see_finding(
     return 0;
 }
 
-/* An error is told, and is the one that comes back. */
+/* Checks that a call that failed has stored the error code that it returned. */
 static void check_fault(struct postbag_admin *a, int err, const char *call)
 {
     const struct postbag_fault *fault = postbag_admin_fault(a);
@@ -174,7 +173,8 @@ static void administer(struct relay *r)
     postbag_admin_close(a);
 }
 
-/* Some of a life while it fails. */
+/* Runs the relay for a while during the failures. At random, it also runs admin
+ * calls and kills the relay. */
 static void live(struct relay *r)
 {
     if (!r->is_open)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One statement in the middle of a transaction fails, once: it is told,
- * nothing is half-done or left open, and the next try succeeds.
+ * One statement in the middle of a transaction fails once. The error is
+ * reported, nothing is left half-done or open, and the next try succeeds.
  */
 #include "failing_sql.h"
 #include "inbox/inbox_retention.h"
@@ -11,7 +11,7 @@
 
 enum { DENIED = 0x87 };
 
-/* ---- the sweep of what is held and too old ---- */
+/* ---- the sweep of expired held rows ---- */
 
 static void test_sweep_that_fails_ends_its_transaction(void **state)
 {
@@ -45,14 +45,15 @@ static void test_sweep_that_fails_ends_its_transaction(void **state)
         "1|1|1|ttl");
 }
 
-/* ---- a command that waited for the one that comes now ---- */
+/* ---- a deferred command that waits for the arriving one ---- */
 
 static int64_t stored(struct inbox_world *w)
 {
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-static void test_command_whose_follower_cannot_go_on_is_not_taken(void **state)
+static void test_command_is_refused_if_releasing_its_successor_fails(
+    void **state)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -82,9 +83,10 @@ static void test_command_whose_follower_cannot_go_on_is_not_taken(void **state)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-/* ---- forgetting commands that are done ---- */
+/* ---- purging done commands ---- */
 
-/* Done for longer than is kept, and too many of the others. */
+/* Inserts 20 done commands. Ten are older than keep_ms, and the other ten
+ * exceed done_max_rows. Newer commands that are still due follow them. */
 static void put_done(struct inbox_world *w)
 {
     char sql[400];
@@ -112,7 +114,7 @@ static int purge_once(struct inbox_world *w, int64_t *deleted_out)
     return postbag__inbox_purge(&w->t.db, &sweep, &p, deleted_out, &more);
 }
 
-static void test_purge_of_the_inbox_is_whole_or_not_at_all(void **state)
+static void test_purge_of_the_inbox_is_atomic(void **state)
 {
     struct inbox_world *w = *state;
     int64_t deleted;
@@ -130,7 +132,7 @@ static void test_purge_of_the_inbox_is_whole_or_not_at_all(void **state)
         if (failures == 0) {
             assert_ok(err);
             assert_int_equal(deleted, 15);
-            assert_true(nth > 10); /* so many statements */
+            assert_true(nth > 10); /* The purge runs at least 10 statements. */
             break;
         }
         assert_int_equal(err, POSTBAG_EIO);
@@ -140,10 +142,10 @@ static void test_purge_of_the_inbox_is_whole_or_not_at_all(void **state)
     assert_int_equal(stored(w), 5 + INBOX_KEEP_NEWEST);
 }
 
-/* ---- files that are laid out ---- */
+/* ---- preallocating files ---- */
 
-/* Clearing up fails, too, for there is no such table. */
-static void test_prepare_tells_the_first_of_two_errors(void **state)
+/* The cleanup fails too, because the filler table does not exist. */
+static void test_prepare_returns_the_first_of_two_errors(void **state)
 {
     struct tempdb t;
     struct sim_port sim;
@@ -162,13 +164,13 @@ static void test_prepare_tells_the_first_of_two_errors(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_prepare_tells_the_first_of_two_errors),
+        cmocka_unit_test(test_prepare_returns_the_first_of_two_errors),
         BENCH(test_sweep_that_fails_ends_its_transaction),
         cmocka_unit_test_setup_teardown(
-            test_command_whose_follower_cannot_go_on_is_not_taken, set_up,
+            test_command_is_refused_if_releasing_its_successor_fails, set_up,
             tear_down),
         cmocka_unit_test_setup_teardown(
-            test_purge_of_the_inbox_is_whole_or_not_at_all, set_up, tear_down),
+            test_purge_of_the_inbox_is_atomic, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,7 +20,8 @@ static void test_postbag_open_that_fails_destroys_the_transports(void **state)
     assert_int_equal(d->destroyed, 2);
 }
 
-static void test_postbag_open_that_fails_later_destroys_them_too(void **state)
+static void test_postbag_open_that_fails_late_destroys_the_transports(
+    void **state)
 {
     struct desk *d = *state;
     struct postbag_fault why;
@@ -67,7 +68,7 @@ static void test_postbag_step_relays_without_a_thread(void **state)
     assert_int_equal(postbag_start(d->p), POSTBAG_ESTATE); /* no threads */
 }
 
-static void test_postbag_step_and_work_need_a_place_to_answer(void **state)
+static void test_postbag_step_and_work_require_an_output_pointer(void **state)
 {
     struct desk *d = *state;
     int did = 1;
@@ -76,15 +77,14 @@ static void test_postbag_step_and_work_need_a_place_to_answer(void **state)
     put(d);
     assert_int_equal(postbag_step(d->p, NULL), POSTBAG_EINVAL);
     assert_int_equal(postbag_work(d->p, NULL), POSTBAG_EINVAL);
-    assert_ok(postbag_work(d->p, &did)); /* nobody handles anything */
+    assert_ok(postbag_work(d->p, &did)); /* No handler is registered. */
     assert_int_equal(did, 0);
     step_ms(d, 2000);
     assert_int_equal(cursor(d), 1);
 }
 
-/* Without a time to come back at, the caller would be back at once. */
-static void test_postbag_step_that_cannot_prepare_says_when_to_try_again(
-    void **state)
+/* If next_us were not set, the caller would retry in a busy loop. */
+static void test_postbag_step_sets_a_retry_time_after_an_io_error(void **state)
 {
     struct desk *d = *state;
     int64_t next_us = 0;
@@ -152,7 +152,7 @@ static void test_postbag_close_without_a_stop_loses_nothing(void **state)
     assert_int_equal(cursor(d), 1);
 }
 
-static void test_postbag_wake_rings(void **state)
+static void test_postbag_wake_signals_the_port(void **state)
 {
     struct desk *d = *state;
 
@@ -171,7 +171,7 @@ static void test_postbag_on_needs_an_inbound_transport(void **state)
     assert_int_equal(postbag_on(d->p, "a", "cmd/#", handle, d), POSTBAG_ESTATE);
 }
 
-static void test_postbag_on_is_for_before_the_first_step(void **state)
+static void test_postbag_on_is_refused_after_the_first_step(void **state)
 {
     struct desk *d = *state;
     int64_t next_us;
@@ -212,8 +212,7 @@ static void test_postbag_command_is_stored_then_handled_once(void **state)
     assert_int_equal(d->handled, 1);
 }
 
-static void test_postbag_step_that_cannot_prepare_says_when_to_come_again(
-    void **state)
+static void test_postbag_step_sets_a_retry_time_when_out_of_memory(void **state)
 {
     struct desk *d = *state;
     int64_t next_us = -1;
@@ -238,7 +237,7 @@ static enum postbag_outcome note_slow(
     return POSTBAG_DONE;
 }
 
-static void test_postbag_slow_part_goes_before_its_handler(void **state)
+static void test_postbag_slow_part_runs_before_its_handler(void **state)
 {
     const struct postbag_frame f = {.topic = "cmd/a"};
     struct desk *d = *state;
@@ -262,7 +261,7 @@ static void test_postbag_slow_part_goes_before_its_handler(void **state)
 
 /* ---- threads ---- */
 
-/* On the real clock: until the cursor is there, at most 10 s. */
+/* Waits up to 10 s of real time for the cursor to reach seq. */
 static void wait_for_cursor(struct desk *d, int64_t seq)
 {
     const struct timespec pause = {.tv_nsec = 5000000};
@@ -362,20 +361,20 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_postbag_open_that_fails_destroys_the_transports),
-        TEST_IN(test_postbag_open_that_fails_later_destroys_them_too),
+        TEST_IN(test_postbag_open_that_fails_late_destroys_the_transports),
         TEST_IN(test_postbag_open_without_arguments_is_refused),
         TEST_IN(test_postbag_step_relays_without_a_thread),
-        TEST_IN(test_postbag_step_and_work_need_a_place_to_answer),
-        TEST_IN(test_postbag_step_that_cannot_prepare_says_when_to_try_again),
+        TEST_IN(test_postbag_step_and_work_require_an_output_pointer),
+        TEST_IN(test_postbag_step_sets_a_retry_time_after_an_io_error),
         TEST_IN(test_postbag_stop_waits_for_pubacks_and_gives_up),
         TEST_IN(test_postbag_stop_with_all_settled_saves_at_once),
         TEST_IN(test_postbag_close_without_a_stop_loses_nothing),
-        TEST_IN(test_postbag_wake_rings),
+        TEST_IN(test_postbag_wake_signals_the_port),
         TEST_IN(test_postbag_on_needs_an_inbound_transport),
-        TEST_IN(test_postbag_on_is_for_before_the_first_step),
+        TEST_IN(test_postbag_on_is_refused_after_the_first_step),
         TEST_IN(test_postbag_command_is_stored_then_handled_once),
-        TEST_IN(test_postbag_step_that_cannot_prepare_says_when_to_come_again),
-        TEST_IN(test_postbag_slow_part_goes_before_its_handler),
+        TEST_IN(test_postbag_step_sets_a_retry_time_when_out_of_memory),
+        TEST_IN(test_postbag_slow_part_runs_before_its_handler),
         TEST_IN(test_postbag_thread_relays_what_a_writer_commits),
         TEST_IN(test_postbag_starts_again_after_a_stop),
         TEST_IN(test_postbag_start_without_a_thread_can_be_repeated),

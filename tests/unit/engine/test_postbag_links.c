@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The public handle and its two links: what it is told reaches both. */
+/* Tests the public handle with two links. Hints and reconnects apply to
+ * both. */
 #include "desk.h"
 #include "postbag/bulk.h"
 #include "postbag/stats.h"
@@ -22,8 +23,8 @@ static void test_postbag_failed_subscription_is_tried_again(void **state)
     assert_true(d->in->is_up);
 }
 
-/* Up and silent: no command would ever come. */
-static void test_postbag_subscription_without_an_answer_is_left(void **state)
+/* Without a SUBACK the link would stay up, but never receive a command. */
+static void test_postbag_missing_suback_causes_a_reconnect(void **state)
 {
     struct desk *d = *state;
 
@@ -42,8 +43,8 @@ static void test_postbag_subscription_without_an_answer_is_left(void **state)
     assert_int_equal(d->in->connects, connects);
 }
 
-/* A session with many kept commands: they come before the SUBACK. */
-static void test_postbag_subscription_is_waited_for_while_commands_come(
+/* If the session has many queued commands, they arrive before the SUBACK. */
+static void test_postbag_suback_wait_is_extended_while_commands_arrive(
     void **state)
 {
     struct desk *d = *state;
@@ -84,7 +85,7 @@ static const char *live_state(const struct desk *d)
     return text;
 }
 
-static void test_postbag_live_state_tells_a_link_without_its_subscriptions(
+static void test_postbag_live_state_shows_a_link_that_is_subscribing(
     void **state)
 {
     struct desk *d = *state;
@@ -101,9 +102,9 @@ static void test_postbag_live_state_tells_a_link_without_its_subscriptions(
     assert_has(live_state(d), "\ninbound=up\n");
 }
 
-/* However long such a broker keeps the connection, it is not called stable. */
-static void test_postbag_subscriptions_unanswered_make_the_link_slow(
-    void **state)
+/* A connection without a SUBACK never counts as stable, however long it
+ * lasts. */
+static void test_postbag_missing_subacks_increase_the_backoff(void **state)
 {
     struct desk *d = *state;
 
@@ -117,7 +118,8 @@ static void test_postbag_subscriptions_unanswered_make_the_link_slow(
     assert_in_range(d->in->connects, 3, 20);
 }
 
-/* Else an inbound link that breaks once a day would wait longer each day. */
+/* Otherwise an inbound link that breaks once a day would wait longer each
+ * day. */
 static void test_postbag_inbound_backoff_restarts_without_commands(void **state)
 {
     struct desk *d = *state;
@@ -128,14 +130,14 @@ static void test_postbag_inbound_backoff_restarts_without_commands(void **state)
         step_ms(d, 3600 * 1000);
         assert_int_equal(d->in->connects, day);
         fake_lose(d->in, POSTBAG_ELINK, 0);
-        step_ms(d, 1500); /* the first ceiling is one second */
+        step_ms(d, 1500); /* The first backoff is at most one second. */
         assert_true(d->in->is_up);
     }
 }
 
 /* ---- hints ---- */
 
-/* Both links wait for more than a minute. */
+/* Makes both links fail, with a backoff that lasts more than a minute. */
 static void lose_both(struct desk *d)
 {
     add_inbound(d);
@@ -166,7 +168,7 @@ static void test_postbag_hint_that_the_network_is_gone_holds_both(void **state)
 
     lose_both(d);
     postbag_link_hint(d->p, 0);
-    step_ms(d, 299 * 1000); /* their waits are over by now */
+    step_ms(d, 299 * 1000); /* Their backoffs have ended by now. */
     assert_int_equal(d->out->connects + d->in->connects, 2);
     step_ms(d, 2 * 1000);
     assert_true(d->out->is_up && d->in->is_up);
@@ -221,7 +223,7 @@ static void test_postbag_inbound_link_goes_back_to_the_first_server(
     assert_int_equal(d->in->subscribes, 2);
 }
 
-static void test_postbag_firmware_overrules_the_hours_of_bulk(void **state)
+static void test_postbag_allow_bulk_overrides_bulk_hours(void **state)
 {
     struct desk *d = *state;
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -241,12 +243,12 @@ static void test_postbag_firmware_overrules_the_hours_of_bulk(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_postbag_firmware_overrules_the_hours_of_bulk),
+        TEST_IN(test_postbag_allow_bulk_overrides_bulk_hours),
         TEST_IN(test_postbag_failed_subscription_is_tried_again),
-        TEST_IN(test_postbag_live_state_tells_a_link_without_its_subscriptions),
-        TEST_IN(test_postbag_subscription_without_an_answer_is_left),
-        TEST_IN(test_postbag_subscription_is_waited_for_while_commands_come),
-        TEST_IN(test_postbag_subscriptions_unanswered_make_the_link_slow),
+        TEST_IN(test_postbag_live_state_shows_a_link_that_is_subscribing),
+        TEST_IN(test_postbag_missing_suback_causes_a_reconnect),
+        TEST_IN(test_postbag_suback_wait_is_extended_while_commands_arrive),
+        TEST_IN(test_postbag_missing_subacks_increase_the_backoff),
         TEST_IN(test_postbag_inbound_backoff_restarts_without_commands),
         TEST_IN(test_postbag_hint_that_the_network_is_back_connects_both),
         TEST_IN(test_postbag_hint_that_the_network_is_gone_holds_both),

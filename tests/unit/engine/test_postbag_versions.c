@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_on_versions: rules of one consumer, beside the options for the
- * others. */
+/* postbag_on_versions sets the rules of one consumer. The other consumers
+ * follow the options. */
 #include "postbag/versions.h"
 
 #include "desk.h"
 
-/* Two consumers of the same commands, a and b. */
+/* Opens with two consumers, a and b, of the same commands. */
 static void open_two(struct desk *d)
 {
     add_inbound(d);
@@ -20,7 +20,7 @@ static int set_rules(
     return postbag_on_versions(d->p, consumer, &rules);
 }
 
-/* Versions 0..9 of one key. */
+/* Delivers one command per digit in `versions`, all with the same key. */
 static void deliver(struct desk *d, const char *versions)
 {
     step_ms(d, 100);
@@ -49,7 +49,7 @@ static void expect_states(
         states);
 }
 
-static void test_postbag_versions_are_of_one_consumer(void **state)
+static void test_postbag_versions_apply_to_one_consumer(void **state)
 {
     struct desk *d = *state;
 
@@ -62,9 +62,8 @@ static void test_postbag_versions_are_of_one_consumer(void **state)
     expect_states(d, "b", "due dead dead deferred");
 }
 
-/* The wait of b's ends by b's rules, also on the worker's side. */
-static void test_postbag_versions_of_one_consumer_hold_after_the_wait(
-    void **state)
+/* When b's deferred commands time out, the worker also applies b's rules. */
+static void test_postbag_versions_also_apply_after_a_deferral(void **state)
 {
     struct desk *d = *state;
     int did = 1;
@@ -81,7 +80,7 @@ static void test_postbag_versions_of_one_consumer_hold_after_the_wait(
     expect_states(d, "b", "done done dead");
 }
 
-static void test_postbag_versions_left_out_are_the_options(void **state)
+static void test_postbag_versions_omitted_rules_use_the_options(void **state)
 {
     struct desk *d = *state;
 
@@ -108,7 +107,7 @@ static void test_postbag_versions_the_last_call_counts(void **state)
     expect_states(d, "b", "due due dead");
 }
 
-static void test_postbag_versions_refuses_what_it_does_not_know(void **state)
+static void test_postbag_versions_refuses_invalid_arguments(void **state)
 {
     struct desk *d = *state;
     const struct postbag_version_rules none = {.struct_size = 0};
@@ -126,7 +125,7 @@ static void test_postbag_versions_refuses_what_it_does_not_know(void **state)
     assert_int_equal(postbag_on_versions(NULL, "b", &good), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_versions(d->p, NULL, &good), POSTBAG_EINVAL);
     assert_int_equal(postbag_on_versions(d->p, "b", NULL), POSTBAG_EINVAL);
-    /* and nothing has changed */
+    /* The refused calls have changed no rule. */
     deliver(d, "11");
     expect_states(d, "b", "due dead");
     assert_int_equal(set_rules(d, "b", good), POSTBAG_ESTATE);
@@ -135,11 +134,11 @@ static void test_postbag_versions_refuses_what_it_does_not_know(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_postbag_versions_are_of_one_consumer),
-        TEST_IN(test_postbag_versions_of_one_consumer_hold_after_the_wait),
-        TEST_IN(test_postbag_versions_left_out_are_the_options),
+        TEST_IN(test_postbag_versions_apply_to_one_consumer),
+        TEST_IN(test_postbag_versions_also_apply_after_a_deferral),
+        TEST_IN(test_postbag_versions_omitted_rules_use_the_options),
         TEST_IN(test_postbag_versions_the_last_call_counts),
-        TEST_IN(test_postbag_versions_refuses_what_it_does_not_know),
+        TEST_IN(test_postbag_versions_refuses_invalid_arguments),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

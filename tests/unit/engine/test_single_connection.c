@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* One connection for both directions, on a mock transport and a virtual clock:
- * what a refused command costs, and who is blamed for a disconnect. */
+/* Tests one connection for both directions, with a mock transport and a virtual
+ * clock. It covers the effects of a refused command, and whether a disconnect
+ * makes a message a suspect. */
 #include "desk.h"
 
 enum { DRAINED = 300 };
@@ -74,7 +75,8 @@ static void handle_some(struct desk *d, int count)
     }
 }
 
-/* Isolating a suspect shows as one message in flight. */
+/* Checks that no message is isolated as a suspect. Isolation would leave only
+ * one message in flight. */
 static void assert_full_window(struct desk *d)
 {
     wait_up(d);
@@ -82,14 +84,15 @@ static void assert_full_window(struct desk *d)
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_single_full_inbox_costs_no_delivery(void **state)
+static void test_single_full_inbox_does_not_block_sending(void **state)
 {
     struct desk *d = *state;
 
     let_withhold(d);
     fill_inbox(d, 4);
     assert_ok(deliver(d, "{\"id\":\"late\"}"));
-    assert_ok(deliver(d, "{\"id\":\"0\"}")); /* a repeat waits, too */
+    /* A duplicate's PUBACK is withheld too. */
+    assert_ok(deliver(d, "{\"id\":\"0\"}"));
     assert_int_equal(withheld, 2);
     put(d);
     step_ms(d, 600 * 1000);
@@ -130,8 +133,8 @@ static int64_t log_rows(struct desk *d)
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
 
-/* A command found the disk full and is on its way again, and meanwhile enough
- * rows for a purge are delivered. */
+/* A command is refused because the disk is full, and its redelivery is pending.
+ * Meanwhile enough rows are delivered to make a purge due. */
 static void drain_during_redelivery(struct desk *d)
 {
     let_withhold(d);
@@ -151,7 +154,7 @@ static void drain_during_redelivery(struct desk *d)
     assert_int_equal(log_rows(d), DRAINED);
 }
 
-static void test_single_purge_leaves_the_wal_to_a_redelivery(void **state)
+static void test_single_purge_waits_for_a_pending_redelivery(void **state)
 {
     struct desk *d = *state;
 
@@ -204,7 +207,8 @@ static void test_single_disconnect_over_a_filter_blames_no_message(void **state)
     assert_full_window(d);
 }
 
-/* The control of the two above. */
+/* This is the control for the two tests above: here a message does become a
+ * suspect. */
 static void test_single_suspects_a_message_while_a_command_waits(void **state)
 {
     struct desk *d = *state;
@@ -223,7 +227,7 @@ static void test_single_suspects_a_message_while_a_command_waits(void **state)
     assert_int_equal(d->out->in_flight, 1);
 }
 
-static void test_single_profile_keeps_commands_from_another_broker(void **state)
+static void test_single_profile_keeps_inbound_of_another_device(void **state)
 {
     struct desk *d = *state;
 
@@ -241,14 +245,14 @@ static void test_single_profile_keeps_commands_from_another_broker(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_single_full_inbox_costs_no_delivery),
+        TEST_IN(test_single_full_inbox_does_not_block_sending),
         TEST_IN(test_single_nearly_full_inbox_waits_for_more_room),
-        TEST_IN(test_single_purge_leaves_the_wal_to_a_redelivery),
+        TEST_IN(test_single_purge_waits_for_a_pending_redelivery),
         TEST_IN(test_single_purge_resumes_if_no_command_comes),
         TEST_IN(test_single_refusing_by_disconnect_blames_no_message),
         TEST_IN(test_single_disconnect_over_a_filter_blames_no_message),
         TEST_IN(test_single_suspects_a_message_while_a_command_waits),
-        TEST_IN(test_single_profile_keeps_commands_from_another_broker),
+        TEST_IN(test_single_profile_keeps_inbound_of_another_device),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

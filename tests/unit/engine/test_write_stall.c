@@ -6,7 +6,8 @@
 
 enum { SECOND = 1000 * 1000 };
 
-static void test_write_stall_lock_is_told_once_after_five_seconds(void **state)
+static void test_write_stall_lock_is_reported_once_after_five_seconds(
+    void **state)
 {
     struct write_stall s = {0};
     int64_t t = 100 * SECOND;
@@ -26,7 +27,7 @@ static void test_write_stall_lock_is_told_once_after_five_seconds(void **state)
         WRITE_STALL_SAME);
 }
 
-static void test_write_stall_locks_between_commits_are_none(void **state)
+static void test_write_stall_ignores_locks_between_commits(void **state)
 {
     struct write_stall s = {0};
 
@@ -41,7 +42,7 @@ static void test_write_stall_locks_between_commits_are_none(void **state)
     }
 }
 
-/* A step that had nothing to write proves nothing. */
+/* A step that had nothing to write does not end the stall. */
 static void test_write_stall_is_over_with_a_commit(void **state)
 {
     struct write_stall s = {0};
@@ -59,7 +60,7 @@ static void test_write_stall_is_over_with_a_commit(void **state)
         postbag__write_stall_note(&s, SECOND, POSTBAG_OK, 0), WRITE_STALL_SAME);
     assert_int_equal(postbag__write_stall_note(&s, SECOND, POSTBAG_EFENCED, 1),
         WRITE_STALL_SAME);
-    /* something was committed, but not all */
+    /* The step committed something, but another write failed. */
     assert_int_equal(postbag__write_stall_note(&s, SECOND, POSTBAG_ENOSPC, 1),
         WRITE_STALL_SAME);
     assert_string_equal(postbag__write_stall_name(&s), "full");
@@ -70,7 +71,7 @@ static void test_write_stall_is_over_with_a_commit(void **state)
         postbag__write_stall_note(&s, SECOND, POSTBAG_OK, 1), WRITE_STALL_SAME);
 }
 
-static void test_write_stall_that_comes_and_goes_is_told_now_and_then(
+static void test_write_stall_reports_are_rate_limited_when_it_recurs(
     void **state)
 {
     struct write_stall s = {0};
@@ -93,11 +94,12 @@ static void test_write_stall_that_comes_and_goes_is_told_now_and_then(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_write_stall_lock_is_told_once_after_five_seconds),
-        cmocka_unit_test(test_write_stall_locks_between_commits_are_none),
+        cmocka_unit_test(
+            test_write_stall_lock_is_reported_once_after_five_seconds),
+        cmocka_unit_test(test_write_stall_ignores_locks_between_commits),
         cmocka_unit_test(test_write_stall_is_over_with_a_commit),
         cmocka_unit_test(
-            test_write_stall_that_comes_and_goes_is_told_now_and_then),
+            test_write_stall_reports_are_rate_limited_when_it_recurs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

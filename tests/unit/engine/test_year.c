@@ -87,7 +87,7 @@ static void assert_bounds(void)
                       "'outbox_seen', 'inbox_key')");
     if (dev.engine == NULL || put_bulk(0) == POSTBAG_OK)
         return;
-    /* room has run out, so all that may yield has done so */
+    /* The disk is full, so all expendable data must have been deleted. */
     assert_at_most(13, "SELECT sum(dead_bytes) FROM outbox_cursor");
     assert_at_most(
         13, "SELECT total(length(payload)) FROM inbox WHERE state = 'dead'");
@@ -130,7 +130,7 @@ static void live_through(unsigned faults, int days)
         start_relay();
 }
 
-static void test_a_year(void **state)
+static void test_year_of_faults_loses_no_required_message(void **state)
 {
     (void)state;
     generator = seed;
@@ -164,8 +164,8 @@ static void test_a_year(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_a_year, remove_device)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test_teardown(
+        test_year_of_faults_loses_no_required_message, remove_device)};
 
     if (argc > 1)
         seed = strtoul(argv[1], NULL, 10);
