@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Connecting again and again: when, how often, and what events change. */
+/* Tests when and how often a link reconnects, and how events affect it. */
 #include "link_wire.h"
 
 /* ---- connecting ---- */
 
-static void test_link_comes_up_with_what_the_broker_said(void **state)
+static void test_link_comes_up_with_the_connack_values(void **state)
 {
     struct wire *w = *state;
 
@@ -84,7 +84,7 @@ static void test_link_attempt_without_an_answer_is_given_up(void **state)
         w->l.error, "no connection within 10000 ms (connect_timeout_ms)");
 }
 
-static void test_link_connect_that_begins_nothing_is_tried_again(void **state)
+static void test_link_connect_that_fails_at_once_is_retried(void **state)
 {
     struct wire *w = *state;
 
@@ -131,7 +131,7 @@ static void test_link_backoff_uses_its_whole_range(void **state)
 {
     static const struct {
         int byte, err;
-        int64_t part; /* of ten */
+        int64_t part; /* in tenths of the ceiling */
     } all[] = {{0x00, 0, 1}, {0xff, 0, 10}, {0, POSTBAG_EIO, 5}};
     struct wire *w = *state;
 
@@ -144,13 +144,15 @@ static void test_link_backoff_uses_its_whole_range(void **state)
         sim_pass_ms(&w->sim, 1);
         (void)step(w);
         (void)next_try(w);
-        /* the second ceiling; without chance the middle of the range */
+        /* This wait has the second ceiling. If the random source fails, it is
+         * in the middle of the range. */
         assert_in_range(next_try(w), 2 * BASE_MS * all[i].part / 10,
             2 * BASE_MS * all[i].part / 10 + (all[i].err != 0) * 101);
     }
 }
 
-/* Fail three times, come up, live so long, be lost; the failures then. */
+/* Fails three times, connects, and loses the link after life_ms. Returns the
+ * failure count after that. */
 static uint32_t failures_after(
     struct wire *w, int64_t life_ms, int was_used, int proved)
 {
@@ -190,9 +192,9 @@ static void test_link_backoff_restarts_after_a_stable_quiet_link(void **state)
     assert_int_equal(failures_after(w, STABLE_MS - 1, 0, 0), 4);
 }
 
-/* ---- losing ---- */
+/* ---- lost connections ---- */
 
-static void test_link_eased_waits_as_after_fewer_failures(void **state)
+static void test_link_ease_shortens_the_backoff(void **state)
 {
     struct wire *w = *state;
 
@@ -202,12 +204,13 @@ static void test_link_eased_waits_as_after_fewer_failures(void **state)
     assert_int_equal(w->l.next_us - w->sim.mono_us, 2 * BASE_MS * 1000);
     assert_has(w->log, "next try in 2000 ms");
     assert_int_equal(wait_after(w, 1000, POSTBAG_ELINK, 0), 4 * BASE_MS);
-    /* never slower */
+    /* Easing never lengthens the wait. */
     postbag__link_ease(&w->l, w->sim.mono_us, 9, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, 4 * BASE_MS * 1000);
 }
 
-static void test_link_eased_is_still_slow_to_who_says_so(void **state)
+static void test_link_ease_keeps_the_slow_backoff_after_a_quota_error(
+    void **state)
 {
     struct wire *w = *state;
 
@@ -217,7 +220,7 @@ static void test_link_eased_is_still_slow_to_who_says_so(void **state)
     assert_int_equal(w->l.next_us - w->sim.mono_us, SLOW_MS * 1000);
 }
 
-static void test_link_that_does_not_wait_is_not_eased(void **state)
+static void test_link_ease_has_no_effect_unless_it_is_waiting(void **state)
 {
     struct wire *w = *state;
     int64_t next_us;
@@ -232,7 +235,7 @@ static void test_link_that_does_not_wait_is_not_eased(void **state)
     assert_int_equal(w->l.failures, 2);
 }
 
-static void test_link_lost_hangs_up_and_names_the_reason(void **state)
+static void test_link_lost_aborts_and_names_the_reason(void **state)
 {
     struct wire *w = *state;
 
@@ -296,7 +299,7 @@ static void test_link_generation_is_never_zero_in_a_token(void **state)
     assert_int_equal(w->t->connect.generation, 0x10001);
 }
 
-static void test_link_fail_hangs_up_only_what_is_there(void **state)
+static void test_link_fail_aborts_only_an_open_connection(void **state)
 {
     struct wire *w = *state;
 
@@ -310,7 +313,8 @@ static void test_link_fail_hangs_up_only_what_is_there(void **state)
     assert_int_equal(w->t->disconnects, 1);
 }
 
-static void test_link_stop_says_goodbye_and_may_start_again(void **state)
+static void test_link_stop_disconnects_cleanly_and_allows_a_restart(
+    void **state)
 {
     struct wire *w = *state;
 
@@ -328,26 +332,26 @@ static void test_link_stop_says_goodbye_and_may_start_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_comes_up_with_what_the_broker_said),
+        TEST_IN(test_link_comes_up_with_the_connack_values),
         TEST_IN(test_link_hands_its_options_to_connect),
         TEST_IN(test_link_without_a_transport_stays_off),
         TEST_IN(test_link_first_try_waits_a_random_part_of_the_jitter),
         TEST_IN(test_link_attempt_without_an_answer_is_given_up),
-        TEST_IN(test_link_connect_that_begins_nothing_is_tried_again),
+        TEST_IN(test_link_connect_that_fails_at_once_is_retried),
         TEST_IN(test_link_backoff_stays_within_its_bounds),
         TEST_IN(test_link_backoff_uses_its_whole_range),
         TEST_IN(test_link_backoff_restarts_only_after_a_stable_proved_link),
         TEST_IN(test_link_backoff_restarts_after_a_stable_quiet_link),
-        TEST_IN(test_link_eased_waits_as_after_fewer_failures),
-        TEST_IN(test_link_eased_is_still_slow_to_who_says_so),
-        TEST_IN(test_link_that_does_not_wait_is_not_eased),
-        TEST_IN(test_link_lost_hangs_up_and_names_the_reason),
+        TEST_IN(test_link_ease_shortens_the_backoff),
+        TEST_IN(test_link_ease_keeps_the_slow_backoff_after_a_quota_error),
+        TEST_IN(test_link_ease_has_no_effect_unless_it_is_waiting),
+        TEST_IN(test_link_lost_aborts_and_names_the_reason),
         TEST_IN(test_link_refused_while_connecting_waits),
         TEST_IN(test_link_lost_right_after_up_is_lost),
         TEST_IN(test_link_events_of_an_older_connection_are_ignored),
         TEST_IN(test_link_generation_is_never_zero_in_a_token),
-        TEST_IN(test_link_fail_hangs_up_only_what_is_there),
-        TEST_IN(test_link_stop_says_goodbye_and_may_start_again),
+        TEST_IN(test_link_fail_aborts_only_an_open_connection),
+        TEST_IN(test_link_stop_disconnects_cleanly_and_allows_a_restart),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* What the log hears when a link has come up. */
+/* Tests the certificate warnings that are logged when a link comes up. */
 #include "link_wire.h"
 
-static void test_link_tells_when_a_certificate_ends(void **state)
+static void test_link_logs_certificate_expiry(void **state)
 {
     static const struct {
         int64_t left_s;
@@ -32,7 +32,7 @@ static void test_link_tells_when_a_certificate_ends(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_tells_when_a_certificate_ends),
+        TEST_IN(test_link_logs_certificate_expiry),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What other threads tell a link, before its own thread takes it. */
+/* Tests the events that other threads post to a link, before the link's own
+ * thread processes them. */
 #include "mqtt/link.h"
 #include "unit.h"
 
@@ -24,7 +25,7 @@ static void test_link_note_lost_keeps_reason_and_text(void **state)
     assert_string_equal(l.lost.text, "thrown out");
 }
 
-static void test_link_note_lost_without_a_text_has_the_codes(void **state)
+static void test_link_note_lost_without_a_text_uses_the_error_text(void **state)
 {
     (void)state;
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, NULL);
@@ -42,7 +43,7 @@ static void test_link_note_lost_cuts_a_long_text(void **state)
     assert_int_equal(strlen(l.lost.text), sizeof(l.lost.text) - 1);
 }
 
-/* It gets into the log, and as a line into the live state. */
+/* The text goes into the log, and becomes one line of the live state. */
 static void test_link_note_lost_keeps_a_hostile_text_to_one_line(void **state)
 {
     (void)state;
@@ -51,7 +52,7 @@ static void test_link_note_lost_keeps_a_hostile_text_to_one_line(void **state)
     assert_string_equal(l.lost.text, "no?role=standby?[2J");
 }
 
-static void test_link_note_up_keeps_what_the_attempt_brought(void **state)
+static void test_link_note_up_copies_the_connection_info(void **state)
 {
     struct postbag_link info = {.mqtt_version = 4, .server = 3};
 
@@ -63,7 +64,7 @@ static void test_link_note_up_keeps_what_the_attempt_brought(void **state)
     assert_int_equal(atomic_load(&l.lost_generation), 0);
 }
 
-static void test_link_note_subscribed_names_the_attempt(void **state)
+static void test_link_note_subscribed_records_the_generation(void **state)
 {
     (void)state;
     postbag__link_note_subscribed(&l, 9);
@@ -86,11 +87,11 @@ static void test_link_note_the_last_hint_counts(void **state)
 static const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
     TEST(test_link_note_lost_keeps_reason_and_text),
-    TEST(test_link_note_lost_without_a_text_has_the_codes),
+    TEST(test_link_note_lost_without_a_text_uses_the_error_text),
     TEST(test_link_note_lost_cuts_a_long_text),
     TEST(test_link_note_lost_keeps_a_hostile_text_to_one_line),
-    TEST(test_link_note_up_keeps_what_the_attempt_brought),
-    TEST(test_link_note_subscribed_names_the_attempt),
+    TEST(test_link_note_up_copies_the_connection_info),
+    TEST(test_link_note_subscribed_records_the_generation),
     TEST(test_link_note_the_last_hint_counts),
 };
 

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* News from outside: of the network, of the clock, of new credentials. */
+/* Tests how a link reacts to network hints, clock changes and new
+ * credentials. */
 #include "link_wire.h"
 
 /* ---- hints and clocks ---- */
 
-/* Lost, and waiting for the whole of the first ceiling. */
+/* Loses the connection, so that the link waits for the full first backoff. */
 static void wait_long(struct wire *w)
 {
     (void)wait_after(w, 0, POSTBAG_ELINK, 0);
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-/* Waiting after so many attempts that failed, the whole of each backoff. */
+/* Runs `attempts` failed attempts with the longest backoffs, and leaves the
+ * link waiting. */
 static void wait_long_failing(struct wire *w, int attempts)
 {
     w->sim.random_byte = 0xff;
@@ -29,7 +31,7 @@ static void hint(struct wire *w, int is_up)
     assert_int_equal(step(w), LINK_SAME);
 }
 
-static void test_link_network_back_is_tried_now(void **state)
+static void test_link_network_back_retries_at_once(void **state)
 {
     struct wire *w = *state;
 
@@ -38,7 +40,7 @@ static void test_link_network_back_is_tried_now(void **state)
     hint(w, 1);
     assert_int_equal(w->l.state, LINK_WAITING);
     assert_int_equal(w->t->connects, 6);
-    /* it failed: the backoff goes on from where it was */
+    /* The attempt failed, so the backoff continues from its previous value. */
     assert_int_equal(
         postbag__link_deadline(&w->l) - w->sim.mono_us, 32 * BASE_MS * 1000);
     w->t->connect_err = 0;
@@ -47,7 +49,7 @@ static void test_link_network_back_is_tried_now(void **state)
     assert_int_equal(step(w), LINK_CAME_UP);
 }
 
-static void test_link_network_back_disturbs_nothing_that_runs(void **state)
+static void test_link_network_back_leaves_an_off_or_up_link_alone(void **state)
 {
     struct wire *w = *state;
 
@@ -60,7 +62,7 @@ static void test_link_network_back_disturbs_nothing_that_runs(void **state)
     assert_int_equal(w->t->connects, 1);
 }
 
-static void test_link_network_gone_is_not_tried(void **state)
+static void test_link_network_gone_suspends_attempts(void **state)
 {
     struct wire *w = *state;
 
@@ -75,7 +77,7 @@ static void test_link_network_gone_is_not_tried(void **state)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-static void test_link_network_gone_strands_nobody(void **state)
+static void test_link_network_gone_still_retries_after_the_cap(void **state)
 {
     struct wire *w = *state;
 
@@ -86,7 +88,7 @@ static void test_link_network_gone_strands_nobody(void **state)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-static void test_link_network_gone_leaves_what_is_up(void **state)
+static void test_link_network_gone_keeps_an_open_connection(void **state)
 {
     struct wire *w = *state;
 
@@ -99,8 +101,8 @@ static void test_link_network_gone_leaves_what_is_up(void **state)
         postbag__link_deadline(&w->l) - w->sim.mono_us, CAP_MS * 1000);
 }
 
-/* Lost some time after the hint: it holds from the hint on, and the log does
- * not promise an earlier try. */
+/* The link is lost some time after the hint. The hold counts from the hint, and
+ * the log does not announce an earlier try. */
 static void test_link_network_gone_holds_when_it_is_lost_later(void **state)
 {
     struct wire *w = *state;
@@ -132,17 +134,18 @@ static void test_link_network_gone_twice_holds_for_longer(void **state)
     assert_has(w->log, "notified again that the network is gone");
     w->log[0] = '\0';
     hint(w, 0);
-    assert_string_equal(w->log, ""); /* nothing new */
+    /* A repeat at the same time is not logged. */
+    assert_string_equal(w->log, "");
     sim_pass_ms(&w->sim, CAP_MS - 1);
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->t->connects, 1);
     sim_pass_ms(&w->sim, 1);
-    hint(w, 0); /* another absence */
+    hint(w, 0); /* The hold has ended, so this is a new outage. */
     assert_has(w->log, "notified that the network is gone");
 }
 
-/* It could not come back. */
-static void test_link_network_gone_is_no_time_to_leave(void **state)
+/* The link could not reconnect if it left its server now. */
+static void test_link_network_gone_delays_the_return_to_server_one(void **state)
 {
     struct wire *w = *state;
 
@@ -192,7 +195,7 @@ static void test_link_renewal_connects_anew_to_the_same_server(void **state)
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->t->connect.server, 1);
     assert_int_equal(step(w), LINK_CAME_UP);
-    assert_int_equal(w->l.failures, 1); /* of before */
+    assert_int_equal(w->l.failures, 1); /* from before the renewal */
     assert_int_equal(w->l.is_leaving, 0);
 }
 
@@ -220,7 +223,8 @@ static void test_link_renewal_leaves_an_attempt_alone(void **state)
     fake_come_up(w->t);
     assert_int_equal(step(w), LINK_CAME_UP);
     assert_int_equal(step(w), LINK_SAME);
-    assert_int_equal(w->l.is_leaving, 0); /* nor is it kept for later */
+    /* The renewal is not kept for later. */
+    assert_int_equal(w->l.is_leaving, 0);
     assert_int_equal(w->t->connects, 1);
 }
 
@@ -244,7 +248,7 @@ static void test_link_renewal_retries_once_after_a_failed_attempt(void **state)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-static void test_link_renewal_before_a_start_is_of_no_use(void **state)
+static void test_link_renewal_before_the_start_is_ignored(void **state)
 {
     struct wire *w = *state;
 
@@ -255,7 +259,7 @@ static void test_link_renewal_before_a_start_is_of_no_use(void **state)
     assert_int_equal(w->l.is_leaving, 0);
 }
 
-static void test_link_that_comes_up_knows_that_there_is_a_network(void **state)
+static void test_link_that_comes_up_clears_the_network_gone_hint(void **state)
 {
     struct wire *w = *state;
 
@@ -272,8 +276,9 @@ static void test_link_that_comes_up_knows_that_there_is_a_network(void **state)
         postbag__link_deadline(&w->l) - w->sim.mono_us <= BASE_MS * 1000);
 }
 
-/* A fleet that got its power back gets its network and its time, too. */
-static void test_link_first_try_is_hurried_by_nothing(void **state)
+/* After a power cut, a whole fleet gets its network and its time at once.
+ * Neither event may shorten the start jitter. */
+static void test_link_start_jitter_ignores_hints_and_clock_changes(void **state)
 {
     struct wire *w = *state;
     int64_t first_us;
@@ -322,28 +327,28 @@ static void test_link_clock_set_while_the_network_is_gone_waits(void **state)
     assert_has(w->log, "the clock was set");
     w->log[0] = '\0';
     assert_int_equal(step(w), LINK_SAME);
-    assert_string_equal(w->log, ""); /* told once */
+    assert_string_equal(w->log, ""); /* It is logged only once. */
     assert_int_equal(w->t->connects, 1);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_network_back_is_tried_now),
-        TEST_IN(test_link_network_back_disturbs_nothing_that_runs),
-        TEST_IN(test_link_network_gone_is_not_tried),
-        TEST_IN(test_link_network_gone_strands_nobody),
-        TEST_IN(test_link_network_gone_leaves_what_is_up),
+        TEST_IN(test_link_network_back_retries_at_once),
+        TEST_IN(test_link_network_back_leaves_an_off_or_up_link_alone),
+        TEST_IN(test_link_network_gone_suspends_attempts),
+        TEST_IN(test_link_network_gone_still_retries_after_the_cap),
+        TEST_IN(test_link_network_gone_keeps_an_open_connection),
         TEST_IN(test_link_network_gone_holds_when_it_is_lost_later),
         TEST_IN(test_link_network_gone_twice_holds_for_longer),
-        TEST_IN(test_link_network_gone_is_no_time_to_leave),
+        TEST_IN(test_link_network_gone_delays_the_return_to_server_one),
         TEST_IN(test_link_renewal_connects_anew_to_the_same_server),
         TEST_IN(test_link_renewal_ends_a_wait),
         TEST_IN(test_link_renewal_leaves_an_attempt_alone),
         TEST_IN(test_link_renewal_retries_once_after_a_failed_attempt),
-        TEST_IN(test_link_renewal_before_a_start_is_of_no_use),
-        TEST_IN(test_link_that_comes_up_knows_that_there_is_a_network),
-        TEST_IN(test_link_first_try_is_hurried_by_nothing),
+        TEST_IN(test_link_renewal_before_the_start_is_ignored),
+        TEST_IN(test_link_that_comes_up_clears_the_network_gone_hint),
+        TEST_IN(test_link_start_jitter_ignores_hints_and_clock_changes),
         TEST_IN(test_link_tries_now_when_the_clock_is_set),
         TEST_IN(test_link_clock_set_while_the_network_is_gone_waits),
     };

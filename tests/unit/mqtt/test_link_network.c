@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Slow handshakes and changes of the network, on simulated time. */
+/* Tests slow handshakes and network changes, on simulated time. */
 #include "link_wire.h"
 
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
-/* What the mock transport reports. */
+/* The mock transport reports this state. */
 static struct network {
     struct wire *wire;
     struct postbag_transport_ops ops;
@@ -47,7 +47,7 @@ static int set_up_network(void **state)
     return 0;
 }
 
-/* Step only when the link asks for it. */
+/* Runs for `ms`, and steps the link only at its deadlines. */
 static void pass(struct wire *w, int64_t ms)
 {
     int64_t end_us = w->sim.mono_us + ms * 1000;
@@ -81,7 +81,8 @@ static void tell(struct wire *w, unsigned reasons)
     postbag__link_note_network(&w->l, w->sim.mono_us, reasons);
 }
 
-/* No route, and an attempt has just failed with the longest backoff. */
+/* Simulates an hour without a route. An attempt has then just failed, and the
+ * backoff is at its cap. */
 static void be_offline(struct wire *w)
 {
     w->t->connect_err = POSTBAG_ELINK;
@@ -90,7 +91,7 @@ static void be_offline(struct wire *w)
     w->t->connects = 0;
 }
 
-static void test_silent_address_is_left_and_named(void **state)
+static void test_silent_address_times_out_and_is_named(void **state)
 {
     struct wire *w = *state;
 
@@ -102,7 +103,7 @@ static void test_silent_address_is_left_and_named(void **state)
     assert_int_equal(w->l.ends, 1);
 }
 
-static void test_server_that_only_accepts_is_left(void **state)
+static void test_server_that_accepts_but_never_answers_times_out(void **state)
 {
     struct wire *w = *state;
 
@@ -112,7 +113,7 @@ static void test_server_that_only_accepts_is_left(void **state)
 }
 
 /* Each packet is lost once, and waits behind 4 kB. */
-static void test_moving_handshake_is_never_given_up(void **state)
+static void test_handshake_that_progresses_never_times_out(void **state)
 {
     struct wire *w = *state;
 
@@ -130,7 +131,7 @@ static void test_moving_handshake_is_never_given_up(void **state)
     }
 }
 
-static void test_endless_handshake_ends(void **state)
+static void test_endless_handshake_times_out(void **state)
 {
     struct wire *w = *state;
 
@@ -139,7 +140,7 @@ static void test_endless_handshake_ends(void **state)
     assert_int_equal(w->l.timeouts, 1);
 }
 
-static void test_timeout_of_the_user_ignores_progress(void **state)
+static void test_configured_timeout_ignores_progress(void **state)
 {
     struct wire *w = *state;
 
@@ -150,7 +151,7 @@ static void test_timeout_of_the_user_ignores_progress(void **state)
     assert_has(w->l.error, "no connection within 10000 ms");
 }
 
-static void test_attempt_waits_behind_the_other_connection(void **state)
+static void test_attempt_allows_for_the_other_links_round_trip(void **state)
 {
     static const struct link other = {
         .state = LINK_UP, .path.round_trip_ms = 25000};
@@ -161,7 +162,8 @@ static void test_attempt_waits_behind_the_other_connection(void **state)
     assert_int_equal(w->l.ends, 0);
 }
 
-static void test_suback_waits_behind_a_command_but_not_pings(void **state)
+static void test_suback_wait_is_extended_by_a_command_but_not_pings(
+    void **state)
 {
     static const char *const filter = "cmd/#";
     struct wire *w = *state;
@@ -239,7 +241,7 @@ static void test_new_route_restarts_only_an_unanswered_attempt(void **state)
     assert_int_equal(w->l.ends, 1);
 }
 
-static void test_only_a_stranded_connection_ends(void **state)
+static void test_network_change_ends_only_a_stranded_connection(void **state)
 {
     struct wire *w = *state;
 
@@ -316,18 +318,18 @@ static void test_only_unanswered_attempts_are_repeated_early(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(test_silent_address_is_left_and_named),
-        CASE(test_server_that_only_accepts_is_left),
-        CASE(test_moving_handshake_is_never_given_up),
-        CASE(test_endless_handshake_ends),
-        CASE(test_timeout_of_the_user_ignores_progress),
-        CASE(test_attempt_waits_behind_the_other_connection),
-        CASE(test_suback_waits_behind_a_command_but_not_pings),
+        CASE(test_silent_address_times_out_and_is_named),
+        CASE(test_server_that_accepts_but_never_answers_times_out),
+        CASE(test_handshake_that_progresses_never_times_out),
+        CASE(test_endless_handshake_times_out),
+        CASE(test_configured_timeout_ignores_progress),
+        CASE(test_attempt_allows_for_the_other_links_round_trip),
+        CASE(test_suback_wait_is_extended_by_a_command_but_not_pings),
         CASE(test_new_route_is_tried_three_times),
         CASE(test_flapping_route_bounds_the_attempts),
         CASE(test_new_route_keeps_the_start_jitter),
         CASE(test_new_route_restarts_only_an_unanswered_attempt),
-        CASE(test_only_a_stranded_connection_ends),
+        CASE(test_network_change_ends_only_a_stranded_connection),
         CASE(test_new_route_while_up_keeps_a_later_backoff),
         CASE(test_new_route_that_strands_the_link_is_tried_at_once),
         CASE(test_suspend_ends_the_connection),

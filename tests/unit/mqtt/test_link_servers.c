@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* What the broker's reasons mean for the next try, and which server it goes
- * to. */
+/* Tests how the broker's reason codes affect the next attempt and the choice of
+ * server. */
 #include "link_wire.h"
 
-/* ---- what the broker said ---- */
+/* ---- reason codes ---- */
 
 static void test_link_bad_credentials_are_not_tried_every_second(void **state)
 {
@@ -27,8 +27,8 @@ static void test_link_slow_reasons_obey_the_cap(void **state)
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x8a), 5000);
 }
 
-/* A code has its meaning in CONNACK until the link was up. */
-static void test_link_connack_and_disconnect_are_told_apart(void **state)
+/* A reason code is read as a CONNACK code until the link has come up. */
+static void test_link_distinguishes_connack_from_disconnect(void **state)
 {
     struct wire *w = *state;
 
@@ -38,7 +38,7 @@ static void test_link_connack_and_disconnect_are_told_apart(void **state)
     assert_int_equal(w->l.verdict, LINK_SLOW);
 }
 
-static void test_link_lost_right_after_up_was_disconnected(void **state)
+static void test_link_lost_right_after_up_counts_as_a_disconnect(void **state)
 {
     struct wire *w = *state;
 
@@ -49,7 +49,8 @@ static void test_link_lost_right_after_up_was_disconnected(void **state)
     assert_int_equal(w->l.verdict, LINK_BLAMES_ROWS);
 }
 
-static void test_link_taken_over_slows_down_however_long_it_lived(void **state)
+static void test_link_taken_over_backs_off_even_after_a_stable_link(
+    void **state)
 {
     struct wire *w = *state;
 
@@ -61,11 +62,12 @@ static void test_link_taken_over_slows_down_however_long_it_lived(void **state)
     }
     assert_has(w->l.error, "another client uses this client id");
     assert_int_equal(w->l.server, 0);
-    /* another loss of a stable link begins afresh */
+    /* Losing a stable link for another reason resets the backoff. */
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_ELINK, 0), BASE_MS);
 }
 
-static void test_link_taken_over_is_told_with_the_transports_text(void **state)
+static void test_link_taken_over_error_includes_the_transports_text(
+    void **state)
 {
     struct wire *w = *state;
 
@@ -77,8 +79,7 @@ static void test_link_taken_over_is_told_with_the_transports_text(void **state)
         "another client uses this client id: the broker disconnected us: 0x8e");
 }
 
-static void test_link_that_learned_something_connects_again_at_once(
-    void **state)
+static void test_link_attempt_ending_in_eagain_is_retried_at_once(void **state)
 {
     struct wire *w = *state;
 
@@ -93,7 +94,7 @@ static void test_link_that_learned_something_connects_again_at_once(
     assert_int_equal(w->l.error_code, POSTBAG_ELINK);
 }
 
-static void test_link_learns_nothing_once_it_was_up(void **state)
+static void test_link_eagain_after_it_was_up_is_a_normal_failure(void **state)
 {
     struct wire *w = *state;
 
@@ -103,7 +104,7 @@ static void test_link_learns_nothing_once_it_was_up(void **state)
 
 /* ---- servers ---- */
 
-static void test_link_goes_round_the_servers(void **state)
+static void test_link_rotates_through_the_servers(void **state)
 {
     struct wire *w = *state;
 
@@ -148,21 +149,22 @@ static void test_link_without_an_answer_goes_to_the_next_server(void **state)
     assert_int_equal(w->t->connect.server, 1);
 }
 
-static void test_link_sent_elsewhere_goes_there_at_once(void **state)
+static void test_link_redirect_tries_the_next_server_at_once(void **state)
 {
     struct wire *w = *state;
 
     w->t->servers = 3;
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_EREFUSED, 0x9c), 0);
     assert_int_equal(w->l.server, 1);
-    /* but is not sent round in circles at full speed */
+    /* A second redirect in a row backs off, which prevents a fast loop. */
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x9d), 2 * BASE_MS);
     assert_int_equal(w->l.server, 2);
     assert_int_equal(wait_after(w, 1, POSTBAG_EREFUSED, 0x9c), 0);
     assert_int_equal(w->l.server, 3);
 }
 
-/* Up at the second of two, since when the time runs. */
+/* Connects to the second of two servers. This starts the timer for the return
+ * to the first. */
 static void away(struct wire *w)
 {
     w->t->servers = 2;
@@ -198,8 +200,7 @@ static void test_link_leaves_for_the_first_server_after_a_while(void **state)
     assert_int_equal(postbag__link_deadline(&w->l), INT64_MAX);
 }
 
-static void test_link_goes_on_round_where_the_first_server_is_still_gone(
-    void **state)
+static void test_link_resumes_rotation_if_the_first_server_is_down(void **state)
 {
     struct wire *w = *state;
 
@@ -218,18 +219,18 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_link_bad_credentials_are_not_tried_every_second),
         TEST_IN(test_link_slow_reasons_obey_the_cap),
-        TEST_IN(test_link_connack_and_disconnect_are_told_apart),
-        TEST_IN(test_link_lost_right_after_up_was_disconnected),
-        TEST_IN(test_link_taken_over_slows_down_however_long_it_lived),
-        TEST_IN(test_link_taken_over_is_told_with_the_transports_text),
-        TEST_IN(test_link_that_learned_something_connects_again_at_once),
-        TEST_IN(test_link_learns_nothing_once_it_was_up),
-        TEST_IN(test_link_goes_round_the_servers),
+        TEST_IN(test_link_distinguishes_connack_from_disconnect),
+        TEST_IN(test_link_lost_right_after_up_counts_as_a_disconnect),
+        TEST_IN(test_link_taken_over_backs_off_even_after_a_stable_link),
+        TEST_IN(test_link_taken_over_error_includes_the_transports_text),
+        TEST_IN(test_link_attempt_ending_in_eagain_is_retried_at_once),
+        TEST_IN(test_link_eagain_after_it_was_up_is_a_normal_failure),
+        TEST_IN(test_link_rotates_through_the_servers),
         TEST_IN(test_link_stays_at_a_server_that_was_stable),
         TEST_IN(test_link_without_an_answer_goes_to_the_next_server),
-        TEST_IN(test_link_sent_elsewhere_goes_there_at_once),
+        TEST_IN(test_link_redirect_tries_the_next_server_at_once),
         TEST_IN(test_link_leaves_for_the_first_server_after_a_while),
-        TEST_IN(test_link_goes_on_round_where_the_first_server_is_still_gone),
+        TEST_IN(test_link_resumes_rotation_if_the_first_server_is_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Letters from many threads reach the one reader, once each. */
+/* Send results from many threads reach the single reader exactly once. */
 #include "mqtt/mailbox.h"
 
 #include <pthread.h>
@@ -83,7 +83,8 @@ struct poster {
     uint32_t refused;
 };
 
-/* Letters are numbered: thread, then count. */
+/* Each token holds the thread's number in its top byte, and a counter below
+ * it. */
 static void *run(void *arg)
 {
     struct poster *p = arg;

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of brokers, and which messages keep its rules. */
+/* Tests the table of broker profiles, and which messages satisfy their
+ * rules. */
 #include "mqtt/profile.h"
 
 #include <stdlib.h>
 
 #include "unit.h"
 
-/* A topic of so many bytes and slashes that begins with prefix; free it. */
+/* Returns a topic of `bytes` bytes: the prefix, then `slashes` slashes, then
+ * filler. The caller frees it. */
 static char *topic_of(const char *prefix, size_t bytes, size_t slashes)
 {
     char *topic = calloc(1, bytes + 1);
@@ -65,7 +67,8 @@ static void test_profile_find_knows_every_name_and_no_other(void **state)
     assert_null(postbag_profile_find(NULL));
 }
 
-/* As the services' pages had them; a change must be one of theirs. */
+/* These limits are from the services' documentation. Change them only when a
+ * service does. */
 static void test_profile_numbers_are_the_published_ones(void **state)
 {
     const struct postbag_profile *aws = profile("aws");
@@ -97,7 +100,7 @@ static void test_profile_numbers_are_the_published_ones(void **state)
 
 /* ---- a message ---- */
 
-static void test_profile_any_takes_what_mqtt_takes(void **state)
+static void test_profile_any_accepts_the_mqtt_maximums(void **state)
 {
     char *topic = topic_of("", 65535, 200);
 
@@ -119,7 +122,7 @@ static void test_profile_topic_is_bounded_in_bytes_and_slashes(void **state)
         {"eventgrid", "", 256, 14, NULL},
         {"eventgrid", "", 257, 0, "topic has more than 256 bytes"},
         {"eventgrid", "", 20, 15, "topic has more than 14 slashes"},
-        /* Basic Ingest: only what is behind the rule's name counts */
+        /* With Basic Ingest, only the part after the rule's name counts. */
         {"aws", "$aws/rules/r/", 256 + 13, 7, NULL},
         {"aws", "$aws/rules/r/", 256 + 14, 7, "more than 256 bytes"},
         {"aws", "$aws/rules/r/", 100, 8, "more than 7 slashes"},
@@ -162,7 +165,7 @@ static void test_profile_topic_begins_with_one_of_the_prefixes(void **state)
             all[i].is_fine ? NULL : "topic must begin with one of");
 }
 
-static void test_profile_size_is_bounded_and_less_so_if_retained(void **state)
+static void test_profile_limits_packet_size_and_retained_size(void **state)
 {
     (void)state;
     check(profile("aws"), "t", 131072, 1, NULL);
@@ -178,10 +181,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_profile_find_knows_every_name_and_no_other),
         cmocka_unit_test(test_profile_numbers_are_the_published_ones),
-        cmocka_unit_test(test_profile_any_takes_what_mqtt_takes),
+        cmocka_unit_test(test_profile_any_accepts_the_mqtt_maximums),
         cmocka_unit_test(test_profile_topic_is_bounded_in_bytes_and_slashes),
         cmocka_unit_test(test_profile_topic_begins_with_one_of_the_prefixes),
-        cmocka_unit_test(test_profile_size_is_bounded_and_less_so_if_retained),
+        cmocka_unit_test(test_profile_limits_packet_size_and_retained_size),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

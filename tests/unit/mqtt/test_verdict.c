@@ -10,9 +10,9 @@
 #include "unit.h"
 
 /* For CONNACK and DISCONNECT: a (again), s (slow), o (other server), t (taken
- * over), b (blames rows), q (quota); for PUBACK: d (dead), r (retry), t
- * (throttle), c (reconnect).  A code that a packet has no business to carry
- * passes. */
+ * over), b (blames rows), q (quota). For PUBACK: d (dead), r (retry), t
+ * (throttle), c (reconnect). A code that is not valid in a packet is usually
+ * treated as a temporary failure. */
 static const struct {
     int code;
     const char *name;
