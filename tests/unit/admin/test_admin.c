@@ -102,7 +102,7 @@ static void test_admin_init_makes_an_outbox_and_sets_the_limit(void **state)
     assert_int_equal(unlink(w.t.path), 0);
     config.db_path = w.t.path;
     assert_int_equal(postbag_admin_init(&config, 1000, NULL), POSTBAG_OK);
-    /* once more changes nothing */
+    /* A second init with a max_payload of 0 keeps the stored limit. */
     assert_int_equal(postbag_admin_init(&config, 0, NULL), POSTBAG_OK);
     w.a = open_admin(w.t.path, 0);
     assert_int_equal(postbag_admin_database(w.a, &d), POSTBAG_OK);
@@ -141,7 +141,7 @@ static void test_admin_profile_is_set_for_every_writer(void **state)
     tear_down(&w);
 }
 
-static void test_admin_looking_admin_changes_nothing(void **state)
+static void test_admin_read_only_handle_refuses_changes(void **state)
 {
     (void)state;
     const struct postbag_message m = {
@@ -161,9 +161,9 @@ static void test_admin_looking_admin_changes_nothing(void **state)
     tear_down(&w);
 }
 
-/* ---- look -------------------------------------------------------------- */
+/* ---- queries ---- */
 
-static void test_admin_result_struct_of_an_older_caller_is_cut(void **state)
+static void test_admin_result_fits_an_older_callers_struct(void **state)
 {
     (void)state;
     struct {
@@ -375,7 +375,7 @@ static void test_admin_requeue_one_keeps_id_and_is_due_at_once(void **state)
     tear_down(&w);
 }
 
-static void test_admin_requeue_of_one_key_lines_up_by_seq(void **state)
+static void test_admin_requeue_orders_the_rows_of_a_key_by_seq(void **state)
 {
     (void)state;
     struct world w;
@@ -386,7 +386,8 @@ static void test_admin_requeue_of_one_key_lines_up_by_seq(void **state)
     put_keyed(&w, 2, "other");
     temp_db_hold(&w.t, 1, "dead");
     temp_db_hold(&w.t, 2, "dead");
-    temp_db_hold(&w.t, 3, "retry"); /* was the key's oldest, and is no more */
+    /* Row 3 is the key's oldest live row until 1 and 2 are requeued. */
+    temp_db_hold(&w.t, 3, "retry");
     temp_db_hold(&w.t, 4, "behind");
     temp_db_hold(&w.t, 5, "retry");
     assert_int_equal(postbag_admin_requeue(w.a, NULL, 0, NULL, &n), POSTBAG_OK);
@@ -400,8 +401,7 @@ static void test_admin_requeue_of_one_key_lines_up_by_seq(void **state)
     tear_down(&w);
 }
 
-static void test_admin_requeue_by_id_does_not_find_who_waits_behind(
-    void **state)
+static void test_admin_requeue_by_id_ignores_a_row_in_state_behind(void **state)
 {
     (void)state;
     struct world w;
@@ -441,7 +441,7 @@ static void test_admin_purge_takes_no_more_than_asked(void **state)
     tear_down(&w);
 }
 
-static void test_admin_purge_of_much_keeps_the_wal_small(void **state)
+static void test_admin_purge_of_many_rows_keeps_the_wal_small(void **state)
 {
     (void)state;
     struct world w;
@@ -462,7 +462,8 @@ static void test_admin_purge_of_much_keeps_the_wal_small(void **state)
     w.a = open_admin(w.t.path, 1);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &before), POSTBAG_OK);
     assert_int_equal(postbag_admin_purge(w.a, 0, &n), POSTBAG_OK);
-    assert_int_equal(n, 59904); /* the newest running total */
+    /* The purge stops at the newest running total. */
+    assert_int_equal(n, 59904);
     assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 59905);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &after), POSTBAG_OK);
     assert_int_equal(before, 0);
@@ -478,8 +479,8 @@ int main(void)
         cmocka_unit_test(test_admin_open_config_without_size_is_refused),
         cmocka_unit_test(test_admin_init_makes_an_outbox_and_sets_the_limit),
         cmocka_unit_test(test_admin_profile_is_set_for_every_writer),
-        cmocka_unit_test(test_admin_looking_admin_changes_nothing),
-        cmocka_unit_test(test_admin_result_struct_of_an_older_caller_is_cut),
+        cmocka_unit_test(test_admin_read_only_handle_refuses_changes),
+        cmocka_unit_test(test_admin_result_fits_an_older_callers_struct),
         cmocka_unit_test(test_admin_destinations_come_in_the_order_of_names),
         cmocka_unit_test(test_admin_live_path_is_that_of_the_real_file),
         cmocka_unit_test(test_admin_list_bad_filter_is_refused),
@@ -489,11 +490,11 @@ int main(void)
             test_admin_put_bad_topic_is_named_and_leaves_no_transaction),
         cmocka_unit_test(test_admin_locked_database_is_busy),
         cmocka_unit_test(test_admin_requeue_one_keeps_id_and_is_due_at_once),
-        cmocka_unit_test(test_admin_requeue_of_one_key_lines_up_by_seq),
+        cmocka_unit_test(test_admin_requeue_orders_the_rows_of_a_key_by_seq),
         cmocka_unit_test(
-            test_admin_requeue_by_id_does_not_find_who_waits_behind),
+            test_admin_requeue_by_id_ignores_a_row_in_state_behind),
         cmocka_unit_test(test_admin_purge_takes_no_more_than_asked),
-        cmocka_unit_test(test_admin_purge_of_much_keeps_the_wal_small),
+        cmocka_unit_test(test_admin_purge_of_many_rows_keeps_the_wal_small),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What an admin is given and cannot be. */
+/* The admin API refuses invalid arguments. */
 #include "postbag/admin.h"
 #include "postbag/care.h"
 #include "postbag/linux.h"
@@ -12,7 +12,7 @@ static int is_on_no_disk(void *ctx, const char *path)
     return POSTBAG_EIO;
 }
 
-static void test_admin_file_system_that_cannot_be_looked_at(void **state)
+static void test_admin_failed_storage_check_is_reported(void **state)
 {
     struct postbag_port port = *postbag_linux_port();
     struct postbag_admin_config config = {.struct_size = sizeof(config),
@@ -36,7 +36,7 @@ static int tell_no_row(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-static void test_admin_structs_and_states_that_cannot_be(void **state)
+static void test_admin_invalid_sizes_and_states_are_refused(void **state)
 {
     struct postbag_row_filter filter = {.struct_size = sizeof(filter)};
     struct postbag_database d = {.struct_size = sizeof(d) + 1};
@@ -93,7 +93,7 @@ static int sync_nothing(void *ctx)
     return 0;
 }
 
-static void test_admin_repairs_that_cannot_be_are_refused(void **state)
+static void test_admin_invalid_replay_and_archive_are_refused(void **state)
 {
     struct postbag_admin_config config = {.struct_size = sizeof(config),
         .port = postbag_linux_port(),
@@ -130,10 +130,10 @@ static void test_admin_repairs_that_cannot_be_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_admin_file_system_that_cannot_be_looked_at),
-        cmocka_unit_test(test_admin_structs_and_states_that_cannot_be),
+        cmocka_unit_test(test_admin_failed_storage_check_is_reported),
+        cmocka_unit_test(test_admin_invalid_sizes_and_states_are_refused),
         cmocka_unit_test(test_admin_arguments_that_are_missing_are_named),
-        cmocka_unit_test(test_admin_repairs_that_cannot_be_are_refused),
+        cmocka_unit_test(test_admin_invalid_replay_and_archive_are_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

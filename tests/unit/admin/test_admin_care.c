@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What looks after a database as a whole, by the public functions. */
+/* Tests verify, replay, archive and vacuum through the public API. */
 #include "admin/admin.h"
 
 #include <sqlite3.h>
@@ -13,7 +13,7 @@ struct world {
     struct tempdb t;
     struct postbag_admin *a;
     char told[1024];
-    int end_at; /* the call that returns 7 */
+    int end_at; /* the nth callback returns 7; 0: none does */
 };
 
 static struct postbag_admin *open_admin(const char *path, unsigned writable)
@@ -103,7 +103,7 @@ static int verify(struct world *w)
     return postbag_admin_verify(w->a, &v);
 }
 
-/* Three rows, two of them dropped in two ways. */
+/* Puts three rows, and drops two of them for different reasons. */
 static void drop_two(struct world *w)
 {
     sql_run(w->t.app,
@@ -115,7 +115,7 @@ static void drop_two(struct world *w)
         " ('main', 2, 2, 1, 2, 'discarded', 1, 1)");
 }
 
-static void test_admin_care_verify_tells_all_of_one_moment(void **state)
+static void test_admin_care_verify_reports_findings_and_counts(void **state)
 {
     struct world *w = *state;
 
@@ -128,7 +128,7 @@ static void test_admin_care_verify_tells_all_of_one_moment(void **state)
     assert_string_equal(w->told, "ledger|main 3 put 2 dropped|main ttl 1 2|");
 }
 
-static void test_admin_care_verify_ends_when_a_callback_says_so(void **state)
+static void test_admin_care_verify_is_stopped_by_a_callback(void **state)
 {
     struct world *w = *state;
 
@@ -147,8 +147,8 @@ static void test_admin_care_verify_ends_when_a_callback_says_so(void **state)
     }
 }
 
-/* The snapshot is given back, so that writers and the WAL are free again. */
-static void test_admin_care_verify_holds_nothing_afterwards(void **state)
+/* Verify ends its read transaction, so it does not pin the WAL. */
+static void test_admin_care_verify_ends_its_transaction(void **state)
 {
     struct world *w = *state;
 
@@ -171,7 +171,7 @@ static void test_admin_care_verify_without_callbacks(void **state)
     assert_has(postbag_admin_fault(w->a)->text, "struct_size");
 }
 
-static void test_admin_care_verify_goes_on_where_it_cannot_read(void **state)
+static void test_admin_care_verify_continues_past_a_missing_table(void **state)
 {
     struct world *w = *state;
 
@@ -182,7 +182,7 @@ static void test_admin_care_verify_goes_on_where_it_cannot_read(void **state)
     assert_has(w->told, "|ledger|");
 }
 
-static void test_admin_care_verify_without_totals_finds_that(void **state)
+static void test_admin_care_verify_reports_missing_totals(void **state)
 {
     struct world *w = *state;
 
@@ -192,7 +192,7 @@ static void test_admin_care_verify_without_totals_finds_that(void **state)
     assert_string_equal(w->told, "ledger|total|ledger|");
 }
 
-static void test_admin_care_verify_without_destinations_finds_that(void **state)
+static void test_admin_care_verify_reports_a_missing_dest_table(void **state)
 {
     struct world *w = *state;
 
@@ -207,7 +207,7 @@ static void test_admin_care_verify_without_destinations_finds_that(void **state)
 
 /* ---- replay ---- */
 
-static void test_admin_care_replay_queues_what_was_delivered(void **state)
+static void test_admin_care_replay_queues_delivered_rows(void **state)
 {
     struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
@@ -279,7 +279,7 @@ static int64_t archived(struct world *w)
     return sql_get(w->t.app, "SELECT archived FROM outbox_dest");
 }
 
-static void test_admin_care_archive_notes_what_is_safe(void **state)
+static void test_admin_care_archive_saves_progress_only_after_sync(void **state)
 {
     struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
@@ -293,7 +293,7 @@ static void test_admin_care_archive_notes_what_is_safe(void **state)
                       "UPDATE outbox_cursor SET acked = 2, sent_hi = 2,"
                       " settled_rows = 2, settled_bytes = 4, delivered = 2"
                       " WHERE lane = 0");
-    /* a row cannot be written; it is not safe: nothing is noted */
+    /* If the row callback or the sync callback fails, no progress is saved. */
     for (int i = 2; i <= 3; i++) {
         w->told[0] = '\0';
         w->end_at = i;
@@ -318,7 +318,7 @@ static void test_admin_care_archive_notes_what_is_safe(void **state)
     postbag_admin_close(a);
 }
 
-static void test_admin_care_archive_of_many_goes_on_to_the_end(void **state)
+static void test_admin_care_archive_exports_all_of_many_rows(void **state)
 {
     struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
@@ -385,14 +385,14 @@ static void test_admin_care_vacuum_gives_space_back(void **state)
     assert_string_equal(sql_text(w->t.app, "PRAGMA journal_mode"), "wal");
 }
 
-static void test_admin_care_vacuum_refuses_while_somebody_has_it_open(
-    void **state)
+static void test_admin_care_vacuum_refuses_a_database_in_use(void **state)
 {
     struct world *w = *state;
     int64_t before;
 
     fill_and_empty(w);
-    /* the application and the admin; then the admin alone, which has read */
+    /* The vacuum is refused while the application and the admin handle are
+     * open, and then also while only the admin handle is. */
     assert_int_equal(
         vacuum(w, NULL, NULL, "the database is in use"), POSTBAG_EBUSY);
     assert_int_equal(sqlite3_close(w->t.app), SQLITE_OK);
@@ -402,8 +402,8 @@ static void test_admin_care_vacuum_refuses_while_somebody_has_it_open(
     assert_ok(verify(w));
 }
 
-/* As long as it is open alone nobody gets in. */
-static void test_admin_care_alone_keeps_others_out(void **state)
+/* While a DB_ALONE connection is open, no other connection can open. */
+static void test_admin_care_exclusive_connection_locks_others_out(void **state)
 {
     struct world *w = *state;
     struct db alone;
@@ -422,7 +422,7 @@ static void test_admin_care_alone_keeps_others_out(void **state)
     postbag__db_close(&other);
 }
 
-static void test_admin_care_vacuum_of_another_file_is_refused(void **state)
+static void test_admin_care_vacuum_without_an_outbox_is_refused(void **state)
 {
     struct world *w = *state;
     struct tempdb strange;
@@ -444,21 +444,21 @@ static void test_admin_care_vacuum_of_another_file_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_admin_care_verify_tells_all_of_one_moment),
-        TEST_IN(test_admin_care_verify_ends_when_a_callback_says_so),
-        TEST_IN(test_admin_care_verify_holds_nothing_afterwards),
+        TEST_IN(test_admin_care_verify_reports_findings_and_counts),
+        TEST_IN(test_admin_care_verify_is_stopped_by_a_callback),
+        TEST_IN(test_admin_care_verify_ends_its_transaction),
         TEST_IN(test_admin_care_verify_without_callbacks),
-        TEST_IN(test_admin_care_verify_goes_on_where_it_cannot_read),
-        TEST_IN(test_admin_care_verify_without_totals_finds_that),
-        TEST_IN(test_admin_care_verify_without_destinations_finds_that),
-        TEST_IN(test_admin_care_replay_queues_what_was_delivered),
+        TEST_IN(test_admin_care_verify_continues_past_a_missing_table),
+        TEST_IN(test_admin_care_verify_reports_missing_totals),
+        TEST_IN(test_admin_care_verify_reports_a_missing_dest_table),
+        TEST_IN(test_admin_care_replay_queues_delivered_rows),
         TEST_IN(test_admin_care_replay_refusals_change_nothing),
-        TEST_IN(test_admin_care_archive_notes_what_is_safe),
-        TEST_IN(test_admin_care_archive_of_many_goes_on_to_the_end),
+        TEST_IN(test_admin_care_archive_saves_progress_only_after_sync),
+        TEST_IN(test_admin_care_archive_exports_all_of_many_rows),
         TEST_IN(test_admin_care_vacuum_gives_space_back),
-        TEST_IN(test_admin_care_vacuum_refuses_while_somebody_has_it_open),
-        TEST_IN(test_admin_care_alone_keeps_others_out),
-        TEST_IN(test_admin_care_vacuum_of_another_file_is_refused),
+        TEST_IN(test_admin_care_vacuum_refuses_a_database_in_use),
+        TEST_IN(test_admin_care_exclusive_connection_locks_others_out),
+        TEST_IN(test_admin_care_vacuum_without_an_outbox_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Destinations through the public face: who may remove one, and when. */
+/* Tests when the public API adds or removes a destination. */
 #include "base/mem.h"
 #include "outbox/lease.h"
 #include "postbag/admin.h"
@@ -44,7 +44,7 @@ static int64_t count(struct world *w)
     return sql_get(w->t.app, "SELECT count(*) FROM outbox_dest");
 }
 
-static void test_admin_dest_of_a_relay_is_not_removed(void **state)
+static void test_admin_dest_owned_by_a_relay_is_not_removed(void **state)
 {
     struct world *w = *state;
 
@@ -63,7 +63,7 @@ static void test_admin_dest_of_a_relay_is_not_removed(void **state)
     }
 }
 
-/* So that one of that name may be added again. */
+/* A destination of the same name can then be added again. */
 static void test_admin_dest_removed_leaves_the_locks_free(void **state)
 {
     struct world *w = *state;
@@ -108,7 +108,7 @@ static void test_admin_dest_arguments_are_checked(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_admin_dest_of_a_relay_is_not_removed),
+        TEST_IN(test_admin_dest_owned_by_a_relay_is_not_removed),
         TEST_IN(test_admin_dest_removed_leaves_the_locks_free),
         TEST_IN(test_admin_dest_whose_lock_fails_is_not_removed),
         TEST_IN(test_admin_dest_arguments_are_checked),

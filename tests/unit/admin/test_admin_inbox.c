@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Dead commands through the public face. */
+/* Requeues and discards dead commands through the public API. */
 #include "postbag/admin.h"
 #include "sim_port.h"
 #include "tempdb.h"
@@ -83,7 +83,7 @@ static void test_admin_inbox_discard_one_then_all(void **state)
     assert_int_equal(in_state(w, "done"), 3);
 }
 
-static void test_admin_inbox_one_that_is_not_there_is_told(void **state)
+static void test_admin_inbox_command_that_is_not_dead_is_not_found(void **state)
 {
     struct world *w = *state;
     struct postbag_inbox_choice c = {.struct_size = sizeof(c), .arrival = 3};
@@ -120,7 +120,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_admin_inbox_discard_one_then_all, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
-            test_admin_inbox_one_that_is_not_there_is_told, set_up, tear_down),
+            test_admin_inbox_command_that_is_not_dead_is_not_found, set_up,
+            tear_down),
         cmocka_unit_test_setup_teardown(
             test_admin_inbox_arguments_are_checked, set_up, tear_down),
     };

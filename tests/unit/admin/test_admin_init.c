@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The page size; all else of postbag_admin_init is in test_admin.c. */
+/* Tests the page size.  The other tests of postbag_admin_init are in
+ * test_admin.c. */
 #include <sys/stat.h>
 
 #include "postbag/linux.h"
@@ -7,7 +8,7 @@
 #include "relay.h"
 #include "unit.h"
 
-static void test_admin_init_page_size_is_for_good(void **state)
+static void test_admin_init_page_size_cannot_be_changed_later(void **state)
 {
     static const size_t wrong[] = {256, 1000, 131072};
     struct bench *b = *state;
@@ -40,7 +41,7 @@ static void test_admin_init_page_size_is_for_good(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_admin_init_page_size_is_for_good),
+        BENCH(test_admin_init_page_size_cannot_be_changed_later),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

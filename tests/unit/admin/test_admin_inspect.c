@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands and dropped messages through the public face. */
+/* Inspects commands and dropped messages through the public API. */
 #include "postbag/inspect.h"
 #include "sim_port.h"
 #include "tempdb.h"
@@ -69,7 +69,7 @@ static void test_command_is_shown_by_number_or_id(void **state)
     assert_has(postbag_admin_fault(w->a)->text, "choose a command");
 }
 
-static void test_lost_are_those_of_a_destination_that_is_there(void **state)
+static void test_lost_list_needs_an_existing_destination(void **state)
 {
     struct world *w = *state;
     struct postbag_lost_filter f = {.struct_size = sizeof(f)};
@@ -94,8 +94,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_command_is_shown_by_number_or_id, set_up, tear_down),
         cmocka_unit_test_setup_teardown(
-            test_lost_are_those_of_a_destination_that_is_there, set_up,
-            tear_down),
+            test_lost_list_needs_an_existing_destination, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

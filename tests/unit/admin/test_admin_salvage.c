@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What a salvage is asked for, refuses, and never does. */
+/* Tests the arguments of postbag_admin_salvage, and the files that it accepts
+ * or refuses. */
 #include <unistd.h>
 
 #include "salvage_world.h"
@@ -13,7 +14,7 @@ static void write_file(const char *path, const char *text)
     assert_int_equal(fclose(f), 0);
 }
 
-static void test_admin_salvage_refuses_what_is_there(void **state)
+static void test_admin_salvage_refuses_an_existing_target(void **state)
 {
     struct world *w = *state;
 
@@ -23,7 +24,7 @@ static void test_admin_salvage_refuses_what_is_there(void **state)
     assert_has(w->why.text, "there is a file");
 }
 
-static void test_admin_salvage_needs_to_know_where_to(void **state)
+static void test_admin_salvage_requires_a_target_path(void **state)
 {
     struct world *w = *state;
     const struct postbag_salvage nowhere = {.struct_size = sizeof(nowhere)};
@@ -32,7 +33,7 @@ static void test_admin_salvage_needs_to_know_where_to(void **state)
     assert_int_equal(salvage_with(w, NULL), POSTBAG_EINVAL);
 }
 
-static void test_admin_salvage_of_no_database_is_corrupt(void **state)
+static void test_admin_salvage_reports_a_text_file_as_corrupt(void **state)
 {
     struct world *w = *state;
 
@@ -42,8 +43,8 @@ static void test_admin_salvage_of_no_database_is_corrupt(void **state)
     assert_int_equal(w->why.code, POSTBAG_ECORRUPT);
 }
 
-/* Half of one is never made into a whole one, nor opened. */
-static void test_admin_salvage_refuses_what_one_did_not_end(void **state)
+/* The output of an interrupted salvage can be neither opened nor salvaged. */
+static void test_admin_salvage_refuses_an_interrupted_salvage(void **state)
 {
     struct world *w = *state;
     struct postbag_fault why = {0};
@@ -61,8 +62,9 @@ static void test_admin_salvage_refuses_what_one_did_not_end(void **state)
     assert_has(w->why.text, "an interrupted salvage");
 }
 
-/* SQLite does not open a file that is shorter than it says. */
-static void test_admin_salvage_of_a_short_file_has_its_beginning(void **state)
+/* SQLite does not open a file that is shorter than its header states. */
+static void test_admin_salvage_of_a_truncated_file_saves_early_rows(
+    void **state)
 {
     struct world *w = *state;
     uint32_t pages;
@@ -92,7 +94,7 @@ static int refuse(void *ctx, const char *name, int64_t rows, int64_t damaged,
     return 42;
 }
 
-static void test_admin_salvage_ends_when_a_callback_says_so(void **state)
+static void test_admin_salvage_is_stopped_by_a_callback(void **state)
 {
     struct world *w = *state;
     const struct postbag_salvage how = {
@@ -102,7 +104,7 @@ static void test_admin_salvage_ends_when_a_callback_says_so(void **state)
     assert_int_equal(salvage_with(w, &how), 42);
 }
 
-static void test_admin_salvage_out_of_a_file_that_ends_its_wal(void **state)
+static void test_admin_salvage_ignores_an_invalid_wal(void **state)
 {
     struct world *w = *state;
     char wal[160];
@@ -115,7 +117,7 @@ static void test_admin_salvage_out_of_a_file_that_ends_its_wal(void **state)
     assert_int_equal(w->s.messages, 20);
 }
 
-static void test_admin_salvage_names_the_library(void **state)
+static void test_admin_salvage_sqlite_version_is_reported(void **state)
 {
     unsigned bug = 7;
 
@@ -128,14 +130,14 @@ static void test_admin_salvage_names_the_library(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_admin_salvage_refuses_what_is_there),
-        TEST_IN(test_admin_salvage_needs_to_know_where_to),
-        TEST_IN(test_admin_salvage_of_no_database_is_corrupt),
-        TEST_IN(test_admin_salvage_refuses_what_one_did_not_end),
-        TEST_IN(test_admin_salvage_of_a_short_file_has_its_beginning),
-        TEST_IN(test_admin_salvage_ends_when_a_callback_says_so),
-        TEST_IN(test_admin_salvage_out_of_a_file_that_ends_its_wal),
-        TEST_IN(test_admin_salvage_names_the_library),
+        TEST_IN(test_admin_salvage_refuses_an_existing_target),
+        TEST_IN(test_admin_salvage_requires_a_target_path),
+        TEST_IN(test_admin_salvage_reports_a_text_file_as_corrupt),
+        TEST_IN(test_admin_salvage_refuses_an_interrupted_salvage),
+        TEST_IN(test_admin_salvage_of_a_truncated_file_saves_early_rows),
+        TEST_IN(test_admin_salvage_is_stopped_by_a_callback),
+        TEST_IN(test_admin_salvage_ignores_an_invalid_wal),
+        TEST_IN(test_admin_salvage_sqlite_version_is_reported),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

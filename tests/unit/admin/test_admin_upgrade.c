@@ -16,7 +16,7 @@ static struct postbag_admin_config config_of(struct bench *b)
         .busy_ms = 1};
 }
 
-/* With nobody else there. */
+/* Runs postbag_admin_contract while no other connection is open. */
 static int contract(struct bench *b)
 {
     const struct postbag_admin_config c = config_of(b);
@@ -46,7 +46,7 @@ static int64_t fingerprint(struct bench *b)
         " + sum(value) FROM outbox_meta WHERE key GLOB 'schema_*'");
 }
 
-/* Each statement fails in turn, then none. */
+/* Fails each statement in turn, until the tables are created. */
 static void test_tables_are_created_all_or_not_at_all(void **state)
 {
     static const char count[] = "SELECT count(*) FROM sqlite_schema";

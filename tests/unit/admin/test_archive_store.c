@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which rows an archive takes, and where the next one begins. */
+/* Tests which rows an archive exports, and where the next archive starts. */
 #include "admin/archive_store.h"
 
 #include "tempdb.h"
@@ -12,8 +12,8 @@ struct world {
     char told[400];
 };
 
-/* Rows 1 to 9: 2 is dead, 3 is for another destination, 4 was dropped, 7 is
- * urgent and waits; bulk is settled up to 8. */
+/* Creates rows 1 to 9.  Row 2 is dead, 3 is for another destination, 4 was
+ * dropped, and 7 is urgent and pending.  The bulk lane is settled up to 8. */
 static int set_up(void **state)
 {
     static struct world w;
@@ -32,7 +32,7 @@ static int set_up(void **state)
         " SELECT 'main', seq, 'dead', 'why', 1, 2, id, topic, payload,"
         "  priority, retain, created_ms FROM outbox WHERE seq = 2;"
         "INSERT INTO outbox_lost VALUES ('main', 4, 4, 1, 2, 'ttl', 1, 1),"
-        /* the one entry for all coalesced rows names none that is stored */
+        /* The summary entry for coalesced rows covers no stored row. */
         " ('main', 1, 9, 2, 4, 'coalesced', 0, 1);"
         "UPDATE outbox_cursor SET acked = 8, sent_hi = 9 WHERE lane = 0");
     *state = &w;
@@ -59,7 +59,7 @@ static int note(void *ctx, const struct postbag_row *row)
     return row->seq == 99 ? 5 : 0;
 }
 
-/* What is handed out, and marked. */
+/* Exports and marks the next batch.  Returns the list of its rows. */
 static const char *next(struct world *w, int64_t most)
 {
     w->told[0] = '\0';
@@ -68,8 +68,7 @@ static const char *next(struct world *w, int64_t most)
     return w->told;
 }
 
-static void test_archive_takes_settled_rows_up_to_the_first_that_waits(
-    void **state)
+static void test_archive_stops_at_the_first_pending_row(void **state)
 {
     struct world *w = *state;
 
@@ -82,7 +81,7 @@ static void test_archive_takes_settled_rows_up_to_the_first_that_waits(
                       " WHERE lane = 1");
     assert_string_equal(next(w, 100), "7 published|8 published|");
     assert_string_equal(next(w, 100), "");
-    /* what comes last may be nobody's */
+    /* The mark also passes a final row that is dropped and not exported. */
     sql_run(w->t.app, "UPDATE outbox_cursor SET acked = 9 WHERE lane = 0;"
                       "INSERT INTO outbox_lost"
                       " VALUES ('main', 9, 9, 1, 2, 'ttl', 1, 1)");
@@ -99,7 +98,7 @@ static void test_archive_goes_on_after_each_batch(void **state)
     assert_string_equal(next(w, 2), "");
 }
 
-static void test_archive_that_fails_says_so(void **state)
+static void test_archive_returns_lookup_and_callback_errors(void **state)
 {
     struct world *w = *state;
 
@@ -114,7 +113,7 @@ static void test_archive_that_fails_says_so(void **state)
         postbag__archive_next(&w->db, "main", 9, note, w, &w->batch), 5);
 }
 
-static void test_archive_tells_of_rows_that_are_gone(void **state)
+static void test_archive_counts_rows_that_were_already_purged(void **state)
 {
     struct world *w = *state;
 
@@ -125,7 +124,7 @@ static void test_archive_tells_of_rows_that_are_gone(void **state)
     assert_int_equal(w->batch.gone, 0);
 }
 
-static void test_archive_begins_with_the_first_of_the_destination(void **state)
+static void test_archive_starts_at_the_destinations_first_seq(void **state)
 {
     struct world *w = *state;
 
@@ -147,11 +146,11 @@ static void test_archive_mark_never_goes_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_archive_takes_settled_rows_up_to_the_first_that_waits),
+        TEST_IN(test_archive_stops_at_the_first_pending_row),
         TEST_IN(test_archive_goes_on_after_each_batch),
-        TEST_IN(test_archive_that_fails_says_so),
-        TEST_IN(test_archive_tells_of_rows_that_are_gone),
-        TEST_IN(test_archive_begins_with_the_first_of_the_destination),
+        TEST_IN(test_archive_returns_lookup_and_callback_errors),
+        TEST_IN(test_archive_counts_rows_that_were_already_purged),
+        TEST_IN(test_archive_starts_at_the_destinations_first_seq),
         TEST_IN(test_archive_mark_never_goes_back),
     };
 

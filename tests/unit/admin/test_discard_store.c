@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A held row leaves for good: it is told of, and the next of its key goes. */
+/* Discarding a held row records the loss and releases the next row of its
+ * key. */
 #include "admin/repair_store.h"
 
 #include "held_rows.h"
@@ -14,7 +15,7 @@ static int discard(struct world *w, int64_t seq, const struct postbag_id *id)
     return err;
 }
 
-static void test_discard_is_told_and_counted(void **state)
+static void test_discard_is_recorded_and_counted(void **state)
 {
     struct world *w = *state;
 
@@ -31,7 +32,7 @@ static void test_discard_is_told_and_counted(void **state)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-static void test_discard_by_id_does_not_look_at_seq(void **state)
+static void test_discard_by_id_ignores_the_seq(void **state)
 {
     struct world *w = *state;
     struct postbag_id id;
@@ -43,8 +44,9 @@ static void test_discard_by_id_does_not_look_at_seq(void **state)
     assert_string_equal(states(w), "1|dead");
 }
 
-/* The first row of key k, what is 2 to 4, and what is left without it. */
-static void test_discard_lets_the_next_of_its_key_go(void **state)
+/* Each case gives the states of rows 1 to 4, the key and lane of row 2, the row
+ * to discard, and the states that remain.  The other rows have key k. */
+static void test_discard_releases_the_next_row_of_its_key(void **state)
 {
     static const struct {
         const char *what, *states[4], *key_two, *outcome;
@@ -90,7 +92,7 @@ static void test_discard_makes_the_next_due_at_once(void **state)
         "NULL|NULL");
 }
 
-static void test_discard_what_is_not_held_changes_nothing(void **state)
+static void test_discard_of_a_row_that_is_not_held_changes_nothing(void **state)
 {
     struct world *w = *state;
 
@@ -99,7 +101,7 @@ static void test_discard_what_is_not_held_changes_nothing(void **state)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-static void test_discard_before_the_cursor_is_past_it_is_refused(void **state)
+static void test_discard_of_a_row_above_the_cursor_is_refused(void **state)
 {
     struct world *w = *state;
 
@@ -121,12 +123,12 @@ static void test_discard_without_the_table_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_discard_is_told_and_counted),
-        TEST_IN(test_discard_by_id_does_not_look_at_seq),
-        TEST_IN(test_discard_lets_the_next_of_its_key_go),
+        TEST_IN(test_discard_is_recorded_and_counted),
+        TEST_IN(test_discard_by_id_ignores_the_seq),
+        TEST_IN(test_discard_releases_the_next_row_of_its_key),
         TEST_IN(test_discard_makes_the_next_due_at_once),
-        TEST_IN(test_discard_what_is_not_held_changes_nothing),
-        TEST_IN(test_discard_before_the_cursor_is_past_it_is_refused),
+        TEST_IN(test_discard_of_a_row_that_is_not_held_changes_nothing),
+        TEST_IN(test_discard_of_a_row_above_the_cursor_is_refused),
         TEST_IN(test_discard_without_the_table_is_an_error),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Files that are laid out in advance do not grow. */
+/* postbag_prepare preallocates the files, so that they need not grow later. */
 #include <sqlite3.h>
 #include <sys/stat.h>
 
@@ -54,7 +54,7 @@ static int64_t bytes(struct desk *d, const char *end)
     return stat(path, &st) == 0 ? (int64_t)st.st_size : -1;
 }
 
-static void test_prepare_new_database_has_its_room(void **state)
+static void test_prepare_preallocates_a_new_database(void **state)
 {
     struct desk *d = *state;
     int64_t wal;
@@ -94,7 +94,7 @@ static void test_prepare_files_do_not_grow_later(void **state)
     assert_int_equal(bytes(d, "-wal"), wal);
 }
 
-static void test_prepare_keeps_what_is_there(void **state)
+static void test_prepare_keeps_existing_rows(void **state)
 {
     struct desk *d = *state;
 
@@ -106,18 +106,19 @@ static void test_prepare_keeps_what_is_there(void **state)
     assert_int_equal(prepare(d, DB_BYTES, 0), POSTBAG_EBUSY);
     assert_has(d->why.text, "in use");
     assert_int_equal(sqlite3_close(d->t.app), SQLITE_OK);
-    assert_ok(prepare(d, DB_BYTES, 0)); /* also the filler of a failed one */
+    /* This also removes the filler table that a failed prepare left behind. */
+    assert_ok(prepare(d, DB_BYTES, 0));
     assert_true(bytes(d, "") >= DB_BYTES);
     d->t.app = tempdb_connect(&d->t);
     assert_string_equal(
         sql_text(d->t.app, "SELECT seq, payload FROM outbox"), "1|x");
 }
 
-/* ---- room ---- */
+/* ---- free space ---- */
 
 enum { SMALL = 1 << 18, LARGE = 20 << 20 };
 
-static void test_prepare_more_than_is_free_lays_nothing_out(void **state)
+static void test_prepare_allocates_nothing_if_space_is_short(void **state)
 {
     struct desk *d = *state;
 
@@ -131,7 +132,7 @@ static void test_prepare_more_than_is_free_lays_nothing_out(void **state)
     assert_ok(prepare(d, 4 << 20, WAL_BYTES));
 }
 
-static void test_prepare_what_is_laid_out_needs_no_room_again(void **state)
+static void test_prepare_needs_no_space_the_second_time(void **state)
 {
     struct desk *d = *state;
     int64_t file;
@@ -153,7 +154,8 @@ static int shrinking_room(void *ctx, const char *path, struct postbag_room *out)
     return POSTBAG_OK;
 }
 
-static void test_prepare_gives_back_when_another_takes_the_room(void **state)
+static void test_prepare_releases_space_if_the_disk_fills_meanwhile(
+    void **state)
 {
     struct desk *d = *state;
 
@@ -165,7 +167,7 @@ static void test_prepare_gives_back_when_another_takes_the_room(void **state)
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 
-/* For each connection: 8 MiB are all there is. */
+/* Limits the database to 8 MiB on each new connection. */
 static int limit_file(sqlite3 *db, char **why, const void *api)
 {
     (void)why;
@@ -173,7 +175,7 @@ static int limit_file(sqlite3 *db, char **why, const void *api)
     return sqlite3_exec(db, "PRAGMA max_page_count = 2048", NULL, NULL, NULL);
 }
 
-static void test_prepare_gives_back_where_the_port_cannot_tell(void **state)
+static void test_prepare_releases_space_if_free_space_is_unknown(void **state)
 {
     struct desk *d = *state;
     int err;
@@ -208,7 +210,7 @@ static void test_prepare_does_not_vacuum_after_a_repair(void **state)
     assert_has(d->why.text, "then run postbag vacuum");
 }
 
-static void test_prepare_errors_are_told(void **state)
+static void test_prepare_errors_are_returned(void **state)
 {
     struct desk *d = *state;
     struct postbag_admin_config c = {.struct_size = sizeof(c)};
@@ -226,15 +228,15 @@ static void test_prepare_errors_are_told(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_prepare_new_database_has_its_room),
+        TEST_IN(test_prepare_preallocates_a_new_database),
         TEST_IN(test_prepare_files_do_not_grow_later),
-        TEST_IN(test_prepare_keeps_what_is_there),
-        TEST_IN(test_prepare_more_than_is_free_lays_nothing_out),
-        TEST_IN(test_prepare_what_is_laid_out_needs_no_room_again),
-        TEST_IN(test_prepare_gives_back_when_another_takes_the_room),
-        TEST_IN(test_prepare_gives_back_where_the_port_cannot_tell),
+        TEST_IN(test_prepare_keeps_existing_rows),
+        TEST_IN(test_prepare_allocates_nothing_if_space_is_short),
+        TEST_IN(test_prepare_needs_no_space_the_second_time),
+        TEST_IN(test_prepare_releases_space_if_the_disk_fills_meanwhile),
+        TEST_IN(test_prepare_releases_space_if_free_space_is_unknown),
         TEST_IN(test_prepare_does_not_vacuum_after_a_repair),
-        TEST_IN(test_prepare_errors_are_told),
+        TEST_IN(test_prepare_errors_are_returned),
     };
 
     return cmocka_run_group_tests_name("prepare", tests, NULL, NULL);

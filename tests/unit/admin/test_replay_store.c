@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Which rows are sent once more, how they stand among the held ones, and how
- * the relay sends them. */
+/* Tests which rows a replay queues, how they are ordered among the held rows,
+ * and how the relay sends them. */
 #include "admin/repair_store.h"
 
 #include "relay.h"
 #include "sound.h"
 #include "unit.h"
 
-/* ---- which ---- */
+/* ---- selecting rows ---- */
 
 struct table {
     struct tempdb t;
@@ -15,8 +15,9 @@ struct table {
     int64_t next;
 };
 
-/* Rows 1 to 9: 1 to 8 are settled; 2 is held, 3 is for another destination, 4
- * was dropped; 5 is urgent; 6 to 8 have a key. */
+/* Creates rows 1 to 9, of which 1 to 8 are settled.  Row 2 is dead, 3 is for
+ * another destination, 4 was dropped, and 5 is urgent.  Rows 6 to 8 share a
+ * key. */
 static int set_up(void **state)
 {
     static struct table w;
@@ -55,7 +56,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* How many were queued; the ledger is right afterwards. */
+/* Replays rows and verifies the ledger.  Returns how many were queued. */
 static int64_t replay(struct table *w, const struct postbag_replay *which)
 {
     const struct postbag_verify v = {
@@ -79,8 +80,9 @@ static const char *replayed(struct table *w)
                               " WHERE replay = 1 ORDER BY seq");
 }
 
-/* The one entry for all coalesced rows names none that is stored. */
-static void test_replay_amid_coalesced_rows_takes_the_others(void **state)
+/* The summary entry for coalesced rows does not exclude the stored rows in its
+ * range. */
+static void test_replay_queues_stored_rows_in_a_coalesced_range(void **state)
 {
     struct table *w = *state;
     const struct postbag_replay all = {.from_seq = 1};
@@ -95,7 +97,7 @@ static void test_replay_amid_coalesced_rows_takes_the_others(void **state)
     assert_int_equal(replay(w, &all), 4);
 }
 
-static void test_replay_takes_what_was_delivered(void **state)
+static void test_replay_queues_only_delivered_rows(void **state)
 {
     const struct postbag_replay all = {.from_seq = 0};
     struct table *w = *state;
@@ -117,7 +119,7 @@ static void test_replay_takes_what_was_delivered(void **state)
         sql_text(
             w->t.app, "SELECT lane, replayed FROM outbox_cursor ORDER BY lane"),
         "0|4 1|1 2|0 3|0");
-    /* what is held is not queued twice */
+    /* Rows that are already held are not queued again. */
     assert_int_equal(replay(w, &all), 0);
 }
 
@@ -160,7 +162,7 @@ static void test_replay_goes_on_where_it_stopped(void **state)
     assert_int_equal(w->next, 0);
 }
 
-/* A later row of the key was being tried: it waits now. */
+/* A later row of the key changes from retry to behind. */
 static void test_replay_comes_before_later_rows_of_its_key(void **state)
 {
     const struct postbag_replay which = {.from_seq = 6, .to_seq = 6};
@@ -178,7 +180,7 @@ static void test_replay_comes_before_later_rows_of_its_key(void **state)
         "6|retry 8|behind");
 }
 
-static void test_replay_starts_with_the_first_of_the_destination(void **state)
+static void test_replay_starts_at_the_destinations_first_seq(void **state)
 {
     const struct postbag_replay all = {.from_seq = 0};
     struct table *w = *state;
@@ -191,7 +193,7 @@ static void test_replay_starts_with_the_first_of_the_destination(void **state)
     assert_int_equal(replay(w, &all), 3);
 }
 
-/* ---- how they leave ---- */
+/* ---- sending replayed rows ---- */
 
 static void wait_for_all(struct relay *r)
 {
@@ -214,7 +216,7 @@ static int64_t replay_all(struct bench *b)
     return count;
 }
 
-static void test_replay_leaves_with_its_id_and_the_mark(void **state)
+static void test_replay_is_sent_with_its_id_and_a_replay_mark(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -230,7 +232,8 @@ static void test_replay_leaves_with_its_id_and_the_mark(void **state)
     assert_int_equal(replay_all(b), 3);
     relay_put_key(r, "a4", "a");
     wait_for_all(r);
-    /* one of the key in flight, and the later one waits for all */
+    /* Only one row of the key is in flight, and the new row waits for all the
+     * replayed ones. */
     assert_string_equal(fake_topics(r->out, 3), "a1");
     r->out->auto_settle = 1;
     fake_settle(r->out, 3, 0);
@@ -239,7 +242,7 @@ static void test_replay_leaves_with_its_id_and_the_mark(void **state)
     for (int i = 0; i < 3; i++) {
         assert_string_equal(r->out->sent[i].id, r->out->sent[i + 3].id);
         assert_int_equal(r->out->sent[i].seq, r->out->sent[i + 3].seq);
-        /* the bytes differ: by the mark */
+        /* The bytes differ, because a replayed message is marked as such. */
         assert_false(r->out->sent[i].print == r->out->sent[i + 3].print);
     }
     assert_string_equal(
@@ -248,7 +251,7 @@ static void test_replay_leaves_with_its_id_and_the_mark(void **state)
         "4|7|3");
 }
 
-/* Whatever becomes of one, the books balance. */
+/* The ledger still balances when a replayed row becomes dead. */
 static void test_replay_that_is_refused_is_dead_like_others(void **state)
 {
     const struct postbag_verify v = {
@@ -280,7 +283,7 @@ static const char *states(struct bench *b)
         b->w.t.app, "SELECT seq, state FROM outbox_status ORDER BY seq");
 }
 
-/* Values of one coalesce that were delivered one by one. */
+/* Delivers three rows with the same coalesce value, one at a time. */
 static struct relay *with_values(struct bench *b)
 {
     struct relay *r;
@@ -299,7 +302,7 @@ static struct relay *with_values(struct bench *b)
     return r;
 }
 
-static void test_replay_of_values_replaces_none_of_them(void **state)
+static void test_replay_is_not_coalesced(void **state)
 {
     struct bench *b = *state;
     struct relay *r = with_values(b);
@@ -320,7 +323,7 @@ static void test_replay_of_values_replaces_none_of_them(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-static void test_replay_that_is_dropped_was_delivered_all_the_same(void **state)
+static void test_replay_that_is_dropped_stays_published(void **state)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = sound_finding};
@@ -344,16 +347,16 @@ static void test_replay_that_is_dropped_was_delivered_all_the_same(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_replay_takes_what_was_delivered),
-        TEST_IN(test_replay_amid_coalesced_rows_takes_the_others),
+        TEST_IN(test_replay_queues_only_delivered_rows),
+        TEST_IN(test_replay_queues_stored_rows_in_a_coalesced_range),
         TEST_IN(test_replay_bounds_include_their_ends),
         TEST_IN(test_replay_goes_on_where_it_stopped),
         TEST_IN(test_replay_comes_before_later_rows_of_its_key),
-        TEST_IN(test_replay_starts_with_the_first_of_the_destination),
-        BENCH(test_replay_leaves_with_its_id_and_the_mark),
+        TEST_IN(test_replay_starts_at_the_destinations_first_seq),
+        BENCH(test_replay_is_sent_with_its_id_and_a_replay_mark),
         BENCH(test_replay_that_is_refused_is_dead_like_others),
-        BENCH(test_replay_of_values_replaces_none_of_them),
-        BENCH(test_replay_that_is_dropped_was_delivered_all_the_same),
+        BENCH(test_replay_is_not_coalesced),
+        BENCH(test_replay_that_is_dropped_stays_published),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Dead rows come back, and line up behind the older ones of their key. */
+/* Requeued dead rows are retried, after the older rows of their key. */
 #include "admin/repair_store.h"
 
 #include "held_rows.h"
@@ -29,7 +29,7 @@ static void test_requeue_one_is_due_at_once_as_if_new(void **state)
         "0|NULL|NULL|NULL|0");
 }
 
-static void test_requeue_by_id_does_not_look_at_seq(void **state)
+static void test_requeue_by_id_ignores_the_seq(void **state)
 {
     struct world *w = *state;
     struct postbag_id id;
@@ -41,7 +41,7 @@ static void test_requeue_by_id_does_not_look_at_seq(void **state)
     assert_string_equal(states(w), "1|dead 2|retry");
 }
 
-static void test_requeue_all_takes_only_what_is_dead(void **state)
+static void test_requeue_all_affects_only_dead_rows(void **state)
 {
     struct world *w = *state;
 
@@ -77,7 +77,7 @@ static void test_requeue_by_name_hurries_what_is_tried_again(void **state)
         "now 5 5,now 5 5,99 5 5");
 }
 
-static void test_requeue_what_is_not_dead_counts_none(void **state)
+static void test_requeue_skips_a_behind_or_missing_row(void **state)
 {
     struct world *w = *state;
     struct postbag_id id;
@@ -103,7 +103,7 @@ static void test_requeue_leaves_other_destinations_alone(void **state)
         2);
 }
 
-/* Whose row waits behind whose. */
+/* A row waits only behind an older row of the same key and lane. */
 static void test_requeue_only_the_oldest_of_a_key_is_tried(void **state)
 {
     static const struct {
@@ -132,7 +132,7 @@ static void test_requeue_only_the_oldest_of_a_key_is_tried(void **state)
     }
 }
 
-static void test_requeue_a_dead_row_before_it_holds_nobody_back(void **state)
+static void test_requeue_is_not_blocked_by_an_older_dead_row(void **state)
 {
     struct world *w = *state;
 
@@ -142,8 +142,7 @@ static void test_requeue_a_dead_row_before_it_holds_nobody_back(void **state)
     assert_string_equal(states(w), "1|dead 2|retry");
 }
 
-static void test_requeue_row_of_another_destination_holds_nobody_back(
-    void **state)
+static void test_requeue_is_not_blocked_by_another_destination(void **state)
 {
     struct world *w = *state;
 
@@ -167,14 +166,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_requeue_one_is_due_at_once_as_if_new),
-        TEST_IN(test_requeue_by_id_does_not_look_at_seq),
-        TEST_IN(test_requeue_all_takes_only_what_is_dead),
+        TEST_IN(test_requeue_by_id_ignores_the_seq),
+        TEST_IN(test_requeue_all_affects_only_dead_rows),
         TEST_IN(test_requeue_by_name_hurries_what_is_tried_again),
-        TEST_IN(test_requeue_what_is_not_dead_counts_none),
+        TEST_IN(test_requeue_skips_a_behind_or_missing_row),
         TEST_IN(test_requeue_leaves_other_destinations_alone),
         TEST_IN(test_requeue_only_the_oldest_of_a_key_is_tried),
-        TEST_IN(test_requeue_a_dead_row_before_it_holds_nobody_back),
-        TEST_IN(test_requeue_row_of_another_destination_holds_nobody_back),
+        TEST_IN(test_requeue_is_not_blocked_by_an_older_dead_row),
+        TEST_IN(test_requeue_is_not_blocked_by_another_destination),
         TEST_IN(test_requeue_without_the_table_is_an_error),
     };
 
