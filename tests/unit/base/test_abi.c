@@ -10,7 +10,7 @@ struct now {
     const char *b;
 };
 
-/* As a later version may have it. */
+/* The same struct in a later version, with one more field. */
 struct later {
     struct now now;
     int c;
@@ -28,7 +28,7 @@ static void test_abi_same_version_is_copied(void **state)
     assert_string_equal(to.b, "b");
 }
 
-static void test_abi_older_caller_gets_zeros_for_what_it_lacks(void **state)
+static void test_abi_older_caller_gets_zeros_for_missing_fields(void **state)
 {
     const struct now from = {offsetof(struct now, b), 7, "not looked at"};
     struct now to;
@@ -41,7 +41,8 @@ static void test_abi_older_caller_gets_zeros_for_what_it_lacks(void **state)
     assert_int_equal(to.struct_size, sizeof(to));
 }
 
-static void test_abi_newer_caller_is_fine_while_the_new_is_unused(void **state)
+static void test_abi_newer_caller_is_accepted_if_new_fields_are_zero(
+    void **state)
 {
     struct later from;
     struct now to;
@@ -71,8 +72,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_abi_same_version_is_copied),
-        cmocka_unit_test(test_abi_older_caller_gets_zeros_for_what_it_lacks),
-        cmocka_unit_test(test_abi_newer_caller_is_fine_while_the_new_is_unused),
+        cmocka_unit_test(test_abi_older_caller_gets_zeros_for_missing_fields),
+        cmocka_unit_test(
+            test_abi_newer_caller_is_accepted_if_new_fields_are_zero),
         cmocka_unit_test(test_abi_unset_size_is_refused),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The parts of one row in one growing block. */
+/* An arena stores the fields of one row in one growing block. */
 #include "base/arena.h"
 
 #include "failing_mem.h"
@@ -32,7 +32,7 @@ static void test_arena_added_bytes_end_with_nul(void **state)
     assert_string_equal(postbag__arena_at(a, two), "two");
 }
 
-static void test_arena_nothing_is_told_from_empty(void **state)
+static void test_arena_distinguishes_null_from_empty(void **state)
 {
     struct arena *a = *state;
 
@@ -40,7 +40,7 @@ static void test_arena_nothing_is_told_from_empty(void **state)
     assert_string_equal(postbag__arena_at(a, postbag__arena_add(a, "", 0)), "");
 }
 
-static void test_arena_that_grows_keeps_what_is_there(void **state)
+static void test_arena_keeps_its_content_when_it_grows(void **state)
 {
     static char large[100000];
     struct arena *a = *state;
@@ -54,7 +54,7 @@ static void test_arena_that_grows_keeps_what_is_there(void **state)
     assert_int_equal(postbag__arena_at(a, second)[sizeof(large)], '\0');
 }
 
-/* Around the size of the block, where the NUL could fall outside. */
+/* Tries lengths near the block size, where the NUL could overflow it. */
 static void test_arena_any_size_has_room_for_its_nul(void **state)
 {
     static char text[9000];
@@ -110,7 +110,8 @@ static void test_arena_gives_a_large_block_back_after_the_peak(void **state)
 
     assert_int_equal(postbag__arena_add(a, large, sizeof(large)), 0);
     postbag__arena_reset(a);
-    assert_true(a->size > sizeof(large)); /* the next may be as large */
+    /* The block is kept at first, because the next row may be as large. */
+    assert_true(a->size > sizeof(large));
     assert_int_equal(postbag__arena_add(a, "x", 1), 0);
     postbag__arena_reset(a);
     assert_int_equal(postbag__arena_add(a, "y", 1), 0);
@@ -122,8 +123,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_arena_added_bytes_end_with_nul),
-        TEST_IN(test_arena_nothing_is_told_from_empty),
-        TEST_IN(test_arena_that_grows_keeps_what_is_there),
+        TEST_IN(test_arena_distinguishes_null_from_empty),
+        TEST_IN(test_arena_keeps_its_content_when_it_grows),
         TEST_IN(test_arena_any_size_has_room_for_its_nul),
         TEST_IN(test_arena_reset_uses_its_block_again),
         TEST_IN(test_arena_failed_growth_sticks_until_reset),

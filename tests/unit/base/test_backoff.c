@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The bounds of a delay, whatever chance says. */
+/* A backoff delay stays within its bounds for any random value. */
 #include "base/backoff.h"
 
 #include "unit.h"
 
-/* The ceiling of the delay, which random bits of all ones give. */
+/* A random value of UINT32_MAX gives the longest delay, the ceiling. */
 static void test_backoff_ceiling_doubles_up_to_the_cap(void **state)
 {
     static const struct {
@@ -18,7 +18,7 @@ static void test_backoff_ceiling_doubles_up_to_the_cap(void **state)
         {10, 1000, 300000, 300000},
         {1000, 1000, 300000, 300000},
         {UINT32_MAX, 1000, 300000, 300000},
-        /* where 32 or 64 bits would run over */
+        /* These would overflow 32 or 64 bits. */
         {23, 1000, UINT32_MAX, 4194304000u},
         {24, 1000, UINT32_MAX, UINT32_MAX},
         {1000, 1, UINT32_MAX, UINT32_MAX},
@@ -47,7 +47,7 @@ static void test_backoff_floor_is_a_tenth_of_the_ceiling(void **state)
         postbag__backoff_ms(1000, 1, UINT32_MAX, 0), UINT32_MAX / 10);
 }
 
-/* Each tenth of the range between floor and ceiling has its share. */
+/* Each tenth of the range gets about a tenth of the delays. */
 static void test_backoff_of_a_fleet_spreads_over_the_whole_range(void **state)
 {
     unsigned share[10] = {0};

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Against the examples of RFC 4648, section 10. */
+/* Checks the encoder against the examples of RFC 4648, section 10. */
 #include "base/base64.h"
 
 #include "unit.h"
 
-static void test_base64_published_examples_are_met(void **state)
+static void test_base64_matches_the_published_examples(void **state)
 {
     static const struct {
         const char *in, *out;
@@ -42,7 +42,7 @@ static void test_base64_binary_uses_the_whole_alphabet(void **state)
                              "abcdefghijklmnopqrstuvwxyz0123456789+/");
 }
 
-static void test_base64_length_is_what_is_written(void **state)
+static void test_base64_length_matches_the_output(void **state)
 {
     static const char in[100] = "\xff";
     char out[200];
@@ -59,9 +59,9 @@ static void test_base64_length_is_what_is_written(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_base64_published_examples_are_met),
+        cmocka_unit_test(test_base64_matches_the_published_examples),
         cmocka_unit_test(test_base64_binary_uses_the_whole_alphabet),
-        cmocka_unit_test(test_base64_length_is_what_is_written),
+        cmocka_unit_test(test_base64_length_matches_the_output),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

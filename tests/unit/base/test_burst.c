@@ -3,7 +3,8 @@
 
 #include "unit.h"
 
-/* Of a second with a put every so often: how many of them were in a burst. */
+/* Simulates one second with a put every every_us.  Returns how many of the puts
+ * were part of a burst. */
 static int puts_in_burst(struct burst *b, int64_t every_us)
 {
     int64_t from_us = b->since_us;
@@ -20,7 +21,8 @@ static void test_burst_is_more_than_a_thousand_puts_a_second(void **state)
     struct burst b = {0};
 
     (void)state;
-    assert_false(postbag__burst_is_on(&b, 1000000, INT64_MIN)); /* damage */
+    /* a damaged seq */
+    assert_false(postbag__burst_is_on(&b, 1000000, INT64_MIN));
     assert_false(postbag__burst_is_on(&b, 2000000, 0));
     assert_int_equal(puts_in_burst(&b, 1000), 0);
     assert_in_range(puts_in_burst(&b, 500), 1960, 2000);

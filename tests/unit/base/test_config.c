@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Every option of the one table: its default, its range, its own copy. */
+/* Checks that each option has its default and its range, and is copied. */
 #include "base/config.h"
 
 #include <stdlib.h>
@@ -122,7 +122,7 @@ static void check_text(const struct option *o)
     free(text);
 }
 
-/* With one in flight Paho's sender may oversleep by a second. */
+/* With one message in flight, Paho's sender may oversleep by a second. */
 static void test_config_window_of_fewer_than_16_is_refused(void **state)
 {
     struct postbag_config from = least();
@@ -134,7 +134,7 @@ static void test_config_window_of_fewer_than_16_is_refused(void **state)
     postbag__config_free(&c);
 }
 
-static void test_config_each_range_is_kept(void **state)
+static void test_config_each_range_is_enforced(void **state)
 {
     (void)state;
     for (size_t i = 0; i < COUNT(options); i++) {
@@ -151,13 +151,13 @@ static void test_config_defaults_are_within_their_ranges(void **state)
     for (size_t i = 0; i < COUNT(options); i++) {
         const struct option *o = &options[i];
 
-        /* an unset timeout follows the link */
+        /* An unset timeout is derived from the link. */
         if (strstr(o->name, "_timeout_ms") != NULL && o->number == 0)
             continue;
-        /* unset, it follows session_expiry_s */
+        /* If unset, it is derived from session_expiry_s. */
         if (strcmp(o->name, "inbox_keep_s") == 0 && o->number == 0)
             continue;
-        /* unset, it is 12 except for a topic that is not authorized */
+        /* If unset, it is 12, except for a topic that is not authorized. */
         if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
             continue;
         assert_in_range(
@@ -182,7 +182,7 @@ static void test_config_texts_are_copies(void **state)
     postbag__config_free(&c);
 }
 
-static void test_config_without_its_parts_is_refused(void **state)
+static void test_config_without_required_fields_is_refused(void **state)
 {
     struct postbag_config c;
 
@@ -201,7 +201,7 @@ static void test_config_without_its_parts_is_refused(void **state)
     }
 }
 
-static void test_config_of_other_versions_is_told_apart(void **state)
+static void test_config_struct_size_selects_the_version(void **state)
 {
     struct {
         struct postbag_config c;
@@ -246,8 +246,8 @@ static void test_config_reply_topics_must_be_filters(void **state)
     postbag__config_free(&c);
 }
 
-/* A path is a path, whatever its bytes. */
-static void test_config_texts_that_leave_must_be_clean(void **state)
+/* Text options must be valid MQTT text, but a path may have any bytes. */
+static void test_config_texts_must_be_valid_mqtt_text(void **state)
 {
     static const char *const bad[] = {"a\x01", "a\x7f", "a\xff", "\xc2\x85"};
     static const char *const names[] = {"dest", "source", "reply_topics"};
@@ -274,14 +274,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_config_zero_means_the_default),
-        cmocka_unit_test(test_config_each_range_is_kept),
+        cmocka_unit_test(test_config_each_range_is_enforced),
         cmocka_unit_test(test_config_window_of_fewer_than_16_is_refused),
         cmocka_unit_test(test_config_defaults_are_within_their_ranges),
         cmocka_unit_test(test_config_texts_are_copies),
-        cmocka_unit_test(test_config_without_its_parts_is_refused),
-        cmocka_unit_test(test_config_of_other_versions_is_told_apart),
+        cmocka_unit_test(test_config_without_required_fields_is_refused),
+        cmocka_unit_test(test_config_struct_size_selects_the_version),
         cmocka_unit_test(test_config_reply_topics_must_be_filters),
-        cmocka_unit_test(test_config_texts_that_leave_must_be_clean),
+        cmocka_unit_test(test_config_texts_must_be_valid_mqtt_text),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Codes, names, texts, and how a fault is filled. */
+/* Tests error codes, their names and texts, and how a fault is filled in. */
 #include "base/error.h"
 
 #include "unit.h"
@@ -10,7 +10,7 @@ static const int codes[] = {
 #undef CODE
 };
 
-/* The contract with programs that were compiled long ago. */
+/* Programs that were compiled against older releases rely on these values. */
 static void test_error_codes_keep_their_values(void **state)
 {
     static const struct {
@@ -66,7 +66,7 @@ static void test_error_unknown_code_is_named_so(void **state)
     assert_string_equal(postbag_error_text(0), "no error");
 }
 
-static void test_error_version_is_that_of_its_parts(void **state)
+static void test_error_version_string_matches_the_macros(void **state)
 {
     char parts[32];
 
@@ -118,7 +118,7 @@ static void test_pass_copies_the_whole_fault(void **state)
     assert_int_equal(postbag__pass(NULL, &from), POSTBAG_EIO);
 }
 
-static void test_error_worst_keeps_the_words_of_its_error(void **state)
+static void test_error_worst_keeps_the_text_of_the_worst_error(void **state)
 {
     struct postbag_fault last = {0};
     struct worst w = {.last = &last};
@@ -138,11 +138,11 @@ static void test_error_worst_keeps_the_words_of_its_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_error_worst_keeps_the_words_of_its_error),
+        cmocka_unit_test(test_error_worst_keeps_the_text_of_the_worst_error),
         cmocka_unit_test(test_error_codes_keep_their_values),
         cmocka_unit_test(test_error_each_code_has_a_text_of_its_own),
         cmocka_unit_test(test_error_unknown_code_is_named_so),
-        cmocka_unit_test(test_error_version_is_that_of_its_parts),
+        cmocka_unit_test(test_error_version_string_matches_the_macros),
         cmocka_unit_test(test_fail_fills_the_fault_and_returns_the_code),
         cmocka_unit_test(test_fail_text_that_is_too_long_is_cut),
         cmocka_unit_test(test_fail_without_a_fault_returns_the_code),

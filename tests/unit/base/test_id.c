@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Ids and their 36 characters. */
+/* Tests creating ids, and formatting and parsing their 36-character text. */
 #include "sim_port.h"
 #include "unit.h"
 
@@ -36,8 +36,8 @@ static void test_id_parse_refuses_other_texts_and_leaves_out_alone(void **state)
     static const char *const texts[] = {
         "",
         "0",
-        "01234567-89ab-4cde-80ff-fedcba98765",   /* one short */
-        "01234567-89ab-4cde-80ff-fedcba9876500", /* one long */
+        "01234567-89ab-4cde-80ff-fedcba98765",   /* too short */
+        "01234567-89ab-4cde-80ff-fedcba9876500", /* too long */
         "0123456789ab4cde80fffedcba987650",      /* no dashes */
         "{1234567-89ab-4cde-80ff-fedcba98765}",
         "01234567-89ab-4cde-80ff-fedcba98765g",
@@ -69,7 +69,7 @@ static void test_id_null_arguments_are_refused(void **state)
     assert_int_equal(postbag_id_new(&sim.port, NULL), POSTBAG_EINVAL);
 }
 
-static void test_id_new_is_the_ports_or_its_error(void **state)
+static void test_id_new_returns_the_ports_uuid_or_error(void **state)
 {
     struct sim_port sim;
     struct postbag_id a;
@@ -92,7 +92,7 @@ int main(void)
         cmocka_unit_test(
             test_id_parse_refuses_other_texts_and_leaves_out_alone),
         cmocka_unit_test(test_id_null_arguments_are_refused),
-        cmocka_unit_test(test_id_new_is_the_ports_or_its_error),
+        cmocka_unit_test(test_id_new_returns_the_ports_uuid_or_error),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -49,7 +49,7 @@ static void test_jsonobject_bytes_that_are_not_text_are_replaced(void **state)
                "\"}");
 }
 
-/* Every byte in every place, and more text than the first block holds. */
+/* Uses every nonzero byte in keys and values, and outgrows the first block. */
 static void test_jsonobject_any_bytes_are_valid_json(void **state)
 {
     struct temp_db t;

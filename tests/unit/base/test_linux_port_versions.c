@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A binary of release 0.1.0 that copies the Linux port copies its struct_size
- * too, so that must not claim more than the binary's struct holds. */
+/* A binary of release 0.1.0 that copies the Linux port also copies its
+ * struct_size.  So that size must not exceed the binary's own struct. */
 #include "postbag/linux.h"
 #include "unit.h"
 

@@ -20,7 +20,7 @@ static void test_live_path_known_hash_gives_known_name(void **state)
     assert_string_equal(out, "/run/postbag/af63dc4c8601ec8c-main.state");
 }
 
-static void test_live_path_strange_dest_is_made_plain(void **state)
+static void test_live_path_replaces_unsafe_characters_in_dest(void **state)
 {
     (void)state;
     char out[64];
@@ -43,7 +43,7 @@ static void test_live_path_small_buffer_is_refused(void **state)
         postbag__live_path("/r", "", "main", out, need - 1), POSTBAG_ETOOBIG);
 }
 
-static void test_live_path_borders_of_what_is_plain(void **state)
+static void test_live_path_keeps_exactly_the_safe_characters(void **state)
 {
     (void)state;
     char out[64];
@@ -58,9 +58,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_live_path_known_hash_gives_known_name),
-        cmocka_unit_test(test_live_path_strange_dest_is_made_plain),
+        cmocka_unit_test(test_live_path_replaces_unsafe_characters_in_dest),
         cmocka_unit_test(test_live_path_small_buffer_is_refused),
-        cmocka_unit_test(test_live_path_borders_of_what_is_plain),
+        cmocka_unit_test(test_live_path_keeps_exactly_the_safe_characters),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What reaches the application's hook. */
+/* Tests the lines that the application's log hook receives. */
 #include "base/log.h"
 
 #include "unit.h"
@@ -33,7 +33,7 @@ static void test_log_hands_over_level_code_and_text(void **state)
     assert_string_equal(h.text, "link 7");
 }
 
-static void test_log_fault_tells_what_it_happened_to(void **state)
+static void test_log_fault_names_the_failed_operation(void **state)
 {
     const struct postbag_fault fault = {
         .code = POSTBAG_ENOSPC, .cause = 13, .text = "disk full"};
@@ -61,7 +61,7 @@ static void test_log_line_that_is_too_long_is_cut(void **state)
     assert_int_equal(strlen(h.text), 255);
 }
 
-/* The sanitizers and the processor are the judges: nothing to call. */
+/* A call through the NULL hook would crash the test. */
 static void test_log_without_a_hook_calls_nothing(void **state)
 {
     const struct postbag_fault fault = {.code = POSTBAG_EIO};
@@ -92,7 +92,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_log_limit_allows_one_line_per_interval),
         cmocka_unit_test(test_log_hands_over_level_code_and_text),
-        cmocka_unit_test(test_log_fault_tells_what_it_happened_to),
+        cmocka_unit_test(test_log_fault_names_the_failed_operation),
         cmocka_unit_test(test_log_line_that_is_too_long_is_cut),
         cmocka_unit_test(test_log_without_a_hook_calls_nothing),
     };

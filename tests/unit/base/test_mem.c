@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Memory as its users expect it. */
+/* Tests the allocation helpers. */
 #include "base/mem.h"
 
 #include "unit.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Histograms, by one thread and by several. */
+/* Tests histograms that one thread or several threads update. */
 #include "base/meter.h"
 
 #include <pthread.h>

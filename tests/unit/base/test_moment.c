@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What time was it then?  Known, put right by the boot clock, or not known. */
+/* The wall time of a past timestamp is either known, corrected with the boot
+ * clock, or unknown. */
 #include "base/moment.h"
 
 #include "sim_port.h"
@@ -17,7 +18,7 @@ static struct moment moment(int boot, int64_t mono_ms, int64_t wall_ms)
     return m;
 }
 
-static void test_moment_then_as_known_now(void **state)
+static void test_moment_wall_time_is_corrected_or_unknown(void **state)
 {
     static const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
@@ -55,7 +56,7 @@ static void test_moment_then_as_known_now(void **state)
             fail_msg("%s", all[i].what);
 }
 
-static void test_moment_now_is_what_the_port_says(void **state)
+static void test_moment_now_reads_the_ports_clocks(void **state)
 {
     struct sim_port sim;
     uint8_t boot[16];
@@ -76,8 +77,8 @@ static void test_moment_now_is_what_the_port_says(void **state)
     assert_memory_equal(began.boot, boot, sizeof(boot));
 }
 
-/* What no clock can know for sure does not count. */
-static void test_moment_age_is_at_least_what_is_known(void **state)
+/* The age is a lower bound: it counts only time that a clock can prove. */
+static void test_moment_age_is_a_lower_bound(void **state)
 {
     const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
@@ -113,7 +114,7 @@ static void test_moment_age_is_at_least_what_is_known(void **state)
             fail_msg("%s", all[i].what);
 }
 
-static void test_moment_furthest_ends_with_the_numbers(void **state)
+static void test_moment_furthest_saturates_at_int64_max(void **state)
 {
     (void)state;
     assert_int_equal(postbag__moment_furthest(5, 7), 12);
@@ -123,10 +124,10 @@ static void test_moment_furthest_ends_with_the_numbers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_moment_then_as_known_now),
-        cmocka_unit_test(test_moment_age_is_at_least_what_is_known),
-        cmocka_unit_test(test_moment_furthest_ends_with_the_numbers),
-        cmocka_unit_test(test_moment_now_is_what_the_port_says),
+        cmocka_unit_test(test_moment_wall_time_is_corrected_or_unknown),
+        cmocka_unit_test(test_moment_age_is_a_lower_bound),
+        cmocka_unit_test(test_moment_furthest_saturates_at_int64_max),
+        cmocka_unit_test(test_moment_now_reads_the_ports_clocks),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

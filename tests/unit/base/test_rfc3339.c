@@ -9,7 +9,7 @@
 
 static void test_rfc3339_known_instants_give_known_text(void **state)
 {
-    /* by `date -u -d TEXT +%s` */
+    /* The numbers come from `date -u -d TEXT +%s`. */
     const struct {
         int64_t ms;
         const char *text;
@@ -33,7 +33,7 @@ static void test_rfc3339_known_instants_give_known_text(void **state)
     }
 }
 
-static void test_rfc3339_before_1970_counts_down(void **state)
+static void test_rfc3339_formats_times_before_1970(void **state)
 {
     char out[RFC3339_SIZE];
 
@@ -76,7 +76,7 @@ static void test_rfc3339_only_real_instants_are_valid(void **state)
             fail_msg("%s", invalid[i]);
 }
 
-/* As in a command's expirytime. */
+/* A command's expirytime may use these forms. */
 static void test_rfc3339_iso_8601_is_read_in_any_zone(void **state)
 {
     static const char *const same[] = {"2027-01-15T08:00Z", "20270115T080000",
@@ -103,7 +103,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rfc3339_known_instants_give_known_text),
-        cmocka_unit_test(test_rfc3339_before_1970_counts_down),
+        cmocka_unit_test(test_rfc3339_formats_times_before_1970),
         cmocka_unit_test(test_rfc3339_outside_years_are_clamped),
         cmocka_unit_test(test_rfc3339_only_real_instants_are_valid),
         cmocka_unit_test(test_rfc3339_iso_8601_is_read_in_any_zone),

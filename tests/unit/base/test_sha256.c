@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Against the examples published with FIPS 180-4. */
+/* Checks SHA-256 against the examples published with FIPS 180-4. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -67,7 +67,7 @@ static void test_sha256_a_million_bytes_give_the_published_sum(void **state)
                              "f1809a48a497200e046d39ccc7112cd0");
 }
 
-/* Around the block and padding borders, however the bytes are cut. */
+/* Covers the block and padding boundaries, with many chunk sizes. */
 static void test_sha256_any_pieces_give_the_same_sum(void **state)
 {
     char text[200];

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The durable mark over the whole range of its 32 bits, and the gate. */
+/* Tests the durable mark over its whole 32-bit range, and the writers' gate. */
 #include "base/shared.h"
 
 #include "sim_port.h"
@@ -16,7 +16,8 @@ static void test_durable_mark_covers_all_up_to_it(void **state)
     for (size_t i = 0; i < COUNT(marks); i++) {
         struct shared s = {.port = NULL};
 
-        /* the mark moves in steps below 2^31, as rows come */
+        /* The mark advances in steps below 2^31, so start just below the
+         * target. */
         atomic_init(&s.durable, (unsigned)(marks[i] - 5) & 0xffffffffu);
         postbag__note_durable(&s, marks[i]);
         assert_true(postbag__is_durable(&s, marks[i] - 1000));
@@ -52,11 +53,12 @@ static void test_durable_mark_goes_on_across_the_wrap(void **state)
         postbag__note_durable(&s, seq);
         assert_true(postbag__is_durable(&s, seq));
     }
-    postbag__note_durable(&s, INT64_C(0xfffffff5)); /* late, of before */
+    /* A late report from before the wrap must not move the mark back. */
+    postbag__note_durable(&s, INT64_C(0xfffffff5));
     assert_true(postbag__is_durable(&s, seq));
 }
 
-static void test_durable_nothing_is_before_a_first_note(void **state)
+static void test_durable_mark_covers_nothing_at_first(void **state)
 {
     struct shared s = {.port = NULL};
 
@@ -66,7 +68,7 @@ static void test_durable_nothing_is_before_a_first_note(void **state)
 
 /* ---- the gate ---- */
 
-static void test_gate_lets_one_in_until_it_is_left(void **state)
+static void test_gate_admits_one_holder_at_a_time(void **state)
 {
     struct sim_port sim;
     struct shared s = {.port = &sim.port};
@@ -105,7 +107,7 @@ static void test_gate_wait_ends_at_a_time_of_the_monotonic_clock(void **state)
     assert_int_equal(asked_until_us, sim.mono_us + (int64_t)UINT32_MAX * 1000);
 }
 
-static void test_gate_that_is_not_there_is_open(void **state)
+static void test_gate_calls_succeed_without_a_gate(void **state)
 {
     struct shared s = {.port = NULL};
 
@@ -122,10 +124,10 @@ int main(void)
         cmocka_unit_test(test_durable_mark_covers_all_up_to_it),
         cmocka_unit_test(test_durable_mark_never_goes_back),
         cmocka_unit_test(test_durable_mark_goes_on_across_the_wrap),
-        cmocka_unit_test(test_durable_nothing_is_before_a_first_note),
-        cmocka_unit_test(test_gate_lets_one_in_until_it_is_left),
+        cmocka_unit_test(test_durable_mark_covers_nothing_at_first),
+        cmocka_unit_test(test_gate_admits_one_holder_at_a_time),
         cmocka_unit_test(test_gate_wait_ends_at_a_time_of_the_monotonic_clock),
-        cmocka_unit_test(test_gate_that_is_not_there_is_open),
+        cmocka_unit_test(test_gate_calls_succeed_without_a_gate),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -78,7 +78,7 @@ static void test_topicfilter_other_topics_do_not_match(void **state)
             fail_msg("%s selects %s", all[i][0], all[i][1]);
 }
 
-static void test_topicfilter_list_selects_by_any_of_it(void **state)
+static void test_topicfilter_list_matches_if_any_filter_does(void **state)
 {
     (void)state;
     assert_true(postbag__filters_match("a/+,b/#", "b/c/d"));
@@ -101,8 +101,9 @@ static void test_topicfilter_list_is_valid_if_each_is(void **state)
     assert_false(postbag__filters_are_valid("a,b#"));
 }
 
-/* The option that holds the list is shorter. */
-static void test_topicfilter_list_has_no_room_for_a_huge_one(void **state)
+/* A filter this long cannot occur, because the option that holds the list is
+ * shorter. */
+static void test_topicfilter_list_rejects_an_overlong_filter(void **state)
 {
     static char list[2048];
 
@@ -117,7 +118,7 @@ static void test_topicfilter_list_has_no_room_for_a_huge_one(void **state)
     assert_true(postbag__filters_are_valid(list));
 }
 
-static void test_topicfilter_nothing_selects_what_is_no_topic(void **state)
+static void test_topicfilter_invalid_topic_or_filter_never_matches(void **state)
 {
     (void)state;
     assert_false(postbag__filter_matches("#", ""));
@@ -133,10 +134,11 @@ int main(void)
         cmocka_unit_test(test_topicfilter_longest_is_65535_bytes),
         cmocka_unit_test(test_topicfilter_matching_topics_match),
         cmocka_unit_test(test_topicfilter_other_topics_do_not_match),
-        cmocka_unit_test(test_topicfilter_list_selects_by_any_of_it),
+        cmocka_unit_test(test_topicfilter_list_matches_if_any_filter_does),
         cmocka_unit_test(test_topicfilter_list_is_valid_if_each_is),
-        cmocka_unit_test(test_topicfilter_list_has_no_room_for_a_huge_one),
-        cmocka_unit_test(test_topicfilter_nothing_selects_what_is_no_topic),
+        cmocka_unit_test(test_topicfilter_list_rejects_an_overlong_filter),
+        cmocka_unit_test(
+            test_topicfilter_invalid_topic_or_filter_never_matches),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* RFC 3629, each border from both sides. */
+/* Tests both sides of each boundary in RFC 3629. */
 #include "base/utf8.h"
 
 #include <string.h>
@@ -44,7 +44,7 @@ static void test_utf8_well_formed_text_is_valid(void **state)
     check(all, COUNT(all), 1);
 }
 
-static void test_utf8_malformed_bytes_are_not(void **state)
+static void test_utf8_malformed_bytes_are_invalid(void **state)
 {
     static const struct sample all[] = {
         S("NUL alone", "\0"),
@@ -76,8 +76,9 @@ static void test_utf8_malformed_bytes_are_not(void **state)
     check(all, COUNT(all), 0);
 }
 
-/* What stands behind the given length would make it whole, and is not read. */
-static void test_utf8_truncated_sequence_is_not(void **state)
+/* The bytes after the given length would complete the sequence, but must not be
+ * read. */
+static void test_utf8_truncated_sequence_is_invalid(void **state)
 {
     static const char *const whole[] = {
         "\xc3\xa4", "\xe2\x82\xac", "\xf0\x9f\x93\xae"};
@@ -88,8 +89,8 @@ static void test_utf8_truncated_sequence_is_not(void **state)
             assert_false(postbag__utf8_is_valid(whole[i], len));
 }
 
-/* Every code point, built here by the rule of the RFC. */
-static void test_utf8_all_code_points_but_surrogates_and_nul(void **state)
+/* Encodes every code point by the rules of the RFC, and checks it. */
+static void test_utf8_accepts_all_but_surrogates_and_nul(void **state)
 {
     (void)state;
     for (uint32_t c = 0; c < 0x120000; c++) {
@@ -126,7 +127,7 @@ static void test_utf8_mqtt_string_has_no_control_character(void **state)
         assert_true(postbag_is_mqtt_text(good[i], strlen(good[i])));
 }
 
-static void test_utf8_what_cannot_be_seen_is_not_printable(void **state)
+static void test_utf8_invisible_characters_are_not_printable(void **state)
 {
     static const struct {
         const char *text;
@@ -141,7 +142,7 @@ static void test_utf8_what_cannot_be_seen_is_not_printable(void **state)
         {"\xe2\x80\x8f", 0}, /* U+200F, right to left */
         {"\xe2\x80\x90", 3}, /* U+2010, a hyphen */
         {"\xe2\x80\xa7", 3},
-        {"\xe2\x80\xa8", 0}, /* U+2028, a line ends */
+        {"\xe2\x80\xa8", 0}, /* U+2028, line separator */
         {"\xe2\x80\xae", 0}, /* U+202E, an override */
         {"\xe2\x80\xaf", 3},
         {"\xe2\x81\x9f", 3},
@@ -162,11 +163,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_utf8_well_formed_text_is_valid),
-        cmocka_unit_test(test_utf8_malformed_bytes_are_not),
-        cmocka_unit_test(test_utf8_truncated_sequence_is_not),
-        cmocka_unit_test(test_utf8_all_code_points_but_surrogates_and_nul),
+        cmocka_unit_test(test_utf8_malformed_bytes_are_invalid),
+        cmocka_unit_test(test_utf8_truncated_sequence_is_invalid),
+        cmocka_unit_test(test_utf8_accepts_all_but_surrogates_and_nul),
         cmocka_unit_test(test_utf8_mqtt_string_has_no_control_character),
-        cmocka_unit_test(test_utf8_what_cannot_be_seen_is_not_printable),
+        cmocka_unit_test(test_utf8_invisible_characters_are_not_printable),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

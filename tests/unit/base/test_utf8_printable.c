@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What strangers may say: nothing of it drives a terminal or breaks a line. */
+/* Untrusted text is sanitized, so it cannot control a terminal or break a
+ * line. */
 #include "base/utf8.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ static void test_printable_text_stays(void **state)
         assert_string_equal(printed(all[i]), all[i]);
 }
 
-static void test_printable_replaces_what_drives_a_terminal(void **state)
+static void test_printable_replaces_control_characters(void **state)
 {
     static const struct {
         const char *text, *printed;
@@ -35,7 +36,7 @@ static void test_printable_replaces_what_drives_a_terminal(void **state)
         {"\x7f\xc2\x9b[31m", "???[31m"},          /* DEL, and CSI as C1 */
         {"\xe2\x80\xa8|\xe2\x80\xa9", "???|???"}, /* separators of lines */
         {"\xe2\x80\xae|\xe2\x81\xa6", "???|???"}, /* right to left */
-        {"\xef\xbb\xbf|\xef\xbf\xbf", "???|???"}, /* BOM, no character */
+        {"\xef\xbb\xbf|\xef\xbf\xbf", "???|???"}, /* BOM, noncharacter */
         {"\xff\xfe|\xc0\xaf|\xed\xa0\x80", "??|??|???"}, /* not UTF-8 */
         {"cut \xe2\x82", "cut ??"},
     };
@@ -67,7 +68,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_printable_text_stays),
-        cmocka_unit_test(test_printable_replaces_what_drives_a_terminal),
+        cmocka_unit_test(test_printable_replaces_control_characters),
         cmocka_unit_test(test_printable_long_text_is_cut_between_characters),
     };
 
