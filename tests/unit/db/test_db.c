@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Statements and their cache, and transactions that end. */
+/* Tests statements, the statement cache and transactions. */
 #include "db/db.h"
 
 #include <sqlite3.h>
@@ -69,7 +69,7 @@ static void test_db_binds_keep_type_and_bytes(void **state)
     assert_int_equal(postbag__row(s), 0);
 }
 
-static void test_db_null_column_is_told_from_empty(void **state)
+static void test_db_null_column_differs_from_an_empty_one(void **state)
 {
     struct desk *d = *state;
     struct stmt *s = &d->s;
@@ -121,7 +121,7 @@ static void test_db_columns_of_a_row_keep_their_types(void **state)
         "7|1.5 X'61'|'b'");
 }
 
-static void test_db_bad_sql_is_a_matter_of_the_schema(void **state)
+static void test_db_bad_sql_is_a_schema_error(void **state)
 {
     struct desk *d = *state;
 
@@ -130,7 +130,7 @@ static void test_db_bad_sql_is_a_matter_of_the_schema(void **state)
     assert_has(d->db.fault.text, "nowhere");
 }
 
-static void test_db_query_tells_no_row_from_a_number(void **state)
+static void test_db_query_without_a_row_is_not_found(void **state)
 {
     struct desk *d = *state;
     int64_t n = 5;
@@ -182,8 +182,8 @@ static int compiled_statements(struct db *db)
     return count;
 }
 
-/* The other texts are built at one address. */
-static void test_db_cache_is_bounded_and_keeps_what_is_used(void **state)
+/* The changing SQL texts share one buffer, so they have the same address. */
+static void test_db_cache_is_bounded_and_keeps_hot_statements(void **state)
 {
     struct desk *d = *state;
     char sql[32];
@@ -268,7 +268,7 @@ static void test_db_commit_that_fails_has_rolled_back(void **state)
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM c"), 0);
 }
 
-/* As much as is used now, and no more. */
+/* The heap limit makes every further allocation fail. */
 static void test_db_rollback_needs_no_memory(void **state)
 {
     struct desk *d = *state;
@@ -315,7 +315,7 @@ static void test_db_denied_statements_cannot_end_the_transaction(void **state)
     denied = 0;
     assert_ok(postbag__commit(&d->db));
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM x"), 1);
-    denied = 1; /* outside a transaction nothing commits by itself */
+    denied = 1; /* Outside a transaction, the autocommit is denied too. */
     assert_int_not_equal(
         postbag__exec(&d->db, "INSERT INTO x VALUES (2, 2)"), POSTBAG_OK);
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM x"), 1);
@@ -326,13 +326,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_db_binds_keep_type_and_bytes),
-        TEST_IN(test_db_null_column_is_told_from_empty),
+        TEST_IN(test_db_null_column_differs_from_an_empty_one),
         TEST_IN(test_db_statement_does_not_run_after_a_bind_error),
         TEST_IN(test_db_cached_statement_has_no_old_bindings),
         TEST_IN(test_db_columns_of_a_row_keep_their_types),
-        TEST_IN(test_db_bad_sql_is_a_matter_of_the_schema),
-        TEST_IN(test_db_query_tells_no_row_from_a_number),
-        TEST_IN(test_db_cache_is_bounded_and_keeps_what_is_used),
+        TEST_IN(test_db_bad_sql_is_a_schema_error),
+        TEST_IN(test_db_query_without_a_row_is_not_found),
+        TEST_IN(test_db_cache_is_bounded_and_keeps_hot_statements),
         TEST_IN(test_db_cached_statement_follows_the_schema),
         TEST_IN(test_db_same_text_runs_twice_at_a_time),
         TEST_IN(test_db_transaction_takes_the_write_lock_at_once),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A connection that stays the application's. */
+/* Tests borrowing a connection that the application owns. */
 #include <sqlite3.h>
 
 #include "db/db.h"
@@ -65,7 +65,8 @@ static void test_borrow_of_a_temporary_file_is_refused(void **state)
     assert_int_equal(sqlite3_close(temporary), SQLITE_OK);
 }
 
-/* A VFS that our list does not have is what another library's looks like. */
+/* A connection from another copy of SQLite has a VFS that is not registered in
+ * ours.  Unregistering the VFS simulates that. */
 static void test_borrow_from_another_sqlite_is_refused(void **state)
 {
     struct tempdb *t = *state;

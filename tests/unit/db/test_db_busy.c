@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * How long a connection of ours waits for another's lock.  A VFS of our own
- * counts the sleeps, so that nobody really sleeps.
- */
+/* Tests how long a connection waits for another connection's lock.  A mock VFS
+ * counts the sleeps instead of sleeping. */
 #include <sqlite3.h>
 
 #include "db/db.h"
@@ -11,7 +9,7 @@
 
 static struct {
     sqlite3_vfs vfs;
-    sqlite3 *holder; /* lets go after so many sleeps; 0: never */
+    sqlite3 *holder; /* commits after lets_go_after sleeps; 0: never */
     unsigned lets_go_after;
     unsigned sleeps;
     int64_t slept_us;
@@ -46,7 +44,7 @@ static int tear_down(void **state)
     return sqlite3_vfs_unregister(&sleeper.vfs);
 }
 
-/* Begin, while the application holds the lock. */
+/* Begins a transaction while the application holds the write lock. */
 static int begin_beside(
     struct tempdb *t, uint32_t busy_ms, unsigned lets_go_after)
 {

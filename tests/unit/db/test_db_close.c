@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the WAL holds after one of our connections has closed. */
+/* Tests the content of the WAL after one of our connections has closed. */
 #include <sys/stat.h>
 
 #include "db/db.h"

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A COMMIT that is in the WAL, but lacks memory or room for its index, its
- * padding or its sync: SQLite calls it failed, and a crash brings it back.
- */
+/* A COMMIT can reach the WAL and then lack memory or space for its index, its
+ * padding or its sync.  SQLite reports a failure, but crash recovery would
+ * replay the commit. */
 #include <sqlite3.h>
 
 #include "db/db.h"
 #include "memdisk.h"
 #include "unit.h"
 
-/* The index of a WAL has room for so many frames before it must grow. */
+/* The WAL index holds this many frames before it must grow. */
 enum { FRAMES = 4062 };
 
 /* Without powersafe overwrite SQLite pads commits, as for sector_padding. */
@@ -82,7 +81,7 @@ static void expect_unknown(int rc, int cause)
     disconnect(&db);
     memdisk_process(disk, 1);
     db = (struct db){.handle = connect(disk)};
-    assert_int_equal(rows(&db), told + 1); /* it held */
+    assert_int_equal(rows(&db), told + 1); /* the commit survived */
     disconnect(&db);
     memdisk_free(disk);
 }
@@ -99,7 +98,7 @@ static void test_commit_without_memory_for_its_index_is_unknown(void **state)
     expect_unknown(SQLITE_IOERR_NOMEM, SQLITE_NOMEM);
 }
 
-/* Nothing of it is in the WAL. */
+/* The write fails before any frame of the commit is in the WAL. */
 static void test_commit_without_room_in_the_wal_is_rolled_back(void **state)
 {
     struct memdisk *disk = memdisk_new(1);
@@ -204,7 +203,7 @@ static void test_commit_that_cannot_be_undone_durably_is_unknown(void **state)
     expect_after_full_sync(1, POSTBAG_EIO);
 }
 
-/* The WAL then still has the frames of before the checkpoint.  If recovery
+/* The WAL then still has the frames from before the checkpoint.  If recovery
  * replayed only the first of them, they would undo later commits. */
 static void test_failed_wal_restart_loses_no_commit(void **state)
 {

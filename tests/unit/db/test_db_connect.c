@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Options single_process and sector_padding: they reach each connection of
- * ours, are asked of the application's, and show in the files. */
+/* The options single_process and sector_padding apply to each of our
+ * connections, are required of the application's, and affect the files. */
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -15,7 +15,7 @@
 
 enum { SECTOR = 4096, FRAME = 4096 + 24 };
 
-/* Connections to files since the case began. */
+/* Counts the connections to files that the current test has opened. */
 static struct {
     int all, single, padded;
 } seen;
@@ -49,7 +49,7 @@ static int set_up_empty(void **state)
     return sqlite3_auto_extension((void (*)(void))see);
 }
 
-/* -1: there is none. */
+/* Returns the file's size, or -1 if it does not exist. */
 static int64_t size_of(const char *path, const char *end)
 {
     char name[200];
@@ -70,7 +70,7 @@ static struct postbag_admin_config tool(const struct desk *d, unsigned writable)
         .sector_padding = d->c.sector_padding};
 }
 
-/* With a connection as d->c says by now. */
+/* Opens a writer on a connection with the current options of d->c. */
 static int try_writer(struct desk *d, struct postbag_fault *why)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
@@ -87,7 +87,7 @@ static int try_writer(struct desk *d, struct postbag_fault *why)
     return err;
 }
 
-static void test_connect_each_of_an_engine_has_the_traits(void **state)
+static void test_connect_options_apply_to_all_engine_connections(void **state)
 {
     struct desk *d = *state;
 
@@ -106,7 +106,7 @@ static void test_connect_each_of_an_engine_has_the_traits(void **state)
     assert_int_equal(d->sim.calls[SIM_RESERVE_PAGES], 0);
 }
 
-static void test_connect_each_of_a_tool_has_the_traits(void **state)
+static void test_connect_options_apply_to_all_admin_connections(void **state)
 {
     struct desk *d = *state;
     char to[160];
@@ -126,7 +126,8 @@ static void test_connect_each_of_a_tool_has_the_traits(void **state)
     assert_ok(postbag_admin_salvage(&c, &how, NULL, NULL));
     assert_true(seen.all >= 8);
     assert_int_equal(seen.single, seen.all);
-    assert_int_equal(seen.padded, seen.all - 1); /* what salvage reads */
+    /* The connection that the salvage reads from is not padded. */
+    assert_int_equal(seen.padded, seen.all - 1);
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
     assert_int_equal(size_of(to, "-shm"), -1);
 }
@@ -150,7 +151,7 @@ static void test_connect_single_reader_leaves_the_files_alone(void **state)
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
 }
 
-static void test_connect_writer_without_a_trait_is_refused(void **state)
+static void test_connect_writer_that_lacks_an_option_is_refused(void **state)
 {
     struct desk *d = *state;
     struct postbag_fault why;
@@ -166,7 +167,7 @@ static void test_connect_writer_without_a_trait_is_refused(void **state)
     assert_has(why.text, "unix-excl");
 }
 
-/* Would another process be refused the lock of a reader? */
+/* Returns whether another process would be refused a read lock. */
 static int is_locked(const char *path)
 {
     enum { SHARED_FIRST = 0x40000002 }; /* in SQLite's lock-byte page */
@@ -206,7 +207,7 @@ static void test_connect_single_lock_outlasts_other_connections(void **state)
     assert_int_equal(is_locked(d->t.path), 0);
 }
 
-static void test_connect_to_a_locked_one_makes_nothing(void **state)
+static void test_connect_to_a_locked_database_creates_no_file(void **state)
 {
     struct desk *d = *state;
     struct postbag_admin_config c = tool(d, 0);
@@ -237,7 +238,7 @@ static void test_connect_that_cannot_map_names_the_option(void **state)
     assert_has(db.fault.text, "single_process");
 }
 
-static void test_connect_without_the_vfs_says_so(void **state)
+static void test_connect_reports_a_missing_vfs(void **state)
 {
     struct desk *d = *state;
     sqlite3_vfs *vfs = sqlite3_vfs_find("unix-excl");
@@ -289,7 +290,7 @@ static int is_last_commit_exposed(const struct desk *d)
     return (needed - 1) / SECTOR == end / SECTOR;
 }
 
-static void test_connect_padded_commit_has_its_sectors_alone(void **state)
+static void test_connect_padded_commit_shares_no_sector(void **state)
 {
     struct desk *d = *state;
 
@@ -357,16 +358,16 @@ static void test_connect_unpadded_writer_commits_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EMPTY(test_connect_each_of_an_engine_has_the_traits),
-        EMPTY(test_connect_each_of_a_tool_has_the_traits),
+        EMPTY(test_connect_options_apply_to_all_engine_connections),
+        EMPTY(test_connect_options_apply_to_all_admin_connections),
         EMPTY(test_connect_single_reader_leaves_the_files_alone),
-        EMPTY(test_connect_writer_without_a_trait_is_refused),
+        EMPTY(test_connect_writer_that_lacks_an_option_is_refused),
         EMPTY(test_connect_single_lock_outlasts_other_connections),
-        EMPTY(test_connect_to_a_locked_one_makes_nothing),
+        EMPTY(test_connect_to_a_locked_database_creates_no_file),
         EMPTY(test_connect_that_cannot_map_names_the_option),
-        EMPTY(test_connect_without_the_vfs_says_so),
+        EMPTY(test_connect_reports_a_missing_vfs),
         EMPTY(test_connect_padded_path_is_no_uri),
-        EMPTY(test_connect_padded_commit_has_its_sectors_alone),
+        EMPTY(test_connect_padded_commit_shares_no_sector),
         EMPTY(test_connect_follows_the_stored_padding),
         EMPTY(test_connect_unpadded_writer_commits_again),
         EMPTY(test_connect_usual_commit_shares_its_last_sector),

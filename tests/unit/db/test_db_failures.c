@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Real failures of SQLite, and what they become. */
+/* Provokes real SQLite failures, and checks the errors that they map to. */
 #include <sqlite3.h>
 
 #include "store_world.h"
@@ -22,7 +22,7 @@ static void fails(struct world *w, const char *sql, int err, int cause)
     assert_int_equal(w->db.fault.cause, cause);
 }
 
-static void test_failures_of_statements(void **state)
+static void test_failures_of_statements_map_to_our_errors(void **state)
 {
     static const struct {
         const char *sql;
@@ -45,7 +45,7 @@ static void test_failures_of_statements(void **state)
         fails(*state, all[i].sql, all[i].err, all[i].cause);
 }
 
-static void test_failures_first_of_two_binds_is_told(void **state)
+static void test_failures_first_of_two_bind_errors_is_reported(void **state)
 {
     struct world *w = *state;
 
@@ -101,7 +101,7 @@ static void test_failures_database_that_may_not_grow_is_no_space(void **state)
         POSTBAG_ENOSPC, SQLITE_FULL);
 }
 
-static void test_failures_write_through_a_reader_is_storage(void **state)
+static void test_failures_write_on_a_read_only_connection_is_eio(void **state)
 {
     struct world *w = *state;
 
@@ -127,8 +127,8 @@ static void test_failures_interrupted_may_be_tried_again(void **state)
         POSTBAG_EAGAIN, SQLITE_INTERRUPT);
 }
 
-/* What the connection remembers is of another call: not our text. */
-static void test_failures_stale_message_is_not_told(void **state)
+/* The connection's last message belongs to another call, so it is not used. */
+static void test_failures_stale_message_is_not_reported(void **state)
 {
     struct world *w = *state;
 
@@ -160,7 +160,7 @@ static void write_at(const struct tempdb *t, long at, const char *bytes)
     assert_int_equal(fclose(f), 0);
 }
 
-/* Nobody has the file open any more, and all of it is in the file. */
+/* Checkpoints the whole WAL and closes every connection. */
 static void close_all(struct world *w)
 {
     sql_run(w->t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
@@ -198,15 +198,15 @@ static void test_failures_page_of_rubbish_is_corrupt(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_failures_of_statements),
-        TEST_IN(test_failures_first_of_two_binds_is_told),
+        TEST_IN(test_failures_of_statements_map_to_our_errors),
+        TEST_IN(test_failures_first_of_two_bind_errors_is_reported),
         TEST_IN(test_failures_lock_of_another_is_busy),
         TEST_IN(test_failures_old_snapshot_is_busy),
         TEST_IN(test_failures_checkpoint_in_an_own_transaction_is_busy),
         TEST_IN(test_failures_database_that_may_not_grow_is_no_space),
-        TEST_IN(test_failures_write_through_a_reader_is_storage),
+        TEST_IN(test_failures_write_on_a_read_only_connection_is_eio),
         TEST_IN(test_failures_interrupted_may_be_tried_again),
-        TEST_IN(test_failures_stale_message_is_not_told),
+        TEST_IN(test_failures_stale_message_is_not_reported),
         TEST_IN(test_failures_success_leaves_the_last_fault_alone),
         TEST_IN(test_failures_file_that_is_no_database_is_corrupt),
         TEST_IN(test_failures_page_of_rubbish_is_corrupt),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SQLite's result codes, told in ours. */
+/* Tests how SQLite's result codes map to Postbag's errors. */
 #include <errno.h>
 #include <sqlite3.h>
 
@@ -7,7 +7,7 @@
 #include "tempdb.h"
 #include "unit.h"
 
-static void test_codes_of_sqlite_have_their_error(void **state)
+static void test_codes_of_sqlite_map_to_our_errors(void **state)
 {
     static const struct {
         int rc, err;
@@ -54,8 +54,8 @@ static void test_codes_of_sqlite_have_their_error(void **state)
     }
 }
 
-/* What RAISE(ABORT) of our trigger says decides. */
-static void test_codes_of_constraints_go_by_their_text(void **state)
+/* The message of the trigger's RAISE(ABORT) selects the error. */
+static void test_codes_of_constraints_depend_on_the_message(void **state)
 {
     static const struct {
         const char *text;
@@ -89,8 +89,8 @@ static void test_codes_of_constraints_go_by_their_text(void **state)
     (void)sqlite3_close(db.handle);
 }
 
-/* The number in the file: 1 to 4 since there is SQLite 3. */
-static void test_codes_of_a_format_that_never_was(void **state)
+/* SQLite 3 has only the schema format numbers 1 to 4, so 9 is damage. */
+static void test_codes_of_an_unknown_file_format_mean_corruption(void **state)
 {
     static const unsigned char never[] = {0, 0, 0, 9};
     struct tempdb t;
@@ -122,8 +122,8 @@ static int quota_is_over(sqlite3_vfs *vfs, int size, char *text)
     return EDQUOT;
 }
 
-/* SQLite says what it tried, the system why it failed. */
-static void test_codes_of_files_go_by_what_the_system_says(void **state)
+/* SQLite's code names the operation, and errno gives the cause. */
+static void test_codes_of_file_errors_depend_on_errno(void **state)
 {
     sqlite3_vfs vfs = *sqlite3_vfs_find(NULL);
     struct db db = {.handle = NULL};
@@ -138,7 +138,7 @@ static void test_codes_of_files_go_by_what_the_system_says(void **state)
     assert_int_equal(postbag__db_fault(&db, SQLITE_CANTOPEN), POSTBAG_ENOSPC);
     assert_non_null(strstr(db.fault.text, "quota"));
     assert_int_equal(db.fault.cause, SQLITE_CANTOPEN);
-    /* what is on the disk after a failed sync, nobody knows */
+    /* After a failed sync the data on disk is unknown, so it is EIO. */
     assert_int_equal(postbag__db_fault(&db, SQLITE_IOERR_FSYNC), POSTBAG_EIO);
     (void)sqlite3_close(db.handle);
     assert_ok(sqlite3_vfs_unregister(&vfs));
@@ -147,10 +147,10 @@ static void test_codes_of_files_go_by_what_the_system_says(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_codes_of_sqlite_have_their_error),
-        cmocka_unit_test(test_codes_of_constraints_go_by_their_text),
-        cmocka_unit_test(test_codes_of_a_format_that_never_was),
-        cmocka_unit_test(test_codes_of_files_go_by_what_the_system_says),
+        cmocka_unit_test(test_codes_of_sqlite_map_to_our_errors),
+        cmocka_unit_test(test_codes_of_constraints_depend_on_the_message),
+        cmocka_unit_test(test_codes_of_an_unknown_file_format_mean_corruption),
+        cmocka_unit_test(test_codes_of_file_errors_depend_on_errno),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Which files and connections are taken, and how ours are set up. */
+/* Tests which files and connections are accepted, and how ours are
+ * configured. */
 #include <limits.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -59,7 +60,7 @@ static void make_file(const char *sql)
     sql_run(t.app, "%s", sql);
 }
 
-static void test_db_open_creates_only_when_told(void **state)
+static void test_db_open_creates_a_file_only_with_db_create(void **state)
 {
     (void)state;
     assert_int_equal(open_and_close(DB_READ), POSTBAG_EIO);
@@ -75,11 +76,11 @@ static void test_db_open_puts_the_database_into_wal_mode(void **state)
     (void)state;
     make_file("CREATE TABLE app(v)");
     assert_ok(open_and_close(DB_CREATE));
-    sql_run(t.app, "SELECT * FROM app"); /* looks at the file again */
+    sql_run(t.app, "SELECT * FROM app"); /* rereads the file's header */
     assert_string_equal(sql_text(t.app, "PRAGMA journal_mode"), "wal");
 }
 
-static void test_db_open_of_a_strangers_file_leaves_its_mode(void **state)
+static void test_db_open_keeps_a_foreign_files_journal_mode(void **state)
 {
     (void)state;
     make_file("CREATE TABLE app(v)");
@@ -90,7 +91,7 @@ static void test_db_open_of_a_strangers_file_leaves_its_mode(void **state)
     assert_string_equal(sql_text(t.app, "PRAGMA journal_mode"), "delete");
 }
 
-static void test_db_open_takes_no_path_for_a_uri(void **state)
+static void test_db_open_does_not_parse_the_path_as_a_uri(void **state)
 {
     static const char name[] = "file:x%20y.db?mode=memory";
     char *before = getcwd(NULL, 0);
@@ -133,7 +134,7 @@ static void test_db_open_of_another_encoding_is_refused(void **state)
     }
 }
 
-static void test_db_open_of_something_else_is_corrupt(void **state)
+static void test_db_open_reports_a_text_file_as_corrupt(void **state)
 {
     static const char text[4096] = "This is no database, but a long text.";
     FILE *f = fopen(t.path, "w");
@@ -145,7 +146,7 @@ static void test_db_open_of_something_else_is_corrupt(void **state)
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_ECORRUPT);
 }
 
-static void test_db_open_sets_up_for_flash_and_defends(void **state)
+static void test_db_open_sets_pragmas_and_defensive_mode(void **state)
 {
     struct db db;
 
@@ -229,7 +230,7 @@ static void test_db_open_with_full_syncs_each_commit(void **state)
     postbag__db_close(&db);
 }
 
-/* Laying it out anew would cost flash. */
+/* Allocating the WAL again would wear the flash. */
 static void test_db_open_keeps_the_wal_file(void **state)
 {
     char wal[200];
@@ -280,13 +281,13 @@ static void test_db_borrow_takes_wal_and_utf8_only(void **state)
         sql_run(other.app, "%s", all[i].sql);
         assert_int_equal(postbag__db_borrow(&db, other.app), all[i].err);
         assert_has(db.fault.text, all[i].part);
-        postbag__db_close(&db); /* not ours: stays open */
+        postbag__db_close(&db); /* a borrowed connection stays open */
         sql_run(other.app, "SELECT 1");
         tempdb_remove(&other);
     }
 }
 
-static void test_db_sound_checkpoints_go_by_the_version(void **state)
+static void test_db_checkpoint_safety_depends_on_the_version(void **state)
 {
     static const struct {
         int version, is_sound;
@@ -313,7 +314,7 @@ static void test_db_sound_checkpoints_go_by_the_version(void **state)
             postbag__db_checkpoint_is_sound(all[i].version), all[i].is_sound);
 }
 
-static void test_db_library_is_the_one_that_runs(void **state)
+static void test_db_library_version_is_the_runtime_version(void **state)
 {
     (void)state;
     assert_ok(postbag__db_library_check(NULL));
@@ -324,22 +325,22 @@ static void test_db_library_is_the_one_that_runs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_db_open_creates_only_when_told),
+        TEST_IN(test_db_open_creates_a_file_only_with_db_create),
         TEST_IN(test_db_open_puts_the_database_into_wal_mode),
-        TEST_IN(test_db_open_of_a_strangers_file_leaves_its_mode),
-        TEST_IN(test_db_open_takes_no_path_for_a_uri),
+        TEST_IN(test_db_open_keeps_a_foreign_files_journal_mode),
+        TEST_IN(test_db_open_does_not_parse_the_path_as_a_uri),
         TEST_IN(test_db_open_without_wal_is_refused),
         TEST_IN(test_db_open_of_another_encoding_is_refused),
-        TEST_IN(test_db_open_of_something_else_is_corrupt),
-        TEST_IN(test_db_open_sets_up_for_flash_and_defends),
+        TEST_IN(test_db_open_reports_a_text_file_as_corrupt),
+        TEST_IN(test_db_open_sets_pragmas_and_defensive_mode),
         TEST_IN(test_db_open_accepts_the_functions_of_the_application),
         TEST_IN(test_db_open_path_is_that_of_the_real_file),
         TEST_IN(test_db_open_with_full_syncs_each_commit),
         TEST_IN(test_db_open_keeps_the_wal_file),
         TEST_IN(test_db_open_gives_up_on_a_lock_in_time),
         TEST_IN(test_db_borrow_takes_wal_and_utf8_only),
-        TEST_IN(test_db_sound_checkpoints_go_by_the_version),
-        TEST_IN(test_db_library_is_the_one_that_runs),
+        TEST_IN(test_db_checkpoint_safety_depends_on_the_version),
+        TEST_IN(test_db_library_version_is_the_runtime_version),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -45,7 +45,7 @@ static void test_query_binds_each_type(void **state)
         "-9223372036854775808|'it''s'|X'610062' 2|NULL|X''");
 }
 
-static void test_query_tells_a_row_from_none(void **state)
+static void test_query_reports_whether_a_row_was_found(void **state)
 {
     static const char sql[] = "SELECT b FROM t WHERE a = ?1";
     int64_t n = -1;
@@ -95,7 +95,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH_DB(test_query_binds_each_type),
-        WITH_DB(test_query_tells_a_row_from_none),
+        WITH_DB(test_query_reports_whether_a_row_was_found),
         WITH_DB(test_query_returns_errors_of_each_step),
         WITH_DB(test_db_end_commits_only_after_success),
     };

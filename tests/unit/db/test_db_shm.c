@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The -shm file has its blocks before SQLite writes to it. */
+/* The blocks of the -shm file are allocated before SQLite writes to it. */
 #include <dirent.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -99,7 +99,7 @@ static void test_shm_without_room_is_no_space_and_leaves_nothing_open(
     assert_ok(open_backed(w, DB_WRITE));
 }
 
-/* A database that is yet to become one with a WAL. */
+/* The database is not yet in WAL mode. */
 static void test_shm_without_room_leaves_the_journal_mode(void **state)
 {
     struct world *w = *state;
@@ -129,12 +129,12 @@ static void test_shm_grows_with_the_wal(void **state)
     w->sim.fails[SIM_RESERVE_PAGES] = POSTBAG_ENOSPC;
     assert_int_equal(
         postbag__shm_back(&w->db, &w->sim.port, 9000), POSTBAG_ENOSPC);
-    /* what is there is kept: the database works */
+    /* The existing regions are kept, so the database still works. */
     assert_ok(postbag__exec(&w->db, "DELETE FROM outbox_lost"));
     assert_string_equal(sql_text(w->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-static void test_shm_port_of_before_is_not_asked(void **state)
+static void test_shm_older_port_is_not_asked_to_reserve_pages(void **state)
 {
     struct world *w = *state;
 
@@ -146,7 +146,7 @@ static void test_shm_port_of_before_is_not_asked(void **state)
     assert_ok(postbag__shm_back(&w->db, &w->sim.port, 0));
 }
 
-static void test_shm_other_troubles_are_left_to_sqlite(void **state)
+static void test_shm_other_errors_are_left_to_sqlite(void **state)
 {
     struct world *w = *state;
 
@@ -154,7 +154,7 @@ static void test_shm_other_troubles_are_left_to_sqlite(void **state)
     assert_ok(open_backed(w, DB_WRITE));
 }
 
-static void test_open_without_inodes_says_so(void **state)
+static void test_open_reports_a_lack_of_inodes(void **state)
 {
     struct world *w = *state;
     struct db db;
@@ -181,9 +181,9 @@ int main(void)
         WORLD(test_shm_without_room_is_no_space_and_leaves_nothing_open),
         WORLD(test_shm_without_room_leaves_the_journal_mode),
         WORLD(test_shm_grows_with_the_wal),
-        WORLD(test_shm_port_of_before_is_not_asked),
-        WORLD(test_shm_other_troubles_are_left_to_sqlite),
-        WORLD(test_open_without_inodes_says_so),
+        WORLD(test_shm_older_port_is_not_asked_to_reserve_pages),
+        WORLD(test_shm_other_errors_are_left_to_sqlite),
+        WORLD(test_open_reports_a_lack_of_inodes),
     };
 
     return cmocka_run_group_tests_name("db_shm", tests, NULL, NULL);

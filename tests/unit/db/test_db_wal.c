@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The write-ahead log: how long it is, and what a checkpoint does to it. */
+/* Tests the length of the WAL, and how checkpoints and pins affect it. */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -66,7 +66,7 @@ static void checkpoint_all(struct desk *d)
     assert_int_equal(total, done);
 }
 
-static void test_wal_frames_count_what_was_written(void **state)
+static void test_wal_frames_count_the_written_frames(void **state)
 {
     struct desk *d = *state;
     int64_t before = frames(d);
@@ -75,8 +75,8 @@ static void test_wal_frames_count_what_was_written(void **state)
     assert_int_equal(frames(d), before + 10);
 }
 
-/* A WAL that is used again keeps the frames of its last round behind. */
-static void test_wal_frames_are_of_this_round(void **state)
+/* A restarted WAL still contains old frames after the new ones. */
+static void test_wal_frames_exclude_those_before_a_restart(void **state)
 {
     struct desk *d = *state;
     int64_t bytes, again;
@@ -158,8 +158,8 @@ static void test_wal_sync_works_before_and_after_the_first_read(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_wal_frames_count_what_was_written),
-        TEST_IN(test_wal_frames_are_of_this_round),
+        TEST_IN(test_wal_frames_count_the_written_frames),
+        TEST_IN(test_wal_frames_exclude_those_before_a_restart),
         TEST_IN(test_wal_checkpoint_copies_up_to_the_oldest_reader),
         TEST_IN(test_wal_pin_holds_its_snapshot),
         TEST_IN(test_wal_pin_without_our_tables_leaves_nothing_open),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The WAL, measured against what SQLite and the file system say of it; and
- * that a sync of it is one. */
+/* Compares our measurements of the WAL with those of SQLite and the file
+ * system, and checks that syncing the WAL calls xSync. */
 #include <sqlite3.h>
 #include <sys/stat.h>
 
@@ -25,7 +25,7 @@ static void put(struct sqlite3 *app, int count)
                      " ('t', zeroblob(3000))");
 }
 
-/* All that stands in the WAL goes to the file. */
+/* Copies the whole WAL to the database file. */
 static void checkpoint(struct db *db)
 {
     int in_wal = -1;
@@ -43,7 +43,7 @@ static int64_t frames(struct db *db)
     return count;
 }
 
-/* By the checkpoint of SQLite, which moves them. */
+/* Returns SQLite's own count of frames, which takes a checkpoint. */
 static int64_t true_frames(struct sqlite3 *app)
 {
     int count = -1;
@@ -64,7 +64,7 @@ static void test_wal_measure_frames_are_those_that_sqlite_counts(void **state)
     for (size_t i = 0; i < COUNT(counts); i++) {
         int64_t ours;
 
-        /* the next put begins a new round over the frames of this one */
+        /* The next put restarts the WAL and overwrites its old frames. */
         checkpoint(&w->db);
         put(w->t.app, counts[i]);
         ours = frames(&w->db);
@@ -96,7 +96,7 @@ static void test_wal_measure_frames_of_any_page_size(void **state)
     }
 }
 
-static void test_wal_measure_without_a_wal_there_is_nothing(void **state)
+static void test_wal_measure_is_zero_without_a_wal(void **state)
 {
     sqlite3 *memory;
     struct db db = {0};
@@ -134,7 +134,7 @@ static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
     return SQLITE_IOERR_FSTAT;
 }
 
-/* SQLite would ask for the WAL's times too. */
+/* SQLite's xFileSize would also query the WAL's timestamps. */
 static void test_wal_measure_with_a_guard_takes_the_size_from_the_port(
     void **state)
 {
@@ -179,7 +179,7 @@ static int count_sync(sqlite3_file *file, int flags)
     return sync_rc;
 }
 
-/* From now on the syncs of the connection's WAL are counted, not done. */
+/* From now on, syncs of the connection's WAL are counted and skipped. */
 static void count_syncs(struct db *db, sqlite3_io_methods *methods)
 {
     sqlite3_file *wal = NULL;
@@ -232,7 +232,8 @@ static void test_sync_full_commit_syncs_and_normal_does_not(void **state)
     static sqlite3_io_methods methods;
     struct world *w = *state;
 
-    put(w->db.handle, 1); /* the round has begun: its header is synced */
+    /* The first write may sync the WAL's header, so do it before counting. */
+    put(w->db.handle, 1);
     count_syncs(&w->db, &methods);
     assert_ok(postbag__begin(&w->db, DB_NORMAL));
     put(w->db.handle, 1);
@@ -249,7 +250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_wal_measure_frames_are_those_that_sqlite_counts),
         cmocka_unit_test(test_wal_measure_frames_of_any_page_size),
-        cmocka_unit_test(test_wal_measure_without_a_wal_there_is_nothing),
+        cmocka_unit_test(test_wal_measure_is_zero_without_a_wal),
         TEST_IN(test_wal_measure_bytes_are_the_size_of_the_file),
         TEST_IN(test_wal_measure_with_a_guard_takes_the_size_from_the_port),
         TEST_IN(test_wal_measure_with_an_older_port),

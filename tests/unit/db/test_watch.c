@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* When the relay looks whether somebody else has committed. */
+/* Tests when the relay checks for commits by other connections. */
 #include "db/watch.h"
 
 #include <fcntl.h>
@@ -38,7 +38,7 @@ static int set_up(void **state)
     assert_ok(postbag__db_open(&p->db, p->t.path, DB_WRITE, DB_NORMAL, 0));
     postbag__watch_init(&p->w, &p->db, POLL_MS);
     p->now_us = NOW;
-    assert_int_equal(step(p, 0), 1); /* the first look is news */
+    assert_int_equal(step(p, 0), 1); /* the first check reports a change */
     assert_int_equal(step(p, 0), 0);
     *state = p;
     return 0;
@@ -59,7 +59,7 @@ static void commit(struct post *p)
     sql_run(p->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-/* Follow the deadlines for so long; how many there were. */
+/* Steps at each deadline for this long.  Returns the number of wake-ups. */
 static int wake_ups(struct post *p, int64_t ms)
 {
     int64_t end = p->now_us + ms * 1000;
@@ -91,7 +91,7 @@ static void test_watch_poll_finds_a_commit_without_an_event(void **state)
     assert_int_equal(step(p, 0), 0);
 }
 
-static void test_watch_wake_looks_at_once_and_once(void **state)
+static void test_watch_wake_up_causes_one_immediate_check(void **state)
 {
     struct post *p = *state;
 
@@ -102,7 +102,7 @@ static void test_watch_wake_looks_at_once_and_once(void **state)
         postbag__watch_deadline(&p->w), p->now_us + POLL_MS * 1000);
 }
 
-/* The event is the write; the commit is visible only later. */
+/* The file event comes with the write, but the commit is visible only later. */
 static void test_watch_event_searches_until_the_commit_is_seen(void **state)
 {
     struct post *p = *state;
@@ -115,11 +115,11 @@ static void test_watch_event_searches_until_the_commit_is_seen(void **state)
         assert_int_equal(step(p, 0), 0);
         looks++;
     }
-    assert_in_range(looks, 7, 8); /* doubling distances */
+    assert_in_range(looks, 7, 8); /* the intervals double */
     commit(p);
     p->now_us = postbag__watch_deadline(&p->w);
     assert_int_equal(step(p, 0), 1);
-    /* found: the search is over */
+    /* The commit was found, so the fast polling ends. */
     assert_int_equal(
         postbag__watch_deadline(&p->w), p->now_us + POLL_MS * 1000);
 }
@@ -165,7 +165,7 @@ static struct {
     int loses_locks;
 } syncing;
 
-/* The relay takes the last event while the writer syncs. */
+/* Gives the watch the last file event while the writer is still syncing. */
 static int step_and_sync(sqlite3_file *wal, int flags)
 {
     struct post *p = syncing.post;
@@ -207,11 +207,11 @@ static void test_watch_searches_while_a_commit_is_synced(void **state)
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);
     assert_found_at_the_first_poll(p, "CREATE TABLE t(x)");
-    /* it spills its pages, and then overwrites their frames */
+    /* This transaction spills its pages, and then overwrites their frames. */
     assert_found_at_the_first_poll(p,
         "BEGIN; INSERT INTO t SELECT randomblob(3000) FROM sqlite_master;"
         " UPDATE t SET x = randomblob(3000); COMMIT");
-    /* it restarts the WAL, over frames with other salts */
+    /* This commit restarts the WAL, over frames with other salts. */
     sql_run(p->t.app, "PRAGMA wal_checkpoint(RESTART)");
     (void)step(p, POSTBAG_WOKEN);
     assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (1)");
@@ -219,7 +219,7 @@ static void test_watch_searches_while_a_commit_is_synced(void **state)
     assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (2)");
 }
 
-static void test_watch_own_commits_are_no_news(void **state)
+static void test_watch_ignores_its_own_commits(void **state)
 {
     struct post *p = *state;
 
@@ -230,7 +230,7 @@ static void test_watch_own_commits_are_no_news(void **state)
     assert_int_equal(step(p, POSTBAG_WOKEN), 0);
 }
 
-static void test_watch_forgotten_news_is_news_again(void **state)
+static void test_watch_reports_a_change_again_after_forget(void **state)
 {
     struct post *p = *state;
 
@@ -248,14 +248,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_watch_idle_wakes_for_the_safety_poll_only),
         TEST_IN(test_watch_poll_finds_a_commit_without_an_event),
-        TEST_IN(test_watch_wake_looks_at_once_and_once),
+        TEST_IN(test_watch_wake_up_causes_one_immediate_check),
         TEST_IN(test_watch_event_searches_until_the_commit_is_seen),
         TEST_IN(test_watch_event_without_a_commit_ends_after_a_second),
         TEST_IN(test_watch_event_beside_a_commit_keeps_searching),
         TEST_IN(test_watch_event_of_a_visible_commit_needs_no_search),
         TEST_IN(test_watch_searches_while_a_commit_is_synced),
-        TEST_IN(test_watch_own_commits_are_no_news),
-        TEST_IN(test_watch_forgotten_news_is_news_again),
+        TEST_IN(test_watch_ignores_its_own_commits),
+        TEST_IN(test_watch_reports_a_change_again_after_forget),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
