@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* When free space is measured, and the trigger that refuses plain SQL. */
+/* Tests when free space is measured, and the trigger that refuses plain SQL. */
 #include "upkeep.h"
 
 enum { MIN_FREE_BYTES = 8000, IDLE_PERIOD_MS = 4000 };
@@ -41,7 +41,8 @@ static void test_burst_of_commits_is_measured_once(void **state)
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 1);
 }
 
-/* The relay's last step has taken the last room, and no commit follows. */
+/* Simulates that the relay's last step used up the free space.  The trigger
+ * must be installed although no commit follows. */
 static void assert_trigger_follows(struct bench *b)
 {
     b->w.sim.room.free_bytes = 0;
@@ -82,7 +83,7 @@ static void test_space_is_measured_after_the_shm_has_grown(void **state)
 }
 
 /* The second commit comes too soon for a measurement, and is the last. */
-static void test_skipped_measurement_is_made_up(void **state)
+static void test_skipped_measurement_is_done_later(void **state)
 {
     struct bench *b = *state;
     struct relay *r = start_idle(b);
@@ -211,7 +212,8 @@ static void test_trigger_is_installed_soon_after_a_held_lock(void **state)
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
 }
 
-/* Many free pages, on a disk that is full.  Returns refuses_all_sql. */
+/* Starts on a full disk with many free pages in the database.  Returns whether
+ * all plain SQL is refused. */
 static int is_full_despite_free_pages(struct bench *b)
 {
     sql_run(b->w.t.app,
@@ -241,7 +243,7 @@ int main(void)
         BENCH(test_burst_of_commits_is_measured_once),
         BENCH(test_space_is_measured_after_the_file_has_grown),
         BENCH(test_space_is_measured_after_the_shm_has_grown),
-        BENCH(test_skipped_measurement_is_made_up),
+        BENCH(test_skipped_measurement_is_done_later),
         BENCH(test_trigger_stays_until_an_eighth_more_is_free),
         BENCH(test_trigger_follows_other_programs_while_idle),
         BENCH(test_idle_relay_does_not_write_to_a_full_disk),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* How the room for puts is measured and compared with min_free_bytes. */
+/* Tests how the free space for puts is measured and compared with
+ * min_free_bytes. */
 #include "disk/room.h"
 
 #include <sqlite3.h>
@@ -14,7 +15,7 @@ static int set_up(void **state)
 {
     struct world *w = world_open(state);
 
-    /* as the housekeeper would */
+    /* Grow the file ahead, as the housekeeper would. */
     assert_true(postbag__db_grow_ahead(&w->db, &w->db, 4096, 0, 0) >= 0);
     memset(&room, 0, sizeof(room));
     assert_ok(postbag__room_init(&room, &w->db, &w->sim.port));

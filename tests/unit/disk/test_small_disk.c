@@ -54,7 +54,7 @@ static void test_checkpoint_finishes_after_the_wal_filled_the_disk(void **state)
 }
 
 /* Allocated blocks would not spare a copy-on-write system any space. */
-static void test_file_takes_no_share_with_copy_on_write(void **state)
+static void test_file_grows_little_ahead_with_copy_on_write(void **state)
 {
     struct bench *b = *state;
 
@@ -69,7 +69,8 @@ static void test_file_takes_no_share_with_copy_on_write(void **state)
 #define IN_PAYLOAD "zeroblob(bytes), NULL"
 #define IN_HEADERS "'', json_object('a', hex(zeroblob(bytes / 2)))"
 
-/* Transactions of about 200 kB, until one is refused.  Returns their bytes. */
+/* Commits transactions of about 200 kB until one is refused.  Returns the bytes
+ * that were stored. */
 static int64_t put_burst(struct bench *b, const char *columns, int bytes)
 {
     int rows = 1 + 200000 / bytes;
@@ -88,7 +89,8 @@ static int64_t put_burst(struct bench *b, const char *columns, int bytes)
     return total;
 }
 
-/* In an outage, a writer as root takes all it can between the relay's steps. */
+/* During an outage, a writer that runs as root stores as much as it can between
+ * the relay's steps. */
 static void assert_bursts_leave_room(
     struct bench *b, const char *columns, int bytes, int least_mib)
 {
@@ -113,7 +115,7 @@ static void test_bursts_of_small_rows_leave_room(void **state)
     assert_bursts_leave_room(*state, IN_PAYLOAD, 300, 4);
 }
 
-/* Each takes a whole page. */
+/* Each of these rows takes a whole page. */
 static void test_bursts_of_half_page_rows_leave_room(void **state)
 {
     assert_bursts_leave_room(*state, IN_PAYLOAD, 2100, 2);
@@ -232,7 +234,8 @@ static void test_clean_stop_lifts_the_allowance(void **state)
     disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
-    b->w.sim.room.free_bytes = 32 * MIB; /* which the relay has not yet seen */
+    /* The relay has not yet measured this free space. */
+    b->w.sim.room.free_bytes = 32 * MIB;
     relay_close(&b->r);
     sql_run(b->w.t.app,
         "INSERT INTO outbox(topic, payload) SELECT topic, payload FROM outbox");
@@ -253,9 +256,9 @@ static void test_large_rows_leave_an_allowance_for_small_ones(void **state)
     }
 }
 
-/* ---- room comes back ---- */
+/* ---- recovering free space ---- */
 
-/* One message in its own transaction, then 100 ms of the relay. */
+/* Puts one message in its own transaction, then runs the relay for 100 ms. */
 static int put(struct bench *b, size_t bytes)
 {
     static const char payload[LARGE_BYTES];
@@ -406,7 +409,7 @@ static void test_room_does_not_wait_for_ack_delay_ms(void **state)
         assert_ok(put(b, LARGE_BYTES));
 }
 
-/* ---- what the relay itself needs ---- */
+/* ---- space for the relay's own writes ---- */
 
 static struct relay *fill_with_large_messages(struct bench *b)
 {
@@ -422,7 +425,7 @@ static struct relay *fill_with_large_messages(struct bench *b)
     return r;
 }
 
-/* Another program takes all that is free. */
+/* Simulates another program that takes all the free space. */
 static void fill_the_rest(struct bench *b)
 {
     b->w.sim.room.size_bytes -= free_bytes();
@@ -455,7 +458,7 @@ static void test_copy_without_room_is_not_written(void **state)
     assert_int_equal(disk.refused_wal_writes, 0);
 }
 
-/* There, a DELETE moves as many pages as it frees. */
+/* With full auto-vacuum, a DELETE moves as many pages as it frees. */
 static void use_full_auto_vacuum(struct bench *b)
 {
     sql_run(b->w.t.app, "PRAGMA auto_vacuum = FULL; VACUUM;"
@@ -475,7 +478,7 @@ static void test_room_comes_back_with_full_auto_vacuum(void **state)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-static void test_purge_without_room_is_tried_less_and_less(void **state)
+static void test_purge_without_room_backs_off(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -483,7 +486,8 @@ static void test_purge_without_room_is_tried_less_and_less(void **state)
     use_full_auto_vacuum(b);
     r = fill_with_large_messages(b);
     fill_the_rest(b);
-    b->w.sim.room.size_bytes -= 512 * 1024; /* and what the relay gives back */
+    /* Also take the space that the relay will release. */
+    b->w.sim.room.size_bytes -= 512 * 1024;
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 600000);
@@ -550,7 +554,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_checkpoint_finishes_after_the_wal_filled_the_disk),
-        TEST_IN(test_file_takes_no_share_with_copy_on_write),
+        TEST_IN(test_file_grows_little_ahead_with_copy_on_write),
         TEST_IN(test_bursts_of_small_rows_leave_room),
         TEST_IN(test_bursts_of_half_page_rows_leave_room),
         TEST_IN(test_bursts_of_large_rows_leave_room),
@@ -577,7 +581,7 @@ int main(void)
         TEST_IN(test_full_disk_has_room_to_hold_a_message),
         TEST_IN(test_copy_without_room_is_not_written),
         TEST_IN(test_room_comes_back_with_full_auto_vacuum),
-        TEST_IN(test_purge_without_room_is_tried_less_and_less),
+        TEST_IN(test_purge_without_room_backs_off),
         TEST_IN(test_purge_resumes_soon_after_a_full_wal),
         TEST_IN(test_purge_regains_its_size_after_a_full_wal),
     };
