@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The application is told once for each level, in time, and only then. */
+/* on_pressure is called promptly and exactly once for each change of level. */
 #include "maintenance/alarm.h"
 
 #include "postbag/pressure.h"
@@ -42,7 +42,7 @@ static void put(struct relay *r, int count)
     relay_run_ms(r, 200);
 }
 
-static void test_alarm_tells_each_level_once(void **state)
+static void test_alarm_reports_each_level_once(void **state)
 {
     struct bench *b = *state;
     struct told t;
@@ -58,7 +58,7 @@ static void test_alarm_tells_each_level_once(void **state)
     assert_int_equal(t.last.rows_fill, 500);
     put(r, 5);
     assert_int_equal(t.count, 1);
-    put(r, 5); /* past two marks at once */
+    put(r, 5); /* crosses several thresholds at once */
     expect(&t, 2, 100);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 2000);
@@ -66,7 +66,7 @@ static void test_alarm_tells_each_level_once(void **state)
     assert_int_equal(t.last.rows, 0);
 }
 
-static void test_alarm_burst_is_looked_at_ten_times_a_second(void **state)
+static void test_alarm_checks_a_burst_ten_times_a_second(void **state)
 {
     struct bench *b = *state;
     struct told t;
@@ -75,7 +75,8 @@ static void test_alarm_burst_is_looked_at_ten_times_a_second(void **state)
     b->r.options.max_rows = 228; /* 200 for bulk */
     r = up(b, &t);
     relay_run_ms(r, 500);
-    relay_put(r, "t", 1); /* the look that the burst waits for */
+    /* This put causes a check, so the burst must wait for the next one. */
+    relay_put(r, "t", 1);
     relay_run_ms(r, 1);
     b->w.sim.calls[SIM_ROOM] = 0;
     for (int i = 0; i < 99; i++) {
@@ -86,12 +87,12 @@ static void test_alarm_burst_is_looked_at_ten_times_a_second(void **state)
     assert_int_equal(t.count, 0);
     relay_tick(r); /* nothing has changed since */
     relay_idle_ms(r, 110);
-    /* one look by the alarm, one by the guard against a full disk */
+    /* The alarm measures once, and so does the guard against a full disk. */
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 2);
     expect(&t, 1, 50);
 }
 
-static void test_alarm_disk_that_others_fill_is_seen(void **state)
+static void test_alarm_detects_a_disk_filled_by_other_programs(void **state)
 {
     struct bench *b = *state;
     struct told t;
@@ -129,9 +130,9 @@ static void test_alarm_without_a_callback_costs_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_alarm_tells_each_level_once),
-        BENCH(test_alarm_burst_is_looked_at_ten_times_a_second),
-        BENCH(test_alarm_disk_that_others_fill_is_seen),
+        BENCH(test_alarm_reports_each_level_once),
+        BENCH(test_alarm_checks_a_burst_ten_times_a_second),
+        BENCH(test_alarm_detects_a_disk_filled_by_other_programs),
         BENCH(test_alarm_without_a_callback_costs_nothing),
     };
 

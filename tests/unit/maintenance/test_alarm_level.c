@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Marks that a fill passes, up and down. */
+/* Tests how the alarm level follows a rising or falling fill. */
 #include "maintenance/alarm.h"
 
 #include "unit.h"
@@ -33,7 +33,7 @@ static void test_level_falls_only_well_below_a_mark(void **state)
             postbag__alarm_level(all[i].before, all[i].fill), all[i].level);
 }
 
-static void test_level_trembling_fill_is_told_once(void **state)
+static void test_level_does_not_flap_around_a_threshold(void **state)
 {
     int level = 0;
     int changes = 0;
@@ -54,7 +54,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_level_rises_at_each_mark),
         cmocka_unit_test(test_level_falls_only_well_below_a_mark),
-        cmocka_unit_test(test_level_trembling_fill_is_told_once),
+        cmocka_unit_test(test_level_does_not_flap_around_a_threshold),
     };
 
     return cmocka_run_group_tests_name("level", tests, NULL, NULL);

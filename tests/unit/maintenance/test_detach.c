@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A destination that holds the log back is detached by the relay of another:
- * what it misses is recorded exactly, and it goes on behind that.
- */
+/* A relay detaches another destination that blocks the purge of the log.  The
+ * dropped rows are recorded exactly, and that destination resumes after
+ * them. */
 #include "maintenance/detach.h"
 
 #include <sqlite3.h>
@@ -18,8 +17,8 @@
 
 enum { MINUTE_MS = 60 * 1000, HOUR_S = 3600 };
 
-/* Relay a of main, which settles at once; destination cloud, whose relay b a
- * test may open. */
+/* Relay a serves main, and its messages are acknowledged at once.  A test may
+ * open relay b, which serves the destination cloud. */
 struct pair {
     struct world w;
     struct relay a, b;
@@ -63,7 +62,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Relay a has these options, owns main and has been up for over a minute. */
+/* Opens relay a with these options, and runs it for over a minute. */
 static void open_a(struct pair *p, uint32_t after_s, uint32_t after_bytes)
 {
     p->a.options.detach_after_s = after_s;
@@ -82,7 +81,7 @@ static void put(struct pair *p, int count, int priority, const char *dest)
         count, priority, dest, (long long)p->w.sim.wall_ms);
 }
 
-/* A look of relay a comes by. */
+/* Runs relay a long enough for one check of the other destinations. */
 static void look(struct pair *p)
 {
     relay_run_ms(&p->a, 11 * 1000);
@@ -120,7 +119,7 @@ static void assert_detached(struct pair *p, int is_detached)
         strstr(p->a.log, "destination cloud is detached") != NULL, is_detached);
 }
 
-/* ---- when ---- */
+/* ---- when a destination is detached ---- */
 
 static void test_detach_is_off_by_default(void **state)
 {
@@ -175,7 +174,8 @@ static void test_detach_by_age_of_an_urgent_row(void **state)
     assert_string_equal(lost(p), "cloud|1|1|1|10|detached");
 }
 
-/* The wall clock was set after it was put; the boot clock knows. */
+/* The row was put before the wall clock was set, so its age comes from the boot
+ * clock. */
 static void test_detach_by_age_of_a_stamped_row(void **state)
 {
     struct pair *p = *state;
@@ -191,8 +191,8 @@ static void test_detach_by_age_of_a_stamped_row(void **state)
     assert_detached(p, 1);
 }
 
-/* Nothing is dropped by a guess. */
-static void test_detach_age_that_no_clock_knows_is_none(void **state)
+/* A row of unknown age never causes a detach. */
+static void test_detach_ignores_rows_of_unknown_age(void **state)
 {
     struct pair *p = *state;
 
@@ -205,7 +205,7 @@ static void test_detach_age_that_no_clock_knows_is_none(void **state)
     assert_detached(p, 0);
 }
 
-/* After a start the others' relays may still be on their way. */
+/* Just after a start, the other destinations' relays may still be starting. */
 static void test_detach_waits_a_minute_after_the_start(void **state)
 {
     struct pair *p = *state;
@@ -220,8 +220,8 @@ static void test_detach_waits_a_minute_after_the_start(void **state)
     assert_detached(p, 1);
 }
 
-/* Without our own PUBACKs everybody waits, and nobody is to blame. */
-static void test_detach_offline_relay_blames_nobody(void **state)
+/* If relay a gets no PUBACKs either, cloud is not what holds the log back. */
+static void test_detach_is_not_done_by_an_offline_relay(void **state)
 {
     struct pair *p = *state;
 
@@ -232,7 +232,7 @@ static void test_detach_offline_relay_blames_nobody(void **state)
     assert_detached(p, 0);
 }
 
-static void test_detach_is_not_a_standbys(void **state)
+static void test_detach_is_not_done_by_a_standby(void **state)
 {
     struct pair *p = *state;
     struct relay owner;
@@ -250,10 +250,10 @@ static void test_detach_is_not_a_standbys(void **state)
     relay_close(&owner);
 }
 
-/* ---- what ---- */
+/* ---- which rows are dropped ---- */
 
-/* What waits for us, too, must be stored anyway. */
-static void test_detach_leaves_what_we_have_not_settled(void **state)
+/* Rows that are pending for main too must stay in the log anyway. */
+static void test_detach_keeps_rows_that_main_has_not_settled(void **state)
 {
     struct pair *p = *state;
 
@@ -272,7 +272,8 @@ static void test_detach_leaves_what_we_have_not_settled(void **state)
         "pending");
 }
 
-/* Ranges hold dropped rows only: not those of others, nor what is held. */
+/* The ranges cover only dropped rows, not held rows or rows for other
+ * destinations. */
 static void test_detach_records_exact_ranges_of_each_lane(void **state)
 {
     struct pair *p = *state;
@@ -317,8 +318,9 @@ static void test_detach_passes_rows_of_others_without_a_loss(void **state)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 50);
 }
 
-/* In three transactions that fence the owner, told once. */
-static void test_detach_of_much_is_one_entry_and_one_line(void **state)
+/* The detach takes three transactions that each fence the owner, but it is
+ * logged once. */
+static void test_detach_of_many_rows_is_recorded_and_logged_once(void **state)
 {
     struct pair *p = *state;
     const char *first;
@@ -350,7 +352,7 @@ static void test_detach_lets_the_purge_with_keep_s_go_on(void **state)
     assert_int_equal(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 88);
 }
 
-/* A destination that never had a relay stops the puts no longer. */
+/* After the detach, a destination without a relay no longer blocks puts. */
 static void test_detach_makes_room_below_the_limit(void **state)
 {
     struct pair *p = *state;
@@ -378,14 +380,14 @@ static void test_detach_with_a_failing_table_changes_nothing(void **state)
     assert_detached(p, 0);
     assert_int_equal(status(p, "cloud").pending, 20);
     assert_int_equal(sql_get(p->w.t.app, "SELECT sum(epoch) FROM outbox_dest"),
-        1); /* that of main */
+        1); /* only main's epoch */
     sql_run(p->w.t.app, "DROP TRIGGER no");
     look(p);
     assert_detached(p, 1);
     assert_has(p->a.log, "20 messages (200 bytes)");
 }
 
-static void test_detach_of_one_that_is_removed_meanwhile_ends(void **state)
+static void test_detach_ends_if_the_destination_is_removed(void **state)
 {
     struct pair *p = *state;
     struct db db;
@@ -414,7 +416,7 @@ static void open_dropping(struct pair *p, uint32_t rows, uint32_t bytes)
     relay_open(&p->a);
 }
 
-/* Ten messages of ten bytes a second. */
+/* Puts ten messages of ten bytes each second. */
 static void put_steadily(struct pair *p, int count, int priority)
 {
     for (int i = 0; i < count; i += 10) {
@@ -424,7 +426,8 @@ static void put_steadily(struct pair *p, int count, int priority)
     relay_run_ms(&p->a, 2000);
 }
 
-/* Bulk may take 350 messages.  Cloud keeps the newest, and the urgent ones. */
+/* The limit allows 350 bulk messages.  Cloud keeps the newest of them, and the
+ * urgent ones. */
 static void assert_only_cloud_loses(struct pair *p)
 {
     put_steadily(p, 10, 2);
@@ -440,13 +443,13 @@ static void assert_only_cloud_loses(struct pair *p)
         0);
 }
 
-static void test_drop_oldest_by_rows_spares_the_online_one(void **state)
+static void test_drop_oldest_by_rows_spares_the_online_dest(void **state)
 {
     open_dropping(*state, 400, 0);
     assert_only_cloud_loses(*state);
 }
 
-static void test_drop_oldest_by_bytes_spares_the_online_one(void **state)
+static void test_drop_oldest_by_bytes_spares_the_online_dest(void **state)
 {
     open_dropping(*state, 100000, 4000);
     assert_only_cloud_loses(*state);
@@ -483,7 +486,7 @@ static void test_drop_oldest_keeps_an_urgent_backlog(void **state)
         0);
 }
 
-static void test_reject_drops_nothing_for_the_offline_one(void **state)
+static void test_reject_drops_nothing_for_the_offline_dest(void **state)
 {
     struct pair *p = *state;
 
@@ -496,8 +499,8 @@ static void test_reject_drops_nothing_for_the_offline_one(void **state)
 
 /* ---- the other relay ---- */
 
-/* It lives, but its broker does not answer: what is in flight is lost to the
- * ledger, whatever comes back, and what is put next is sent. */
+/* Relay b runs, but its broker does not answer.  Its messages in flight count
+ * as dropped even if they are acknowledged later.  Later puts are sent. */
 static void test_detach_fences_an_owner_with_rows_in_flight(void **state)
 {
     struct pair *p = *state;
@@ -652,24 +655,24 @@ int main(void)
         TEST_IN(test_detach_by_age_of_a_plain_row),
         TEST_IN(test_detach_by_age_of_an_urgent_row),
         TEST_IN(test_detach_by_age_of_a_stamped_row),
-        TEST_IN(test_detach_age_that_no_clock_knows_is_none),
+        TEST_IN(test_detach_ignores_rows_of_unknown_age),
         TEST_IN(test_detach_waits_a_minute_after_the_start),
-        TEST_IN(test_detach_offline_relay_blames_nobody),
-        TEST_IN(test_detach_is_not_a_standbys),
-        TEST_IN(test_detach_leaves_what_we_have_not_settled),
+        TEST_IN(test_detach_is_not_done_by_an_offline_relay),
+        TEST_IN(test_detach_is_not_done_by_a_standby),
+        TEST_IN(test_detach_keeps_rows_that_main_has_not_settled),
         TEST_IN(test_detach_records_exact_ranges_of_each_lane),
         TEST_IN(test_detach_passes_rows_of_others_without_a_loss),
-        TEST_IN(test_detach_of_much_is_one_entry_and_one_line),
+        TEST_IN(test_detach_of_many_rows_is_recorded_and_logged_once),
         TEST_IN(test_detach_lets_the_purge_with_keep_s_go_on),
         TEST_IN(test_detach_keeps_unconfirmed_rows_as_dead_letters),
         TEST_IN(test_detach_makes_room_below_the_limit),
         TEST_IN(test_detach_with_a_failing_table_changes_nothing),
-        TEST_IN(test_detach_of_one_that_is_removed_meanwhile_ends),
-        TEST_IN(test_drop_oldest_by_rows_spares_the_online_one),
-        TEST_IN(test_drop_oldest_by_bytes_spares_the_online_one),
+        TEST_IN(test_detach_ends_if_the_destination_is_removed),
+        TEST_IN(test_drop_oldest_by_rows_spares_the_online_dest),
+        TEST_IN(test_drop_oldest_by_bytes_spares_the_online_dest),
         TEST_IN(test_drop_oldest_lets_the_offline_relay_go_on),
         TEST_IN(test_drop_oldest_keeps_an_urgent_backlog),
-        TEST_IN(test_reject_drops_nothing_for_the_offline_one),
+        TEST_IN(test_reject_drops_nothing_for_the_offline_dest),
         TEST_IN(test_detach_fences_an_owner_with_rows_in_flight),
         TEST_IN(test_detach_owner_that_keeps_up_is_left_alone),
         TEST_IN(test_detach_by_age_spares_a_batch),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A relay meets the database it left, or another one. */
+/* A relay detects whether the database is the one that it last used, or a copy
+ * or a replacement. */
 #include "maintenance/witness.h"
 
 #include <sqlite3.h>
@@ -27,7 +28,7 @@ static const char *witness_path(struct bench *b)
     return path;
 }
 
-/* newest, as noted; -1: no note. */
+/* Returns the newest seq in the witness file, or -1 if it cannot be read. */
 static int64_t noted(struct bench *b)
 {
     const struct postbag_port *port = &b->w.sim.port;
@@ -49,7 +50,8 @@ static void stop(struct bench *b)
         relay_close(&b->r);
 }
 
-/* As after kill -9: another relay, which is up and has sent what waits. */
+/* Kills the relay if it is open, as kill -9 would.  Then starts a new one and
+ * lets it send the pending messages. */
 static struct relay *again(struct bench *b)
 {
     struct relay *r;
@@ -65,7 +67,7 @@ static struct relay *again(struct bench *b)
     return r;
 }
 
-/* The stream id as it was before. */
+/* The stream id that remember() saved. */
 static char was[40];
 
 static void remember(struct bench *b)
@@ -73,7 +75,7 @@ static void remember(struct bench *b)
     (void)snprintf(was, sizeof(was), "%s", stream(b));
 }
 
-/* A relay has sent three messages and stopped. */
+/* Runs a relay that sends three messages and stops. */
 static void live(struct bench *b)
 {
     struct relay *r = again(b);
@@ -94,7 +96,8 @@ static void assert_same(struct bench *b)
     stop(b);
 }
 
-/* By the next relay, and by no later one. */
+/* Asserts that the next relay starts a new stream, and the one after it does
+ * not. */
 static void assert_seen(struct bench *b, const char *text, const char *sends)
 {
     struct relay *r = again(b);
@@ -108,7 +111,7 @@ static void assert_seen(struct bench *b, const char *text, const char *sends)
     assert_same(b);
 }
 
-/* ---- the same ---- */
+/* ---- the same database ---- */
 
 static void test_witness_same_database_keeps_its_stream(void **state)
 {
@@ -119,13 +122,14 @@ static void test_witness_same_database_keeps_its_stream(void **state)
     assert_same(b);
     relay_put(again(b), "u", 2);
     relay_run_ms(&b->r, 3000);
-    assert_same(b); /* killed */
+    assert_same(b); /* after a kill */
     assert_int_equal(unlink(witness_path(b)), 0);
     assert_same(b);
     assert_int_equal(noted(b), 5);
 }
 
-/* An image for many devices that has the tables already. */
+/* The database may come from an image for many devices that already has the
+ * tables. */
 static void test_witness_first_relay_begins_a_stream_of_its_own(void **state)
 {
     struct bench *b = *state;
@@ -143,7 +147,7 @@ static void test_witness_first_relay_begins_a_stream_of_its_own(void **state)
 
 static struct {
     struct relay relay;
-    int countdown; /* it starts before this statement of the other one */
+    int countdown; /* the rival starts before the nth statement */
 } rival;
 
 /* Counts the statements outside transactions. */
@@ -191,14 +195,14 @@ static void test_witness_relays_that_start_together_agree(void **state)
     }
 }
 
-/* ---- not the same ---- */
+/* ---- a different database ---- */
 
-static void test_witness_older_copy_is_seen_and_nothing_is_skipped(void **state)
+static void test_witness_detects_an_older_copy_and_skips_nothing(void **state)
 {
     struct bench *b = *state;
 
     live(b);
-    /* as if the third had not been put, and the second not delivered */
+    /* Simulate a copy from before row 3 was put and row 2 was delivered. */
     sql_run(b->w.t.app, "DROP TRIGGER outbox_newest;"
                         "DELETE FROM outbox WHERE seq = 3;"
                         "UPDATE outbox_cursor SET acked = 1, settled_rows = 1,"
@@ -207,19 +211,19 @@ static void test_witness_older_copy_is_seen_and_nothing_is_skipped(void **state)
     assert_int_equal(noted(b), 2);
 }
 
-static void test_witness_copies_of_files_are_seen(void **state)
+static void test_witness_detects_a_copied_file(void **state)
 {
     struct bench *b = *state;
 
     live(b);
     b->w.sim.file = 77;
-    assert_same(b); /* the witness says that it is all there */
+    assert_same(b); /* the witness shows that no row is missing */
     b->w.sim.file = 78;
     assert_int_equal(unlink(witness_path(b)), 0);
     assert_seen(b, "is a copy of another file", "");
 }
 
-static void test_witness_another_machine_is_seen(void **state)
+static void test_witness_detects_another_machine(void **state)
 {
     struct bench *b = *state;
 
@@ -228,8 +232,9 @@ static void test_witness_another_machine_is_seen(void **state)
     assert_seen(b, "comes from another machine", "");
 }
 
-/* After the new stream id, before the witness: seen once more. */
-static void test_witness_power_cut_between_is_harmless(void **state)
+/* If the power fails after the new stream id is stored but before the witness
+ * is written, the next relay starts one more stream. */
+static void test_witness_power_cut_before_its_write_is_harmless(void **state)
 {
     struct bench *b = *state;
 
@@ -242,7 +247,7 @@ static void test_witness_power_cut_between_is_harmless(void **state)
     assert_seen(b, "has replaced another database", "");
 }
 
-/* ---- the note ---- */
+/* ---- the witness file ---- */
 
 static void test_witness_is_written_seldom_and_never_when_idle(void **state)
 {
@@ -267,7 +272,7 @@ static void test_witness_is_written_seldom_and_never_when_idle(void **state)
     assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before);
 }
 
-static void test_witness_that_cannot_be_written_is_told_once(void **state)
+static void test_witness_write_failure_is_logged_once(void **state)
 {
     struct bench *b = *state;
     const char *told;
@@ -286,7 +291,7 @@ static void test_witness_that_cannot_be_written_is_told_once(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-static void test_witness_that_cannot_be_read_is_none(void **state)
+static void test_witness_that_cannot_be_read_is_ignored(void **state)
 {
     struct bench *b = *state;
 
@@ -299,7 +304,7 @@ static void test_witness_that_cannot_be_read_is_none(void **state)
 }
 
 /* A power cut must not make the database older than its witness. */
-static void test_witness_says_only_what_is_on_disk(void **state)
+static void test_witness_records_only_synced_rows(void **state)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -319,7 +324,7 @@ static void test_witness_says_only_what_is_on_disk(void **state)
     assert_int_equal(noted(b), 3);
 }
 
-static void test_witness_needs_all_three_of_the_port(void **state)
+static void test_witness_is_off_if_the_port_lacks_file_id(void **state)
 {
     struct bench *b = *state;
 
@@ -340,15 +345,15 @@ int main(void)
         BENCH(test_witness_same_database_keeps_its_stream),
         BENCH(test_witness_first_relay_begins_a_stream_of_its_own),
         BENCH(test_witness_relays_that_start_together_agree),
-        BENCH(test_witness_older_copy_is_seen_and_nothing_is_skipped),
-        BENCH(test_witness_copies_of_files_are_seen),
-        BENCH(test_witness_another_machine_is_seen),
-        BENCH(test_witness_power_cut_between_is_harmless),
+        BENCH(test_witness_detects_an_older_copy_and_skips_nothing),
+        BENCH(test_witness_detects_a_copied_file),
+        BENCH(test_witness_detects_another_machine),
+        BENCH(test_witness_power_cut_before_its_write_is_harmless),
         BENCH(test_witness_is_written_seldom_and_never_when_idle),
-        BENCH(test_witness_that_cannot_be_written_is_told_once),
-        BENCH(test_witness_that_cannot_be_read_is_none),
-        BENCH(test_witness_says_only_what_is_on_disk),
-        BENCH(test_witness_needs_all_three_of_the_port),
+        BENCH(test_witness_write_failure_is_logged_once),
+        BENCH(test_witness_that_cannot_be_read_is_ignored),
+        BENCH(test_witness_records_only_synced_rows),
+        BENCH(test_witness_is_off_if_the_port_lacks_file_id),
     };
 
     wal_syncs_install();

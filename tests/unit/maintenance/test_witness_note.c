@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What is noted of a database, and what a note says of the one found. */
+/* Tests the format of the witness note, and the verdict from comparing a note
+ * with the database. */
 #include "maintenance/witness.h"
 
 #include "unit.h"
@@ -16,7 +17,7 @@ static struct witness_note note(
 
 /* ---- text ---- */
 
-static void test_witness_note_comes_back_as_it_was(void **state)
+static void test_witness_note_round_trips(void **state)
 {
     const struct witness_note was = note(0xa0, 0x0f, UINT64_MAX,
         UINT64_C(0x0123456789abcdef), INT64_C(4000000000001));
@@ -33,8 +34,8 @@ static void test_witness_note_comes_back_as_it_was(void **state)
         is.file == was.file && is.path == was.path && is.newest == was.newest);
 }
 
-/* A power cut leaves what it likes. */
-static void test_witness_note_any_part_is_none(void **state)
+/* A power cut can leave a truncated or garbled note. */
+static void test_witness_note_truncated_or_garbled_is_refused(void **state)
 {
     const struct witness_note was = note(1, 2, 3, 4, 5);
     struct witness_note is;
@@ -54,13 +55,14 @@ static void test_witness_note_any_part_is_none(void **state)
     assert_ok(postbag__witness_parse(text, &is));
 }
 
-/* ---- judging ---- */
+/* ---- verdicts ---- */
 
-static void test_witness_note_judges(void **state)
+static void test_witness_note_gives_the_verdict_for_each_case(void **state)
 {
     static const struct {
         const char *what;
-        /* stream, machine, file, path, newest; left[0] < 0: nothing is left */
+        /* The fields are stream, machine, file, path and newest.  A first field
+         * below 0 means that the record or note is missing. */
         int64_t here[5], record[3], left[5];
         enum witness_verdict verdict;
     } all[] = {
@@ -122,9 +124,9 @@ static void test_witness_note_judges(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_witness_note_comes_back_as_it_was),
-        cmocka_unit_test(test_witness_note_any_part_is_none),
-        cmocka_unit_test(test_witness_note_judges),
+        cmocka_unit_test(test_witness_note_round_trips),
+        cmocka_unit_test(test_witness_note_truncated_or_garbled_is_refused),
+        cmocka_unit_test(test_witness_note_gives_the_verdict_for_each_case),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
