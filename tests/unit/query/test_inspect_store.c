@@ -44,7 +44,7 @@ static void test_inbox_list_filters_by_consumer_and_state(void **state)
 
 struct shown {
     int count;
-    int end_at; /* the callback ends the walk at this one; 0: never */
+    int end_at; /* the nth callback ends the walk; 0: none does */
     char text[256];
 };
 
@@ -81,7 +81,7 @@ static void put_commands(struct temp_db *t)
         "  x'6f', 1)");
 }
 
-static void test_command_is_shown_with_all_that_it_has(void **state)
+static void test_command_is_shown_with_all_its_fields(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -133,7 +133,7 @@ static void test_command_is_found_by_id_of_every_consumer(void **state)
     temp_db_close(&t);
 }
 
-/* ---- what was dropped ---- */
+/* ---- dropped messages ---- */
 
 static int note_lost(void *ctx, const struct postbag_lost *l)
 {
@@ -155,7 +155,7 @@ static void lost(struct temp_db *t, const struct postbag_lost_filter *f,
     assert_string_equal(out, expected);
 }
 
-static void test_lost_ranges_are_listed_by_their_ends(void **state)
+static void test_lost_ranges_are_ordered_by_their_last_seq(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -181,9 +181,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_inbox_list_filters_by_consumer_and_state),
-        cmocka_unit_test(test_command_is_shown_with_all_that_it_has),
+        cmocka_unit_test(test_command_is_shown_with_all_its_fields),
         cmocka_unit_test(test_command_is_found_by_id_of_every_consumer),
-        cmocka_unit_test(test_lost_ranges_are_listed_by_their_ends),
+        cmocka_unit_test(test_lost_ranges_are_ordered_by_their_last_seq),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

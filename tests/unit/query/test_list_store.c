@@ -38,11 +38,9 @@ static const char *list(
 
 #define LIST(t, ...) list(t, &(struct postbag_row_filter){__VA_ARGS__})
 
-/*
- * 1 published, 2 urgent and sending, 3 retry, 4 urgent and pending, 5 sending,
- * 6 of another destination, 7 pending, 8 urgent and pending; 9 was purged and
- * is dead
- */
+/* Row 1 is published, 2 is urgent and sending, 3 is in retry, 5 is sending, and
+ * 6 is for another destination.  Rows 4 and 8 are urgent and pending, and 7 and
+ * 10 are pending.  Row 9 is dead and purged from the log. */
 static void make_every_state(struct temp_db *t)
 {
     assert_int_equal(postbag__schema_add_dest(&t->db, "cloud"), POSTBAG_OK);
@@ -131,7 +129,8 @@ static void test_list_callback_ends_the_walk(void **state)
 
 /* ---- the list and the view --------------------------------------------- */
 
-/* Two destinations, the second from row 4 on; rows of each in every state. */
+/* Creates two destinations, of which cloud starts at row 4.  Main has rows in
+ * every state. */
 static void make_two_views(struct temp_db *t)
 {
     static const char *const held[] = {"retry", "behind", "suspect", "dead"};
@@ -202,7 +201,7 @@ static void expect_list_is_the_view(
     assert_int_equal(
         postbag__list_rows(&t->db, &filter, note_all, &listed), POSTBAG_OK);
     assert_string_equal(listed.text, view.text);
-    /* so that the fixture has a row of each */
+    /* Check that the fixture has a row in each state. */
     if (strcmp(dest, "main") == 0)
         assert_string_not_equal(view.text, "");
 }

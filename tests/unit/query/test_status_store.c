@@ -46,7 +46,7 @@ static void test_status_empty_outbox_is_all_zero(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_tells_the_profile_that_was_set(void **state)
+static void test_status_reports_the_profile_that_was_set(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -118,7 +118,7 @@ static void test_status_pending_is_put_less_settled_in_rows_and_bytes(
     temp_db_close(&t);
 }
 
-static void test_status_held_rows_are_told_apart_and_balance(void **state)
+static void test_status_counts_held_rows_by_state_and_balances(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -281,8 +281,7 @@ static void test_status_put_rate_of_a_steady_stream(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_put_rate_of_a_burst_is_not_drowned_by_silence(
-    void **state)
+static void test_status_put_rate_ignores_idle_time_before_a_burst(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -290,7 +289,8 @@ static void test_status_put_rate_of_a_burst_is_not_drowned_by_silence(
     temp_db_open(&t);
     put_aged(&t, 100, 0, INT64_C(86400000));
     put_aged(&t, 100, 0, 200);
-    /* 100 rows in the window of 10 s; steps of two find at least half */
+    /* The window of 10 s has 100 rows.  The search doubles its steps, so it
+     * finds at least half of them. */
     assert_in_range(read_status(&t, "main").put_rate_milli, 5000, 10000);
     temp_db_close(&t);
 }
@@ -306,7 +306,7 @@ static void test_status_put_rate_of_a_silent_outbox_is_zero(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_put_rate_of_just_now_is_unknown(void **state)
+static void test_status_put_rate_over_a_few_ms_is_unknown(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -355,7 +355,7 @@ static void test_database_sizes_and_inbox_are_counted(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_counts_what_is_on_trial(void **state)
+static void test_status_counts_rows_suspected_of_a_crash(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -371,14 +371,14 @@ static void test_status_counts_what_is_on_trial(void **state)
         "UPDATE outbox_cursor SET acked = 3, tried = 4, deaths = 1"
         " WHERE dest = 'main' AND lane = 0;" /* its row is not settled */
         "UPDATE outbox_cursor SET acked = 3, tried = 3, deaths = 1"
-        " WHERE dest = 'main' AND lane = 1;" /* is settled */
+        " WHERE dest = 'main' AND lane = 1;" /* its row is settled */
         "UPDATE outbox_cursor SET tried = 4"
         " WHERE dest = 'main' AND lane = 2"); /* did not crash */
     assert_int_equal(read_status(&t, "main").on_trial, 2);
     temp_db_close(&t);
 }
 
-static void test_database_tells_when_bulk_is_refused(void **state)
+static void test_database_fill_is_1000_at_the_bulk_limit(void **state)
 {
     (void)state;
     const struct limits limits = {.max_rows = 8, .max_bytes = 10000};
@@ -397,8 +397,8 @@ static void test_database_tells_when_bulk_is_refused(void **state)
     temp_db_close(&t);
 }
 
-/* The limits are measured against them, whoever is asked for. */
-static void test_database_tells_what_the_slowest_destination_lacks(void **state)
+/* The limits apply to the largest backlog, whichever destination has it. */
+static void test_database_reports_the_slowest_destinations_backlog(void **state)
 {
     (void)state;
     struct temp_db t;
@@ -427,14 +427,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(
-            test_database_tells_what_the_slowest_destination_lacks),
+            test_database_reports_the_slowest_destinations_backlog),
         cmocka_unit_test(test_status_empty_outbox_is_all_zero),
-        cmocka_unit_test(test_status_tells_the_profile_that_was_set),
+        cmocka_unit_test(test_status_reports_the_profile_that_was_set),
         cmocka_unit_test(test_status_tells_why_messages_were_dropped),
         cmocka_unit_test(test_status_unknown_destination_is_not_found),
         cmocka_unit_test(
             test_status_pending_is_put_less_settled_in_rows_and_bytes),
-        cmocka_unit_test(test_status_held_rows_are_told_apart_and_balance),
+        cmocka_unit_test(test_status_counts_held_rows_by_state_and_balances),
         cmocka_unit_test(test_status_lost_count_shows_as_a_ledger_gap),
         cmocka_unit_test(test_status_oldest_pending_is_searched_in_all_lanes),
         cmocka_unit_test(
@@ -444,13 +444,12 @@ int main(void)
         cmocka_unit_test(test_status_sending_counts_reserved_rows_of_the_lane),
         cmocka_unit_test(test_status_lease_is_judged_by_boot_and_time),
         cmocka_unit_test(test_status_put_rate_of_a_steady_stream),
-        cmocka_unit_test(
-            test_status_put_rate_of_a_burst_is_not_drowned_by_silence),
+        cmocka_unit_test(test_status_put_rate_ignores_idle_time_before_a_burst),
         cmocka_unit_test(test_status_put_rate_of_a_silent_outbox_is_zero),
-        cmocka_unit_test(test_status_put_rate_of_just_now_is_unknown),
+        cmocka_unit_test(test_status_put_rate_over_a_few_ms_is_unknown),
         cmocka_unit_test(test_database_sizes_and_inbox_are_counted),
-        cmocka_unit_test(test_status_counts_what_is_on_trial),
-        cmocka_unit_test(test_database_tells_when_bulk_is_refused),
+        cmocka_unit_test(test_status_counts_rows_suspected_of_a_crash),
+        cmocka_unit_test(test_database_fill_is_1000_at_the_bulk_limit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

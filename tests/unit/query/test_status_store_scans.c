@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Figures by lane and by consumer. */
+/* Tests the statistics by lane and by consumer. */
 #include "bench_admin.h"
 #include "postbag/stats.h"
 
