@@ -12,8 +12,8 @@ enum { LARGE = 1500, RESULT = 1024, CALLS = 1024, LONG_ENOUGH_MS = 20000 };
 
 struct scenario {
     void (*prepare)(struct bench *b); /* leaves the relay open */
-    const char *first_sql;            /* of the repair */
-    const char *result;               /* as describe() has it */
+    const char *first_sql;            /* marks the start of the repair */
+    const char *result;               /* in the format of describe() */
 };
 
 static void open_relay(struct bench *b, int reason)
@@ -121,7 +121,8 @@ static const char *awaited_sql; /* NULL: the repair has begun */
 static uint64_t seen[CALLS];
 static size_t seen_count;
 
-/* A loop over rows counts once: the search for a lost end has thousands. */
+/* Counts each statement of the repair only once per caller, because the search
+ * for a lost end of the log runs thousands. */
 static int is_new_in_repair(const char *sql, const void *caller)
 {
     uint64_t hash = (uintptr_t)caller;
@@ -148,7 +149,8 @@ static int was_sent(const struct fake_transport *t, long long seq)
     return 0;
 }
 
-/* What was sent and lost, and what an operator is told. */
+/* Summarizes the sent rows, the recorded losses and repairs, and whether the
+ * stream is new. */
 static void describe(struct bench *b, char out[RESULT])
 {
     int is_new_stream = strcmp(old_stream, stream(b)) != 0;
@@ -197,7 +199,8 @@ static int try_once(const struct scenario *s, unsigned nth, int err)
     return failures > 0;
 }
 
-/* With POSTBAG_PROVE each statement gets each error; else they take turns. */
+/* With POSTBAG_PROVE, each statement fails with each error.  Otherwise the
+ * errors rotate from one statement to the next. */
 static void test_each_statement(void **state)
 {
     static const int errors[] = {POSTBAG_EIO, POSTBAG_EBUSY, POSTBAG_ENOMEM};

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Each statement of a salvage fails in its turn.  Without memory there is no
- * new database; what cannot be read is never left out without a word.
- */
+/* Fails each statement of a salvage in turn.  A lack of memory ends the
+ * salvage, and unreadable data is never left out silently. */
 #include "failing_sql.h"
 #include "proof.h"
 #include "salvage_world.h"
 
-/* The three cases share the calls out: each fails in one of them. */
+/* The three cases divide the calls among them, so each call fails in one
+ * case. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
 
 static int reversed(
@@ -74,7 +73,7 @@ static void forget(struct world *w)
     memset(&w->s, 0, sizeof(w->s));
 }
 
-/* All is there, or it was said that it is not. */
+/* Checks that everything was copied, or that a loss was reported. */
 static void check_saved(struct world *w)
 {
     int64_t count = sql_get(w->out, "SELECT count(*) FROM sqlite_schema"
@@ -93,7 +92,8 @@ static void check_saved(struct world *w)
         fail_msg("rows are missing, and nobody was told");
 }
 
-/* From the first on; returns how many of them failed the salvage. */
+/* Fails calls in turn, starting at `first`.  Returns how many of these failures
+ * made the salvage fail. */
 static unsigned fail_each(struct world *w, int error, unsigned first)
 {
     unsigned step = getenv("POSTBAG_PROVE") != NULL ? 1 : CASES;
@@ -140,12 +140,12 @@ static void test_no_statement_salvage_without_memory_ends(void **state)
     fail_and_then_salvage(*state, POSTBAG_ENOMEM, 1, "F16_salvage_memory");
 }
 
-static void test_no_statement_salvage_damage_is_told(void **state)
+static void test_no_statement_salvage_reports_damage(void **state)
 {
     fail_and_then_salvage(*state, POSTBAG_ECORRUPT, 2, "F16_salvage_damage");
 }
 
-static void test_no_statement_salvage_disk_is_told(void **state)
+static void test_no_statement_salvage_reports_io_errors(void **state)
 {
     fail_and_then_salvage(*state, POSTBAG_EIO, 3, "F16_salvage_disk");
 }
@@ -156,7 +156,7 @@ static int is_on_spoilt(const char *sql, const void *caller)
     return sql != NULL && strstr(sql, "spoilt_rows") != NULL;
 }
 
-/* Lack of memory must not pass for more damage. */
+/* A lack of memory must not be mistaken for more damage. */
 static void test_no_statement_salvage_search_without_memory(void **state)
 {
     struct world *w = *state;
@@ -192,8 +192,8 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_no_statement_salvage_without_memory_ends),
-        TEST_IN(test_no_statement_salvage_damage_is_told),
-        TEST_IN(test_no_statement_salvage_disk_is_told),
+        TEST_IN(test_no_statement_salvage_reports_damage),
+        TEST_IN(test_no_statement_salvage_reports_io_errors),
         TEST_IN(test_no_statement_salvage_search_without_memory),
     };
 

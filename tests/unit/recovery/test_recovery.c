@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Damaged pages under an unattended relay.  A real file; the transport is a
- * mock and the clock is virtual. */
+/* An unattended relay recovers from damaged pages.  The file is real, the
+ * transport is a mock, and the clock is virtual. */
 #include <errno.h>
 #include <sqlite3.h>
 #include <stdio.h>
@@ -35,8 +35,8 @@ static int64_t schema_length(struct bench *b)
                            " FROM sqlite_schema");
 }
 
-/* New rows of both kinds are sent and purged, and after a VACUUM nothing is
- * wrong with the file or the counters. */
+/* Checks that new bulk and urgent rows are sent and purged, and that the file
+ * and the counters are sound after a VACUUM. */
 static void assert_recovered(struct bench *b)
 {
     size_t sent = b->r.out->count;
@@ -54,7 +54,7 @@ static void assert_recovered(struct bench *b)
     assert_sound(&b->w.t);
 }
 
-static void test_leaves_are_skipped_and_named(void **state)
+static void test_damaged_leaves_are_skipped_and_recorded(void **state)
 {
     struct bench *b = *state;
     int64_t schema = schema_length(b);
@@ -95,7 +95,7 @@ static void test_rollback_needs_no_memory_after_a_rebuild(void **state)
     assert_false(postbag__in_transaction(db));
 }
 
-static void test_first_leaf(void **state)
+static void test_damaged_first_leaf_loses_only_its_rows(void **state)
 {
     struct bench *b = *state;
     int64_t rows;
@@ -109,7 +109,7 @@ static void test_first_leaf(void **state)
 }
 
 /* Until the log is rebuilt, nothing can be put. */
-static void test_last_leaf(void **state)
+static void test_damaged_last_leaf_starts_a_new_stream(void **state)
 {
     struct bench *b = *state;
     char stream[40];
@@ -132,7 +132,7 @@ static void test_last_leaf(void **state)
     assert_recovered(b);
 }
 
-static void test_interior_page(void **state)
+static void test_damaged_interior_page_loses_only_its_subtree(void **state)
 {
     struct bench *b = *state;
     int64_t rows;
@@ -146,7 +146,7 @@ static void test_interior_page(void **state)
     assert_recovered(b);
 }
 
-static void test_overflow_page(void **state)
+static void test_damaged_overflow_page_loses_one_row(void **state)
 {
     struct bench *b = *state;
 
@@ -162,7 +162,7 @@ static void test_overflow_page(void **state)
     assert_recovered(b);
 }
 
-/* SQLite raises no error for it: a scan jumps ahead. */
+/* SQLite raises no error for this damage: a scan just jumps ahead. */
 static void test_later_leaf_in_the_wrong_place(void **state)
 {
     struct bench *b = *state;
@@ -178,7 +178,7 @@ static void test_later_leaf_in_the_wrong_place(void **state)
     assert_recovered(b);
 }
 
-/* The puts that follow get numbers that other rows have. */
+/* The puts that follow get seqs that other rows already have. */
 static void test_earlier_leaf_in_the_last_place(void **state)
 {
     struct bench *b = *state;
@@ -221,7 +221,7 @@ static void test_purge_passes_damage_among_delivered_rows(void **state)
     assert_recovered(b);
 }
 
-/* Runs the relay with receipts.  Nobody answers. */
+/* Runs the relay with receipts on, but no receipt arrives. */
 static void run_unconfirmed(struct bench *b)
 {
     b->r.options.receipt_topic = "r";
@@ -271,7 +271,7 @@ static void owe_rows(struct bench *b, int rows)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), rows);
 }
 
-static void test_owed_leaf(void **state)
+static void test_owed_leaf_damage_loses_only_its_rows(void **state)
 {
     struct bench *b = *state;
     int64_t rows;
@@ -295,7 +295,7 @@ static void test_owed_index_loses_no_row(void **state)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60);
 }
 
-static void test_held_leaf(void **state)
+static void test_held_leaf_damage_loses_only_its_rows(void **state)
 {
     struct bench *b = *state;
     int64_t rows;
@@ -432,7 +432,7 @@ static void rebuild_beside_objects(struct bench *b, const char *table)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 0);
 }
 
-static void test_objects_on_the_log(void **state)
+static void test_objects_on_the_log_survive_a_rebuild(void **state)
 {
     struct bench *b = *state;
 
@@ -442,7 +442,7 @@ static void test_objects_on_the_log(void **state)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 600);
 }
 
-static void test_objects_on_held(void **state)
+static void test_objects_on_held_survive_a_rebuild(void **state)
 {
     struct bench *b = *state;
 
@@ -451,7 +451,7 @@ static void test_objects_on_held(void **state)
     assert_recovered(b);
 }
 
-static void test_objects_on_owed(void **state)
+static void test_objects_on_owed_survive_a_rebuild(void **state)
 {
     struct bench *b = *state;
 
@@ -575,7 +575,8 @@ static void test_auto_vacuum_with_damage_next_to_the_roots(void **state)
     rebuild_with_auto_vacuum(*state, 1, 0);
 }
 
-/* Returns a number of the file, and replaces it unless value is negative. */
+/* Returns the big-endian 32-bit number at this offset of the file, and replaces
+ * it unless value is negative. */
 static int64_t access_number(struct bench *b, int64_t at, int64_t value)
 {
     FILE *file = fopen(b->w.t.path, "r+b");
@@ -592,7 +593,8 @@ static int64_t access_number(struct bench *b, int64_t at, int64_t value)
     return was;
 }
 
-/* Returns the rows that the log has lost. */
+/* Damages the log in a file with free pages.  Returns the number of lost
+ * rows. */
 static int64_t damage_beside_free_pages(struct bench *b)
 {
     put(b, ROWS, 100, 0);
@@ -602,7 +604,7 @@ static int64_t damage_beside_free_pages(struct bench *b)
     return zero_leaf(b, "outbox", 4);
 }
 
-/* The check for an encrypted file, here on a plain one. */
+/* Runs the page check that is meant for an encrypted file on a plain one. */
 static void assert_check_without_views(struct bench *b, int is_damaged)
 {
     struct page_check check = {.hides_views = 1};
@@ -642,7 +644,7 @@ static void test_freelist_with_an_impossible_count(void **state)
     rebuild_with_bad_freelist(*state, 4, 0);
 }
 
-/* It may be all the room that there is, as after postbag_prepare. */
+/* The free pages may be the only free space, as after postbag_prepare. */
 static void test_sound_freelist_is_used(void **state)
 {
     struct bench *b = *state;
@@ -723,7 +725,8 @@ static void test_rebuild_runs_if_the_free_space_is_unknown(void **state)
     assert_int_equal(lost(b), rows);
 }
 
-/* Only some rows of the lost leaf were pending, so none can be named. */
+/* Only some rows of the lost leaf were pending, so no exact range is
+ * recorded. */
 static void test_delivered_urgent_rows_do_not_count_as_lost(void **state)
 {
     struct bench *b = *state;
@@ -748,27 +751,27 @@ static void test_delivered_urgent_rows_do_not_count_as_lost(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BENCH(test_leaves_are_skipped_and_named),
+        BENCH(test_damaged_leaves_are_skipped_and_recorded),
         BENCH(test_rollback_needs_no_memory_after_a_rebuild),
-        BENCH(test_first_leaf),
-        BENCH(test_last_leaf),
-        BENCH(test_interior_page),
-        BENCH(test_overflow_page),
+        BENCH(test_damaged_first_leaf_loses_only_its_rows),
+        BENCH(test_damaged_last_leaf_starts_a_new_stream),
+        BENCH(test_damaged_interior_page_loses_only_its_subtree),
+        BENCH(test_damaged_overflow_page_loses_one_row),
         BENCH(test_later_leaf_in_the_wrong_place),
         BENCH(test_earlier_leaf_in_the_last_place),
         BENCH(test_index_page_loses_no_row),
         BENCH(test_purge_passes_damage_among_delivered_rows),
         BENCH(test_lost_unconfirmed_rows_are_counted),
-        BENCH(test_owed_leaf),
+        BENCH(test_owed_leaf_damage_loses_only_its_rows),
         BENCH(test_owed_index_loses_no_row),
-        BENCH(test_held_leaf),
+        BENCH(test_held_leaf_damage_loses_only_its_rows),
         BENCH(test_held_index_loses_no_row),
         BENCH(test_rebuild_waits_for_room),
         BENCH(test_first_leaf_of_an_old_log),
         BENCH(test_every_destination_records_the_loss),
-        BENCH(test_objects_on_the_log),
-        BENCH(test_objects_on_held),
-        BENCH(test_objects_on_owed),
+        BENCH(test_objects_on_the_log_survive_a_rebuild),
+        BENCH(test_objects_on_held_survive_a_rebuild),
+        BENCH(test_objects_on_owed_survive_a_rebuild),
         BENCH(test_unique_index_accepts_the_end_mark),
         BENCH(test_unknown_collation_waits_for_the_drop),
         BENCH(test_full_auto_vacuum),

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* What a salvage carries over of a whole database. */
+/* Tests which parts of a database a salvage copies. */
 #include "recovery/salvage.h"
 
 #include "salvage_world.h"
 
-static void test_salvage_takes_over_what_is_the_applications(void **state)
+static void test_salvage_copies_the_applications_objects(void **state)
 {
     struct world *w = *state;
 
@@ -27,7 +27,7 @@ static void test_salvage_takes_over_what_is_the_applications(void **state)
     assert_int_equal(sql_get(w->out, "PRAGMA application_id"), 11);
 }
 
-/* The application's triggers would do once more what they did. */
+/* Running the application's triggers would repeat their effects. */
 static void test_salvage_runs_no_trigger(void **state)
 {
     struct world *w = *state;
@@ -41,7 +41,7 @@ static void test_salvage_runs_no_trigger(void **state)
     assert_int_equal(sql_get(w->out, "SELECT count(*) FROM b"), 1);
 }
 
-static void test_salvage_says_what_it_leaves_out(void **state)
+static void test_salvage_reports_an_object_that_it_leaves_out(void **state)
 {
     struct world *w = *state;
 
@@ -71,7 +71,7 @@ static void test_salvage_keeps_ids_seqs_and_keys(void **state)
     assert_saved_is_sound(w);
 }
 
-static void test_salvage_goes_on_with_the_numbers(void **state)
+static void test_salvage_continues_the_seq_numbering(void **state)
 {
     struct world *w = *state;
 
@@ -85,7 +85,7 @@ static void test_salvage_goes_on_with_the_numbers(void **state)
 static const char stream[] =
     "SELECT hex(value) FROM outbox_meta WHERE key = 'stream'";
 
-static void test_salvage_of_all_is_the_same_stream(void **state)
+static void test_salvage_without_loss_keeps_the_stream(void **state)
 {
     struct world *w = *state;
     char before[64];
@@ -97,8 +97,8 @@ static void test_salvage_of_all_is_the_same_stream(void **state)
     assert_string_equal(sql_text(w->out, stream), before);
 }
 
-/* Numbers are given anew where the end is lost. */
-static void test_salvage_of_a_part_is_another_stream(void **state)
+/* If the end of the log is lost, its seqs are assigned again. */
+static void test_salvage_with_a_lost_end_starts_a_new_stream(void **state)
 {
     struct world *w = *state;
     char before[64];
@@ -132,8 +132,8 @@ static void test_salvage_keeps_limits_and_profiles(void **state)
     assert_saved_is_sound(w);
 }
 
-/* Then the options are the defaults, and the stream is a new one. */
-static void test_salvage_does_without_the_options(void **state)
+/* Without outbox_meta, the options get their defaults and the stream is new. */
+static void test_salvage_succeeds_without_outbox_meta(void **state)
 {
     struct world *w = *state;
     char before[64];
@@ -155,15 +155,15 @@ static void test_salvage_does_without_the_options(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_takes_over_what_is_the_applications),
+        TEST_IN(test_salvage_copies_the_applications_objects),
         TEST_IN(test_salvage_runs_no_trigger),
-        TEST_IN(test_salvage_says_what_it_leaves_out),
+        TEST_IN(test_salvage_reports_an_object_that_it_leaves_out),
         TEST_IN(test_salvage_keeps_ids_seqs_and_keys),
-        TEST_IN(test_salvage_goes_on_with_the_numbers),
-        TEST_IN(test_salvage_of_all_is_the_same_stream),
-        TEST_IN(test_salvage_of_a_part_is_another_stream),
+        TEST_IN(test_salvage_continues_the_seq_numbering),
+        TEST_IN(test_salvage_without_loss_keeps_the_stream),
+        TEST_IN(test_salvage_with_a_lost_end_starts_a_new_stream),
         TEST_IN(test_salvage_keeps_limits_and_profiles),
-        TEST_IN(test_salvage_does_without_the_options),
+        TEST_IN(test_salvage_succeeds_without_outbox_meta),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Our tables fit each other again, whatever of them is missing. */
+/* A salvage makes Postbag's tables consistent again, whichever rows are
+ * missing. */
 #include "receipt_steps.h"
 #include "salvage_world.h"
 
@@ -33,8 +34,7 @@ static void settle_upto(struct world *w, int seq)
 static const char counted[] =
     "SELECT delivered, passed FROM outbox_cursor WHERE lane = 0";
 
-static void test_salvage_ledger_what_was_delivered_is_not_sent_again(
-    void **state)
+static void test_salvage_ledger_does_not_resend_delivered_rows(void **state)
 {
     struct world *w = *state;
 
@@ -46,8 +46,8 @@ static void test_salvage_ledger_what_was_delivered_is_not_sent_again(
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-/* No more than there can be. */
-static void test_salvage_ledger_damaged_counter_is_cut(void **state)
+/* The counter is capped at the number of settled rows. */
+static void test_salvage_ledger_damaged_counter_is_capped(void **state)
 {
     struct world *w = *state;
 
@@ -57,7 +57,7 @@ static void test_salvage_ledger_damaged_counter_is_cut(void **state)
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-static void test_salvage_ledger_what_was_dropped_before_is_passed(void **state)
+static void test_salvage_ledger_counts_earlier_drops_as_passed(void **state)
 {
     struct world *w = *state;
 
@@ -92,7 +92,7 @@ static void test_salvage_ledger_cursor_beyond_the_end_loses_no_put(void **state)
         1);
 }
 
-static void test_salvage_ledger_keeps_what_is_held_and_dead(void **state)
+static void test_salvage_ledger_keeps_held_and_dead_rows(void **state)
 {
     struct world *w = *state;
 
@@ -105,7 +105,7 @@ static void test_salvage_ledger_keeps_what_is_held_and_dead(void **state)
         "5|retry 6|behind 7|dead");
 }
 
-static void test_salvage_ledger_behind_a_lost_row_is_tried(void **state)
+static void test_salvage_ledger_retries_the_row_behind_a_lost_one(void **state)
 {
     struct world *w = *state;
 
@@ -117,7 +117,8 @@ static void test_salvage_ledger_behind_a_lost_row_is_tried(void **state)
         "6|retry 8|behind");
 }
 
-/* It is in no cursor's way, but waits to be sent. */
+/* A held row above the cursor is still to be sent, so it is restored to the
+ * log. */
 static void test_salvage_ledger_held_row_comes_back_to_the_log(void **state)
 {
     struct world *w = *state;
@@ -131,7 +132,7 @@ static void test_salvage_ledger_held_row_comes_back_to_the_log(void **state)
         2);
 }
 
-static void test_salvage_ledger_names_what_is_no_message(void **state)
+static void test_salvage_ledger_records_invalid_rows_as_lost(void **state)
 {
     struct world *w = *state;
 
@@ -146,7 +147,7 @@ static void test_salvage_ledger_names_what_is_no_message(void **state)
         "7|8|2|damaged 20|20|1|damaged");
 }
 
-static void test_salvage_ledger_names_what_cannot_be_read(void **state)
+static void test_salvage_ledger_records_unreadable_rows_as_lost(void **state)
 {
     struct world *w = *state;
 
@@ -161,8 +162,8 @@ static void test_salvage_ledger_names_what_cannot_be_read(void **state)
 
 static const char lost[] = "SELECT lo, hi, n, exact FROM outbox_lost";
 
-/* Of a damaged page rows may be missing that no error tells of. */
-static void test_salvage_ledger_names_what_is_missing(void **state)
+/* A damaged page can lose rows without causing a read error. */
+static void test_salvage_ledger_records_missing_rows_as_lost(void **state)
 {
     struct world *w = *state;
 
@@ -175,8 +176,9 @@ static void test_salvage_ledger_names_what_is_missing(void **state)
     assert_string_equal(sql_text(w->out, counted), "3|0");
 }
 
-/* With or without damage elsewhere. */
-static void test_salvage_ledger_what_was_dropped_is_not_damaged(void **state)
+/* Rows that were dropped earlier do not count as damaged, even if others
+ * are. */
+static void test_salvage_ledger_dropped_rows_are_not_damage(void **state)
 {
     struct world *w = *state;
 
@@ -188,7 +190,7 @@ static void test_salvage_ledger_what_was_dropped_is_not_damaged(void **state)
     assert_string_equal(sql_text(w->out, lost), "20|20|1|1");
 }
 
-static void test_salvage_ledger_counts_what_was_held_and_is_lost(void **state)
+static void test_salvage_ledger_counts_lost_held_rows(void **state)
 {
     struct world *w = *state;
 
@@ -202,8 +204,7 @@ static void test_salvage_ledger_counts_what_was_held_and_is_lost(void **state)
     assert_string_equal(sql_text(w->out, counted), "18|0");
 }
 
-static void test_salvage_ledger_destination_is_known_by_its_cursors(
-    void **state)
+static void test_salvage_ledger_restores_a_dest_from_its_cursors(void **state)
 {
     struct world *w = *state;
     uint32_t page;
@@ -235,7 +236,8 @@ static void test_salvage_ledger_duplicates_of_commands_stay_known(void **state)
         "1|1|77");
 }
 
-/* Rows 1 to 60 are delivered, 1 to 40 confirmed, but for the owed row 7. */
+/* Rows 1 to 60 are delivered.  Rows 1 to 40 are confirmed, except row 7, whose
+ * receipt is still owed. */
 static void await_receipts(struct world *w)
 {
     struct db db;
@@ -282,22 +284,22 @@ static void test_salvage_ledger_without_receipts_sends_all_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_ledger_what_was_delivered_is_not_sent_again),
+        TEST_IN(test_salvage_ledger_does_not_resend_delivered_rows),
         TEST_IN(test_salvage_ledger_sends_unconfirmed_rows_again),
         TEST_IN(test_salvage_ledger_without_receipts_sends_all_again),
-        TEST_IN(test_salvage_ledger_damaged_counter_is_cut),
-        TEST_IN(test_salvage_ledger_what_was_dropped_before_is_passed),
+        TEST_IN(test_salvage_ledger_damaged_counter_is_capped),
+        TEST_IN(test_salvage_ledger_counts_earlier_drops_as_passed),
         TEST_IN(test_salvage_ledger_without_a_cursor_sends_all_again),
         TEST_IN(test_salvage_ledger_cursor_beyond_the_end_loses_no_put),
-        TEST_IN(test_salvage_ledger_keeps_what_is_held_and_dead),
-        TEST_IN(test_salvage_ledger_behind_a_lost_row_is_tried),
+        TEST_IN(test_salvage_ledger_keeps_held_and_dead_rows),
+        TEST_IN(test_salvage_ledger_retries_the_row_behind_a_lost_one),
         TEST_IN(test_salvage_ledger_held_row_comes_back_to_the_log),
-        TEST_IN(test_salvage_ledger_names_what_is_no_message),
-        TEST_IN(test_salvage_ledger_names_what_cannot_be_read),
-        TEST_IN(test_salvage_ledger_names_what_is_missing),
-        TEST_IN(test_salvage_ledger_what_was_dropped_is_not_damaged),
-        TEST_IN(test_salvage_ledger_counts_what_was_held_and_is_lost),
-        TEST_IN(test_salvage_ledger_destination_is_known_by_its_cursors),
+        TEST_IN(test_salvage_ledger_records_invalid_rows_as_lost),
+        TEST_IN(test_salvage_ledger_records_unreadable_rows_as_lost),
+        TEST_IN(test_salvage_ledger_records_missing_rows_as_lost),
+        TEST_IN(test_salvage_ledger_dropped_rows_are_not_damage),
+        TEST_IN(test_salvage_ledger_counts_lost_held_rows),
+        TEST_IN(test_salvage_ledger_restores_a_dest_from_its_cursors),
         TEST_IN(test_salvage_ledger_duplicates_of_commands_stay_known),
     };
 

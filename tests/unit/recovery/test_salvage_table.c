@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which rows of a damaged table are found. */
+/* Tests which rows a salvage recovers from a damaged table. */
 #include "recovery/salvage_table.h"
 
 #include "salvage_world.h"
@@ -13,7 +13,7 @@ static void put_rows(struct world *w, int n)
         n);
 }
 
-/* "lo to hi" of the rows that one page has. */
+/* Returns the report that is expected if this page of table x is lost. */
 static const char *rows_of(struct world *w, uint32_t page)
 {
     static char text[64];
@@ -59,7 +59,7 @@ static void test_salvage_table_loses_the_rows_of_a_bad_page_only(void **state)
     assert_true(sql_get(w->out, "SELECT count(*) FROM x") > 450);
 }
 
-static void test_salvage_table_names_a_row_that_cannot_be(void **state)
+static void test_salvage_table_reports_a_not_null_violation(void **state)
 {
     struct world *w = *state;
 
@@ -75,7 +75,7 @@ static void test_salvage_table_names_a_row_that_cannot_be(void **state)
     assert_int_equal(w->s.holes, 0);
 }
 
-/* The leaf before (-1) or behind (1) the one of row 250. */
+/* Returns the leaf before (step -1) or after (step 1) the leaf of row 250. */
 static uint32_t neighbour(struct world *w, int step)
 {
     uint32_t page = leaf_of(w, "x", 250);
@@ -126,8 +126,8 @@ static void test_salvage_table_finds_all_but_the_first_page(void **state)
         sql_get(w->out, "SELECT 501 - min(n) - count(*) FROM x"), 0);
 }
 
-/* Rows that stand twice: a page was written to the place of another.  No page
- * is unreadable, and rows are missing all the same. */
+/* Overwrites one leaf with a copy of another.  Every page is readable, but some
+ * rows occur twice and others are missing. */
 static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
 {
     put_rows(w, 500);
@@ -156,13 +156,13 @@ static void test_salvage_table_early_page_in_the_place_of_a_late_one(
     salvage_and_expect_doubt(*state, 300, 100);
 }
 
-static void test_salvage_table_last_page_is_another(void **state)
+static void test_salvage_table_detects_a_wrong_last_page(void **state)
 {
     salvage_and_expect_doubt(*state, 500, 1);
 }
 
-/* Of a key of two columns, one of them downwards and blind to case. */
-static void test_salvage_table_keys_out_of_order_are_told(void **state)
+/* The key has two columns: one is descending, and the other ignores case. */
+static void test_salvage_table_reports_keys_out_of_order(void **state)
 {
     struct world *w = *state;
 
@@ -175,8 +175,8 @@ static void test_salvage_table_keys_out_of_order_are_told(void **state)
     assert_true(sql_get(w->out, "SELECT count(*) FROM y") > 450);
 }
 
-/* From both ends, though the order of the key is another than that of its
- * columns. */
+/* The table is read from both ends, although the key's order differs from the
+ * columns' default order. */
 static void test_salvage_table_finds_keys_behind_a_bad_page(void **state)
 {
     struct world *w = *state;
@@ -190,7 +190,8 @@ static void test_salvage_table_finds_keys_behind_a_bad_page(void **state)
     assert_true(sql_get(w->out, "SELECT count(*) FROM y") > 450);
 }
 
-/* Of the row whose value is "one": size, key, header of 3 bytes, value. */
+/* Changes the rowid of the row whose value is "one".  Its cell has the size,
+ * the rowid, a header of 3 bytes, and the value. */
 static void change_key_of_one(struct world *w, uint32_t page, char key)
 {
     FILE *f = fopen(w->t.path, "r+b");
@@ -209,7 +210,7 @@ static void change_key_of_one(struct world *w, uint32_t page, char key)
     assert_int_equal(fclose(f), 0);
 }
 
-static void test_salvage_table_damaged_key_takes_no_others_place(void **state)
+static void test_salvage_table_damaged_key_replaces_no_other_row(void **state)
 {
     struct world *w = *state;
     uint32_t page;
@@ -226,7 +227,7 @@ static void test_salvage_table_damaged_key_takes_no_others_place(void **state)
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
 }
 
-static void test_salvage_table_row_that_cannot_be_is_left_out(void **state)
+static void test_salvage_table_leaves_out_a_row_of_a_wrong_type(void **state)
 {
     struct world *w = *state;
 
@@ -249,17 +250,17 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_salvage_table_that_is_whole_is_copied),
         TEST_IN(test_salvage_table_loses_the_rows_of_a_bad_page_only),
-        TEST_IN(test_salvage_table_names_a_row_that_cannot_be),
+        TEST_IN(test_salvage_table_reports_a_not_null_violation),
         TEST_IN(test_salvage_table_finds_the_page_between_two_bad_ones),
         TEST_IN(test_salvage_table_finds_all_but_the_last_page),
         TEST_IN(test_salvage_table_finds_all_but_the_first_page),
         TEST_IN(test_salvage_table_page_in_a_wrong_place_hides_no_other),
         TEST_IN(test_salvage_table_early_page_in_the_place_of_a_late_one),
-        TEST_IN(test_salvage_table_last_page_is_another),
-        TEST_IN(test_salvage_table_keys_out_of_order_are_told),
+        TEST_IN(test_salvage_table_detects_a_wrong_last_page),
+        TEST_IN(test_salvage_table_reports_keys_out_of_order),
         TEST_IN(test_salvage_table_finds_keys_behind_a_bad_page),
-        TEST_IN(test_salvage_table_damaged_key_takes_no_others_place),
-        TEST_IN(test_salvage_table_row_that_cannot_be_is_left_out),
+        TEST_IN(test_salvage_table_damaged_key_replaces_no_other_row),
+        TEST_IN(test_salvage_table_leaves_out_a_row_of_a_wrong_type),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

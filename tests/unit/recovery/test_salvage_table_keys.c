@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* By what a row is found, whatever the columns of its table are called. */
+/* A salvage finds a table's rows even if column names hide the rowid. */
 #include "salvage_world.h"
 
-/* What each table says, and of the new one the same. */
+/* Checks that the query gives the same result before and after a salvage. */
 static void salvage_same(struct world *w, const char *sql, const char *query)
 {
     char before[2000];
@@ -32,7 +32,7 @@ static void test_salvage_table_two_columns_named_as_the_rowid(void **state)
         "SELECT oid, * FROM x");
 }
 
-/* Its rowids nobody can ask for, so they may be others. */
+/* No query can read these rowids, so the salvage may change them. */
 static void test_salvage_table_columns_hide_the_rowid(void **state)
 {
     salvage_same(*state,
@@ -49,7 +49,7 @@ static void test_salvage_table_key_is_the_hidden_rowid(void **state)
         "SELECT * FROM x");
 }
 
-/* A text, though it is called INTEGER: no rowid. */
+/* An INTEGER PRIMARY KEY DESC column is not an alias of the rowid. */
 static void test_salvage_table_key_that_is_no_rowid(void **state)
 {
     salvage_same(*state,
@@ -79,7 +79,7 @@ static void test_salvage_table_hidden_rowid_up_to_a_bad_page(void **state)
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
 }
 
-static void test_salvage_table_hidden_rowid_out_of_order_is_told(void **state)
+static void test_salvage_table_reports_hidden_rowids_out_of_order(void **state)
 {
     struct world *w = *state;
 
@@ -97,7 +97,7 @@ int main(void)
         TEST_IN(test_salvage_table_key_is_the_hidden_rowid),
         TEST_IN(test_salvage_table_key_that_is_no_rowid),
         TEST_IN(test_salvage_table_hidden_rowid_up_to_a_bad_page),
-        TEST_IN(test_salvage_table_hidden_rowid_out_of_order_is_told),
+        TEST_IN(test_salvage_table_reports_hidden_rowids_out_of_order),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

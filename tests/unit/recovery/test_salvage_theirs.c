@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What of the application's comes along, and what is said of the rest. */
+/* Tests which of the application's objects a salvage copies, and how it reports
+ * the others. */
 #include "salvage_world.h"
 
 static void make_many(struct world *w)
@@ -23,7 +24,8 @@ static int64_t leaves_of_the_schema(struct world *w)
                              " AND pagetype = 'leaf'");
 }
 
-/* Each can be read, and the tables of the one are not there. */
+/* Every leaf is readable, but the tables of the overwritten leaf are
+ * missing. */
 static void test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place(
     void **state)
 {
@@ -52,8 +54,9 @@ static void test_salvage_theirs_leaf_of_the_schema_cannot_be_read(void **state)
     assert_has(w->told, "lost of sqlite_schema: ");
 }
 
-/* A leaf of another table, whose rows come in order. */
-static void test_salvage_theirs_row_that_is_no_definition(void **state)
+/* Such a row appears if a leaf of another table lands in the schema and its
+ * rowids happen to be in order. */
+static void test_salvage_theirs_invalid_schema_row_is_left_out(void **state)
 {
     struct world *w = *state;
 
@@ -65,7 +68,8 @@ static void test_salvage_theirs_row_that_is_no_definition(void **state)
     assert_int_equal(w->s.left_out, 1);
 }
 
-static void test_salvage_theirs_numbers_are_not_given_twice(void **state)
+static void test_salvage_theirs_autoincrement_values_are_not_reused(
+    void **state)
 {
     struct world *w = *state;
 
@@ -85,8 +89,7 @@ static void test_salvage_theirs_numbers_are_not_given_twice(void **state)
         "x|99 y|7 z|30");
 }
 
-static void test_salvage_theirs_numbers_that_cannot_be_read_are_told(
-    void **state)
+static void test_salvage_theirs_lost_sqlite_sequence_is_reported(void **state)
 {
     struct world *w = *state;
 
@@ -97,8 +100,8 @@ static void test_salvage_theirs_numbers_that_cannot_be_read_are_told(
     assert_int_equal(sql_get(w->out, "SELECT seq FROM sqlite_sequence"), 10);
 }
 
-/* Each name that stands in the salvage's own statements. */
-static void test_salvage_theirs_names_are_free(void **state)
+/* The application may use any name that the salvage's own statements use. */
+static void test_salvage_theirs_names_do_not_clash_with_ours(void **state)
 {
     static const char *const names[] = {"gone", "ours", "aside", "lanes",
         "known", "merged", "lines", "spoilt", "numbers", "options", "stored",
@@ -168,7 +171,7 @@ static void test_salvage_theirs_virtual_table_works(void **state)
     assert_saved_is_sound(w);
 }
 
-/* Of it all is there that can be read. */
+/* The readable rows of its shadow tables are kept. */
 static void test_salvage_theirs_damaged_virtual_table_becomes_plain(
     void **state)
 {
@@ -186,7 +189,7 @@ static void test_salvage_theirs_damaged_virtual_table_becomes_plain(
     assert_saved_is_sound(w);
 }
 
-/* Its module need not be known here. */
+/* The salvage does not need the table's module. */
 static void test_salvage_theirs_virtual_table_of_another_module(void **state)
 {
     struct world *w = *state;
@@ -204,7 +207,7 @@ static void test_salvage_theirs_virtual_table_of_another_module(void **state)
     assert_saved_is_sound(w);
 }
 
-static void test_salvage_theirs_spoilt_definition_spoils_nothing(void **state)
+static void test_salvage_theirs_damaged_definition_is_left_out(void **state)
 {
     struct world *w = *state;
 
@@ -225,14 +228,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place),
         TEST_IN(test_salvage_theirs_leaf_of_the_schema_cannot_be_read),
-        TEST_IN(test_salvage_theirs_row_that_is_no_definition),
-        TEST_IN(test_salvage_theirs_numbers_are_not_given_twice),
-        TEST_IN(test_salvage_theirs_numbers_that_cannot_be_read_are_told),
-        TEST_IN(test_salvage_theirs_names_are_free),
+        TEST_IN(test_salvage_theirs_invalid_schema_row_is_left_out),
+        TEST_IN(test_salvage_theirs_autoincrement_values_are_not_reused),
+        TEST_IN(test_salvage_theirs_lost_sqlite_sequence_is_reported),
+        TEST_IN(test_salvage_theirs_names_do_not_clash_with_ours),
         TEST_IN(test_salvage_theirs_virtual_table_works),
         TEST_IN(test_salvage_theirs_damaged_virtual_table_becomes_plain),
         TEST_IN(test_salvage_theirs_virtual_table_of_another_module),
-        TEST_IN(test_salvage_theirs_spoilt_definition_spoils_nothing),
+        TEST_IN(test_salvage_theirs_damaged_definition_is_left_out),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* What the tables say of each other. */
+/* Verify checks that the tables are consistent with each other. */
 #include "recovery/verify.h"
 
 #include "verify_world.h"
 
-/* ---- what may be ---- */
+/* ---- valid states ---- */
 
 static void test_verify_new_database_is_sound(void **state)
 {
@@ -24,7 +24,7 @@ static void test_verify_used_database_is_sound(void **state)
     assert_sound(*state);
 }
 
-/* A crash came between holding a row and saving the cursor behind it. */
+/* A crash came after a row was held and before the cursor was saved past it. */
 static void test_verify_held_row_above_the_cursor_is_sound(void **state)
 {
     struct world *w = *state;
@@ -41,7 +41,7 @@ static void test_verify_destination_that_starts_now_is_sound(void **state)
     assert_sound(w);
 }
 
-/* ---- what may not ---- */
+/* ---- invalid states ---- */
 
 static void test_verify_cursors(void **state)
 {
@@ -88,7 +88,7 @@ static void test_verify_destinations_and_archives(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_rows_of_nobody(void **state)
+static void test_verify_finds_rows_of_an_unknown_dest_or_lane(void **state)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET dest = 'moon'",
@@ -179,7 +179,8 @@ static void test_verify_lost(void **state)
         {"INSERT INTO outbox_lost VALUES ('main', 1, 1, 0, 0, 'ttl', 1, 1)",
             "lost main: rows 1 to 1, reason ttl: 0 messages", 1},
         {"UPDATE outbox_cursor SET losses = 1 WHERE lane = 2", "counts 1", 2},
-        /* what is summed up may have been sent and dropped once more */
+        /* An inexact range may count a row that was replayed and dropped
+         * again. */
         {"UPDATE outbox_lost SET exact = 0, n = 4 WHERE lo = 10;"
          "UPDATE outbox_cursor SET losses = 2, dropped = 6, delivered = 291"
          " WHERE settled_rows = 301",
@@ -324,7 +325,7 @@ static void test_verify_last_versions_of_keys(void **state)
     CHECK_ALL(*state, all);
     run(*state, KEYED(""));
     assert_sound(*state);
-    /* it is gone, and another one waits */
+    /* The key's last command is gone, and another one is deferred. */
     run(*state, "UPDATE inbox SET state = 'deferred' WHERE arrival = 1;"
                 "UPDATE inbox_key SET arrival = 9");
     assert_sound(*state);
@@ -342,7 +343,8 @@ static void test_verify_page_contents(void **state)
     CHECK_ALL(*state, all);
 }
 
-/* As long as the index leaves out what it should have, rows come in. */
+/* Changes an index's definition, so that rows can be inserted that it
+ * misses. */
 #define REWRITE_INDEX(from, to) \
     "PRAGMA writable_schema = 1;" \
     "UPDATE sqlite_schema SET sql = replace(sql, '" from "', '" to "')" \
@@ -370,7 +372,7 @@ static void test_verify_rows_that_an_index_misses(void **state)
     assert_sound(w);
 }
 
-/* As a copy has it that no engine has opened. */
+/* A copy that no engine has opened may be in this journal mode. */
 static void test_verify_other_journal_mode_is_sound(void **state)
 {
     struct world *w = *state;
@@ -381,9 +383,9 @@ static void test_verify_other_journal_mode_is_sound(void **state)
     assert_sound(w);
 }
 
-/* ---- telling ---- */
+/* ---- reporting ---- */
 
-static void test_verify_tells_ten_of_a_kind(void **state)
+static void test_verify_reports_at_most_ten_findings_of_a_kind(void **state)
 {
     struct world *w = *state;
 
@@ -395,7 +397,7 @@ static void test_verify_tells_ten_of_a_kind(void **state)
     assert_int_equal(w->count, VERIFY_MOST);
 }
 
-static void test_verify_ends_when_told(void **state)
+static void test_verify_is_stopped_by_a_callback(void **state)
 {
     struct world *w = *state;
 
@@ -415,7 +417,7 @@ int main(void)
         TEST_IN(test_verify_destination_that_starts_now_is_sound),
         TEST_IN(test_verify_cursors),
         TEST_IN(test_verify_destinations_and_archives),
-        TEST_IN(test_verify_rows_of_nobody),
+        TEST_IN(test_verify_finds_rows_of_an_unknown_dest_or_lane),
         TEST_IN(test_verify_missing_options),
         TEST_IN(test_verify_ledger),
         TEST_IN(test_verify_lost),
@@ -427,8 +429,8 @@ int main(void)
         TEST_IN(test_verify_page_contents),
         TEST_IN(test_verify_rows_that_an_index_misses),
         TEST_IN(test_verify_other_journal_mode_is_sound),
-        TEST_IN(test_verify_tells_ten_of_a_kind),
-        TEST_IN(test_verify_ends_when_told),
+        TEST_IN(test_verify_reports_at_most_ten_findings_of_a_kind),
+        TEST_IN(test_verify_is_stopped_by_a_callback),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What of tables, indexes, triggers and the view is not ours. */
+/* Verify reports tables, indexes, triggers and views that are missing or differ
+ * from our definitions. */
 #include "verify_world.h"
 
 static void test_verify_schema_definitions(void **state)
@@ -35,7 +36,7 @@ static void test_verify_schema_definitions(void **state)
     CHECK_ALL(*state, all);
 }
 
-/* The application's own are none of our business. */
+/* The application's own triggers and indexes are not checked. */
 static void test_verify_schema_foreign_triggers_are_left_alone(void **state)
 {
     struct world *w = *state;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Each column with a value that it never has. */
+/* Gives each column an invalid value, which verify must report. */
 #include "verify_world.h"
 
 /* The second finding is that the trigger is gone. */
@@ -95,14 +95,15 @@ static void test_verify_values_of_held_rows(void **state)
     CHECK_ALL(*state, all);
 }
 
-/* A damaged page may have NULL anywhere: for a moment, the table lets it in. */
+/* A damaged page may have NULL in any column.  To store one, this changes the
+ * table's definition temporarily. */
 #define REDEFINE_HELD(seq, end, new_seq, new_end) \
     "PRAGMA writable_schema = 1;" \
     "UPDATE sqlite_schema SET sql = replace(replace(sql, '" seq "', '" new_seq \
     "'), '" end "', '" new_end "') WHERE name = 'outbox_held';" \
     "PRAGMA writable_schema = RESET;"
 
-static void test_verify_values_of_a_row_without_name(void **state)
+static void test_verify_values_of_a_held_row_without_a_seq(void **state)
 {
     static const struct spoiling all[] = {
         {REDEFINE_HELD("seq INTEGER NOT NULL", "seq)) STRICT", "seq INTEGER",
@@ -115,7 +116,7 @@ static void test_verify_values_of_a_row_without_name(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_values_of_what_became_of_rows(void **state)
+static void test_verify_values_of_acks_late_lost_and_seen(void **state)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET upto = 0",
@@ -227,8 +228,8 @@ int main(void)
         TEST_IN(test_verify_values_of_destinations),
         TEST_IN(test_verify_values_of_the_log),
         TEST_IN(test_verify_values_of_held_rows),
-        TEST_IN(test_verify_values_of_a_row_without_name),
-        TEST_IN(test_verify_values_of_what_became_of_rows),
+        TEST_IN(test_verify_values_of_a_held_row_without_a_seq),
+        TEST_IN(test_verify_values_of_acks_late_lost_and_seen),
         TEST_IN(test_verify_values_of_options),
         TEST_IN(test_verify_values_of_commands),
     };
