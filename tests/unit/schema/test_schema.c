@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The tables move into a database that is in use, guard what plain SQL may
- * do, and leave alone what is not theirs.
- */
+/* The tables can be created in a database that is in use.  Their triggers guard
+ * against invalid plain SQL, and the application's objects stay unchanged. */
 #include "schema/schema.h"
 
 #include <sqlite3.h>
@@ -35,7 +33,8 @@ static int set_up_empty(void **state)
     return 0;
 }
 
-/* Ensure the schema as an engine does; the fault's text if it fails. */
+/* Ensures the schema as an engine does, and copies the fault's text to
+ * `text`. */
 static int ensure(struct tempdb *t, uint32_t max_payload, char *text)
 {
     struct db db;
@@ -109,7 +108,8 @@ static void test_schema_of_a_newer_version_is_refused(void **state)
         POSTBAG__MAX_PAYLOAD_DEFAULT);
 }
 
-/* Of an outbox that was damaged, not of a database that has none. */
+/* A missing version means a damaged outbox, unless other tables are missing
+ * too. */
 static void test_schema_without_its_version_is_corrupt(void **state)
 {
     static const char *const damages[] = {
@@ -197,7 +197,7 @@ static void test_schema_check_without_outbox_names_the_main_database(
     tempdb_remove(&other);
 }
 
-/* ---- what a row looks like ---- */
+/* ---- row contents ---- */
 
 static void test_schema_two_columns_suffice_for_a_message(void **state)
 {
@@ -233,7 +233,7 @@ static void test_schema_payload_keeps_its_type_and_bytes(void **state)
         " text|e|text||- text|z|blob||-");
 }
 
-static void test_schema_sum_each_256_rows_is_their_bytes(void **state)
+static void test_schema_sum_stores_a_byte_total_every_256_rows(void **state)
 {
     struct tempdb *t = *state;
 
@@ -305,8 +305,8 @@ static void test_schema_guards_name_what_is_wrong(void **state)
     check_guards(*state, "INSERT");
 }
 
-/* A CHECK would drop such a row without a word. */
-static void test_schema_guards_speak_under_insert_or_ignore(void **state)
+/* Under OR IGNORE, a CHECK constraint would drop such a row silently. */
+static void test_schema_guards_raise_errors_under_insert_or_ignore(void **state)
 {
     check_guards(*state, "INSERT OR IGNORE");
     check_guards(*state, "INSERT OR REPLACE");
@@ -438,7 +438,7 @@ static void test_schema_sum_follows_a_large_row_at_once(void **state)
         sql_text(t->app, "SELECT * FROM outbox_sum"), "0|0 2|8195");
 }
 
-static void test_schema_view_tells_each_rows_state(void **state)
+static void test_schema_view_shows_each_rows_state(void **state)
 {
     struct tempdb *t = *state;
 
@@ -458,7 +458,7 @@ static void test_schema_view_tells_each_rows_state(void **state)
                          " ORDER BY seq"),
         "1|published|77|1 2|dead|NULL|3 3|sending|NULL|1 4|passed|NULL|0"
         " 5|pending|NULL|0");
-    /* held rows outlive the log's */
+    /* A held row stays in the view after its row in the log is purged. */
     sql_run(t->app, "DELETE FROM outbox WHERE seq < 4");
     assert_string_equal(
         sql_text(t->app, "SELECT seq, state, last_error FROM outbox_status"
@@ -486,10 +486,10 @@ int main(void)
         TEST_IN(test_schema_without_its_version_is_corrupt),
         TEST_IN(test_schema_two_columns_suffice_for_a_message),
         TEST_IN(test_schema_payload_keeps_its_type_and_bytes),
-        TEST_IN(test_schema_sum_each_256_rows_is_their_bytes),
+        TEST_IN(test_schema_sum_stores_a_byte_total_every_256_rows),
         TEST_IN(test_schema_sum_follows_a_large_row_at_once),
         TEST_IN(test_schema_guards_name_what_is_wrong),
-        TEST_IN(test_schema_guards_speak_under_insert_or_ignore),
+        TEST_IN(test_schema_guards_raise_errors_under_insert_or_ignore),
         TEST_IN(test_schema_guards_work_with_an_untrusted_schema),
         TEST_IN(test_schema_guard_in_an_apps_trigger_stops_its_change),
         TEST_IN(test_schema_queued_row_is_not_changed),
@@ -497,7 +497,7 @@ int main(void)
         TEST_IN(test_schema_guards_survive_recursive_triggers_and_replace),
         TEST_IN(test_schema_max_payload_moves_the_guard_and_is_kept),
         TEST_IN(test_schema_new_destination_starts_at_the_oldest_row),
-        TEST_IN(test_schema_view_tells_each_rows_state),
+        TEST_IN(test_schema_view_shows_each_rows_state),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

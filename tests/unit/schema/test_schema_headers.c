@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the guard of the outbox takes for headers, by plain SQL. */
+/* Tests which headers the outbox's guard trigger accepts from plain SQL. */
 #include <sqlite3.h>
 
 #include "tempdb.h"
@@ -57,7 +57,7 @@ static void test_schema_headers_guards_name_what_is_wrong(void **state)
     check_guards(*state, "INSERT");
 }
 
-static void test_schema_headers_guards_speak_in_every_mode(void **state)
+static void test_schema_headers_guards_raise_errors_in_every_mode(void **state)
 {
     struct tempdb *t = *state;
 
@@ -81,8 +81,9 @@ static void test_schema_headers_of_reserved_names_are_refused(void **state)
             names[i]);
 }
 
-/* Names that only resemble reserved ones, and attributes that are free. */
-static void test_schema_headers_of_free_names_pass(void **state)
+/* Names that only resemble reserved ones pass, and so do unreserved
+ * attributes. */
+static void test_schema_headers_with_unreserved_names_pass(void **state)
 {
     struct tempdb *t = *state;
 
@@ -92,7 +93,8 @@ static void test_schema_headers_of_free_names_pass(void **state)
     assert_int_equal(rows(t), 1);
 }
 
-/* Line ends between the tokens of JSON, and a backslash before u0000. */
+/* Line ends between JSON tokens pass, and so does an escaped backslash before
+ * u0000. */
 static void test_schema_headers_that_look_like_control_characters_pass(
     void **state)
 {
@@ -109,9 +111,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_schema_headers_guards_name_what_is_wrong),
-        TEST_IN(test_schema_headers_guards_speak_in_every_mode),
+        TEST_IN(test_schema_headers_guards_raise_errors_in_every_mode),
         TEST_IN(test_schema_headers_of_reserved_names_are_refused),
-        TEST_IN(test_schema_headers_of_free_names_pass),
+        TEST_IN(test_schema_headers_with_unreserved_names_pass),
         TEST_IN(test_schema_headers_that_look_like_control_characters_pass),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of held rows: counted by its triggers, read by its indexes. */
+/* Tests the triggers and indexes of outbox_held. */
 #include "schema/ddl.h"
 
 #include "held_shelf.h"
@@ -11,7 +11,8 @@ static const char *counted(struct shelf *s)
         " WHERE lane < 2 ORDER BY lane");
 }
 
-/* Beside the cursor, whoever changes what is held. */
+/* Triggers keep the counts in outbox_cursor, whichever program changes the
+ * rows. */
 static void test_schema_held_rows_and_bytes_are_counted_by_lane(void **state)
 {
     struct shelf *s = *state;
@@ -31,8 +32,8 @@ static void test_schema_held_rows_and_bytes_are_counted_by_lane(void **state)
     assert_string_equal(counted(s), "0|0|0|0 0|0|0|0");
 }
 
-/* In whatever order they are held; row 3 has another key, 4 another lane, 5
- * none. */
+/* Rows 1, 2 and 6 share a key, and are held in every order.  Row 3 has another
+ * key, row 4 is in another lane, and row 5 has no key. */
 static void test_schema_held_only_the_oldest_of_a_key_is_tried(void **state)
 {
     static const int64_t orders[][3] = {
@@ -53,7 +54,7 @@ static void test_schema_held_only_the_oldest_of_a_key_is_tried(void **state)
     }
 }
 
-static void test_schema_held_dead_one_holds_nobody_back(void **state)
+static void test_schema_held_dead_row_does_not_block_its_key(void **state)
 {
     struct shelf *s = *state;
 
@@ -63,7 +64,7 @@ static void test_schema_held_dead_one_holds_nobody_back(void **state)
     assert_string_equal(states(s), "1|dead|1 2|dead|1 6|retry|1");
 }
 
-/* However much is held. */
+/* These queries use an index, so they stay fast with many held rows. */
 static void test_schema_held_is_found_by_seeks(void **state)
 {
     static const struct {
@@ -86,8 +87,9 @@ static void test_schema_held_is_found_by_seeks(void **state)
             all[i].plan);
 }
 
-/* EXPLAIN shows no plans of triggers. */
-static void test_schema_held_who_steps_back_is_found_by_seeks(void **state)
+/* EXPLAIN shows no plans for triggers, so the test extracts the trigger's
+ * UPDATE. */
+static void test_schema_held_key_order_trigger_uses_an_index(void **state)
 {
     struct shelf *s = *state;
     char update[1000];
@@ -116,9 +118,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN(test_schema_held_rows_and_bytes_are_counted_by_lane),
         TEST_IN(test_schema_held_only_the_oldest_of_a_key_is_tried),
-        TEST_IN(test_schema_held_dead_one_holds_nobody_back),
+        TEST_IN(test_schema_held_dead_row_does_not_block_its_key),
         TEST_IN(test_schema_held_is_found_by_seeks),
-        TEST_IN(test_schema_held_who_steps_back_is_found_by_seeks),
+        TEST_IN(test_schema_held_key_order_trigger_uses_an_index),
         TEST_IN(test_schema_held_is_not_made_twice),
     };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the inbox's tables themselves guarantee, whoever writes them. */
+/* Tests the constraints that the inbox's tables enforce for every writer. */
 #include "schema/schema.h"
 
 #include <sqlite3.h>
@@ -25,7 +25,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* The constraint decides what is a duplicate, never a SELECT before. */
+/* The UNIQUE constraint detects duplicates, without a SELECT beforehand. */
 static void test_schema_inbox_has_an_id_once_per_consumer_and_source(
     void **state)
 {

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * docs/schema.sql against the definitions in a real database.  With --write the
- * program regenerates the file.  A difference in a released definition is a
- * break of the database format, not a reason to regenerate.
- */
+/* Compares docs/schema.sql with the definitions in a real database.  With
+ * --write the program regenerates the file.  A difference in a released
+ * definition is a break of the database format, not a reason to regenerate. */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -104,7 +102,8 @@ static int shared_number(const char *sql, int len)
     return shared_count;
 }
 
-/* number: of the shared subquery that `sql` is, or 0 for a trigger. */
+/* If `sql` is a shared subquery, `number` is its number.  For a trigger it is
+ * 0. */
 static void print_abbreviated(const char *sql, int number)
 {
     sqlite3_str *line = sqlite3_str_new(NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* This version before tables of a later one. */
+/* Tests how this version treats the tables of a later version. */
 #include "relay.h"
 #include "unit.h"
 
@@ -26,7 +26,7 @@ static void test_newer_tables_that_allow_it_are_used_as_they_are(void **state)
         9);
 }
 
-static void test_newer_tables_that_do_not_say_so_are_refused(void **state)
+static void test_newer_tables_that_are_incompatible_are_refused(void **state)
 {
     static const char *const oldest[] = {"8", "0", "NULL", "'x'"};
     struct bench *b = *state;
@@ -42,7 +42,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         BENCH(test_newer_tables_that_allow_it_are_used_as_they_are),
-        BENCH(test_newer_tables_that_do_not_say_so_are_refused),
+        BENCH(test_newer_tables_that_are_incompatible_are_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
