@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag/app.h, with mosquitto. */
+/* Tests postbag/app.h against mosquitto. */
 #include <sqlite3.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
@@ -140,7 +140,7 @@ static void test_close_reports_an_unfinished_write(void **state)
     assert_ok(sqlite3_finalize(s));
 }
 
-/* Paho's threads are missing there, so it could never connect. */
+/* A forked child lacks Paho's threads, so it could never connect. */
 static void test_child_of_a_running_engine_cannot_open(void **state)
 {
     pid_t child;

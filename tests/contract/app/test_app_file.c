@@ -96,7 +96,7 @@ static int open_with(const char *postbag, const char *rest)
     return postbag_app_open_file(&app, path, &config);
 }
 
-/* The device sends it to itself. */
+/* The device publishes the command to itself, through the broker. */
 static void send_command(const char *topic)
 {
     assert_ok(postbag_begin(app->writer));
@@ -150,7 +150,7 @@ static void use(int (*setup)(void *, struct postbag_app *), const char *name)
 
 /* ---- consumers ---- */
 
-static void test_a_section_gets_a_handler_and_the_rest_is_pulled(void **state)
+static void test_a_section_without_a_handler_is_a_pull_consumer(void **state)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
@@ -287,7 +287,7 @@ static void test_a_missing_file_is_reported(void **state)
 
 /* ---- the reader as library code ---- */
 
-static void test_the_environment_stays(void **state)
+static void test_the_environment_is_not_modified(void **state)
 {
     (void)state;
     assert_ok(setenv("http_proxy", "http://127.0.0.1:1", 1));
@@ -350,7 +350,7 @@ static void test_threads_read_at_the_same_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN(test_a_section_gets_a_handler_and_the_rest_is_pulled),
+        TEST_IN(test_a_section_without_a_handler_is_a_pull_consumer),
         TEST_IN(test_postbag_on_with_a_narrower_filter),
         TEST_IN(test_postbag_on_with_the_name_of_a_section),
         TEST_IN(test_postbag_on_needs_no_section_but_a_client_id),
@@ -358,7 +358,7 @@ int main(void)
         TEST_IN(test_callbacks_work_but_options_are_refused),
         TEST_IN(test_the_connection_follows_the_file),
         TEST_IN(test_a_missing_file_is_reported),
-        TEST_IN(test_the_environment_stays),
+        TEST_IN(test_the_environment_is_not_modified),
         TEST_IN(test_no_secret_stays_in_freed_memory),
         TEST_IN(test_threads_read_at_the_same_time),
     };

@@ -49,7 +49,7 @@ static void test_lock_other_file_is_independent(void **state)
     unlock(second);
 }
 
-static void test_lock_file_opened_and_closed_elsewhere_still_holds(void **state)
+static void test_lock_survives_closing_another_descriptor(void **state)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -91,7 +91,7 @@ static void test_lock_taken_excludes_another_process(void **state)
     unlock(l);
 }
 
-/* A child that holds the lock until it is killed. */
+/* Forks a child that holds the lock until it is killed. */
 static pid_t fork_holder(const char *path)
 {
     int told[2];
@@ -116,7 +116,7 @@ static pid_t fork_holder(const char *path)
     return child;
 }
 
-static void test_lock_holder_killed_is_free(void **state)
+static void test_lock_is_released_when_its_holder_is_killed(void **state)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -147,7 +147,7 @@ static void expect_content(const char *path, const char *text)
     assert_string_equal(buf, text);
 }
 
-static void test_replace_shorter_and_empty_content_is_whole(void **state)
+static void test_replace_with_shorter_content_leaves_no_old_bytes(void **state)
 {
     const char *path = in_folder(*state, "state");
 
@@ -160,7 +160,7 @@ static void test_replace_shorter_and_empty_content_is_whole(void **state)
     assert_int_equal(count_entries(*state), 1);
 }
 
-static void test_replace_last_folder_missing_is_made(void **state)
+static void test_replace_creates_a_missing_parent_folder(void **state)
 {
     const char *path = in_folder(*state, "run/state");
 
@@ -176,7 +176,7 @@ static void test_replace_two_folders_missing_is_an_error(void **state)
     assert_int_equal(count_entries(*state), 0);
 }
 
-static void test_replace_path_is_a_folder_leaves_nothing_behind(void **state)
+static void test_replace_of_a_folder_fails_and_leaves_no_file(void **state)
 {
     const char *path = in_folder(*state, "state");
 
@@ -195,7 +195,8 @@ struct reading {
     unsigned torn;
 };
 
-/* All of one letter, of that letter's length? */
+/* Returns whether buf is one complete version: LONG times 'l' or SHORT times
+   's'. */
 static bool is_whole(const char *buf, size_t len)
 {
     size_t want = buf[0] == 'l' ? LONG : SHORT;
@@ -219,7 +220,7 @@ static void read_on(void *arg)
     }
 }
 
-static void test_replace_while_read_shows_all_or_nothing(void **state)
+static void test_replace_is_atomic_for_a_concurrent_reader(void **state)
 {
     struct reading r = {.path = in_folder(*state, "state")};
     char longer[LONG];
@@ -247,7 +248,7 @@ static void test_replace_while_read_shows_all_or_nothing(void **state)
 
 /* ---- read_file, machine_id, file_id -------------------------------------- */
 
-static void test_read_what_was_replaced(void **state)
+static void test_read_returns_the_latest_content(void **state)
 {
     const char *path = in_folder(*state, "note");
     char buf[8];
@@ -284,7 +285,7 @@ static void test_read_a_folder_is_an_error(void **state)
         POSTBAG_EIO);
 }
 
-static void test_file_id_lasts_and_a_copy_has_another(void **state)
+static void test_file_id_is_stable_and_differs_for_a_copy(void **state)
 {
     char path[256];
     char other[256];
@@ -323,7 +324,7 @@ static void test_file_size_follows_the_file(void **state)
     assert_int_equal(size, 5);
 }
 
-static void test_machine_id_lasts(void **state)
+static void test_machine_id_is_stable(void **state)
 {
     uint8_t first[16];
     uint8_t second[16];
@@ -351,7 +352,8 @@ static void test_storage_local_folder_is_fine(void **state)
     assert_int_equal(port->storage_check(port->ctx, path), POSTBAG_OK);
 }
 
-static void test_storage_folder_missing_is_another_error(void **state)
+static void test_storage_missing_folder_fails_but_not_with_estorage(
+    void **state)
 {
     int err = port->storage_check(port->ctx, in_folder(*state, "none/app.db"));
 
@@ -361,7 +363,7 @@ static void test_storage_folder_missing_is_another_error(void **state)
 
 /* ---- reserve_pages, room ------------------------------------------------ */
 
-/* A file of so many bytes, mapped over so many. */
+/* Creates a file of size `bytes` and maps `len` bytes of it. */
 static char *map(const char *path, off_t bytes, size_t len)
 {
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -394,9 +396,9 @@ static void test_pages_reserved_have_blocks_and_are_unchanged(void **state)
     assert_true(st.st_blocks * 512 >= (off_t)len);
 }
 
-/* Behind the file's end is no page at all, which is all the same: a write
-   there would be a SIGBUS. */
-static void test_pages_that_cannot_be_had_are_no_space(void **state)
+/* Pages beyond the end of the file stand in for a full disk: in both cases a
+   write would raise SIGBUS. */
+static void test_pages_that_cannot_be_reserved_return_enospc(void **state)
 {
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
     char *at;
@@ -410,7 +412,7 @@ static void test_pages_that_cannot_be_had_are_no_space(void **state)
     assert_int_equal(munmap(at, 3 * page), 0);
 }
 
-static void test_room_is_told_for_files_that_are_or_will_be(void **state)
+static void test_room_is_reported_whether_or_not_the_file_exists(void **state)
 {
     const char *path = in_folder(*state, "app.db");
     struct postbag_room before;
@@ -442,25 +444,25 @@ int run_file_contract(void)
     const struct CMUnitTest tests[] = {
         TEST_IN_FOLDER(test_lock_taken_excludes_within_the_process),
         TEST_IN_FOLDER(test_lock_other_file_is_independent),
-        TEST_IN_FOLDER(test_lock_file_opened_and_closed_elsewhere_still_holds),
+        TEST_IN_FOLDER(test_lock_survives_closing_another_descriptor),
         TEST_IN_FOLDER(test_lock_folder_missing_is_an_error_not_busy),
         TEST_IN_FOLDER(test_lock_taken_excludes_another_process),
-        TEST_IN_FOLDER(test_lock_holder_killed_is_free),
-        TEST_IN_FOLDER(test_replace_shorter_and_empty_content_is_whole),
-        TEST_IN_FOLDER(test_replace_last_folder_missing_is_made),
+        TEST_IN_FOLDER(test_lock_is_released_when_its_holder_is_killed),
+        TEST_IN_FOLDER(test_replace_with_shorter_content_leaves_no_old_bytes),
+        TEST_IN_FOLDER(test_replace_creates_a_missing_parent_folder),
         TEST_IN_FOLDER(test_replace_two_folders_missing_is_an_error),
-        TEST_IN_FOLDER(test_replace_path_is_a_folder_leaves_nothing_behind),
-        TEST_IN_FOLDER(test_replace_while_read_shows_all_or_nothing),
-        TEST_IN_FOLDER(test_read_what_was_replaced),
+        TEST_IN_FOLDER(test_replace_of_a_folder_fails_and_leaves_no_file),
+        TEST_IN_FOLDER(test_replace_is_atomic_for_a_concurrent_reader),
+        TEST_IN_FOLDER(test_read_returns_the_latest_content),
         TEST_IN_FOLDER(test_read_a_folder_is_an_error),
-        TEST_IN_FOLDER(test_file_id_lasts_and_a_copy_has_another),
+        TEST_IN_FOLDER(test_file_id_is_stable_and_differs_for_a_copy),
         TEST_IN_FOLDER(test_file_size_follows_the_file),
-        cmocka_unit_test(test_machine_id_lasts),
+        cmocka_unit_test(test_machine_id_is_stable),
         TEST_IN_FOLDER(test_storage_local_folder_is_fine),
-        TEST_IN_FOLDER(test_storage_folder_missing_is_another_error),
+        TEST_IN_FOLDER(test_storage_missing_folder_fails_but_not_with_estorage),
         TEST_IN_FOLDER(test_pages_reserved_have_blocks_and_are_unchanged),
-        TEST_IN_FOLDER(test_pages_that_cannot_be_had_are_no_space),
-        TEST_IN_FOLDER(test_room_is_told_for_files_that_are_or_will_be),
+        TEST_IN_FOLDER(test_pages_that_cannot_be_reserved_return_enospc),
+        TEST_IN_FOLDER(test_room_is_reported_whether_or_not_the_file_exists),
         TEST_IN_FOLDER(test_room_folder_missing_is_an_error),
     };
 

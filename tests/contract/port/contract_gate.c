@@ -37,7 +37,7 @@ static void drop(struct postbag_gate *g)
     port->gate_free(port->ctx, g);
 }
 
-static void test_gate_free_lets_in_at_any_time(void **state)
+static void test_gate_free_is_entered_even_after_the_deadline(void **state)
 {
     struct postbag_gate *g = make();
 
@@ -51,7 +51,7 @@ static void test_gate_free_lets_in_at_any_time(void **state)
     drop(g);
 }
 
-static void test_gate_held_is_busy_not_early(void **state)
+static void test_gate_held_returns_ebusy_only_at_the_deadline(void **state)
 {
     struct postbag_gate *g = make();
     int64_t until_us;
@@ -68,7 +68,7 @@ static void test_gate_held_is_busy_not_early(void **state)
     drop(g);
 }
 
-static void test_gate_held_costs_the_waiter_no_work(void **state)
+static void test_gate_waiter_does_not_spin(void **state)
 {
     struct postbag_gate *g = make();
     clock_t from = clock();
@@ -88,7 +88,7 @@ struct match {
     atomic_uint ready;
     /* guarded by the gate */
     unsigned entries;
-    unsigned repeats; /* entries of the one who had left just before */
+    unsigned repeats; /* consecutive entries by the same thread */
     unsigned by[PLAYERS];
     unsigned last;
 };
@@ -96,11 +96,11 @@ struct match {
 struct player {
     struct match *match;
     unsigned number;
-    int64_t patience_us; /* 0: no end */
+    int64_t patience_us; /* timeout; 0: none */
     unsigned gave_up;
 };
 
-/* Hold it long enough for others to queue up. */
+/* Holds the gate long enough for other threads to queue up. */
 static void hold_a_little(void)
 {
     int64_t until_us = now_us() + 20;
@@ -139,7 +139,7 @@ static void play(void *arg)
     }
 }
 
-/* All players, from the moment when each is at the gate. */
+/* Starts all player threads, and opens the gate once they are all running. */
 static void play_match(struct match *m, struct player players[PLAYERS])
 {
     struct postbag_thread *threads[PLAYERS];
@@ -162,8 +162,9 @@ static void play_match(struct match *m, struct player players[PLAYERS])
     drop(m->gate);
 }
 
-/* Each player finds the match over once: ENTRIES and PLAYERS - 1 more.  Were
-   two inside at once the sums would differ (and ThreadSanitizer complain). */
+/* Each player enters once to see that the match is over, which makes ENTRIES +
+   PLAYERS - 1 entries.  If two threads were inside at once, the sums would
+   differ and ThreadSanitizer would report a race. */
 static void expect_all_counted(const struct match *m)
 {
     unsigned sum = 0;
@@ -175,10 +176,10 @@ static void expect_all_counted(const struct match *m)
     assert_int_equal(sum, m->entries);
 }
 
-/* With a queue in order nobody enters twice while somebody waits.  A thread
-   that the scheduler stopped before it could queue up misses its turn, so
-   some repeats are fair; a plain mutex makes nearly all entries repeats. */
-static void test_gate_hammered_is_exclusive_and_fair(void **state)
+/* With a FIFO queue, no thread enters twice in a row while another waits.  A
+   thread that is preempted before it queues up misses its turn, so some repeats
+   are allowed.  With a plain mutex, nearly all entries are repeats. */
+static void test_gate_is_exclusive_and_fair_under_contention(void **state)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {0};
@@ -193,9 +194,9 @@ static void test_gate_hammered_is_exclusive_and_fair(void **state)
         assert_true(m.by[i] > ENTRIES / PLAYERS / 4);
 }
 
-/* Two players give up and come back all the time, from any place in the
-   queue; the two others get in all the same. */
-static void test_gate_some_give_up_queue_stays_intact(void **state)
+/* Two threads keep timing out and retrying, from any position in the queue.
+   The other two must still get their turns. */
+static void test_gate_queue_stays_intact_when_waiters_time_out(void **state)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {
@@ -216,7 +217,7 @@ static void leave_for_holder(void *arg)
     leave(arg);
 }
 
-static void test_gate_left_by_another_thread_is_free(void **state)
+static void test_gate_can_be_released_by_another_thread(void **state)
 {
     struct postbag_gate *g = make();
     struct postbag_thread *t;
@@ -234,12 +235,12 @@ static void test_gate_left_by_another_thread_is_free(void **state)
 int run_gate_contract(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_gate_free_lets_in_at_any_time),
-        cmocka_unit_test(test_gate_held_is_busy_not_early),
-        cmocka_unit_test(test_gate_held_costs_the_waiter_no_work),
-        cmocka_unit_test(test_gate_hammered_is_exclusive_and_fair),
-        cmocka_unit_test(test_gate_some_give_up_queue_stays_intact),
-        cmocka_unit_test(test_gate_left_by_another_thread_is_free),
+        cmocka_unit_test(test_gate_free_is_entered_even_after_the_deadline),
+        cmocka_unit_test(test_gate_held_returns_ebusy_only_at_the_deadline),
+        cmocka_unit_test(test_gate_waiter_does_not_spin),
+        cmocka_unit_test(test_gate_is_exclusive_and_fair_under_contention),
+        cmocka_unit_test(test_gate_queue_stays_intact_when_waiters_time_out),
+        cmocka_unit_test(test_gate_can_be_released_by_another_thread),
     };
 
     return cmocka_run_group_tests_name("port: gate", tests, NULL, NULL);
@@ -279,7 +280,7 @@ static void test_thread_started_and_joined_ran_once(void **state)
 
 static void test_thread_started_has_all_signals_blocked(void **state)
 {
-    /* qemu has none above 62, also where MIPS counts to 127 */
+    /* qemu has no signals above 62, even on MIPS, which has 127. */
     const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
         SIGCHLD, SIGALRM, SIGPIPE, SIGWINCH, SIGRTMIN, 62};
     struct seen s = {0};

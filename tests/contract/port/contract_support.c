@@ -75,7 +75,8 @@ int64_t in_ms(int64_t ms)
     return now_us() + ms * 1000;
 }
 
-/* No assertion: children call it too.  0, or -1. */
+/* Returns 0 or -1.  It has no assertions, because child processes call it
+   too. */
 static int put_text(const char *path, const char *text)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What the tests of ports share: the port under test, a folder for each test,
- * times, threads and children. */
+/* Helpers for the port tests: the port under test, a folder for each test,
+ * deadlines, threads and child processes. */
 #ifndef POSTBAG_CONTRACT_SUPPORT_H
 #define POSTBAG_CONTRACT_SUPPORT_H
 
@@ -19,7 +19,7 @@
 
 /* Longest wait for something that must happen. */
 #define PATIENCE_MS 20000
-/* Wait for something that must not happen. */
+/* How long to wait to conclude that an event does not happen. */
 #define QUIET_MS 60
 
 /* Set before the tests run. */
@@ -28,29 +28,31 @@ extern const struct postbag_port *port;
 /* An empty folder, removed after the test. */
 struct folder {
     char path[64];
-    char file[PATH_MAX]; /* last answer of in_folder */
+    char file[PATH_MAX]; /* last result of in_folder */
 };
 
 int folder_setup(void **state);
 int folder_teardown(void **state);
-/* path/name, until the next call */
+/* Returns "path/name", which is valid until the next call. */
 const char *in_folder(struct folder *f, const char *name);
-/* entries, without . and .. */
+/* Counts the folder's entries, without "." and "..". */
 unsigned count_entries(const struct folder *f);
 
 int64_t now_us(void);
 int64_t in_ms(int64_t ms);
 
 void write_file(const char *path, const char *text);
-/* Another process writes; back when it has ended. */
+/* Writes the file from a child process, and waits for that child. */
 void write_file_elsewhere(const char *path, const char *text);
-/* Wait for a child; returns its exit status, -signal if that killed it. */
+/* Waits for a child.  Returns its exit status, or the negated number of the
+   signal that killed it. */
 int reap(pid_t child);
 
-/* In a child: stay until killed, and not for ever should the test fail. */
+/* Blocks a child until it is killed.  An alarm ends it if the test fails
+   first. */
 _Noreturn void stay(void);
 
-/* Tests of threads need them in the port. */
+/* Skips the test if the port has no threads. */
 void need_threads(void);
 struct postbag_thread *start(void (*run)(void *), void *arg);
 void join(struct postbag_thread *t);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The contract of the table, the clocks, chance and ids. */
+/* The contract of the function table, the clocks, random numbers and ids. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -9,7 +9,7 @@
 
 #define IDS 20000
 
-static void test_table_all_members_given(void **state)
+static void test_table_has_all_required_functions(void **state)
 {
     (void)state;
     assert_true(port->struct_size >= sizeof(struct postbag_port));
@@ -23,7 +23,7 @@ static void test_table_all_members_given(void **state)
     assert_true(!port->thread_start == !port->thread_join);
 }
 
-static void test_mono_read_often_never_goes_back(void **state)
+static void test_mono_clock_never_goes_back(void **state)
 {
     int64_t last = now_us();
     int i;
@@ -37,8 +37,8 @@ static void test_mono_read_often_never_goes_back(void **state)
     }
 }
 
-/* Against the processor's own idea of how long it worked. */
-static void test_mono_while_busy_counts_microseconds(void **state)
+/* Compares the monotonic clock with the CPU time of a busy loop. */
+static void test_mono_clock_counts_microseconds(void **state)
 {
     const clock_t busy = CLOCKS_PER_SEC / 20;
     int64_t from_us = now_us();
@@ -53,7 +53,7 @@ static void test_mono_while_busy_counts_microseconds(void **state)
     assert_true(took_us < (int64_t)PATIENCE_MS * 1000);
 }
 
-static void test_wall_read_is_time_since_1970(void **state)
+static void test_wall_clock_returns_unix_time(void **state)
 {
     int64_t before_s = time(NULL);
     int64_t wall_ms = port->wall_ms(port->ctx);
@@ -76,7 +76,7 @@ static void test_boot_id_read_twice_is_the_same(void **state)
     assert_memory_not_equal(first, nothing, sizeof(first));
 }
 
-/* 4 KiB: more than a kernel gives in one uninterrupted piece. */
+/* The kernel may return a request of 4 KiB in several parts. */
 static void test_random_large_buffer_is_filled_to_the_end(void **state)
 {
     const uint8_t nothing[16] = {0};
@@ -107,7 +107,7 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, 16);
 }
 
-static void test_uuid_many_are_distinct_and_version_4(void **state)
+static void test_uuid_values_are_distinct_and_version_4(void **state)
 {
     uint8_t(*ids)[16] = malloc(IDS * sizeof(*ids));
     size_t i;
@@ -128,14 +128,14 @@ static void test_uuid_many_are_distinct_and_version_4(void **state)
 int run_time_contract(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table_all_members_given),
-        cmocka_unit_test(test_mono_read_often_never_goes_back),
-        cmocka_unit_test(test_mono_while_busy_counts_microseconds),
-        cmocka_unit_test(test_wall_read_is_time_since_1970),
+        cmocka_unit_test(test_table_has_all_required_functions),
+        cmocka_unit_test(test_mono_clock_never_goes_back),
+        cmocka_unit_test(test_mono_clock_counts_microseconds),
+        cmocka_unit_test(test_wall_clock_returns_unix_time),
         cmocka_unit_test(test_boot_id_read_twice_is_the_same),
         cmocka_unit_test(test_random_large_buffer_is_filled_to_the_end),
         cmocka_unit_test(test_random_two_calls_differ),
-        cmocka_unit_test(test_uuid_many_are_distinct_and_version_4),
+        cmocka_unit_test(test_uuid_values_are_distinct_and_version_4),
     };
 
     return cmocka_run_group_tests_name("port: time and ids", tests, NULL, NULL);

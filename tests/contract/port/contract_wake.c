@@ -32,7 +32,7 @@ static unsigned wait_for(struct postbag_wake *w, int64_t ms)
 
 /* ---- wake and wait ------------------------------------------------------ */
 
-static void test_wait_nothing_happens_ends_not_early(void **state)
+static void test_wait_does_not_time_out_early(void **state)
 {
     const int64_t lengths_us[] = {0, 1, 70, 999, 1000, 1001, 20300};
     struct postbag_wake *w = make();
@@ -49,7 +49,7 @@ static void test_wait_nothing_happens_ends_not_early(void **state)
     drop(w);
 }
 
-static void test_wait_nothing_happens_costs_no_work(void **state)
+static void test_wait_does_not_spin(void **state)
 {
     struct postbag_wake *w = make();
     clock_t from = clock();
@@ -60,7 +60,7 @@ static void test_wait_nothing_happens_costs_no_work(void **state)
     drop(w);
 }
 
-static void test_wait_time_long_past_returns_at_once(void **state)
+static void test_wait_with_a_past_deadline_returns_at_once(void **state)
 {
     struct postbag_wake *w = make();
 
@@ -70,7 +70,7 @@ static void test_wait_time_long_past_returns_at_once(void **state)
     drop(w);
 }
 
-static void test_wait_woken_before_is_not_lost(void **state)
+static void test_wait_sees_an_earlier_wake(void **state)
 {
     struct postbag_wake *w = make();
 
@@ -81,7 +81,7 @@ static void test_wait_woken_before_is_not_lost(void **state)
     drop(w);
 }
 
-static void test_wait_woken_thrice_ends_once(void **state)
+static void test_wait_merges_several_wakes_into_one(void **state)
 {
     struct postbag_wake *w = make();
 
@@ -139,11 +139,11 @@ static void test_wake_from_another_thread_ends_each_wait(void **state)
 int run_wake_contract(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_wait_nothing_happens_ends_not_early),
-        cmocka_unit_test(test_wait_nothing_happens_costs_no_work),
-        cmocka_unit_test(test_wait_time_long_past_returns_at_once),
-        cmocka_unit_test(test_wait_woken_before_is_not_lost),
-        cmocka_unit_test(test_wait_woken_thrice_ends_once),
+        cmocka_unit_test(test_wait_does_not_time_out_early),
+        cmocka_unit_test(test_wait_does_not_spin),
+        cmocka_unit_test(test_wait_with_a_past_deadline_returns_at_once),
+        cmocka_unit_test(test_wait_sees_an_earlier_wake),
+        cmocka_unit_test(test_wait_merges_several_wakes_into_one),
         cmocka_unit_test(test_wake_from_another_thread_ends_each_wait),
     };
 
@@ -168,7 +168,8 @@ static void expect_change(struct postbag_wake *w)
     assert_int_equal(wait_for(w, PATIENCE_MS), POSTBAG_FILE_CHANGED);
 }
 
-/* One change may be told in several waits. */
+/* Waits until no more changes are reported.  One change may end several
+   waits. */
 static void expect_quiet(struct postbag_wake *w)
 {
     int i;
@@ -208,7 +209,7 @@ static void test_watch_write_by_this_process_is_seen(void **state)
     drop(w);
 }
 
-static void test_watch_file_not_there_yet_is_seen_when_made(void **state)
+static void test_watch_sees_a_file_that_is_created_later(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -222,7 +223,7 @@ static void test_watch_file_not_there_yet_is_seen_when_made(void **state)
     drop(w);
 }
 
-static void test_watch_file_made_again_is_seen(void **state)
+static void test_watch_sees_a_recreated_file(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -243,7 +244,7 @@ static void test_watch_file_made_again_is_seen(void **state)
     drop(w);
 }
 
-/* Both happen before the wait. */
+/* The file is deleted and recreated before the next wait. */
 static void test_watch_file_swapped_between_waits_is_seen(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
@@ -319,7 +320,7 @@ static void test_watch_second_path_replaces_the_first(void **state)
     drop(w);
 }
 
-static void test_watch_and_wake_are_both_told(void **state)
+static void test_watch_and_wake_are_both_reported(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -353,7 +354,7 @@ static void test_watch_folder_missing_is_an_error(void **state)
 
 struct making {
     const char *path;
-    atomic_int round; /* made in this round; -1: over */
+    atomic_int round; /* the current round; -1: stop */
 };
 
 static void make_each_round(void *arg)
@@ -378,8 +379,8 @@ static void spin(int64_t us)
         ;
 }
 
-/* The file is made while the watch is being set, before or after. */
-static void test_watch_set_while_file_is_made_misses_nothing(void **state)
+/* Another thread creates the file just before, during or after wake_watch. */
+static void test_watch_racing_with_file_creation_misses_no_change(void **state)
 {
     struct making m = {.path = in_folder(*state, "a-wal")};
     struct postbag_wake *w;
@@ -410,7 +411,7 @@ static void test_watch_set_while_file_is_made_misses_nothing(void **state)
     drop(w);
 }
 
-/* Does another process find path locked? */
+/* Returns whether another process sees a POSIX lock on the file. */
 static bool is_locked(const char *path)
 {
     pid_t child = fork();
@@ -428,7 +429,7 @@ static bool is_locked(const char *path)
 }
 
 /* SQLite's locks are POSIX locks: any close() of the file would drop them. */
-static void test_watch_set_and_freed_keeps_posix_locks(void **state)
+static void test_watch_does_not_release_posix_locks(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
     struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -453,16 +454,16 @@ int run_watch_contract(void)
     const struct CMUnitTest tests[] = {
         TEST_IN_FOLDER(test_watch_write_by_another_process_is_seen),
         TEST_IN_FOLDER(test_watch_write_by_this_process_is_seen),
-        TEST_IN_FOLDER(test_watch_file_not_there_yet_is_seen_when_made),
-        TEST_IN_FOLDER(test_watch_file_made_again_is_seen),
+        TEST_IN_FOLDER(test_watch_sees_a_file_that_is_created_later),
+        TEST_IN_FOLDER(test_watch_sees_a_recreated_file),
         TEST_IN_FOLDER(test_watch_file_swapped_between_waits_is_seen),
         TEST_IN_FOLDER(test_watch_file_renamed_follows_the_name),
         TEST_IN_FOLDER(test_watch_other_files_do_not_wake),
         TEST_IN_FOLDER(test_watch_second_path_replaces_the_first),
-        TEST_IN_FOLDER(test_watch_and_wake_are_both_told),
+        TEST_IN_FOLDER(test_watch_and_wake_are_both_reported),
         TEST_IN_FOLDER(test_watch_folder_missing_is_an_error),
-        TEST_IN_FOLDER(test_watch_set_while_file_is_made_misses_nothing),
-        TEST_IN_FOLDER(test_watch_set_and_freed_keeps_posix_locks),
+        TEST_IN_FOLDER(test_watch_racing_with_file_creation_misses_no_change),
+        TEST_IN_FOLDER(test_watch_does_not_release_posix_locks),
     };
 
     return cmocka_run_group_tests_name("port: watch", tests, NULL, NULL);

@@ -12,7 +12,7 @@ int port_contract_run(const struct postbag_port *under_test)
     port = under_test;
     failed = run_time_contract();
     if (failed != 0)
-        return failed; /* the others wait by this clock */
+        return failed; /* the other groups depend on the clock */
     return run_wake_contract() + run_watch_contract() + run_gate_contract() +
            run_thread_contract() + run_file_contract();
 }

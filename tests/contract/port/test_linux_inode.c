@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The port's inode.c, with the kernel's statx and with a mock that refuses. */
+/* Tests the port's inode.c with the kernel's statx and with a mock that
+   fails. */
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,7 +13,7 @@ static int refusal; /* an errno; 0: none */
     (refusal != 0 ? (errno = refusal, -1) : syscall(__VA_ARGS__))
 #include "inode.c" /* NOLINT(bugprone-suspicious-include) */
 
-static void test_answers_are_those_of_stat(void **state)
+static void test_file_id_and_size_match_stat(void **state)
 {
     static const int refusals[] = {0, ENOSYS, EPERM, ENOENT};
     const char *path = in_folder(*state, "file");
@@ -38,7 +39,7 @@ static void test_answers_are_those_of_stat(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST_IN_FOLDER(test_answers_are_those_of_stat),
+        TEST_IN_FOLDER(test_file_id_and_size_match_stat),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

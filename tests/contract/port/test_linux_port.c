@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The Linux port: the whole contract, then what is its own. */
+/* Runs the contract suite on the Linux port, and tests Linux-specific
+   behaviour. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -21,7 +22,7 @@
 #include "port_contract.h"
 #include "postbag/linux.h"
 
-static void test_table_asked_twice_is_one_without_hook(void **state)
+static void test_table_is_a_singleton_and_has_no_hook(void **state)
 {
     (void)state;
     assert_ptr_equal(postbag_linux_port(), postbag_linux_port());
@@ -36,7 +37,7 @@ static int64_t boottime_us(void)
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-static void test_mono_read_is_boottime(void **state)
+static void test_mono_clock_is_clock_boottime(void **state)
 {
     int i;
 
@@ -66,8 +67,9 @@ static void make_ids(uint8_t (*ids)[16], size_t count)
     _exit(0);
 }
 
-/* Half of them, each process.  POSTBAG_TEST_IDS=1000000 for a long run. */
-static void test_uuid_two_processes_in_one_second_are_distinct(void **state)
+/* Each of two processes generates half of the ids.  Set
+   POSTBAG_TEST_IDS=1000000 for a long run. */
+static void test_uuid_values_of_concurrent_processes_are_distinct(void **state)
 {
     const char *wish = getenv("POSTBAG_TEST_IDS");
     size_t half = (wish ? strtoul(wish, NULL, 10) : 200000) / 2;
@@ -116,7 +118,7 @@ static void look(void *arg)
     (void)pthread_attr_destroy(&attr);
 }
 
-static void test_thread_started_is_nice_named_and_small(void **state)
+static void test_thread_gets_its_niceness_name_and_a_small_stack(void **state)
 {
     int before = getpriority(PRIO_PROCESS, 0);
     struct postbag_thread *t;
@@ -136,7 +138,7 @@ static void test_thread_started_is_nice_named_and_small(void **state)
     assert_int_equal(getpriority(PRIO_PROCESS, 0), before);
 }
 
-/* ---- Under a rain of signals ------------------------------------------- */
+/* ---- Interruption by signals ------------------------------------------- */
 
 static atomic_int alarms;
 
@@ -165,13 +167,14 @@ static int catch_alarms(void **state)
     return sigaction(SIGALRM, &action, NULL);
 }
 
-/* Those that come while the process stands still melt into one. */
+/* Signals that arrive while the process is not running merge into one, so the
+   tests repeat until enough have been counted. */
 static bool needs_more_alarms(int64_t end_us)
 {
     return atomic_load(&alarms) <= 5 && now_us() < end_us;
 }
 
-static void test_wait_interrupted_by_signals_ends_not_early(void **state)
+static void test_wait_does_not_time_out_early_on_signals(void **state)
 {
     struct postbag_wake *w = NULL;
     int64_t end_us = in_ms(PATIENCE_MS);
@@ -190,7 +193,8 @@ static void test_wait_interrupted_by_signals_ends_not_early(void **state)
     port->wake_free(port->ctx, w);
 }
 
-/* The kernel then gives large buffers in pieces. */
+/* When signals interrupt it, the kernel fills a large buffer in several
+   parts. */
 static void test_random_interrupted_by_signals_is_filled_to_the_end(
     void **state)
 {
@@ -210,7 +214,7 @@ static void test_random_interrupted_by_signals_is_filled_to_the_end(
     free(buf);
 }
 
-static void test_gate_interrupted_by_signals_ends_not_early(void **state)
+static void test_gate_does_not_time_out_early_on_signals(void **state)
 {
     struct postbag_gate *g = NULL;
     int64_t end_us = in_ms(PATIENCE_MS);
@@ -263,7 +267,7 @@ static void queue_up(void *arg)
     port->gate_leave(port->ctx, l->gate);
 }
 
-/* What /proc says of a thread: R, S ... */
+/* Returns a thread's state letter from /proc, such as R or S. */
 static char thread_state(int tid)
 {
     char path[64];
@@ -282,7 +286,8 @@ static char thread_state(int tid)
     return after_name != NULL ? after_name[2] : '?';
 }
 
-/* At the gate and asleep: in the queue.  Or it has given up already. */
+/* Waits until the thread sleeps in the gate's queue, or has already timed
+   out. */
 static void await_queued(struct customer *c)
 {
     int64_t until_us = in_ms(PATIENCE_MS);
@@ -293,7 +298,7 @@ static void await_queued(struct customer *c)
         assert_true(now_us() < until_us);
 }
 
-/* Customers 0 and 3 give up: the first of all, and one in the middle. */
+/* Threads 0 and 3 time out: one at the head of the queue, one in the middle. */
 static void test_gate_queue_is_served_in_order_of_arrival(void **state)
 {
     const unsigned order[] = {1, 2, 4, 5};
@@ -327,13 +332,13 @@ static void test_gate_queue_is_served_in_order_of_arrival(void **state)
 
 /* ---- Files -------------------------------------------------------------- */
 
-static ssize_t disk_room = -1; /* bytes until the disk is full; -1: enough */
+static ssize_t disk_room = -1; /* bytes until the disk is full; -1: no limit */
 
 ssize_t __real_write(int fd, const void *bytes, size_t len);
 ssize_t __wrap_write(int fd, const void *bytes, size_t len);
 
-/* The linker puts it between the port and write, so that a full disk needs no
-   right to mount a small one. */
+/* The linker routes the port's writes through here.  This simulates a full disk
+   without the privilege to mount a small file system. */
 ssize_t __wrap_write(int fd, const void *bytes, size_t len)
 {
     if (disk_room < 0)
@@ -392,7 +397,7 @@ static void test_replace_under_any_umask_is_readable_by_all(void **state)
     assert_int_equal(st.st_mode & 07777, 0644);
 }
 
-static void test_replace_write_fails_keeps_the_old_content(void **state)
+static void test_replace_keeps_the_old_content_if_the_write_fails(void **state)
 {
     const struct rlimit small = {.rlim_cur = 4096, .rlim_max = RLIM_INFINITY};
     const char *path = in_folder(*state, "state");
@@ -432,27 +437,28 @@ static void test_replace_disk_full_is_enospc(void **state)
 
 int main(void)
 {
-    /* Before the first thread: after a signal's handler, qemu-i386 7.2 leaves a
-       thread with the thread-local storage of the one that was started last. */
+    /* These tests run before the first thread starts.  After a signal handler,
+       qemu-i386 7.2 leaves a thread with the thread-local storage of the most
+       recently started thread. */
     const struct CMUnitTest signals[] = {
         cmocka_unit_test_setup(
-            test_wait_interrupted_by_signals_ends_not_early, catch_alarms),
+            test_wait_does_not_time_out_early_on_signals, catch_alarms),
         cmocka_unit_test_setup(
-            test_gate_interrupted_by_signals_ends_not_early, catch_alarms),
+            test_gate_does_not_time_out_early_on_signals, catch_alarms),
         cmocka_unit_test_setup(
             test_random_interrupted_by_signals_is_filled_to_the_end,
             catch_alarms),
     };
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table_asked_twice_is_one_without_hook),
-        cmocka_unit_test(test_mono_read_is_boottime),
-        cmocka_unit_test(test_uuid_two_processes_in_one_second_are_distinct),
-        cmocka_unit_test(test_thread_started_is_nice_named_and_small),
+        cmocka_unit_test(test_table_is_a_singleton_and_has_no_hook),
+        cmocka_unit_test(test_mono_clock_is_clock_boottime),
+        cmocka_unit_test(test_uuid_values_of_concurrent_processes_are_distinct),
+        cmocka_unit_test(test_thread_gets_its_niceness_name_and_a_small_stack),
         cmocka_unit_test(test_gate_queue_is_served_in_order_of_arrival),
         TEST_IN_FOLDER(test_lock_released_is_free_though_a_child_lives),
         TEST_IN_FOLDER(test_lock_released_leaves_a_private_file),
         TEST_IN_FOLDER(test_replace_under_any_umask_is_readable_by_all),
-        TEST_IN_FOLDER(test_replace_write_fails_keeps_the_old_content),
+        TEST_IN_FOLDER(test_replace_keeps_the_old_content_if_the_write_fails),
         TEST_IN_FOLDER(test_replace_disk_full_is_enospc),
     };
     int failed;

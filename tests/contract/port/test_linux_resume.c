@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Noticing a suspend.  The clock is a mock: only CLOCK_BOOTTIME jumps. */
+/* Tests the detection of a suspend, with a mock clock in which only
+   CLOCK_BOOTTIME jumps. */
 #include <time.h>
 
 #include "postbag/linux.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The storage check on file systems that are not here: statfs is replaced,
- * the links are real. */
+/* Tests the storage check on file systems that this machine lacks.  statfs is a
+ * mock, but the symbolic links are real. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,8 @@
 
 #include "contract_support.h"
 
-/* What lies under a folder named "net" is of this type, the rest is ext4. */
+/* The file system type of paths under a folder named "net".  All others are
+   ext4. */
 static uint32_t net_type;
 
 static int fake_statfs(const char *path, struct statfs *fs)
@@ -20,8 +21,8 @@ static int fake_statfs(const char *path, struct statfs *fs)
     if (realpath(path, real) == NULL)
         return -1;
     memset(fs, 0, sizeof(*fs));
-    /* signed and as wide as the kernel's word: CIFS comes out negative on
-       32-bit systems */
+    /* f_type is a signed machine word, so the value for CIFS is negative on
+       32-bit systems. */
     fs->f_type =
         (__typeof__(fs->f_type))(strstr(real, "/net") ? net_type : 0xEF53);
     return 0;
@@ -75,7 +76,8 @@ static void test_storage_links_are_followed(void **state)
     net_type = 0x6969;
     make_folder(*state, "net");
     make_folder(*state, "local");
-    /* dangling, relative, and through another link */
+    /* The links are relative, dangle at first, and one leads through
+       another. */
     assert_int_equal(
         symlink("../net/app.db", in_folder(*state, "local/app.db")), 0);
     assert_int_equal(symlink("local/app.db", in_folder(*state, "twice.db")), 0);
@@ -100,7 +102,7 @@ static void test_storage_link_away_from_the_network_is_fine(void **state)
     assert_int_equal(check(in_folder(*state, "net/link.db")), POSTBAG_OK);
 }
 
-static void test_storage_links_in_a_circle_are_an_error(void **state)
+static void test_storage_symlink_loop_is_an_error(void **state)
 {
     net_type = 0x6969;
     assert_int_equal(symlink("b", in_folder(*state, "a")), 0);
@@ -108,7 +110,7 @@ static void test_storage_links_in_a_circle_are_an_error(void **state)
     assert_int_equal(check(in_folder(*state, "a")), POSTBAG_EIO);
 }
 
-static void test_storage_plain_name_is_of_the_working_folder(void **state)
+static void test_storage_relative_path_uses_the_working_folder(void **state)
 {
     char before[PATH_MAX];
     int in_net;
@@ -132,8 +134,8 @@ int main(void)
         TEST_IN_FOLDER(test_storage_fuse_and_flash_types_are_fine),
         TEST_IN_FOLDER(test_storage_links_are_followed),
         TEST_IN_FOLDER(test_storage_link_away_from_the_network_is_fine),
-        TEST_IN_FOLDER(test_storage_links_in_a_circle_are_an_error),
-        TEST_IN_FOLDER(test_storage_plain_name_is_of_the_working_folder),
+        TEST_IN_FOLDER(test_storage_symlink_loop_is_an_error),
+        TEST_IN_FOLDER(test_storage_relative_path_uses_the_working_folder),
     };
 
     return cmocka_run_group_tests_name("linux storage", tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Corners of inotify that the contract cannot name. */
+/* Tests edge cases of inotify that the portable contract does not cover. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,7 +47,7 @@ static long queue_length(void)
     return strtol(text, NULL, 10);
 }
 
-/* Two kinds of events, so that they do not melt into one. */
+/* Two kinds of events alternate, so that inotify does not merge them. */
 static void test_watch_queue_overflow_counts_as_change(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
@@ -71,7 +71,8 @@ static void test_watch_queue_overflow_counts_as_change(void **state)
     port->wake_free(port->ctx, w);
 }
 
-/* Nothing in the queue is about our file: that it came was lost. */
+/* The queue overflows with events of other files, so the event for the creation
+   of the watched file is lost. */
 static void test_watch_file_made_during_overflow_is_seen(void **state)
 {
     const char *path;
@@ -97,7 +98,7 @@ static void test_watch_file_made_during_overflow_is_seen(void **state)
     port->wake_free(port->ctx, w);
 }
 
-/* Watches of all inotify queues of this process. */
+/* Counts the watches of all inotify instances of this process. */
 static unsigned count_watches(void)
 {
     char path[64];
@@ -119,7 +120,7 @@ static unsigned count_watches(void)
     return count;
 }
 
-static void test_watch_any_change_leaves_one_watch(void **state)
+static void test_watch_keeps_exactly_one_inotify_watch(void **state)
 {
     char away[PATH_MAX];
     const char *path;
@@ -151,7 +152,7 @@ static void test_watch_any_change_leaves_one_watch(void **state)
 }
 
 /* The inode lives on while a descriptor is open. */
-static void test_watch_deleted_while_open_is_seen_again(void **state)
+static void test_watch_sees_a_new_file_while_the_old_one_is_open(void **state)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -173,7 +174,7 @@ static void test_watch_deleted_while_open_is_seen_again(void **state)
     port->wake_free(port->ctx, w);
 }
 
-static void test_watch_another_renamed_over_is_seen_again(void **state)
+static void test_watch_follows_a_file_replaced_by_rename(void **state)
 {
     char other[PATH_MAX];
     const char *path;
@@ -192,8 +193,8 @@ static void test_watch_another_renamed_over_is_seen_again(void **state)
     port->wake_free(port->ctx, w);
 }
 
-/* The folder goes and comes back: found at the next wait. */
-static void test_watch_folder_made_again_is_seen_again(void **state)
+/* The folder is removed and recreated.  The next wait must watch it again. */
+static void test_watch_survives_a_recreated_folder(void **state)
 {
     char folder[PATH_MAX];
     const char *path;
@@ -242,10 +243,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_IN_FOLDER(test_watch_queue_overflow_counts_as_change),
         TEST_IN_FOLDER(test_watch_file_made_during_overflow_is_seen),
-        TEST_IN_FOLDER(test_watch_any_change_leaves_one_watch),
-        TEST_IN_FOLDER(test_watch_deleted_while_open_is_seen_again),
-        TEST_IN_FOLDER(test_watch_another_renamed_over_is_seen_again),
-        TEST_IN_FOLDER(test_watch_folder_made_again_is_seen_again),
+        TEST_IN_FOLDER(test_watch_keeps_exactly_one_inotify_watch),
+        TEST_IN_FOLDER(test_watch_sees_a_new_file_while_the_old_one_is_open),
+        TEST_IN_FOLDER(test_watch_follows_a_file_replaced_by_rename),
+        TEST_IN_FOLDER(test_watch_survives_a_recreated_folder),
         TEST_IN_FOLDER(test_watch_no_descriptor_left_is_an_error),
     };
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The template as it lies: complete, and refusing all work. */
+/* The unmodified port template has all required functions, and they return
+   errors. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +10,7 @@
 
 #include "port_template.h"
 
-static void test_template_table_has_all_that_is_not_optional(void **state)
+static void test_template_table_has_all_required_functions(void **state)
 {
     const struct postbag_port *p = postbag_template_port();
 
@@ -23,7 +24,7 @@ static void test_template_table_has_all_that_is_not_optional(void **state)
     assert_true(p->replace_file && p->storage_check);
 }
 
-static void test_template_not_filled_fails_loudly(void **state)
+static void test_template_stubs_return_eio(void **state)
 {
     const struct postbag_port *p = postbag_template_port();
     struct postbag_wake *wake = NULL;
@@ -43,8 +44,8 @@ static void test_template_not_filled_fails_loudly(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_template_table_has_all_that_is_not_optional),
-        cmocka_unit_test(test_template_not_filled_fails_loudly),
+        cmocka_unit_test(test_template_table_has_all_required_functions),
+        cmocka_unit_test(test_template_stubs_return_eio),
     };
 
     return cmocka_run_group_tests_name("port template", tests, NULL, NULL);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* An application, or a plugin, for test_process.py.  The environment has its
-   URI, DB and HABITS.  A command's payload says what its handler does.  Each
-   byte on standard input is a step of the main thread. */
+/* An application, or a plugin, for test_process.py.  The environment variables
+   URI, DB and HABITS configure it.  A command's payload selects what its
+   handler does.  Each byte on standard input selects a step of the main
+   thread. */
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>
@@ -32,7 +33,8 @@ static void say(const char *text)
     (void)!write(STDOUT_FILENO, text, strlen(text));
 }
 
-/* Not getchar: musl's exit waits for a thread that is in it. */
+/* Avoids getchar, because musl's exit waits for a thread that is blocked in
+   it. */
 static int read_step(void)
 {
     unsigned char step;

@@ -11,7 +11,7 @@
 #include <time.h>
 
 #define WAIT_S 10
-/* Longer than any wait of a test; then it is the test that hangs. */
+/* A blocked lookup aborts after this time, which exceeds any wait in a test. */
 #define HANG_S 12
 #define ADDRESS_COUNT 4
 
@@ -43,7 +43,7 @@ static void change(void)
     pthread_mutex_unlock(&lock);
 }
 
-/* ---- what the test says -------------------------------------------------- */
+/* ---- control by the test ------------------------------------------------- */
 
 void resolver_answer_with(const char *const addresses[])
 {
@@ -111,7 +111,7 @@ int resolver_wait_calls(unsigned count)
     return reached;
 }
 
-/* ---- in place of libc's -------------------------------------------------- */
+/* ---- replacement for libc's getaddrinfo ---------------------------------- */
 
 static look_up *libc_look_up(void)
 {
@@ -123,7 +123,8 @@ static look_up *libc_look_up(void)
     return function;
 }
 
-/* One call for each address; glibc frees a list element by element. */
+/* Calls libc once per address and chains the results.  This is safe because
+   glibc frees a list element by element. */
 static int make_list(const struct addrinfo *hints, struct addrinfo **out)
 {
     struct addrinfo **end = out;

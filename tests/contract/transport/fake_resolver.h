@@ -1,25 +1,26 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A resolver that does what the test wants.  The program that is linked with
- * it has this getaddrinfo in place of libc's, for itself and for Paho: names
- * below "test" are answered here, all else by libc.
+ * A resolver that the test controls.  Its getaddrinfo replaces libc's, for the
+ * program and for Paho.  It resolves names that end in ".test" and passes all
+ * others to libc.
  */
 #ifndef POSTBAG_TEST_FAKE_RESOLVER_H
 #define POSTBAG_TEST_FAKE_RESOLVER_H
 
-/* From here on: answer at once, with these addresses (ended by NULL). */
+/* From now on, lookups return these addresses at once.  NULL ends the list. */
 void resolver_answer_with(const char *const addresses[]);
-/* Or with this error of getaddrinfo. */
+/* From now on, lookups fail with this getaddrinfo error. */
 void resolver_fail_with(int error);
-/* Look-ups that begin now do not return before resolver_release. */
+/* From now on, lookups block until resolver_release. */
 void resolver_hang(void);
 void resolver_release(void);
 
-/* Look-ups since the last resolver_answer_with or _fail_with. */
+/* Counts the lookups since the last resolver_answer_with or
+   resolver_fail_with. */
 unsigned resolver_calls(void);
-/* Look-ups that have not returned. */
+/* Counts the lookups that have not returned yet. */
 unsigned resolver_inside(void);
-/* Wait up to 10 s until there were so many calls; 1 if so. */
+/* Waits up to 10 s for `count` lookups.  Returns 1 on success. */
 int resolver_wait_calls(unsigned count);
 /* Did every look-up run with SIGTERM blocked? */
 int resolver_was_shielded(void);

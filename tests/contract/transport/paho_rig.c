@@ -99,9 +99,10 @@ void rig_connect(struct rig *rig)
     rig->is_connected = 1;
 }
 
-/* Paho notes the end of a connection without its lock, and may take it for that
-   of the next one, whose socket has the same number by then.  The engine tries
-   again, and so do we; once, for it is rare. */
+/* Paho records the end of a connection without holding its lock, and may
+   attribute it to the next connection, which reuses the descriptor number.  The
+   engine would retry, and so does the rig, but only once because this is
+   rare. */
 static int fails_by_another(const struct rig *rig)
 {
     return strstr(rig->r.lost_text, ": socket error") != NULL;

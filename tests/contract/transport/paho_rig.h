@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What the tests of port/paho share: a broker, a transport, a recorder. */
+/* The fixture for the tests of port/paho: a broker, a transport and a
+   recorder. */
 #ifndef POSTBAG_TEST_PAHO_RIG_H
 #define POSTBAG_TEST_PAHO_RIG_H
 
@@ -16,13 +17,13 @@ struct rig {
     struct recorder r;
 };
 
-/* A rig around the broker, which it takes; the transport is made by the first
-   rig_connect, from config, which the test may change before. */
+/* Creates a rig that owns the broker.  The first rig_connect creates the
+   transport from `config`, which the test may change until then. */
 struct rig *rig_new(struct broker *b);
 void rig_free(struct rig *rig);
-/* A rig around a scripted broker with these settings, ended by NULL. */
+/* Creates a rig with a scripted broker.  NULL ends the list of settings. */
 struct rig *rig_fake(const char *const settings[]);
-/* A rig around mosquitto, for a test to begin with. */
+/* Creates a rig with mosquitto and stores it in *state. */
 struct rig *rig_mosquitto(void **state, const struct broker_options *o);
 
 /* With Paho 1.3.16 a transport that has tried to connect keeps Paho's threads
@@ -30,22 +31,23 @@ struct rig *rig_mosquitto(void **state, const struct broker_options *o);
    taken before a test includes them. */
 void rig_start_paho(void);
 
-/* For cmocka: a rig around a scripted broker without settings; end of any. */
+/* cmocka fixtures.  Setup creates a rig with a default scripted broker.
+   Teardown frees any kind of rig. */
 int rig_set_up(void **state);
 int rig_tear_down(void **state);
-/* Start over, with this setting of the broker. */
+/* Replaces the rig in *state with a new one whose broker has this setting. */
 struct rig *rig_again(void **state, const char *setting);
 
-/* Begin to connect with rig->connect; the generation counts up. */
+/* Increments the generation and starts to connect with rig->connect. */
 void rig_connect(struct rig *rig);
-/* The same, and it must come up, or be lost. */
+/* Like rig_connect, but these wait for the `up` or the `lost` event. */
 void rig_up(struct rig *rig);
 void rig_lost(struct rig *rig);
 void rig_disconnect(struct rig *rig, unsigned abort);
 
 /* Publish a short payload. */
 int rig_send(struct rig *rig, const char *payload, uint32_t token);
-/* The same, accepted, and settled with err and reason. */
+/* Publishes, and asserts that the message settles once with err and reason. */
 void rig_settle(
     struct rig *rig, const char *payload, uint32_t token, int err, int reason);
 

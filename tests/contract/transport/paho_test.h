@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* For programs whose tests each make a rig of their own. */
+/* For test programs in which each test creates its own rig. */
 #ifndef POSTBAG_TEST_PAHO_TEST_H
 #define POSTBAG_TEST_PAHO_TEST_H
 

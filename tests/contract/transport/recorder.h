@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The upper side of a transport, for tests: records every event and lets the
- * test wait for them.  Events come on any thread; the test's own thread waits
- * and reads.  All waits give up after 10 s and return 0 then.
+ * Stands in for the engine above a transport: it records every event and lets
+ * the test wait for it.  Events may arrive on any thread, while the test's
+ * thread waits and reads.  All waits time out after 10 s and then return 0.
  */
 #ifndef POSTBAG_TEST_RECORDER_H
 #define POSTBAG_TEST_RECORDER_H
@@ -26,7 +26,8 @@ struct recorder {
     pthread_cond_t changed;
 
     int answer; /* see recorder_answer */
-    /* if set, before connect: called within arrived, with lock held */
+    /* Optional; set it before connecting.  The `arrived` event calls it with
+       the lock held. */
     void (*on_arrived)(void *ctx, const struct postbag_frame *f);
     void *on_arrived_ctx;
 
@@ -46,7 +47,7 @@ struct recorder {
     unsigned settled;
     uint32_t order[RECORDER_TOKENS];
     struct outcome outcomes[RECORDER_TOKENS];
-    unsigned has_text; /* the last one that settled */
+    unsigned has_text; /* the last `settled` event had a text */
     char settled_text[400];
 
     unsigned arrivals;
@@ -55,22 +56,23 @@ struct recorder {
     unsigned dup;
 
     unsigned is_closed; /* set by recorder_close */
-    unsigned late;      /* events after that */
+    unsigned late;      /* events received while closed */
 };
 
 void recorder_init(struct recorder *r);
 void recorder_destroy(struct recorder *r);
-/* disconnect has returned: whatever comes now is late.  recorder_open before
-   the next connect. */
+/* Call recorder_close after disconnect returns: further events count as late.
+   Call recorder_open before the next connect. */
 void recorder_close(struct recorder *r);
 void recorder_open(struct recorder *r);
 
-/* What arrived returns from now on. */
+/* Sets the return value of future `arrived` events. */
 void recorder_answer(struct recorder *r, int answer);
 
-/* Until the counter has reached count. */
+/* Waits until the counter reaches `count`.  Returns 1 on success. */
 int recorder_wait(struct recorder *r, const unsigned *counter, unsigned count);
-/* Until an attempt has come to its end.  1: ups has reached count. */
+/* Waits until the counter of `up` or of `lost` events reaches the given value.
+   Returns 1 if that of `up` events did. */
 int recorder_wait_attempt(struct recorder *r, unsigned ups, unsigned losts);
 /* How many tokens of 0 .. count - 1 settled exactly once with err. */
 unsigned recorder_settled_once(struct recorder *r, uint32_t count, int err);

@@ -130,7 +130,7 @@ int resources_wait_port6(int port)
     return 1;
 }
 
-/* ---- silence ------------------------------------------------------------- */
+/* ---- a server that never responds ---------------------------------------- */
 
 static int make_socket(int flags)
 {
@@ -156,8 +156,8 @@ void silence_open(struct silence *s)
         s->fillers[i] = -1;
 }
 
-/* The queue holds one; the kernel drops the first packet of what comes after,
-   at the latest when the second has been taken. */
+/* Fills the listener's accept queue, which holds one connection.  After the
+   second at the latest, the kernel drops the SYN of each new connection. */
 void silence_deepen(struct silence *s)
 {
     struct sockaddr_in a = {

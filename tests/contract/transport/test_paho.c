@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Paho against the scripted broker: what brokers answer, and how links end. */
+/* Tests Paho against the scripted broker: broker responses and disconnects. */
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
@@ -16,7 +16,7 @@
 
 /* ---- PUBACK -------------------------------------------------------------- */
 
-static void test_paho_puback_reason_surfaces(void **state)
+static void test_paho_puback_reason_code_is_reported(void **state)
 {
     static const struct {
         const char *payload;
@@ -42,7 +42,7 @@ static void test_paho_puback_no_subscribers_is_success(void **state)
     rig_settle(rig, "rc=0x10", 0, POSTBAG_OK, 0);
 }
 
-static void test_paho_puback_late_settles_late(void **state)
+static void test_paho_message_settles_only_after_its_puback(void **state)
 {
     struct rig *rig = rig_again(state, "hold=1");
     rig_up(rig);
@@ -55,14 +55,14 @@ static void test_paho_puback_late_settles_late(void **state)
     assert_int_equal(recorder_settled_once(&rig->r, 50, POSTBAG_OK), 50);
 }
 
-static void test_paho_slots_all_taken_is_eagain(void **state)
+static void test_paho_send_returns_eagain_when_all_slots_are_taken(void **state)
 {
     struct rig *rig = rig_again(state, "hold=1");
     rig_up(rig);
     const uint32_t sent = 1024;
     for (uint32_t i = 0; i < sent; i++)
         assert_int_equal(rig_send(rig, "x", i), POSTBAG_OK);
-    /* all of them left Paho's own queue, whose bound is no larger */
+    /* All messages have left Paho's own queue, whose limit is no larger. */
     assert_true(broker_wait(rig->broker, " < PUBLISH", sent));
     assert_int_equal(rig_send(rig, "x", sent), POSTBAG_EAGAIN);
     broker_tell(rig->broker, "set hold=");
@@ -145,7 +145,8 @@ static void test_paho_send_over_maximum_packet_size_is_einval(void **state)
     assert_int_equal(rig->r.settled, 1);
 }
 
-/* Those 14 bytes, and properties of 2 + 5 + 4 + 7. */
+/* The packet has the same 14 bytes of overhead, plus 2 + 5 + 4 + 7 bytes of
+   properties. */
 static void test_paho_send_counts_each_kind_of_property(void **state)
 {
     const struct postbag_property user = {"a", "b"};
@@ -165,7 +166,8 @@ static void test_paho_send_counts_each_kind_of_property(void **state)
     assert_int_equal(t->ops->send(t, &f, 1), POSTBAG_EINVAL);
 }
 
-static void test_paho_send_retained_where_refused_is_einval(void **state)
+static void test_paho_send_retained_without_broker_support_is_einval(
+    void **state)
 {
     struct rig *rig = rig_again(state, "retain=0");
     struct postbag_frame f = {.topic = "rig/out", .retain = 1};
@@ -188,8 +190,10 @@ static void test_paho_server_keep_alive_is_used_next_time(void **state)
     assert_int_equal(rig->r.link.keepalive_s, 20);
 }
 
-/* A connection that is given up at its CONNACK, with a message behind it. */
-static void test_paho_given_up_connection_hands_nothing_up(void **state)
+/* The transport abandons the connection at its CONNACK, because the keep alive
+   differs.  A message that follows the CONNACK must not be delivered or
+   acknowledged. */
+static void test_paho_abandoned_connection_delivers_no_messages(void **state)
 {
     struct rig *rig = *state;
     rig->connect.session_expiry_s = 60;
@@ -208,7 +212,7 @@ static void test_paho_given_up_connection_hands_nothing_up(void **state)
     assert_true(broker_wait(rig->broker, " < PUBACK", 1));
 }
 
-/* A broker of MQTT 3.1.1 alone answers in its own form. */
+/* A broker that supports only MQTT 3.1.1 replies with a 3.1.1 CONNACK. */
 static void test_paho_connack_of_old_broker_names_the_option(void **state)
 {
     struct rig *rig = rig_again(state, "v3only=1");
@@ -225,7 +229,7 @@ static void test_paho_connack_of_old_broker_names_the_option(void **state)
 
 /* ---- CONNECT ------------------------------------------------------------- */
 
-static void test_paho_connect_says_what_it_was_told(void **state)
+static void test_paho_connect_carries_the_configured_values(void **state)
 {
     struct rig *rig = *state;
     rig->config.username = "me";
@@ -240,7 +244,7 @@ static void test_paho_connect_says_what_it_was_told(void **state)
         1);
 }
 
-static void test_paho_connect_for_ever_never_expires(void **state)
+static void test_paho_connect_keeps_maximum_expiry_and_caps_limits(void **state)
 {
     struct rig *rig = *state;
     rig->connect.session_expiry_s = UINT32_MAX;
@@ -253,7 +257,7 @@ static void test_paho_connect_for_ever_never_expires(void **state)
         1);
 }
 
-static void test_paho_connect_keeping_nothing_is_clean(void **state)
+static void test_paho_connect_without_session_expiry_starts_clean(void **state)
 {
     struct rig *rig = *state;
     rig_up(rig);
@@ -263,7 +267,8 @@ static void test_paho_connect_keeping_nothing_is_clean(void **state)
         1);
 }
 
-static void test_paho_connect_v3_is_clean_only_if_nothing_is_kept(void **state)
+static void test_paho_connect_v3_is_clean_only_without_session_expiry(
+    void **state)
 {
     struct rig *rig = *state;
     rig->config.mqtt_version = 4;
@@ -304,7 +309,8 @@ static void test_paho_connect_v3_carries_the_will(void **state)
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:None"), 1);
 }
 
-/* Else the broker would send the will when it forgets the session. */
+/* The session must last as long as the will delay, because the broker sends the
+   will when the session expires. */
 static void test_paho_connect_keeps_the_session_for_the_will(void **state)
 {
     struct rig *rig = *state;
@@ -355,7 +361,7 @@ static void test_paho_server_disconnect_is_lost(void **state)
     assert_int_equal(rig->r.settled, 3);
 }
 
-static void test_paho_server_disconnect_says_its_words(void **state)
+static void test_paho_server_disconnect_reports_its_reason_string(void **state)
 {
     const char *const settings[] = {
         "discafter=1:0x8b", "words=back\tat\x1b[7mnoon", NULL};
@@ -367,10 +373,11 @@ static void test_paho_server_disconnect_says_its_words(void **state)
     assert_non_null(strstr(rig->r.lost_text, "; back?at?[7mnoon"));
 }
 
-/* ---- several ------------------------------------------------------------- */
+/* ---- several transports -------------------------------------------------- */
 
-/* Both have the same client id: the sockets are told apart all the same. */
-static void test_paho_two_handles_end_their_own_socket(void **state)
+/* Both transports have the same client id, but each must close only its own
+   socket. */
+static void test_paho_two_handles_close_only_their_own_socket(void **state)
 {
     struct rig *one = *state;
     struct rig *two = rig_fake(NULL);
@@ -391,7 +398,7 @@ static void test_paho_two_handles_end_their_own_socket(void **state)
 
 /* ---- the socket ---------------------------------------------------------- */
 
-/* Is it of a connection to this port of the loopback? */
+/* Returns whether fd is an IPv4 socket that is connected to this port. */
 static int is_socket_to(int fd, int port)
 {
     struct sockaddr_in peer = {0};
@@ -401,7 +408,7 @@ static int is_socket_to(int fd, int port)
            peer.sin_family == AF_INET && ntohs(peer.sin_port) == port;
 }
 
-/* Such a descriptor, or -1. */
+/* Returns a descriptor that is connected to this port, or -1. */
 static int find_socket(int port)
 {
     for (int fd = 3; fd < 256; fd++)
@@ -418,7 +425,8 @@ static unsigned option(int fd, int level, int name)
     return value;
 }
 
-static void test_paho_socket_notices_a_dead_peer_and_does_not_wait(void **state)
+static void test_paho_socket_has_nodelay_keepalive_and_user_timeout(
+    void **state)
 {
     struct rig *rig = *state;
     rig_up(rig);
@@ -429,13 +437,13 @@ static void test_paho_socket_notices_a_dead_peer_and_does_not_wait(void **state)
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT), 30000);
 }
 
-static void test_paho_socket_is_closed_in_a_program_we_start(void **state)
+static void test_paho_socket_is_close_on_exec(void **state)
 {
     struct rig *rig = *state;
     int seen = 0;
 
     rig_up(rig);
-    /* Paho's, and our duplicate */
+    /* There are two descriptors: Paho's and the transport's duplicate. */
     for (int fd = 3; fd < 256; fd++) {
         if (!is_socket_to(fd, broker_port(rig->broker)))
             continue;
@@ -448,10 +456,10 @@ static void test_paho_socket_is_closed_in_a_program_we_start(void **state)
 static const struct CMUnitTest tests[] = {
 #define TEST(name) \
     cmocka_unit_test_setup_teardown(name, rig_set_up, rig_tear_down)
-    TEST(test_paho_puback_reason_surfaces),
+    TEST(test_paho_puback_reason_code_is_reported),
     TEST(test_paho_puback_no_subscribers_is_success),
-    TEST(test_paho_puback_late_settles_late),
-    TEST(test_paho_slots_all_taken_is_eagain),
+    TEST(test_paho_message_settles_only_after_its_puback),
+    TEST(test_paho_send_returns_eagain_when_all_slots_are_taken),
     TEST(test_paho_connack_refused_is_lost_with_reason),
     TEST(test_paho_connack_wrong_version_names_the_option),
     TEST(test_paho_connack_of_old_broker_names_the_option),
@@ -461,23 +469,23 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_connack_qos0_only_is_refused),
     TEST(test_paho_send_counts_each_kind_of_property),
     TEST(test_paho_send_over_maximum_packet_size_is_einval),
-    TEST(test_paho_send_retained_where_refused_is_einval),
+    TEST(test_paho_send_retained_without_broker_support_is_einval),
     TEST(test_paho_server_keep_alive_is_used_next_time),
-    TEST(test_paho_given_up_connection_hands_nothing_up),
-    TEST(test_paho_connect_says_what_it_was_told),
-    TEST(test_paho_connect_for_ever_never_expires),
-    TEST(test_paho_connect_keeping_nothing_is_clean),
-    TEST(test_paho_connect_v3_is_clean_only_if_nothing_is_kept),
+    TEST(test_paho_abandoned_connection_delivers_no_messages),
+    TEST(test_paho_connect_carries_the_configured_values),
+    TEST(test_paho_connect_keeps_maximum_expiry_and_caps_limits),
+    TEST(test_paho_connect_without_session_expiry_starts_clean),
+    TEST(test_paho_connect_v3_is_clean_only_without_session_expiry),
     TEST(test_paho_connect_carries_the_will),
     TEST(test_paho_connect_v3_carries_the_will),
     TEST(test_paho_connect_keeps_the_session_for_the_will),
     TEST(test_paho_assigned_id_is_used_from_then_on),
     TEST(test_paho_assigned_id_does_not_replace_ours),
     TEST(test_paho_server_disconnect_is_lost),
-    TEST(test_paho_server_disconnect_says_its_words),
-    TEST(test_paho_two_handles_end_their_own_socket),
-    TEST(test_paho_socket_notices_a_dead_peer_and_does_not_wait),
-    TEST(test_paho_socket_is_closed_in_a_program_we_start),
+    TEST(test_paho_server_disconnect_reports_its_reason_string),
+    TEST(test_paho_two_handles_close_only_their_own_socket),
+    TEST(test_paho_socket_has_nodelay_keepalive_and_user_timeout),
+    TEST(test_paho_socket_is_close_on_exec),
 };
 
 int main(void)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Paho against the scripted broker: answers that are missing, out of order,
-   doubled, made up, cut in two, and refusals of each kind. */
+/* Tests Paho against the scripted broker, with acknowledgements that are
+   missing, reordered, duplicated, unsolicited or truncated, and with each kind
+   of refusal. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -39,7 +40,7 @@ static void expect_each_settled(struct rig *rig, uint32_t count)
 
 /* ---- PUBACK -------------------------------------------------------------- */
 
-static void test_paho_puback_missing_leaves_that_one_unsettled(void **state)
+static void test_paho_puback_missing_leaves_its_message_unsettled(void **state)
 {
     struct rig *rig = rig_again(state, "skipack=3");
     rig_up(rig);
@@ -52,8 +53,8 @@ static void test_paho_puback_missing_leaves_that_one_unsettled(void **state)
     assert_int_equal(rig->r.outcomes[2].err, POSTBAG_ELINK);
 }
 
-/* Every other one is refused: a mix-up would settle one with the other's
-   answer. */
+/* The broker refuses every second message, so the test notices a PUBACK that is
+   matched to the wrong message. */
 static void shuffle(struct rig *rig)
 {
     rig_up(rig);
@@ -68,7 +69,8 @@ static void shuffle(struct rig *rig)
     }
 }
 
-static void test_paho_pubacks_backwards_settle_their_own(void **state)
+static void test_paho_pubacks_in_reverse_order_match_their_messages(
+    void **state)
 {
     const char *const settings[] = {"hold=1", "ackorder=reverse", NULL};
     struct rig *rig = begin(state, settings);
@@ -77,8 +79,9 @@ static void test_paho_pubacks_backwards_settle_their_own(void **state)
         assert_int_equal(rig->r.order[i], MANY - 1 - i);
 }
 
-/* As it came, but for what no one would read: who shows it makes it fit. */
-static void test_paho_puback_refusal_brings_the_brokers_words(void **state)
+/* The Reason String is passed on unescaped, and cut to 255 bytes.  Escaping is
+   left to the code that displays it. */
+static void test_paho_puback_refusal_reports_the_reason_string(void **state)
 {
     struct rig *rig = rig_again(state, "words=%1b[31m%ffno");
     rig_up(rig);
@@ -95,13 +98,13 @@ static void test_paho_puback_refusal_brings_the_brokers_words(void **state)
     assert_int_equal(rig->r.has_text, 0);
 }
 
-static void test_paho_pubacks_at_random_settle_their_own(void **state)
+static void test_paho_pubacks_in_random_order_match_their_messages(void **state)
 {
     const char *const settings[] = {"hold=1", "ackorder=random", NULL};
     shuffle(begin(state, settings));
 }
 
-static void test_paho_pubacks_twice_settle_once(void **state)
+static void test_paho_pubacks_duplicated_settle_a_message_once(void **state)
 {
     struct rig *rig = rig_again(state, "acktwice=1");
     rig_up(rig);
@@ -182,7 +185,7 @@ static void test_paho_puback_cut_in_two_settles_nothing(void **state)
     assert_int_equal(rig->r.outcomes[4].err, POSTBAG_ELINK);
 }
 
-static void test_paho_publish_cut_in_two_settles_unknown(void **state)
+static void test_paho_publish_cut_in_two_settles_with_elink(void **state)
 {
     struct rig *rig = rig_again(state, "cutwithin=30000");
     char *payload = calloc(1, 60000);
@@ -231,7 +234,7 @@ static void test_paho_server_disconnect_keeps_each_code(void **state)
 
 /* ---- silence ------------------------------------------------------------- */
 
-static void test_paho_silent_broker_can_be_left(void **state)
+static void test_paho_abort_works_with_a_silent_broker(void **state)
 {
     struct rig *rig = rig_again(state, "silent=1");
     rig_up(rig);
@@ -245,19 +248,19 @@ static void test_paho_silent_broker_can_be_left(void **state)
 static const struct CMUnitTest tests[] = {
 #define TEST(name) \
     cmocka_unit_test_setup_teardown(name, rig_set_up, rig_tear_down)
-    TEST(test_paho_puback_missing_leaves_that_one_unsettled),
-    TEST(test_paho_pubacks_backwards_settle_their_own),
-    TEST(test_paho_pubacks_at_random_settle_their_own),
-    TEST(test_paho_puback_refusal_brings_the_brokers_words),
-    TEST(test_paho_pubacks_twice_settle_once),
+    TEST(test_paho_puback_missing_leaves_its_message_unsettled),
+    TEST(test_paho_pubacks_in_reverse_order_match_their_messages),
+    TEST(test_paho_pubacks_in_random_order_match_their_messages),
+    TEST(test_paho_puback_refusal_reports_the_reason_string),
+    TEST(test_paho_pubacks_duplicated_settle_a_message_once),
     TEST(test_paho_pubacks_of_unknown_ids_settle_nothing),
     TEST(test_paho_connack_each_refusal_keeps_its_code),
     TEST(test_paho_connack_v3_each_refusal_keeps_its_code),
     TEST(test_paho_connack_cut_in_two_is_lost),
     TEST(test_paho_puback_cut_in_two_settles_nothing),
-    TEST(test_paho_publish_cut_in_two_settles_unknown),
+    TEST(test_paho_publish_cut_in_two_settles_with_elink),
     TEST(test_paho_server_disconnect_keeps_each_code),
-    TEST(test_paho_silent_broker_can_be_left),
+    TEST(test_paho_abort_works_with_a_silent_broker),
 };
 
 int main(void)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the port asks of Paho: the linker hands us its calls (--wrap), and we
- * look at their arguments, come back late, or answer ourselves.
+ * Tests how the port calls Paho.  The linker routes the calls through wrappers
+ * (--wrap), which inspect the arguments, delay the return or replace the call.
  *
- * One rig at a time; the calls are made on the test's thread, the callbacks
- * come on Paho's.
+ * One rig is used at a time.  Calls are made on the test's thread, and
+ * callbacks run on Paho's.
  */
 #include <MQTTAsync.h>
 #include <pthread.h>
@@ -22,19 +22,22 @@
 
 #include "paho_rig.h"
 
-/* A test that hangs has failed; a callback that waits for a lock does. */
+/* An alarm fails a test that hangs, as it does if a callback deadlocks. */
 #define HANG_S 30
 
 static struct {
     int persistence;
     MQTTAsync_createOptions create;
-    unsigned is_connect_answered; /* by us: nothing goes out */
+    unsigned is_connect_answered; /* the wrapper does not call Paho */
     MQTTAsync_connectOptions connect;
-    struct recorder *late; /* send returns when the answer was recorded */
+    /* If set, send returns only after this recorder has seen the message
+       settle. */
+    struct recorder *late;
     unsigned sends;
     MQTTAsync_messageArrived *on_message;
     MQTTAsync_deliveryComplete *on_delivery;
-    atomic_uint messages, zeros;      /* calls of on_message, and its zeros */
+    /* Counts the calls of on_message, and those that returned 0. */
+    atomic_uint messages, zeros;
     atomic_uint busy, ends, overlaps; /* see enter */
 } seen;
 
@@ -63,7 +66,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
 void __real_MQTTAsync_destroy(MQTTAsync *handle);
 void __wrap_MQTTAsync_destroy(MQTTAsync *handle);
 
-/* Paho makes or ends a handle; it must not do two at a time. */
+/* Counts overlapping calls: Paho must create or destroy only one handle at a
+   time. */
 static void enter(void)
 {
     atomic_fetch_add(&seen.overlaps, atomic_fetch_add(&seen.busy, 1) != 0);
@@ -138,7 +142,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
 
 /* ---- configuration ------------------------------------------------------- */
 
-/* Everything that Paho would do by itself is off. */
+/* Checks that Paho's own persistence, buffering, reconnects and retries are
+   off. */
 static void expect_bare(struct rig *rig, uint32_t mqtt_version)
 {
     rig->config.mqtt_version = mqtt_version;
@@ -152,23 +157,25 @@ static void expect_bare(struct rig *rig, uint32_t mqtt_version)
     assert_int_equal(seen.connect.retryInterval, 0);
     assert_int_equal(seen.connect.serverURIcount, 0);
     assert_int_equal(seen.connect.maxInflight, 65535);
-    /* it fires for refused messages too */
+    /* The delivery callback is unused, because it fires for refused messages
+       too. */
     assert_null(seen.on_delivery);
 }
 
-static void test_paho_calls_leave_nothing_to_paho(void **state)
+static void test_paho_calls_disable_pahos_automatic_features(void **state)
 {
     expect_bare(*state, 5);
 }
 
-static void test_paho_calls_v3_leave_nothing_to_paho(void **state)
+static void test_paho_calls_v3_disable_pahos_automatic_features(void **state)
 {
     expect_bare(*state, 4);
 }
 
 /* ---- answers ------------------------------------------------------------- */
 
-/* 1.3.12 has a refusal of CONNECT in code, 1.3.15 in reasonCode. */
+/* Paho 1.3.12 reports a refused CONNECT in `code`, and 1.3.15 in
+   `reasonCode`. */
 static void refuse_connect(struct rig *rig, int code, int reason)
 {
     MQTTAsync_failureData5 d = MQTTAsync_failureData5_initializer;
@@ -184,17 +191,17 @@ static void refuse_connect(struct rig *rig, int code, int reason)
     assert_int_equal(rig->r.lost_reason, 0x87);
 }
 
-static void test_paho_calls_refusal_in_code_is_taken(void **state)
+static void test_paho_calls_refusal_in_code_is_reported(void **state)
 {
     refuse_connect(*state, 0x87, 0);
 }
 
-static void test_paho_calls_refusal_in_reason_code_is_taken(void **state)
+static void test_paho_calls_refusal_in_reason_code_is_reported(void **state)
 {
     refuse_connect(*state, MQTTASYNC_FAILURE, 0x87);
 }
 
-static void test_paho_calls_puback_before_send_returns_is_known(void **state)
+static void test_paho_calls_puback_before_send_returns_is_matched(void **state)
 {
     struct rig *rig = *state;
 
@@ -209,7 +216,7 @@ static void test_paho_calls_puback_before_send_returns_is_known(void **state)
     }
 }
 
-static void test_paho_calls_messages_are_never_left_to_paho(void **state)
+static void test_paho_calls_never_ask_paho_to_redeliver_a_message(void **state)
 {
     struct rig *rig = *state;
 
@@ -254,8 +261,8 @@ static void test_paho_calls_print_nothing(void **state)
 
 /* ---- locks --------------------------------------------------------------- */
 
-/* Events that call down again: with a lock of the port held around an event
-   this would wait for ever. */
+/* These event handlers call back into the transport.  They would deadlock if
+   the port held a lock during an event. */
 struct caller {
     struct rig *rig;
     struct postbag_transport_events below;
@@ -344,7 +351,7 @@ static void test_paho_calls_events_come_without_a_lock(void **state)
 
 enum { CYCLES = 5 };
 
-/* On two threads: nothing of cmocka here. */
+/* Runs on two threads, so it must not use cmocka's assertions. */
 static void *make_and_end(void *ctx)
 {
     struct rig *rig = ctx;
@@ -366,7 +373,7 @@ static struct rig *make_transport(struct rig *rig)
     return rig;
 }
 
-static void test_paho_calls_one_handle_at_a_time_is_made_or_ended(void **state)
+static void test_paho_calls_create_and_destroy_never_overlap(void **state)
 {
     struct rig *one = make_transport(*state);
     struct rig *two = make_transport(rig_fake(NULL));
@@ -390,15 +397,15 @@ static int set_up(void **state)
 
 static const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, rig_tear_down)
-    TEST(test_paho_calls_leave_nothing_to_paho),
-    TEST(test_paho_calls_v3_leave_nothing_to_paho),
-    TEST(test_paho_calls_refusal_in_code_is_taken),
-    TEST(test_paho_calls_refusal_in_reason_code_is_taken),
-    TEST(test_paho_calls_puback_before_send_returns_is_known),
-    TEST(test_paho_calls_messages_are_never_left_to_paho),
+    TEST(test_paho_calls_disable_pahos_automatic_features),
+    TEST(test_paho_calls_v3_disable_pahos_automatic_features),
+    TEST(test_paho_calls_refusal_in_code_is_reported),
+    TEST(test_paho_calls_refusal_in_reason_code_is_reported),
+    TEST(test_paho_calls_puback_before_send_returns_is_matched),
+    TEST(test_paho_calls_never_ask_paho_to_redeliver_a_message),
     TEST(test_paho_calls_print_nothing),
     TEST(test_paho_calls_events_come_without_a_lock),
-    TEST(test_paho_calls_one_handle_at_a_time_is_made_or_ended),
+    TEST(test_paho_calls_create_and_destroy_never_overlap),
 };
 
 int main(void)

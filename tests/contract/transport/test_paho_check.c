@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The check of a transport's options against the broker's rules, and of two
- * transports against each other. */
+/* Tests the check of a transport's options against a broker profile, and the
+ * detection of two transports with the same client id and broker. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -68,7 +68,7 @@ static void test_paho_check_keepalive_is_within_the_profile(void **state)
     }
 }
 
-static void test_paho_check_mqtt_version_is_one_the_profile_takes(void **state)
+static void test_paho_check_mqtt_version_is_allowed_by_the_profile(void **state)
 {
     (void)state;
     struct postbag_paho_config c = good();
@@ -94,7 +94,6 @@ static void test_paho_check_client_id_fits_the_profile(void **state)
     expect_kept(&c, "aws", NULL);
 }
 
-/* What is not set must suit every broker. */
 static void test_paho_check_defaults_suit_every_profile(void **state)
 {
     (void)state;
@@ -122,7 +121,7 @@ static int are_rivals(
     return said;
 }
 
-static void test_paho_check_one_client_id_at_one_broker_is_a_rival(void **state)
+static void test_paho_check_same_client_id_and_broker_conflict(void **state)
 {
     (void)state;
     struct postbag_paho_config a = good();
@@ -141,10 +140,10 @@ static void test_paho_check_one_client_id_at_one_broker_is_a_rival(void **state)
 
 static const struct CMUnitTest tests[] = {
     cmocka_unit_test(test_paho_check_keepalive_is_within_the_profile),
-    cmocka_unit_test(test_paho_check_mqtt_version_is_one_the_profile_takes),
+    cmocka_unit_test(test_paho_check_mqtt_version_is_allowed_by_the_profile),
     cmocka_unit_test(test_paho_check_client_id_fits_the_profile),
     cmocka_unit_test(test_paho_check_defaults_suit_every_profile),
-    cmocka_unit_test(test_paho_check_one_client_id_at_one_broker_is_a_rival),
+    cmocka_unit_test(test_paho_check_same_client_id_and_broker_conflict),
 };
 
 int main(void)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_paho_new: what it takes, and what it refuses naming the option. */
+/* Tests which options postbag_paho_new accepts, and that errors name the
+   option. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -144,7 +145,7 @@ static void test_paho_new_text_that_is_not_utf8_is_refused(void **state)
     expect_refused(&c, "will_topic: is not UTF-8");
 }
 
-static void test_paho_new_good_uris_are_taken(void **state)
+static void test_paho_new_valid_uris_are_accepted(void **state)
 {
     static const char *const uris[] = {"tcp://h", "tcp://h:1", "mqtt://h:65535",
         "tcp://[::1]:1883", "tcp://broker.example.org", "tcp://a,mqtt://b:1",
@@ -211,7 +212,7 @@ static void test_paho_new_wrong_uri_in_a_list_is_named(void **state)
     }
 }
 
-static void test_paho_new_tls_for_some_servers_is_refused(void **state)
+static void test_paho_new_mix_of_tls_and_plain_uris_is_refused(void **state)
 {
     (void)state;
     struct postbag_paho_config c = good();
@@ -221,7 +222,7 @@ static void test_paho_new_tls_for_some_servers_is_refused(void **state)
     expect_refused(&c, "uri: entry 2, \"ssl://b\": all must use TLS");
 }
 
-static void test_paho_new_long_uris_are_taken_up_to_the_limit(void **state)
+static void test_paho_new_long_uris_are_accepted_up_to_the_limit(void **state)
 {
     char uris[4097];
     char host[300];
@@ -277,7 +278,7 @@ static void test_paho_new_key_without_certificate_is_refused(void **state)
     expect_refused(&c, "key_password:");
 }
 
-static void test_paho_new_half_a_shared_key_is_refused(void **state)
+static void test_paho_new_psk_file_without_identity_is_refused(void **state)
 {
     (void)state;
     struct postbag_paho_config c = good();
@@ -295,7 +296,8 @@ static void test_paho_new_password_and_its_file_are_refused(void **state)
     expect_refused(&c, "password_file: cannot be combined with password");
 }
 
-static void test_paho_new_ssl_uri_is_as_built(void **state)
+static void test_paho_new_ssl_uri_needs_a_tls_build_and_valid_options(
+    void **state)
 {
     (void)state;
     struct postbag_paho_config c = good();
@@ -352,7 +354,7 @@ static void test_paho_new_v3_password_alone_is_refused(void **state)
     expect_refused(&c, "password:");
     c.username = "me";
     expect_good(&c);
-    /* who the callback says that we are is not known yet */
+    /* The credentials callback may still supply a user name. */
     c.username = NULL;
     c.credentials = on_credentials;
     expect_good(&c);
@@ -363,7 +365,7 @@ struct newer {
     uint64_t unknown;
 };
 
-static void test_paho_new_newer_struct_with_zero_tail_is_taken(void **state)
+static void test_paho_new_newer_struct_with_zero_tail_is_accepted(void **state)
 {
     (void)state;
     struct newer c = {.known = good()};
@@ -381,12 +383,12 @@ static void test_paho_new_newer_struct_with_value_is_eversion(void **state)
     assert_null(t);
 }
 
-static void test_paho_new_older_struct_is_taken(void **state)
+static void test_paho_new_older_struct_is_accepted(void **state)
 {
     (void)state;
     struct postbag_paho_config c = good();
     c.struct_size = offsetof(struct postbag_paho_config, username);
-    c.username = ""; /* beyond what an older caller has */
+    c.username = ""; /* beyond the end of the older struct */
     expect_good(&c);
 }
 
@@ -405,21 +407,21 @@ static const struct CMUnitTest tests[] = {
     cmocka_unit_test(test_paho_new_out_of_range_is_refused),
     cmocka_unit_test(test_paho_new_length_out_of_range_is_refused),
     cmocka_unit_test(test_paho_new_text_that_is_not_utf8_is_refused),
-    cmocka_unit_test(test_paho_new_good_uris_are_taken),
+    cmocka_unit_test(test_paho_new_valid_uris_are_accepted),
     cmocka_unit_test(test_paho_new_bad_uris_are_refused),
     cmocka_unit_test(test_paho_new_credentials_in_uri_are_not_shown),
     cmocka_unit_test(test_paho_new_wrong_uri_in_a_list_is_named),
-    cmocka_unit_test(test_paho_new_tls_for_some_servers_is_refused),
-    cmocka_unit_test(test_paho_new_long_uris_are_taken_up_to_the_limit),
+    cmocka_unit_test(test_paho_new_mix_of_tls_and_plain_uris_is_refused),
+    cmocka_unit_test(test_paho_new_long_uris_are_accepted_up_to_the_limit),
     cmocka_unit_test(test_paho_new_tls_options_without_tls_are_refused),
     cmocka_unit_test(test_paho_new_key_without_certificate_is_refused),
-    cmocka_unit_test(test_paho_new_half_a_shared_key_is_refused),
+    cmocka_unit_test(test_paho_new_psk_file_without_identity_is_refused),
     cmocka_unit_test(test_paho_new_password_and_its_file_are_refused),
-    cmocka_unit_test(test_paho_new_ssl_uri_is_as_built),
+    cmocka_unit_test(test_paho_new_ssl_uri_needs_a_tls_build_and_valid_options),
     cmocka_unit_test(test_paho_new_v3_password_alone_is_refused),
-    cmocka_unit_test(test_paho_new_newer_struct_with_zero_tail_is_taken),
+    cmocka_unit_test(test_paho_new_newer_struct_with_zero_tail_is_accepted),
     cmocka_unit_test(test_paho_new_newer_struct_with_value_is_eversion),
-    cmocka_unit_test(test_paho_new_older_struct_is_taken),
+    cmocka_unit_test(test_paho_new_older_struct_is_accepted),
     cmocka_unit_test(test_paho_new_without_size_is_refused),
 };
 

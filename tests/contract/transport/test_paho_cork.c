@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Frames that wait for the next PUBACK.  The linker hands us MQTTAsync_send, so
- * that we see what Paho has, and can stop or fail the thread that gives it.
+ * Tests corking, in which frames wait for the next PUBACK.  The linker wraps
+ * MQTTAsync_send, so the tests can count the frames passed to Paho, and can
+ * block or fail a call.
  */
 #include <MQTTAsync.h>
 #include <netinet/in.h>
@@ -15,7 +16,7 @@
 
 #define HANG_S 60
 
-/* Sends count from 1. */
+/* fails_at and stops_at are numbers of sends, counted from 1. */
 static atomic_uint sends, fails_at, stops_at;
 static sem_t stopped, goes_on;
 
@@ -34,7 +35,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
         (void)sem_post(&stopped);
         (void)sem_wait(&goes_on);
     } else if (stops_at != 0) {
-        return MQTTASYNC_FAILURE; /* it would wait for the one that stands */
+        /* The real call would wait for the blocked thread. */
+        return MQTTASYNC_FAILURE;
     }
     return __real_MQTTAsync_send(handle, topic, len, payload, qos, retained, r);
 }
@@ -44,7 +46,8 @@ static void cork(struct rig *rig, unsigned is_on)
     rig->transport->ops->cork(rig->transport, is_on);
 }
 
-/* One has left at once, and has no answer yet; two wait for it. */
+/* Sends three frames while corked.  The first goes out at once and is not
+   acknowledged yet.  The other two wait for its PUBACK. */
 static struct rig *begin(void **state, const char *first)
 {
     struct rig *rig = rig_fake((const char *const[]){"hold=1", NULL});
@@ -68,8 +71,7 @@ static void expect_in_order(struct rig *rig, uint32_t count)
         assert_int_equal(rig->r.order[i], i);
 }
 
-static void test_paho_cork_frame_is_copied_and_leaves_with_a_puback(
-    void **state)
+static void test_paho_cork_frame_is_copied_and_sent_after_a_puback(void **state)
 {
     char text[] = "abc";
     const struct postbag_property user = {text, text + 1};
@@ -97,7 +99,7 @@ static void test_paho_cork_frame_is_copied_and_leaves_with_a_puback(
         1));
 }
 
-static void test_paho_cork_refusal_is_as_good_as_a_puback(void **state)
+static void test_paho_cork_refusal_also_flushes_the_queue(void **state)
 {
     struct rig *rig = begin(state, "rc=0x87");
     broker_tell(rig->broker, "set hold=");
@@ -105,7 +107,7 @@ static void test_paho_cork_refusal_is_as_good_as_a_puback(void **state)
     assert_int_equal(rig->r.outcomes[0].err, POSTBAG_EREFUSED);
 }
 
-static void test_paho_cork_pulled_lets_all_go_without_a_puback(void **state)
+static void test_paho_cork_off_flushes_without_a_puback(void **state)
 {
     struct rig *rig = begin(state, "x");
     cork(rig, 0);
@@ -125,7 +127,7 @@ static int count_no_delay_sockets(void)
     return count;
 }
 
-static void test_paho_cork_nagle_ends_with_it(void **state)
+static void test_paho_cork_off_disables_nagle(void **state)
 {
     struct rig *rig = begin(state, "x");
     int while_corked = count_no_delay_sockets();
@@ -133,7 +135,7 @@ static void test_paho_cork_nagle_ends_with_it(void **state)
     assert_true(count_no_delay_sockets() > while_corked);
 }
 
-static void test_paho_cork_nobody_overtakes_a_thread_that_flushes(void **state)
+static void test_paho_cork_send_does_not_overtake_a_running_flush(void **state)
 {
     struct rig *rig = begin(state, "x");
     stops_at = 2;
@@ -147,7 +149,7 @@ static void test_paho_cork_nobody_overtakes_a_thread_that_flushes(void **state)
     expect_in_order(rig, 4);
 }
 
-static void test_paho_cork_what_paho_does_not_take_ends_the_link(void **state)
+static void test_paho_cork_failed_flush_ends_the_connection(void **state)
 {
     struct rig *rig = begin(state, "x");
     fails_at = 2;
@@ -167,7 +169,7 @@ static void wait_for_the_test(void *ctx, const struct postbag_frame *f)
     (void)sem_wait(&goes_on);
 }
 
-/* Paho reads the PUBACK when the end of the connection is behind it. */
+/* By the time Paho reads the PUBACK, the broker has closed the connection. */
 static void test_paho_cork_last_puback_of_a_dead_link_sends_nothing(
     void **state)
 {
@@ -185,7 +187,7 @@ static void test_paho_cork_last_puback_of_a_dead_link_sends_nothing(
     assert_int_equal(sends, 1);
 }
 
-static void test_paho_cork_what_waits_ends_with_its_connection(void **state)
+static void test_paho_cork_disconnect_discards_queued_frames(void **state)
 {
     struct rig *rig = begin(state, "x");
     rig_disconnect(rig, 0);
@@ -197,7 +199,7 @@ static void test_paho_cork_what_waits_ends_with_its_connection(void **state)
     assert_int_equal(sends, 2);
 }
 
-static void test_paho_cork_in_and_out_amid_pubacks_keeps_the_order(void **state)
+static void test_paho_cork_toggling_amid_pubacks_keeps_the_order(void **state)
 {
     struct rig *rig = begin(state, "x");
     broker_tell(rig->broker, "set hold=");
@@ -211,15 +213,15 @@ static void test_paho_cork_in_and_out_amid_pubacks_keeps_the_order(void **state)
 }
 
 static const struct CMUnitTest tests[] = {
-    TEST(test_paho_cork_frame_is_copied_and_leaves_with_a_puback),
-    TEST(test_paho_cork_refusal_is_as_good_as_a_puback),
-    TEST(test_paho_cork_pulled_lets_all_go_without_a_puback),
-    TEST(test_paho_cork_nagle_ends_with_it),
-    TEST(test_paho_cork_nobody_overtakes_a_thread_that_flushes),
-    TEST(test_paho_cork_what_paho_does_not_take_ends_the_link),
+    TEST(test_paho_cork_frame_is_copied_and_sent_after_a_puback),
+    TEST(test_paho_cork_refusal_also_flushes_the_queue),
+    TEST(test_paho_cork_off_flushes_without_a_puback),
+    TEST(test_paho_cork_off_disables_nagle),
+    TEST(test_paho_cork_send_does_not_overtake_a_running_flush),
+    TEST(test_paho_cork_failed_flush_ends_the_connection),
     TEST(test_paho_cork_last_puback_of_a_dead_link_sends_nothing),
-    TEST(test_paho_cork_what_waits_ends_with_its_connection),
-    TEST(test_paho_cork_in_and_out_amid_pubacks_keeps_the_order),
+    TEST(test_paho_cork_disconnect_discards_queued_frames),
+    TEST(test_paho_cork_toggling_amid_pubacks_keeps_the_order),
 };
 
 int main(void)

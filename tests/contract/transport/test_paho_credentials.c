@@ -42,7 +42,7 @@ static void test_credentials_file_is_read_at_each_connect(void **state)
     tls_up_again(rig);
 }
 
-static void test_credentials_file_without_text_is_told(void **state)
+static void test_credentials_malformed_file_is_reported(void **state)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = tls_file(rig, "secret");
@@ -59,7 +59,7 @@ static void test_credentials_file_without_text_is_told(void **state)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-static void test_credentials_device_in_place_of_a_file_is_told(void **state)
+static void test_credentials_device_in_place_of_a_file_is_reported(void **state)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = "/dev/zero";
@@ -120,7 +120,7 @@ static void test_credentials_callback_may_change_the_user(void **state)
     tls_up_again(rig);
 }
 
-static void test_credentials_callback_may_leave_the_options(void **state)
+static void test_credentials_callback_may_fall_back_to_the_options(void **state)
 {
     struct answers a = {.username = NULL};
     struct rig *rig = begin_asking(state, &a);
@@ -140,7 +140,7 @@ static void test_credentials_callback_that_fails_ends_the_attempt(void **state)
     assert_int_equal(a.asked, 2);
 }
 
-static void test_credentials_user_that_is_no_text_ends_the_attempt(void **state)
+static void test_credentials_invalid_username_ends_the_attempt(void **state)
 {
     struct answers a = {.username = "gate\nway", .password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);
@@ -162,13 +162,13 @@ static void test_credentials_v3_password_alone_ends_the_attempt(void **state)
 
 static const struct CMUnitTest tests[] = {
     TEST(test_credentials_file_is_read_at_each_connect),
-    TEST(test_credentials_file_without_text_is_told),
-    TEST(test_credentials_device_in_place_of_a_file_is_told),
+    TEST(test_credentials_malformed_file_is_reported),
+    TEST(test_credentials_device_in_place_of_a_file_is_reported),
     TEST(test_credentials_callback_is_asked_at_each_connect),
     TEST(test_credentials_callback_may_change_the_user),
-    TEST(test_credentials_callback_may_leave_the_options),
+    TEST(test_credentials_callback_may_fall_back_to_the_options),
     TEST(test_credentials_callback_that_fails_ends_the_attempt),
-    TEST(test_credentials_user_that_is_no_text_ends_the_attempt),
+    TEST(test_credentials_invalid_username_ends_the_attempt),
     TEST(test_credentials_v3_password_alone_ends_the_attempt),
 };
 

@@ -20,8 +20,9 @@
 
 static int cycles = 15;
 
-/* Paho has SIGPIPE ignored; an application may have other plans.  A write to a
-   dead socket would end this test. */
+/* Paho ignores SIGPIPE, but an application may restore the default action, as
+   this does.  A SIGPIPE from a write to a dead socket would then kill the
+   test. */
 static void up(struct rig *rig)
 {
     rig_up(rig);
@@ -73,7 +74,7 @@ static void test_paho_cut_within_bursts_settles_all(void **state)
         assert_true(recorder_wait(&rig->r, &rig->r.losts, losts + 1));
         rig_disconnect(rig, i % 3 == 0);
         assert_int_equal(rig->r.losts, losts + 1);
-        /* of those before the cut some PUBACKs may have come */
+        /* Some messages before the cut may have been acknowledged. */
         expect_settled(rig, sent, cut_after - 1);
     }
     assert_int_equal(rig->r.late, 0);
@@ -87,8 +88,8 @@ static void test_paho_cut_of_one_handle_spares_the_other(void **state)
     rig->connect.session_expiry_s = 60;
     broker_tell(rig->broker, "set cutafter=30");
     up(other);
-    /* a third, for each takes a second: Paho's thread waits in poll for so
-       long before it sees the socket of another handle */
+    /* Only a third of the cycles run, because each takes a second: Paho's
+       thread stays in poll that long before it sees another handle's socket. */
     for (int i = 0; i < cycles; i += 3) {
         forget_outcomes(rig);
         forget_outcomes(other);
@@ -152,8 +153,9 @@ static void test_paho_refusals_within_floods_lose_nothing(void **state)
     assert_int_equal(rig->r.late, 0);
 }
 
-/* The end comes while messages are being handed up, and sends are under way. */
-static void test_paho_ends_within_floods_lose_nothing(void **state)
+/* The transport disconnects while messages are arriving and sends are in
+   flight. */
+static void test_paho_disconnects_within_floods_lose_nothing(void **state)
 {
     const size_t more = 50;
     struct rig *rig = begin(state);
@@ -179,14 +181,14 @@ static void test_paho_ends_within_floods_lose_nothing(void **state)
     assert_int_equal(rig->r.late, 0);
 }
 
-/* Paho's thread writes while we wait a little between sends, until the buffers
-   of both ends are full; it must not become a queue in memory instead. */
+/* Returns whether the peer's TCP has yet to acknowledge some bytes.  *taken
+   grows as it acknowledges them. */
 static int transfers(struct rig *rig, uint64_t *taken)
 {
     return rig->transport->ops->transfers(rig->transport, taken);
 }
 
-static void test_paho_all_taken_transfers_nothing(void **state)
+static void test_paho_idle_link_reports_no_transfer(void **state)
 {
     struct rig *rig = begin(state);
     uint64_t taken = 0;
@@ -199,7 +201,9 @@ static void test_paho_all_taken_transfers_nothing(void **state)
     assert_int_equal(transfers(rig, &taken), 0);
 }
 
-static void test_paho_stalled_link_takes_no_more(void **state)
+/* Paho's thread writes during the pauses between sends, until the socket buffers
+   at both ends are full.  Then send must fail instead of queueing in memory. */
+static void test_paho_send_on_a_stalled_link_returns_eagain(void **state)
 {
     static char payload[65536];
     const struct postbag_frame f = {
@@ -223,7 +227,8 @@ static void test_paho_stalled_link_takes_no_more(void **state)
     assert_true(sent < 1000);
     assert_int_equal(transfers(rig, &taken), 1);
     assert_int_equal(transfers(rig, &later), 1);
-    /* the broker's kernel acknowledges late, until its buffer is full */
+    /* The broker's kernel keeps sending delayed ACKs until its buffer is
+       full. */
     for (int i = 0; i < 100 && later > taken; i++) {
         taken = later;
         assert_int_equal(transfers(rig, &later), 1);
@@ -235,8 +240,9 @@ static void test_paho_stalled_link_takes_no_more(void **state)
     expect_settled(rig, sent, 0);
 }
 
-/* From now on the kernel reports on what these sockets send, in their error
-   queues, where ICMP messages come, too; so many are connected to that port. */
+/* Enables transmit timestamps on the sockets connected to this port, and
+   returns their number.  The kernel puts the timestamps in a socket's error
+   queue, where ICMP errors also arrive. */
 static int have_told(int port)
 {
     unsigned what = SOF_TIMESTAMPING_TX_SOFTWARE | SOF_TIMESTAMPING_SOFTWARE;
@@ -252,7 +258,7 @@ static int have_told(int port)
     return count;
 }
 
-static void test_paho_message_in_the_error_queue_is_no_end_of_a_link(
+static void test_paho_entry_in_the_error_queue_does_not_end_the_link(
     void **state)
 {
     struct rig *rig = begin(state);
@@ -270,9 +276,9 @@ static void wait_for_all(void *ctx, const struct postbag_frame *f)
     (void)broker_wait(rig->broker, " > PUBLISH", 20);
 }
 
-/* Those of QoS 0 need no PUBACK, which would fail and end it; Paho reads on
-   although the socket is shut. */
-static void test_paho_refused_message_is_the_last_handed_up(void **state)
+/* QoS 0 messages need no PUBACK, whose failure would end the connection.  So
+   Paho keeps reading them although the socket is shut down. */
+static void test_paho_delivers_nothing_after_a_refused_message(void **state)
 {
     struct rig *rig = begin(state);
     rig->r.on_arrived = wait_for_all;
@@ -292,11 +298,11 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_cut_of_one_handle_spares_the_other),
     TEST(test_paho_abort_within_bursts_settles_all),
     TEST(test_paho_refusals_within_floods_lose_nothing),
-    TEST(test_paho_ends_within_floods_lose_nothing),
-    TEST(test_paho_all_taken_transfers_nothing),
-    TEST(test_paho_stalled_link_takes_no_more),
-    TEST(test_paho_message_in_the_error_queue_is_no_end_of_a_link),
-    TEST(test_paho_refused_message_is_the_last_handed_up),
+    TEST(test_paho_disconnects_within_floods_lose_nothing),
+    TEST(test_paho_idle_link_reports_no_transfer),
+    TEST(test_paho_send_on_a_stalled_link_returns_eagain),
+    TEST(test_paho_entry_in_the_error_queue_does_not_end_the_link),
+    TEST(test_paho_delivers_nothing_after_a_refused_message),
 };
 
 int main(int argc, char **argv)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Paho against the scripted broker: what is in the packets, both ways. */
+/* Tests the contents of sent and received packets against the scripted
+   broker. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -109,7 +110,7 @@ static void test_paho_arrived_v5_has_the_properties(void **state)
     assert_string_equal(seen.text, "text/plain|rig/reply|77|9|1|on|a=1|b=zwei");
 }
 
-static void test_paho_arrived_with_an_expiry_of_0_is_not_for_ever(void **state)
+static void test_paho_arrived_expiry_of_0_becomes_1_second(void **state)
 {
     struct rig *rig = *state;
     struct seen seen = {""};
@@ -198,7 +199,7 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_send_v3_leaves_the_properties_out),
     TEST(test_paho_send_too_long_a_property_is_einval),
     TEST(test_paho_arrived_v5_has_the_properties),
-    TEST(test_paho_arrived_with_an_expiry_of_0_is_not_for_ever),
+    TEST(test_paho_arrived_expiry_of_0_becomes_1_second),
     TEST(test_paho_subscribe_asks_for_qos1),
     TEST(test_paho_subscribe_granted_in_part_is_not_subscribed),
     TEST(test_paho_subscribe_refused_is_lost),

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The watchdog of a connection attempt is the engine's: it calls disconnect.
- * So disconnect returns soon in whatever an attempt is waiting for, and leaves
- * nothing behind.
+ * The engine times out a connection attempt by calling disconnect.  So
+ * disconnect must return promptly in every phase of an attempt, and must leak
+ * no threads or descriptors.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -17,7 +17,7 @@
 #include "paho_rig.h"
 #include "resources.h"
 
-/* Paho's threads look up once a second. */
+/* Paho's threads wake up once a second. */
 #define SOON_MS 3000
 #define ROUNDS 3
 

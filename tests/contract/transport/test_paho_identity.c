@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Who port/paho says that we are: client certificates, keys, and how they are
-   replaced without a restart. */
+/* Tests the client identity in port/paho: certificates, keys, and their
+   replacement without a restart. */
 #include <openssl/ssl.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -9,7 +9,7 @@
 #include "paho_test.h"
 #include "tls_rig.h"
 
-/* Then a test has failed, and its program ends. */
+/* After this time, an alarm ends the program of a test that hangs. */
 #define STUCK_S 20
 
 static const struct broker_options with_certificate = {
@@ -27,7 +27,7 @@ static struct rig *begin(void **state, const char *cert, const char *key)
 
 /* ---- certificates -------------------------------------------------------- */
 
-static void test_identity_certificate_is_shown(void **state)
+static void test_identity_certificate_is_presented_to_the_broker(void **state)
 {
     struct rig *rig = begin(state, "client.pem", "client.key");
     tls_up_again(rig);
@@ -41,7 +41,7 @@ static void test_identity_certificate_and_key_may_be_one_file(void **state)
     tls_up_again(begin(state, "client-both.pem", NULL));
 }
 
-static void test_identity_that_is_missing_is_asked_for(void **state)
+static void test_identity_missing_certificate_is_reported(void **state)
 {
     tls_refused(begin(state, NULL, NULL), "wants a client certificate",
         "cert_file", NULL);
@@ -66,7 +66,8 @@ static const struct broker_options with_certificate_tls12 = {
     .config = "require_certificate true\nuse_identity_as_username true\n",
 };
 
-static void test_identity_missing_in_tls_1_2_is_asked_for(void **state)
+static void test_identity_missing_certificate_is_reported_in_tls_1_2(
+    void **state)
 {
     struct rig *rig = tls_mosquitto(state, &with_certificate_tls12);
     tls_refused(rig, "does it want a client certificate?", "cert_file", NULL);
@@ -85,21 +86,21 @@ static void test_identity_of_another_ca_is_refused_in_tls_1_2(void **state)
 
 /* ---- keys ---------------------------------------------------------------- */
 
-static void test_identity_locked_key_is_opened(void **state)
+static void test_identity_encrypted_key_works_with_its_password(void **state)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "open sesame";
     tls_up_again(rig);
 }
 
-static void test_identity_locked_key_needs_its_password(void **state)
+static void test_identity_encrypted_key_needs_its_password(void **state)
 {
     tls_refused(begin(state, "client.pem", "client-locked.key"),
         "key_file: ", "client-locked.key: is encrypted: it needs key_password",
         NULL);
 }
 
-static void test_identity_wrong_key_password_is_told_not_shown(void **state)
+static void test_identity_wrong_key_password_is_reported_not_shown(void **state)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "sesame close";
@@ -108,7 +109,7 @@ static void test_identity_wrong_key_password_is_told_not_shown(void **state)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-static void test_identity_key_of_another_certificate_is_told(void **state)
+static void test_identity_key_of_another_certificate_is_reported(void **state)
 {
     tls_refused(begin(state, "client.pem", "server.key"), "key_file: ",
         "server.key: is not the key of the certificate in cert_file", NULL);
@@ -116,7 +117,7 @@ static void test_identity_key_of_another_certificate_is_told(void **state)
 
 /* ---- files --------------------------------------------------------------- */
 
-static void test_identity_files_may_come_late(void **state)
+static void test_identity_files_may_be_created_later(void **state)
 {
     struct rig *rig = begin(state, "late.pem", "late.key");
     tls_refused(rig, "cert_file: ", "late.pem: No such file", NULL);
@@ -133,7 +134,7 @@ static void test_identity_files_may_come_late(void **state)
     tls_up_again(rig);
 }
 
-static void test_identity_damaged_chain_is_told(void **state)
+static void test_identity_damaged_chain_is_reported(void **state)
 {
     struct rig *rig = begin(state, "chain.pem", "client.key");
     broker_replace(rig->broker, "chain.pem", "client.pem");
@@ -142,14 +143,14 @@ static void test_identity_damaged_chain_is_told(void **state)
     tls_refused(rig, "cert_file: ", "chain.pem: a certificate of the", NULL);
 }
 
-static void test_identity_folder_in_place_of_a_file_is_told(void **state)
+static void test_identity_folder_in_place_of_a_file_is_reported(void **state)
 {
     tls_refused(begin(state, "cas", "client.key"),
         "cert_file: ", "cas: is not a file", NULL);
 }
 
-/* Whoever opens a FIFO as a file waits for ever; the engine would. */
-static void test_identity_fifo_in_place_of_a_file_is_told(void **state)
+/* Opening a FIFO like a regular file would block the engine forever. */
+static void test_identity_fifo_as_key_file_is_reported(void **state)
 {
     struct rig *rig = begin(state, "client.pem", "fifo");
     assert_int_equal(mkfifo(rig->config.key_file, 0600), 0);
@@ -158,7 +159,7 @@ static void test_identity_fifo_in_place_of_a_file_is_told(void **state)
     (void)alarm(0);
 }
 
-static void test_identity_fifo_in_place_of_the_cas_is_told(void **state)
+static void test_identity_fifo_as_ca_file_is_reported(void **state)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = tls_file(rig, "fifo");
@@ -168,14 +169,14 @@ static void test_identity_fifo_in_place_of_the_cas_is_told(void **state)
     (void)alarm(0);
 }
 
-static void test_identity_device_in_place_of_the_cas_is_told(void **state)
+static void test_identity_device_as_ca_file_is_reported(void **state)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = "/dev/zero";
     tls_refused(rig, "ca_file: /dev/zero: is not a file", NULL);
 }
 
-/* Certificate, key and CA are replaced while the transport lives. */
+/* The certificate and the key are replaced while the transport exists. */
 static void test_identity_is_replaced_without_a_restart(void **state)
 {
     struct rig *rig = begin(state, "own.pem", "own.key");
@@ -189,7 +190,7 @@ static void test_identity_is_replaced_without_a_restart(void **state)
 
 /* ---- resumed sessions ---------------------------------------------------- */
 
-static int reused; /* by the last handshake */
+static int reused; /* whether the last handshake resumed a session */
 
 static void on_ssl_free(void *ssl, void *value, CRYPTO_EX_DATA *data, int index,
     long number, void *pointer)
@@ -259,23 +260,23 @@ static const struct CMUnitTest tests[] = {
     TEST(test_session_ends_with_any_change_of_credentials),
     TEST(test_session_ends_when_its_ca_is_not_trusted),
     TEST(test_session_belongs_to_one_server),
-    TEST(test_identity_certificate_is_shown),
+    TEST(test_identity_certificate_is_presented_to_the_broker),
     TEST(test_identity_certificate_and_key_may_be_one_file),
-    TEST(test_identity_that_is_missing_is_asked_for),
+    TEST(test_identity_missing_certificate_is_reported),
     TEST(test_identity_of_another_ca_is_refused),
     TEST(test_identity_that_expired_is_refused_with_its_date),
-    TEST(test_identity_missing_in_tls_1_2_is_asked_for),
+    TEST(test_identity_missing_certificate_is_reported_in_tls_1_2),
     TEST(test_identity_of_another_ca_is_refused_in_tls_1_2),
-    TEST(test_identity_locked_key_is_opened),
-    TEST(test_identity_locked_key_needs_its_password),
-    TEST(test_identity_wrong_key_password_is_told_not_shown),
-    TEST(test_identity_key_of_another_certificate_is_told),
-    TEST(test_identity_files_may_come_late),
-    TEST(test_identity_damaged_chain_is_told),
-    TEST(test_identity_folder_in_place_of_a_file_is_told),
-    TEST(test_identity_fifo_in_place_of_a_file_is_told),
-    TEST(test_identity_fifo_in_place_of_the_cas_is_told),
-    TEST(test_identity_device_in_place_of_the_cas_is_told),
+    TEST(test_identity_encrypted_key_works_with_its_password),
+    TEST(test_identity_encrypted_key_needs_its_password),
+    TEST(test_identity_wrong_key_password_is_reported_not_shown),
+    TEST(test_identity_key_of_another_certificate_is_reported),
+    TEST(test_identity_files_may_be_created_later),
+    TEST(test_identity_damaged_chain_is_reported),
+    TEST(test_identity_folder_in_place_of_a_file_is_reported),
+    TEST(test_identity_fifo_as_key_file_is_reported),
+    TEST(test_identity_fifo_as_ca_file_is_reported),
+    TEST(test_identity_device_as_ca_file_is_reported),
     TEST(test_identity_is_replaced_without_a_restart),
 };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What shows only after many connections or many messages.
+ * Tests for faults that appear only after many connections or many messages.
  *
- * POSTBAG_FULL=1: 500 connections of each kind and 12,000 bursts.
+ * POSTBAG_FULL=1 runs 500 connections of each kind and 12,000 bursts.
  */
 #include <dirent.h>
 #include <malloc.h>
@@ -30,7 +30,7 @@ static struct rig *begin(void **state, struct broker *b)
 
 /* ---- connections --------------------------------------------------------- */
 
-/* After so many the caches of libc, Paho and OpenSSL have their size. */
+/* After this many cycles, the caches of libc, Paho and OpenSSL stop growing. */
 static unsigned warm_cycles(void)
 {
     return is_full ? 100 : 10;
@@ -52,8 +52,9 @@ static unsigned count_descriptors(void)
     return count;
 }
 
-/* Without mapped files: the first use of a rare path maps 64 KiB of code at
-   once, which is more than all cycles together may leak. */
+/* Returns the resident memory without mapped files.  The first use of a rare
+   code path maps 64 KiB at once, which is more than all cycles together may
+   leak. */
 static long resident_bytes(void)
 {
     long pages = 0;
@@ -65,7 +66,7 @@ static long resident_bytes(void)
     return (pages - shared) * sysconf(_SC_PAGESIZE);
 }
 
-/* One connection that carries a message and is cut. */
+/* Connects, sends one message and ends the connection. */
 static void cycle(struct rig *rig, unsigned i, unsigned is_cut_by_broker)
 {
     unsigned losts = rig->r.losts;
@@ -79,9 +80,9 @@ static void cycle(struct rig *rig, unsigned i, unsigned is_cut_by_broker)
     rig_disconnect(rig, i % 2 == 0);
 }
 
-/* Paho leaves 56 bytes of OpenSSL's behind each time that it begins anew,
-   over TCP as well, and none without its TLS variant: README.md beside the
-   port.  The rest is what the heap's holes make of it. */
+/* The allowed growth per cycle, in bytes.  Paho's TLS variant leaks 56 bytes of
+   OpenSSL's each time it initializes, even over TCP; the other variant leaks
+   none (see the port's README.md).  The rest allows for heap fragmentation. */
 #ifdef POSTBAG_WITH_TLS
 enum { TCP_MOST = 128, TLS_MOST = 800 };
 #else
@@ -110,8 +111,8 @@ static void run_cycles(
         count, descriptors, growth);
     assert_int_equal(count_descriptors(), descriptors);
     assert_int_equal(rig->r.late, 0);
-    /* a page more or less says nothing of a few cycles, and a sanitizer keeps
-       what is freed */
+    /* Only the full run checks the growth.  Over a few cycles, one page would
+       distort it, and a sanitizer retains freed memory. */
     if (is_full && !IS_SANITIZED)
         assert_true(growth < most_growth);
 }
@@ -122,7 +123,7 @@ static void test_paho_cut_cycles_leak_nothing(void **state)
 }
 
 #ifdef POSTBAG_WITH_TLS
-/* Both ends show a certificate. */
+/* Both the broker and the client present a certificate. */
 static void test_paho_tls_cycles_leak_nothing(void **state)
 {
     static const struct broker_options tls = {
@@ -147,8 +148,8 @@ static void test_paho_tls_cycles_leak_nothing(void **state)
 
 /* ---- messages ------------------------------------------------------------ */
 
-/* More than the 65535 packet ids: each is used again and again by Paho, and
-   each message settles once. */
+/* Sends more messages than there are packet ids (65535), so Paho must reuse
+   ids.  Each message must still settle exactly once. */
 static void test_paho_packet_ids_are_used_again(void **state)
 {
     enum { MESSAGES = 70000, WINDOW = 500 };
@@ -182,9 +183,9 @@ static double seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-/* Paho's sending thread may miss that there is something to send and look
-   again a second later; it does look again. */
-static void test_paho_missed_wakeups_are_made_up_for(void **state)
+/* Paho's sending thread may miss a wakeup.  It must then find the queued
+   message when it checks again a second later. */
+static void test_paho_missed_wakeups_do_not_stall_sending(void **state)
 {
     enum { BURST = 3 };
     unsigned bursts = is_full ? 12000 : 500;
@@ -205,7 +206,7 @@ static void test_paho_missed_wakeups_are_made_up_for(void **state)
 
 static const struct CMUnitTest tests[] = {
     TEST(test_paho_packet_ids_are_used_again),
-    TEST(test_paho_missed_wakeups_are_made_up_for),
+    TEST(test_paho_missed_wakeups_do_not_stall_sending),
     TEST(test_paho_cut_cycles_leak_nothing),
 #ifdef POSTBAG_WITH_TLS
     TEST(test_paho_tls_cycles_leak_nothing),
@@ -216,7 +217,8 @@ int main(void)
 {
     const char *full = getenv("POSTBAG_FULL");
 #ifdef M_ARENA_MAX
-    /* else how busy the machine is decides how many become resident */
+    /* Otherwise the machine's load would decide how many arenas become
+       resident. */
     (void)mallopt(M_ARENA_MAX, 1);
 #endif
     is_full = full != NULL && strcmp(full, "1") == 0;

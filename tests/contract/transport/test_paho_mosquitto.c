@@ -5,7 +5,8 @@
 
 /* ---- sessions ------------------------------------------------------------ */
 
-/* What it sends comes back to it, over a kept session. */
+/* The client receives its own messages in a persistent session.  It refuses the
+   second one, which the broker must redeliver after a reconnect. */
 static void send_to_itself(struct rig *rig, uint32_t mqtt_version)
 {
     const char *const filters[] = {"rig/#"};
@@ -21,7 +22,7 @@ static void send_to_itself(struct rig *rig, uint32_t mqtt_version)
     assert_string_equal(rig->r.topic, "rig/out");
     assert_string_equal(rig->r.payload, "one");
 
-    /* refused before or after the PUBACK of what was sent: either is fine */
+    /* The refusal may happen before or after the PUBACK of the sent message. */
     recorder_answer(&rig->r, POSTBAG_EBUSY);
     assert_int_equal(rig_send(rig, "two", 1), POSTBAG_OK);
     assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));
@@ -59,7 +60,7 @@ static void test_paho_mosquitto_restart_is_survived(void **state)
     rig_settle(rig, "two", 1, POSTBAG_OK, 0);
 }
 
-static void test_paho_mosquitto_standing_still_can_be_left(void **state)
+static void test_paho_mosquitto_abort_works_while_it_is_paused(void **state)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     rig_up(rig);
@@ -80,7 +81,7 @@ static const struct broker_options with_password = {
     .password = "open sesame",
 };
 
-static void test_paho_mosquitto_right_password_is_up(void **state)
+static void test_paho_mosquitto_right_password_connects(void **state)
 {
     struct rig *rig = rig_mosquitto(state, &with_password);
     rig->config.username = "gateway";
@@ -126,8 +127,8 @@ static const struct CMUnitTest tests[] = {
     TEST(test_paho_mosquitto_v5_keeps_a_refused_message),
     TEST(test_paho_mosquitto_v3_keeps_a_refused_message),
     TEST(test_paho_mosquitto_restart_is_survived),
-    TEST(test_paho_mosquitto_standing_still_can_be_left),
-    TEST(test_paho_mosquitto_right_password_is_up),
+    TEST(test_paho_mosquitto_abort_works_while_it_is_paused),
+    TEST(test_paho_mosquitto_right_password_connects),
     TEST(test_paho_mosquitto_v5_wrong_password_is_refused),
     TEST(test_paho_mosquitto_v3_wrong_password_is_refused),
 #ifdef POSTBAG_WITH_TLS

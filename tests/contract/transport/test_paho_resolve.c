@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Names, addresses and several servers: a resolver that the test commands. */
+/* Tests host names, addresses and server lists, with a fake resolver. */
 #include <netdb.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -66,7 +66,7 @@ static void release_and_wait(unsigned threads)
 
 /* ---- names --------------------------------------------------------------- */
 
-static void test_paho_name_is_found_and_up(void **state)
+static void test_paho_name_is_resolved_and_connects(void **state)
 {
     struct rig *rig = *state;
     rig_up(rig);
@@ -117,7 +117,8 @@ static void test_paho_address_is_not_looked_up(void **state)
 
 /* ---- a resolver that hangs ----------------------------------------------- */
 
-static void test_paho_hanging_name_holds_up_nobody_else(void **state)
+static void test_paho_hanging_lookup_does_not_block_other_transports(
+    void **state)
 {
     struct rig *rig = *state;
     struct rig *other = rig_fake(NULL);
@@ -131,7 +132,7 @@ static void test_paho_hanging_name_holds_up_nobody_else(void **state)
     assert_true(recorder_wait(&rig->r, &rig->r.ups, 1));
 }
 
-static void test_paho_hanging_name_send_and_subscribe_refuse(void **state)
+static void test_paho_hanging_lookup_makes_send_and_subscribe_fail(void **state)
 {
     const char *const filters[] = {"a"};
     struct rig *rig = *state;
@@ -145,13 +146,13 @@ static void test_paho_hanging_name_send_and_subscribe_refuse(void **state)
         POSTBAG_ESTATE);
 }
 
-static void test_paho_hanging_name_late_answer_does_nothing(void **state)
+static void test_paho_hanging_lookup_is_ignored_after_disconnect(void **state)
 {
     struct rig *rig = *state;
     unsigned threads = resources_threads();
     connect_and_hang(rig);
     rig_disconnect(rig, 0);
-    assert_int_equal(resolver_inside(), 1); /* it did not wait for it */
+    assert_int_equal(resolver_inside(), 1); /* disconnect did not wait */
     release_and_wait(threads);
     assert_int_equal(rig->r.late, 0);
     assert_int_equal(rig->r.ups + rig->r.losts, 0);
@@ -159,7 +160,7 @@ static void test_paho_hanging_name_late_answer_does_nothing(void **state)
     rig_up(rig);
 }
 
-static void test_paho_hanging_name_outlives_the_transport(void **state)
+static void test_paho_hanging_lookup_may_outlive_the_transport(void **state)
 {
     struct rig *rig = *state;
     unsigned threads = resources_threads();
@@ -171,7 +172,7 @@ static void test_paho_hanging_name_outlives_the_transport(void **state)
     assert_int_equal(rig->r.late, 0);
 }
 
-static void test_paho_hanging_name_serves_the_next_attempt(void **state)
+static void test_paho_hanging_lookup_is_reused_by_the_next_attempt(void **state)
 {
     struct rig *rig = *state;
     connect_and_hang(rig);
@@ -186,7 +187,8 @@ static void test_paho_hanging_name_serves_the_next_attempt(void **state)
     assert_int_equal(resolver_calls(), 1);
 }
 
-static void test_paho_hanging_name_another_name_is_lost(void **state)
+static void test_paho_hanging_lookup_fails_an_attempt_on_another_name(
+    void **state)
 {
     struct rig *rig = *state;
     rig->config.uri = "tcp://broker.test, tcp://spare.test";
@@ -200,7 +202,7 @@ static void test_paho_hanging_name_another_name_is_lost(void **state)
     assert_int_equal(resolver_calls(), 1);
 }
 
-static void test_paho_hanging_name_an_address_is_up(void **state)
+static void test_paho_hanging_lookup_allows_connecting_by_address(void **state)
 {
     char uris[160];
     struct rig *rig = *state;
@@ -215,8 +217,8 @@ static void test_paho_hanging_name_an_address_is_up(void **state)
     assert_int_equal(resolver_inside(), 1);
 }
 
-/* The answer comes before, within or after disconnect. */
-static void test_paho_answer_and_disconnect_may_meet(void **state)
+/* The lookup finishes before, during or after disconnect. */
+static void test_paho_lookup_result_may_race_with_disconnect(void **state)
 {
     struct rig *rig = *state;
     unsigned threads = resources_threads();
@@ -224,7 +226,7 @@ static void test_paho_answer_and_disconnect_may_meet(void **state)
         resolver_answer_with(loopback);
         connect_and_hang(rig);
         resolver_release();
-        (void)poll(NULL, 0, i % 3); /* so that each of the three is met */
+        (void)poll(NULL, 0, i % 3); /* vary the timing to cover all three */
         rig_disconnect(rig, i % 2 == 0);
         assert_true(resources_wait_threads(threads));
     }
@@ -235,7 +237,7 @@ static void test_paho_answer_and_disconnect_may_meet(void **state)
 /* ---- addresses ----------------------------------------------------------- */
 
 /* Nobody listens on 127.0.0.9. */
-static void test_paho_next_address_after_one_that_refuses(void **state)
+static void test_paho_next_address_is_tried_after_a_refusal(void **state)
 {
     static const char *const two[] = {"127.0.0.9", "127.0.0.1", NULL};
     struct rig *rig = *state;
@@ -269,7 +271,7 @@ static void test_paho_good_address_is_kept_until_it_fails(void **state)
     rig_up(rig);
 }
 
-static void test_paho_families_alternate(void **state)
+static void test_paho_attempts_alternate_between_ipv6_and_ipv4(void **state)
 {
     static const char *const many[] = {"::ffff:127.0.0.7", "::ffff:127.0.0.8",
         "::ffff:127.0.0.9", "127.0.0.1", NULL};
@@ -296,7 +298,7 @@ static void test_paho_ipv6_is_reached_by_address_and_name(void **state)
     struct broker_options options = {.config = more};
     rig_free(*state);
     struct rig *rig = *state = rig_new(broker_start_mosquitto(&options));
-    /* which it does after it listens on 127.0.0.1 */
+    /* mosquitto may listen on ::1 later than on 127.0.0.1. */
     assert_int_equal(resources_wait_port6(port), 1);
     resolver_answer_with(six);
     rig->config.uri = uris;
@@ -310,7 +312,7 @@ static void test_paho_ipv6_is_reached_by_address_and_name(void **state)
 
 /* ---- servers ------------------------------------------------------------- */
 
-static void test_paho_servers_are_taken_modulo_their_number(void **state)
+static void test_paho_server_index_wraps_around(void **state)
 {
     static const uint32_t servers[] = {0, 1, 2, 3, UINT32_MAX};
     char uris[160];
@@ -329,31 +331,32 @@ static void test_paho_servers_are_taken_modulo_their_number(void **state)
         assert_int_equal(rig->r.link.server, server);
         assert_true(broker_wait(brokers[server], " < CONNECT", ++seen[server]));
         rig_disconnect(rig, 0);
-        destroy_transport(rig); /* the other version next time */
+        /* The next round needs a new transport, for the other MQTT version. */
+        destroy_transport(rig);
     }
     rig_free(other);
 }
 
 static const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    TEST(test_paho_name_is_found_and_up),
+    TEST(test_paho_name_is_resolved_and_connects),
     TEST(test_paho_name_is_looked_up_for_each_attempt),
     TEST(test_paho_name_not_found_is_lost),
     TEST(test_paho_name_without_usable_address_is_lost),
     TEST(test_paho_address_is_not_looked_up),
-    TEST(test_paho_hanging_name_holds_up_nobody_else),
-    TEST(test_paho_hanging_name_send_and_subscribe_refuse),
-    TEST(test_paho_hanging_name_late_answer_does_nothing),
-    TEST(test_paho_hanging_name_outlives_the_transport),
-    TEST(test_paho_hanging_name_serves_the_next_attempt),
-    TEST(test_paho_hanging_name_another_name_is_lost),
-    TEST(test_paho_hanging_name_an_address_is_up),
-    TEST(test_paho_answer_and_disconnect_may_meet),
-    TEST(test_paho_next_address_after_one_that_refuses),
+    TEST(test_paho_hanging_lookup_does_not_block_other_transports),
+    TEST(test_paho_hanging_lookup_makes_send_and_subscribe_fail),
+    TEST(test_paho_hanging_lookup_is_ignored_after_disconnect),
+    TEST(test_paho_hanging_lookup_may_outlive_the_transport),
+    TEST(test_paho_hanging_lookup_is_reused_by_the_next_attempt),
+    TEST(test_paho_hanging_lookup_fails_an_attempt_on_another_name),
+    TEST(test_paho_hanging_lookup_allows_connecting_by_address),
+    TEST(test_paho_lookup_result_may_race_with_disconnect),
+    TEST(test_paho_next_address_is_tried_after_a_refusal),
     TEST(test_paho_good_address_is_kept_until_it_fails),
-    TEST(test_paho_families_alternate),
+    TEST(test_paho_attempts_alternate_between_ipv6_and_ipv4),
     TEST(test_paho_ipv6_is_reached_by_address_and_name),
-    TEST(test_paho_servers_are_taken_modulo_their_number),
+    TEST(test_paho_server_index_wraps_around),
 };
 
 int main(void)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Paho and mosquitto: last wills, and client ids that the broker gives. */
+/* Tests last wills and broker-assigned client ids with Paho. */
 
 #include "paho_test.h"
 
@@ -7,11 +7,12 @@ static const char *const gone[] = {"gw/gone"};
 
 /* ---- wills --------------------------------------------------------------- */
 
-/* Somebody who hears the wills of the others at this broker. */
+/* Connects a second client to the rig's broker and subscribes it to the
+   wills. */
 static struct rig *listen_to(struct rig *rig)
 {
     struct rig *listener = rig_new(rig->broker);
-    listener->broker = NULL; /* it is not the listener's to end */
+    listener->broker = NULL; /* the first rig owns the broker */
     listener->config.client_id = "listener";
     rig_up(listener);
     assert_int_equal(
@@ -27,7 +28,7 @@ static void set_will(struct rig *rig)
     rig->config.will_payload = "gateway 1";
 }
 
-static void test_paho_will_is_sent_when_we_hang_up(void **state)
+static void test_paho_will_is_sent_after_an_abort(void **state)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -39,7 +40,7 @@ static void test_paho_will_is_sent_when_we_hang_up(void **state)
     rig_free(listener);
 }
 
-static void test_paho_will_v3_is_sent_when_we_hang_up(void **state)
+static void test_paho_will_v3_is_sent_after_an_abort(void **state)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -51,8 +52,9 @@ static void test_paho_will_v3_is_sent_when_we_hang_up(void **state)
     rig_free(listener);
 }
 
-/* The message that follows shows that nothing came before it. */
-static void test_paho_will_is_not_sent_after_a_farewell(void **state)
+/* A marker message on the will's topic shows that no will was sent before
+   it. */
+static void test_paho_will_is_not_sent_after_a_clean_disconnect(void **state)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -69,9 +71,9 @@ static void test_paho_will_is_not_sent_after_a_farewell(void **state)
     rig_free(listener);
 }
 
-/* A session that ends with the connection would end the delay too: it lives as
-   long as the will may wait, although we ask for none. */
-static void test_paho_will_is_in_connect_with_a_session(void **state)
+/* A session that ended with the connection would cut the will delay short.  So
+   the session expiry is raised to the delay, although the caller asks for 0. */
+static void test_paho_will_delay_extends_the_session_expiry(void **state)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;
@@ -86,7 +88,7 @@ static void test_paho_will_is_in_connect_with_a_session(void **state)
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:60"), 1);
 }
 
-static void test_paho_will_is_taken_back_by_a_reconnect(void **state)
+static void test_paho_will_is_cancelled_by_a_reconnect(void **state)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -105,7 +107,7 @@ static void test_paho_will_is_taken_back_by_a_reconnect(void **state)
     rig_free(listener);
 }
 
-static void test_paho_will_retained_waits_for_who_comes_late(void **state)
+static void test_paho_will_retained_reaches_a_later_subscriber(void **state)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener;
@@ -144,7 +146,8 @@ static void test_paho_assigned_id_keeps_its_session(void **state)
     rig_free(other);
 }
 
-/* Connects once more, without being given an id; so often with this one. */
+/* Reconnects without being assigned an id, and expects `count` lines with this
+   text in the broker's log. */
 static void expect_next_id(struct rig *rig, const char *line, unsigned count)
 {
     broker_tell(rig->broker, "set assignedid=");
@@ -164,7 +167,7 @@ static struct rig *begin_assigned(void **state, const char *id)
     return rig;
 }
 
-static void test_paho_assigned_id_that_is_no_text_is_not_kept(void **state)
+static void test_paho_assigned_id_with_invalid_text_is_not_kept(void **state)
 {
     static const char *const ids[] = {
         "%ff%fe", "a%00b", "a%0ab", "a%1b", "a%c2%85"};
@@ -175,7 +178,7 @@ static void test_paho_assigned_id_that_is_no_text_is_not_kept(void **state)
     *state = rig_fake(NULL);
 }
 
-static void test_paho_assigned_id_is_kept_up_to_its_length(void **state)
+static void test_paho_assigned_id_is_kept_up_to_255_bytes(void **state)
 {
     char id[257];
     (void)snprintf(id, sizeof(id), "%0256d", 0);
@@ -224,15 +227,15 @@ static void test_paho_assigned_id_is_for_the_server_that_gave_it(void **state)
 }
 
 static const struct CMUnitTest tests[] = {
-    TEST(test_paho_will_is_sent_when_we_hang_up),
-    TEST(test_paho_will_v3_is_sent_when_we_hang_up),
-    TEST(test_paho_will_is_not_sent_after_a_farewell),
-    TEST(test_paho_will_is_in_connect_with_a_session),
-    TEST(test_paho_will_is_taken_back_by_a_reconnect),
-    TEST(test_paho_will_retained_waits_for_who_comes_late),
+    TEST(test_paho_will_is_sent_after_an_abort),
+    TEST(test_paho_will_v3_is_sent_after_an_abort),
+    TEST(test_paho_will_is_not_sent_after_a_clean_disconnect),
+    TEST(test_paho_will_delay_extends_the_session_expiry),
+    TEST(test_paho_will_is_cancelled_by_a_reconnect),
+    TEST(test_paho_will_retained_reaches_a_later_subscriber),
     TEST(test_paho_assigned_id_keeps_its_session),
-    TEST(test_paho_assigned_id_that_is_no_text_is_not_kept),
-    TEST(test_paho_assigned_id_is_kept_up_to_its_length),
+    TEST(test_paho_assigned_id_with_invalid_text_is_not_kept),
+    TEST(test_paho_assigned_id_is_kept_up_to_255_bytes),
     TEST(test_paho_assigned_id_is_forgotten_where_it_is_refused),
     TEST(test_paho_assigned_id_is_for_the_server_that_gave_it),
 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Whom port/paho trusts: chains, names, dates, protocols, shared keys. */
+/* Tests how port/paho verifies a broker: chains, names, dates, ALPN and
+   pre-shared keys. */
 #include <openssl/ssl.h>
 #include <time.h>
 
@@ -10,7 +11,7 @@ static const struct broker_options plain = {.tls = 1};
 
 /* ---- names --------------------------------------------------------------- */
 
-static void test_tls_right_host_is_up(void **state)
+static void test_tls_matching_host_connects(void **state)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
@@ -57,7 +58,7 @@ static void test_tls_wrong_server_name_is_refused(void **state)
     tls_refused(rig, "for localhost, not for broker.example", NULL);
 }
 
-static void test_tls_address_in_the_certificate_is_up(void **state)
+static void test_tls_address_in_the_certificate_is_accepted(void **state)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -65,7 +66,7 @@ static void test_tls_address_in_the_certificate_is_up(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_v6_address_in_the_certificate_is_up(void **state)
+static void test_tls_v6_address_in_the_certificate_is_accepted(void **state)
 {
     struct rig *rig = tls_mosquitto(
         state, &(struct broker_options){
@@ -74,7 +75,8 @@ static void test_tls_v6_address_in_the_certificate_is_up(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_name_is_not_an_address_in_the_certificate(void **state)
+static void test_tls_name_does_not_match_a_certificate_for_addresses(
+    void **state)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -83,14 +85,14 @@ static void test_tls_name_is_not_an_address_in_the_certificate(void **state)
 
 static const char *const fake_plain[] = {"tls=server", NULL};
 
-static void test_tls_server_is_asked_for_by_name(void **state)
+static void test_tls_host_is_sent_as_sni(void **state)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     tls_up_again(rig);
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-static void test_tls_server_name_is_asked_for(void **state)
+static void test_tls_server_name_is_sent_as_sni(void **state)
 {
     const char *const settings[] = {"tls=server-elsewhere", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -99,8 +101,8 @@ static void test_tls_server_name_is_asked_for(void **state)
     assert_int_equal(broker_count(rig->broker, "sni=broker.example"), 1);
 }
 
-/* The dot of the root stands in no certificate. */
-static void test_tls_server_name_with_a_dot_behind_it_is_the_same(void **state)
+/* Names in certificates have no trailing dot. */
+static void test_tls_server_name_ignores_a_trailing_dot(void **state)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     rig->config.server_name = "localhost.";
@@ -108,7 +110,7 @@ static void test_tls_server_name_with_a_dot_behind_it_is_the_same(void **state)
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-static void test_tls_address_is_not_asked_for(void **state)
+static void test_tls_address_is_not_sent_as_sni(void **state)
 {
     const char *const settings[] = {"tls=server-address", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -126,14 +128,14 @@ static void test_tls_unknown_ca_is_refused_and_named(void **state)
     tls_refused(rig, "unknown CA: ca", "ca_file", NULL);
 }
 
-static void test_tls_system_cas_do_not_know_ours(void **state)
+static void test_tls_system_cas_do_not_trust_the_test_ca(void **state)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-static void test_tls_folder_of_cas_is_up(void **state)
+static void test_tls_ca_path_verifies_the_broker(void **state)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
@@ -153,7 +155,7 @@ static void test_tls_replaced_ca_counts_at_the_next_connect(void **state)
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-static void test_tls_ca_file_may_come_late(void **state)
+static void test_tls_ca_file_may_be_created_later(void **state)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "late.pem");
@@ -183,9 +185,9 @@ static void test_tls_expired_certificate_is_refused_with_its_date(void **state)
         rig, "broker's certificate expired on 2002-01-01", "our clock", NULL);
 }
 
-/* As for a device whose clock has not been set yet; nothing but the time,
-   or the certificate, has to change. */
-static void test_tls_early_certificate_asks_for_the_clock(void **state)
+/* A device whose clock is not set yet sees this error.  Correcting the time or
+   the certificate is enough to connect. */
+static void test_tls_not_yet_valid_certificate_hints_at_the_clock(void **state)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-early"});
@@ -196,7 +198,7 @@ static void test_tls_early_certificate_asks_for_the_clock(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_end_of_the_servers_certificate_is_told(void **state)
+static void test_tls_expiry_of_the_server_certificate_is_reported(void **state)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
@@ -207,7 +209,7 @@ static void test_tls_end_of_the_servers_certificate_is_told(void **state)
 
 /* ---- protocols ----------------------------------------------------------- */
 
-static void test_tls_alpn_is_asked_for(void **state)
+static void test_tls_alpn_is_offered(void **state)
 {
     const char *const settings[] = {"tls=server", "alpn=x-amzn-mqtt-ca", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -216,7 +218,7 @@ static void test_tls_alpn_is_asked_for(void **state)
     assert_int_equal(broker_count(rig->broker, "alpn=x-amzn-mqtt-ca"), 1);
 }
 
-static void test_tls_second_alpn_is_taken(void **state)
+static void test_tls_second_alpn_protocol_can_be_selected(void **state)
 {
     const char *const settings[] = {"tls=server", "alpn=mqtt", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -225,9 +227,10 @@ static void test_tls_second_alpn_is_taken(void **state)
     assert_int_equal(broker_count(rig->broker, "alpn=mqtt"), 1);
 }
 
-/* It need not mean anything, so the connection goes on; if that fails it is
-   the first thing to look at. */
-static void test_tls_alpn_that_is_not_agreed_to_is_told(void **state)
+/* A broker that selects no ALPN protocol may still work, so the attempt
+   continues.  If it then fails, the error text mentions ALPN as a likely
+   cause. */
+static void test_tls_failed_attempt_reports_unaccepted_alpn(void **state)
 {
     const char *const settings[] = {"tls=server", "dropconnack=1", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -257,7 +260,7 @@ static struct rig *begin_psk(void **state, const char *identity)
     return rig;
 }
 
-static void test_tls_psk_is_up(void **state)
+static void test_tls_psk_connects(void **state)
 {
     struct rig *rig = begin_psk(state, "gateway");
     tls_up_again(rig);
@@ -280,8 +283,9 @@ static void test_tls_wrong_psk_is_refused_and_replaced(void **state)
     tls_up_again(rig);
 }
 
-/* A broker that shows a certificate instead proves nothing. */
-static void test_tls_psk_takes_no_certificate_instead(void **state)
+/* With a pre-shared key, a broker that presents a certificate instead is not
+   authenticated. */
+static void test_tls_psk_refuses_a_broker_with_a_certificate(void **state)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     broker_write(rig->broker, "key", KEY);
@@ -301,7 +305,8 @@ static struct rig *second(struct rig *one)
     return two;
 }
 
-/* Handshakes of two handles at once: each knows its own socket. */
+/* Two handles do their handshakes at once, and each must identify its own
+   socket. */
 static void test_tls_two_links_alike_connect_at_once(void **state)
 {
     const char *const filters[] = {"rig/#"};
@@ -323,8 +328,9 @@ static void test_tls_two_links_alike_connect_at_once(void **state)
     rig_free(two);
 }
 
-/* The second trusts others: each must get its own trust.  By address, since a
-   name is looked up first, and which look-up is faster is open. */
+/* The second transport trusts another CA, and each must use its own trust
+   store.  They connect by address, because name lookups would finish in any
+   order. */
 static void expect_own_trust(void **state, const char *host)
 {
     struct rig *one = tls_mosquitto(
@@ -356,7 +362,8 @@ static void test_tls_two_v6_links_with_other_options_connect_at_once(
     expect_own_trust(state, "[::1]");
 }
 
-/* As the application's own client of the same broker. */
+/* Starts a handshake as the application's own client of the same broker
+   would. */
 static SSL *begin_foreign_handshake(SSL_CTX *ctx, const char *name)
 {
     SSL *ssl = SSL_new(ctx);
@@ -388,7 +395,7 @@ static void expect_foreign_left_alone(
     SSL_CTX_free(ctx);
 }
 
-static void test_tls_handshake_of_others_is_left_alone(void **state)
+static void test_tls_handshake_of_another_client_is_left_alone(void **state)
 {
     expect_foreign_left_alone(state, "127.0.0.1", "127.0.0.1");
 }
@@ -420,39 +427,39 @@ static void test_tls_port_where_nobody_listens_is_not_blamed_on_tls(
 }
 
 static const struct CMUnitTest tests[] = {
-    TEST(test_tls_right_host_is_up),
+    TEST(test_tls_matching_host_connects),
     TEST(test_tls_wrong_host_is_refused_and_both_are_named),
     TEST(test_tls_wrong_host_text_lists_all_names),
     TEST(test_tls_server_name_is_checked_instead_of_the_host),
     TEST(test_tls_server_name_matches_a_wildcard),
     TEST(test_tls_wrong_server_name_is_refused),
-    TEST(test_tls_address_in_the_certificate_is_up),
-    TEST(test_tls_v6_address_in_the_certificate_is_up),
-    TEST(test_tls_name_is_not_an_address_in_the_certificate),
-    TEST(test_tls_server_is_asked_for_by_name),
-    TEST(test_tls_server_name_is_asked_for),
-    TEST(test_tls_server_name_with_a_dot_behind_it_is_the_same),
-    TEST(test_tls_address_is_not_asked_for),
+    TEST(test_tls_address_in_the_certificate_is_accepted),
+    TEST(test_tls_v6_address_in_the_certificate_is_accepted),
+    TEST(test_tls_name_does_not_match_a_certificate_for_addresses),
+    TEST(test_tls_host_is_sent_as_sni),
+    TEST(test_tls_server_name_is_sent_as_sni),
+    TEST(test_tls_server_name_ignores_a_trailing_dot),
+    TEST(test_tls_address_is_not_sent_as_sni),
     TEST(test_tls_unknown_ca_is_refused_and_named),
-    TEST(test_tls_system_cas_do_not_know_ours),
-    TEST(test_tls_folder_of_cas_is_up),
+    TEST(test_tls_system_cas_do_not_trust_the_test_ca),
+    TEST(test_tls_ca_path_verifies_the_broker),
     TEST(test_tls_replaced_ca_counts_at_the_next_connect),
-    TEST(test_tls_ca_file_may_come_late),
+    TEST(test_tls_ca_file_may_be_created_later),
     TEST(test_tls_missing_folder_of_cas_is_named),
     TEST(test_tls_expired_certificate_is_refused_with_its_date),
-    TEST(test_tls_early_certificate_asks_for_the_clock),
-    TEST(test_tls_end_of_the_servers_certificate_is_told),
-    TEST(test_tls_alpn_is_asked_for),
-    TEST(test_tls_second_alpn_is_taken),
-    TEST(test_tls_alpn_that_is_not_agreed_to_is_told),
-    TEST(test_tls_psk_is_up),
+    TEST(test_tls_not_yet_valid_certificate_hints_at_the_clock),
+    TEST(test_tls_expiry_of_the_server_certificate_is_reported),
+    TEST(test_tls_alpn_is_offered),
+    TEST(test_tls_second_alpn_protocol_can_be_selected),
+    TEST(test_tls_failed_attempt_reports_unaccepted_alpn),
+    TEST(test_tls_psk_connects),
     TEST(test_tls_unknown_psk_identity_is_refused),
     TEST(test_tls_wrong_psk_is_refused_and_replaced),
-    TEST(test_tls_psk_takes_no_certificate_instead),
+    TEST(test_tls_psk_refuses_a_broker_with_a_certificate),
     TEST(test_tls_two_links_alike_connect_at_once),
     TEST(test_tls_two_links_with_other_options_connect_at_once),
     TEST(test_tls_two_v6_links_with_other_options_connect_at_once),
-    TEST(test_tls_handshake_of_others_is_left_alone),
+    TEST(test_tls_handshake_of_another_client_is_left_alone),
     TEST(test_tls_handshake_of_another_paho_by_v6_is_left_alone),
     TEST(test_tls_port_without_tls_is_named),
     TEST(test_tls_port_where_nobody_listens_is_not_blamed_on_tls),

@@ -11,7 +11,8 @@
 
 enum { PATIENCE_MS = 10000, LARGE_BYTES = 16 << 20 };
 
-/* After a partial write to it, Paho stays in the middle of that packet. */
+/* While `stalls` is set, writes to stalled_fd fail after a partial write, which
+   keeps Paho in the middle of that packet. */
 static atomic_int stalls, stalled_fd = -1;
 
 ssize_t writev(int fd, const struct iovec *parts, int count)
@@ -32,7 +33,8 @@ static int acknowledge(struct rig *rig, size_t count)
     return rig->transport->ops->acknowledge(rig->transport, count);
 }
 
-/* The broker has read all that we wrote before this message. */
+/* Counts the PUBACKs that the broker has received.  A marker message first
+   ensures that it has read all earlier packets. */
 static size_t pubacks_so_far(struct rig *rig)
 {
     rig_settle(rig, "mark", rig->r.settled, POSTBAG_OK, 0);
@@ -54,7 +56,7 @@ static struct rig *receive_three(void **state)
     return rig;
 }
 
-static void test_paho_pubacks_wait_and_leave_in_order(void **state)
+static void test_paho_pubacks_are_deferred_and_sent_in_order(void **state)
 {
     struct rig *rig = receive_three(state);
 
@@ -62,7 +64,8 @@ static void test_paho_pubacks_wait_and_leave_in_order(void **state)
     assert_ok(acknowledge(rig, 2));
     assert_int_equal(pubacks_so_far(rig), 2);
     rig_disconnect(rig, 0);
-    assert_ok(acknowledge(rig, 1)); /* not for the next connection */
+    /* This must not acknowledge a message of the next connection. */
+    assert_ok(acknowledge(rig, 1));
     rig_up(rig);
     assert_true(recorder_wait(&rig->r, &rig->r.arrivals, 4));
     assert_string_equal(rig->r.payload, "2");
@@ -71,7 +74,7 @@ static void test_paho_pubacks_wait_and_leave_in_order(void **state)
     assert_int_equal(pubacks_so_far(rig), 3);
 }
 
-static void test_paho_pubacks_stay_out_of_a_partial_write(void **state)
+static void test_paho_pubacks_do_not_interrupt_a_partial_write(void **state)
 {
     struct rig *rig = receive_three(state);
     char *payload = calloc(1, LARGE_BYTES);
@@ -119,7 +122,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-static void test_paho_two_way_filter_tells_replays_and_has_no_echo(void **state)
+static void test_paho_two_way_filter_marks_replays_and_has_no_echo(void **state)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {
@@ -155,9 +158,9 @@ static void test_paho_two_way_filter_tells_replays_and_has_no_echo(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_paho_pubacks_wait_and_leave_in_order),
-        TEST(test_paho_pubacks_stay_out_of_a_partial_write),
-        TEST(test_paho_two_way_filter_tells_replays_and_has_no_echo),
+        TEST(test_paho_pubacks_are_deferred_and_sent_in_order),
+        TEST(test_paho_pubacks_do_not_interrupt_a_partial_write),
+        TEST(test_paho_two_way_filter_marks_replays_and_has_no_echo),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

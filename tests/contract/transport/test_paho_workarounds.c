@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What depends on Paho's version and build, which are a mock here, and the
-   write guard.  test_resets.py has the guard under real resets. */
+/* Tests the write guard and the behaviour that depends on Paho's version and
+   build, which are mocked here.  test_resets.py tests the guard under real
+   resets. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>

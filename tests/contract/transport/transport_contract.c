@@ -19,7 +19,8 @@ struct fixture {
     const struct contract_peer *peer;
     struct postbag_transport *transport;
     unsigned is_connected;
-    size_t acks_within; /* PUBACKs that the peer had while arrived ran */
+    /* PUBACKs that the peer had received while `arrived` ran */
+    size_t acks_within;
     struct recorder r;
 };
 
@@ -169,7 +170,7 @@ static void test_transport_disconnect_before_up_returns(void **state)
     assert_int_equal(f->r.late, 0);
 }
 
-static void test_transport_disconnect_says_goodbye(void **state)
+static void test_transport_disconnect_sends_a_disconnect_packet(void **state)
 {
     struct fixture *f = *state;
     connect_up(f, 1, 0);
@@ -178,7 +179,7 @@ static void test_transport_disconnect_says_goodbye(void **state)
     assert_int_equal(f->peer->count_goodbyes(f->peer->ctx), 1);
 }
 
-static void test_transport_abort_says_nothing(void **state)
+static void test_transport_abort_sends_no_disconnect_packet(void **state)
 {
     struct fixture *f = *state;
     connect_up(f, 1, 0);
@@ -310,7 +311,7 @@ static void count_acks(void *ctx, const struct postbag_frame *frame)
     f->acks_within += f->peer->count_acks(f->peer->ctx);
 }
 
-static void test_transport_ack_waits_for_the_event(void **state)
+static void test_transport_ack_is_sent_after_arrived_returns(void **state)
 {
     struct fixture *f = *state;
     f->r.on_arrived = count_acks;
@@ -343,8 +344,8 @@ static void test_transport_refused_message_comes_again(void **state)
     assert_true(f->peer->wait_acks(f->peer->ctx, 1));
 }
 
-/* Messages that were already on their way behind the refused one. */
-static void test_transport_after_a_refusal_nothing_is_handed_up(void **state)
+/* The other messages are already in transit when the first one is refused. */
+static void test_transport_delivers_nothing_after_a_refusal(void **state)
 {
     struct fixture *f = *state;
     connect_up(f, 1, 3600);
@@ -378,8 +379,8 @@ int contract_run(const struct contract_peer *peer)
         CONTRACT(test_transport_reconnect_has_the_new_generation),
         CONTRACT(test_transport_kept_session_is_present_again),
         CONTRACT(test_transport_disconnect_before_up_returns),
-        CONTRACT(test_transport_disconnect_says_goodbye),
-        CONTRACT(test_transport_abort_says_nothing),
+        CONTRACT(test_transport_disconnect_sends_a_disconnect_packet),
+        CONTRACT(test_transport_abort_sends_no_disconnect_packet),
         CONTRACT(test_transport_cut_reports_lost_once),
         CONTRACT(test_transport_send_settles_once),
         CONTRACT(test_transport_sends_settle_in_order),
@@ -389,9 +390,9 @@ int contract_run(const struct contract_peer *peer)
         CONTRACT(test_transport_cut_settles_what_is_in_flight),
         CONTRACT(test_transport_disconnected_reports_nothing_more),
         CONTRACT(test_transport_arrived_message_is_acknowledged),
-        CONTRACT(test_transport_ack_waits_for_the_event),
+        CONTRACT(test_transport_ack_is_sent_after_arrived_returns),
         CONTRACT(test_transport_refused_message_comes_again),
-        CONTRACT(test_transport_after_a_refusal_nothing_is_handed_up),
+        CONTRACT(test_transport_delivers_nothing_after_a_refusal),
     };
     for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++)
         tests[i].initial_state = (void *)(uintptr_t)peer;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What every transport must do, as tests: the promises of transport.h.
+ * Tests the promises of transport.h, which every transport must keep.
  *
- * A transport is tested by filling struct contract_peer and calling
- * contract_run.  The peer is the broker at the other end; it must do on demand
- * what brokers do by chance.
+ * To test a transport, fill in struct contract_peer and call contract_run.  The
+ * peer is the broker at the other end.  It must produce on demand the faults
+ * that real brokers produce by chance.
  */
 #ifndef POSTBAG_TEST_TRANSPORT_CONTRACT_H
 #define POSTBAG_TEST_TRANSPORT_CONTRACT_H
@@ -16,7 +16,7 @@
 struct contract_peer {
     const char *name;
     void *ctx;
-    /* begin with a peer that knows no session; end it */
+    /* start a peer without any sessions, and stop it */
     void (*start)(void *ctx);
     void (*stop)(void *ctx);
     /* a transport for this peer, not connected; the same client each time */
@@ -25,24 +25,24 @@ struct contract_peer {
     struct postbag_transport *(*make_unreachable)(void *ctx);
     /* on: accept messages, but keep the PUBACKs back */
     void (*hold_acks)(void *ctx, int on);
-    /* accept connections, but never say that they are up */
+    /* accept connections, but never send a CONNACK */
     void (*stay_silent)(void *ctx);
-    /* end all connections without a word */
+    /* close all connections without a DISCONNECT */
     void (*cut)(void *ctx);
     /* send a message with QoS 1 to every session */
     void (*publish)(void *ctx, const char *topic, const char *payload);
-    /* wait until it got so many, counted from start: 1 if so */
+    /* wait for `count` such packets since start; return 1 on success */
     int (*wait_publishes)(void *ctx, size_t count);
     int (*wait_connects)(void *ctx, size_t count);
     int (*wait_acks)(void *ctx, size_t count);
-    /* wait until so many connections ended, in whatever way */
+    /* wait until `count` connections have ended, in any way */
     int (*wait_closed)(void *ctx, size_t count);
     size_t (*count_acks)(void *ctx);
-    /* endings with a DISCONNECT */
+    /* the number of DISCONNECT packets received */
     size_t (*count_goodbyes)(void *ctx);
 };
 
-/* The number of tests that failed, as of a cmocka group. */
+/* Runs the tests as a cmocka group, and returns the number of failures. */
 int contract_run(const struct contract_peer *peer);
 
 #endif
