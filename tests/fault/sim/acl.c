@@ -48,7 +48,7 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
            m->seq > w->seen.lanes[m->lane].acked + w->p.config.window;
 }
 
-/* The broker first answers what came before. */
+/* Before the broker ends the connection, it answers the earlier packets. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
     static const enum sim_mark marks[] = {[ACL_REFUSES] = DENIED,

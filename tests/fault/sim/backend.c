@@ -14,7 +14,8 @@ static int is_lost(struct world *w)
     return !w->is_healed && luck_hits(&w->luck, w->p.loses);
 }
 
-/* What follows "name": in JSON without whitespace, after any opening quote. */
+/* Returns the start of a member's value, after any opening quote. The JSON must
+ * have no whitespace. */
 static const char *member(const char *json, const char *name)
 {
     char head[32];
@@ -71,7 +72,7 @@ static void forget(struct backend *b, uint64_t stream, int64_t upto)
         b->got[seq] &= ~stream;
 }
 
-/* The stream's bit.  A new stream replaces the oldest one. */
+/* Returns the stream's bit. A new stream replaces the oldest one. */
 static uint64_t find_stream(struct backend *b, const char *stream)
 {
     unsigned i = 0;
@@ -114,8 +115,8 @@ static void send_answer(struct world *w, const char *text, size_t len)
     }
 }
 
-/* Appends the numbers that it has.  Two answers without a message are a reason
- * to send it again. */
+/* Appends the seqs that the consumer has received. A message may be sent again
+ * once two answers have lacked it. */
 static size_t look_up(
     struct world *w, uint64_t stream, int64_t low, int64_t high, char *out)
 {

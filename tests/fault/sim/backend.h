@@ -15,7 +15,8 @@
 
 enum { BACKEND_QUEUE = 200, BACKEND_TEXT = 4096, BACKEND_STREAMS = 64 };
 
-/* What the broker has acknowledged, and the consumer has yet to process. */
+/* A packet that the broker has acknowledged and the consumer has not
+ * processed. */
 struct queued {
     int64_t at_us;
     int message; /* -1: a question */
@@ -32,13 +33,14 @@ struct backend {
     uint64_t got[BOOK_MESSAGES + 1]; /* by seq: a bit for each stream */
 };
 
-/* The broker has accepted a message; with m NULL, a question. */
+/* Queues a message that the broker has accepted, or a question if m is NULL. */
 void backend_accept(
     struct world *w, const struct postbag_frame *f, const struct message *m);
 void backend_step(struct world *w);
-/* INT64_MAX: never. */
+/* Returns the time of the next event, or INT64_MAX if there is none. */
 int64_t backend_next_us(const struct world *w);
-/* Is nothing queued, and no message unconfirmed in the database? */
+/* Returns 1 if the queue is empty and the database has no unconfirmed
+ * message. */
 int backend_is_at_rest(const struct world *w);
 
 #endif

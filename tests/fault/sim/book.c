@@ -74,7 +74,7 @@ struct message *book_put(struct world *w, int txn, const uint8_t id[16])
     return m;
 }
 
-/* Its place stays, as if it had been put and taken back. */
+/* The entry stays in the book, like that of a put that was rolled back. */
 void book_take_back(struct world *w, struct message *m)
 {
     (void)w;
@@ -93,7 +93,7 @@ void book_end(struct world *w, int txn, enum outcome outcome, int is_durable)
     t->boot = w->boot;
     t->ended = w->steps;
     happened(w, marks[outcome]);
-    /* a sync of the WAL is one of all that stands before */
+    /* Syncing the WAL also makes all earlier commits durable. */
     for (int i = 0; is_durable && i <= txn; i++)
         if (w->book.txns[i].outcome == COMMITTED)
             w->book.txns[i].is_durable = 1;
@@ -113,8 +113,8 @@ int book_stands(const struct world *w, const struct message *m)
     return !m->is_back && w->book.txns[m->txn].outcome == COMMITTED;
 }
 
-/* As old as it may seem to anybody: over a restart the wall clock tells, which
- * may be anything. */
+/* After a reboot, the age comes from the wall clock, which may show any time.
+ * So every message with a TTL from an earlier boot may have expired. */
 int book_may_expire(const struct world *w, const struct message *m)
 {
     if (m->ttl_ms == 0)
@@ -124,7 +124,8 @@ int book_may_expire(const struct world *w, const struct message *m)
     return 1;
 }
 
-/* By one that was put later; what was put again is later than its number. */
+/* Only a later message replaces m. The order is taken from seq, because a
+ * message that was put again keeps its old index in the book. */
 int book_may_be_replaced(const struct world *w, const struct message *m)
 {
     const struct book *b = &w->book;

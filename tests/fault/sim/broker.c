@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See broker.h: what comes from the broker, and when. */
+/* See broker.h. This file delivers the broker's packets when they are due. */
 #include "broker.h"
 
 #include <inttypes.h>
@@ -30,8 +30,8 @@ static void lose(struct wire *wire, int err, int reason)
         wire->up->ctx, wire->connect.generation, err, reason, "lost");
 }
 
-/* One client, one connection (MQTT 5, 3.1.4-3).  A broker of 3.1.1 does not
- * say why. */
+/* A new connection ends the client's older one (MQTT 5, 3.1.4-3). An MQTT 3.1.1
+ * broker gives no reason code. */
 static void end_others(struct world *w, struct wire *wire)
 {
     for (int i = 0; i < WIRES; i++) {
@@ -48,7 +48,8 @@ static void end_others(struct world *w, struct wire *wire)
     }
 }
 
-/* On either link; it must not be refused, which would end the connection. */
+/* The message can arrive on either connection. The engine must not refuse it,
+ * because that would end the connection. */
 static void send_unsolicited(struct world *w, struct wire *wire)
 {
     const struct postbag_frame f = {.topic = "jobs/accepted", .payload = ""};
@@ -89,8 +90,8 @@ static void answer_connect(struct world *w, struct wire *wire)
         send_unsolicited(w, wire);
 }
 
-/* Commands come only once every filter is granted, so the episode cannot come
- * to rest unless a refused one is requested again. */
+/* Commands are delivered only once every filter is granted, so the episode
+ * cannot finish unless a refused filter is requested again. */
 static void answer_subscriptions(struct world *w, struct wire *wire)
 {
     for (size_t i = 0; i < wire->request_count; i++) {
@@ -130,7 +131,8 @@ static void answer(
     m->answered_to = wire->process->number;
 }
 
-/* The one that is due first, so that late ones are overtaken. */
+/* Returns the due flight with the earliest PUBACK, or -1. So a late PUBACK is
+ * overtaken by others. */
 static int first_due(const struct world *w, const struct wire *wire)
 {
     int first = -1;
@@ -324,7 +326,7 @@ static void swizzle(struct world *w)
     w->broker.heal_us = w->now_us + luck_between(&w->luck, 1000, 5000000);
 }
 
-/* To who is subscribed, if anybody is: from one on that it was sent before. */
+/* Redelivers a random earlier command on the first subscribed connection. */
 static void deliver_again(struct world *w)
 {
     for (int i = 0; i < WIRES; i++) {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A broker in memory with one network before it, behind transport.h.  It takes
- * messages, answers them by chance, and delivers commands until it has their
- * PUBACK.  Each relay has two connections; a connection is a stream: what is
- * lost in it is lost with all that comes after.
+ * An in-memory broker and its network, which implement transport.h. The broker
+ * answers messages with random results and delays, and redelivers each command
+ * until it receives the PUBACK. A relay has one or two connections. A
+ * connection is a byte stream: once a packet is lost, all later packets are
+ * lost too.
  */
 #ifndef POSTBAG_SIM_BROKER_H
 #define POSTBAG_SIM_BROKER_H
@@ -40,21 +41,21 @@ struct wire {
     struct postbag_connect connect;
     int64_t answer_us; /* when the CONNACK comes; 0: never */
     int connack;       /* 0 or its reason */
-    int64_t lost_us;   /* when the end is noticed; 0: it lives, or never */
+    int64_t lost_us;   /* when the relay notices the disconnect; 0: never */
     int lost_err, lost_reason;
     int is_mute; /* nothing reaches the broker any more */
     int is_deaf; /* nothing comes from it any more */
-    int is_cut;  /* by a swizzle: no connection can be made */
+    int is_cut;  /* by the fault SWIZZLE: connecting fails */
     int64_t suback_us;
-    struct postbag_subscription *requests; /* wait for suback_us */
+    struct postbag_subscription *requests; /* answered at suback_us */
     size_t request_count;
-    int granted;       /* filters, on this connection */
+    int granted;       /* number of filters granted on this connection */
     int is_subscribed; /* all are granted */
-    int is_withheld;   /* the PUBACK of the command being delivered */
-    int next_command;  /* of those to deliver */
+    int is_withheld;   /* the relay withholds the current command's PUBACK */
+    int next_command;  /* index of the next command to deliver */
     uint32_t receive_max;
-    int failures;       /* of attempts, in a row */
-    int64_t failing_us; /* since when */
+    int failures;       /* consecutive failed connection attempts */
+    int64_t failing_us; /* time of the first of these attempts */
     struct flight flights[FLIGHTS];
     int flight_count;
 };
@@ -67,14 +68,14 @@ struct broker {
     int is_batch;
 };
 
-/* Taken by postbag_open. */
+/* Returns a transport, which postbag_open takes over. */
 struct postbag_transport *wire_new(
     struct world *w, struct process *p, int is_inbound);
-/* What is due now. */
+/* Runs the events that are due now. */
 void broker_step(struct world *w);
-/* When something is due next; INT64_MAX: never. */
+/* Returns the time of the next event, or INT64_MAX if there is none. */
 int64_t broker_next_us(const struct world *w);
-/* Faults of the network. */
+/* Injects a network fault. */
 void broker_strike(struct world *w, enum sim_mark fault);
 void broker_heal(struct world *w);
 

@@ -12,7 +12,7 @@
 
 enum { REST_STEPS = 60000, ARRIVAL_S = 3600 };
 
-/* ---- what an episode is like ---- */
+/* ---- the parameters of an episode ---- */
 
 static uint32_t one_of(struct luck *l, const uint32_t *values, uint32_t count)
 {
@@ -23,7 +23,8 @@ static uint32_t one_of(struct luck *l, const uint32_t *values, uint32_t count)
     one_of(luck, (const uint32_t[]){__VA_ARGS__}, \
         sizeof((const uint32_t[]){__VA_ARGS__}) / sizeof(uint32_t))
 
-/* Bounds that are met seldom in the field are small here. */
+/* The limits are small, so that episodes reach them far more often than a real
+ * device does. */
 static void draw_config(struct luck *l, struct postbag_config *c)
 {
     c->run_dir = "none";
@@ -77,7 +78,8 @@ static void draw(struct params *p, struct luck *l)
     draw_config(l, &p->config);
 }
 
-/* By a luck of its own: found seeds are still the lives that they were. */
+/* This uses a separate generator, so that the seeds in seeds.txt still replay
+ * the same episodes. */
 static unsigned draw_version(uint64_t seed)
 {
     struct luck luck = {.state = seed ^ UINT64_C(0x3110)};
@@ -97,7 +99,7 @@ void episode_tune_acl(struct params *p, struct luck *l)
     p->config.held_max_rows = p->config.held_max_per_key = 0;
 }
 
-/* ---- the beginning and the end ---- */
+/* ---- setup and teardown ---- */
 
 static void sleep_us(void *ctx, int us)
 {
@@ -159,7 +161,7 @@ static void end(struct world *w)
     free(w);
 }
 
-/* ---- chaos ---- */
+/* ---- fault injection ---- */
 
 static struct process *some_process(struct world *w)
 {
@@ -219,7 +221,8 @@ static void strike_power(struct world *w, enum sim_mark fault)
     world_cut(w);
 }
 
-/* Those of KILL_IN_CALL and the like have occasions of their own: process.c. */
+/* Faults without an entry, such as KILL_IN_CALL, are injected where they occur,
+ * for example in process.c. */
 static void (*const strike[FAULTS])(struct world *w, enum sim_mark fault) = {
     [KILL] = strike_process,
     [RESTART] = strike_process,
@@ -303,7 +306,7 @@ static int64_t next_us(const struct world *w)
     return at;
 }
 
-/* 1: some relay, or its handlers, had something to do. */
+/* Runs one relay, or its handlers, if any is due. Returns 1 if it did. */
 static int run_what_is_due(struct world *w)
 {
     for (unsigned i = 0; i < w->p.processes; i++) {
@@ -344,7 +347,8 @@ static void begin_step(struct world *w)
     backend_step(w);
 }
 
-/* Somebody does something, or time passes. */
+/* Runs a random action of the firmware, the operator or the broker, or advances
+ * the clock. */
 static void act(struct world *w)
 {
     uint32_t what = luck_below(&w->luck, 100);
@@ -369,7 +373,7 @@ static void chaos_step(struct world *w)
     act(w);
 }
 
-/* ---- rest ---- */
+/* ---- recovery after the faults have stopped ---- */
 
 static void heal(struct world *w)
 {
@@ -416,7 +420,7 @@ static void rest_step(struct world *w)
         pass_time(w, 1000000);
 }
 
-/* L1: all is sent; L2: all commands are done. */
+/* Runs until every message is sent (L1) and every command is finished (L2). */
 static void come_to_rest(struct world *w)
 {
     uint64_t last = w->steps + REST_STEPS;
@@ -438,7 +442,7 @@ static void come_to_rest(struct world *w)
         w->seen.waiting, w->seen.held);
 }
 
-/* L3: nobody has anything to do soon. */
+/* L3: idle processes must not keep waking up. */
 static void check_quiet(struct world *w)
 {
     int64_t until_us = w->now_us + 10000000;
@@ -484,7 +488,7 @@ static void heal_and_rest(struct world *w)
     heal(w);
     heal_acl(w);
     come_to_rest(w);
-    /* L4: what is dead is sent, too, once an operator says so */
+    /* L4: dead messages are sent too, once an operator requeues them. */
     operator_requeue_all(w);
     w->must_look_at_all = 1;
     check_step(w);
@@ -499,7 +503,7 @@ static void heal_and_rest(struct world *w)
         check_rest(w);
 }
 
-/* ---- the whole ---- */
+/* ---- running an episode ---- */
 
 static void add_up(struct tally *t, const struct world *w)
 {

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One life of a device, all of it from one seed: parameters are drawn, then
- * comes chaos, then all faults end and everything must come to rest, with each
- * message sent and each command done.
+ * An episode is one simulated run of a device, determined entirely by its seed.
+ * It draws its parameters, runs with random faults, and then stops all faults.
+ * After that, every message must be sent and every command must be finished.
  */
 #ifndef POSTBAG_SIM_EPISODE_H
 #define POSTBAG_SIM_EPISODE_H
 
 #include "world.h"
 
-/* What a test turns the parameters towards.  NULL: nothing. */
+/* Adjusts the drawn parameters for a test. NULL leaves them as they are. */
 typedef void (*episode_tune)(struct params *p, struct luck *luck);
 
 /* Adds a wrong ACL, mostly with max_attempts and the held limits unset. */
 void episode_tune_acl(struct params *p, struct luck *luck);
 
-/* What came of some episodes. */
+/* The totals of one or more episodes. */
 struct tally {
     uint64_t episodes, steps, messages, publishes, commands;
     uint64_t stood, sent_before_healed, waited_before_healed;
@@ -24,9 +24,10 @@ struct tally {
     char broken[400];
 };
 
-/* What their programs do first. */
+/* Installs the simulated disk. Call it before the first episode. */
 void episode_install(void);
-/* One; adds to the tally, and tells what was broken if something was. */
+/* Runs one episode and adds its counts to the tally. The first violated
+ * invariant is described in tally->broken. */
 void episode_run(uint64_t seed, episode_tune tune, struct tally *tally);
 
 #endif

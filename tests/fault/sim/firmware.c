@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What firmware does: a change of its own state (a row of "story") and
- * messages in one transaction, by the writer or by plain SQL, with savepoints;
- * and the effects of commands.  The book keeps what it was told.
+ * The simulated firmware. In one transaction it changes its own state (a row of
+ * the table "story") and puts messages, through the writer or by plain SQL, and
+ * with savepoints. It also handles commands. The book records the result of
+ * each call.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -26,7 +27,7 @@ static int tell_story(sqlite3 *db, int txn, int command)
     return sqlite3_exec(db, sql, NULL, NULL, NULL);
 }
 
-/* It has none yet, or this is one too many. */
+/* Counts the command's effects, so that a second one is detected. */
 static int write_effect(sqlite3 *db, int command)
 {
     char sql[160];
@@ -67,8 +68,8 @@ static int is_lost(struct process *p)
     return 1;
 }
 
-/* With its process what was not committed is gone.  The ids of what it does not
- * know the outcome of it has in a file of its own. */
+/* An open transaction ends with its process. firmware.retry survives, as if the
+ * firmware kept the ids of a commit with an unknown outcome in its own file. */
 void firmware_forget(struct process *p)
 {
     if (p->firmware.txn >= 0)
@@ -113,7 +114,7 @@ static void end_with_commit(struct process *p)
     }
 }
 
-/* ---- the beginning ---- */
+/* ---- the start of a transaction ---- */
 
 static int begin(struct process *p, int is_plain, int command)
 {
@@ -260,7 +261,8 @@ static void savepoint(struct process *p)
 
 /* ---- a COMMIT whose outcome is unknown ---- */
 
-/* It may have displaced those before it. */
+/* Returns the transaction's last message, because that one may have displaced
+ * the earlier ones. */
 static struct message *last_of(struct world *w, int txn)
 {
     for (int i = w->book.message_count - 1; i >= w->book.txns[txn].first; i--)
@@ -269,7 +271,7 @@ static struct message *last_of(struct world *w, int txn)
     return NULL;
 }
 
-/* The same messages once more, in a new transaction. */
+/* Puts the same messages again, in a new transaction. */
 static void put_again(struct process *p, int old)
 {
     struct world *w = p->world;
@@ -313,7 +315,7 @@ static void settle_unknown(struct process *p)
     f->retry = -1;
     happened(w, FOUND);
     if (!is_stored && book_stands(w, m) && book_may_drop(w, m))
-        is_stored = 1; /* and dropped since */
+        is_stored = 1; /* it was stored, and dropped later */
     check_found(w, old, is_stored);
     if (is_stored)
         roll_back(p);
@@ -406,7 +408,7 @@ static void pull(struct process *p)
         end_with_commit(p);
 }
 
-/* ---- what next? ---- */
+/* ---- choosing the next action ---- */
 
 static void act(struct process *p)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Rules of a step: see invariants.h. */
+/* The invariants that are checked after each step. See invariants.h. */
 #include "invariants.h"
 
 #include <inttypes.h>
@@ -35,7 +35,8 @@ void S1_no_row_that_nobody_put(
         broken(w, "S1_atomicity", "seq %" PRId64 " was given twice", seq);
 }
 
-/* A phantom: the world knows what the device does not. */
+/* Records that a power cut undid a commit. None of its messages may have been
+ * sent, or the broker would have a message that the device never stored. */
 static void take_back(struct world *w, int txn)
 {
     struct book *b = &w->book;
@@ -75,7 +76,7 @@ void S1_S2_transactions(struct world *w)
         judge(w, i);
 }
 
-/* What a trigger drops may never have been seen. */
+/* A trigger may drop a message before the observer has ever seen its row. */
 void S1_atomicity(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++) {
@@ -96,7 +97,7 @@ void check_found(struct world *w, int txn, int is_stored)
             is_stored, txn, outcome == GONE ? "not there" : "there");
 }
 
-/* ---- what became of messages ---- */
+/* ---- the outcomes of messages ---- */
 
 void S3_no_false_mark(struct world *w)
 {
@@ -114,7 +115,8 @@ void S3_no_false_mark(struct world *w)
             delivered, acked);
 }
 
-/* Settled, neither delivered nor held: somebody dropped it, and told. */
+/* A settled message that is neither delivered nor held must have been dropped
+ * for a valid reason, and be counted in outbox_lost. */
 void S4_no_loss(struct world *w)
 {
     int64_t missing = 0;
@@ -167,9 +169,9 @@ static void note_news(struct world *w)
     w->count[COMMAND_DEAD] += now->inbox_dead > then->inbox_dead;
 }
 
-/* ---- who may ---- */
+/* ---- the lease ---- */
 
-/* Who could not begin what it owned takes it once more. */
+/* An owner that failed to start sending may acquire its own lease again. */
 static int may_take_over(const struct world *w, const struct process *p)
 {
     const struct look *then = &w->before;
@@ -184,7 +186,8 @@ static int may_take_over(const struct world *w, const struct process *p)
            boot_ms(w) >= then->lease_until;
 }
 
-/* The second lock is of who replaced one that still has the first. */
+/* A relay takes the second lock file when it replaces a relay that still holds
+ * the first. So the holder of the second is preferred. */
 static struct process *who_has_a_lock(struct world *w)
 {
     struct process *first = NULL;
@@ -200,8 +203,9 @@ static struct process *who_has_a_lock(struct world *w)
     return first;
 }
 
-/* Who took over: the one that was stepped, or that ran meanwhile; also while
- * the bystander was away, and saw only that it happened. */
+/* Returns the process that acquired the lease: the one that preempted another,
+ * or else the one that was stepped. If the observer missed that step, the lock
+ * files identify it. */
 static struct process *who_took_over(struct world *w)
 {
     if (w->nested_owner != NULL)
@@ -249,7 +253,8 @@ void S11_one_effect(struct world *w)
     }
 }
 
-/* A duplicate, too: the COMMIT before may have failed, and hold. */
+/* This also applies to a duplicate: the earlier COMMIT may have reported an
+ * error and still be visible, without having been synced. */
 void S11_synced_before_its_puback(struct world *w, int command, uint64_t before)
 {
     if (memdisk_calls(w->disk, MEMDISK_SYNC) == before)
@@ -272,13 +277,14 @@ void S7_command_in_order(struct world *w, int command, int64_t arrival)
     }
 }
 
-/* ---- numbers ---- */
+/* ---- limits and counters ---- */
 
 void S12_bounds(struct world *w)
 {
     const struct postbag_config *c = &w->p.config;
 
-    /* requeued ones are beyond the bound, and one that all others wait for */
+    /* The limit excludes requeued messages, and allows one extra message for
+     * which all others wait. */
     if (c->held_max_rows != 0 &&
         w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
         broken(w, "S12_bounds", "%" PRId64 " messages are held", w->seen.held);
@@ -286,7 +292,8 @@ void S12_bounds(struct world *w)
         broken(w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
 }
 
-/* What is too old is so by the time since boot, in the boot that put it. */
+/* Within the boot that put a message, it must expire by the time since boot,
+ * whatever the wall clock does. */
 void S13_clocks_that_jump(struct world *w)
 {
     int64_t old = 0;

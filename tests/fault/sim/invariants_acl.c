@@ -27,7 +27,8 @@ static int was_later_one_accepted(
     return 0;
 }
 
-/* Nor as a suspect, if the broker ends the connection over it. */
+/* The message must not die as a suspect either, if the broker denies it by
+ * closing the connection. */
 void A1_not_dead_of_the_acl(
     struct world *w, const struct message *m, const char *error)
 {
@@ -47,7 +48,7 @@ void A2_nothing_gives_way_in_vain(struct world *w)
             w->seen.lost_overflow);
 }
 
-/* Held, or above its lane's cursor; a dead one does not wait. */
+/* A message waits if it is held or above its lane's cursor, and is not dead. */
 static int waits(const struct world *w, const struct message *m)
 {
     if (!book_stands(w, m) || m->state == 'd')

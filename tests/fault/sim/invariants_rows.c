@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Rules of a packet and of a held row: see invariants.h. */
+/* The invariants for packets and held rows. See invariants.h. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -22,7 +22,8 @@ void S5_same_bytes(struct world *w, const struct message *m, uint64_t print)
             number_of(w, m));
 }
 
-/* At most once, unless there is a reason to send it again since. */
+/* A message is sent again only if there has been a reason since its last
+ * send. */
 void S6_repeated_for_a_reason(struct world *w, const struct message *m)
 {
     if (m->last_process >= 0 && !m->may_repeat &&
@@ -31,7 +32,8 @@ void S6_repeated_for_a_reason(struct world *w, const struct message *m)
             number_of(w, m));
 }
 
-/* May those behind it go: delivered, dead, or dropped? */
+/* Returns 1 if m no longer blocks its key, because it is delivered, is dead or
+ * may have been dropped. */
 static int lets_go(struct world *w, struct message *m)
 {
     int64_t due_ms;
@@ -45,7 +47,8 @@ static int lets_go(struct world *w, struct message *m)
     return 1;
 }
 
-/* In the same batch, or pipelined behind it on one connection and topic. */
+/* m need not wait for `older` if both are in one batch, or if m is pipelined
+ * behind it on the same connection and topic. */
 static int may_follow(
     struct world *w, const struct message *older, const struct message *m)
 {
@@ -76,7 +79,9 @@ void S7_key_in_order(struct world *w, const struct message *m)
     }
 }
 
-/* Not so of what was dropped by a relay that died before it could write so. */
+/* Messages that were dead, or that can expire or be coalesced, are exempt. A
+ * relay may drop one and crash before it has saved that, so it is sent
+ * later. */
 void S7_first_deliveries_ascend(struct world *w)
 {
     struct book *b = &w->book;
@@ -124,7 +129,8 @@ void S9_not_before_it_is_due(struct world *w, const struct message *m)
     if (m->state == 0)
         return;
     state = look_state(w, m->seq, &due_ms, &is_of_boot);
-    /* what may kill the process is put off, or dead, before it is tried */
+    /* A message that may crash the process is postponed or marked dead before
+     * it is sent. So the previous read must show the same state. */
     if ((state == 'b' || state == 'd') && m->state == state)
         broken(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
             number_of(w, m), state == 'b' ? "behind" : "dead");
@@ -141,12 +147,12 @@ void check_attempt(
     if (!book_stands(w, m))
         broken(w, "S1_atomicity", "m%d is sent, and was not committed",
             number_of(w, m));
-    if (!m->is_reply) { /* each time that it is put it has another seq */
+    if (!m->is_reply) { /* a reply gets a new seq each time it is put */
         S5_same_bytes(w, m, print);
         S6_repeated_for_a_reason(w, m);
         S9_not_before_it_is_due(w, m);
     }
-    if (m->denials == 0) /* a loss ends the promise */
+    if (m->denials == 0) /* the order is not guaranteed after a loss */
         S7_key_in_order(w, m);
     S8_sent_by_the_owner(w, p, m);
     m->last_process = p->index;
@@ -159,7 +165,8 @@ static int is_like(const char *text, const char *beginning)
     return strncmp(text, beginning, strlen(beginning)) == 0;
 }
 
-/* Compared with the look before; a power cut may have taken back some. */
+/* The attempts must not decrease since the previous read, unless a power cut
+ * has undone some. */
 void S9_attempts_and_delay(struct world *w, const struct message *m,
     int64_t attempts, char state, int due_is_of_boot, int64_t due_ms,
     const char *error)
@@ -182,7 +189,8 @@ void S9_attempts_and_delay(struct world *w, const struct message *m,
             due_ms - boot_ms(w));
 }
 
-/* What went on behind a dead one must not find it alive again. */
+/* Once later messages of its key have been sent, a dead message must stay dead
+ * until an operator requeues it. */
 void S9_released_stays_released(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++) {
@@ -213,9 +221,9 @@ static int is_a_reason(const struct world *w, const struct message *m,
     if (is_like(error, "refused:"))
         return attempts >= (int64_t)most && m->refused >= most;
     if (is_like(error, "the relay died with it in flight: 5 times"))
-        /* two more may be those of others that were in flight beside it */
+        /* Two of the crashes may be due to other messages in flight with it. */
         return m->deaths >= 3 + most;
-    /* three ends set it aside, and one more proves it */
+    /* Three disconnects make it a suspect, and a fourth confirms that. */
     return (is_like(error, "the link died while it alone was in flight") ||
                is_like(error, "the link ended with quota exceeded") ||
                is_like(error, "no PUBACK came for it")) &&
@@ -231,7 +239,8 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
         broken(w, "S10_dead_for_a_reason",
             "m%d is dead after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
-    /* the refusal that parks it is counted, and is never its last */
+    /* The refusal that parks a message counts as an attempt, but never kills
+     * it. */
     if (state == 'r' && is_like(error, "refused:") &&
         attempts - m->is_parked >= max_attempts(w))
         broken(w, "S10_dead_for_a_reason",

@@ -43,7 +43,7 @@ void look_close(struct world *w)
     w->seen.version = -1;
 }
 
-/* 0: there are no tables yet. */
+/* Returns 0 if the tables cannot be read yet. */
 static int look_open(struct world *w)
 {
     struct look *l = &w->seen;
@@ -66,7 +66,7 @@ static int look_open(struct world *w)
     return rc == SQLITE_OK;
 }
 
-/* 1: a row. */
+/* Returns 1 if there is another row. */
 static int next(struct world *w, sqlite3_stmt *s)
 {
     int rc = sqlite3_step(s);
@@ -99,7 +99,7 @@ static int is_of_boot(const struct world *w, sqlite3_stmt *s, int column)
     return boot != NULL && boot[0] == w->boot;
 }
 
-/* ---- what changes ---- */
+/* ---- reading the relay's tables and the inbox ---- */
 
 static void read_cursors(struct world *w)
 {
@@ -156,7 +156,8 @@ static void clear_held(struct world *w)
     }
 }
 
-/* A reply that was put more than once is in several rows: the last counts. */
+/* A reply that was put more than once has several rows. Only the last is
+ * checked. */
 static void read_held_row(struct world *w, sqlite3_stmt *s, struct message *m)
 {
     char state = text(s, 1)[0];
@@ -255,7 +256,7 @@ static void read_inbox(struct world *w)
         b->commands[number_of_command(text(s, 0))].effects = number(s, 1);
 }
 
-/* ---- the whole ---- */
+/* ---- reading the whole database ---- */
 
 static void read_story(struct world *w)
 {
@@ -290,7 +291,7 @@ static void read_log(struct world *w)
     }
 }
 
-/* What a power cut took back has no seq. */
+/* Clears the seqs of messages that a power cut has undone. */
 static void forget_the_undone(struct world *w)
 {
     struct book *b = &w->book;
@@ -346,7 +347,7 @@ char look_state(
 
     *due_ms = 0;
     *due_is_of_boot = 0;
-    if (!look_open(w)) /* the stop of another process closes it */
+    if (!look_open(w)) /* stopping a process closes the observer's connection */
         return 0;
     sqlite3_stmt *s = w->seen.statements[LOOK_HELD_ROW];
     (void)sqlite3_bind_int64(s, 1, seq);
@@ -364,7 +365,8 @@ int64_t look_epoch(struct world *w)
     int64_t epoch = w->seen.epoch;
 
     if (w->seen.db == NULL || sqlite3_step(s) != SQLITE_ROW)
-        return epoch; /* nobody can read now, nor take over */
+        /* while the database is unreadable, no relay takes over */
+        return epoch;
     epoch = number(s, 0);
     (void)sqlite3_reset(s);
     return epoch;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a bystander reads in the database after each step, on a connection of
- * its own that writes nothing.
+ * The observer reads the database after each step. It has its own connection
+ * and never writes.
  */
 #ifndef POSTBAG_SIM_LOOK_H
 #define POSTBAG_SIM_LOOK_H
@@ -38,33 +38,36 @@ struct look {
     struct sqlite3 *db;
     struct sqlite3_stmt *statements[LOOK_STATEMENTS];
     int64_t version;
-    int is_fresh;   /* read anew, by the last look */
-    int has_moved;  /* somebody has committed since the look before */
-    int first_told; /* transactions below were not asked for */
-    uint8_t boot;   /* of the look before */
+    int is_fresh;   /* the last look_again reread the tables */
+    int has_moved;  /* there was a commit since the previous look_again */
+    int first_told; /* the first transaction to check */
+    uint8_t boot;   /* the boot of the last completed read */
     int64_t newest;
     struct lane_seen lanes[4];
     int64_t epoch, lease_until;
     int has_owner, owner_is_of_boot;
     uint64_t cursor_print;
     int64_t held, dead;   /* rows of outbox_held */
-    int64_t requeued;     /* of the held ones: by an operator */
-    int64_t held_settled; /* of them behind the cursor */
+    int64_t requeued;     /* held rows that an operator has requeued */
+    int64_t held_settled; /* held or dead rows that the cursor has passed */
     int64_t lost_ttl, lost_limit, lost_coalesced, lost_other, lost;
-    int64_t lost_overflow;   /* of lost_other */
-    int64_t oldest, waiting; /* of the log: first seq, rows above cursors */
+    int64_t lost_overflow; /* the part of lost_other that is dead_overflow */
+    /* the log's first seq; its rows above the cursors */
+    int64_t oldest, waiting;
     int64_t inbox_open, inbox_done, inbox_dead;
 };
 
-/* Read what has changed; is_full: also all that does not change by itself. */
+/* Rereads the tables if the database has changed, or always if is_full is set.
+ * With is_full, it also forgets the seqs of transactions that were undone. */
 void look_again(struct world *w, int is_full);
 void look_close(struct world *w);
-/* 'r', 'b', 'd', 's' of outbox_held, 0: it is not there. */
+/* Returns the first letter of the row's state in outbox_held ('r', 'b', 'd' or
+ * 's'), or 0 if there is no such row. */
 char look_state(struct world *w, int64_t seq, int64_t *due_ms, int *is_of_boot);
 
-/* Of the destination, now. */
+/* Reads the destination's current epoch. */
 int64_t look_epoch(struct world *w);
-/* 1: something is wrong with the file. */
+/* Runs integrity_check. Returns 1 if it finds damage. */
 int look_integrity(struct world *w, char *out, size_t size);
 
 #endif

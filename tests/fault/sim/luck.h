@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* All luck of an episode comes from one number: the same seed, the same luck.
- * A Weyl sequence, mixed. */
+/* The seeded random number generator (SplitMix64). All randomness in an episode
+ * derives from one seed, so that the episode can be replayed. */
 #ifndef POSTBAG_SIM_LUCK_H
 #define POSTBAG_SIM_LUCK_H
 
@@ -20,19 +20,19 @@ static inline uint64_t luck_next(struct luck *l)
     return x ^ x >> 31;
 }
 
-/* 0 to n - 1. */
+/* Returns a number from 0 to n - 1. */
 static inline uint32_t luck_below(struct luck *l, uint32_t n)
 {
     return (uint32_t)(luck_next(l) >> 32) % n;
 }
 
-/* Both ends included. */
+/* Returns a number from low to high, inclusive. */
 static inline int64_t luck_between(struct luck *l, int64_t low, int64_t high)
 {
     return low + (int64_t)(luck_next(l) % (uint64_t)(high - low + 1));
 }
 
-/* In so many of a thousand times. */
+/* Returns 1 with a probability of permille / 1000. */
 static inline int luck_hits(struct luck *l, uint32_t permille)
 {
     return permille != 0 && luck_below(l, 1000) < permille;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What can happen in an episode.  Faults have a rate, so many of a thousand
- * times that there is an occasion; news are what the core did of it.  Each is
- * counted, and one that never came up in a whole run fails it: what was not
- * tried was not proved.
+ * The events of an episode. A fault is injected at a rate that is given per
+ * thousand opportunities. "News" are the outcomes that the simulation observes.
+ * Every event is counted, and the tests fail if one never occurs, because its
+ * handling would then be untested.
  */
 #ifndef POSTBAG_SIM_MARKS_H
 #define POSTBAG_SIM_MARKS_H
 
-/* X(name, rate, text): occasion is a step of the episode ... */
+/* X(name, rate, text). These faults can occur once per step of the episode. */
 #define SIM_FAULTS_OF_A_STEP(X) \
     X(KILL, 2, "a process is killed between two calls") \
     X(KILL_IN_CALL, 30, "a process is killed in a call to the disk") \
@@ -30,7 +30,7 @@
     X(SESSION_LOSS, 2, "the broker forgets what it had delivered") \
     X(COMMAND_AGAIN, 20, "the broker delivers a command twice")
 
-/* ... or a call, a packet, a connection. */
+/* These faults can occur at each call, packet or connection. */
 #define SIM_FAULTS_OF_A_CALL(X) \
     X(KILL_AT_HOOK, 30, "a process is killed at a named point") \
     X(KILL_AT_PUBLISH, 10, "a process is killed when the broker has it") \
@@ -53,7 +53,8 @@
     X(HANDLER_REJECTS, 200, "a handler rejects a command") \
     X(NESTED, 50, "another process runs while one is in the middle of a step")
 
-/* Of a step, in the episodes that ask for it.  It must be the last. */
+/* This fault can occur at each step, but only in episodes that enable it. It
+ * must be the last fault. */
 #define SIM_FAULT_OF_THE_ACL(X) X(WRONG_ACL, 2, "the broker's ACL is wrong")
 
 #define SIM_FAULTS(X) \

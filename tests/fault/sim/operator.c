@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A person with the command: requeues and discards what is dead. */
+/* A simulated operator, who requeues or discards messages and requeues
+ * commands. */
 #include <string.h>
 
 #include "memdisk.h"
@@ -19,7 +20,8 @@ static struct postbag_admin *sit_down(struct world *w)
     return postbag_admin_open(&admin, &c, NULL) == POSTBAG_OK ? admin : NULL;
 }
 
-/* Sent again from the start, with followers that went on meanwhile. */
+/* A requeued message starts afresh. Later messages of its key may already have
+ * been sent. */
 static void note_requeued(struct message *m)
 {
     m->state = 0;

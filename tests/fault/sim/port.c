@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The port of a process: nothing in it is real. */
+/* The port of a simulated process. All of its clocks, locks and files are
+ * fake. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -93,7 +94,7 @@ static void wake(void *ctx, struct postbag_wake *wake)
     ring(ctx, wake, POSTBAG_WOKEN);
 }
 
-/* Who waits in the middle of a call lets time pass. */
+/* Waiting inside a call advances the simulated clock. */
 static unsigned wait(void *ctx, struct postbag_wake *wake, int64_t until_us)
 {
     struct world *w = world_of(ctx);
@@ -233,7 +234,7 @@ static void hook(void *ctx, const char *point)
     process_kill(p, point);
 }
 
-/* Somebody has written to the database: inotify tells all. */
+/* Wakes the other processes after a write to the database, as inotify would. */
 void port_changed(struct world *w, struct process *by)
 {
     for (int i = 0; i < PROCESSES; i++) {

@@ -10,7 +10,7 @@
 #include "postbag/slow.h"
 #include "world.h"
 
-/* ---- whose turn it is ---- */
+/* ---- switching between processes ---- */
 
 static void plan_death(struct world *w, struct process *p);
 
@@ -41,9 +41,10 @@ void process_leave(struct world *w, struct process *before)
         world_cut(w);
 }
 
-/* ---- death ---- */
+/* ---- crashes ---- */
 
-/* What was answered counts as what was not, unless the disk has the answer. */
+/* The process may not have saved the PUBACKs that it received. So its crash
+ * also counts against those messages, as if they were still in flight. */
 static void forget_answers(const struct process *p)
 {
     struct book *book = &p->world->book;
@@ -105,7 +106,8 @@ static void plan_death(struct world *w, struct process *p)
     static const enum memdisk_call calls[] = {
         MEMDISK_ANY, MEMDISK_WRITE, MEMDISK_SYNC, MEMDISK_LOCK};
     enum memdisk_call call = calls[luck_below(&w->luck, 4)];
-    /* calls are few or many: each beginning is as likely */
+    /* A step makes few or many disk calls, so the range from which nth is drawn
+     * is a random power of two. */
     uint32_t spread = call == MEMDISK_SYNC ? 2 : 8;
     uint64_t nth = 1 + luck_below(&w->luck, 1u << luck_below(&w->luck, spread));
 
@@ -154,7 +156,7 @@ int process_bury(struct process *p)
     return 1;
 }
 
-/* ---- the beginning ---- */
+/* ---- startup ---- */
 
 static enum postbag_outcome on_command(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
@@ -232,7 +234,8 @@ static int open_bag(struct process *p)
     return err;
 }
 
-/* As an installer does, where the relay is another program. */
+/* Creates the tables as an installer does when the relay is a separate
+ * program. */
 static int make_tables(struct process *p)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
@@ -349,7 +352,8 @@ void process_stop(struct process *p)
     struct process *before = process_enter(p);
     int err;
 
-    look_close(w); /* so that the last one to close is one of them */
+    /* so that the observer is not the last to close the database */
+    look_close(w);
     firmware_forget(p);
     err = p->bag == NULL ? POSTBAG_OK : postbag_stop(p->bag, 300);
     if (!p->is_dying)

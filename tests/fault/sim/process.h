@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A process of the device: a relay, and firmware that writes beside it.  It
- * starts, is stepped, is stopped like SIGSTOP (just not stepped), ends in order
- * or is killed anywhere.  Its port is all that it sees of the world.
+ * A simulated process, which contains a relay and firmware that writes
+ * messages. It can be started, stepped, paused as by SIGSTOP, shut down
+ * cleanly, or killed at any point. It reaches the simulated world only through
+ * its port.
  */
 #ifndef POSTBAG_SIM_PROCESS_H
 #define POSTBAG_SIM_PROCESS_H
@@ -16,28 +17,28 @@ struct postbag;
 struct postbag_writer;
 struct sqlite3;
 
-/* Where the firmware stands in its transaction. */
+/* The state of the firmware's current transaction. */
 struct firmware {
     int txn; /* -1: none is open */
     int is_plain;
-    int savepoint; /* messages before it; -1: none */
-    int retry;     /* the txn whose COMMIT had no answer; -1: none */
-    int pulled;    /* the command whose effect this is; -1: none */
+    int savepoint; /* the message count at the savepoint, or -1 */
+    int retry;     /* the transaction whose outcome is unknown, or -1 */
+    int pulled;    /* the command that this transaction handles, or -1 */
     int64_t arrival;
 };
 
 struct process {
     struct world *world;
     int index;
-    unsigned number; /* for the disk; each life has another */
+    unsigned number; /* its id for the disk, which is new at each start */
     int is_alive;
     int is_dying;      /* killed within a call that has not returned yet */
-    int64_t thaws_us;  /* stopped until then; 0: it runs */
+    int64_t thaws_us;  /* paused until this time; 0: running */
     int64_t starts_us; /* when it is started again */
-    int64_t next_us;   /* its relay wants to be stepped */
-    int64_t work_us;   /* its handlers */
+    int64_t next_us;   /* when the relay must be stepped next */
+    int64_t work_us;   /* when the handlers must run next */
     unsigned spins;
-    int depth; /* of calls into it that have not returned */
+    int depth; /* number of calls into it that have not returned */
 
     struct postbag_port port;
     struct postbag *bag;
@@ -51,36 +52,37 @@ struct process {
 void port_init(struct process *p);
 void port_changed(struct world *w, struct process *by);
 void port_forget(struct process *p);
-/* A lock file whose path ends so. */
+/* Returns 1 if p holds a lock file whose path ends with `end`. */
 int port_has_lock(const struct process *p, const char *end);
 
-/* May fail, as the disk may: it is tried again later. */
+/* A disk fault can make the start fail. It is then retried later. */
 void process_start(struct process *p);
 void process_step(struct process *p);
 void process_work(struct process *p);
-/* All of them; ends with the call that runs, if one does. */
+/* Kills all processes. If a call is running, the reboot follows its return. */
 void process_cut_power(struct world *w);
-/* In order. */
+/* Shuts the process down cleanly. */
 void process_stop(struct process *p);
-/* SIGKILL; within a call of it or not. */
+/* Kills the process as SIGKILL does, during a call into it or between calls. */
 void process_kill(struct process *p, const char *where);
-/* After each call into it: if it was killed in it, bury it.  1: so it was. */
+/* Frees a killed process once all calls into it have returned. Call it after
+ * each call. Returns 1 if it freed the process. */
 int process_bury(struct process *p);
-/* From now on calls are this process's; returns the one before. */
+/* Makes p the running process, and returns the previous one. */
 struct process *process_enter(struct process *p);
 void process_leave(struct world *w, struct process *before);
 
-/* Here the process that runs loses the processor: another one has it. */
+/* May preempt the running process and let another one take a step. */
 void process_nest(struct world *w);
 
-/* One thing that the firmware does next. */
+/* Performs one random action of the firmware. */
 void firmware_step(struct process *p);
-/* What a handler of a consumer is. */
+/* The command handler of the consumers "fast" and "slow". */
 struct postbag_command;
 int firmware_handles(struct process *p, const struct postbag_command *cmd,
     struct postbag_writer *w);
 void firmware_forget(struct process *p);
-/* An operator with the command. */
+/* Performs one random action of an operator, through the admin API. */
 void operator_step(struct world *w);
 void operator_requeue_all(struct world *w);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Another program that reads, or writes, and takes its time. */
+/* Another program, which keeps a read or write transaction open for a while. */
 #include <sqlite3.h>
 #include <stddef.h>
 

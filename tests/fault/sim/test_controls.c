@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Do the rules notice?  What is broken here on purpose is not the core, but
- * what it may count on, or what it is told; the core itself is broken by
- * tests/fault/mutants.
+ * Negative controls, which show that the invariants detect faults. They break
+ * the library's assumptions or the recorded results on purpose, but not the
+ * library itself. tests/fault/mutants does that.
  */
 #include "unit.h"
 
 #include "invariants.h"
 #include "trials.h"
 
-/* ---- a subscriber that is told two messages in the wrong order ---- */
+/* ---- a subscriber receives two messages in the wrong order ---- */
 
 static void swap_two(struct world *w)
 {
@@ -48,7 +48,7 @@ static void test_swapped_messages_are_noticed(void **state)
         "swapped_messages");
 }
 
-/* ---- a message that the broker got, and nobody knows of ---- */
+/* ---- a power cut undoes a message that the broker has received ---- */
 
 static void tune_no_barrier(struct params *p, struct luck *l)
 {
@@ -58,7 +58,7 @@ static void tune_no_barrier(struct params *p, struct luck *l)
     p->rates[POWER_CUT] = 20;
 }
 
-static void test_normal_writer_without_the_barrier_sends_phantoms(void **state)
+static void test_normal_writer_without_sync_sends_undone_messages(void **state)
 {
     (void)state;
     trials_must_break(&(struct trials){.test = __func__,
@@ -69,7 +69,7 @@ static void test_normal_writer_without_the_barrier_sends_phantoms(void **state)
         "normal_writer_no_barrier");
 }
 
-/* ---- a disk that lies ---- */
+/* ---- a disk that ignores syncs ---- */
 
 static void tune_liar(struct params *p, struct luck *l)
 {
@@ -78,7 +78,7 @@ static void tune_liar(struct params *p, struct luck *l)
     p->rates[POWER_CUT] = 20;
 }
 
-static void test_disk_that_lies_loses_commits(void **state)
+static void test_disk_that_ignores_syncs_loses_commits(void **state)
 {
     (void)state;
     trials_must_break(&(struct trials){.test = __func__,
@@ -89,7 +89,7 @@ static void test_disk_that_lies_loses_commits(void **state)
         "disk_that_lies");
 }
 
-/* ---- an effect too many ---- */
+/* ---- a command takes effect twice ---- */
 
 static void double_effect(struct world *w)
 {
@@ -120,8 +120,8 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_swapped_messages_are_noticed),
-        cmocka_unit_test(test_normal_writer_without_the_barrier_sends_phantoms),
-        cmocka_unit_test(test_disk_that_lies_loses_commits),
+        cmocka_unit_test(test_normal_writer_without_sync_sends_undone_messages),
+        cmocka_unit_test(test_disk_that_ignores_syncs_loses_commits),
         cmocka_unit_test(test_second_effect_is_noticed),
     };
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Episodes with all faults at once.  Seeds that once found a fault come first;
- * what never came up in all of them was not tried, and fails the test.
+ * Episodes with all faults at once. The seeds that have found bugs run first.
+ * The last test fails if some event never occurred, because it was then not
+ * tested.
  */
 #include "unit.h"
 
@@ -12,7 +13,7 @@
 
 static struct tally all;
 
-static void test_found_seeds_keep_all_rules(void **state)
+static void test_regression_seeds_keep_all_rules(void **state)
 {
     FILE *seeds = fopen(SIM_SEEDS, "r");
     uint64_t count = 0;
@@ -64,7 +65,8 @@ static void test_waiting_for_batches_keeps_all_rules(void **state)
         .marks = {BATCHED, MARKS}});
 }
 
-/* Backlogs of more than a look-ahead, with fewer other faults. */
+/* The backlogs are longer than the sender's look-ahead, and other faults are
+ * rarer. */
 static void tune_acl(struct params *p, struct luck *l)
 {
     episode_tune_acl(p, l);
@@ -134,8 +136,9 @@ static int missing(uint64_t least)
     return count;
 }
 
-/* D4.  What is rare gets some lives more. */
-static void test_everything_came_up(void **state)
+/* D4: every fault and outcome must have occurred. Extra episodes run if a rare
+ * one is missing. */
+static void test_every_fault_and_outcome_occurred(void **state)
 {
     uint64_t least = getenv("POSTBAG_PROVE") != NULL ? 20 : 1;
     uint64_t most = all.episodes * 4;
@@ -154,12 +157,12 @@ static void test_everything_came_up(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_found_seeds_keep_all_rules),
+        cmocka_unit_test(test_regression_seeds_keep_all_rules),
         cmocka_unit_test(test_episodes_keep_all_rules),
         cmocka_unit_test(test_waiting_for_batches_keeps_all_rules),
         cmocka_unit_test(test_wrong_acl_keeps_all_rules),
         cmocka_unit_test(test_tight_disk_keeps_all_rules),
-        cmocka_unit_test(test_everything_came_up),
+        cmocka_unit_test(test_every_fault_and_outcome_occurred),
     };
 
     trials_filter(argc, argv);

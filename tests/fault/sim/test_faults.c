@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The ten faults that the design is measured by, T1 to T10: episodes turned
- * towards each, with the others around it; and what a stranger asks first.
+ * The ten faults T1 to T10 that the design must withstand. Each test makes one
+ * of them frequent, mostly with the other faults still enabled. Tests of the
+ * basic guarantees follow.
  */
 #include "unit.h"
 
@@ -22,7 +23,7 @@ static void nothing(struct params *p)
     p->coalesces = 0;
 }
 
-/* ---- T1: what was rolled back was never there ---- */
+/* ---- T1: a rollback leaves no message ---- */
 
 static void tune_T1(struct params *p, struct luck *l)
 {
@@ -43,7 +44,7 @@ static void test_T1_rollback_leaves_no_outbox_row(void **state)
         .marks = {ROLLED_BACK, SAVEPOINT_BACK, MARKS}});
 }
 
-/* ---- T2: what was committed is sent ---- */
+/* ---- T2: every committed message is sent ---- */
 
 static void tune_T2(struct params *p, struct luck *l)
 {
@@ -89,7 +90,7 @@ static void test_T3_two_relays_have_one_owner(void **state)
         .marks = {TAKEN_OVER, MARKS}});
 }
 
-/* ---- T4: the broker has it, and the process ends ---- */
+/* ---- T4: the process crashes after the broker has received a message ---- */
 
 static void tune_T4(struct params *p, struct luck *l)
 {
@@ -113,7 +114,7 @@ static void test_T4_crash_after_publish_sends_the_same_again(void **state)
     assert_true(t.count[REPEATED] > 0);
 }
 
-/* ---- T5: the same command again and again ---- */
+/* ---- T5: a command is delivered repeatedly ---- */
 
 static void tune_T5(struct params *p, struct luck *l)
 {
@@ -136,7 +137,7 @@ static void test_T5_concurrent_duplicates_have_one_effect(void **state)
         .marks = {ACCEPTED_AGAIN, MARKS}});
 }
 
-/* ---- T6: a command is stored, or handled, and the process ends ---- */
+/* ---- T6: the process crashes after storing or handling a command ---- */
 
 static void tune_T6(struct params *p, struct luck *l)
 {
@@ -159,7 +160,7 @@ static void test_T6_crash_before_the_ack_repeats_no_effect(void **state)
         .marks = {KILL_AT_HOOK, MARKS}});
 }
 
-/* ---- T7: the broker is away ---- */
+/* ---- T7: the broker is unreachable ---- */
 
 static void tune_T7(struct params *p, struct luck *l)
 {
@@ -169,7 +170,7 @@ static void tune_T7(struct params *p, struct luck *l)
     more(p, MUTE_CONNECT, 200);
 }
 
-static void test_T7_broker_down_is_asked_at_due_times(void **state)
+static void test_T7_broker_outage_is_retried_with_backoff(void **state)
 {
     (void)state;
     trials_run(&(struct trials){.test = __func__,
@@ -180,7 +181,7 @@ static void test_T7_broker_down_is_asked_at_due_times(void **state)
         .marks = {OUTAGE, REFUSE_CONNECT, MUTE_CONNECT, MARKS}});
 }
 
-/* ---- T8: what can never be sent ---- */
+/* ---- T8: a message can never be delivered ---- */
 
 static void tune_T8(struct params *p, struct luck *l)
 {
@@ -250,7 +251,7 @@ static void test_T10_order_of_a_key_survives_refusals(void **state)
         .marks = {HELD, BEHIND, REPEATED, MARKS}});
 }
 
-/* ---- what a stranger asks first ---- */
+/* ---- basic guarantees ---- */
 
 static void tune_no_relay(struct params *p, struct luck *l)
 {
@@ -280,7 +281,8 @@ static void tune_no_fault(struct params *p, struct luck *l)
     (void)l;
     nothing(p);
     p->processes = 1;
-    /* a single one is cut when a command meets the firmware's write lock */
+    /* A single connection would be closed when a command arrives while the
+     * firmware holds the write lock. */
     p->has_two_connections = 1;
 }
 
@@ -306,7 +308,7 @@ static void tune_publish_and_crash(struct params *p, struct luck *l)
     more(p, KILL_AT_PUBLISH, 200);
 }
 
-/* A subscriber that drops ids that it knows sees each once. */
+/* A subscriber that ignores known ids sees each message exactly once. */
 static void test_crash_after_publish_has_no_second_effect(void **state)
 {
     struct tally t;
@@ -322,7 +324,7 @@ static void test_crash_after_publish_has_no_second_effect(void **state)
     assert_true(t.publishes > t.stood);
 }
 
-/* ---- what comes back when the power is cut behind it ---- */
+/* ---- a power cut must not bring a dead message back ---- */
 
 static void tune_deaths(struct params *p, struct luck *l)
 {
@@ -331,14 +333,14 @@ static void tune_deaths(struct params *p, struct luck *l)
     p->keys = 1;
     p->is_full_writer = 1;
     p->most_messages = 300;
-    p->mqtt_version = 5; /* the other has no refusals */
+    p->mqtt_version = 5; /* MQTT 3.1.1 cannot refuse a message */
     p->batch = 40;
     p->config.max_attempts = luck_below(l, 2) ? 1 : 20;
     more(p, REFUSE_FOR_GOOD, 300);
     more(p, POWER_CUT, 100);
 }
 
-static void test_dead_one_whose_key_went_on_stays_dead(void **state)
+static void test_dead_message_stays_dead_after_a_power_cut(void **state)
 {
     (void)state;
     trials_run(&(struct trials){.test = __func__,
@@ -349,7 +351,7 @@ static void test_dead_one_whose_key_went_on_stays_dead(void **state)
         .marks = {DEAD, POWER_CUT, MARKS}});
 }
 
-/* ---- commands of a key, whose handlers ask for another try ---- */
+/* ---- commands of one key, whose handlers ask for a retry ---- */
 
 static void tune_command_keys(struct params *p, struct luck *l)
 {
@@ -361,7 +363,7 @@ static void tune_command_keys(struct params *p, struct luck *l)
     more(p, HANDLER_RETRIES, 300);
 }
 
-static void test_commands_of_a_key_wait_for_another_try(void **state)
+static void test_commands_of_a_key_wait_behind_a_retry(void **state)
 {
     (void)state;
     trials_run(&(struct trials){.test = __func__,
@@ -381,15 +383,15 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_T4_crash_after_publish_sends_the_same_again),
         cmocka_unit_test(test_T5_concurrent_duplicates_have_one_effect),
         cmocka_unit_test(test_T6_crash_before_the_ack_repeats_no_effect),
-        cmocka_unit_test(test_T7_broker_down_is_asked_at_due_times),
+        cmocka_unit_test(test_T7_broker_outage_is_retried_with_backoff),
         cmocka_unit_test(test_T8_poison_becomes_a_dead_letter),
         cmocka_unit_test(test_T9_expired_lease_is_taken_over),
         cmocka_unit_test(test_T10_order_of_a_key_survives_refusals),
         cmocka_unit_test(test_commit_without_relay_leaves_the_row_unsent),
         cmocka_unit_test(test_relay_gives_the_broker_one_event_per_id),
         cmocka_unit_test(test_crash_after_publish_has_no_second_effect),
-        cmocka_unit_test(test_dead_one_whose_key_went_on_stays_dead),
-        cmocka_unit_test(test_commands_of_a_key_wait_for_another_try),
+        cmocka_unit_test(test_dead_message_stays_dead_after_a_power_cut),
+        cmocka_unit_test(test_commands_of_a_key_wait_behind_a_retry),
     };
 
     trials_filter(argc, argv);

@@ -165,7 +165,7 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
     start_with_outages(
         r, luck_hits(&r->luck, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
     if (r->outage == OUTAGE_BEHIND_PROXY)
-        r->down_ms = 0; /* a late hang-up would look like one of them */
+        r->down_ms = 0; /* a late hang-up would look like a hidden outage */
     put(r, luck_hits(&r->luck, 500) ? "poison" : "oversize", 1,
         draw(r, 200, 8));
     send_readings(r, 120);
@@ -175,7 +175,8 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
         1);
 }
 
-/* The broker's kernel takes much of it before the broker reads the header. */
+/* The broker's kernel buffers much of the message before the broker reads the
+ * header. */
 static void an_oversized_message_dies_on_a_fast_link(struct radio *r)
 {
     r->rate = 1000000;

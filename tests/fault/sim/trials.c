@@ -19,7 +19,7 @@ static uint64_t times(void)
     return getenv("POSTBAG_FULL") != NULL ? 2 : 1;
 }
 
-/* One that notices says no more when it is asked twice. */
+/* Negative controls need no extra episodes, except in a proof run. */
 static uint64_t times_of_control(void)
 {
     return getenv("POSTBAG_PROVE") != NULL ? times() : 1;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * So many episodes of one kind as a test case.  The first rule that is broken
- * fails it, with the one command that plays this episode again;
- * POSTBAG_SIM_TRACE=1 before it prints what happens.
+ * Runs a series of similar episodes as one test case. The first violated
+ * invariant fails the test and prints the command that replays the episode. Add
+ * POSTBAG_SIM_TRACE=1 to that command to print every event.
  */
 #ifndef POSTBAG_SIM_TRIALS_H
 #define POSTBAG_SIM_TRIALS_H
@@ -10,20 +10,21 @@
 #include "episode.h"
 
 struct trials {
-    const char *test; /* its name, for the command */
-    const char *row;  /* of the table of proofs; NULL: none */
+    const char *test; /* the test's name, for the replay command */
+    const char *row;  /* its row in the table of proofs, or NULL */
     episode_tune tune;
     uint64_t first_seed;
-    uint64_t episodes; /* in the small size */
-    /* what is counted as a trial; ends with MARKS */
+    uint64_t episodes; /* the number of episodes in a default run */
+    /* The events that count as trials. The list ends with MARKS. */
     enum sim_mark marks[5];
 };
 
-/* Runs them, each eighth twice for the same trace. */
+/* Runs the episodes. Every eighth runs twice and must give the same trace. */
 struct tally trials_run(const struct trials *t);
-/* Of a control: how many of the episodes break a rule, which must be so. */
+/* Runs a negative control: at least one episode must violate an invariant. */
 void trials_must_break(const struct trials *t, const char *control);
-/* Only the test of this name, if one is given, as the command does. */
+/* Selects only the test named in argv[1], if any, as the replay command
+ * needs. */
 void trials_filter(int argc, char **argv);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A connection as a relay sees it: the functions of transport.h.  What the
- * contract forbids is a rule broken, too.
+ * A connection as the relay sees it: the functions of transport.h. A call that
+ * breaks the transport's contract counts as a violated invariant.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -76,8 +76,8 @@ static uint64_t mix_text(uint64_t print, const char *text)
     return text == NULL ? mix(print, "", 0) : mix(print, text, strlen(text));
 }
 
-/* Member `name`, not the first, leaves the event; its value goes to out[VALUE_BYTES], if
- * there is one. */
+/* Removes the string member `name`, which must not be the first, from the
+ * event. Copies its value to out[VALUE_BYTES], unless out is NULL. */
 static void take_member(char *event, const char *name, char *out)
 {
     char head[24];
@@ -106,7 +106,8 @@ static void take_replay(char *event)
         memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
 }
 
-/* With receipts, each run of a relay draws the end of the stream anew. */
+/* With receipts, each run of a relay draws a new suffix for the stream id, so
+ * the hash omits that suffix. */
 static uint64_t mix_sequence(
     const struct world *w, uint64_t print, const char *sequence)
 {
@@ -118,7 +119,7 @@ static uint64_t mix_sequence(
         mix(print, sequence, FIXED_DIGITS), sequence + STREAM_DIGITS);
 }
 
-/* Of MQTT 3.1.1, where the event is one JSON object. */
+/* Hashes an MQTT 3.1.1 event, which is one JSON object. */
 static uint64_t print_of_event(const struct world *w, uint64_t print,
     const struct postbag_frame *f, char *id)
 {
@@ -136,8 +137,8 @@ static uint64_t print_of_event(const struct world *w, uint64_t print,
     return mix_sequence(w, mix_text(print, event), sequence);
 }
 
-/* All but replay, and time and timequality, which are put right once the clock
- * is set.  The id goes to id[VALUE_BYTES]. */
+/* Hashes a frame, and copies its id to id[VALUE_BYTES]. The hash omits replay,
+ * and also time and timequality, which are corrected once the clock is set. */
 static uint64_t print_of(
     const struct world *w, const struct postbag_frame *f, char *id)
 {
@@ -163,7 +164,8 @@ static uint64_t print_of(
     return mix(print, &f->retain, sizeof(f->retain));
 }
 
-/* What the broker says to it, and when.  One of 3.1.1 cannot refuse. */
+/* Chooses the reason code and the time of the PUBACK. An MQTT 3.1.1 broker
+ * cannot refuse a message. */
 static void plan_answer(
     struct wire *wire, struct message *m, struct flight *flight)
 {
@@ -232,11 +234,13 @@ static void reach_broker(
         flight->ack_us = 0;
         end_soon(wire, 3000);
         if (luck_hits(&w->luck, 300))
-            wire->lost_us = 0; /* nobody tells: the relay has to notice */
+            /* no disconnect is reported: the relay must time out */
+            wire->lost_us = 0;
     }
 }
 
-/* PUBACKs of a connection come in order, or not. */
+/* Keeps a connection's PUBACKs in order, unless ACKS_REORDERED strikes. If that
+ * fault's rate is 0, the PUBACKs keep their random times. */
 static void line_up(struct wire *wire, struct flight *flight)
 {
     struct world *w = wire->world;
@@ -282,7 +286,8 @@ static int send_question(
     return POSTBAG_OK;
 }
 
-/* The events of a batch, or else the frame itself.  No payload has a brace. */
+/* Splits a batch into its events, or copies a single frame, and returns the
+ * count. It relies on payloads that contain no brace. */
 static int unpack(
     struct wire *wire, const struct postbag_frame *f, struct postbag_frame *out)
 {
@@ -408,7 +413,7 @@ static int wire_update_subscriptions(struct postbag_transport *t,
     return wire_subscribe(t, &list[0].filter, count);
 }
 
-/* Now and then it fails, as Paho's does on a full socket. */
+/* This sometimes fails, as it does with Paho on a full socket. */
 static int wire_withhold_puback(struct postbag_transport *t)
 {
     self(t)->is_withheld = luck_hits(&self(t)->world->luck, 900);
@@ -444,8 +449,9 @@ static void forget_flights(struct wire *wire, int is_told)
     wire->flight_count = 0;
 }
 
-/* What became of a held one is written at once: if the database is busy until
- * the connection ends, nobody remembers. */
+/* The relay writes a held message's result at once. If the database stays busy
+ * until the connection ends, the result is lost and the message may be sent
+ * again. */
 static void forget_unwritten(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++)

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * All that there is in an episode: a clock, a disk, a broker, processes with
- * firmware and relays, the book of what must hold, and what the last look at
- * the database saw.  One thread; time passes only where the episode says.
+ * The whole state of an episode: the clock, the disk, the broker, the processes
+ * with their firmware and relays, the reference model (book.h), and the last
+ * snapshot of the database (look.h). There is one thread, and time passes only
+ * when the simulation advances it.
  */
 #ifndef POSTBAG_SIM_WORLD_H
 #define POSTBAG_SIM_WORLD_H
@@ -20,10 +21,10 @@
 
 enum { PROCESSES = 3, LOCKS = 16, CONSUMERS = 3 };
 
-/* What an episode draws from its seed. */
+/* The parameters that an episode draws from its seed. */
 struct params {
     unsigned rates[FAULTS];
-    unsigned steps;     /* of the chaos */
+    unsigned steps;     /* length of the phase with faults */
     unsigned processes; /* 1..3, each with a relay */
     unsigned keys, page_size, sector;
     unsigned topics;                     /* 0: each message has its own */
@@ -34,16 +35,17 @@ struct params {
     int has_plain_writers, is_full_writer, has_operator;
     int has_order; /* 0: messages have no keys */
     uint32_t ttl_ms;
-    unsigned coalesces, urgent;     /* permille of messages */
-    int has_no_relay;               /* before all is healed */
-    int disk_lies;                  /* it takes no sync for one */
-    unsigned mqtt_version;          /* of all connections: 4 is 3.1.1 */
-    unsigned loses;                 /* permille, after the PUBACK: backend.h */
-    int consumer_lies;              /* it confirms whatever is asked */
-    int has_two_connections;        /* whatever the seed */
-    int starts_denied;              /* the ACL is wrong from the start */
-    int64_t tight_bytes;            /* free on a tight disk: acl.h */
-    void (*spoil)(struct world *w); /* what a control does before the end */
+    unsigned coalesces, urgent; /* permille of messages */
+    int has_no_relay;        /* no relay runs until the faults have stopped */
+    int disk_lies;           /* the disk ignores syncs */
+    unsigned mqtt_version;   /* of all connections: 4 is 3.1.1 */
+    unsigned loses;          /* permille, after the PUBACK: backend.h */
+    int consumer_lies;       /* it confirms whatever is asked */
+    int has_two_connections; /* never use single_connection */
+    int starts_denied;       /* the ACL is wrong from the start */
+    int64_t tight_bytes;     /* free on a tight disk: acl.h */
+    /* a negative control's change before the last check */
+    void (*spoil)(struct world *w);
     struct postbag_config config;
 };
 
@@ -60,17 +62,17 @@ struct world {
 
     /* Never goes back; the time since boot is counted from boot_us. */
     int64_t now_us, boot_us;
-    int64_t wall_offset_ms; /* wall clock less now */
+    int64_t wall_offset_ms; /* the wall clock minus the simulated time */
     uint8_t boot;
 
     struct memdisk *disk;
     struct file_lock locks[LOCKS];
     struct process processes[PROCESSES];
-    unsigned next_number; /* of a process: each life has its own */
+    unsigned next_number; /* the last process id; each start takes a new one */
     struct process *running;
-    int depth;      /* of calls into them */
-    int is_cutting; /* the power was cut within one */
-    int is_nested;  /* one runs while another one is in the middle */
+    int depth;      /* number of calls into processes that have not returned */
+    int is_cutting; /* the power was cut during such a call */
+    int is_nested;  /* a process has preempted another */
     int64_t io_heals_us, room_heals_us;
     struct sqlite3 *stranger; /* another program's connection */
     int64_t stranger_until_us;
@@ -80,13 +82,16 @@ struct world {
     struct backend backend;
     struct book book;
     struct look seen, before;
-    struct process bystander; /* the port of who only looks */
-    struct process *stepped;  /* whose relay the last step was; NULL: none's */
-    struct process *owner;    /* of the destination */
-    unsigned owner_number;    /* its life then */
-    int was_nested;           /* in the last step, */
-    struct process *nested_owner; /* and this one took over */
-    /* Deaths, takeovers, whatever makes it right to send something again. */
+    struct process bystander; /* provides the port for admin connections */
+    /* the process whose relay ran in this step, or NULL */
+    struct process *stepped;
+    struct process *owner; /* of the destination */
+    /* the owner's process id when it acquired the lease */
+    unsigned owner_number;
+    int was_nested; /* a process was preempted in this step */
+    /* the preempting process, if it took the lease */
+    struct process *nested_owner;
+    /* Counts crashes, takeovers and other events that justify a resend. */
     uint64_t disruptions;
     int is_healed, must_look_at_all;
     uint64_t sent_before_healed, waited_before_healed;
@@ -95,16 +100,17 @@ struct world {
     uint64_t steps;
     uint64_t hash; /* of the trace */
     int is_traced;
-    char broken[400]; /* the first rule that did not hold, and how; or "" */
+    char broken[400]; /* describes the first violated invariant, or is "" */
 };
 
-/* One event of the trace. */
+/* Adds one line to the trace. */
 void say(struct world *w, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* A rule does not hold. */
+/* Records that an invariant is violated. */
 void broken(struct world *w, const char *rule, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Is it time for this fault?  Counted only by happened. */
+/* Decides at random whether to inject the fault now. The caller counts it with
+ * happened(). */
 int strikes(struct world *w, enum sim_mark fault);
 void happened(struct world *w, enum sim_mark what);
 
@@ -115,12 +121,12 @@ static inline int64_t boot_ms(const struct world *w)
 }
 
 const char *world_db(struct world *w);
-/* All processes are gone; begins the next boot. */
+/* Reboots after a power cut has killed all processes. */
 void world_cut(struct world *w);
 /* Another program reads or writes for a while: stranger.c. */
 void stranger_begin(struct world *w, enum sim_mark fault);
-void stranger_end(struct world *w);   /* if it is time */
-void stranger_leave(struct world *w); /* at once */
+void stranger_end(struct world *w); /* ends the transaction if its time is up */
+void stranger_leave(struct world *w); /* ends the transaction at once */
 /* The wall clock as the processes see it, for the disk. */
 int64_t world_wall_ms(void *ctx);
 
