@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Another connection takes a lock before the k-th call of a public function,
- * and leaves it after it, or only when the act is over.
+ * Another connection holds a lock during the k-th call of a public function, or
+ * during that call and all later ones of the act.
  */
 #include "scene.h"
 
@@ -22,8 +22,8 @@ static void leave(void)
     rival = NULL;
 }
 
-/* It stays connected, which costs less; but not beside who needs the database
- * for himself. */
+/* The rival stays connected, because that is faster, unless the scenario needs
+ * exclusive access. */
 static void take(const struct torture *t, const char *sql)
 {
     if (has_lock || !stage_exists())
@@ -46,7 +46,7 @@ static void let_go(const struct torture *t)
 
 static void before(struct torture *t)
 {
-    let_go(t); /* of a call that nothing comes after */
+    let_go(t); /* NOTE does not run the `after` hook */
     if (fuse_ask(FUSE_LOCK, LOCK_WRITE))
         take(t, "BEGIN IMMEDIATE");
     if (fuse_ask(FUSE_LOCK, LOCK_READ))

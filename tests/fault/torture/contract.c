@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See contract.h.  A comment and the declaration that follows it at once belong
- * together. */
+/* See contract.h. A comment belongs to the declaration that directly follows
+ * it. */
 #include "contract.h"
 
 #include <ctype.h>
@@ -50,7 +50,7 @@ static char *read_header(const char *name)
     return text;
 }
 
-/* The identifier that ends before the first parenthesis. */
+/* The name is the identifier before the first parenthesis. */
 static void take_name(struct promise *p, const char *declaration)
 {
     const char *end = strchr(declaration, '(');
@@ -170,7 +170,7 @@ static int is_of_all_admins(int err)
 
 static int names(const struct promise *p, int err, int depth);
 
-/* After @return: "as postbag_x and postbag_y". */
+/* Follows references after @return, such as "as postbag_x and postbag_y". */
 static int others_name(const struct promise *p, int err, int depth)
 {
     const char *said = strstr(p->comment, "@return");

@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What include/postbag says of each public function: that it is there, and
- * which errors its comment names.  Read from the headers themselves, so that
- * no second list can say otherwise.
+ * The public functions, and the errors that each one's comment documents. They
+ * are parsed from the headers in include/postbag, so that there is no second
+ * list to keep up to date.
  */
 #ifndef POSTBAG_TORTURE_CONTRACT_H
 #define POSTBAG_TORTURE_CONTRACT_H
 
 #include <stddef.h>
 
-/* 0 to contract_count() - 1; in the order of the headers' names. */
+/* The functions are numbered from 0 to contract_count() - 1, header by
+ * header. */
 size_t contract_count(void);
 const char *contract_name(size_t i);
-/* -1: there is no such function. */
+/* Returns the function's index, or -1 if there is no such function. */
 int contract_find(const char *function);
 
-/* May it return this error?  Also what its comment says by "as postbag_x", and
- * what admin.h says of all its calls.  1 where its comment names no error. */
+/* Returns 1 if the function may return this error. That includes errors that
+ * its comment refers to with "as postbag_x", and those that admin.h documents
+ * for all its calls. If the comment names no error, any is allowed. */
 int contract_allows(const char *function, int err);
 
 #endif

@@ -62,15 +62,17 @@ static const struct delivery *find(const struct torture *t, long long seq)
     return NULL;
 }
 
-/* Of the furnished database; one was held. */
+/* Returns 1 for a message that was already delivered or dead in the furnished
+ * database. */
 static int was_settled_before(const struct torture *t, long long seq)
 {
     return t->base == STAGE_FURNISHED && seq <= STAGE_SETTLED &&
            seq != STAGE_HELD;
 }
 
-/* Each row that counts as delivered left, and with its id.  A row stays
- * published if only its replay has expired or was replaced. */
+/* Each message that counts as delivered must have been sent. A row also stays
+ * 'published' if only its replay has expired or was replaced, so those rows are
+ * skipped. */
 static void compare_rows(struct torture *t)
 {
     sqlite3_stmt *s = NULL;
@@ -96,8 +98,8 @@ static void compare_rows(struct torture *t)
     (void)sqlite3_finalize(s);
 }
 
-/* Of a key, what left first left in the order of the log; and twice only what
- * the act sent. */
+/* A message must keep its id, and the first sends of a key must be in seq
+ * order. Only a message that the act has sent may be sent twice. */
 static void compare_order(struct torture *t)
 {
     for (size_t i = 0; i < t->sent_count; i++) {
@@ -105,7 +107,7 @@ static void compare_order(struct torture *t)
         const struct delivery *first = find(t, d->seq);
 
         if (first == NULL)
-            continue; /* it is the first itself, if not another */
+            continue; /* not reached: find returns at least d itself */
         EXPECT(t, strcmp(first->id, d->id) == 0,
             "message %lld left with two ids", d->seq);
         EXPECT(t, first == d || first->is_in_act,

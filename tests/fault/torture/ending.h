@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How each life ends: a relay delivers all that is there, and the database is
- * sound.  Nothing fails here; what does not hold is noted in t->wrong.
+ * The final check of a trial: a relay must deliver every message, and the
+ * database must be consistent. No faults are injected here. A failed check is
+ * recorded in t->wrong.
  */
 #ifndef POSTBAG_TORTURE_ENDING_H
 #define POSTBAG_TORTURE_ENDING_H

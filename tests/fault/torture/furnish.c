@@ -28,7 +28,7 @@ void furnish_bare(struct sqlite3 *db)
                   "CREATE TABLE effect(what TEXT NOT NULL)");
 }
 
-/* A relay that works until all is settled, and refuses this topic. */
+/* Runs a relay for 200 ms against a broker that refuses this topic. */
 static void relay(struct sim_port *sim, const char *topic, int reason)
 {
     struct fake_transport *out = fake_transport_new();

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* What stands in the databases of the stage. */
+/* The initial contents of the test databases. */
 #ifndef POSTBAG_TORTURE_FURNISH_H
 #define POSTBAG_TORTURE_FURNISH_H
 
 struct sqlite3;
 
-/* The application's tables: state(n), one row, and effect(what). */
+/* Creates the application's tables: state(n), with one row, and
+ * effect(what). */
 void furnish_bare(struct sqlite3 *db);
-/* ... with an outbox and an inbox in which there is something of each kind:
- * settled, dead, held and waiting messages, two destinations, commands that are
- * due, done and dead. */
+/* Also creates an outbox and an inbox with rows of every kind: settled, dead,
+ * held and pending messages, two destinations, and commands that are due, done
+ * and dead. */
 void furnish_all(struct sqlite3 *db);
 
 #endif

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The one fuse of the program: which call fails, the how manieth of its kind,
- * and whether those after it do.  Whoever takes the place of a real call
- * (memory, port, transport, locks) asks it each time.  One thread.
+ * The "fuse" is the program's single fault injector. It is armed with the kind
+ * of call that fails, the number of that call, and whether later calls fail
+ * too. The wrappers for memory, the port, the transport and locks consult it at
+ * each call. It is not thread-safe.
  */
 #ifndef POSTBAG_TORTURE_FUSE_H
 #define POSTBAG_TORTURE_FUSE_H
@@ -16,48 +17,51 @@ enum fuse_group {
     FUSE_TRANSPORT, /* call: enum fake_call */
     FUSE_DISK,      /* call: enum memdisk_call */
     FUSE_LOCK,      /* call: enum lock_kind */
-    FUSE_STATEMENT  /* code: our error */
+    FUSE_STATEMENT  /* code: a Postbag error */
 };
 
-/* A way to fail. */
+/* A kind of fault: which call fails, and how. */
 struct blow {
     const char *name;
     enum fuse_group group;
     int call;
-    int code;    /* what the call answers */
-    int expect;  /* our error that it becomes; 0: any that is documented */
-    int is_half; /* of the disk: half of a write is done */
+    int code;    /* the value that the failing call returns */
+    int expect;  /* the resulting Postbag error; 0: any documented one */
+    int is_half; /* for the disk: the write fails halfway */
 };
 
-/* When. */
+/* Selects the calls that fail. With for_good, all calls after the nth fail
+ * too. */
 struct moment_of {
-    uint64_t nth; /* 1 is the first; 0: by chance */
+    uint64_t nth; /* 1 is the first call; 0: at random */
     int for_good;
-    uint64_t seed; /* by chance: of these calls so many in 1000 fail */
+    uint64_t seed; /* at random, per_mille of 1000 calls fail */
     unsigned per_mille;
 };
 
-/* Of calls that somebody else counts and fails (the disk in memory). */
+/* Hooks for calls that the in-memory disk counts and fails by itself. */
 struct fuse_hooks {
     void (*arm)(const struct blow *blow, const struct moment_of *when);
-    uint64_t (*struck)(void); /* since it was armed */
+    uint64_t (*struck)(void); /* failures since it was armed */
     void (*disarm)(void);
 };
 void fuse_hook(const struct fuse_hooks *hooks);
 
 void fuse_arm(const struct blow *blow, const struct moment_of *when);
-/* How many calls failed since it was armed. */
+/* Returns the number of calls that failed since it was armed. */
 uint64_t fuse_disarm(void);
-/* Calls that were asked for since it was armed. */
+/* Returns the number of matching calls since it was armed. */
 uint64_t fuse_asked(void);
-/* So far; it stays armed. */
+/* Returns the number of failed calls so far, and stays armed. */
 uint64_t fuse_struck(void);
-/* What this call must answer; 0: do your work. */
+/* Returns the code with which this call must fail, or 0 if it may proceed. */
 int fuse_ask(enum fuse_group group, int call);
-/* Only note which calls come, until it is disarmed; did this one? */
+/* fuse_learn records which kinds of calls occur, until fuse_disarm.
+ * fuse_has_learnt returns 1 if the call that this fault targets was among
+ * them. */
 void fuse_learn(void);
 int fuse_has_learnt(const struct blow *blow);
-/* What it is armed with; NULL: nothing. */
+/* Returns the armed fault, or NULL. */
 const struct blow *fuse_blow(void);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of all lives. */
+/* The table of all scenarios. */
 #include "lives.h"
 
 const struct life *const torture_lives[] = {&life_texts, &life_ids,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Every life, by the file that has it; torture_lives has them all. */
+/* All scenarios, grouped by source file. torture_lives lists them. */
 #ifndef POSTBAG_TORTURE_LIVES_H
 #define POSTBAG_TORTURE_LIVES_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lives of tools that look at a database. */
+/* Scenarios of tools that create, open or inspect a database. */
 #include "lives.h"
 
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "postbag/upgrade.h"
 #include "scene.h"
 
-/* ---- making and opening ------------------------------------------------- */
+/* ---- creating and opening ----------------------------------------------- */
 
 static int act_init(struct torture *t)
 {
@@ -48,7 +48,8 @@ const struct life life_init = {.name = "init",
     .act = act_init,
     .check = check_init};
 
-/* Another program has dropped tables.  They return with the record of it. */
+/* Another program has dropped tables. They must be recreated atomically with
+ * the record of that in outbox_meta. */
 static void set_up_dropped(struct torture *t)
 {
     scene_admin(t);
@@ -113,7 +114,7 @@ const struct life life_admin_open_writable = {.name = "admin_open_writable",
     .act = act_open,
     .detail = "writable"};
 
-/* ---- looking ------------------------------------------------------------ */
+/* ---- inspecting --------------------------------------------------------- */
 
 static int count_name(void *ctx, const char *name)
 {
@@ -320,7 +321,8 @@ static int note_ledger(
     return 0;
 }
 
-/* What cannot be read is a finding: then it is no lie that it was checked. */
+/* verify may report unreadable data as a finding instead of an error. It must
+ * not succeed silently without having checked both ledgers. */
 static int verify(struct torture *t)
 {
     const struct postbag_verify v = {.struct_size = sizeof(v),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Lives of firmware that relays: opening, steps, commands, threads. */
+/* Scenarios of firmware that runs a relay: opening, steps, commands,
+ * threads. */
 #include "lives.h"
 
 #include <string.h>
@@ -47,13 +48,13 @@ const struct life life_open = {.name = "open",
     .act = act_open,
     .flags = LIFE_EACH};
 
-/* The tables are made. */
+/* In this scenario, postbag_open has to create the tables. */
 const struct life life_open_bare = {.name = "open_bare",
     .base = STAGE_BARE,
     .set_up = set_up_open,
     .act = act_open};
 
-/* ---- what waits is sent ------------------------------------------------- */
+/* ---- sending the backlog ------------------------------------------------ */
 
 static void set_up_relay(struct torture *t)
 {
@@ -61,8 +62,8 @@ static void set_up_relay(struct torture *t)
     scene_engine(t);
 }
 
-/* The main loop of firmware goes on, whatever a step says; at the end of the
- * life it stops, and what could not be done is done by the next one. */
+/* Like a firmware's main loop, this keeps stepping after an error. It stops the
+ * engine at the end, and leaves unfinished work to the next relay. */
 static int act_relay(struct torture *t)
 {
     int err = scene_run_ms(t, LONG_MS);
@@ -86,8 +87,7 @@ static int act_relay(struct torture *t)
     return err != POSTBAG_OK ? err : stopped;
 }
 
-/* No message that is not there has left, and none counts as delivered that has
- * not. */
+/* No more messages count as delivered than have been sent. */
 static void check_relay(struct torture *t, int err)
 {
     int64_t acked = scene_get(t, "SELECT sum(delivered) FROM outbox_cursor"
@@ -106,8 +106,9 @@ const struct life life_relay = {.name = "relay",
     .check = check_relay,
     .flags = LIFE_LOCKS};
 
-/* ... messages each larger than all before, so that buffers grow; with MQTT
- * 3.1.1, whose frames do not tell the fake transport what they are. */
+/* Each added message is larger than all before it, so that buffers must grow.
+ * relay_json uses MQTT 3.1.1, where the fake transport cannot identify
+ * messages. */
 static void set_up_relay_large(struct torture *t)
 {
     scene_app(t);
@@ -133,7 +134,7 @@ const struct life life_relay_json = {.name = "relay_json",
     .flags = LIFE_EACH | LIFE_LOCKS | LIFE_NO_IDS,
     .detail = "3.1.1"};
 
-/* ... which the broker refuses. */
+/* The broker refuses one of the messages. */
 static void set_up_relay_refused(struct torture *t)
 {
     set_up_relay(t);
@@ -189,7 +190,8 @@ static enum postbag_outcome slow(void *ctx, const struct postbag_command *cmd)
     return POSTBAG_DONE;
 }
 
-/* Goes on where it ended: numbers[3] counts what was done. */
+/* After a failure this resumes at the failed call. numbers[3] counts the calls
+ * that have succeeded. */
 static int subscribe(struct torture *t)
 {
     const struct postbag_version_rules rules = {
@@ -226,8 +228,8 @@ static void set_up_commands(struct torture *t)
     scene_engine(t);
 }
 
-/* A command of this number comes in, or is refused: then the broker delivers it
- * again. */
+/* Delivers a command. If the engine refuses it, the connection ends, so that
+ * the broker would deliver it again. */
 static int arrive(struct torture *t, const char *topic, const char *id)
 {
     const struct postbag_property p[] = {{"id", id}, {"partitionkey", "k"},
@@ -265,7 +267,7 @@ static int deliver(struct torture *t, const char *topic, const char *id)
 {
     int err = arrive(t, topic, id);
 
-    /* what counts as stored must be done in the end, and once */
+    /* An acknowledged command must eventually be handled exactly once. */
     if (err == POSTBAG_OK)
         t->numbers[*id == '1' ? 0 : 1] |= topic[4] == 'a' ? 1 : 2;
     return err;
@@ -294,7 +296,7 @@ static int act_commands(struct torture *t)
             first = err;
     }
     if (first == POSTBAG_OK)
-        first = (int)t->numbers[2]; /* what a handler ran into */
+        first = (int)t->numbers[2]; /* an error inside a handler */
     t->numbers[2] = POSTBAG_OK;
     return first;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lives of firmware that claims requests and pulls commands. */
+/* Scenarios of firmware that claims requests and pulls commands. */
 #include "lives.h"
 
 #include <string.h>
@@ -71,7 +71,7 @@ static int serve(struct torture *t)
     return err;
 }
 
-/* The effect, its message and the mark: all or nothing. */
+/* The effect, its message and the state 'done' must commit together. */
 static void check_claim(struct torture *t, int err)
 {
     int64_t state = scene_get(t, "SELECT n FROM state");
@@ -194,7 +194,7 @@ const struct life life_pull_and_keep = {.name = "pull_and_keep",
     .act = act_pull,
     .check = check_pull};
 
-/* ---- put off ------------------------------------------------------------ */
+/* ---- postponing a command ----------------------------------------------- */
 
 static int act_put_off(struct torture *t)
 {
@@ -206,7 +206,7 @@ static int act_put_off(struct torture *t)
     if (err != POSTBAG_OK)
         return err;
     if (t->is_again && cmd.id_len == 1 && *(const char *)cmd.id != '1')
-        return POSTBAG_OK; /* EIO: it had been put off */
+        return POSTBAG_OK; /* it was postponed despite EIO */
     err = CALL(t, postbag_inbox_put_off, t->w, cmd.arrival, how, &is_dead);
     t->is_unknown = err == POSTBAG_EIO;
     if (err == POSTBAG_OK)
@@ -261,7 +261,7 @@ static int act_add(struct torture *t)
         .headers = "{}"};
 
     if (t->is_again && scene_get(t, ADDED) > 0)
-        return POSTBAG_OK; /* EIO: it had been committed */
+        return POSTBAG_OK; /* it was committed despite EIO */
     int err = CALL(t, postbag_begin, t->w);
     if (err != POSTBAG_OK)
         return err;

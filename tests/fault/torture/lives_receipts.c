@@ -25,7 +25,7 @@ struct variant {
 
 static struct {
     void (*deliver)(void *ctx, const struct fake_sent *s);
-    unsigned copies[SEQS]; /* that the broker has acknowledged */
+    unsigned copies[SEQS]; /* counts the acknowledged copies by seq */
     unsigned batches;
     char question[512];
     char unpacked[TEXT]; /* the last input of deflate */
@@ -44,7 +44,7 @@ static int deflate(
     return POSTBAG_OK;
 }
 
-/* Topic "never" loses every copy, and "once/..." the first. */
+/* The broker loses every copy on topic "never", and the first on "once/...". */
 static void pass_on(struct torture *t, const struct fake_sent *s)
 {
     const struct variant *v = t->life->detail;

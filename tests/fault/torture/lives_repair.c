@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lives of tools that change a database.  Each change is whole or is not: a
- * query says how much of it there is.
+ * Scenarios of tools that change a database. Each change must be atomic, and a
+ * query measures how much of it was applied.
  */
 #include "lives.h"
 
@@ -16,7 +16,7 @@ struct change {
     int (*make)(struct torture *t);
     const char *query;
     int64_t before, after;
-    int in_parts; /* what is between them may be there after an error */
+    int in_parts; /* an error may leave a value between before and after */
 };
 
 static const struct change *of(const struct torture *t)
@@ -24,7 +24,8 @@ static const struct change *of(const struct torture *t)
     return t->life->detail;
 }
 
-/* EIO of a commit: look before you do it again. */
+/* A commit that returned EIO may have succeeded, so check before repeating
+ * it. */
 static int act_change(struct torture *t)
 {
     if (t->is_again && of(t)->query != NULL && stage_exists() &&
@@ -150,7 +151,7 @@ CHANGE(discard,
     " (SELECT count(*) FROM outbox_lost WHERE reason = 'discarded')",
     10, 1);
 
-/* The request, and then the held row. */
+/* This stores the discard request, and then drops the held row. */
 static int discard_topic(struct torture *t)
 {
     int64_t count = -1;
@@ -209,7 +210,7 @@ static int archive(struct torture *t)
 CHANGE(archive, "SELECT archived FROM outbox_dest WHERE name = 'main'", 0,
     STAGE_SETTLED);
 
-/* More settled rows than the newest ones that stay. */
+/* Adds more settled rows than the newest ones that a purge always keeps. */
 static void set_up_purge(struct torture *t)
 {
     scene_app(t);
@@ -249,7 +250,8 @@ const struct life life_purge = {.name = "purge",
     .flags = LIFE_NO_END, /* its cursors were moved by hand */
     .detail = &(const struct change){.make = purge}};
 
-/* It works in a small WAL then, and cuts that afterwards. */
+/* With little free space, the purge keeps the WAL small and truncates it
+ * afterwards. */
 static void set_up_purge_short(struct torture *t)
 {
     set_up_purge(t);
@@ -326,8 +328,8 @@ static int prepare(struct torture *t)
     return CALL(t, postbag_prepare, &c, 1 << 20, 128 << 10, &t->why);
 }
 
-/* It may leave a table of its own after an error, which the next call
- * removes. */
+/* The query counts only the rows of the outbox and the inbox. A failed call may
+ * leave a temporary table behind, which the next call removes. */
 static const char rows_of_all[] =
     "SELECT (SELECT count(*) FROM outbox) * 100 + (SELECT count(*) FROM inbox)";
 

@@ -32,7 +32,7 @@ static struct {
     struct postbag_transport_ops ops;
     size_t next; /* the first request that is not acknowledged */
     unsigned qos;
-    char echo[40]; /* id of a message that has yet to come back; "": none */
+    char echo[40]; /* id of a message to echo back, or "" */
     void (*deliver)(void *ctx, const struct fake_sent *s);
 } broker;
 
@@ -224,7 +224,7 @@ static int has_lost_qos0(struct torture *t)
            stats.qos0_lost.count > 0;
 }
 
-/* Nothing fails any more, so all must complete without a restart. */
+/* With faults switched off, everything must complete without a restart. */
 static void tear_down(struct torture *t)
 {
     const struct script *s = t->life->detail;

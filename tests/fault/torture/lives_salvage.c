@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A life of a tool that makes a new database of one that cannot be read
- * everywhere.  What it leaves out it says; what has no memory is no damage.
+ * The scenario of a tool that salvages a database into a new one. It must
+ * report whatever it leaves out, and must not mistake a lack of memory for
+ * damage.
  */
 #include "lives.h"
 
@@ -52,7 +53,7 @@ static void expect_whole(struct torture *t, struct sqlite3 *db)
     EXPECT(t, rows == MAX_ROWS, "the limit is %lld", (long long)rows);
 }
 
-/* Only a disk hides something. */
+/* Only an I/O error may make data unreadable. */
 static int may_lose(const struct torture *t)
 {
     return t->is_disk && !t->is_again;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A life of what needs nothing below it, or only the port's luck; and of the
- * transport that is made before anything else. */
+/* Scenarios for functions that need no database: texts, ids, and the creation
+ * of the Paho transport. */
 #include "lives.h"
 
 #include <string.h>

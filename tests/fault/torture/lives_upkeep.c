@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lives of a relay that has to tidy up: what is too old, replaced, refused once
- * too often, held back by another destination; commands that come too early,
- * and those that are forgotten.
+ * Scenarios of a relay's housekeeping. Messages expire, are replaced, are
+ * refused too often, or are retained for another destination. Commands arrive
+ * ahead of their version, and have a short retention.
  */
 #include "lives.h"
 
@@ -16,8 +16,8 @@
 
 enum { NEWER_MS = 1200, UPKEEP_MS = 13000, BACKOFF_MS = 120000 };
 
-/* Some of a lane replace each other, some are too old when the relay first sees
- * them, some are refused again and again. */
+/* Some of these messages replace each other, some have expired when the relay
+ * first sees them, and some are refused repeatedly. */
 static const char tidied[] =
     "INSERT INTO outbox(topic, payload, key, coalesce, ttl_ms, priority) VALUES"
     " ('up/1', 'a', NULL, NULL, 1000, 0), ('up/2', 'b', NULL, 'c', NULL, 0),"
@@ -29,7 +29,7 @@ static const char newer[] =
     "INSERT INTO outbox(topic, payload, key, coalesce) VALUES"
     " ('up/6', 'i', 'k4', 'e'), ('up/7', 'j', NULL, 'c')";
 
-/* Nobody works for the other destination. */
+/* No relay serves the second destination. */
 static void set_up_upkeep(struct torture *t)
 {
     scene_app(t);
@@ -69,7 +69,7 @@ static int act_upkeep(struct torture *t)
     return err != POSTBAG_OK ? err : rest;
 }
 
-/* Each message of main is in one place, and what was not sent is in one. */
+/* Every message dropped for "main" must be recorded in outbox_lost. */
 static void check_upkeep(struct torture *t, int err)
 {
     int64_t lost = scene_get(t, "SELECT ifnull(sum(n), 0) FROM outbox_lost"
@@ -120,8 +120,8 @@ static void set_up_versions(struct torture *t)
     EXPECT(t, err == POSTBAG_OK, "on: %s", postbag_error_name(err));
 }
 
-/* A command of this key and version; if it is refused the broker delivers it
- * again. */
+/* Delivers a command with this key and version. If the engine refuses it, the
+ * connection ends, and the command is delivered again later. */
 static int arrive(struct torture *t, const char *key, const char *version)
 {
     char id[16];
@@ -153,8 +153,8 @@ static int run_and_work(struct torture *t, int64_t ms)
     return err;
 }
 
-/* Of key a one comes late, of key b one never; numbers[0] counts what the
- * broker need not deliver again. */
+/* Version 2 of key a arrives late, and version 2 of key b never arrives.
+ * numbers[0] counts the acknowledged commands. */
 static int act_versions(struct torture *t)
 {
     static const char *const all[][2] = {
@@ -176,7 +176,8 @@ static int act_versions(struct torture *t)
     return first;
 }
 
-/* What was acknowledged is there, and each done command has its effect. */
+/* Every acknowledged command is stored, and each done command has one
+ * effect. */
 static void check_versions(struct torture *t, int err)
 {
     int64_t effects = scene_get(t, "SELECT count(*) FROM effect");

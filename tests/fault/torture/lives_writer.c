@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lives of firmware that puts messages in its own transactions. */
+/* Scenarios of firmware that puts messages in its own transactions. */
 #include "lives.h"
 
 #include <string.h>
@@ -70,7 +70,8 @@ static int make_ids(struct torture *t)
     return err;
 }
 
-/* As postbag_commit says: did the one that ended with EIO commit? */
+/* Finds out whether a commit that returned EIO took effect, in the way that
+ * postbag_commit documents. */
 static int is_settled(struct torture *t, int *err)
 {
     int stored = 0;
@@ -115,7 +116,8 @@ static int act_put(struct torture *t)
     return err;
 }
 
-/* Both or neither; and both if the commit said so. */
+/* The state and its messages are both stored or both absent. They must be
+ * stored if the commit succeeded. */
 static void check_put(struct torture *t, int err)
 {
     int64_t state = scene_get(t, "SELECT n FROM state");
@@ -139,7 +141,8 @@ const struct life life_put = {.name = "put",
     .act = act_put,
     .check = check_put};
 
-/* ... beside an engine in this process, whose gate it shares. */
+/* The same puts beside an engine in this process, whose gate the writer
+ * shares. */
 static void set_up_beside_engine(struct torture *t)
 {
     scene_transports(t, 0);
@@ -154,7 +157,7 @@ const struct life life_put_beside_engine = {.name = "put_beside_engine",
     .check = check_put,
     .flags = LIFE_LOCKS};
 
-/* ---- what is rolled back ------------------------------------------------ */
+/* ---- rollback ----------------------------------------------------------- */
 
 static int act_roll_back(struct torture *t)
 {
@@ -227,7 +230,7 @@ const struct life life_own_transaction = {.name = "own_transaction",
     .act = act_own_once,
     .check = check_own};
 
-/* ---- questions ---------------------------------------------------------- */
+/* ---- queries ------------------------------------------------------------ */
 
 static int act_ask(struct torture *t)
 {

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The loop of every program: each life, each blow, k = 1, 2 ... until the act
- * runs without one that fails, once and for good.
+ * The main loop of every program. For each scenario and each fault, it fails
+ * call k = 1, 2, ... until the act makes fewer than k calls. The call fails
+ * either once or from then on.
  *
- *   (default)        the first k, then fewer and fewer, of statements each; a
- *                    life has not every blow, and only some have long lives
- *   POSTBAG_FULL=1   more blows in each life
- *   POSTBAG_PROVE=1  every blow, once and for good at each k up to 16, then
- *                    at every quarter more
- *   POSTBAG_EACH=N   with that: each k up to N; hours, where N is large
+ * By default, the run is short: k grows in ever larger steps, except for
+ * statement faults. Each scenario gets only some of the faults, and only the
+ * statement program runs the long scenarios.
  *
- * Lives named on the command line are the only ones.
+ * POSTBAG_FULL=1 gives each scenario more faults. POSTBAG_PROVE=1 tries every
+ * fault in both modes, at each k up to 16 and then in steps of a quarter. With
+ * it, POSTBAG_EACH=N tries each k up to N, which takes hours for a large N.
+ *
+ * If scenarios are named on the command line, only those run.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -31,10 +33,10 @@ enum { LIVES = 96, MOST_K = 200000, BOTH_UP_TO = 2 };
 static const struct blow *blows;
 static size_t blow_count;
 static uint64_t trials;
-/* Each k up to this one, then fewer and fewer. */
+/* Every k up to this one is tried. Beyond it, the steps grow. */
 static uint64_t all_up_to;
 static int is_small;
-static size_t one_in = 1; /* so many blows */
+static size_t one_in = 1; /* a scenario gets one in so many faults */
 static struct torture current;
 
 static void report(const struct life *life, const struct blow *blow,
@@ -68,8 +70,8 @@ static int is_each(const struct life *life)
                (life->flags & LIFE_EACH) != 0);
 }
 
-/* The small size: a life has some of many blows, and each at its first calls
- * once and for good, later one of both. */
+/* In a short run, a scenario gets only some of the faults. The first calls fail
+ * both once and permanently, and later calls in only one of these modes. */
 static int is_left_out(
     const struct life *life, size_t blow, const struct moment_of *when)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The library, its ports and its transport get no memory: each of their
- * requests fails in its turn.  The linker puts these functions before libc's,
- * for all that is linked statically; SQLite and Paho are not. */
+/* Each allocation of the library, its ports and its transport fails in turn.
+ * The linker wraps libc's functions in all statically linked code, which
+ * excludes SQLite and Paho. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -38,7 +38,7 @@ static int decide_transport(void *ctx, enum fake_call call)
     return fuse_ask(FUSE_TRANSPORT, (int)call);
 }
 
-/* A thread that the system lets run when somebody waits for its end. */
+/* A fake thread, which runs only when it is joined. */
 static int thread_start(void *ctx, struct postbag_thread **out,
     const char *name, int niceness, void (*run)(void *arg), void *arg)
 {
@@ -138,7 +138,7 @@ uint64_t scene_print(struct torture *t)
     return print;
 }
 
-/* ---- what is opened ----------------------------------------------------- */
+/* ---- opening and closing handles ---------------------------------------- */
 
 void scene_app(struct torture *t)
 {
@@ -234,7 +234,7 @@ void scene_close(struct torture *t)
     t->app = NULL;
 }
 
-/* ---- what is done ------------------------------------------------------- */
+/* ---- actions ------------------------------------------------------------ */
 
 int scene_sql(struct torture *t, const char *sql)
 {
@@ -259,7 +259,7 @@ int scene_run_ms(struct torture *t, int64_t ms)
         if (first == POSTBAG_OK)
             first = err;
         EXPECT(t, next_us >= 0, "a step does not say when to come again");
-        /* that it is locked is news only if it stays so */
+        /* A locked database is logged only if it stays locked. */
         EXPECT(t,
             err == POSTBAG_OK || err == POSTBAG_EBUSY || t->log[0] != '\0',
             "a step failed with %s, and no line of the log says so",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Lives that go wrong on purpose: what a trial is to notice, it notices.
+ * Negative controls: scenarios with deliberate bugs, which a trial must detect.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -101,7 +101,8 @@ static void check_both(struct torture *t, int err)
         (long long)rows);
 }
 
-/* A name, and a part of what must be noticed. */
+/* A faulty scenario. `noticed` is a part of the failure message that it must
+ * cause. */
 struct wrong {
     const char *name, *noticed;
     int (*act)(struct torture *t);
@@ -138,7 +139,7 @@ static int is_noticed(const struct wrong *w, uint64_t nth)
     return struck > 0;
 }
 
-static void test_torture_notices_each_wrong_life(void **state)
+static void test_torture_detects_each_faulty_scenario(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(wrongs) / sizeof(wrongs[0]); i++) {
@@ -156,7 +157,7 @@ static void test_torture_notices_each_wrong_life(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_torture_notices_each_wrong_life)};
+        cmocka_unit_test(test_torture_detects_each_faulty_scenario)};
     int failed;
 
     stage_build();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SQLite gets no memory: each of its requests fails in its turn. */
+/* Each of SQLite's allocations fails in turn. */
 #include <sqlite3.h>
 #include <stdio.h>
 
@@ -17,7 +17,8 @@ static void *no_realloc(void *block, int size)
     return fuse_ask(FUSE_SQLITE_MEMORY, 0) ? NULL : real.xRealloc(block, size);
 }
 
-/* Without lookaside each request comes here. */
+/* Lookaside is switched off, so that every allocation reaches these
+ * functions. */
 static int take_place(void)
 {
     sqlite3_mem_methods mine;

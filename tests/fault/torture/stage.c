@@ -20,7 +20,7 @@
 
 static char folder[96];
 static char path[128];
-static struct memdisk *disk; /* NULL: a real one */
+static struct memdisk *disk; /* NULL: the real file system */
 static struct {
     unsigned char *bytes;
     size_t len;
@@ -105,9 +105,10 @@ int64_t stage_get(struct sqlite3 *db, const char *sql)
     return value;
 }
 
-/* ---- what the port does with files beside the database ----------------- */
+/* ---- the port's files beside the database ------------------------------- */
 
-/* On the disk in memory there are no files of ours: they are in the folder. */
+/* The in-memory disk holds only SQLite's files. Postbag's own files are
+ * redirected to the temporary folder. */
 static const char *beside(const char *name)
 {
     static char out[200];
@@ -164,7 +165,7 @@ void stage_port(struct sim_port *port)
     port->port.read_file = read_file;
     port->port.storage_check = storage_check;
     port->port.file_id = file_id;
-    port->port.reserve_pages = NULL; /* its -shm is no mapping */
+    port->port.reserve_pages = NULL; /* the -shm file is not memory-mapped */
 }
 
 /* ---- files -------------------------------------------------------------- */
@@ -215,7 +216,7 @@ void stage_set(enum stage_base base)
     demand(fclose(file) == 0, "cannot close the database");
 }
 
-/* All of it is in the file: nothing in the WAL. */
+/* The WAL has been checkpointed, so the main file holds everything. */
 static void keep_from_disk(enum stage_base base)
 {
     const unsigned char *all = memdisk_bytes(disk, NAME, &bases[base].len);
@@ -255,7 +256,7 @@ static uint64_t mix(uint64_t print, const void *bytes, int len)
     return (print ^ (unsigned)len) * 1099511628211u;
 }
 
-/* All rows of what a query gives. */
+/* Adds all rows of a query to the hash, and finalizes the statement. */
 static uint64_t mix_rows(uint64_t print, sqlite3_stmt *s)
 {
     int rc = SQLITE_DONE;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Where the lives take place: one database file in a folder of the program's
- * own, put back to a known state before each trial.  What goes wrong here ends
- * the program.
+ * The test database: one file in a temporary folder, which is restored to a
+ * known state before each trial. Any error here aborts the program.
  */
 #ifndef POSTBAG_TORTURE_STAGE_H
 #define POSTBAG_TORTURE_STAGE_H
@@ -17,41 +16,43 @@ struct memdisk;
 enum stage_base {
     STAGE_NONE,      /* no file */
     STAGE_BARE,      /* the application's own tables, in WAL mode */
-    STAGE_FURNISHED, /* an outbox and an inbox in the middle of their life */
+    STAGE_FURNISHED, /* an outbox and an inbox that have been in use */
     STAGE_BASES
 };
 
-/* Before it is built: on a disk in memory (memdisk.h), whose calls can fail. */
+/* Puts the database on an in-memory disk (memdisk.h), whose calls can fail.
+ * Call it before stage_build. */
 void stage_use_memdisk(void);
 struct memdisk *stage_disk(void);
-/* The furnished database is made here, by the library. */
+/* Creates the folder, and builds the base databases with the library. */
 void stage_build(void);
-/* The folder goes. */
+/* Removes the folder. */
 void stage_strike(void);
-/* As it was built, whoever wrote what since; nobody has it open. */
+/* Restores a base database. No connection may be open. */
 void stage_set(enum stage_base base);
 const char *stage_path(void);
-/* Of a second database, which is not there at first. */
+/* Returns the path for a second database, which does not exist at first. */
 const char *stage_other_path(void);
 void stage_remove_other(void);
-/* Is there a file that has something in it? */
+/* Returns 1 if the database file exists and is not empty. */
 int stage_exists(void);
-/* A number of what is in the tables, but for names that luck or the file system
- * gave. */
+/* Hashes the schema and all rows, except the random stream id and the file
+ * id. */
 uint64_t stage_print(struct sqlite3 *db);
-/* A connection as an application makes it. */
+/* Opens a connection as an application would. */
 struct sqlite3 *stage_connect(void);
 struct sqlite3 *stage_connect_to(const char *name);
 void stage_close(struct sqlite3 *db);
-/* SQL that must succeed. */
+/* Runs SQL that must succeed. */
 void stage_run(struct sqlite3 *db, const char *sql);
-/* The number that a query gives; -1 without a row. */
+/* Returns the value of a query, or -1 if there is no row. */
 int64_t stage_get(struct sqlite3 *db, const char *sql);
-/* A clock, a port. */
+/* Initializes a simulated port with its virtual clock. */
 void stage_port(struct sim_port *port);
 
-/* What the furnished database has: rows of the log up to this one are settled,
- * but for one that is held and one that is dead; as many wait behind it. */
+/* In the furnished database, the first STAGE_SETTLED messages are settled. Of
+ * these, seq STAGE_HELD is held and seq STAGE_DEAD is dead. STAGE_WAITING
+ * pending messages follow. */
 enum { STAGE_SETTLED = 7, STAGE_HELD = 6, STAGE_DEAD = 4, STAGE_WAITING = 6 };
 
 #endif

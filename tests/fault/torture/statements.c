@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each statement that the library prepares or runs fails in its turn.  The same
- * text from the same place in the code after the same one before it only once,
- * so that what is done a thousand times costs no thousand trials; with
- * POSTBAG_PROVE=1 each time.
+ * Each statement that the library prepares or runs fails in turn. A statement
+ * with the same text, caller and predecessor fails only at its first
+ * occurrence, so that a loop does not multiply the trials. With
+ * POSTBAG_PROVE=1, every occurrence fails.
  */
 #include <stdlib.h>
 
@@ -13,7 +13,7 @@
 
 enum { CALLS = 4096 };
 
-/* What this act has called already, and what it called last. */
+/* Hashes of the statements that this act has run, and of the last one. */
 static uint64_t called[CALLS];
 static size_t called_count;
 static uint64_t last;

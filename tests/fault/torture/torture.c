@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See torture.h: one trial, and what is judged in it. */
+/* See torture.h. This file runs one trial and checks its result. */
 #include "torture.h"
 
 #include <dirent.h>
@@ -59,7 +59,8 @@ static int is_one_of(const char *function, const char *const *list)
     return 0;
 }
 
-/* Where a function says more; NULL: nowhere. */
+/* Returns the fault that holds the function's error details, or NULL if the
+ * function provides none. */
 static const struct postbag_fault *fault_of(
     const struct torture *t, const char *function)
 {
@@ -98,14 +99,15 @@ static void judge_fault(struct torture *t, const char *function, int err)
         postbag_error_name(err), fault->text);
 }
 
-/* A thing that was not found was looked for; that is an answer. */
+/* These codes are ordinary results, not failures. */
 static int is_an_answer(int err)
 {
     return err == POSTBAG_ENOTFOUND || err == POSTBAG_EAGAIN;
 }
 
-/* A commit that the WAL's index had no room or memory for may hold: that is
- * EIO, and is said. */
+/* A commit may have taken effect although the WAL index ran out of space or
+ * memory. It then returns EIO, with a text that says that the outcome is
+ * unknown. */
 static int is_unknown_commit(
     const struct torture *t, const char *function, int err)
 {
@@ -172,7 +174,8 @@ static void judge_locks(struct torture *t)
         torture_wrong(t, "the write lock is held: %s", sqlite3_errmsg(eye));
         return;
     }
-    /* a frame that a checkpoint has to copy, and cannot while somebody reads */
+    /* Write a frame, which the checkpoint cannot copy if a reader is still
+     * open. */
     stage_run(eye, "PRAGMA user_version = 1");
     busy = (int)stage_get(eye, "PRAGMA wal_checkpoint(TRUNCATE)");
     EXPECT(t, busy == 0, "a read lock is held: a statement was not reset");
@@ -217,8 +220,8 @@ static int acts(struct torture *t, const struct blow *blow,
     return err;
 }
 
-/* The end of a life follows from what is in the database and what has left:
- * once for each is enough. */
+/* The final check depends only on the database's contents and the sent
+ * messages, so it runs once for each distinct state. */
 static int is_new(struct torture *t)
 {
     static const struct life *of;

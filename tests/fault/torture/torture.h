@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A failing call at each place of a life.
+ * Injects a failure at each call of a scenario in turn.
  *
- *   life       what firmware or a tool does with some public functions: what it
- *              stands on, the act, and what must hold after it
- *   blow       which kind of call fails, and how (fuse.h)
- *   trial      one act in which the k-th call of a kind fails, once or for good
+ * A "life" is a scenario in which firmware or a tool uses some public
+ * functions. It has a setup, an action (the "act") and a check. A "blow" is a
+ * kind of fault (fuse.h). A "trial" is one run of the act in which the k-th
+ * call of a kind fails, either once or from then on.
  *
- * After the act the fuse is out.  Then: the errors were those that the
- * function's comment names, nothing is held or half done, the same act works
- * if it is done again, a relay delivers all that is there, postbag_admin_verify
- * finds nothing, and nothing was leaked.  A program is one group of blows over
- * all lives.
+ * After the act, faults are switched off. Every error must be one that the
+ * function documents. No lock may be held, and no change may be half done. A
+ * failed act must succeed when it is repeated. A relay must then deliver every
+ * message, postbag_admin_verify must find nothing, and nothing may have leaked.
+ *
+ * Each program runs one group of faults over all scenarios.
  */
 #ifndef POSTBAG_TORTURE_TORTURE_H
 #define POSTBAG_TORTURE_TORTURE_H
@@ -31,84 +32,86 @@
 
 enum { IDS = 4, DELIVERIES = 512 };
 
-/* A frame that left. */
+/* A frame that was sent. */
 struct delivery {
     long long seq;
     char id[40];
     char key[40];
-    int is_in_act; /* else at the end */
+    int is_in_act; /* 0: sent by the final relay (ending.h) */
 };
 
 struct torture {
     struct sim_port sim;
     struct sqlite3 *app; /* the application's connection; NULL: none */
-    struct sqlite3 *eye; /* looks on; no call of it fails */
+    struct sqlite3 *eye; /* the observer's connection, which gets no faults */
     struct postbag_writer *w;
     struct postbag_admin *a;
     struct postbag *p;
     struct postbag_config config; /* of p */
     struct fake_transport *out, *in;
-    unsigned destroyed; /* transports */
+    unsigned destroyed; /* number of destroyed transports */
     struct postbag_fault why;
-    unsigned log_errors; /* lines of the log that tell an error */
+    unsigned log_errors; /* number of log lines that report an error */
     int has_logged_unknown_commit;
-    char log[300]; /* the last of them */
+    char log[300]; /* the last such line */
     enum stage_base base;
     int is_ending;
-    int is_again;   /* this act is the one after a failed one */
-    int is_disk;    /* what fails is the disk */
+    int is_again;   /* the act is being repeated after a failure */
+    int is_disk;    /* the injected fault is an I/O error */
     int is_unknown; /* a COMMIT ended with EIO */
     struct postbag_id ids[IDS];
-    int64_t numbers[4]; /* of the life */
+    int64_t numbers[4]; /* for the scenario's own use */
     unsigned handled;
     const struct life *life;
     struct delivery sent[DELIVERIES];
     size_t sent_count;
-    char wrong[600]; /* the first thing that was; "": nothing */
+    char wrong[600]; /* the first failed check, or "" */
 };
 
-/* What the act ended with if it was not Postbag that failed: a statement of the
- * application. */
+/* The result of an act in which the application's own statement failed, and not
+ * a Postbag function. */
 enum { APP_FAILED = -1 };
 
 struct life {
     const char *name;
     enum stage_base base;
-    /* No call fails here; what goes wrong ends the test. */
+    /* Runs without injected faults. An error here ends the test. */
     void (*set_up)(struct torture *t);
-    /* Calls functions as its user would, and after an error cleans up as he
-       would.  The first error, or POSTBAG_OK. */
+    /* Calls functions as a user would, including the cleanup after an error.
+     * Returns the first error, or POSTBAG_OK. */
     int (*act)(struct torture *t);
-    /* err: of the act.  What must hold now; may be NULL. */
+    /* Checks the state after the act, which returned err. May be NULL. */
     void (*check)(struct torture *t, int err);
     void (*tear_down)(struct torture *t); /* may be NULL */
     unsigned flags;
-    const void *detail; /* of the life */
+    const void *detail; /* the scenario's parameters */
 };
 
 enum life_flag {
-    LIFE_NO_END = 1, /* no outbox that a relay could empty */
-    LIFE_LOCKS = 2,  /* what it opened may still hold locks after the act */
-    LIFE_ALONE = 4,  /* it needs the database for itself */
-    LIFE_NO_IDS = 8, /* what has left does not say which message it was */
-    LIFE_LONG = 16,  /* in the small size only for statements */
-    LIFE_EACH = 32,  /* in the small size each request of ours for memory */
-    LIFE_SAME = 64 /* in the small size not for statements: another has them */
+    LIFE_NO_END = 1, /* skip the final relay and its checks (ending.h) */
+    LIFE_LOCKS = 2,  /* its handles may still hold locks after the act */
+    LIFE_ALONE = 4,  /* it needs exclusive access to the database */
+    LIFE_NO_IDS = 8, /* the sent frames do not identify their messages */
+    LIFE_LONG = 16,  /* short runs include it only for statement faults */
+    LIFE_EACH = 32,  /* even short runs fail each of Postbag's allocations */
+    /* short runs skip its statement faults, which another scenario covers */
+    LIFE_SAME = 64
 };
 
-/* All lives, NULL at the end. */
+/* All scenarios. The list ends with NULL. */
 extern const struct life *const torture_lives[];
 
-/* ---- In a life ---------------------------------------------------------- */
+/* ---- For use in a scenario ---------------------------------------------- */
 
-/* Call a public function that returns an error; the error. */
+/* Calls a public function that returns an error code, checks that code, and
+ * returns it. */
 #define CALL(t, function, ...) \
     torture_end((t), #function, \
         (torture_begin((t), #function), function(__VA_ARGS__)))
-/* ... that returns something else, or nothing. */
+/* Calls a public function that returns something else, or nothing. */
 #define NOTE(t, function, ...) \
     (torture_begin((t), #function), function(__VA_ARGS__))
-/* ... and takes nothing. */
+/* The same for a function without arguments. */
 #define NOTE_BARE(t, function) (torture_begin((t), #function), function())
 
 void torture_begin(struct torture *t, const char *function);
@@ -116,7 +119,7 @@ int torture_end(struct torture *t, const char *function, int err);
 
 #define PRINTF_OF(text, first) __attribute__((format(printf, text, first)))
 
-/* Note what is wrong; the first counts. */
+/* Records a failed check. Only the first is kept. */
 void torture_wrong(struct torture *t, const char *format, ...) PRINTF_OF(2, 3);
 #define EXPECT(t, holds, ...) \
     do { \
@@ -126,22 +129,23 @@ void torture_wrong(struct torture *t, const char *format, ...) PRINTF_OF(2, 3);
 
 /* ---- The programs ------------------------------------------------------- */
 
-/* Everything of a program, but what replaces the calls: that stands before.
- * names: of lives, NULL at the end; none: all.  row: of the proof.
- * Exit code. */
+/* Runs the tests and returns the exit code. The caller installs its wrappers
+ * first. `names` is a NULL-terminated list of scenarios; an empty list selects
+ * all. `row` is the row in the table of proofs. */
 int torture_main(
     char **names, const char *row, const struct blow *blows, size_t count);
 
-/* Before the k-th public function is called, and after (program for locks). */
+/* Hooks that run before and after each public function. busy.c uses them to
+ * take locks. */
 extern void (*torture_before)(struct torture *t);
 extern void (*torture_after)(struct torture *t);
 
-/* One trial of a life: what was wrong stands in t->wrong.  blow NULL: none, the
- * fuse learns which calls there are.
- * @return how many calls failed */
+/* Runs one trial of a scenario, and returns the number of calls that failed. A
+ * failed check is recorded in t->wrong. If blow is NULL, nothing fails and the
+ * fuse records which kinds of calls occur. */
 uint64_t torture_trial(struct torture *t, const struct life *life,
     const struct blow *blow, const struct moment_of *when);
-/* Did the act ever call it while a fuse was armed? */
+/* Returns 1 if a scenario has called the function. */
 int torture_was_called(const char *function);
 
 #endif
