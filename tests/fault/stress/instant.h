@@ -11,7 +11,7 @@ struct instant {
     unsigned long sent;
 };
 
-/* Never destroyed. */
+/* The transport's destroy function does nothing, so the caller keeps t. */
 void instant_init(struct instant *t);
 
 #endif

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <time.h>
 
-/* Some commits' worth on the storage these runs use. */
+/* This is long enough for several commits on the storage that the test uses. */
 enum { DELAY_NS = 300 * 1000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -26,7 +26,7 @@ static int64_t now_ns(void)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-/* All pages at once (page NULL): only a checkpoint asks for that here. */
+/* A NULL page means the whole file, which only a checkpoint requests here. */
 static int late_unfetch(sqlite3_file *file, sqlite3_int64 offset, void *page)
 {
     int64_t end = now_ns() + DELAY_NS;

@@ -1,19 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A VFS, the system's own but for one thing: a checkpoint is late at the
- * worst place.
+ * A VFS that behaves like the default one, except that it delays checkpoints at
+ * the point where the WAL-reset bug strikes.
  *
- * The WAL-reset bug needs a commit that starts the WAL afresh after a
- * checkpoint has read the WAL's header and before it looks how far the last
- * one came.  Between the two lies one call of the VFS, xUnfetch for the whole
- * file, made if the header is news to the connection.  Here it takes the time
- * of some commits.
+ * The bug needs a commit that restarts the WAL after a checkpoint has read the
+ * WAL header, but before it reads the previous checkpoint's progress. If the
+ * header has changed, SQLite calls xUnfetch for the whole file between these
+ * two reads. This VFS makes that call last as long as several commits.
  */
 #ifndef POSTBAG_TEST_LATE_CHECKPOINT_H
 #define POSTBAG_TEST_LATE_CHECKPOINT_H
 
-/* The default VFS from here on; before any database is opened, and before
-   there are threads.  Returns a code of SQLite. */
+/* Makes this the default VFS. Call it before opening a database or starting a
+ * thread. Returns an SQLite result code. */
 int late_checkpoint_install(void);
 
 #endif

@@ -1,20 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The WAL-reset bug of SQLite before 3.51.3 must not bite: our relay keeps
- * house beside writers at full speed, and no committed row may be missing and
- * no page damaged afterwards.
+ * Checks the guard against the WAL-reset bug of SQLite before 3.51.3. The relay
+ * checkpoints while writers commit at full speed. Afterwards, no committed row
+ * may be missing and no page may be damaged.
  *
- *   wal_reset alone|foreign|hostile [SECONDS]
+ * Usage: wal_reset alone|foreign|hostile [SECONDS]
  *
- * A thread of this process writes: with each message through postbag_begin,
- * its other transactions past the gate, as an application may.  With "foreign"
- * a process of plain SQL and default settings, which checkpoints by itself,
- * writes beside it; a "hostile" one does so without a pause.  The transport
- * acknowledges at once, and durability is switched off: the race is the point
- * here.  Checkpoints are late where it hurts (late_checkpoint.h), without which
- * the race took minutes to show on some machines.  Controls are builds with a
- * housekeeper that lacks the guard (unguard.py), where this program must find
- * damage: exit code 2.
+ * One thread of this process writes. It puts each message through
+ * postbag_begin, and its other transactions bypass the gate, as an
+ * application's may. With "foreign", a second process writes by plain SQL with
+ * default settings, and runs its own checkpoints. With "hostile", that process
+ * also never waits for a sync.
+ *
+ * The transport acknowledges at once and the thread does not sync, because only
+ * the race matters here. Checkpoints are delayed at the critical point
+ * (late_checkpoint.h); without that, the race took minutes to show on some
+ * machines.
+ *
+ * The negative controls are builds whose checkpointer lacks the guard
+ * (unguard.py). There this program must find damage, and exit with code 2.
  */
 #include <errno.h>
 #include <pthread.h>
@@ -42,7 +46,7 @@ enum { PUT_EVERY = 16, GRACE_MS = 2000, BUSY_MS = 10000, DRAIN_S = 15 };
 
 static char folder[64], path[80];
 static atomic_int is_over, has_failed;
-static int is_damaged; /* rows are missing or pages bad */
+static int is_damaged; /* rows are missing or pages are corrupt */
 
 static void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
@@ -62,12 +66,12 @@ static void fail(const char *format, ...)
 /* ---- writers ----------------------------------------------------------- */
 
 struct writer {
-    const char *name; /* and of its table */
+    const char *name; /* also the name of its table */
     const char *pragmas;
     struct postbag *postbag; /* NULL: plain SQL */
     sqlite3 *db;
     struct postbag_writer *handle;
-    int checkpoints; /* after each commit of its own */
+    int checkpoints; /* number to run after each of its commits */
     long commits, puts;
 };
 
@@ -118,8 +122,7 @@ static int add_row(struct writer *w)
     return run_sql(w, sql);
 }
 
-/* A lock that others hold for too long is no fault; the transaction is tried
- * again. */
+/* A lock timeout is not a failure. The transaction is tried again. */
 static int add_message(struct writer *w)
 {
     struct postbag_message m = {.struct_size = sizeof(m),
@@ -181,7 +184,9 @@ static void *write_on(void *arg)
 
 struct foreign {
     pid_t pid;
-    int go[2], answer[2]; /* a byte when there is a database; the counts */
+    /* Pipes: `go` signals that the database exists, and `answer` returns the
+     * counts. */
+    int go[2], answer[2];
 };
 
 static void stop_on_signal(int number)
@@ -281,7 +286,7 @@ static void check_rows(sqlite3 *db, const struct writer *w)
     }
 }
 
-/* The relay is given time to settle what is put; at the deadline check tells
+/* Gives the relay time to settle all messages. After a timeout, check() reports
  * what is missing. */
 static void let_drain(void)
 {
@@ -300,9 +305,9 @@ static void let_drain(void)
     sqlite3_close(db);
 }
 
-/* A message that was sent and settled: the relay has taken its steps, among
- * them the one that guards the WAL.  What others do to each other before that
- * is not its business.  Returns the number of messages. */
+/* Puts one message and waits until it is settled. By then the relay has set up
+ * its guard of the WAL; it cannot protect writers before that. Returns the
+ * number of messages put. */
 static long see_it_at_work(void)
 {
     struct writer w = {.name = "outbox"};
@@ -396,7 +401,7 @@ static long default_seconds(void)
     return getenv("POSTBAG_PROVE") != NULL ? 40 : 10;
 }
 
-/* Until the time is over or a writer has failed. */
+/* Waits until the time is over or a writer has failed. */
 static void let_run(long seconds)
 {
     struct timespec step = {.tv_nsec = 20 * 1000 * 1000};
