@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands of test_power_cut_inbox.c, and who gets which. */
+/* The commands of test_power_cut_inbox.c, and the consumers that receive them. */
 #ifndef POSTBAG_TESTS_CUT_COMMANDS_H
 #define POSTBAG_TESTS_CUT_COMMANDS_H
 
@@ -16,17 +16,18 @@ static const struct command commands[COMMANDS] = {
     [SHUT] = {"cmd/door/1", "3", "front", "3", "shut", NULL},
     [LOCK] = {"cmd/door/1", "2", "front", "2", "lock", NULL},
     [LAMP] = {"cmd/lamp", "4", NULL, NULL, "on", "re/lamp"},
-    /* the same id, and other content */
+    /* This has the id of LAMP, but different content. */
     [OTHER] = {"cmd/lamp", "4", NULL, NULL, "off", "re/lamp"},
     [NAMELESS] = {"cmd/lamp", NULL, NULL, NULL, "who", NULL},
-    /* is rejected */
+    /* The handler rejects this command. */
     [BAD] = {"cmd/lamp", "6", NULL, NULL, "bad", NULL},
-    /* its first try fails */
+    /* The first attempt to handle this command fails. */
     [HARD] = {"cmd/door/2", "7", "back", NULL, "hard", NULL},
     [LAST] = {"cmd/door/3", "8", NULL, NULL, "last", NULL},
 };
 
-/* Who gets which, and the effects of all of them. */
+/* A consumer, its topic filter, and the ids of the commands that must take
+ * effect. */
 struct audience {
     const char *name, *filter, *effects;
 };

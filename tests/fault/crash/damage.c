@@ -76,7 +76,7 @@ static void make_tables(struct world *w, unsigned number)
     assert_ok(postbag_admin_init(&c, 0, NULL));
 }
 
-/* The payload says whose it is. */
+/* Each payload names its message and the database that it belongs to. */
 static void put_all(struct world *w, unsigned number)
 {
     sql_run(w->t.app,
@@ -100,7 +100,8 @@ static void put_all(struct world *w, unsigned number)
         COMMANDS);
 }
 
-/* Some are sent, one is refused, then the process is killed. */
+/* Runs a relay until it has sent SENT messages, one of which is refused. Then kills
+ * it. */
 static void send_some(struct world *w, unsigned number)
 {
     struct relay r;
@@ -148,7 +149,8 @@ static void learn_messages(struct original *o, struct sqlite3 *db)
     sqlite3_finalize(s);
 }
 
-/* The rows of a table stand in its leaves in their order. */
+/* Returns the leaf page that holds the table's row at position `rank`, counted from
+ * 1 in key order. */
 static uint32_t page_of(struct sqlite3 *db, const char *table, int64_t rank)
 {
     return (uint32_t)sql_get(db,
@@ -172,7 +174,8 @@ static void learn_rows(struct stored *list, size_t *count, struct sqlite3 *db,
     }
 }
 
-/* Where in the file, all of it being there. */
+/* Records the page of each row, and which pages are vital. The WAL must be
+ * empty. */
 static void learn_places(struct original *o, struct sqlite3 *db)
 {
     for (size_t i = 0; i < o->count; i++)
@@ -295,7 +298,7 @@ static void spoil_page(
             b[i] = byte;
         }
         break;
-    default: { /* the copied page is as it was */
+    default: { /* DAMAGE_COPY_PAGE: the source page stays intact */
         struct damaged unused = *d;
 
         b = page_at(&unused, o, seed);

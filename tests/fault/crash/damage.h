@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A gateway's database with a known content, as bytes, and ways to damage it.
+ * A byte image of a gateway's database with known content, and ways to damage it.
  */
 #ifndef POSTBAG_TESTS_DAMAGE_H
 #define POSTBAG_TESTS_DAMAGE_H
@@ -20,11 +20,11 @@ struct known {
     char payload[64];
     size_t len;
     int64_t seq;
-    int is_pending; /* no broker has it, and it is in the log */
-    uint32_t page;  /* where it stands; 0: not in the file alone */
+    int is_pending; /* in the log, and not yet delivered */
+    uint32_t page;  /* its leaf page; 0 if the WAL is not empty */
 };
 
-/* A row of another table: which, and where. */
+/* The key and the leaf page of a row in a table other than the outbox. */
 struct stored {
     int64_t key;
     uint32_t page;
@@ -39,11 +39,11 @@ struct original {
     size_t count;
     struct stored states[STORED_MOST], commands[STORED_MOST];
     size_t state_count, command_count;
-    uint8_t is_vital[PAGES_MOST]; /* of a page: without it rows are not found,
-                                     or not known to be unsent */
+    /* Marks the pages that are needed to find rows or their delivery state. */
+    uint8_t is_vital[PAGES_MOST];
 };
 
-/* number decides on the size of a page, and how much stands in the WAL. */
+/* `number` selects the page size and whether the WAL holds any frames. */
 void original_make(struct original *o, unsigned number);
 void original_free(struct original *o);
 
@@ -58,7 +58,7 @@ enum damage_kind {
     DAMAGE_WAL_BIT,
     DAMAGE_WAL_RUN,
     DAMAGE_WAL_TRUNCATE,
-    DAMAGE_WAL_OTHER, /* that of another database */
+    DAMAGE_WAL_OTHER, /* replaced by the WAL of another database */
     DAMAGE_WAL_GONE,
     DAMAGE_SHM,
     DAMAGE_KINDS
@@ -66,20 +66,20 @@ enum damage_kind {
 
 struct damaged {
     enum damage_kind kind;
-    struct bytes db, wal, shm; /* shm.len 0: there is none */
+    struct bytes db, wal, shm; /* shm.len is 0 if there is no -shm file */
     uint8_t touched[PAGES_MOST + 1];
-    size_t spoilt; /* bytes in place; 0: whole pages or more */
+    size_t spoilt; /* bytes overwritten in place; 0 for other kinds of damage */
 };
 
 const char *damage_name(enum damage_kind kind);
 uint64_t damage_random(uint64_t *seed);
-/* By the seed; free with damage_free. */
+/* Copies `o` and damages the copy as the seed selects. Free it with damage_free. */
 void damage_make(struct damaged *d, const struct original *o,
     const struct original *other, uint64_t *seed);
 void damage_free(struct damaged *d);
 void damage_write(const struct damaged *d, const char *path);
 
-/* A whole file; .at NULL: there is none. */
+/* Reads a whole file. `at` is NULL if the file cannot be opened. */
 struct bytes file_read(const char *path);
 
 #endif

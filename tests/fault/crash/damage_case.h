@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* One trial of test_damage.c, and what all of them came to. */
+/* The state of one trial of test_damage.c, and the totals of all trials. */
 #ifndef POSTBAG_TESTS_DAMAGE_CASE_H
 #define POSTBAG_TESTS_DAMAGE_CASE_H
 
@@ -9,7 +9,8 @@
 
 struct figures {
     unsigned trials, salvaged, whole, refused, published, expected;
-    unsigned in_place; /* published, and changed inside of the row */
+    unsigned
+        in_place; /* messages published with bytes changed inside the row */
     unsigned of_kind[DAMAGE_KINDS], lost_of_kind[DAMAGE_KINDS];
 };
 extern struct figures figures;
@@ -19,15 +20,15 @@ struct case_of {
     const struct original *o, *other;
     struct damaged d;
     struct world w;
-    char saved[128]; /* path of the salvage */
-    char put[3][40]; /* ids of what the firmware put meanwhile */
+    char saved[128]; /* path of the salvaged database */
+    char put[3][40]; /* ids of the messages put after the damage */
     size_t put_count;
     unsigned findings;
     int is_control;
     unsigned noticed;
 };
 
-/* Of a control it is only counted. */
+/* Fails the test. In a negative control it only counts the failure. */
 #define TRIAL_FAILS(t, ...) \
     do { \
         if ((t)->is_control) { \
@@ -39,9 +40,10 @@ struct case_of {
         fail_msg(__VA_ARGS__); \
     } while (0)
 
-/* Is it a message that was put?  For fake_transport's on_send. */
+/* Checks that a sent message is one that was put. It is an on_send callback of
+ * fake_transport. */
 void check_sent(void *ctx, const struct fake_sent *s);
-/* Of damage_salvage.c: salvage it, and look at what there is. */
+/* Salvages the damaged database and checks the result (damage_salvage.c). */
 void run_salvage(struct case_of *t);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a salvage of a damaged database must hold.  See test_damage.c. */
+/* Checks what a salvaged database must contain. See test_damage.c. */
 #include <sqlite3.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -32,8 +32,8 @@ static void assert_saved_is_sound(struct case_of *t)
     postbag_admin_close(a);
 }
 
-/* Is it promised that rows on pages which were not touched are saved?  Not
- * where what leads to them is gone, nor which of them are unsent. */
+/* Returns 1 if the salvage must save every row on an undamaged page. That is not
+ * guaranteed with a WAL, or if a vital page is damaged. */
 static int is_bound(const struct case_of *t)
 {
     if (t->o->wal.len != 0 || t->d.kind > DAMAGE_TRUNCATE)
@@ -44,7 +44,7 @@ static int is_bound(const struct case_of *t)
     return 1;
 }
 
-/* As it was put. */
+/* These queries find the original rows in the salvaged database. */
 static const char find_message[] =
     "SELECT id, topic, payload FROM outbox WHERE seq = ?1";
 static const char find_state[] =
@@ -149,7 +149,7 @@ static size_t count_large_dead(const struct case_of *t)
     return (size_t)count;
 }
 
-/* From there all that is unsent leaves. */
+/* Checks that a relay delivers the unsent messages of the salvaged database. */
 static void deliver_saved(struct case_of *t, const struct postbag_salvaged *s)
 {
     struct relay r;
@@ -198,7 +198,7 @@ void run_salvage(struct case_of *t)
         figures.salvaged++;
         figures.whole +=
             s.damaged == 0 && s.holes == 0 && s.left_out == 0 && !s.without_wal;
-        if (t->seed % 2 == 0) /* this and what follows takes the most time */
+        if (t->seed % 2 == 0) /* the slow checks run only for some seeds */
             assert_saved_is_sound(t);
         if (is_bound(t))
             assert_has_all(t);

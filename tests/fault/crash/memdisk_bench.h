@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A file on a disk in memory that SQLite has open and never reads: what tests
- * of the disk itself write to it, and what is left of that. */
+/* A fixture for tests of the in-memory disk. They write directly to a file that
+ * SQLite has opened but never reads, and inspect it after a power cut. */
 #ifndef POSTBAG_TESTS_MEMDISK_BENCH_H
 #define POSTBAG_TESTS_MEMDISK_BENCH_H
 
@@ -13,14 +13,14 @@
 
 enum { BLOCK = 4096, SECTORS = BLOCK / 512, DRAWS = 100 };
 
-/* The file of a database that SQLite never reads; what is left of it. */
+/* The file under test, and its content as last read by look(). */
 struct bench {
     struct memdisk *disk, *left;
     sqlite3 *db;
     sqlite3_file *file;
     unsigned char *bytes;
-    long len; /* -1: there is none */
-    /* what was seen to come */
+    long len; /* -1 if the file does not exist */
+    /* The calls that the watch callback saw. */
     enum memdisk_call seen[10];
     size_t pending[10];
     int seen_count;
@@ -96,7 +96,7 @@ static inline void cut(struct bench *b, enum memdisk_left left, uint64_t seed)
     look(b, b->left);
 }
 
-/* Sectors of the block that begin so. */
+/* Counts the sectors of the block whose first byte is `with`. */
 static inline int sectors(const struct bench *b, int block, char with)
 {
     int count = 0;

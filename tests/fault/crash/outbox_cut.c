@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See outbox_cut.h: what is played, and what is told of it. */
+/* Runs the scenarios of outbox_cut.h and records what was committed and sent. */
 #include "outbox_cut.h"
 
 #include <sqlite3.h>
@@ -112,7 +112,7 @@ void outbox_cut_restart(struct outbox_cut *b)
     outbox_cut_up(b);
 }
 
-/* Every fifth one has pages of its own. */
+/* Every fifth message has a large payload of about 3000 bytes. */
 static void put_one(struct outbox_cut *b, int number, int key)
 {
     b->told[number].key = key;
@@ -144,7 +144,8 @@ void outbox_cut_run_ms(struct outbox_cut *b, int64_t ms)
     relay_run_ms(&b->relay, ms);
 }
 
-/* What the relay has found to be dead is on disk by then. */
+/* Records which refused messages are now dead. From here on, that state must
+ * survive a power cut. */
 static void note_dead(struct outbox_cut *b)
 {
     for (int number = 1; number <= b->count; number++)

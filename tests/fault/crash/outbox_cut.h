@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An application that puts and a relay that sends, on a disk whose power is cut
- * (power_cut.h), and what must hold of what is left:
+ * An application puts messages and a relay sends them, on a disk that loses power
+ * (power_cut.h). Each disk image must meet these conditions:
  *
- *     the database is sound, by SQLite's rules and in a share by our own
- *     what a writer with synchronous=FULL committed is there
- *     what was sent is there, whatever the writer's synchronous
- *     state and message are both there, or neither; only what is settled is
- *     purged; what was told to be dead is dead, what was requeued is not
- *     no message has another id
- *     the next relay (in a share) sends each message that no PUBACK came for,
- *     under the id that it was sent with before, those of a key in order
+ * - The database passes SQLite's integrity check. A sample of the images must also
+ *   pass Postbag's own verification.
+ * - Everything that a writer committed with synchronous=FULL is present.
+ * - Every message that was sent is present, whatever the writer's setting.
+ * - A state change and its message are both present or both absent.
+ * - Only settled messages are purged.
+ * - Dead messages stay dead, and requeued messages are not dead.
+ * - No message has changed its id.
+ * - In a sample of the images, the next relay sends every message that got no
+ *   PUBACK, with the same id as before and in order per key.
  */
 #ifndef POSTBAG_TESTS_OUTBOX_CUT_H
 #define POSTBAG_TESTS_OUTBOX_CUT_H
@@ -20,13 +22,14 @@
 
 enum { CUT_NUMBERS = 800, CUT_KEYS = 3, CUT_PER_TRANSACTION = 2 };
 
-/* A message is known by its number, which is also its change of the state. */
+/* The history of one message before the cut. A message is identified by its number,
+ * which is also the row that it adds to the table `state`. */
 struct cut_told {
     int is_committed, is_sent, is_acknowledged, is_dead, is_requeued;
-    int is_refused; /* it may be dead */
-    int is_in_hand; /* an operator's, whose order may be on disk already */
+    int is_refused; /* the broker refused it, so it may be dead */
+    int is_in_hand; /* a requeue is under way and may be on disk already */
     int key;        /* 0: none */
-    int rank;       /* of its first send: the how many-th */
+    int rank;       /* its position in the order of first sends */
     size_t packet;  /* the index of its last send, plus 1 */
     char id[40];
 };
@@ -38,29 +41,29 @@ struct outbox_cut {
     struct cut_told told[CUT_NUMBERS];
     int count;
     int ranks;
-    int is_promised; /* commits are on disk */
+    int is_promised; /* commits must survive a power cut */
 };
 
-/* Tables, a state, an application that is connected, and a relay that is not
- * open yet.  Change its options before outbox_cut_up. */
+/* Creates the tables, connects the application, and prepares a relay without
+ * opening it. Change the relay's options before outbox_cut_up. */
 void outbox_cut_begin(
     struct outbox_cut *b, struct power_cut *c, const char *synchronous);
 void outbox_cut_end(struct outbox_cut *b);
-/* The relay owns its destination, and is up. */
+/* Opens the relay and runs it until it holds the lease. */
 void outbox_cut_up(struct outbox_cut *b);
 
-/* Its process ends as by SIGKILL, and another one begins. */
+/* Ends the relay as SIGKILL would, and starts a new one. */
 void outbox_cut_restart(struct outbox_cut *b);
 
-/* A transaction with n messages of that key, their numbers in order. */
+/* Commits n consecutively numbered messages with that key in one transaction. */
 void outbox_cut_put(struct outbox_cut *b, int key, int n);
-/* Let some time pass. */
+/* Runs the relay for `ms` of simulated time. */
 void outbox_cut_run_ms(struct outbox_cut *b, int64_t ms);
-/* Answer the i-th send: 0, or the PUBACK's reason. */
+/* Answers the i-th send with a PUBACK that has this reason code (0: success). */
 void outbox_cut_answer(struct outbox_cut *b, size_t i, int reason);
-/* Answer what is in flight with success until all is settled. */
+/* Acknowledges every send until no message is in flight. */
 void outbox_cut_settle(struct outbox_cut *b);
-/* Requeue all that is dead. */
+/* Requeues all dead messages. */
 void outbox_cut_requeue(struct outbox_cut *b);
 
 #endif

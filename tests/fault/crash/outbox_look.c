@@ -7,7 +7,7 @@
 
 #include "outbox_cut.h"
 
-/* What there is of each number. */
+/* What the disk image holds for one message number. */
 struct left {
     unsigned char has_state, has_row, is_held, is_dead;
     char id[40];
@@ -53,7 +53,7 @@ static void take_state(struct looked *l, struct left *of, sqlite3_stmt *s)
     l->states++;
 }
 
-/* As it is sent: with dashes. */
+/* Formats the id as it is sent, with dashes. */
 static void take_row(struct looked *l, struct left *of, sqlite3_stmt *s)
 {
     static const char digits[] = "0123456789abcdef";
@@ -94,7 +94,7 @@ static void read_all(struct sqlite3 *db, struct looked *l)
 
 /* ---- judging ----------------------------------------------------------- */
 
-/* seq counts the messages ever put, and the numbers do, too. */
+/* A message's number equals its seq, because both count the puts. */
 static enum finding judge_one(const struct looked *l,
     const struct cut_told *told, const struct left *left)
 {
@@ -144,7 +144,7 @@ static void note_again(void *ctx, const struct fake_sent *s)
     (void)snprintf(left->again, sizeof(left->again), "%s", s->id);
 }
 
-/* The next boot's relay sends all that it has, and gets its PUBACKs. */
+/* Runs the relay of the next boot against a broker that acknowledges everything. */
 static void send_rest(struct world *w, struct looked *l)
 {
     struct relay r;
@@ -171,7 +171,8 @@ static enum finding judge_again(
                                                                      : RENAMED;
 }
 
-/* When it was first delivered: before the cut, or by the next relay. */
+/* Returns the message's position in the order of first sends, before the cut or by
+ * the next relay. Returns 0 if it was never sent. */
 static int rank_of(const struct looked *l, int number)
 {
     const struct cut_told *told = &l->b->told[number];
@@ -181,7 +182,8 @@ static int rank_of(const struct looked *l, int number)
     return l->left[number].rank > 0 ? l->b->ranks + l->left[number].rank : 0;
 }
 
-/* A dead one, also of old, may have let others pass. */
+/* Refused messages are ignored: later ones may pass a message that is or was
+ * dead. */
 static int is_in_order(const struct looked *l)
 {
     int last[CUT_KEYS + 1] = {0};
@@ -212,7 +214,7 @@ static enum finding judge_next_relay(struct outbox_cut *b, struct looked *l)
     return found;
 }
 
-/* ---- all of it --------------------------------------------------------- */
+/* ---- the whole check ---------------------------------------------------- */
 
 enum finding outbox_look(void *ctx, unsigned depth)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What is left of an outbox is looked at: see outbox_cut.h, whose struct ctx
- * points to. */
+/* Checks a disk image against the conditions in outbox_cut.h. `ctx` points to a
+ * struct outbox_cut. */
 #ifndef POSTBAG_TESTS_OUTBOX_LOOK_H
 #define POSTBAG_TESTS_OUTBOX_LOOK_H
 

@@ -26,7 +26,7 @@ static const char *const words[FINDINGS] = {
 
 /* ---- one scene --------------------------------------------------------- */
 
-/* Databases are opened by the million, by one thread. */
+/* Tunes SQLite for a single thread that opens millions of databases. */
 void power_cut_install(void)
 {
     assert_int_equal(sqlite3_config(SQLITE_CONFIG_SINGLETHREAD), SQLITE_OK);
@@ -51,7 +51,7 @@ void power_cut_begin(struct power_cut *c)
     c->draws = c->draws == 0 ? 1 : c->draws;
     c->left = memdisk_new(c->seed);
     c->disk = memdisk_new(c->seed);
-    /* sectors of 4096 bytes on some */
+    /* A third of the seeds use sectors of 4096 bytes. */
     memdisk_sector(c->disk, c->seed / COUNT(sizes) % 3 == 2 ? 4096 : 512);
 }
 
@@ -61,7 +61,7 @@ void power_cut_end(struct power_cut *c)
     memdisk_free(c->left);
 }
 
-/* What takes long, only now and then. */
+/* Selects the slow checks, which run only on a sample of the images. */
 static unsigned depth_of(uint64_t image)
 {
     if (image % 32 == 0)
@@ -92,7 +92,8 @@ static void look(struct power_cut *c, enum memdisk_left left, unsigned draw)
             c->page_size, words[found], (unsigned long long)c->seed);
 }
 
-/* `how` comes next; MEMDISK_ANY: nothing. */
+/* Checks the images that a cut could leave now. `how` is the call that comes next,
+ * or MEMDISK_ANY at the end of a scene. */
 static void look_at_all(struct power_cut *c, enum memdisk_call how)
 {
     int is_sync = how == MEMDISK_SYNC;
@@ -197,7 +198,7 @@ int power_cut_is_sound(struct sqlite3 *db)
     return is_sound;
 }
 
-/* Controls have much to tell. */
+/* Suppresses the output of negative controls, which have many findings. */
 static int is_quiet;
 
 static int tell(
@@ -231,10 +232,11 @@ int power_cut_is_verified(const char *path)
 
 /* ---- many scenes ------------------------------------------------------- */
 
-/* Images in all programs together, by hundreds. */
+/* Returns the number of images to check. `share` is a percentage of the total for
+ * all programs. */
 static uint64_t images_of(unsigned share)
 {
-    /* A seed that is repeated fails in its first scene. */
+    /* A rerun with POSTBAG_SEED fails in its first scene, so it can be short. */
     int is_largest =
         getenv("POSTBAG_PROVE") != NULL && getenv("POSTBAG_SEED") == NULL;
     uint64_t hundreds = is_largest                       ? 11000
@@ -252,7 +254,8 @@ static double seconds(void)
     return (double)clock() / CLOCKS_PER_SEC;
 }
 
-/* A seed each. */
+/* Plays scenes with consecutive seeds until `images` images have been checked.
+ * Returns the last seed. */
 static uint64_t play_until(struct power_cut *sum, power_cut_scene play,
     uint64_t images, uint64_t first)
 {
@@ -279,7 +282,8 @@ void power_cut_prove(const char *row, power_cut_scene play, unsigned share)
     uint64_t first = test_seed();
     uint64_t last = play_until(&sum, play, images_of(share), first);
 
-    /* some scenes are of two kinds, by turns, and one alone may be this long */
+    /* Play at least two seeds, because some scenes alternate between two
+     * variants. */
     if (last == first)
         last = play_until(&sum, play, 0, first + 1);
     print_message("%s: %llu images, %.0f in a second\n", row,
@@ -296,7 +300,7 @@ void power_cut_control(const char *row, const char *name, power_cut_scene play,
     uint64_t hits = 0;
 
     is_quiet = 1;
-    /* where few images show it, a scene may by chance have none */
+    /* A rare finding may be missing from one scene by chance, so try up to 8. */
     for (uint64_t seed = first; seed < first + 8 && hits == 0; seed++) {
         (void)play_until(&sum, play, 0, seed);
         hits = expected == FINDINGS ? sum.images - sum.found[SOUND]

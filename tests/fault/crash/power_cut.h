@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Power cuts: a scene is played on a disk in memory (memdisk.h), and before
- * each change of a file it is looked at what a cut at this moment would leave:
- * of what was not synced nothing, all, all with the last write torn, and parts
- * by chance.  Of moments that leave the same the latest is taken, since by then
- * most has been promised.
+ * Simulates power cuts. A scenario, called a scene, runs on an in-memory disk
+ * (memdisk.h). Before each change to a file, the test checks the disk images that
+ * a cut could leave. An image has none of the unsynced writes, all of them, all
+ * with the last one torn, or a random subset. If several moments leave the same
+ * image, it is checked at the latest, when the most guarantees apply.
  *
- *     POSTBAG_SEED=N    repeats the chance, from the first scene on
- *     POSTBAG_FULL=1    more scenes, of all page sizes
- *     POSTBAG_PROVE=1   many more
+ *     POSTBAG_SEED=N    sets the seed of the first scene
+ *     POSTBAG_FULL=1    runs more scenes, with all page sizes
+ *     POSTBAG_PROVE=1   runs many more scenes
  */
 #ifndef POSTBAG_TESTS_POWER_CUT_H
 #define POSTBAG_TESTS_POWER_CUT_H
@@ -21,79 +21,81 @@
 
 struct sqlite3;
 
-/* What is wrong with what is left. */
+/* The result of checking a disk image. */
 enum finding {
     SOUND,
-    DAMAGED,   /* no database, by SQLite's rules or by ours */
-    LOST,      /* what was promised is not there */
-    PHANTOM,   /* what was sent never happened */
-    APART,     /* what belongs together is not */
-    RENAMED,   /* a message has another id */
-    FORGOTTEN, /* the next relay does not send what it must */
-    DISORDER,  /* it sends what is of a key in another order */
-    REPEATED,  /* a command that comes again has another effect */
+    DAMAGED,   /* it fails SQLite's or Postbag's integrity check */
+    LOST,      /* data that had to be durable is missing */
+    PHANTOM,   /* a message was sent, but its transaction was undone */
+    APART,     /* only a part of an atomic change is present */
+    RENAMED,   /* a message has changed its id */
+    FORGOTTEN, /* the next relay fails to send a message */
+    DISORDER,  /* the next relay sends a key's messages out of order */
+    REPEATED,  /* redelivered commands do not take effect exactly once */
     FINDINGS
 };
 
-/* How much of what is left is looked at; bits. */
+/* Flags for the slow checks: verify the image, resume work on it, and verify it
+ * after that. */
 enum { CUT_VERIFY = 1, CUT_GO_ON = 2, CUT_VERIFY_AFTER = 4 };
 
 struct power_cut {
-    /* given: */
+    /* Set by the caller: */
     uint64_t seed;
     enum finding (*look)(void *ctx, unsigned depth);
     void *ctx;
-    unsigned draws; /* of each cut that has luck in it; 0: one */
-    int goes_on;    /* after a finding: a control */
-    /* made: */
+    unsigned draws; /* images per random kind of cut; 0 means 1 */
+    int goes_on;    /* continue after a finding, for negative controls */
+    /* State of the scene: */
     struct memdisk *disk, *left;
-    unsigned page_size; /* by the seed */
+    unsigned page_size; /* selected by the seed */
     uint64_t images, found[FINDINGS];
     enum finding first;
-    unsigned promises; /* count them up as they are made */
-    unsigned seen;     /* of them when last looked at nothing left */
+    unsigned promises; /* incremented when more data must be durable */
+    unsigned seen;     /* its value at the last MEMDISK_NOTHING check */
 };
 
-/* Once, at first. */
+/* Call this once, before any other use of SQLite. */
 void power_cut_install(void);
 
 /* ---- one scene ---- */
 
-/* Two empty disks. */
+/* Creates two empty disks. */
 void power_cut_begin(struct power_cut *c);
-/* All that is on the disk now is synced, and nobody has it open; from now on
- * each cut is looked at. */
+/* Makes the disk's current content durable, and starts to check every possible cut.
+ * No file may be open. */
 void power_cut_watch(struct power_cut *c);
-/* The last look; then no more. */
+/* Checks a cut at this moment, then stops checking. */
 void power_cut_rest(struct power_cut *c);
-/* After a rest, as for a long preparation: look at each cut again. */
+/* Starts checking again after power_cut_rest, such as after a long setup. */
 void power_cut_resume(struct power_cut *c);
 void power_cut_end(struct power_cut *c);
-/* The path of a file on one of its disks; until the next call. */
+/* Returns the database's path on that disk. It is valid until the next call. */
 const char *power_cut_file(const struct memdisk *disk);
-/* A port whose files are nowhere: no lock is held by another, no witness. */
+/* Sets up a port without real files: every lock is free, and there is no witness
+ * file. */
 void power_cut_port(struct sim_port *sim, uint8_t boot);
 
 /* ---- a database that may be damaged ---- */
 
-/* The one number of a query; -1, and *is_bad set, if there is none. */
+/* Returns the query's single number. Without a row, sets *is_bad and returns -1. */
 int64_t power_cut_get(struct sqlite3 *db, int *is_bad, const char *sql);
-/* By SQLite's rules. */
+/* Runs SQLite's integrity check. */
 int power_cut_is_sound(struct sqlite3 *db);
-/* By our own, which are told then. */
+/* Runs Postbag's own verification and prints its findings. */
 int power_cut_is_verified(const char *path);
 
 /* ---- many scenes ---- */
 
-/* A scene: play it, and add its images and findings to *c, which has its seed
- * and nothing else. */
+/* Plays one scene and adds its images and findings to *c. On entry, only `seed` and
+ * `goes_on` are set. */
 typedef void (*power_cut_scene)(struct power_cut *c);
 
-/* Scenes of one row of the matrix: all is SOUND.  share: of the images that
- * the size of the run asks for, in hundredths. */
+/* Plays scenes for one row of the fault matrix, and fails unless every image is
+ * SOUND. `share` is this row's percentage of the run's images. */
 void power_cut_prove(const char *row, power_cut_scene play, unsigned share);
-/* A control: what must be found is found, in some image.  FINDINGS: anything
- * that is wrong. */
+/* Runs a negative control, which fails unless some image has the expected finding.
+ * FINDINGS accepts any finding other than SOUND. */
 void power_cut_control(const char *row, const char *name, power_cut_scene play,
     enum finding expected);
 

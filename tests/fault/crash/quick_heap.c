@@ -8,7 +8,7 @@
 
 enum { STEP = 32, SIZES = 256, HEAD = 16, PIECE = 1024 * 1024 };
 
-/* Before each block; while it is free, where the next one is. */
+/* The header before each block. `next` links the free blocks of one size. */
 struct head {
     size_t size;
     struct head *next;

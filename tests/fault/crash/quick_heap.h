@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQLite's heap for programs that open databases by the million: what is given
- * back goes to a list of its size.  One thread.  A sanitizer sees nothing of
- * it, so with one it is left out.
+ * A fast SQLite allocator for programs that open millions of databases. It keeps a
+ * free list per block size and is not thread-safe. It would hide errors from
+ * AddressSanitizer, so those builds do not install it.
  */
 #ifndef POSTBAG_TESTS_QUICK_HEAP_H
 #define POSTBAG_TESTS_QUICK_HEAP_H
 
-/* Before SQLite's first call; its answer. */
+/* Call this before SQLite is initialized. Returns SQLite's result code. */
 int quick_heap_install(void);
 
 #endif

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A damaged database, whatever the damage (damage.h):
+ * Tests databases with random damage (damage.h):
  *
- *     nothing crashes, nothing spins: firmware, relay, tools, salvage
- *     what is published is a message that was put, as it was put; but bytes
- *     that were changed in place inside of a row SQLite cannot notice, and of
- *     these the figures are told
- *     a salvage changes nothing, makes a sound database, and has all that
- *     stands on pages which the damage did not touch
- *     what the salvage has is delivered from there, with the same ids
+ * - The firmware, the relay, the tools and the salvage neither crash nor spin.
+ * - Every published message was put, and is unchanged. The exception is bytes
+ *   overwritten inside a row, which SQLite cannot detect. Those are counted.
+ * - A salvage leaves the damaged file unchanged and creates a sound database with
+ *   all rows from the undamaged pages.
+ * - The salvaged messages are delivered with their original ids.
  *
- * POSTBAG_SEED repeats one trial.  200 trials; FULL 400, PROVE 6000.
+ * POSTBAG_SEED repeats one trial. There are 200 trials, 400 with POSTBAG_FULL and
+ * 6000 with POSTBAG_PROVE.
  */
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -74,7 +74,7 @@ void check_sent(void *ctx, const struct fake_sent *s)
         t, "published, and never put: %s %s %s", s->id, s->topic, s->payload);
 }
 
-/* ---- the parts that meet the damage ------------------------------------ */
+/* ---- components that run on the damaged database ------------------------ */
 
 static void run_firmware(struct case_of *t)
 {
@@ -245,7 +245,7 @@ static void begin_control(struct case_of *t, struct original *o, unsigned i)
     do {
         damage_free(&t->d);
         damage_make(&t->d, o, o, &state);
-    } while (t->d.kind != DAMAGE_SHM); /* which hurts nothing */
+    } while (t->d.kind != DAMAGE_SHM); /* this kind of damage loses no data */
     tempdb_make(&t->w.t);
     sim_port_init(&t->w.sim);
     (void)snprintf(t->saved, sizeof(t->saved), "%s/saved", t->w.t.folder);
@@ -258,7 +258,8 @@ static void end_control(struct case_of *t)
     damage_free(&t->d);
 }
 
-/* One message was never put, says the list. */
+/* Alters the expected topic of one message, so that it seems never to have been
+ * put. */
 static void test_damage_control_garbage_is_noticed(void **state)
 {
     unsigned hits = 0;
@@ -281,7 +282,7 @@ static void test_damage_control_garbage_is_noticed(void **state)
     proof_control("F19_damage", "never_put", hits, CONTROLS);
 }
 
-/* A page is zeroed, and nobody says so. */
+/* Zeroes a page without marking it as damaged, so the check must miss its rows. */
 static void test_damage_control_lost_page_is_noticed(void **state)
 {
     unsigned hits = 0;

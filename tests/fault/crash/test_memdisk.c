@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The disk in memory by itself: what a power cut leaves of a file, and what it
- * cannot; which calls fail. */
+/* Tests the in-memory disk itself: which data survives a power cut, and how calls
+ * are made to fail. */
 #include "memdisk_bench.h"
 
-/* ---- what is left ------------------------------------------------------ */
+/* ---- data after a power cut --------------------------------------------- */
 
 static void test_memdisk_file_that_was_never_synced_may_be_gone(void **state)
 {
@@ -16,7 +16,7 @@ static void test_memdisk_file_that_was_never_synced_may_be_gone(void **state)
     assert_int_equal(b->len, BLOCK);
 }
 
-static void test_memdisk_what_was_synced_stays(void **state)
+static void test_memdisk_synced_data_survives_a_cut(void **state)
 {
     struct bench *b = *state;
 
@@ -31,7 +31,7 @@ static void test_memdisk_what_was_synced_stays(void **state)
     assert_int_equal(sectors(b, 1, 'b'), SECTORS);
 }
 
-static void test_memdisk_undoes_writes_that_lie_over_each_other(void **state)
+static void test_memdisk_undoes_overlapping_writes(void **state)
 {
     struct bench *b = *state;
 
@@ -83,7 +83,7 @@ static void test_memdisk_last_write_is_torn_by_sectors(void **state)
     torn_by(b, SECTORS);
 }
 
-/* Also the later one without the earlier one. */
+/* A later write can survive even if an earlier one does not. */
 static void test_memdisk_unsynced_writes_are_left_in_any_order(void **state)
 {
     struct bench *b = *state;
@@ -105,7 +105,7 @@ static void test_memdisk_unsynced_writes_are_left_in_any_order(void **state)
         assert_true(seen[i / 2][i % 2] > 0);
 }
 
-static void test_memdisk_cut_is_the_same_again(void **state)
+static void test_memdisk_cut_is_repeatable_with_the_same_seed(void **state)
 {
     struct bench *b = *state;
     uint64_t first;
@@ -156,7 +156,8 @@ static void test_memdisk_unsynced_deletion_may_be_undone(void **state)
     assert_int_equal(b->len, -1);
 }
 
-/* Also the deletions of others: the folder is synced with it. */
+/* The first sync of a journal also syncs the directory, which makes the deletion of
+ * other files durable. */
 static void test_memdisk_first_sync_of_a_journal_syncs_deletions(void **state)
 {
     struct bench *b = *state;
@@ -181,7 +182,7 @@ static void test_memdisk_first_sync_of_a_journal_syncs_deletions(void **state)
     free(new);
 }
 
-static void test_memdisk_that_lies_has_synced_nothing(void **state)
+static void test_memdisk_ignores_syncs_in_lying_mode(void **state)
 {
     struct bench *b = *state;
 
@@ -196,7 +197,7 @@ static void test_memdisk_that_lies_has_synced_nothing(void **state)
     assert_int_equal(b->len, BLOCK);
 }
 
-static void test_memdisk_copy_has_what_a_cut_may_take_back(void **state)
+static void test_memdisk_copy_keeps_unsynced_writes_undoable(void **state)
 {
     struct bench *b = *state;
     struct memdisk *other = memdisk_new(3);
@@ -212,7 +213,7 @@ static void test_memdisk_copy_has_what_a_cut_may_take_back(void **state)
     memdisk_free(other);
 }
 
-/* ---- what a test does to it -------------------------------------------- */
+/* ---- watching and fault injection --------------------------------------- */
 
 static void note_change(void *ctx, enum memdisk_call how)
 {
@@ -223,8 +224,9 @@ static void note_change(void *ctx, enum memdisk_call how)
     b->pending[b->seen_count++] = memdisk_pending(b->disk);
 }
 
-/* What was promised without a sync is found to be missing. */
-static void test_memdisk_is_looked_at_before_each_change(void **state)
+/* The callback runs before each change, so it can see data that is not yet
+ * synced. */
+static void test_memdisk_calls_the_watcher_before_each_change(void **state)
 {
     struct bench *b = *state;
 
@@ -236,7 +238,7 @@ static void test_memdisk_is_looked_at_before_each_change(void **state)
     fill(b, 0, 'b');
     assert_int_equal(b->seen_count, 3);
     assert_int_equal(b->seen[0], MEMDISK_WRITE);
-    assert_int_equal(b->pending[0], 1); /* it was made */
+    assert_int_equal(b->pending[0], 1); /* the file's creation */
     assert_int_equal(b->seen[1], MEMDISK_SYNC);
     assert_int_equal(b->pending[1], 2);
     assert_int_equal(b->seen[2], MEMDISK_SIZE);
@@ -244,7 +246,7 @@ static void test_memdisk_is_looked_at_before_each_change(void **state)
     assert_int_equal(memdisk_changes(b->disk), 5);
 }
 
-static void test_memdisk_fails_once_or_for_good(void **state)
+static void test_memdisk_fails_once_or_permanently(void **state)
 {
     struct bench *b = *state;
 
@@ -277,7 +279,7 @@ static void test_memdisk_write_that_fails_may_be_half_done(void **state)
     assert_int_equal(sectors(b, 0, 'b'), SECTORS / 2);
 }
 
-static void test_memdisk_has_room_for_so_much(void **state)
+static void test_memdisk_enforces_its_capacity(void **state)
 {
     struct bench *b = *state;
 
@@ -299,20 +301,20 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_memdisk_file_that_was_never_synced_may_be_gone),
-        TEST_IN(test_memdisk_what_was_synced_stays),
-        TEST_IN(test_memdisk_undoes_writes_that_lie_over_each_other),
+        TEST_IN(test_memdisk_synced_data_survives_a_cut),
+        TEST_IN(test_memdisk_undoes_overlapping_writes),
         TEST_IN(test_memdisk_last_write_is_torn_by_sectors),
         TEST_IN(test_memdisk_unsynced_writes_are_left_in_any_order),
-        TEST_IN(test_memdisk_cut_is_the_same_again),
+        TEST_IN(test_memdisk_cut_is_repeatable_with_the_same_seed),
         TEST_IN(test_memdisk_unsynced_truncation_may_be_undone),
         TEST_IN(test_memdisk_unsynced_deletion_may_be_undone),
         TEST_IN(test_memdisk_first_sync_of_a_journal_syncs_deletions),
-        TEST_IN(test_memdisk_that_lies_has_synced_nothing),
-        TEST_IN(test_memdisk_copy_has_what_a_cut_may_take_back),
-        TEST_IN(test_memdisk_is_looked_at_before_each_change),
-        TEST_IN(test_memdisk_fails_once_or_for_good),
+        TEST_IN(test_memdisk_ignores_syncs_in_lying_mode),
+        TEST_IN(test_memdisk_copy_keeps_unsynced_writes_undoable),
+        TEST_IN(test_memdisk_calls_the_watcher_before_each_change),
+        TEST_IN(test_memdisk_fails_once_or_permanently),
         TEST_IN(test_memdisk_write_that_fails_may_be_half_done),
-        TEST_IN(test_memdisk_has_room_for_so_much),
+        TEST_IN(test_memdisk_enforces_its_capacity),
     };
 
     memdisk_install();

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Who dies on the disk in memory, and of what. */
+/* Tests simulated process deaths and power cuts on the in-memory disk. */
 #include "memdisk_bench.h"
 
 static void test_memdisk_dead_process_changes_nothing(void **state)
@@ -32,7 +32,7 @@ static int can_open(struct bench *b)
     return rc == SQLITE_OK;
 }
 
-static void test_memdisk_dead_process_opens_nothing_until_it_is_another(
+static void test_memdisk_dead_process_opens_nothing_until_restarted(
     void **state)
 {
     struct bench *b = *state;
@@ -45,7 +45,8 @@ static void test_memdisk_dead_process_opens_nothing_until_it_is_another(
     assert_int_equal(can_open(b), 0);
     memdisk_revive(b->disk, 0);
     assert_int_equal(can_open(b), 1);
-    assert_int_equal(sync_file(b), SQLITE_IOERR); /* opened by the old one */
+    assert_int_equal(
+        sync_file(b), SQLITE_IOERR); /* the dead process opened it */
 }
 
 static void count_death(void *ctx)
@@ -53,7 +54,7 @@ static void count_death(void *ctx)
     (*(int *)ctx)++;
 }
 
-static void test_memdisk_process_dies_before_what_it_asks_for(void **state)
+static void test_memdisk_process_dies_before_its_call_takes_effect(void **state)
 {
     struct bench *b = *state;
     int deaths = 0;
@@ -110,8 +111,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST_IN(test_memdisk_dead_process_changes_nothing),
-        TEST_IN(test_memdisk_dead_process_opens_nothing_until_it_is_another),
-        TEST_IN(test_memdisk_process_dies_before_what_it_asks_for),
+        TEST_IN(test_memdisk_dead_process_opens_nothing_until_restarted),
+        TEST_IN(test_memdisk_process_dies_before_its_call_takes_effect),
         TEST_IN(test_memdisk_power_is_cut_within_a_call),
         TEST_IN(test_memdisk_keeps_what_a_killed_process_wrote),
     };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* SQLite on the disk in memory: several connections of several processes, as on
- * a real disk, also when some of them die. */
+/* Tests that SQLite behaves on the in-memory disk as on a real one, with several
+ * connections and processes, some of which die. */
 #include "memdisk.h"
 
 #include <sqlite3.h>
@@ -38,7 +38,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* A connection of that process. */
+/* Opens a connection that belongs to that process. */
 static sqlite3 *join(struct bench *b, unsigned process)
 {
     sqlite3 *db;
@@ -83,9 +83,9 @@ static void test_memdisk_locks_exclude_with_a_journal(void **state)
     sql_run(one, "CREATE TABLE t(n); BEGIN IMMEDIATE; INSERT INTO t VALUES(1)");
     assert_int_equal(run(two, "BEGIN IMMEDIATE"), SQLITE_BUSY);
     assert_int_equal(rows(two), 0);
-    sql_run(two, "BEGIN; SELECT * FROM t"); /* reads on */
+    sql_run(two, "BEGIN; SELECT * FROM t"); /* keeps its read lock */
     assert_int_equal(run(one, "COMMIT"), SQLITE_BUSY);
-    /* the writer waits, so no new reader comes in */
+    /* The waiting writer blocks new readers. */
     assert_int_equal(run(three, "SELECT * FROM t"), SQLITE_BUSY);
     sql_run(two, "COMMIT");
     sql_run(one, "COMMIT");
@@ -129,7 +129,7 @@ static void test_memdisk_checkpoint_waits_for_readers(void **state)
     assert_int_equal(rows(two), 2);
 }
 
-/* More frames than the first region of the index has room for. */
+/* Writes more frames than fit in the first region of the WAL index. */
 static void test_memdisk_wal_may_be_long(void **state)
 {
     struct bench *b = *state;
@@ -143,7 +143,7 @@ static void test_memdisk_wal_may_be_long(void **state)
     assert_string_equal(sql_text(two, "PRAGMA integrity_check"), "ok");
 }
 
-static void test_memdisk_wal_stays_if_it_shall(void **state)
+static void test_memdisk_wal_survives_close_with_persist_wal(void **state)
 {
     struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
@@ -160,7 +160,7 @@ static void test_memdisk_wal_stays_if_it_shall(void **state)
     assert_null(memdisk_bytes(b->disk, "a.db-wal", &len));
 }
 
-/* As SQLite's own does where a chunk was set. */
+/* As in SQLite's own VFS, a size hint takes effect only if a chunk size is set. */
 static void test_memdisk_grows_in_chunks(void **state)
 {
     struct bench *b = *state;
@@ -196,7 +196,7 @@ static void test_memdisk_dead_process_has_no_locks(void **state)
     assert_string_equal(sql_text(two, "SELECT n FROM t"), "2");
 }
 
-static void test_memdisk_dead_process_has_no_locks_of_a_journal(void **state)
+static void test_memdisk_dead_process_has_no_locks_in_journal_mode(void **state)
 {
     struct bench *b = *state;
     sqlite3 *one = join(b, 1);
@@ -212,7 +212,8 @@ static void test_memdisk_dead_process_has_no_locks_of_a_journal(void **state)
     assert_int_equal(run(one, "COMMIT"), SQLITE_IOERR);
 }
 
-/* Begun, and more than the cache holds: it is in the WAL and in its index. */
+/* Leaves a transaction open that is larger than the cache, so its pages spill into
+ * the WAL and the WAL index. */
 static void begin_with_100_rows(sqlite3 *db)
 {
     sql_run(db, "PRAGMA cache_size=1; BEGIN IMMEDIATE;"
@@ -221,8 +222,8 @@ static void begin_with_100_rows(sqlite3 *db)
                 " SELECT zeroblob(4000) FROM n");
 }
 
-/* A rollback clears the index of frames that nobody has committed, without
- * asking: by now those may be another one's. */
+/* A rollback removes uncommitted frames from the WAL index unconditionally. After
+ * the process has died, those frames may belong to another process. */
 static void test_memdisk_dead_process_leaves_the_index_alone(void **state)
 {
     struct bench *b = *state;
@@ -239,8 +240,8 @@ static void test_memdisk_dead_process_leaves_the_index_alone(void **state)
     assert_string_equal(sql_text(two, "PRAGMA integrity_check"), "ok");
 }
 
-/* A process may die at any call of its commit; the other one finds all of it,
- * or nothing. */
+/* Kills a process at each call of its commit in turn. The other process must see
+ * all of the transaction or none of it. */
 static void test_memdisk_process_dies_at_each_call_of_a_commit(void **state)
 {
     struct bench *b = *state;
@@ -267,7 +268,8 @@ static void test_memdisk_process_dies_at_each_call_of_a_commit(void **state)
     assert_string_equal(sql_text(two, "PRAGMA integrity_check"), "ok");
 }
 
-/* What was committed with synchronous=FULL is there, and the -shm is not. */
+/* A commit with synchronous=FULL survives. The later one with NORMAL does not,
+ * because the -shm file and the unsynced frames are lost. */
 static void test_memdisk_power_cut_keeps_full_commits(void **state)
 {
     struct bench *b = *state;
@@ -282,7 +284,7 @@ static void test_memdisk_power_cut_keeps_full_commits(void **state)
     assert_string_equal(sql_text(join(b, 9), "SELECT n FROM t"), "1");
 }
 
-/* ---- the same again ---------------------------------------------------- */
+/* ---- determinism -------------------------------------------------------- */
 
 static uint64_t play(uint64_t seed)
 {
@@ -316,7 +318,7 @@ static void slept(void *ctx, int us)
     ((struct bench *)ctx)->slept_us += us;
 }
 
-static void test_memdisk_clock_is_the_tests(void **state)
+static void test_memdisk_uses_the_simulated_clock(void **state)
 {
     struct bench *b = *state;
     sqlite3 *one = join(b, 1);
@@ -334,7 +336,7 @@ static void test_memdisk_clock_is_the_tests(void **state)
     assert_int_equal(b->slept_us, 1000000);
 }
 
-static void test_memdisk_paths_of_others_are_theirs(void **state)
+static void test_memdisk_passes_other_paths_to_the_real_disk(void **state)
 {
     struct tempdb t;
 
@@ -353,16 +355,16 @@ int main(void)
         TEST_IN(test_memdisk_wal_is_seen_by_all_connections),
         TEST_IN(test_memdisk_checkpoint_waits_for_readers),
         TEST_IN(test_memdisk_wal_may_be_long),
-        TEST_IN(test_memdisk_wal_stays_if_it_shall),
+        TEST_IN(test_memdisk_wal_survives_close_with_persist_wal),
         TEST_IN(test_memdisk_grows_in_chunks),
         TEST_IN(test_memdisk_dead_process_has_no_locks),
-        TEST_IN(test_memdisk_dead_process_has_no_locks_of_a_journal),
+        TEST_IN(test_memdisk_dead_process_has_no_locks_in_journal_mode),
         TEST_IN(test_memdisk_dead_process_leaves_the_index_alone),
         TEST_IN(test_memdisk_process_dies_at_each_call_of_a_commit),
         TEST_IN(test_memdisk_power_cut_keeps_full_commits),
         TEST_IN(test_memdisk_same_seed_gives_the_same_bytes),
-        TEST_IN(test_memdisk_clock_is_the_tests),
-        TEST_IN(test_memdisk_paths_of_others_are_theirs),
+        TEST_IN(test_memdisk_uses_the_simulated_clock),
+        TEST_IN(test_memdisk_passes_other_paths_to_the_real_disk),
     };
 
     memdisk_install();

@@ -2,7 +2,7 @@
 /* Power cuts with pipelined keys and with batches: see outbox_cut.h. */
 #include "outbox_cut.h"
 
-/* The second of a key is refused when later ones are already in flight. */
+/* The second message of a key is refused while later ones are in flight. */
 static void pipeline(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -24,7 +24,8 @@ static void pipeline(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* One batch is acknowledged; one is refused and split, and a part of it dies. */
+/* One batch is acknowledged. Another is refused and split, and one of its messages
+ * becomes dead. */
 static void batches(struct power_cut *c)
 {
     struct outbox_cut b;

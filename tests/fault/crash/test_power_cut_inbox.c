@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Power cuts while commands are accepted and handled (power_cut.h).  Whatever
- * is left:
+ * Tests power cuts while commands are accepted and handled (power_cut.h). Each
+ * disk image must meet these conditions:
  *
- *     a command that was acknowledged is there, one that was handled is handled
- *     effect, mark and reply are all there, or none is
- *     the database is sound, by SQLite's rules and in a share by our own
- *     when all commands come once more (in a share), each has had its one
- *     effect
+ * - An acknowledged command is present, and a handled command stays handled.
+ * - The effect, the state `done` and the reply are all present or all absent.
+ * - The database passes SQLite's integrity check. A sample of the images must also
+ *   pass Postbag's own verification.
+ * - In a sample of the images, all commands are redelivered, and none may lose or
+ *   repeat its effect.
  */
 #include "cut_commands.h"
 
@@ -18,9 +19,9 @@
 #include "outbox/writer.h"
 #include "power_cut.h"
 
-/* ---- what was promised ------------------------------------------------- */
+/* ---- data that must be durable ------------------------------------------ */
 
-/* A query that says 1 from then on, whenever the power is cut. */
+/* A query that must return 1 after any later power cut. */
 struct promise {
     char sql[200];
 };
@@ -40,7 +41,7 @@ static void promise(const char *consumer, const char *column, const char *value)
         consumer, column, value);
 }
 
-/* The last one that a handler took. */
+/* The command that a handler received last. */
 static struct taken {
     enum postbag_outcome outcome;
     char consumer[10], id[10];
@@ -75,12 +76,12 @@ static enum postbag_outcome handle(
     return taken.outcome;
 }
 
-/* ---- a world that is played and cut ------------------------------------ */
+/* ---- the inbox under test ----------------------------------------------- */
 
 struct inbox_cut {
     struct power_cut *cut;
-    struct inbox_world *before; /* whose disk is cut */
-    struct inbox_world *after;  /* where what is left is looked at */
+    struct inbox_world *before; /* runs on the disk that loses power */
+    struct inbox_world *after;  /* runs on the image that a cut leaves */
     char paths[2][128];
 };
 
@@ -157,7 +158,7 @@ static void end(struct inbox_cut *b)
     power_cut_end(b->cut);
 }
 
-/* It is acknowledged when this returns. */
+/* Delivers a command. It counts as acknowledged when this returns. */
 static void deliver(struct inbox_world *w, int command)
 {
     const struct command *c = &commands[command];
@@ -174,7 +175,7 @@ static void deliver(struct inbox_world *w, int command)
     }
 }
 
-/* Handlers run for as long as there is work for them now. */
+/* Runs the handlers until no command is due. */
 static void work(struct inbox_world *w)
 {
     while (world_run_one(w)) {
@@ -194,9 +195,9 @@ static void checkpoint(struct inbox_world *w)
     assert_int_equal(frames, done);
 }
 
-/* ---- what is left is looked at ----------------------------------------- */
+/* ---- checking a disk image ---------------------------------------------- */
 
-/* Each says 0. */
+/* Each query counts violations of atomicity and must return 0. */
 static const char *const together[] = {
     "SELECT count(*) FROM inbox AS i WHERE (state = 'done') <> (SELECT"
     " count(*) FROM effect AS e WHERE e.consumer = i.consumer AND e.id = i.id)",
@@ -236,7 +237,7 @@ static int has_each_effect_once(struct inbox_world *w)
         if (temp_db_get(&w->t, sql) != 1)
             return 0;
     }
-    /* and those of a key in the order of their versions */
+    /* The effects of one key must also be in version order. */
     return temp_db_get(&w->t,
                "SELECT count(*) FROM effect AS e JOIN effect AS f USING"
                " (consumer) WHERE e.n < f.n AND e.id > f.id AND e.id < '4'") ==
@@ -245,7 +246,7 @@ static int has_each_effect_once(struct inbox_world *w)
                &w->t, "SELECT count(*) FROM inbox WHERE state = 'dead'") == 3;
 }
 
-/* The broker sends again what it has, the handlers run. */
+/* Redelivers all commands, runs the handlers, and checks the effects. */
 static int is_repeated_well(struct inbox_world *w)
 {
     const struct taken was = taken;
@@ -299,7 +300,7 @@ static enum finding look(void *ctx, unsigned depth)
 
 /* ---- scenes ------------------------------------------------------------ */
 
-/* Some come again, with other content, without an id. */
+/* Includes duplicates, a reused id with different content, and a missing id. */
 static void accept_all(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -319,8 +320,8 @@ static void accept_all(struct power_cut *c)
     end(&b);
 }
 
-/* A process accepts the command and is killed in its sync; what it wrote is
- * in the files, but not on the disk. */
+/* A process is killed in the sync that accepts the command. Its writes are visible
+ * in the files, but not durable. */
 static void die_in_sync(struct inbox_cut *b, unsigned process, int command)
 {
     memdisk_process(b->cut->disk, process);
@@ -332,7 +333,7 @@ static void die_in_sync(struct inbox_cut *b, unsigned process, int command)
     lay_down(b->before);
 }
 
-/* The one that comes again is written already, but nobody has synced it. */
+/* The redelivered command is already written, but no process has synced it. */
 static void accept_after_kills(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -381,22 +382,22 @@ static void handle_commands(struct power_cut *c)
     end(&b);
 }
 
-/* ---- every moment ------------------------------------------------------ */
+/* ---- cuts at every point ------------------------------------------------ */
 
-static void test_power_cut_keeps_what_was_acknowledged(void **state)
+static void test_power_cut_keeps_acknowledged_commands(void **state)
 {
     (void)state;
     power_cut_prove("F11_accept", accept_commands, 10);
 }
 
-static void test_power_cut_keeps_what_was_acknowledged_and_handled(void **state)
+static void test_power_cut_keeps_handled_commands_and_their_effects(
+    void **state)
 {
     (void)state;
     power_cut_prove("F11_handle", handle_commands, 10);
 }
 
-static void test_power_cut_keeps_what_comes_again_after_kills_in_the_sync(
-    void **state)
+static void test_power_cut_keeps_a_command_redelivered_after_kills(void **state)
 {
     struct power_cut c = {.seed = 2};
 
@@ -405,7 +406,7 @@ static void test_power_cut_keeps_what_comes_again_after_kills_in_the_sync(
     assert_int_equal(c.first, SOUND);
 }
 
-/* ---- what must be noticed ---------------------------------------------- */
+/* ---- negative controls -------------------------------------------------- */
 
 static void accept_on_a_lying_disk(struct power_cut *c)
 {
@@ -418,7 +419,8 @@ static void accept_on_a_lying_disk(struct power_cut *c)
     end(&b);
 }
 
-/* A worker that commits the effect, then the mark. */
+/* Imitates a faulty worker that commits the effect and the state `done`
+ * separately. */
 static void handle_in_two_transactions(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -450,11 +452,11 @@ static void test_power_cut_between_effect_and_mark_is_noticed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_keeps_what_was_acknowledged),
+        cmocka_unit_test(test_power_cut_keeps_acknowledged_commands),
         cmocka_unit_test(
-            test_power_cut_keeps_what_was_acknowledged_and_handled),
+            test_power_cut_keeps_handled_commands_and_their_effects),
         cmocka_unit_test(
-            test_power_cut_keeps_what_comes_again_after_kills_in_the_sync),
+            test_power_cut_keeps_a_command_redelivered_after_kills),
         cmocka_unit_test(test_power_cut_without_a_sync_is_noticed),
         cmocka_unit_test(test_power_cut_between_effect_and_mark_is_noticed),
     };

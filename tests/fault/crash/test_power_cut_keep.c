@@ -11,10 +11,10 @@ static int64_t rows(struct outbox_cut *b)
     return sql_get(b->before.t.app, "SELECT count(*) FROM outbox");
 }
 
-/* Rows go up to the newest running total, of which there is one in 256 rows. */
+/* A purge deletes rows only up to a running total, which every 256th row has. */
 enum { SUMMED = 256 };
 
-/* A relay that begins to keep house deletes what is settled at once. */
+/* A restarted relay purges the settled rows as soon as its housekeeping starts. */
 static void purge(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -37,7 +37,7 @@ static void purge(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* How often the WAL began anew: its checkpoint sequence number. */
+/* Returns how often the WAL has restarted: its checkpoint sequence number. */
 static int times_anew(struct memdisk *disk)
 {
     size_t len;
@@ -47,7 +47,7 @@ static int times_anew(struct memdisk *disk)
     return wal[14] * 256 + wal[15];
 }
 
-/* Every few puts the WAL is copied to the file, and begins anew. */
+/* Every few puts, a checkpoint copies the WAL to the database and restarts it. */
 static void checkpoint(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -65,9 +65,9 @@ static void checkpoint(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* ---- every moment ------------------------------------------------------ */
+/* ---- cuts at every point ------------------------------------------------ */
 
-static void test_power_cut_keeps_what_is_not_settled_from_a_purge(void **state)
+static void test_power_cut_in_a_purge_keeps_unsettled_messages(void **state)
 {
     (void)state;
     power_cut_prove("F11_purge", purge, 10);
@@ -79,9 +79,9 @@ static void test_power_cut_in_a_checkpoint_loses_nothing(void **state)
     power_cut_prove("F11_checkpoint", checkpoint, 10);
 }
 
-/* ---- what must be noticed ---------------------------------------------- */
+/* ---- negative controls -------------------------------------------------- */
 
-/* Somebody says that all was settled, and no PUBACK had come. */
+/* Advances the cursor over messages that got no PUBACK, so that they are purged. */
 static void purge_too_much(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -99,7 +99,8 @@ static void purge_too_much(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* A checkpoint copies pages of which the WAL has nothing on the disk. */
+/* The disk ignores syncs, so a checkpoint copies pages that are not yet durable in
+ * the WAL. */
 static void checkpoint_without_a_sync(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -125,8 +126,7 @@ static void test_power_cut_after_a_purge_of_unsettled_rows_is_noticed(
     power_cut_control("F11_purge", "unsettled", purge_too_much, LOST);
 }
 
-static void test_power_cut_in_a_checkpoint_on_a_disk_that_lies_damages(
-    void **state)
+static void test_power_cut_in_an_unsynced_checkpoint_causes_damage(void **state)
 {
     (void)state;
     power_cut_control(
@@ -136,12 +136,12 @@ static void test_power_cut_in_a_checkpoint_on_a_disk_that_lies_damages(
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_keeps_what_is_not_settled_from_a_purge),
+        cmocka_unit_test(test_power_cut_in_a_purge_keeps_unsettled_messages),
         cmocka_unit_test(test_power_cut_in_a_checkpoint_loses_nothing),
         cmocka_unit_test(
             test_power_cut_after_a_purge_of_unsettled_rows_is_noticed),
         cmocka_unit_test(
-            test_power_cut_in_a_checkpoint_on_a_disk_that_lies_damages),
+            test_power_cut_in_an_unsynced_checkpoint_causes_damage),
     };
 
     power_cut_install();

@@ -27,7 +27,7 @@ static void put_normal(struct power_cut *c)
     puts_only(c, "NORMAL");
 }
 
-/* PUBACKs out of order, more put in between, the cursor is saved. */
+/* PUBACKs arrive out of order, between further puts and saves of the cursor. */
 static void acknowledge(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -48,7 +48,8 @@ static void acknowledge(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* One comes again, one is dead, and others of their keys wait behind. */
+/* One message is retried and one becomes dead, with later messages of the same keys
+ * behind them. */
 static void hold(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -88,42 +89,42 @@ static void requeue(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* ---- every moment ------------------------------------------------------ */
+/* ---- cuts at every point ------------------------------------------------ */
 
-static void test_power_cut_keeps_what_a_full_writer_committed(void **state)
+static void test_power_cut_keeps_commits_with_synchronous_full(void **state)
 {
     (void)state;
     power_cut_prove("F11_put", put_full, 10);
 }
 
-static void test_power_cut_undoes_nothing_of_a_normal_writer_that_was_sent(
+static void test_power_cut_keeps_sent_messages_with_synchronous_normal(
     void **state)
 {
     (void)state;
     power_cut_prove("F11_sent", put_normal, 5);
 }
 
-static void test_power_cut_sends_again_what_no_puback_is_known_of(void **state)
+static void test_power_cut_resends_unacknowledged_messages(void **state)
 {
     (void)state;
     power_cut_prove("F11_ack", acknowledge, 10);
 }
 
-static void test_power_cut_keeps_what_is_dead_and_what_waits(void **state)
+static void test_power_cut_keeps_dead_and_held_messages(void **state)
 {
     (void)state;
     power_cut_prove("F11_hold", hold, 10);
 }
 
-static void test_power_cut_keeps_what_an_operator_requeued(void **state)
+static void test_power_cut_keeps_requeued_messages(void **state)
 {
     (void)state;
     power_cut_prove("F11_requeue", requeue, 10);
 }
 
-/* ---- what must be noticed ---------------------------------------------- */
+/* ---- negative controls -------------------------------------------------- */
 
-/* Promised all the same. */
+/* Expects commits to be durable, whatever `synchronous` is. */
 static void break_promise(struct power_cut *c, const char *synchronous)
 {
     struct outbox_cut b;
@@ -165,7 +166,7 @@ static void send_without_a_sync(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* The state in one transaction, its message in the next. */
+/* Commits a state change and its message in separate transactions. */
 static void two_transactions(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -181,7 +182,7 @@ static void two_transactions(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* Without a sync a checkpoint copies what the WAL does not have. */
+/* Without syncs, a checkpoint copies pages that are not yet durable in the WAL. */
 static void synchronous_off(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -202,13 +203,13 @@ static void synchronous_off(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-static void test_power_cut_of_a_normal_writer_loses_commits(void **state)
+static void test_power_cut_with_synchronous_normal_loses_commits(void **state)
 {
     (void)state;
     power_cut_control("F11_put", "normal_writer", normal_writer, LOST);
 }
 
-static void test_power_cut_of_a_disk_that_lies_is_noticed(void **state)
+static void test_power_cut_on_a_disk_that_ignores_syncs_is_noticed(void **state)
 {
     (void)state;
     power_cut_control("F11_put", "lying_disk", lying_disk, LOST);
@@ -227,7 +228,7 @@ static void test_power_cut_between_state_and_message_is_noticed(void **state)
     power_cut_control("F11_put", "two_transactions", two_transactions, APART);
 }
 
-static void test_power_cut_with_synchronous_off_damages(void **state)
+static void test_power_cut_with_synchronous_off_causes_damage(void **state)
 {
     (void)state;
     power_cut_control("F11_put", "synchronous_off", synchronous_off, DAMAGED);
@@ -236,17 +237,18 @@ static void test_power_cut_with_synchronous_off_damages(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_keeps_what_a_full_writer_committed),
+        cmocka_unit_test(test_power_cut_keeps_commits_with_synchronous_full),
         cmocka_unit_test(
-            test_power_cut_undoes_nothing_of_a_normal_writer_that_was_sent),
-        cmocka_unit_test(test_power_cut_sends_again_what_no_puback_is_known_of),
-        cmocka_unit_test(test_power_cut_keeps_what_is_dead_and_what_waits),
-        cmocka_unit_test(test_power_cut_keeps_what_an_operator_requeued),
-        cmocka_unit_test(test_power_cut_of_a_normal_writer_loses_commits),
-        cmocka_unit_test(test_power_cut_of_a_disk_that_lies_is_noticed),
+            test_power_cut_keeps_sent_messages_with_synchronous_normal),
+        cmocka_unit_test(test_power_cut_resends_unacknowledged_messages),
+        cmocka_unit_test(test_power_cut_keeps_dead_and_held_messages),
+        cmocka_unit_test(test_power_cut_keeps_requeued_messages),
+        cmocka_unit_test(test_power_cut_with_synchronous_normal_loses_commits),
+        cmocka_unit_test(
+            test_power_cut_on_a_disk_that_ignores_syncs_is_noticed),
         cmocka_unit_test(test_power_cut_after_a_send_without_a_sync_is_noticed),
         cmocka_unit_test(test_power_cut_between_state_and_message_is_noticed),
-        cmocka_unit_test(test_power_cut_with_synchronous_off_damages),
+        cmocka_unit_test(test_power_cut_with_synchronous_off_causes_damage),
     };
 
     power_cut_install();

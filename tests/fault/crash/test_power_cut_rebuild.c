@@ -20,7 +20,7 @@ struct rebuild_cut {
     struct relay relay, next;
     int is_end_lost;
     int64_t first_lost, lost;
-    int64_t progress; /* of the last state that a relay ran on */
+    int64_t progress; /* identifies the last image that a relay ran on */
     char is_sent[MESSAGES + 1];
 };
 
@@ -77,7 +77,7 @@ static enum finding check_tables(const struct rebuild_cut *b, sqlite3 *db)
             " WHERE key = 'stream'",
             b->is_end_lost))
         return RENAMED;
-    /* the size of a lost end is unknown */
+    /* The number of messages in a lost end of the log is unknown. */
     return holds(db,
                b->is_end_lost ? "SELECT count(*) FROM outbox_lost"
                               : "SELECT sum(n) FROM outbox_lost",
@@ -114,8 +114,8 @@ static enum finding run_next_relay(struct rebuild_cut *b)
     return found;
 }
 
-/* Most cuts leave the same commits as the one before.  A relay takes long, so it
- * runs on each new state and on a share of the others. */
+/* Most cuts leave the same commits as the previous cut. Running a relay is slow, so
+ * it runs on each new state and on a sample of the others. */
 static enum finding look(void *ctx, unsigned depth)
 {
     struct rebuild_cut *b = ctx;

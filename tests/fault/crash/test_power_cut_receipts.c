@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Power cuts while receipts are switched on, used and switched off.  Whatever
- * is left opens, has schema 1 or all of schema 2, and still has every message
- * that the consumer has not confirmed.
+ * Tests power cuts while receipts are switched on, used and switched off. Each
+ * disk image must open, have schema 1 or all of schema 2, and still hold every
+ * message that the consumer has not confirmed.
  */
 #include "power_cut.h"
 
@@ -15,7 +15,7 @@
 
 enum { BEFORE = 2, REFUSED = 5, CONFIRMED = 10 };
 
-/* With POSTBAG_FULL, more than switching off handles in one transaction. */
+/* POSTBAG_FULL raises this, so that switching off needs several transactions. */
 static int messages = 14;
 
 struct scene {
@@ -24,9 +24,10 @@ struct scene {
     int is_on_promised, is_off_promised;
 };
 
-/* ---- what is left ---- */
+/* ---- checking a disk image ---- */
 
-/* REFUSED and the rows above CONFIRMED that a relay will send or ask about. */
+/* Counts the messages that a relay will still send or request a receipt for, among
+ * REFUSED and those above CONFIRMED. */
 static int64_t count_kept(struct db *db)
 {
     int has_receipts = postbag__has_receipts(db);
@@ -176,7 +177,7 @@ static void test_power_cut_keeps_unconfirmed_messages(void **state)
     power_cut_prove("F12_receipts", on_and_off, 5);
 }
 
-/* ---- what must be noticed ---- */
+/* ---- negative controls ---- */
 
 static void migrate_without_transaction(struct power_cut *c)
 {

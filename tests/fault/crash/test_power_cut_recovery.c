@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A second power cut while the next boot's application and relay open what the
- * first one left, recover it and go on: see outbox_cut.h.  The first cut is
- * everywhere, the second at a call by chance.
+ * Tests a second power cut while the application and the relay recover from the
+ * first (see outbox_cut.h). The first cut is tried at every point, and the second
+ * at a random call.
  */
 #include "outbox_cut.h"
 
@@ -12,10 +12,10 @@
 #include "base/config.h"
 #include "outbox_look.h"
 
-/* A control: the disk of the second cut lies. */
+/* Set by the negative control: the disk of the second cut ignores syncs. */
 static int lies;
 
-/* Chance of its own, so that it is the same again. */
+/* The state of a private random generator, which keeps runs repeatable. */
 static uint64_t luck;
 
 static uint64_t draw(uint64_t below)
@@ -26,8 +26,8 @@ static uint64_t draw(uint64_t below)
 
 /* ---- the application and the relay whose power is cut ------------------ */
 
-/* As outbox_cut_put, but the power may go.  Numbers of what the first cut took
- * back are given again, as seq is. */
+/* Like outbox_cut_put, but tolerates a power cut. The numbers of messages that the
+ * first cut undid are reused, as their seq is. */
 static void put(struct outbox_cut *b, sqlite3 *app)
 {
     char sql[200];
@@ -49,7 +49,7 @@ static void put(struct outbox_cut *b, sqlite3 *app)
         (void)sqlite3_exec(app, "ROLLBACK", NULL, NULL, NULL);
 }
 
-/* What a relay sends is told of as long as there is power. */
+/* Records a sent message, unless the power is already off. */
 static void note_sent(void *ctx, const struct fake_sent *s)
 {
     struct outbox_cut *b = ctx;
@@ -88,7 +88,8 @@ static void run(struct outbox_cut *b, struct relay *r, sqlite3 *app)
     }
 }
 
-/* It may not even open. */
+/* Runs the application and the relay until the second cut, which may come before
+ * they have opened the database. */
 static void run_until_dark(struct outbox_cut *b)
 {
     struct relay *r = calloc(1, sizeof(*r));
@@ -114,7 +115,8 @@ static void run_until_dark(struct outbox_cut *b)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }
 
-/* A relay reads far more often than it writes: most cuts come at a write. */
+/* A relay reads far more often than it writes, so most cuts are aimed at a write or
+ * a sync. */
 static void cut_again(struct outbox_cut *b)
 {
     static const enum memdisk_call calls[] = {
@@ -188,10 +190,9 @@ static void test_power_cut_in_the_recovery_from_a_power_cut_loses_nothing(
     power_cut_prove("F12_recovery", recover, 4);
 }
 
-/* ---- what must be noticed ---------------------------------------------- */
+/* ---- negative controls -------------------------------------------------- */
 
-/* The disk of the second cut only says that it had synced, so what it
- * promised is not there. */
+/* The disk of the second cut ignores syncs, so committed data is lost. */
 static void recover_on_a_lying_disk(struct power_cut *c)
 {
     struct outbox_cut b;
@@ -205,7 +206,7 @@ static void recover_on_a_lying_disk(struct power_cut *c)
     lies = 0;
 }
 
-static void test_power_cut_in_the_recovery_on_a_disk_that_lies_is_noticed(
+static void test_power_cut_in_a_recovery_with_ignored_syncs_is_noticed(
     void **state)
 {
     (void)state;
@@ -219,7 +220,7 @@ int main(void)
         cmocka_unit_test(
             test_power_cut_in_the_recovery_from_a_power_cut_loses_nothing),
         cmocka_unit_test(
-            test_power_cut_in_the_recovery_on_a_disk_that_lies_is_noticed),
+            test_power_cut_in_a_recovery_with_ignored_syncs_is_noticed),
     };
 
     power_cut_install();

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Power cuts while a database is salvaged.  Whatever is left of the new one,
- * with its WAL or without: all of the messages and of the application's rows
- * are in it, or nobody opens it.
+ * Tests power cuts during a salvage. With or without its WAL, the new database
+ * must either hold all messages and application rows, or refuse to open.
  */
 #include "power_cut.h"
 
@@ -55,7 +54,7 @@ static void fill(const struct memdisk *disk)
     assert_int_equal(sqlite3_close(db), SQLITE_OK);
 }
 
-/* ---- what is left is looked at ----------------------------------------- */
+/* ---- checking a disk image ---------------------------------------------- */
 
 static enum finding look_inside(const char *path)
 {
@@ -73,7 +72,8 @@ static enum finding look_inside(const char *path)
     return is_bad || messages != MESSAGES || states != STATES ? APART : SOUND;
 }
 
-/* Opened it is whole; that it is not opened is right before it is promised. */
+/* A database that opens must be complete. It may refuse to open only until the
+ * salvage has returned. */
 static enum finding look_at(struct salvage_cut *s, const char *path)
 {
     const struct postbag_admin_config c = {
@@ -97,7 +97,7 @@ static enum finding look(void *ctx, unsigned depth)
 
     (void)snprintf(path, sizeof(path), "%s", power_cut_file(s->cut->left));
     (void)snprintf(wal, sizeof(wal), "%s-wal", path);
-    if (s->looks++ % 2 == 1) /* who opens it with its WAL copies that back */
+    if (s->looks++ % 2 == 1) /* check every second image without its WAL */
         (void)vfs->xDelete(vfs, wal, 0);
     found = look_at(s, path);
     if (found != SOUND || (depth & CUT_VERIFY) == 0 || !s->is_promised)
@@ -156,7 +156,8 @@ static void test_power_cut_leaves_all_of_a_salvage_or_none(void **state)
     power_cut_prove("F12_salvage", salvage, 5);
 }
 
-/* The same rows into tables that anybody may open. */
+/* A negative control: writes the same rows to a database that is not marked as
+ * incomplete. */
 static void into_an_open_one(struct power_cut *c)
 {
     struct salvage_cut s;

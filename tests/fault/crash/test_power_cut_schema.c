@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Power cuts while Postbag's tables are made, in a new database and in that of
- * an application.  Whatever is left: all of the tables or none, what the
- * application had is there, and making them once more ends well.
+ * Tests power cuts while Postbag's tables are created, in a new database or in an
+ * application's. Each disk image must have all of the tables or none, and all of
+ * the application's rows. Creating the tables again must succeed.
  */
 #include "power_cut.h"
 
@@ -14,12 +14,12 @@
 struct schema_cut {
     struct power_cut *cut;
     struct sim_port port;
-    int tables;      /* that are ours when all is done */
-    int is_promised; /* they are on disk */
-    int rows;        /* of the application; 0: no database yet */
+    int tables;      /* number of Postbag's objects in the complete schema */
+    int is_promised; /* the tables must survive a power cut */
+    int rows;        /* the application's rows; 0 if it has no database yet */
 };
 
-/* ---- what is left is looked at ----------------------------------------- */
+/* ---- checking a disk image ---------------------------------------------- */
 
 static const char count_ours[] =
     "SELECT count(*) FROM sqlite_schema"
@@ -76,7 +76,7 @@ static enum finding look(void *ctx, unsigned depth)
 
 /* ---- scenes ------------------------------------------------------------ */
 
-/* So many there are of tables, indices, triggers and views. */
+/* Counts the tables, indexes, triggers and views of a complete schema. */
 static int count_tables(struct schema_cut *s)
 {
     struct memdisk *other = memdisk_new(1);
@@ -110,7 +110,7 @@ static void begin(struct schema_cut *s, struct power_cut *c)
     power_cut_begin(c);
 }
 
-/* The application's database, with rows that it has committed. */
+/* Creates the application's database with some committed rows. */
 static void make_database(struct schema_cut *s, const char *journal_mode)
 {
     sqlite3 *app = connect(s->cut);
@@ -130,13 +130,13 @@ static void ensure(struct schema_cut *s)
     assert_ok(make_tables(s, s->cut->disk));
     s->is_promised = 1;
     s->cut->promises++;
-    /* nothing happens to one that is ready */
+    /* A second call on a complete schema changes nothing. */
     assert_ok(make_tables(s, s->cut->disk));
 }
 
-/* Into nothing or a database with a journal, and one with a WAL in turn.  That
- * one the application has open all the time, so that nobody who closes it
- * copies the WAL to the file. */
+/* Even seeds start with no database or with a rollback journal, and odd seeds with
+ * a WAL. In WAL mode the application keeps a connection open, so that closing
+ * another one does not checkpoint the WAL. */
 static void migrate(struct power_cut *c)
 {
     static const char *const modes[] = {NULL, "DELETE", "TRUNCATE"};
@@ -165,7 +165,7 @@ static void test_power_cut_leaves_all_of_the_tables_or_none(void **state)
     power_cut_prove("F12_migrate", migrate, 10);
 }
 
-/* ---- what must be noticed ---------------------------------------------- */
+/* ---- negative controls -------------------------------------------------- */
 
 static int run_each(void *ctx, int count, char **values, char **names)
 {
@@ -174,7 +174,7 @@ static int run_each(void *ctx, int count, char **values, char **names)
     return sqlite3_exec(ctx, values[0], NULL, NULL, NULL) == SQLITE_OK ? 0 : 1;
 }
 
-/* The same tables, each in a transaction of its own. */
+/* Creates the same tables, but each in its own transaction. */
 static void one_by_one(struct power_cut *c)
 {
     struct memdisk *other = memdisk_new(1);
