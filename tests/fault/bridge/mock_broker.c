@@ -147,8 +147,8 @@ int mock_step(struct mock_broker *b, unsigned budget)
 
 /* ---- the transport ---- */
 
-/* An unmarked replay that came again could not be told from a new message.
- * It is kept only where no other replay follows. */
+/* A redelivered replay without a mark would look like a new message. So a queued
+ * replay survives a reconnect only if it is marked or no other replay follows. */
 static int open_link(struct postbag_transport *t,
     const struct postbag_connect *c,
     const struct postbag_transport_events *events)

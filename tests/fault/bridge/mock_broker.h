@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A mock of a broker with one session, and the transport that leads to it.  It
- * holds no heap memory, so it can outlive a process in a shared mapping. */
+/* A mock broker with one session, and a transport that connects to it. It uses no
+ * heap memory, so in a shared mapping it can outlive a process. */
 #ifndef POSTBAG_TESTS_FAULT_BRIDGE_MOCK_BROKER_H
 #define POSTBAG_TESTS_FAULT_BRIDGE_MOCK_BROKER_H
 
@@ -9,10 +9,11 @@
 enum { TOPICS = 6, QUEUE_MAX = 1024 };
 extern const char *const topic_names[TOPICS];
 
-/* What it does with the Subscription Identifier of a replay. */
+/* How the broker treats the Subscription Identifier when it replays a retained
+ * message. */
 enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, SENDS_NONE, HABITS };
 
-/* How it refuses a message. */
+/* How the broker refuses a message. */
 enum manner { PUBACK, PUBACK_AND_DISCONNECT, PUBACK_AND_CLOSE, DISCONNECT };
 
 struct message {
@@ -31,9 +32,9 @@ struct mock_broker {
     enum habit habit;
     enum manner manner;
     int ignores_no_local, is_unreachable;
-    /* For each message of the relay.  Returns the PUBACK's reason code. */
+    /* Called for each message from the relay. Returns the PUBACK's reason code. */
     int (*judge)(struct mock_broker *b, const struct message *m);
-    void (*before_puback)(void); /* of the relay */
+    void (*before_puback)(void); /* called before the relay acknowledges */
 
     struct message retained[TOPICS];
     unsigned has_session, round, is_subscribed[TOPICS];
@@ -51,9 +52,10 @@ struct mock_broker {
     } link;
 };
 
-/* For a new process or engine. */
+/* Returns the transport, reset to closed, for a new process or engine. */
 struct postbag_transport *mock_transport(struct mock_broker *b);
-/* is_kept 0: with QoS 0, while the relay is away. */
+/* If is_kept is 0, the message is not queued for the relay, as happens with QoS 0
+ * while the relay is offline. */
 void mock_publish(struct mock_broker *b, struct message m, int is_kept);
 /* Handles up to `budget` packets each way.  Returns 1 if there were any. */
 int mock_step(struct mock_broker *b, unsigned budget);

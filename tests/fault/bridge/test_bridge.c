@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The real bridge, engine and SQLite between two mock brokers, on a simulated
- * clock.  Each life of the relay is a child process, and a crash ends it.
+ * Runs the real bridge, engine and SQLite between two mock brokers, on a simulated
+ * clock. The relay runs in a child process, which is started again after each
+ * crash.
  *
- * An episode alternates storms and calms.  A topic has one writer during a storm,
- * so its newest value is always known.  A storm has either crashes, or statements
- * or allocations that fail.  POSTBAG_TRACE=1 prints the events.
+ * An episode alternates between phases with faults (storms) and without (calms).
+ * During a storm each topic has one writer, so its newest value is always known.
+ * The faults are either crashes, failing statements or failing allocations.
+ * POSTBAG_TRACE=1 prints the events.
  */
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -33,7 +35,7 @@ enum {
 
 enum fault { CRASHES, STATEMENTS, ALLOCATIONS };
 
-/* What survives a crash. */
+/* This state is in shared memory, so it survives a crash. */
 static struct world {
     uint64_t random;
     struct sim_port sim;
@@ -43,7 +45,7 @@ static struct world {
     int event, is_stormy, is_small, failures;
     uint32_t reloads;
     int serial, sends, sends_to[2];
-    int restored_upto; /* these may return, to a broker that has lost them */
+    int restored_upto; /* serials up to it may return to a wiped broker */
     struct {
         int side, is_owed;
     } published[SERIALS];
@@ -282,7 +284,7 @@ static void settle(void)
             "a broker lacks the newest value of topic", i / 2);
 }
 
-/* Meanwhile a value changes at one of the brokers. */
+/* Makes a broker lose the session, while a value changes at one of the brokers. */
 static void lose_session(int side)
 {
     struct mock_broker *b = &w->brokers[side];
@@ -300,7 +302,8 @@ static void lose_session(int side)
     publish(topic, NEW_VALUE, 1, w->writer[topic] != side);
 }
 
-/* Only a replay that looks like a new message may cross again, once. */
+/* After a reconnect, only a replay that looks like a new message may be forwarded
+ * again, and only once. */
 static void reconnect(void)
 {
     memset(w->sends_to, 0, sizeof(w->sends_to));
@@ -316,7 +319,8 @@ static void reconnect(void)
     }
 }
 
-/* Just after an outage, programs repeat two values and restore a third. */
+/* Just after an outage, clients publish two unchanged values again and set a third
+ * back to its old value. */
 static void change_back(int side)
 {
     enum { REPEATED = FIRST_TWO_WAY, RESTORED };
@@ -350,7 +354,7 @@ static void calm(void)
     settle();
     for (int topic = 0; topic < TOPICS; topic++) {
         w->writer[topic] = topic < FIRST_TWO_WAY ? topic : (int)below(2);
-        if (below(3) == 0) /* equal, but new */
+        if (below(3) == 0) /* a new message with the same value */
             publish(topic, w->newest[topic], 1, 1);
     }
     settle();
@@ -416,7 +420,7 @@ static int passes(enum fault fault, uint64_t seed)
     return status == 0;
 }
 
-/* Any 25 seeds in a row have each pair of habits. */
+/* Any 25 consecutive seeds cover every pair of broker habits. */
 static void run_episodes(enum fault fault, unsigned few, unsigned many)
 {
     uint64_t first = test_seed();
@@ -434,7 +438,8 @@ static void test_episodes(void **state)
 {
     (void)state;
     run_episodes(CRASHES, 16, 1000);
-    /* several values of ours arrive before the replay of an earlier one */
+    /* With this seed, several of the bridge's own values arrive before the replay
+     * of an earlier one. */
     assert_true(is_traced || passes(CRASHES, 552));
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The way in, when the local broker refuses messages or the inbox is full.  The
- * real bridge runs between two mock brokers, on a simulated clock. */
+/* Tests inbound forwarding when the local broker refuses messages or the inbox is
+ * full. The real bridge runs between two mock brokers, on a simulated clock. */
 #include "base/lesser.h"
 #include "base/mem.h"
 #include "bridge/bridge.h"
@@ -10,7 +10,7 @@
 #include "tempdb.h"
 #include "unit.h"
 
-enum { UP, DOWN, SET_A, SET_B }; /* of topic_names */
+enum { UP, DOWN, SET_A, SET_B }; /* indexes into topic_names */
 enum { NOT_AUTHORIZED = 0x87, TOO_LARGE = 0x95 };
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE };
 enum { LONGEST_BACKOFF = 30 * SECOND, ALL_TOPICS = (1 << TOPICS) - 1 };
@@ -22,7 +22,7 @@ static struct world {
     struct postbag *engine;
     struct bridge *bridge;
     unsigned forbidden;   /* a bit for each topic */
-    int bad_upto, reason; /* messages that are refused on any topic */
+    int bad_upto, reason; /* serials up to bad_upto are refused with `reason` */
     int serial, refusals;
     int accepted[2]; /* by side */
     int newest[TOPICS], overtaken;
@@ -72,7 +72,8 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
         (void)fprintf(stderr, "%s\n", line->text);
 }
 
-/* up/# goes out under drop_qos0, and the other topics come in. */
+/* Starts a bridge that forwards up/# outbound with drop_qos0, and the other topics
+ * inbound. */
 static void start(enum manner manner, struct postbag_config c)
 {
     static const char *const filters[] = {"up/#", "down/#", "set/#"};
@@ -244,7 +245,8 @@ static void test_a_message_that_is_too_large_is_dead_at_once(void **state)
     refuse_three_messages(TOO_LARGE, 10 * SECOND);
 }
 
-static void test_a_forbidden_message_on_an_allowed_topic_dies(void **state)
+static void test_a_forbidden_message_on_an_allowed_topic_becomes_dead(
+    void **state)
 {
     (void)state;
     refuse_three_messages(NOT_AUTHORIZED, 4 * LONGEST_BACKOFF);
@@ -270,7 +272,7 @@ static void test_max_attempts_limits_the_probes_if_it_is_set(void **state)
     }
 }
 
-static void test_a_full_inbox_gives_way_only_to_accepted_topics(void **state)
+static void test_a_full_inbox_evicts_only_for_accepted_topics(void **state)
 {
     (void)state;
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
@@ -297,7 +299,7 @@ static void test_a_full_inbox_gives_way_only_to_accepted_topics(void **state)
     }
 }
 
-static void test_drops_during_a_reconnect_for_room_are_counted(void **state)
+static void test_drops_during_a_full_inbox_reconnect_are_counted(void **state)
 {
     enum { READINGS = 500 };
 
@@ -329,10 +331,11 @@ int main(void)
         cmocka_unit_test(test_other_topics_pass_a_forbidden_one),
         cmocka_unit_test(test_a_topic_that_stays_forbidden_starves_no_probe),
         cmocka_unit_test(test_a_message_that_is_too_large_is_dead_at_once),
-        cmocka_unit_test(test_a_forbidden_message_on_an_allowed_topic_dies),
+        cmocka_unit_test(
+            test_a_forbidden_message_on_an_allowed_topic_becomes_dead),
         cmocka_unit_test(test_max_attempts_limits_the_probes_if_it_is_set),
-        cmocka_unit_test(test_a_full_inbox_gives_way_only_to_accepted_topics),
-        cmocka_unit_test(test_drops_during_a_reconnect_for_room_are_counted)};
+        cmocka_unit_test(test_a_full_inbox_evicts_only_for_accepted_topics),
+        cmocka_unit_test(test_drops_during_a_full_inbox_reconnect_are_counted)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
