@@ -24,7 +24,7 @@ static const char *name;
 
 static void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* The host has the line when this returns. */
+/* Prints a line and waits until it has been transmitted to the host. */
 static void say(const char *format, ...)
 {
     char text[TEXT];
@@ -92,7 +92,8 @@ static size_t next_size(void)
     return size;
 }
 
-/* Random printable text, which JFFS2 and UBIFS can hardly compress. */
+/* The payload is random printable text, which JFFS2 and UBIFS can hardly
+ * compress. */
 static int put(struct postbag_writer *w, long n, size_t size)
 {
     static char payload[LARGEST];
