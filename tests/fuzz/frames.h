@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A database for fuzz targets that need one, opened once; and a frame. */
+/* Helpers for fuzz targets: a database that is opened once, and a frame builder. */
 #ifndef POSTBAG_TESTS_FUZZ_FRAMES_H
 #define POSTBAG_TESTS_FUZZ_FRAMES_H
 
@@ -24,7 +24,7 @@ static inline struct db *fuzz_db(void)
 
 enum { FUZZ_PROPERTIES = 6 };
 
-/* A frame as a transport hands it up. */
+/* Builds an incoming frame from the input, as a transport would deliver it. */
 static inline void feed_frame(struct feed *f, struct postbag_frame *out,
     struct postbag_property properties[FUZZ_PROPERTIES])
 {

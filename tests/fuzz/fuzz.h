@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the fuzz targets share.  A target is one fuzz_<name>.c with the entry
- * point that libFuzzer calls; replay.c calls it for the files of a corpus.
- * What must hold and does not ends the program.
+ * Shared code of the fuzz targets. Each target is a file fuzz_<name>.c with
+ * libFuzzer's entry point, which replay.c calls for each file of a corpus. A
+ * failed MUST aborts the program.
  */
 #ifndef POSTBAG_TESTS_FUZZ_H
 #define POSTBAG_TESTS_FUZZ_H
@@ -20,8 +20,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 _Noreturn void fuzz_broken(const char *file, int line, const char *what);
 
-/* The input, taken piece by piece.  What it hands out are copies of their exact
- * size, so that a sanitizer sees one byte too much; feed_end frees them. */
+/* Reads the fuzzer's input piece by piece. Each piece is a copy of the exact size,
+ * so that a sanitizer detects an overrun of one byte. feed_end frees the pieces. */
 enum { FEED_PIECES = 256 };
 struct feed {
     const uint8_t *at;
@@ -33,20 +33,20 @@ struct feed {
 void feed_begin(struct feed *f, const uint8_t *data, size_t size);
 void feed_end(struct feed *f);
 
-/* 0 where nothing is left. */
+/* Returns 0 if the input is exhausted. */
 uint8_t feed_byte(struct feed *f);
 uint32_t feed_below(struct feed *f, uint32_t bound);
 int64_t feed_i64(struct feed *f);
-/* Up to the next zero byte, or all. */
+/* Returns the text up to the next zero byte or the end of the input. */
 char *feed_text(struct feed *f);
-/* NULL for some bytes, else a text. */
+/* Consumes a byte that selects between NULL and feed_text. */
 char *feed_maybe(struct feed *f);
-/* A length of one byte or, rarely, two; then so many bytes, if they are
- * there. */
+/* Reads a length of one or, rarely, two bytes. Then returns that many bytes, or as
+ * many as are left. */
 uint8_t *feed_bytes(struct feed *f, size_t *len);
 
-/* A folder of this process below TMPDIR, removed at its end; and a file in it.
- * Valid for good. */
+/* Returns the path of a file in this process's folder under TMPDIR. The path stays
+ * valid, and the folder is removed at exit. */
 const char *fuzz_path(const char *name);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Command lines: words separated by zero bytes, for each command of the table.
- * No command is run. */
+/* Fuzzes the argument parser of every command. The input holds the arguments,
+ * separated by zero bytes. No command is run. */
 int command_main(int argc, char **argv);
 #define main command_main
 #include "main.c" /* NOLINT(bugprone-suspicious-include) */
@@ -14,7 +14,7 @@ int command_main(int argc, char **argv);
 
 enum { MOST_WORDS = 24 };
 
-/* What they print is not looked at, but it must be printable. */
+/* Discards stdout. The output is not checked, but printing it must not crash. */
 static void be_quiet(void)
 {
     static int is_quiet;
@@ -45,7 +45,7 @@ static void parse(const struct command *c, int argc, char **argv)
     struct args a;
     int code;
 
-    optind = 0; /* glibc: from the beginning */
+    optind = 0; /* makes glibc reinitialize getopt */
     code = args_parse(&a, c, argc, argv);
     MUST(code == CLI_OK || code == CLI_USAGE);
     if (code == CLI_OK && !a.help)

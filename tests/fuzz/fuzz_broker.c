@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A broker that says anything: the input is what it says, piece by piece, and
- * then it hangs up.  The transport over Paho keeps its contract: what it took
- * settles once, up and lost come at most once, nothing comes after disconnect.
+ * Fuzzes the Paho transport with a broker that sends the input, piece by piece,
+ * and then disconnects. The transport must keep its contract: each accepted send
+ * settles once, `up` and `lost` are called at most once, and no callback follows
+ * `disconnect`.
  *
- * The first byte: bit 0 a CONNACK of success goes first, bit 1 MQTT 3.1.1, bit
- * 2 it speaks on only when it has heard something.
+ * The first byte holds flags:
+ *
+ *     bit 0   send a successful CONNACK first
+ *     bit 1   use MQTT 3.1.1
+ *     bit 2   wait for more data from the client before sending the input
  */
 #include <arpa/inet.h>
 #include <pthread.h>
@@ -50,7 +54,7 @@ static void say(int to, const void *bytes, size_t len)
     (void)send(to, bytes, len, MSG_NOSIGNAL);
 }
 
-/* It answers each thing it hears with the next piece. */
+/* Waits for the CONNECT, sends the pieces, and reads until the client closes. */
 static void talk(struct broker *b, int client)
 {
     static const uint8_t yes_5[] = {0x20, 3, 0, 0, 0};
@@ -160,7 +164,7 @@ static void subscribed(void *ctx, uint32_t generation)
     MUST(generation == 7);
 }
 
-/* Until *one or lost. */
+/* Waits until *one is nonzero or the connection is lost. */
 static void wait_for(struct events *e, const unsigned *one)
 {
     struct timespec end;

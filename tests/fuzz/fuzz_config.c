@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The relay's file: any bytes.  It is taken, with every value in its range, or
- * one line says why not. */
+/* Fuzzes the relay's configuration file. Either it is accepted with every value in
+ * range, or exactly one error is reported. */
 #include "config/config_read.h"
 
 #include <fcntl.h>
@@ -65,7 +65,7 @@ static void check_value(const struct config *c, const struct option_row *o)
     }
 }
 
-/* The engine takes it, or says why not. */
+/* The engine must accept the configuration or explain its refusal. */
 static void check_engine(struct config *c)
 {
     struct postbag_config copy = {0};
@@ -84,8 +84,8 @@ static void check_span(struct span s, const char *line)
     MUST(s.text >= line && s.text + s.len <= line + strlen(line));
 }
 
-/* The parts of the reader on the input as one line, so that each meets any
- * text, with or without a valid key before it. */
+/* Passes the input as one line to each of the reader's parsing functions, so that
+ * they see arbitrary text even without a valid key before it. */
 static void check_parts(const uint8_t *data, size_t size)
 {
     size_t len = size < 256 ? size : 256;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A row of any content leaves as a frame, or is refused; what left is read
- * back: the payload, the id, the same bytes at every attempt. */
+/* Fuzzes the envelope. Any row must be either refused or built into a frame. The
+ * frame must carry the row's payload and id, also when it is built again. */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -56,7 +56,7 @@ static int is_same(sqlite3_stmt *s, const void *bytes, size_t len)
            (len == 0 || memcmp(sqlite3_column_blob(s, 0), bytes, len) == 0);
 }
 
-/* Member `data` as it was put, if the payload is text that is not JSON. */
+/* Checks that the structured envelope is JSON with the row's id. */
 static void check_json(const struct postbag_frame *f, const struct row *r)
 {
     static sqlite3_stmt *s;
@@ -76,7 +76,7 @@ static void check_json(const struct postbag_frame *f, const struct row *r)
     (void)sqlite3_reset(s);
 }
 
-/* The id that a receiver of ours would find. */
+/* Checks the id that Postbag's own receiver would extract. */
 static void check_id(const struct postbag_frame *f, enum envelope_kind kind)
 {
     static struct identifier *by_property;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which command a frame is: any frame, any places that may be configured. */
+/* Fuzzes the identification of commands, with arbitrary frames and ID sources. */
 #include <string.h>
 
 #include "base/utf8.h"
@@ -17,8 +17,8 @@ static void check_identity(const struct identity *i, int is_by_chance)
     MUST(!is_by_chance || i->found);
 }
 
-/* The same frame is the same command; one with another payload is not the same
- * content. */
+/* A redelivered frame must have the same identity. A different payload must give a
+ * different content hash. */
 static void check_again(
     struct identifier *r, struct postbag_frame *f, const struct identity *first)
 {

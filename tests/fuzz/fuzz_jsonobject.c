@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Whatever is put into an object, SQLite reads it back. */
+/* Fuzzes the JSON object builder. SQLite must read back every member. */
 #include <sqlite3.h>
 #include <string.h>
 
@@ -24,7 +24,8 @@ static sqlite3_stmt *each_member(void)
     return s;
 }
 
-/* SQLite keeps the names of members as they are escaped. */
+/* SQLite returns member names still escaped, so only names without escapes can be
+ * compared. */
 static int is_plain(const char *name)
 {
     for (; *name != '\0'; name++)

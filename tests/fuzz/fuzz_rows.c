@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A hostile database: somebody has written what no column ever has into a
- * database of ours, or its file is damaged.  An admin looks at all of it,
- * verify checks it, an operator repairs it, and a relay sends from it: each
- * says what is wrong, none of them falls, and what leaves is a message that a
- * broker takes.
+ * Fuzzes the readers of a database that has invalid values or a damaged file. The
+ * admin interface lists, verifies and repairs it, and a relay sends from it. Each
+ * must report its errors without crashing, and every message sent must have a
+ * topic that a broker accepts.
  *
- * The input begins with the way: 0 rows as STRICT tables let them through, 1
- * rows of any type (the tables' definitions are changed as well), 2 bytes of
- * the file.
+ * The first byte selects the damage:
+ *
+ *     0   values that the STRICT tables allow
+ *     1   values of any type (the table definitions are changed too)
+ *     2   bytes of the file
  */
 #include <fcntl.h>
 #include <sqlite3.h>
@@ -28,10 +29,10 @@
 enum { MOST_CHANGES = 24, STEPS = 60, MOST_BYTES = 1 << 20 };
 
 static const char *gw; /* the database under test */
-static uint8_t *sound; /* its file as it was made */
+static uint8_t *sound; /* the file's undamaged content */
 static size_t sound_len;
 
-/* ---- the database, sound ----------------------------------------------- */
+/* ---- the undamaged database --------------------------------------------- */
 
 static void run(sqlite3 *db, const char *sql)
 {
@@ -103,7 +104,7 @@ static void write_file(const uint8_t *bytes, size_t len)
     MUST(close(fd) == 0);
 }
 
-/* ---- what a hostile writer does ---------------------------------------- */
+/* ---- damaging the database ---------------------------------------------- */
 
 static const char *const tables[] = {"outbox", "outbox_held", "outbox_cursor",
     "outbox_dest", "outbox_meta", "outbox_lost", "outbox_acks", "outbox_sum",
@@ -147,7 +148,8 @@ static void bind_any(sqlite3_stmt *s, int at, struct feed *f)
     }
 }
 
-/* The name of the n-th column, modulo their number; "" of no table. */
+/* Gets the name of column n, modulo the column count, or "" if the table cannot be
+ * read. */
 static void column_of(sqlite3 *db, const char *table, uint32_t n, char name[64])
 {
     sqlite3_stmt *s;
@@ -163,7 +165,7 @@ static void column_of(sqlite3 *db, const char *table, uint32_t n, char name[64])
     (void)sqlite3_finalize(s);
 }
 
-/* It may fail: the tables defend themselves. */
+/* Deletes rows or overwrites a value. The schema may reject the change. */
 static void change(sqlite3 *db, struct feed *f)
 {
     const char *table = tables[feed_below(f, TABLES)];
@@ -192,7 +194,7 @@ static void change(sqlite3 *db, struct feed *f)
 static const char unguard[] =
     "PRAGMA writable_schema = ON;"
     "DELETE FROM sqlite_schema WHERE type = 'trigger';";
-/* ... and columns of any type */
+/* Lets the columns accept any type, in all tables except outbox. */
 static const char untype[] =
     "UPDATE sqlite_schema SET sql = replace(replace(replace(replace(replace("
     " sql, 'STRICT', ''), 'NOT NULL', ''), ' INTEGER', ' ANY'), ' TEXT',"
@@ -214,7 +216,7 @@ static void write_rows(struct feed *f, int is_untyped)
     (void)sqlite3_close(db);
 }
 
-/* Our triggers are put back when a relay opens it; so only rows are left. */
+/* Overwrites bytes of the file, and sometimes truncates it. */
 static void write_bytes(struct feed *f)
 {
     uint8_t *bytes = malloc(sound_len);
@@ -234,7 +236,7 @@ static void write_bytes(struct feed *f)
     free(bytes);
 }
 
-/* ---- all that reads it ------------------------------------------------- */
+/* ---- the admin interface ------------------------------------------------ */
 
 static int see_row(void *ctx, const struct postbag_row *row)
 {
@@ -270,7 +272,7 @@ static int see_sync(void *ctx)
     return 0;
 }
 
-/* An error is an answer. */
+/* A call may fail, but must then record a fault. */
 #define MAY_FAIL(call) \
     do { \
         if ((call) != POSTBAG_OK) \
@@ -338,7 +340,7 @@ static void check_sent(void *ctx, const struct fake_sent *s)
 {
     (void)ctx;
     MUST(s->topic[0] != '\0' && strpbrk(s->topic, "+#") == NULL);
-    /* the record keeps 63 bytes of it */
+    /* The mock keeps only 63 bytes of the topic, which may split a character. */
     MUST(strlen(s->topic) == sizeof(s->topic) - 1 ||
          postbag__utf8_is_valid(s->topic, strlen(s->topic)));
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Topic filters and UTF-8, each against a second way to say the same. */
+/* Compares the checks of topic filters and UTF-8 with independent
+ * implementations. */
 #include <string.h>
 
 #include "base/topicfilter.h"
@@ -33,7 +34,7 @@ static size_t encode(uint32_t code, uint8_t out[4])
     return 4;
 }
 
-/* The bytes of the code point at p if it is the shortest form; else 0. */
+/* Returns the length of the code point at p, or 0 if it is invalid or overlong. */
 static size_t decode(const uint8_t *p, size_t left, uint32_t *code)
 {
     static const uint32_t bits[] = {0, 0x7f, 0x1f, 0x0f, 0x07};
@@ -102,7 +103,8 @@ static int selects(const char *filter, const char *topic)
     return selects(filter + flen + 1, topic + tlen + 1);
 }
 
-/* What is behind $share/group/, or the filter itself; NULL: no group. */
+/* Returns the filter without its $share/group/ prefix, if it has one. Returns NULL
+ * if the prefix is malformed. */
 static const char *unshared(const char *filter)
 {
     size_t len;

@@ -2,9 +2,9 @@
 /*
  *     fuzz_NAME FOLDER ...
  *
- * Hands each file of the folders, and the empty input, to the target, in the
- * order of their names.  With libFuzzer linked in its place the same program
- * looks for new inputs.
+ * Calls the target with the empty input, and then with each file of the folders in
+ * name order. If libFuzzer is linked instead of this file, the program searches
+ * for new inputs.
  */
 #include <dirent.h>
 #include <stdio.h>
@@ -36,7 +36,7 @@ static void replay_file(const char *folder, const char *name)
     exact = malloc(len > 0 ? len : 1);
     MUST(exact != NULL);
     memcpy(exact, buffer, len);
-    /* the last line tells which it was, should the program end now */
+    /* If the target crashes, the last line of output names the input. */
     (void)fprintf(stderr, "%s\n", name);
     (void)LLVMFuzzerTestOneInput(exact, len);
     free(exact);
