@@ -12,7 +12,7 @@ static struct {
     pthread_mutex_t lock;
     pthread_cond_t reached;
     long count;
-    long wanted; /* nobody is woken before: it would be measured, too */
+    long wanted; /* waking a waiter earlier would distort the measurement */
     int64_t last_ns, longest_ns;
 } * acks;
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commit, then have another program publish: child=COMMAND reads a byte for
- * each message, and says 's' when it is ready or has stored one, 'a' at a
- * PUBACK.
+ * Commits, and then lets another program publish. The program, child=COMMAND,
+ * reads one byte per message. It writes 's' when it is ready or has stored a
+ * message, and 'a' for each PUBACK.
  */
 #include <pthread.h>
 #include <semaphore.h>

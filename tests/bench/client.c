@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See work.h.  MQTTAsync with a window of its user's; the
- * packets are those that Postbag sends for the same envelope.
+ * See work.h. Uses MQTTAsync directly and limits the messages in flight itself.
+ * The packets match those that Postbag sends with the same envelope.
  */
 #include <MQTTAsync.h>
 #include <limits.h>
@@ -67,7 +67,8 @@ static void add_envelope(void)
         add_property("partitionkey", "k100");
 }
 
-/* Paho hides its socket.  Without this the last of a batch waits 40 ms. */
+/* Sets TCP_NODELAY on every descriptor, because Paho hides its socket. Otherwise
+ * the last message of a batch waits 40 ms. */
 static void switch_nagle_off(void)
 {
     int on = 1;
@@ -142,7 +143,7 @@ const struct system system_paho = {.name = "paho",
     .after = publish,
     .close = client_close};
 
-/* ---- a drain without a database: as fast as Paho and the broker can ---- */
+/* ---- a drain without a database, at the speed of Paho and the broker ---- */
 
 static pthread_t flooder;
 static size_t flood_len;
@@ -156,7 +157,8 @@ static void publish_one(void)
         client_publish(payload, flood_len);
 }
 
-/* chained=1: one window, and then each PUBACK's callback sends the next. */
+/* With chained=1, this fills one window, and each PUBACK's callback sends the next
+ * message. */
 static void *flood(void *arg)
 {
     long left = after_puback != NULL ? number_of("window", 64) : LONG_MAX;

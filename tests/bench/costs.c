@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See work.h.  A VFS above SQLite's own counts what is written and synced.
- * With flash=1 a sync takes as long as on slow flash instead of as on this
- * disk: 3 ms, and what was written since the last at 10 MB/s, one at a time.
+ * See work.h. A VFS wraps SQLite's default one and counts written bytes and syncs.
+ * With flash=1, syncs simulate slow flash instead of reaching the disk. They run
+ * one at a time, and each takes 3 ms plus the unsynced bytes at 10 MB/s.
  */
 #include <fcntl.h>
 #include <malloc.h>
@@ -55,7 +55,7 @@ static int count_sync(sqlite3_file *file, int flags)
     return SQLITE_OK;
 }
 
-/* Its methods stand behind the real file. */
+/* The wrapped methods are stored after the real VFS's file object. */
 static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
     int flags, int *flags_out)
 {
@@ -83,7 +83,7 @@ void costs_install(void)
     must(sqlite3_vfs_register(&counting, 1), "VFS");
 }
 
-/* The n-th number behind a mark in a file of the kernel. */
+/* Returns the n-th number after `mark` in a file of /proc or /sys. */
 static int64_t number_in(const char *path, const char *mark, int n)
 {
     char text[4096] = "";
@@ -99,7 +99,7 @@ static int64_t number_in(const char *path, const char *mark, int n)
     return number;
 }
 
-/* With what still waited in the page cache. */
+/* Flushes the page cache, then returns the bytes written to the block device. */
 static int64_t device_bytes(const char *stat)
 {
     enum { SECTORS_WRITTEN = 7 };

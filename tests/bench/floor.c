@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Less than any outbox with a relay thread can do, to see what a bound leaves:
- * a log without guards; a thread that is told of each commit, reads 64 rows at
- * a time, publishes them and deletes 256 at a time.  It keeps no cursor, waits
- * for no PUBACK before it deletes, and builds no envelope.
+ * A minimal outbox with a relay thread, as a lower bound on the cost. Its log has
+ * no constraints. The thread is woken at each commit, reads and publishes 64 rows
+ * at a time, and deletes 256 at a time. It stores no cursor, deletes without
+ * waiting for PUBACKs, and builds no envelope.
  */
 #include <pthread.h>
 #include <semaphore.h>

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See work.h.  Prints what the work has cost, as JSON.
+ * See work.h. Runs the workload and prints its cost as JSON.
  *
  *   system=NAME db=PATH uri=URI
- *   relay=0        the system is not started: messages only queue
- *   commits=N      of each writer; pause_us=N after each
- *   puts=N         messages in each (1), of payload=BYTES (256), with keys=N
- *   writers=N      threads, or with processes=1 processes
- *   lockstep=1     a writer waits for the PUBACK before it goes on
- *   acks=N         the work ends when so many PUBACKs have come
- *   purged=N       ... and the log spans at most N rows; writers stop then
+ *   relay=0        do not start the system, so messages are only queued
+ *   commits=N      commits per writer, with pause_us=N after each
+ *   puts=N         messages per commit (1), of payload=BYTES (256), keys=N
+ *   writers=N      writer threads, or processes with processes=1
+ *   lockstep=1     a writer waits for the PUBACK before its next commit
+ *   acks=N         run until N PUBACKs have arrived
+ *   purged=N       also until the log spans under N rows; writers stop then
  *   synchronous=LEVEL (FULL), page=BYTES (4096), flash=1, device=STAT-FILE
  */
 #include <pthread.h>
@@ -32,7 +32,8 @@ static int64_t *begin_ns, *commit_ns, *puback_ns;
 static struct {
     pthread_barrier_t all; /* the writers and main */
     atomic_long commits;
-    atomic_llong syncs, allocations; /* of the writers; in their puts */
+    /* The writers' syncs, and the allocations in their puts. */
+    atomic_llong syncs, allocations;
 } * tally;
 
 static const struct system *find_system(const char *name)

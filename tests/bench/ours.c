@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Postbag, with any of its options as NAME=VALUE.
+ * Postbag as the system under test. It accepts any of its options as NAME=VALUE.
  *
- * postbag  as in a firmware: its thread, Paho, a broker.  commands=1: what
- *          counts as a PUBACK is a command handled.
- * stepped  for what is counted, the same in each run: a step after each commit,
- *          in the world of sink.h.  offline=1: it never connects.
+ * `postbag` runs as in a firmware, with its own thread, Paho and a broker. With
+ * commands=1, each handled command counts as a PUBACK.
  *
- * sqlite_version=N makes Postbag believe that it runs on that SQLite.
+ * `stepped` gives the same counts in every run. It steps the engine after each
+ * commit, against the mocks of sink.h. With offline=1 it never connects.
+ *
+ * sqlite_version=N overrides the SQLite version that Postbag sees.
  */
 #include <stdio.h>
 #include <unistd.h>
@@ -30,7 +31,7 @@ int claimed_version(void)
     return (int)number_of("sqlite_version", real_version());
 }
 
-/* ---- the engine, whose PUBACKs are overheard ---- */
+/* ---- the engine, with a wrapper that counts its PUBACKs ---- */
 
 static const struct postbag_transport_ops *real;
 static const struct postbag_transport_events *up;
@@ -209,7 +210,7 @@ static void start_stepped(void)
     sink.is_offline = number_of("offline", 0) != 0;
     port = sink.port;
     open_engine(&c);
-    for (int i = 0; i < 3; i++) /* the lease, the start's jitter, the link */
+    for (int i = 0; i < 3; i++) /* lease, start jitter, connection */
         step();
 }
 

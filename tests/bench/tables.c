@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Two outboxes as they are commonly written, both with prepared statements and
- * with a purge after every 256 rows.
+ * Two conventional outboxes, for comparison. Both use prepared statements and
+ * purge after every 256 rows.
  *
- * textbook  a UUID as key, an index of what is not published.  A thread claims
- *           a batch, publishes it, waits for its PUBACKs and marks each row,
- *           without a sync; it takes turns with the writer by a mutex.
- * habit     INSERT; then SELECT, publish and wait, UPDATE, on the one thread
- *           and connection of the firmware.
+ * `textbook` has a UUID key and an index of unpublished rows. A thread claims a
+ * batch, publishes it, waits for its PUBACKs and marks the rows, without a sync. A
+ * mutex serializes it with the writer.
+ *
+ * `habit` uses only the firmware's thread and connection. After the INSERT it
+ * selects the row, publishes it, waits for the PUBACK and updates the row.
  */
 #include <pthread.h>
 #include <semaphore.h>
@@ -92,7 +93,7 @@ static void open_textbook(void)
     must(sem_init(&committed, 0, 0), "semaphore");
 }
 
-/* Only whole batches, which is the best for its bytes. */
+/* Sends only full batches, which minimizes the bytes that this outbox writes. */
 static void *run_relay(void *arg)
 {
     for (long rows = 1; sem_wait(&committed) == 0 && !is_over; rows++) {

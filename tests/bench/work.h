@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One piece of work, measured:  bench_work NAME=VALUE ...
+ * Measures one workload:  bench_work NAME=VALUE ...
  *
- * Writers update a row of their state and hand a message to a system, which
- * gets it to the broker in its own way.  main.c lists the names.
+ * Each writer updates a row of its state and passes a message to the system under
+ * test, which delivers it to the broker. main.c lists the arguments.
  */
 #ifndef POSTBAG_BENCH_WORK_H
 #define POSTBAG_BENCH_WORK_H
@@ -16,7 +16,7 @@
 
 /* ---- common.c ---- */
 
-/* Keeps the words of the command line; each must be asked for some time. */
+/* Stores the command's arguments. words_demand_used fails if one was never read. */
 void words_keep(char **words);
 void words_demand_used(void);
 const char *text_of(const char *name, const char *otherwise);
@@ -25,9 +25,9 @@ long number_of(const char *name, long otherwise);
 void must(int err, const char *what);
 int64_t now_ns(void);
 void pause_us(long us);
-/* Zeroes that child processes share. */
+/* Returns zeroed memory that is shared with child processes. */
 void *shared_memory(size_t bytes);
-/* With the state's table. */
+/* Opens the database and creates the table `state` if it is missing. */
 sqlite3 *sql_open(const char *synchronous);
 void sql_exec(sqlite3 *db, const char *sql);
 sqlite3_stmt *sql_prepare(sqlite3 *db, const char *sql);
@@ -38,9 +38,10 @@ void sql_run(sqlite3_stmt *s);
 void acks_open(void);
 void acks_note(void);
 long acks_count(void);
-/* Until there are so many; when the last came.  A minute without ends us. */
+/* Waits for `count` PUBACKs in total and returns the time of the last. Exits if
+ * none arrives for a minute. */
 int64_t acks_wait(long count);
-/* The longest time between two of them, since this was asked last. */
+/* Returns the longest gap between PUBACKs since the previous call. */
 int64_t acks_longest_gap_ns(void);
 
 /* ---- costs.c ---- */
@@ -53,19 +54,20 @@ struct costs {
 
 void costs_install(void);
 struct costs costs_now(void);
-/* Of the calling thread. */
+/* These count only the calling thread. */
 int64_t costs_own_syncs(void);
 int64_t costs_own_allocations(void);
 void costs_note_heap(void);
 int64_t costs_most_heap(void);
 int64_t costs_most_rss(void);
 
-/* ---- client.c: Paho as it comes ---- */
+/* ---- client.c: plain Paho ---- */
 
 void client_connect(void);
-/* Waits for room in the window.  The PUBACK goes to acks_note. */
+/* Waits for a free slot in the window, then publishes. The PUBACK calls
+ * acks_note. */
 void client_publish(const void *payload, size_t len);
-/* ... the first column of the row that s stands on. */
+/* Publishes the first column of the statement's current row. */
 void client_publish_row(sqlite3_stmt *s);
 void client_wait_for_all(void);
 void client_close(void);
@@ -74,24 +76,25 @@ void client_close(void);
 
 struct writer {
     sqlite3 *db;
-    void *own; /* the system's */
+    void *own; /* private to the system */
     const void *payload;
     size_t payload_len;
     const char *key;
 };
 
-/* What is NULL is not needed, or is as in plain SQL. */
+/* A system under test. A NULL callback is skipped, except that `begin` and `commit`
+ * default to plain SQL. */
 struct system {
     const char *name;
     void (*open)(void);
-    void (*start)(void); /* back when it is connected */
+    void (*start)(void); /* returns once it is connected */
     void (*join)(struct writer *w);
     void (*begin)(struct writer *w);
     void (*put)(struct writer *w); /* in the transaction */
     void (*commit)(struct writer *w);
     void (*after)(struct writer *w); /* once for each message */
     void (*leave)(struct writer *w);
-    void (*drive)(long acks); /* for one that does not work by itself */
+    void (*drive)(long acks); /* steps a system that has no thread */
     void (*close)(void);
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The cost of a command, from its arrival until the worker is idle again, and of
- * a health check, beside N and 10 N commands.  The clock is a mock. */
+/* Measures the cost of a command, from its arrival until the worker is idle again,
+ * and of a health check, with N and 10 N stored commands. The clock is a mock. */
 #include <sqlite3.h>
 
 #include "inbox/inbox_retention.h"
@@ -114,7 +114,7 @@ static void measure_pulls(struct inbox_world *w, struct sqlite3 *app)
     postbag_writer_close(writer);
 }
 
-/* Each is the first on its topic, and has no id. */
+/* Each retained command is the first on its topic, and has no id. */
 static void measure_retained(struct inbox_world *w)
 {
     char topic[32];

@@ -13,7 +13,8 @@ void meter_cool(void);
 void meter_start(void);
 /* Ends a measurement whose cost may grow by half at most. */
 void meter_flat(const char *operation, int repeats);
-/* Ends one that counts rows: it may read what the file has grown by, once. */
+/* Ends the measurement of an operation that counts rows. Its reads may grow by
+ * about as much as the file has grown. */
 void meter_once(const char *operation, struct sqlite3 *db);
 
 /* Calls `run` with N and with 10 N rows, and prints a line for each measurement.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The cost of a put, a send and a health check beside N and 10 N messages.  The
- * engine and its database are real; the clock and the transport are mocks. */
+/* Measures the cost of a put, a send and a health check with N and 10 N stored
+ * messages. The engine and its database are real. The clock and the transport are
+ * mocks. */
 #include <sqlite3.h>
 
 #include "meter.h"
@@ -22,7 +23,7 @@ struct mix {
     enum stored stored;
     enum limit limit;
     int is_large;   /* a measured put is as large as 20 stored messages */
-    int is_refused; /* nothing can be dropped for it */
+    int is_refused; /* the put fails, because nothing can be dropped */
     int has_receipts;
     int has_second_dest; /* whose relay is stopped */
 };
@@ -92,7 +93,7 @@ static void prepare_put(void)
     sqlite3_free(sql);
 }
 
-/* A mock consumer that has every message. */
+/* Acts as a back end that confirms every message in a receipt request. */
 static int answer_questions(
     struct postbag_transport *t, const struct postbag_frame *f, uint32_t token)
 {
@@ -151,7 +152,8 @@ static void start_relay(int is_online)
     relay_run_ms(&relay, 2000);
 }
 
-/* The state that refusals leave, with the next attempts far ahead. */
+/* Stores the messages as if they had been refused: dead, or held with a retry far
+ * in the future. */
 static void hold_all(void)
 {
     sql_run(world.t.app,
@@ -201,7 +203,7 @@ static void fill(void)
         }
         relay_run_ms(&relay, 2000);
         relay_close(&relay);
-        /* as if each had been sent by itself */
+        /* Record an acknowledgement per message, as if each was sent alone. */
         sql_run(world.t.app,
             "INSERT OR IGNORE INTO outbox_acks SELECT a.dest, priority, seq,"
             " at_ms, a.boot, a.mono_ms"
