@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A program that only puts; a relay in another process sends.  It is only
- * linked, to see what it takes from the libraries. */
+/* A program that only puts, and leaves sending to a relay in another process. The
+ * tests link it to see which parts of the libraries it needs. */
 #include <sqlite3.h>
 
 #include "postbag/linux.h"

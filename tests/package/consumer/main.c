@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A stranger's program: sees only what is installed, calls each library once
- * and fails unless they answer.  Built in the ways that tests/package names.
+ * An external program that uses only the installed files. It calls into each
+ * library and fails on a wrong result. The tests in tests/package build it in
+ * several ways.
  */
 #include <stdio.h>
 #include <string.h>

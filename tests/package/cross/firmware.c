@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A firmware that tells what it needed:  cross_firmware URI DATABASE COUNT
+ * A firmware that reports its memory use:  cross_firmware URI DATABASE COUNT
  *
- * Puts COUNT messages of 200 bytes, ten in a transaction, and steps the engine
- * until the broker has them.  Its wall clock stands in 2040.  Prints, as JSON,
- * the most heap that was in use between two calls (SQLite, Paho and OpenSSL
- * included) and how deep the stack got.
+ * It puts COUNT messages of 200 bytes, ten per transaction, and steps the engine
+ * until the broker has them. Its wall clock is fixed in 2040. It prints, as JSON,
+ * the peak heap use between calls (including SQLite, Paho and OpenSSL) and the
+ * peak stack use.
  */
 #include <malloc.h>
 #include <pthread.h>
