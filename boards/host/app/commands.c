@@ -6,7 +6,7 @@
 #include "names.h"
 #include "sql.h"
 
-/* ?1 is the payload.  What does not fit changes no row. */
+/* ?1 is the payload. An invalid payload changes no row. */
 
 #define INTERVAL_MS \
     "CAST(iif(json_valid(?1), json_extract(?1, '$.interval_ms'), 0) AS " \
@@ -37,7 +37,7 @@ static int change_state(
     return err;
 }
 
-/* No UNIQUE here, so that an effect that happened twice would show. */
+/* The table has no UNIQUE constraint, so a repeated effect would be visible. */
 static int note_effect(sqlite3 *db, const struct postbag_command *cmd)
 {
     sqlite3_stmt *insert;
@@ -67,7 +67,7 @@ static int answer(struct postbag_writer *w, const struct postbag_command *cmd)
     struct postbag_id id;
     int err = postbag_reply(w, cmd, &m, &id);
 
-    /* the sender wants no answer, or at a place where we do not write */
+    /* The sender asked for no reply, or for one on a forbidden topic. */
     if (err == POSTBAG_ENOTFOUND || err == POSTBAG_EREFUSED)
         return POSTBAG_OK;
     if (err == POSTBAG_OK)
@@ -83,7 +83,7 @@ static enum postbag_outcome apply(struct postbag_writer *w,
     int err = change_state(db, sql, cmd, &rows);
 
     if (err == POSTBAG_OK && rows == 0)
-        return POSTBAG_REJECT; /* never fits: kept among the dead */
+        return POSTBAG_REJECT; /* an invalid command is stored as dead */
     if (err == POSTBAG_OK)
         err = note_effect(db, cmd);
     if (err == POSTBAG_OK)

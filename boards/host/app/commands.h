@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commands that come in: set interval, reset counter.  Each changes the state,
- * notes its effect and answers, in the one transaction that also marks it as
- * done: however often the broker delivers it, that happens once.
+ * Handlers for two commands: set interval and reset counter. Each changes the
+ * state, records its effect and replies, in the transaction that marks the command
+ * as done. So it takes effect once, however often the broker delivers it.
  *
- * The handlers run on the engine's worker thread, on its connection.
+ * The handlers run on the engine's worker thread and use its connection.
  */
 #ifndef DEMO_COMMANDS_H
 #define DEMO_COMMANDS_H
 
 #include "postbag/postbag.h"
 
-/* Before postbag_start. */
+/* Call this before postbag_start. */
 int commands_register(struct postbag *engine);
 
 #endif

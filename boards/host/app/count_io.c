@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Loaded before the firmware (LD_PRELOAD), counts what reaches the disk:
- * fdatasync and pwrite64, which in that process only SQLite calls.  The main
- * thread, which commits the firmware's own transactions, and all others are
- * counted apart.
+ * An LD_PRELOAD library that counts the firmware's calls of fdatasync and
+ * pwrite64. In that process, only SQLite calls them. The main thread, which
+ * commits the firmware's own transactions, is counted separately from the others.
  *
- * The counters stand in a file that is mapped, named by POSTBAG_COUNT_IO, so
- * that they outlive SIGKILL and go on with the next process.  Any thread.
+ * The counters are in a mapped file, named by POSTBAG_COUNT_IO, so they survive
+ * SIGKILL and continue in the next process. They are thread-safe.
  */
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -18,7 +17,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* The demo reads it as six 64-bit numbers. */
+/* The demo reads the file, two of these, as six 64-bit numbers. */
 struct tally {
     _Atomic uint64_t syncs;
     _Atomic uint64_t writes;
@@ -31,7 +30,8 @@ static int (*next_fdatasync)(int fd);
 static ssize_t (*next_pwrite64)(
     int fd, const void *bytes, size_t len, off64_t at);
 
-/* ISO C has no way from an object's address to a function's. */
+/* Uses memcpy, because ISO C cannot cast an object pointer to a function
+ * pointer. */
 static void find_next(const char *name, void *function, size_t size)
 {
     void *found = dlsym(RTLD_NEXT, name);

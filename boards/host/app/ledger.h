@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What the demo's checker holds against what it received: the id of each
- * message, written in the transaction that queues it.  For the demo only; a
- * firmware needs no such table.
+ * Records the id of each message in the transaction that queues it. The demo's
+ * checker compares these ids with the messages that it received. A real firmware
+ * needs no such table.
  */
 #ifndef DEMO_LEDGER_H
 #define DEMO_LEDGER_H
@@ -15,10 +15,10 @@
     "CREATE TABLE IF NOT EXISTS ledger(" \
     " id BLOB NOT NULL, kind TEXT NOT NULL, put_us INTEGER NOT NULL) STRICT;"
 
-/* In the open transaction of the connection. */
+/* Call this inside the connection's open transaction. */
 int ledger_add(sqlite3 *db, const struct postbag_id *id, const char *kind);
 
-/* The monotonic clock, also that of the checker. */
+/* Reads the monotonic clock, which the checker uses too. */
 int64_t ledger_now_us(void);
 
 #endif

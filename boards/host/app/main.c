@@ -2,13 +2,13 @@
 /*
  * postbag_demo_firmware DB [URI RUN_DIR [RECEIPT_TOPIC]]
  *
- * A gateway's firmware on a PC: reads one sensor after the other, and each
- * reading is one transaction.  The engine relays on threads of its own.  Ends
- * on SIGTERM or SIGINT; it may as well be killed.  Without a URI it only
- * writes, and leaves the sending to `postbag relay`.
+ * A gateway's firmware that runs on a PC. It reads the sensors in turn and stores
+ * each reading in one transaction. The engine sends on its own threads. The
+ * program stops on SIGTERM or SIGINT, and is also safe to kill. Without a URI it
+ * only writes, and leaves the sending to `postbag relay`.
  *
- * stdout has a line for each commit, with what it took in microseconds;
- * stderr has the log, with syslog's numbers as systemd likes them.
+ * stdout has a line for each commit, with its duration in microseconds. stderr has
+ * the log, with the syslog level prefixes that systemd reads.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -68,8 +68,8 @@ static int open_engine(struct postbag **out, char **argv)
         .reply_topics = REPLY_TOPICS,
         .receipt_topic = argv[4], /* NULL: no receipts */
         .receipt_s = 1,
-        /* a cable costs nothing: try again soon, and forget old trouble soon;
-           the defaults suit a modem */
+        /* Reconnecting costs nothing on a wired link, so retry soon and reset the
+         * backoff soon. The defaults suit a modem. */
         .reconnect_base_ms = 200,
         .reconnect_cap_ms = 1000,
         .stable_ms = 1000,
@@ -90,7 +90,7 @@ static int open_engine(struct postbag **out, char **argv)
 
 /* ---- the work ---------------------------------------------------------- */
 
-/* 1 when a signal says that it is over; 0 after the time. */
+/* Waits for `ms` and returns 0, or returns 1 as soon as a stop signal arrives. */
 static int wait_or_end(const sigset_t *ends, int ms)
 {
     const struct timespec time = {
@@ -101,7 +101,7 @@ static int wait_or_end(const sigset_t *ends, int ms)
     return sigtimedwait(ends, NULL, &time) > 0;
 }
 
-/* 0: this machine does not have the sensor. */
+/* Records one reading. Returns 0 if this machine lacks the sensor. */
 static int sample(struct state *s, const struct sensor *sensor)
 {
     int64_t begun = ledger_now_us();
@@ -109,7 +109,7 @@ static int sample(struct state *s, const struct sensor *sensor)
 
     if (!sensor->read(&value))
         return 0;
-    /* what cannot be stored is told by then; the next reading is newer */
+    /* state_record logs a failure. The next reading replaces the lost one. */
     if (state_record(s, sensor, value) == POSTBAG_OK)
         (void)printf(
             "%s %lld\n", sensor->name, (long long)(ledger_now_us() - begun));
@@ -127,7 +127,7 @@ static void work(struct state *s, const sigset_t *ends)
     while (!wait_or_end(ends, interval_ms)) {
         for (size_t i = 0; i < count && !sample(s, &all[next++ % count]); i++)
             ;
-        /* a command may have changed it */
+        /* A command may have changed the interval. */
         (void)state_interval_ms(s, &interval_ms);
     }
 }
@@ -145,7 +145,7 @@ static int run(struct postbag *engine, const char *path, const sigset_t *ends)
         work(&state, ends);
         err = postbag_stop(engine, STOP_GRACE_MS);
         if (err == POSTBAG_EAGAIN)
-            err = POSTBAG_OK; /* the link is down: sent after the next start */
+            err = POSTBAG_OK; /* the rest is sent after the next start */
     }
     state_close(&state);
     return err;
@@ -174,7 +174,7 @@ int main(int argc, char **argv)
             stderr);
         return 2;
     }
-    /* before any thread starts, so that all inherit it */
+    /* Block the signals before any thread starts, so that all inherit the mask. */
     (void)sigemptyset(&ends);
     (void)sigaddset(&ends, SIGTERM);
     (void)sigaddset(&ends, SIGINT);

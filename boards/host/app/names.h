@@ -10,8 +10,8 @@
 #define TOPIC_ALARMS DEVICE "/alarm/"
 #define TOPIC_SET_INTERVAL DEVICE "/cmd/set-interval"
 #define TOPIC_RESET_COUNTER DEVICE "/cmd/reset-counter"
-/* The sender of a command chooses where the reply goes, but it leaves with
-   our credentials: so only to these. */
+/* A command's sender chooses the reply topic, but the reply is published with this
+ * device's credentials. So only these topics are allowed. */
 #define REPLY_TOPICS DEVICE "/cmd/+/res"
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See sensors.h.  All from /proc and /sys, which never block. */
+/* See sensors.h. All readings come from /proc and /sys, which never block. */
 #include "sensors.h"
 
 #include <errno.h>
@@ -8,12 +8,12 @@
 #include <string.h>
 
 enum { LINE = 512, ZONES = 10 };
-/* As for a SIM card that is paid by the megabyte. */
+/* Bytes of traffic between alarms, as a metered SIM card might need. */
 enum { ALARM_EVERY = 256 * 1024 };
 /* Columns of /proc/net/dev. */
 enum { RECEIVED_BYTES = 0, SENT_BYTES = 8 };
 
-/* The number at *text; moves *text behind it. */
+/* Parses the number at *text and advances *text past it. Returns 0 on failure. */
 static int take_number(char **text, double *out)
 {
     char *end = *text;
@@ -26,7 +26,7 @@ static int take_number(char **text, double *out)
     return 1;
 }
 
-/* The number that a file begins with. */
+/* Reads the number at the start of a file. */
 static int read_first_number(const char *path, double *out)
 {
     char line[LINE];
@@ -62,11 +62,11 @@ static int read_memory_available(double *value)
             strncmp(line, field, strlen(field)) == 0 && take_number(&at, value);
     }
     (void)fclose(f);
-    *value *= 1024; /* the kernel says kB */
+    *value *= 1024; /* the kernel reports kB */
     return found;
 }
 
-/* The column of one line of /proc/net/dev; 0 for its head lines. */
+/* Reads a column from one line of /proc/net/dev. Returns 0 for a header line. */
 static int read_interface(char *line, int column, double *value)
 {
     char *at = strchr(line, ':');
@@ -79,7 +79,7 @@ static int read_interface(char *line, int column, double *value)
     return found;
 }
 
-/* The sum of all interfaces: here the broker is behind the loopback one. */
+/* Sums all interfaces, including loopback, which the demo's broker uses. */
 static int read_network(int column, double *value)
 {
     char line[LINE];
@@ -110,7 +110,8 @@ static int read_network_sent(double *value)
     return read_network(SENT_BYTES, value);
 }
 
-/* The first of some numbered folders that has the file, in thousandths. */
+/* Reads `file` in the first numbered folder that has it, and converts the value
+ * from thousandths. */
 static int read_zone(const char *folder, const char *file, double *value)
 {
     char path[80];

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* The sensors of a PC: what the kernel says about it.  No state, any thread. */
+/* The sensors of a PC, as the kernel reports them. Stateless and thread-safe. */
 #ifndef DEMO_SENSORS_H
 #define DEMO_SENSORS_H
 
 #include <stddef.h>
 
 struct sensor {
-    /* its row in the table sensor, the key of its messages */
+    /* Names its row in the table `sensor`, and is the key of its messages. */
     const char *name;
     const char *unit;
-    /* an alarm each time it has counted so much more; 0: never */
+    /* Raise an alarm whenever the value has grown by this much. 0 means never. */
     double alarm_every;
-    /* 1: *value is of now; 0: this machine does not have it */
+    /* Stores the current value and returns 1, or returns 0 if the sensor is
+     * absent. */
     int (*read)(double *value);
 };
 
-/* For ever valid. */
+/* Returns a static array of all sensors. */
 const struct sensor *sensors_all(size_t *count_out);
 
 #endif

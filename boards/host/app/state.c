@@ -12,17 +12,17 @@
 
 enum { LOCK_WAIT_MS = 5000, TRIES = 5 };
 
-/* What a reading did to its sensor's row. */
+/* The state of a sensor's row after a reading. */
 struct change {
-    int64_t version; /* how many readings there were */
+    int64_t version; /* the number of readings so far */
     double counted;  /* since the counter was reset */
     int is_alarm;
 };
 
 /* ---- open and close ---------------------------------------------------- */
 
-/* FULL: a reading is on disk when the transaction returns, and so is its
-   message, as one.  The engine checkpoints, so we never do. */
+/* With synchronous=FULL, a reading and its message are on disk when the commit
+ * returns. The engine runs the checkpoints, so this connection does not. */
 static const char settings[] = "PRAGMA journal_mode = WAL;"
                                "PRAGMA synchronous = FULL;"
                                "PRAGMA wal_autocheckpoint = 0;";
@@ -127,7 +127,8 @@ static int count_alarm(
     return sql_finish(s->alarm);
 }
 
-/* m lacks only what is the same for all. */
+/* Fills in the fields that all messages share, then puts and records the
+ * message. */
 static int put(struct state *s, struct postbag_message *m, const char *kind)
 {
     struct postbag_id id;
@@ -187,7 +188,7 @@ static int put_alarm(
     return put(s, &m, "alarm");
 }
 
-/* The state and all messages about it, in the open transaction. */
+/* Writes the reading and its messages in the open transaction. */
 static int write_all(struct state *s, const struct sensor *sensor, double value,
     const struct postbag_id *id)
 {
@@ -201,7 +202,8 @@ static int write_all(struct state *s, const struct sensor *sensor, double value,
     return err;
 }
 
-/* One transaction.  is_unknown: the one before may have committed. */
+/* Runs one transaction. is_unknown means that an earlier attempt may have
+ * committed. */
 static int attempt(struct state *s, const struct sensor *sensor, double value,
     const struct postbag_id *id, int is_unknown)
 {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The firmware's own state, in the file that also holds the outbox: what each
- * sensor said last, and settings that commands change.  A reading changes its
- * row and queues its message in one transaction.
+ * The firmware's own state, stored in the same file as the outbox: each sensor's
+ * last reading, and the settings that commands change. A reading updates its row
+ * and queues its message in one transaction.
  *
- * One connection, of the main thread.
+ * There is one connection, which belongs to the main thread.
  */
 #ifndef DEMO_STATE_H
 #define DEMO_STATE_H
@@ -22,16 +22,16 @@ struct state {
     sqlite3_stmt *interval;
 };
 
-/* *s starts as zeros.  After a failure, too: state_close.
-   engine: made the outbox in the file, and is woken by our commits. */
+/* *s must be zeroed. Call state_close even after a failure. `engine` has created
+ * the outbox and is woken by each commit. It is NULL if another process sends. */
 int state_open(struct state *s, const char *path, struct postbag *engine);
 void state_close(struct state *s);
 
-/* POSTBAG_OK: on disk and queued.  EIO: perhaps, the storage is failing.
-   Else: neither. */
+/* Returns POSTBAG_OK if the reading and its message are on disk. After EIO the
+ * storage is failing, and they may or may not be. After other errors neither is. */
 int state_record(struct state *s, const struct sensor *sensor, double value);
 
-/* Milliseconds between two readings, as the last command said. */
+/* Reads the milliseconds between readings, as last set by a command. */
 int state_interval_ms(struct state *s, int *out);
 
 #endif
