@@ -198,8 +198,8 @@ static void log_refusal(const struct connection *c, const char *why)
         c->link.options.name, c->listener.request.filter, why);
 }
 
-/* A broker may refuse a filter by disconnecting.  So that messages still leave,
- * a connection does without it after several such failures. */
+/* A broker may refuse a filter by disconnecting.  After several such failures
+ * the SUBSCRIBE is skipped, so that messages can still be sent. */
 static void request(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;

@@ -23,27 +23,29 @@ struct listener {
     connection_listener *deliver; /* NULL: there is none */
     void *arg;
     struct postbag_subscription request;
-    uint32_t generation; /* of the connection that was last asked */
-    unsigned unanswered; /* requests in a row */
+    uint32_t generation; /* the connection of the last SUBSCRIBE */
+    unsigned unanswered; /* consecutive requests without an answer */
     int is_pending;
 };
 
-/* A part outside the engine that shares the outbound connection: the bridge.  It
- * subscribes through the link, and observes that. */
+/* A part outside the engine that shares the outbound connection: the bridge.
+ * It subscribes through the link, and is the link's observer. */
 struct subscriber {
-    /* On the transport's thread.  The engine leaves claimed messages alone.
-       receive also sees all others, since PUBACKs keep their order. */
+    /* These run on the transport's thread.  The engine ignores claimed
+       messages.  `receive` also sees unclaimed messages, because PUBACKs must
+       be sent in order. */
     int (*claims)(void *arg, const struct postbag_frame *f);
     int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
-    /* For its own sends, with tokens from SUBSCRIBER_TOKEN to below twice that. */
+    /* Gets the results of the subscriber's own sends.  Their tokens are at
+       least SUBSCRIBER_TOKEN, and less than twice that. */
     void (*settled)(void *arg, uint32_t token, int err, int reason);
     /* After each step of the link.  Returns when to call again. */
     int64_t (*step)(void *arg, int64_t now_us);
 };
 
 enum {
-    /* FlashMQ queues no more than this for us.  What we cannot store
-       yet waits in TCP's buffers and not in our memory. */
+    /* FlashMQ queues no more than this for us.  Messages that cannot be stored
+       yet wait in TCP's buffers, not in our memory. */
     RECEIVE_MAX = 512,
     SUBSCRIBER_TOKEN = 0x1000
 };
@@ -58,7 +60,7 @@ struct connection {
     struct listener listener;
     /* Set before the link starts, or NULL.  Its arg is link.observer. */
     const struct subscriber *subscriber;
-    int64_t subscriber_us;   /* its deadline */
+    int64_t subscriber_us;   /* the subscriber's deadline */
     enum link_change change; /* what this step did to the link */
     /* the last connection that was dropped to refuse a command */
     atomic_uint refused_generation;
@@ -78,14 +80,14 @@ void postbag__connection_attach_inbound(
  * messages to `deliver`.  Call before the link starts. */
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg);
-/* Step the subscriber, and send that SUBSCRIBE if it is due.  Call after both
- * directions were polled. */
+/* Step the subscriber, and send the listener's SUBSCRIBE if it is due.  Call
+ * after both directions were polled. */
 void postbag__connection_subscribe(struct connection *c, int64_t now_us);
 /* The link is up, and the broker has granted the listener's filter. */
 int postbag__connection_is_listening(const struct connection *c);
 /* If the broker refused the filter, ask once more in the next step. */
 void postbag__connection_listen_again(struct connection *c);
-/* Count and log a message that nobody wants; advice ends the log line.  Returns
+/* Count and log an unsolicited message.  `advice` ends the log line.  Returns
  * OK: refusing it would end the connection and interrupt other work. */
 int postbag__connection_drop(
     struct connection *c, const struct postbag_frame *f, const char *advice);

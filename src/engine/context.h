@@ -11,7 +11,7 @@ struct engine_context {
     const struct postbag_port *port;
     const struct log *log;
     struct shared *shared;
-    struct db *db; /* db->fault describes the last error, also of an option */
+    struct db *db; /* db->fault also describes errors in options */
     struct lease *lease;
 };
 

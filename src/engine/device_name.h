@@ -3,7 +3,8 @@
  * Explains refusals that the device's name may cause.  The usual ACL allows a
  * device only the topics of the name in its login.  So the name is suspect if it
  * differs from the certificate's, or from the one that the database had before.
- * Either can be intended, so nothing is said while the broker refuses nothing.
+ * Either can be intended, so it is reported only if the broker refuses
+ * something.
  *
  * The table outbox_name has each destination's name and the one before it.  It
  * is created on demand.  Engine thread.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_drain.  It judges by the database, on a connection of its own, so it
- * also works while another relay has the lease. */
+/* postbag_drain reads the backlog from the database, on its own connection.  So
+ * it also works while another relay has the lease. */
 #include "base/lesser.h"
 #include "engine/postbag.h"
 

@@ -54,7 +54,8 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Even if the tables need no write, the rest of the start may. */
+/* Frees space on a full disk.  The rest of the start may need to write, even if
+ * the tables did not. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -398,8 +399,9 @@ static int poll_links(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* Only saved rows are purged, and a few large ones can fill a small disk.
- * Likewise only they make room for kept replies, or end a postbag_drain. */
+/* Must the cursor be saved now?  Only rows that the saved cursor has passed are
+ * purged, and a few large rows can fill a small disk.  Kept replies that wait
+ * for space, and postbag_drain, also depend on the saved cursor. */
 static int must_save(const struct engine *e)
 {
     return e->is_draining ||
@@ -442,9 +444,9 @@ static int serve(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* A writer that commits back to back frees the lock for microseconds, which one
- * try per step seldom meets.  So if the last step was locked out and another
- * connection has committed since, this one keeps trying for a moment. */
+/* A writer that commits back to back frees the lock only for microseconds, so
+ * one try per step seldom gets it.  If the last step was locked out and another
+ * connection has committed since, this step keeps trying for a short time. */
 static int serve_contended(struct engine *e, int64_t now_us, int changed)
 {
     int err;

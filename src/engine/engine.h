@@ -31,7 +31,7 @@
 #include "maintenance/detach.h"
 
 struct engine {
-    struct engine_context ctx; /* lends the next four to the parts */
+    struct engine_context ctx; /* lets the parts reach the next four fields */
     struct log log;
     struct shared shared;
     struct db db;
@@ -57,7 +57,7 @@ struct engine {
     uint32_t commits;      /* db.commits at the last step */
     int was_locked_out;    /* the last step could not get the write lock */
     int is_draining;       /* set by postbag_stop: send nothing new */
-    atomic_int is_awaited; /* set by postbag_drain: do not put work off */
+    atomic_int is_awaited; /* set by postbag_drain: postpone no work */
 };
 
 /* Borrows config and consumers; owns config's transports, even on failure.

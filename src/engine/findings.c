@@ -58,8 +58,9 @@ void postbag__findings_take_stats(
 
 /* ---- from the database ---- */
 
-/* Bulk is due from when its window opens, and stays due if that left it behind.
- * The wait for a fuller batch is no delay either. */
+/* The age of bulk messages counts from when their sending window opens.  It
+ * keeps counting if the window closes before they are sent.  The wait for a
+ * fuller batch does not count. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {

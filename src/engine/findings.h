@@ -18,18 +18,18 @@ enum {
                      sizeof(POSTBAG_LOSS_MAP(LOSS_TEXT))
 };
 
-/* Zeros: all is well. */
+/* All zeros means that there is no finding. */
 struct findings {
     uint8_t grades[FINDING_KINDS + METER_PROBLEMS];
 };
 
 /* Grades one row of POSTBAG_FINDING_MAP. */
 void postbag__findings_set(struct findings *f, int id, int64_t value);
-/* Grades what the figures of postbag__losses_stats tell. */
+/* Grades the problems in the figures from postbag__losses_stats. */
 void postbag__findings_take_stats(
     struct findings *f, struct postbag_stats *stats, uint32_t now_s);
-/* Grades what the database tells, and fills *status, which must be zeros.
- * Returns an error only if that could not be read. */
+/* Grades the findings that come from the database, and fills *status, which
+ * must be zeroed.  Returns an error only if the status could not be read. */
 POSTBAG_CHECK int postbag__findings_read(struct findings *f,
     const struct engine_context *ctx, const struct moment *now,
     struct postbag_status *status);

@@ -7,10 +7,12 @@
 
 #include "base/rfc3339.h"
 
-/* The least pause between messages; each failure doubles it, up to 43 min. */
+/* The minimum pause between messages.  Each failure doubles it, up to 43
+ * min. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 enum { READ_US = 60 * 1000000 };
-/* After an outage, the inbound link usually comes up just after this one. */
+/* After an outage, the inbound link usually comes up just after the outbound
+ * link. */
 enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
@@ -116,7 +118,8 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* if this connection has accepted one, the rows ahead are the likelier cause */
+    /* if this connection has accepted a health message before, the rows ahead
+       are the likelier cause */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;

@@ -26,7 +26,7 @@ struct inbound_ops {
     void (*free_consumers)(struct consumers *c);
     int (*queue_replies)(struct inbound *in, int64_t now_us, int did_change);
     void (*close_replies)(struct reply_queue *q);
-    /* The rest only after prepare has succeeded. */
+    /* Call the rest only after prepare has succeeded. */
     void (*close)(struct inbound *in);
     void (*step)(struct inbound *in, enum link_change change, int64_t now_us);
     void (*flush)(struct inbound *in, int64_t now_us);
@@ -48,14 +48,14 @@ struct inbound {
     struct qos0_queue qos0;
     struct reply_queue replies;
     struct receiver *receiver;   /* NULL: no consumers */
-    struct worker_pool *workers; /* likewise */
+    struct worker_pool *workers; /* NULL: no consumers */
     int64_t log_us;              /* when the receiver has more to log */
 };
 
 /* *in must be all zeros.  consumers is borrowed, and may grow until prepare. */
 void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     struct connection *connection, const struct consumers *consumers);
-/* After the link and the workers have stopped.  Fine for all zeros. */
+/* Call after the link and the workers have stopped.  *in may be all zeros. */
 void postbag__inbound_close(struct inbound *in);
 
 /* The lease was acquired: connect, if there are consumers. */

@@ -44,7 +44,7 @@ static void measure_rate(struct live *l, int64_t now_us, uint32_t delivered)
     l->rate_from = delivered;
 }
 
-/* All but the time stamp, so that only news is written. */
+/* The text has no timestamp, so that it changes only when the facts do. */
 static void describe(struct live *l, const struct live_facts *f)
 {
     (void)snprintf(l->text, sizeof(l->text),
@@ -148,7 +148,7 @@ static void describe_stats(struct live *l, struct postbag_stats s)
     }
 }
 
-/* The writer asks, because the file system may hang. */
+/* Runs on the writer thread if there is one, since the file system may hang. */
 static int is_in_ram(const struct live *l)
 {
     const struct postbag_port *port = l->port;
@@ -217,7 +217,7 @@ void postbag__live_stop(struct live *l)
     l->writer = NULL;
 }
 
-/* 1: the last write has failed. */
+/* Logs a failure of the last write, and returns 1 if there was one. */
 static int report_failure(struct live *l, const struct log *log, int64_t now_us)
 {
     if (l->fault.code == POSTBAG_OK)
@@ -273,8 +273,8 @@ void postbag__live_hurry(struct live *l)
     l->next_us = 0;
 }
 
-/* Whether there is news then, the step will see; it looks at no facts before
- * it may write. */
+/* Facts are not compared during the pause, so a step must run at its end to
+ * find out whether they have changed. */
 int64_t postbag__live_deadline(const struct live *l, int64_t now_us)
 {
     return !l->is_off && l->next_us > now_us ? l->next_us : INT64_MAX;

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The live state: what the relay knows and the database does not,
- * as key=value lines in a small file on a RAM disk.  At most once a second,
- * and only if something changed.  Where the engine has a thread, the file is
- * written by another one, so that a file system that hangs stops no delivery.
+ * The live state holds the facts that the relay knows and the database does not.
+ * They are key=value lines in a small file on a RAM disk.  The file is written
+ * at most once a second, and only if something has changed.  If the engine has a
+ * thread, a second thread writes the file, so that a hung file system does not
+ * stop delivery.
  *
  * If the file really is in RAM, it is also rewritten as a heartbeat, in steps
  * that the engine takes anyway.
@@ -25,19 +26,19 @@
 
 struct live_facts {
     int is_owner;
-    uint8_t lease_owner[16];    /* this relay's id in outbox_dest */
-    int is_ram_chosen;          /* by the path in the relay's options */
-    int is_held_full;           /* held_max_rows or held_max_bytes is reached */
+    uint8_t lease_owner[16]; /* this relay's id in outbox_dest */
+    int is_ram_chosen; /* the configured path asks for a database in RAM */
+    int is_held_full;  /* held_max_rows or held_max_bytes is reached */
     const char *link, *inbound; /* names of states */
-    const char *error;          /* of the link; "" for none */
+    const char *error;          /* the outbound link's error; "" for none */
     const char *stalled;        /* why nothing can be saved; "": it can */
-    const char *inbound_error;  /* as error; NULL: none */
-    int64_t inbound_down_ms;    /* not subscribed since; 0: it is, or off */
-    int64_t session_expiry_s;   /* inbound, as granted; -1: unknown */
+    const char *inbound_error;  /* the inbound link's error; NULL: none */
+    int64_t inbound_down_ms;  /* when the subscription was lost; 0: up or off */
+    int64_t session_expiry_s; /* inbound, as granted; -1: unknown */
     uint32_t link_attempts;
     uint32_t bulk_rate, bulk_bytes_rate, pace_all,
         batch_wait_ms; /* the options */
-    uint32_t server;   /* of the link that is up; 1 is the first, 0: not up */
+    uint32_t server;   /* the connected server, from 1; 0: the link is not up */
     int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
     int64_t next_try_ms, last_puback_ms, put_seq, wal_frames;
     int is_jitter;          /* the link waits for start_jitter_ms */
@@ -51,7 +52,7 @@ struct live_facts {
     struct postbag_stats stats;
 };
 
-/* Room for the largest facts. */
+/* LIVE_BYTES is large enough for the longest text. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
 enum { LIVE_BYTES = 3664 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
@@ -62,15 +63,16 @@ struct live {
     char path[320];
     char text[LIVE_BYTES], last[LIVE_BYTES];
     char boot[33];
-    int64_t next_us;    /* not before */
-    uint32_t rate_from; /* delivered at the start of the rate's interval */
-    int64_t rate_us;    /* when that was */
+    int64_t next_us;    /* earliest time for the next write */
+    uint32_t rate_from; /* messages delivered when the rate's interval began */
+    int64_t rate_us;    /* start of that interval */
     int64_t rate_milli; /* messages per 1000 s; -1: not measured yet */
     int is_off;
     uint32_t poll_ms;     /* the longest time between steps; set after open */
-    int64_t heartbeat_us; /* the next one */
+    int64_t heartbeat_us; /* when the next heartbeat is due */
 
-    /* One write.  The writer thread owns these while is_writing is set. */
+    /* The state of one write.  The writer thread owns these fields while
+       is_writing is set. */
     char file[LIVE_BYTES + 160];
     int has_file, has_heartbeat;
     struct postbag_fault fault; /* code 0: none to report */
@@ -79,20 +81,24 @@ struct live {
     struct postbag_wake *wake;
 };
 
-/* run_dir "none": off.  ETOOBIG: the path is too long. */
+/* A run_dir of "none" turns the live state off.  ETOOBIG: the path is too
+ * long. */
 POSTBAG_CHECK int postbag__live_open(struct live *l,
     const struct postbag_port *port, const char *run_dir, const char *db_path,
     const char *dest);
-/* Start the writer thread, if the port gives one; stop it after its write. */
+/* Start and stop the writer thread, if the port has threads.  Stopping waits
+ * for a write that is in progress. */
 void postbag__live_start(struct live *l);
 void postbag__live_stop(struct live *l);
-/* Write if due and changed.  An error is told once and then the file is left
- * alone for a minute: a read-only /run is no reason to stop relaying. */
+/* Writes the file if a write is due and the facts have changed.  After an
+ * error, it logs a warning and does not write for a minute.  A read-only /run
+ * must not stop the relay. */
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     const struct live_facts *facts);
 /* Let the next step write at once. */
 void postbag__live_hurry(struct live *l);
-/* While a write must wait: when it need no longer.  Else never. */
+/* Returns when the pause between writes ends, or INT64_MAX if no pause is
+ * running. */
 int64_t postbag__live_deadline(const struct live *l, int64_t now_us);
 
 #endif

@@ -89,7 +89,8 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 
-/* Ages are saved a while longer, so that an alarm that has ended stays so. */
+/* Ages are saved a while longer, so that an alarm that has ended does not come
+ * back. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Adds the meter's counts of losses to the stored totals: the first at once,
- * further ones in batches.  While a loss is recent its age is saved too, so that
- * the alarm also ends on a device that reboots without a clock.  Engine thread.
+ * Adds the loss counts in the metrics to the stored totals.  The first loss is
+ * saved at once, and further losses in batches.  While a loss is recent its age
+ * is saved too, so that the alarm also ends on a device that reboots without a
+ * clock.  Engine thread.
  *
  * Across a reboot, the wall clock counts if it is set when the engine starts.
  * Otherwise the uptime counts, of which a power cut can forget up to an hour.
@@ -17,9 +18,9 @@
 struct losses {
     const struct engine_context *ctx;
     struct postbag_problem stored[LOSS_TOTALS]; /* as last read */
-    uint32_t saved[LOSS_TOTALS]; /* the part of the meter's counts in those */
+    uint32_t saved[LOSS_TOTALS]; /* how much of the metrics `stored` includes */
     int is_loaded, is_current;
-    uint32_t read_s, save_s; /* not before */
+    uint32_t read_s, save_s; /* earliest times for the next read and save */
     uint32_t pause_s;        /* between saves; doubles while losses go on */
     uint32_t age_s;          /* when to save the ages */
 };
@@ -28,7 +29,8 @@ struct losses {
  * commit.  is_last: save now.  No transaction may be open. */
 void postbag__losses_step(
     struct losses *l, int64_t now_us, int has_changed, int is_last);
-/* Reads the meter, with totals in place of its counts of losses. */
+/* Reads the metrics, with the all-time totals in place of this run's loss
+ * counts. */
 void postbag__losses_stats(const struct losses *l, struct postbag_stats *out);
 
 #endif

@@ -19,9 +19,9 @@ struct outbound {
     struct health health;
     struct device_name name;
     struct mailbox results;
-    struct settled result; /* taken from results ... */
-    int is_result_pending; /* ... but not yet recorded in the database */
-    int is_up;             /* as the sender was last told */
+    struct settled result; /* the last result taken from `results` */
+    int is_result_pending; /* it is not yet recorded in the database */
+    int is_up;             /* the link state last passed to the sender */
     int is_login_refused;  /* the result of the last attempt that has ended */
 };
 

@@ -76,7 +76,7 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
 
 /* ---- commands ---- */
 
-/* Once, when the list of consumers is complete. */
+/* Opens the inbox once, when the list of consumers is complete. */
 static int prepare(struct postbag *p)
 {
     int err = POSTBAG_OK;
@@ -90,8 +90,8 @@ static int prepare(struct postbag *p)
 
 /* ---- running ---- */
 
-/* UINT32_MAX: not before something happens.  In seconds, since not every CPU
- * has atomic operations of 64 bits. */
+/* Records when the next step is due; UINT32_MAX means no deadline.  It is in
+ * seconds, since not every CPU has 64-bit atomic operations. */
 static void note_due(struct postbag *p, int64_t at_us)
 {
     int64_t at_s = at_us / 1000000;
@@ -207,7 +207,8 @@ static void set_running(struct postbag *p, int is_running)
             both[i]->ops->engine_runs(both[i], is_running != 0);
 }
 
-/* The workers first, so that their last replies still find a relay. */
+/* Stops the workers first, so that the relay can still send their last
+ * replies. */
 static void halt(struct postbag *p, uint32_t grace_ms)
 {
     if (p->engine.inbound.workers != NULL)
@@ -258,7 +259,7 @@ int postbag_start(struct postbag *p)
     set_running(p, 1);
     err = start_threads(p);
     if (err != POSTBAG_OK)
-        halt(p, 0); /* what did start */
+        halt(p, 0); /* stop the threads that did start */
     return err;
 }
 
@@ -277,7 +278,7 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
     err = prepare(p);
     if (err != POSTBAG_OK)
         return err;
-    /* nobody waits on the wake here, so ask it what has happened */
+    /* no thread waits on the wake here, so poll it for its reasons */
     reasons &= ALL_REASONS;
     reasons |= port->wait(port->ctx, p->engine.shared.wake, 0);
     return postbag__engine_step(&p->engine, reasons, next_us_out);

@@ -12,14 +12,14 @@
 struct postbag {
     struct consumers consumers;
     const char *db_path;     /* absolute; borrowed from the engine */
-    struct loss_mark losses; /* that postbag_drain does not report again */
+    struct loss_mark losses; /* losses that postbag_drain will not report */
     struct postbag_thread *thread;
     struct postbag_wake *nap; /* never signalled: for short sleeps */
     struct burst burst;
     int is_prepared; /* receiver and workers exist; no more consumers */
     int is_running;
-    int is_drained;    /* what postbag_stop answers */
-    atomic_uint due_s; /* when the thread's next step begins, or its last did */
+    int is_drained;      /* decides the result of postbag_stop */
+    atomic_uint due_s;   /* start of the thread's next or current step */
     atomic_int is_owner; /* of the lease, after the thread's last step */
     atomic_int stop;
     int64_t stop_us; /* until when to wait for PUBACKs */

@@ -9,7 +9,8 @@
 #include "base/utf8.h"
 #include "inbox/template.h"
 
-/* A message that no consumer wants, unless it is a service's verdict. */
+/* Drops a message that no consumer wants.  A service's receipt is ignored, and
+ * its rejection is logged. */
 static int drop(struct inbound *in, const struct postbag_frame *f,
     const struct request_rule *rule)
 {
@@ -71,7 +72,7 @@ static int receive(
         renamed.topic = topic;
         f = &renamed;
     }
-    /* any QoS: this calls the receiver, after the QoS 0 commands that wait */
+    /* for any QoS, this calls the receiver after the queued QoS 0 commands */
     err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);
     if (qos == 0)
         return err;

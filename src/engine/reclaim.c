@@ -34,8 +34,9 @@ static int check_limits(struct reclaim *r, int64_t now_us)
     return err;
 }
 
-/* Far below min_free_bytes, or with many free pages that make no room, other files
- * have filled the disk.  Losses would not help then. */
+/* Would dropping messages help?  Not if other files have filled the disk.  That
+ * is the case if free space is far below min_free_bytes, or if the database
+ * already has many free pages. */
 static int would_help(const struct room *room)
 {
     return room->bytes + ENOUGH_BYTES > room->min_free_bytes &&

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Makes room when the disk runs out.  What is worth least goes first:
+ * Frees space when the disk runs out.  The least valuable data is deleted first:
  *
  *   1. delivered messages (maintenance/purger.h)
  *   2. expired messages, also before max_rows or max_bytes is reached
@@ -22,10 +22,10 @@ struct reclaim {
     struct sender *sender;
     const struct housekeeper *housekeeper;
 
-    int64_t next_us;  /* no step before */
-    int is_needed;    /* then wake for it */
-    int has_failed;   /* for lack of space: take one row at a time */
-    int64_t limit_us; /* when is_near_limit is too old */
+    int64_t next_us;  /* earliest time for the next step, if is_needed */
+    int is_needed;    /* more work remains, so wake at next_us */
+    int has_failed;   /* a step hit ENOSPC, so delete one row at a time */
+    int64_t limit_us; /* when to refresh is_near_limit */
     int is_near_limit;
     struct eviction outbox;
     struct inbox_yield inbox;

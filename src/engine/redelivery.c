@@ -45,8 +45,9 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     return POSTBAG_OK;
 }
 
-/* If the room in the files did not help before, a reader may keep the WAL from
- * being reused: then only free disk space counts.  Unknown counts as enough. */
+/* Is there space for the command?  After repeated failures only free disk space
+ * counts, since a reader may keep the WAL from being reused.  If the free space
+ * is unknown, it counts as enough. */
 static int has_disk_room(const struct redelivery *r)
 {
     const struct engine_context *ctx = r->connection->ctx;
@@ -74,8 +75,9 @@ static int reaches(int64_t amount, int64_t limit)
     return limit > 0 && amount >= limit;
 }
 
-/* The tests for room and for the lock can err, so they only delay the attempt.
- * A nearly full inbox delays it too: it would take one command of many. */
+/* The tests for free space and for the lock can be wrong, so they only delay
+ * the attempt.  An inbox that is more than half full also delays it, since few
+ * of the waiting commands might fit. */
 static int is_worth_trying(const struct redelivery *r, int64_t waited_ms)
 {
     const struct engine_context *ctx = r->connection->ctx;

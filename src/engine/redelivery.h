@@ -20,12 +20,14 @@ struct redelivery {
     struct connection *connection;
     /* The transport's thread writes these, generation last. */
     atomic_int err;         /* why the first command was not stored */
-    atomic_uint bytes;      /* of its payload */
+    atomic_uint bytes;      /* that command's payload size */
     atomic_uint failures;   /* connections since a command was last stored */
     atomic_uint generation; /* of the last connection that withheld a PUBACK */
-    atomic_int has_arrived; /* a command, since the engine cleared this */
-    atomic_uint stored_generation; /* of the last that stored a command ... */
-    atomic_int was_interrupted;    /* ... and then met a lock */
+    atomic_int has_arrived; /* a command arrived since this was cleared */
+    /* the last connection that stored a command */
+    atomic_uint stored_generation;
+    /* that connection then found the database locked */
+    atomic_int was_interrupted;
 
     uint32_t planned; /* the generation that the times are for */
     int64_t since_us, check_us;
@@ -35,7 +37,7 @@ struct redelivery {
 /* Is a PUBACK withheld on this connection?  Later ones must not overtake it. */
 int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
 /* Storing a QoS 1 command ended with err.  Returns the result for the event
- * `arrived`.  Both run on the transport's thread. */
+ * `arrived`.  This and the function above run on the transport's thread. */
 POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
     uint32_t generation, const struct postbag_frame *f, int err);
 /* Start the reconnect when it is time.  These run on the engine's thread. */

@@ -79,7 +79,7 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    /* a retry needs no further stream id */
+    /* if the rest fails, the retry must not draw another stream id */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -135,10 +135,10 @@ static int is_unbalanced(const struct lease *lease)
     return 1;
 }
 
-/* Every lane has scanned further than there were rows.  That also holds for a
- * moment after another connection has dropped rows, so the gap is confirmed
- * only when a save, which reads the counters again, has passed it.  Returns
- * whether it is confirmed. */
+/* Rows are missing if every lane has scanned past the number of known rows.
+ * That is also briefly true after another connection has dropped rows.  So the
+ * gap is confirmed only when a save, which reads the counters again, has passed
+ * it.  Returns whether it is confirmed. */
 static int look_for_gap(struct repair *r)
 {
     const struct anchor *anchor = &r->ctx->lease->anchor;
@@ -204,8 +204,8 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         look_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);
     if (check->due_us == 0 || now_us < check->due_us)
         return POSTBAG_OK;
-    /* What is delivered should not count as lost, but the damage itself may
-       prevent this save. */
+    /* Save first, so that delivered messages do not count as lost.  The damage
+       itself may prevent this save. */
     if (r->ctx->lease->is_owner)
         err = postbag__sender_save(r->sender, now_us, 1);
     if (err == POSTBAG_EBUSY) {
@@ -228,7 +228,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         log_discarded(r, done.lost);
     }
     postbag__sender_refresh_after_commit(r->sender);
-    /* the counters are right now, so the lanes have overlooked rows */
+    /* the counters are correct by now, so the lanes must have missed rows */
     if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
         is_unbalanced(r->ctx->lease))
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_CURSORS);

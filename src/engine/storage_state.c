@@ -13,8 +13,8 @@ enum {
     MAX_DAMAGE_PAUSE_US = 5 * 1000000
 };
 
-/* Commits to a new file at the path are invisible to this connection, and
- * nobody would read what it records in the old one. */
+/* Commits to a new file at the path are invisible to this connection, and its
+ * own writes to the old file would never be read. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us)
 {
     int had_moved = s->has_moved;
@@ -73,7 +73,7 @@ int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     int was_failing = write_error(s) != POSTBAG_OK;
     int has_failed = 0;
 
-    if (has_changed) /* not a proof, since it may not have been synced */
+    if (has_changed) /* retest: the commit may not have been synced */
         s->commit_test_us = 0;
     if (now_us < s->write_test_us)
         return 0;

@@ -27,7 +27,8 @@ struct storage_state {
     int access_error, commit_error;
     int64_t write_test_us; /* the next test */
     int64_t commit_test_us, commit_pause_us;
-    uint32_t harmless_frame; /* that was left after a commit had succeeded */
+    /* an uncommitted frame left by a successful test */
+    uint32_t harmless_frame;
 };
 
 /* Update has_moved if a check is due.  Returns 1 if the file has just moved. */

@@ -13,7 +13,7 @@ struct write_stall {
     int err; /* of the last write; POSTBAG_OK: it succeeded */
     int is_reported;
     int64_t since_us;
-    int64_t quiet_us; /* no new report before */
+    int64_t quiet_us; /* earliest time for the next report */
 };
 
 enum write_stall_change {
