@@ -75,7 +75,9 @@ WIRE = release.samples("wire.json")
 # Kept replies get their ids when they are queued; test_state.py checks them.
 # It also checks the two long backlogs.
 WITHOUT_WIRE = ["false-range.db", "replies.db", "parked.db", "urgent.db"]
-DDL = "SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
+# A relay with a client id adds outbox_name, which test_rollback.py covers.
+DDL = ("SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
+       " AND name <> 'outbox_name'")
 MIGRATE = "changed DDL needs a new schema version and a migration"
 # These only save time, and a release works beside them.
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
@@ -209,8 +211,6 @@ class Databases(release.Case):
                 old = {key: sql for key, sql in frozen(name, DDL)
                        if key not in ON_DEMAND}
                 new = dict(query(self.db_path, DDL))
-                # A relay with a client id adds it; test_rollback.py covers it.
-                new.pop("outbox_name", None)
                 dropping = {key for key in DROPPING
                             if "AFTER INSERT" in old.get(key, "")
                             and "postbag_skip_urgent" not in old}

@@ -69,6 +69,9 @@ static int act_texts(struct torture *t)
         NOTE_BARE(t, postbag_linux_port_v5)->struct_size ==
             sizeof(struct postbag_port),
         "the newest port has another size");
+    const struct postbag_command made = {.struct_size = sizeof(made)};
+    EXPECT(t, NOTE(t, postbag_reject, &made, "no") == POSTBAG_REJECT,
+        "a command that the caller has made is not rejected");
     return act_init_sql(t);
 }
 
