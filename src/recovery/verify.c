@@ -4,6 +4,7 @@
 #include "recovery/verify.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/error.h"
 #include "db/page_check.h"
@@ -464,10 +465,32 @@ static int check_table(
                : postbag__verify_unreadable(db, v, "index", NULL, got);
 }
 
+/* A rebuild leaves the damaged tables' pages unused until the next vacuum.  SQLite
+ * lists those last, so a finding that begins with one has no other. */
+static int report_pages_after_repair(void *ctx, const char *text)
+{
+    const char *first = strchr(text, '\n');
+    const char *unused = strstr(text, "never used");
+
+    if (first != NULL && unused != NULL &&
+        unused < first + 1 + strcspn(first + 1, "\n"))
+        return 0;
+    return report_pages(ctx, text);
+}
+
 static int check_file(struct db *db, const struct postbag_verify *v)
 {
     struct postbag_verify listener = *v;
-    struct page_check check = {.finding = report_pages, .ctx = &listener};
+    int is_repaired =
+        SQL_FIND(db, "SELECT 1 FROM outbox_meta"
+                     " WHERE key = '" META_DAMAGE_FOUND "' AND value > 0");
+    struct page_check check = {.ctx = &listener,
+        .finding = is_repaired == 1 ? report_pages_after_repair : report_pages};
+
+    /* The other checks report a damaged or missing outbox_meta. */
+    if (is_repaired < 0 && is_repaired != POSTBAG_ECORRUPT &&
+        is_repaired != POSTBAG_ESCHEMA)
+        return is_repaired;
     int err = postbag__check_pages(db, &check);
 
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]) && err == 0; i++)
