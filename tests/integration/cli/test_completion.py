@@ -92,7 +92,8 @@ class Completion(CliTest):
             return "SHELL"
         if command == "bench":
             return "DIR"
-        return "" if command in ("setup", "manual", "version") else "DB"
+        without_db = "setup", "config", "manual", "version"
+        return "" if command in without_db else "DB"
 
     def test_completion_offers_every_command(self):
         self.check_commands(self.script)
