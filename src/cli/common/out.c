@@ -2,6 +2,7 @@
 /* See out.h. */
 #include "common/out.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -64,6 +65,43 @@ void out_plain(FILE *to, const char *text, size_t len)
         s += n;
         len -= n;
     }
+}
+
+void out_vtext(FILE *to, const char *format, va_list args)
+{
+    char start[1024];
+    char *whole = NULL;
+    va_list again;
+
+    /* Only a long text needs memory.  Without memory, its start is printed. */
+    va_copy(again, args);
+    int len = vsnprintf(start, sizeof(start), format, args);
+    if (len >= (int)sizeof(start) && vasprintf(&whole, format, again) < 0) {
+        whole = NULL;
+        len = (int)sizeof(start) - 1;
+    }
+    va_end(again);
+    out_plain(to, whole != NULL ? whole : start, len > 0 ? (size_t)len : 0);
+    free(whole);
+}
+
+void out_text(FILE *to, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    out_vtext(to, format, args);
+    va_end(args);
+}
+
+void out_line(FILE *to, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    out_vtext(to, format, args);
+    va_end(args);
+    (void)fputc('\n', to);
 }
 
 /* JSON cannot hold invalid UTF-8, so such bytes become U+FFFD. */

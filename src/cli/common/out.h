@@ -5,6 +5,7 @@
 #ifndef POSTBAG_CLI_OUT_H
 #define POSTBAG_CLI_OUT_H
 
+#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -13,6 +14,14 @@
 
 /* Print text, with control characters and invalid UTF-8 as \xNN. */
 void out_plain(FILE *to, const char *text, size_t len);
+
+/* Format a text of any length and print it as out_plain does, so an argument
+ * may be a user's text.  Newlines, tabs and colour codes are escaped too, also in
+ * the format.  Use %jd for an int64_t.  out_line appends a real newline. */
+#define OUT_FORMAT(at, first) __attribute__((format(printf, at, first)))
+OUT_FORMAT(2, 3) void out_text(FILE *to, const char *format, ...);
+OUT_FORMAT(2, 3) void out_line(FILE *to, const char *format, ...);
+OUT_FORMAT(2, 0) void out_vtext(FILE *to, const char *format, va_list args);
 
 /* Is it valid UTF-8, which json_text_n prints without loss? */
 int out_is_utf8(const char *text, size_t len);
@@ -61,6 +70,12 @@ const char *words_time(struct words *buf, int64_t ms);
 const char *words_span(struct words *buf, int64_t ms);         /* "3 h 12 m" */
 const char *words_bytes(struct words *buf, int64_t n);         /* "1.2 MiB" */
 const char *words_rate(struct words *buf, int64_t per_1000_s); /* "2.5/s" */
+
+/* The same texts, valid until the end of the enclosing block. */
+#define AS_TIME(ms) words_time(&(struct words){0}, ms)
+#define AS_SPAN(ms) words_span(&(struct words){0}, ms)
+#define AS_BYTES(n) words_bytes(&(struct words){0}, n)
+#define AS_RATE(n) words_rate(&(struct words){0}, n)
 
 /* Whether stdout is a terminal and the format is not for scripts. */
 int out_is_for_terminal(const struct args *args);
