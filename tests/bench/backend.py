@@ -48,7 +48,7 @@ client.loop_forever()
 
 
 def cpu_s(pid):
-    """Includes the children, whether they run or have ended."""
+    """The CPU seconds of a process and its children, running or ended."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2]
     except OSError:
@@ -116,7 +116,7 @@ class Broker(rig.Broker):
 
 
 class Subscriber:
-    """Has its own broker and PostgreSQL."""
+    """A subscriber process with its own broker and PostgreSQL server."""
 
     def __init__(self, stack):
         self.folder = services.temporary_folder(stack)
@@ -136,7 +136,8 @@ class Subscriber:
         return self.db.execute(sql).fetchone()[0]
 
     def drain(self, messages):
-        """Microseconds per message of subscriber, PostgreSQL and broker."""
+        """Returns the CPU microseconds per message that the subscriber,
+        PostgreSQL and the broker use to drain these messages."""
         pids = self.process.pid, self.server.process.pid, self.broker.pid
         count = sum("id" in properties for _, properties, _ in messages)
         self.messages += count
@@ -180,7 +181,8 @@ class Package(Subscriber):
                 self.server.url())
 
     def is_done(self):
-        # A pause beyond the keepalive loses the backlog: it has no receipts.
+        # If the pause exceeds the keepalive, the worker reconnects and the
+        # backlog is lost, because these messages have no receipts.
         assert "trying again" not in self.process.err(), self.process.err()
         return self.messages == self.value(
             "SELECT max(number) FROM postbag_message")

@@ -9,14 +9,15 @@ from lab import Row
 
 # A running relay purges in batches, so this many rows may stay in the log.
 PURGED = 640
-# Beside a writer the purge gains one row per commit: this sets the duration.
+# While a writer runs, the purge shrinks the log by one row per commit.  So
+# this backlog determines how long a measurement takes.
 PACED_BACKLOG = 4000
 SLOW_FLASH = {"flash": 1, "pause_us": 5000}
 FIXED_SQLITE = 3051003
 
 
 def together(*trials):
-    """For measurements that mostly sleep."""
+    """Runs measurements in parallel.  Use it for those that mostly sleep."""
     with concurrent.futures.ThreadPoolExecutor(len(trials)) as pool:
         return list(pool.map(lambda trial: trial(), trials))
 
@@ -52,7 +53,8 @@ def latency_rows(when, alone, beside):
 
 
 def slow_flash(lab):
-    """The databases are in memory, so that only the emulation delays."""
+    """The databases are in memory, so the emulated flash is the only source of
+    delay."""
     def trial(backlog, **words):
         with lab.empty("/dev/shm") as folder:
             lab.fill(folder, backlog)
@@ -72,8 +74,8 @@ def written_bytes():
 
 
 def plain_delete(lab, rows):
-    """The floor, in bytes per row: SQLite deletes 256 rows at a time, with no
-    trigger and no cursor."""
+    """The baseline: the bytes written per row when SQLite deletes 256 rows at
+    a time, with no trigger and no cursor."""
     with lab.backlog(rows) as folder, contextlib.closing(
             sqlite3.connect(f"{folder}/db", isolation_level=None)) as db:
         db.executescript("DROP TRIGGER outbox_newest;"

@@ -14,7 +14,8 @@ from targets import run
 
 SYNC_US = 5000
 SLOW_SYNC = f"{BUILD}/tests/bench/libbench_slow_sync.so"
-# A bridge needs the queue for any backlog.  In a comparison all get these.
+# A bridge needs an unlimited queue to hold a backlog.  In a comparison, every
+# system's broker gets these settings.
 UNLIMITED = ("max_queued_messages 0", "max_inflight_messages 0",
              "set_tcp_nodelay true")
 
@@ -43,7 +44,7 @@ def cpu_us(process):
 
 
 class Mosquitto(rig.Broker):
-    """With its default settings, apart from `lines`."""
+    """A broker with mosquitto's default settings, apart from `lines`."""
 
     def __init__(self, folder, name, lines=(), command=(rig.MOSQUITTO,)):
         self.command = command
@@ -82,7 +83,7 @@ class Forwarder(contextlib.ExitStack):
         return process
 
     def costs(self):
-        """So far.  The CPU time includes the local broker's."""
+        """The totals so far.  The CPU time includes the local broker's."""
         device = 0
         if self.device:
             run("sync", "-f", self.disk)
@@ -101,7 +102,7 @@ class Forwarder(contextlib.ExitStack):
         self.broker.kill()
 
     def select(self, sql):
-        """The numbers in the committed payloads that it returns."""
+        """Runs a query for payloads, and returns their message numbers."""
         with contextlib.closing(sqlite3.connect(
                 f"file:{self.disk}/db?mode=ro", 30, uri=True)) as db:
             return numbers_in(b"".join(row[0] for row in db.execute(sql)))

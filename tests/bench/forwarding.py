@@ -71,7 +71,8 @@ def wait_stored(system, count):
 
 
 def missing(count, numbers):
-    """Of 0 to count - 1, once all are in numbers() or no more come."""
+    """Returns how many of the messages 0 to count - 1 are not in numbers(). It
+    waits until all have arrived, or none has for SILENCE_S."""
     seen, changed = 0, time.monotonic()
     while seen < count and time.monotonic() - changed < SILENCE_S:
         time.sleep(0.1)
@@ -91,8 +92,8 @@ def costs_each(system, before, count):
 
 @contextlib.contextmanager
 def online(lab):
-    """A relay, its remote broker, and a function for the numbers that a
-    subscriber there has."""
+    """Yields a relay, its remote broker, and a function that returns the
+    message numbers that a remote subscriber has received."""
     with Relay(lab) as relay:
         remote = relay.own(
             Mosquitto(relay.folder, "remote", ["max_queued_messages 0"]))
@@ -185,7 +186,8 @@ def measure(lab, kind, *settings):
 
 
 def compare(lab, mosquitto21):
-    """The rounds of each system.  Those with a target take turns."""
+    """Returns each system's Figures for each round.  The two systems that the
+    targets compare run alternately."""
     trial = functools.partial(measure, lab)
     rounds = collections.defaultdict(list)
     for _ in range(lab.size(3, 1)):

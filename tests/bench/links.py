@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Slow and metered links: one key over a long round trip, and the bytes of a
-small reading from a backlog."""
+"""Slow and metered links: the message rate of one key with a long round trip,
+and the bytes on the wire for each small reading of a backlog."""
 import contextlib
 import json
 import pathlib
@@ -53,7 +53,8 @@ class Link(faultproxy.Proxy):
             self.pubacks += 1
 
     def rate(self):
-        """From the first PUBLISH until the last PUBACK reaches the sender."""
+        """PUBACKs per second, from the first PUBLISH until the last PUBACK
+        reaches the sender."""
         return self.pubacks / (self.last - self.first)
 
 

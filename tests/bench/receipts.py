@@ -77,7 +77,8 @@ class Drain(contextlib.ExitStack):
         gateway.connection.close()
 
     def file_bytes(self):
-        """What a run of the relay writes to the database and the WAL."""
+        """Runs the relay, and returns the bytes that it wrote to the database
+        and the WAL."""
         # strace stops a thread at every system call until it has made a traced
         # one, and each thread starts with set_robust_list.
         self.relay("strace", "-fqy", "-s0", "--seccomp-bpf", "-o", "trace",
@@ -109,7 +110,8 @@ def cost(lab, has_receipts):
 
 
 def lost(lab, has_receipts):
-    """Without strace and the proxy, which would slow the relay down."""
+    """Counts the messages that a slow consumer misses.  This runs without
+    strace and the proxy, which would slow the relay down."""
     with Drain(lab, SLOW_CONSUMER, has_receipts) as drain:
         drain.queue(LOSS_MESSAGES, drain.broker.uri())
         drain.relay()

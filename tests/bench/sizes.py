@@ -22,8 +22,9 @@ SECTION = r"(?m)^ \.(?:text|rodata)\S*\s+(0x\w+) +(0x\w+) (.+)"
 
 
 def our_bytes(link_map):
-    """Code and constants.  A section whose strings were merged into another
-    may still show its size, so none counts beyond the start of the next."""
+    """The size of Postbag's code and constants.  A section whose strings were
+    merged into another may still show its old size, so each section is counted
+    only up to the start of the next."""
     placed = link_map.split("Linker script and memory map")[1]
     sections = [(int(at, 16), int(size, 16), file)
                 for at, size, file in re.findall(SECTION, placed)]

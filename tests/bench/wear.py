@@ -20,14 +20,16 @@ from lab import POSTBAG, WARM, Row
 from targets import run
 
 PAUSE_S = 10
-# Linux's default.  The benchmark does it too, since a host may wait longer.
+# Linux's default writeback interval.  The benchmark starts the writeback
+# itself, because the host may be set to wait longer.
 WRITEBACK_S = 30
 PER_WRITEBACK = WRITEBACK_S // PAUSE_S
 
 
 def write_back(path):
-    """Like the kernel's flusher.  fsync and syncfs would also commit the
-    journal, and write the time stamps that lazytime holds back."""
+    """Writes back dirty pages as the kernel's flusher does.  fsync and syncfs
+    would also commit the journal, and write the time stamps that lazytime
+    holds back."""
     wait_write_wait, whole = 7, ctypes.c_int64(0)
     libc = ctypes.CDLL(None, use_errno=True)
     with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
@@ -36,7 +38,8 @@ def write_back(path):
 
 
 def written(folder, stat):
-    """The device's own cache has the file system's metadata."""
+    """Returns the bytes written to the device, after a writeback of the files
+    and of the device's own cache, which holds the file system's metadata."""
     stat = pathlib.Path(stat).resolve()
     for path in pathlib.Path(folder).iterdir():
         if path.is_file():
@@ -65,7 +68,7 @@ def with_late_cursor(lab, db, ini):
 
 @contextlib.contextmanager
 def relay(lab, folder, configure):
-    """Fails unless the relay has delivered all messages in the end."""
+    """Runs a relay.  At the end, it must have delivered all messages."""
     home = pathlib.Path(tempfile.mkdtemp(dir=lab.folder))
     ini = home / "relay.ini"
     configure(lab, f"{folder}/db", ini)
@@ -87,7 +90,8 @@ def relay(lab, folder, configure):
 
 
 def per_message(lab, device, configure=None, **words):
-    """Without `configure`, there is no relay and only the state changes."""
+    """Returns the device bytes per commit.  Without `configure`, no relay
+    runs, and a commit changes only the application's state."""
     folder, counters = device
     if folder is None:
         return None
@@ -107,7 +111,7 @@ def per_message(lab, device, configure=None, **words):
             time.sleep(max(begun + period * WRITEBACK_S - time.monotonic(), 0))
             totals.append(written(folder, counters["device"]))
         writer.result()
-    # The first two periods pay for the warm-up.
+    # The first two periods are left out, because they include the warm-up.
     return (totals[-1] - totals[1]) / (periods * PER_WRITEBACK)
 
 

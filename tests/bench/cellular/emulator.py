@@ -35,7 +35,8 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 def profile(name):
-    """A name in PROFILES, or the five numbers: 9.6/9.6/3/0.01/16000."""
+    """`name` is a key of PROFILES, or the five fields of a Profile, as in
+    9.6/9.6/3/0.01/16000."""
     return PROFILES.get(name) or Profile(*map(float, name.split("/")))
 
 
@@ -69,7 +70,7 @@ class Host:
 
     @contextlib.contextmanager
     def entered(self):
-        """The sockets and processes made meanwhile are on this host."""
+        """Sockets and processes created in this context are on this host."""
         with own_namespace() as before:
             checked(LIBC.setns(self.namespace.fileno(), CLONE_NEWNET))
             try:

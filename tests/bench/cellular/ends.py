@@ -33,7 +33,8 @@ def make_certificates(folder):
         ("client", "root", "extendedKeyUsage=clientAuth"),
     ):
         signer = f"-CA {issuer}.pem -CAkey {issuer}.key" if issuer else ""
-        # The comment stands for the URLs and policies of a public certificate.
+        # The comment pads the certificate to the size of a public one, which
+        # has URLs and policies.
         comment = "x" * (1 if name == "client" else 430)
         subprocess.run(
             f"openssl req -config /dev/null -x509 -newkey rsa:2048 -nodes "
@@ -72,7 +73,8 @@ def wait_for(condition, seconds, step_s=0.25):
 
 
 class Client:
-    """Of the broker on a host.  Its thread calls take(payload)."""
+    """An MQTT client of the broker on a host.  Its thread calls take(payload)
+    for each message."""
 
     def __init__(self, host, topic, take):
         with host.entered():
@@ -174,7 +176,7 @@ require_certificate true
 
 
 class Bridge(End):
-    """mosquitto's defaults, but with a queue that holds any backlog."""
+    """A mosquitto bridge with default settings and an unlimited queue."""
 
     def __init__(self, link, speed):
         self.link, self.speed = link, speed
@@ -211,8 +213,9 @@ topic gw/7/cmd/# in 1
 
 
 class Postbag(End):
-    """With a file of port/dist, or with defaults and urgent replies.  speed
-    divides the periods that decide the bill."""
+    """A relay, configured with a file of port/dist, or with the defaults and
+    urgent replies.  `speed` divides the PERIODS, which determine how much data
+    it uses."""
 
     PERIODS = (
         ("mqtt", "keepalive_s", "60s"),

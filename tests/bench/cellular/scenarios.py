@@ -10,7 +10,8 @@ now = time.monotonic
 
 
 def delays(server, sent):
-    """Of the messages in {name: time} that have arrived."""
+    """The delays of the messages that have arrived.  `sent` maps each name to
+    the time at which it was sent."""
     return [
         server.arrivals[name][0] - at
         for name, at in sent.items()
@@ -23,7 +24,7 @@ def median(values):
 
 
 def settle(link, quiet_s):
-    """Wait until the link has been idle for so long."""
+    """Wait until the link has been idle for quiet_s seconds."""
     before = None
     while before != link.billed():
         before = link.billed()
@@ -39,8 +40,8 @@ def start_online(link, server, device):
 
 
 def drain(link, server, device, size=2000, seconds=120):
-    """A backlog that needs about so long.  Also alarms and commands, which
-    take up to a tenth of the link."""
+    """Send a backlog that takes about `seconds` to drain.  Alarms and commands
+    are sent meanwhile, and use up to a tenth of the link."""
     count = max(2, int(seconds * link.up.rate / (size + 350)))
     count = min(count, 2500)  # mosquitto allows only 20 in flight
     limit_s = 300 + 2 * count * (size + 350) / link.up.rate
@@ -94,9 +95,10 @@ def windows(
     first_s=600,
     size=0,
 ):
-    """Short coverage after a long outage, in which the route is gone or the
-    link is silent.  A window is used if the alarm that waited for it arrives.
-    size: of one bulk message that also waits."""
+    """Alternate long outages with short windows of coverage.  In an outage,
+    the route is gone or the link drops all packets.  A window counts as used
+    if the alarm that was put before it arrives.  If `size` is not 0, a bulk
+    message of that size waits too."""
 
     def cover(is_up):
         link.is_silent = not is_up
@@ -110,7 +112,8 @@ def windows(
         if size and i == 0:
             device.put([payload("large", size)])
         down = (down_s if i else first_s) * link.random.uniform(0.9, 1.1)
-        before = link.random.uniform(0, min(down, 60))  # as with one a minute
+        # The alarm is put in the first minute, as if one came every minute.
+        before = link.random.uniform(0, min(down, 60))
         time.sleep(before)
         device.put([payload(f"a{i}", 65)], priority=1)
         time.sleep(down - before)
@@ -130,8 +133,9 @@ def windows(
 
 
 def bill(link, server, device, every_s=60, minutes=60, speed=1):
-    """MB in 30 days for a 65-byte reading every so often (0: none), without
-    loss or reconnects.  Afterwards a command must get through the NAT."""
+    """Measure the MB used in 30 days by a 65-byte reading every `every_s`
+    seconds (0: no readings), without packet loss or reconnects.  Afterwards a
+    command must get through the NAT."""
     link.shape = link.shape._replace(loss=0)
     link.nat_s /= speed
     start_online(link, server, device)
@@ -162,7 +166,8 @@ def bill(link, server, device, every_s=60, minutes=60, speed=1):
 
 
 def reconnect(link, server, device):
-    """Bytes of the first connect and of one from a new address."""
+    """Measure the bytes of the first connect, and of a reconnect from a new
+    address."""
     link.shape = link.shape._replace(loss=0)
     start_online(link, server, device)
     first = link.billed()

@@ -3,7 +3,7 @@
 from emulator import PROFILES
 
 SIZES = (200, 2000, 16000, 60000)
-# who, every_s, how many times cheaper than the bridge it should be
+# (configuration, every_s, how many times cheaper than the bridge it should be)
 BILLS = (("cellular", 60, 3), ("production", 0, 1))
 ROW = 22  # pixels
 
@@ -26,7 +26,7 @@ def reconnect(who):
 
 
 def cases():
-    """The longest come first."""
+    """Yields the standard cases, the longest first."""
     for who in ("bridge", "default", "production", "cellular"):
         yield from (bill(who, 0), bill(who, 60))
     for who, outage in (("default", "route"), ("cellular", "silent")):
@@ -45,7 +45,7 @@ def used_percent(results, who, outage):
 
 
 def bounds(results):
-    """(what, smaller, larger) for each target."""
+    """Yields (name, a, b) for each target.  The target is met if a <= b."""
     for profile in PROFILES:
         for size in SIZES:
             case = drain("default", profile, size)
@@ -111,7 +111,7 @@ def panels(results):
 
 
 def chart(results):
-    """As SVG."""
+    """Returns the chart as SVG text."""
     names = {"bridge": "mosquitto bridge", "default": "Postbag's defaults"}
     parts = []
     for n, (title, bars) in enumerate(panels(results)):
