@@ -13,7 +13,7 @@ from mqttwire import (CONNECT, DISCONNECT, PUBLISH, SUBSCRIBE, packet, packets,
                       text, varint)
 
 CLIENT_ID = "consumer"
-# The example's table `reading` has no id, so a trigger notes it.
+# The example's table `reading` has no id column, so a trigger records the ids.
 JOURNAL = """
 CREATE TABLE journal(source, id);
 CREATE TRIGGER note AFTER INSERT ON seen BEGIN
@@ -31,7 +31,7 @@ def python_with_paho():
 
 
 def exchange(port, client_id, requests):
-    """Sends the packets in a lasting session, and waits for the answers."""
+    """Sends the packets in a persistent session, and waits for the answers."""
     session_expiry = b"\5\x11\0\1\0\0"
     with socket.create_connection(("127.0.0.1", port), rig.WAIT_S) as link:
         link.sendall(packet(CONNECT, 0, text("MQTT") + b"\5\0\0\0"
@@ -48,7 +48,8 @@ def exchange(port, client_id, requests):
 
 
 def publish(port, publications, response_topic=None):
-    """response_topic may name a user property, as in {id}."""
+    """Publishes with QoS 1.  In response_topic, a placeholder such as {id} is
+    replaced by that user property."""
     requests = []
     for mid, (topic, payload, pairs, retain) in enumerate(publications, 1):
         properties = b"".join(b"\x26" + text(name) + text(value)
@@ -84,7 +85,8 @@ class Consumer:
         self.db.executescript(JOURNAL)
 
     def create_session(self):
-        """So that the broker queues messages before the consumer connects."""
+        """Subscribes in the consumer's name, so that the broker queues
+        messages before the consumer connects."""
         # An error means that the consumer has connected meanwhile.
         for _ in range(5):
             with contextlib.suppress(ConnectionError):
@@ -103,7 +105,7 @@ class Consumer:
         self.process.kill()
 
     def commits(self):
-        """(source, id): Commit"""
+        """Returns the consumer's Commits so far, by (source, id)."""
         for number, source, id_, payload in self.db.execute(
                 "SELECT j.rowid, source, id, payload FROM journal j"
                 " JOIN reading r ON r.rowid = j.rowid WHERE j.rowid > ?",

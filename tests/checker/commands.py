@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The suite `commands`: programs of the relay, a script that pulls, and the
-Python client.  All are in the folder `handlers`, and log each run."""
+"""The suite `commands`.  Commands are handled by programs that the relay runs,
+by a script that pulls them, and by the Python client.  These handlers are in
+the folder `handlers`, and log each run."""
 import collections
 import contextlib
 import os
@@ -25,7 +26,8 @@ CONSUMERS = (Consumer("plain", "relay", MAX_ATTEMPTS),
              Consumer("once", "relay", 1), Consumer("twice", "relay", 2),
              Consumer("script", "script", 12), Consumer("client", "client", 3))
 COMMON_KINDS = ("ok",) * 6 + ("slow", "reject")
-# `inbox fail` has the default backoff, which is too slow for `fail`.
+# The script gets no commands of the kind `fail`: `inbox fail` uses the default
+# backoff, so their retries would take too long.
 KINDS = {"relay": (*COMMON_KINDS, "flaky", "fail"),
          "script": (*COMMON_KINDS, "flaky"),
          "client": (*COMMON_KINDS, "flaky", "fail", "put", "put")}
@@ -46,7 +48,8 @@ class CommandPlan(SuitePlan):
                   seed=self.rng.getrandbits(32))
 
     def _pause(self):
-        """Long enough to fill the outbox."""
+        """Pauses the destination and puts enough messages to fill the
+        outbox."""
         super()._pause()
         self._add("put", count=50, by="sql", style=0, seed=self.seed + len(
             self.events))
@@ -130,7 +133,7 @@ class CommandWorld(SuiteWorld):
             for one in commands], model.REPLY_TOPIC)
 
     def _send(self, pairs):
-        """pairs: Consumer and kind."""
+        """Publishes a new command for each (Consumer, kind) in `pairs`."""
         rng = random.Random(f"{self.plan.seed}/{len(self.sent)}")
         new = [Command(f"c{number}", *pair, time.time(), key=rng.choice(KEYS))
                for number, pair in enumerate(pairs, len(self.sent))]
@@ -143,7 +146,8 @@ class CommandWorld(SuiteWorld):
                     for one in rng.choices(self.consumers, k=count)])
 
     def provoke(self, _, runner, seed):
-        """So that the kill that follows is likely to meet a run."""
+        """Sends commands and waits briefly for a handler to start, so that the
+        kill that follows is likely to interrupt it."""
         rng, size = random.Random(seed), self.runs_path.stat().st_size
         self._send([(one, rng.choice(("ok", "slow")))
                     for one in self.consumers if one.runner == runner])
@@ -190,7 +194,8 @@ class CommandEpisode(SuiteEpisode):
         return model.unfinished(self.world.observed())
 
     def _judge_end(self):
-        """It lasts, since kept replies may still be on their way."""
+        """Polls before it reports a violation, because stored replies may
+        still be on their way."""
         world = self.world
         self._record(lasting(
             lambda: model.judge(world.observed(), world.outbox(),

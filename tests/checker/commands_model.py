@@ -2,12 +2,12 @@
 """The rules for commands, derived from docs/commands.md and docs/clients.md.
 
 C1. Every command that the broker accepted ends as done or dead.
-C2. It runs as often as its outcomes and max_attempts say.  Only a kill of its
-    runner changes that, and each kill affects one run per consumer.
+C2. Its handler's outcomes and max_attempts determine how often it runs.  Only
+    a kill of its runner changes that, by one run per kill and consumer.
 C3. Runs of a program are numbered in rising order, and never overlap.
 C4. A handler's effect commits once if the command is done, and else never.
 C5. A done command has one reply, which arrives unless its loss is reported.
-C6. A command runs only after the last run of the one before it in its key.
+C6. A command runs only after the last run of the previous one with its key.
 """
 import collections
 from dataclasses import dataclass, field
@@ -15,8 +15,9 @@ from dataclasses import dataclass, field
 from model import rule
 from suite_model import has_arrived, unreported
 
-# What a command asks of its handler: the runs until the outcome, and that.
-# `put` also queues a message, and is retried for free if the outbox is full.
+# For each kind of command: how many runs it needs, and its final state.  `put`
+# also queues a message.  If the outbox is full, it is retried without using an
+# attempt.
 KINDS = {"ok": (1, "done"), "slow": (1, "done"), "flaky": (2, "done"),
          "reject": (1, "dead"), "fail": (float("inf"), "dead"),
          "put": (1, "done")}
@@ -33,11 +34,11 @@ class Command:
     kind: str
     at: float  # before it was first published
     state: str | None = None  # in the inbox
-    attempts: list = field(default_factory=list)  # as each run was told
-    overlaps: bool = False  # a run began beside another of the consumer
+    attempts: list = field(default_factory=list)  # each run's attempt number
+    overlaps: bool = False  # two runs of its consumer overlapped
     effects: int = 0
     key: str | None = None
-    places: list = field(default_factory=list)  # of its runs, among all runs
+    places: list = field(default_factory=list)  # its runs' lines in the log
 
     def __str__(self):
         return (f"{self.id} ({self.kind}, {self.consumer.name}, max_attempts"
@@ -46,14 +47,15 @@ class Command:
 
 
 def planned(command):
-    """Its runs and its last state, if nothing is killed."""
+    """Returns the command's number of runs and final state without kills."""
     runs, state = KINDS[command.kind]
     limit = command.consumer.max_attempts
     return (runs, state) if runs <= limit else (limit, "dead")
 
 
 def kills_needed(command):
-    """The fewest that explain its history; infinite if none do."""
+    """The fewest kills that explain the command's runs and state.  It is
+    infinite if no number of kills explains them."""
     runs, state = planned(command)
     count = len(command.attempts)
     if command.kind == "put":
@@ -70,7 +72,7 @@ def unfinished(commands):
 
 @rule("C2", "no kill explains the runs of a command")
 def wrong_runs(commands, kills):
-    """kills: for each runner, the times."""
+    """`kills` maps each runner to the times at which it was killed."""
     unused = {}
     for one in reversed(commands):
         left = unused.setdefault(one.consumer,
@@ -105,7 +107,7 @@ def wrong_effects(commands, outbox):
 
 
 def replies(commands, outbox):
-    """Command: its Rows."""
+    """Maps each Command to the outbox Rows of its replies."""
     rows = collections.defaultdict(list)
     for row in outbox.rows:
         rows[row.topic].append(row)
@@ -114,7 +116,8 @@ def replies(commands, outbox):
 
 @rule("C5", "a reply is missing, wrong, or has two ids")
 def wrong_replies(commands, outbox):
-    """`inbox fail` keeps no reply for reply_dead."""
+    """With reply_dead, a dead command gets an empty reply, except from the
+    script: `inbox fail` stores none."""
     answers_dead = any("reply_dead" in one for one in outbox.options)
     for one, rows in replies(commands, outbox).items():
         wanted = [b"re " + one.id.encode()] if one.state == "done" \

@@ -67,11 +67,11 @@ class Device:
         self.disk = os.path.join(folder, name)
         self.path = os.path.join(self.disk, "gw.db")
         self.run_dir = os.path.join(folder, name + ".run")
-        # How its programs are started, and where they see the database.
+        # The command line that starts postbag, and the database's path for it.
         self.command, self.seen_path = [command], self.path
         self.db = None
         self.messages = {}  # seq: Message; Trails share this dictionary
-        self.stored_by_relay = []  # also those that a restore erased
+        self.stored_by_relay = []  # including those that a restore erased
         self.by_name = {}  # id, or payload if it is unique: Message
         self.relays = []
         self.backup = None
@@ -87,17 +87,17 @@ class Device:
             input=stdin, capture_output=True, timeout=2 * rig.WAIT_S)
 
     def known_options(self):
-        """Their table in Markdown."""
+        """The Markdown table of the options that this build has."""
         return subprocess.check_output([*self.command, "relay", "--options"],
                                        text=True)
 
     def report(self, verb, *words):
-        """Of status or check; None if it fails."""
+        """The JSON output of `status` or `check`, or None if there is none."""
         done = self.cli(verb, "--run-dir", self.run_dir, "-o", "json", *words)
         return json.loads(done.stdout) if done.stdout else None
 
     def rows(self, verb, dest):
-        """Of a command that lists."""
+        """The JSON rows of a command such as `ls`, or [] if it fails."""
         done = self.cli(verb, "--dest", dest, "-o", "json", "--limit", 100000)
         return json.loads(done.stdout) if done.returncode == 0 else []
 
@@ -126,8 +126,9 @@ class Device:
         self.by_name[message.id] = self.by_name[message.payload] = message
 
     def scan(self, expected=()):
-        """Learns the new rows.  `expected` are those of `postbag put`, in
-        order; the relay has stored any others."""
+        """Adds the outbox's new rows to `messages`.  `expected` lists the
+        messages of `postbag put`, in order.  Any other row was stored by the
+        relay."""
         newest = len(self.messages)
         rows = {seq: row for seq, *row in self.db.execute(
             "SELECT seq, id, topic, CAST(payload AS BLOB), priority, dest"

@@ -11,14 +11,15 @@ POLL_S = .2
 # How long a wrong state may last without any change.
 PATIENCE_S = 8
 STALL_S = 20
-# `check` is told to warn at 1 s, and is judged on messages older than this.
+# `check` runs with --warn-age 1, and must warn of a message older than this.
 OVERDUE_S = 3
 COUNTS = ("pending", "held", "unconfirmed")
 
 
 def lasting(violations_of, seconds, progress=lambda: None):
-    """The violations, once they have lasted so long without progress.  Polls
-    are counted instead of time, so a loaded machine gets longer."""
+    """Polls until violations_of() finds nothing, or until `seconds` pass
+    without progress, and returns the remaining violations.  It counts polls
+    instead of time, so a loaded machine gets longer."""
     polls, last = 0, None
     while violations := violations_of():
         now = progress()
@@ -38,7 +39,8 @@ class Episode:
         self.world = self.world_class(plan, folder, tools)
         self.log = []  # the events so far, as text
         self.violations = {}  # text: the first Violation
-        self.has_waited_in_vain = False  # in an audit; once is enough
+        # After one wait in an audit has timed out, later audits do not wait.
+        self.has_waited_in_vain = False
         self.began = time.time()
 
     def run(self):
@@ -65,7 +67,8 @@ class Episode:
         return not violations
 
     def _view(self, relay, reported=False):
-        """The tables are read first: what they claim has happened before."""
+        """Reads the tables before the proxy's and the consumer's records, so
+        that these include every event that the tables reflect."""
         state = relay.reported_state() if reported else relay.state()
         relay.observe()
         return model.View(relay.trail, state, self.world.consumer.commits())
@@ -97,7 +100,7 @@ class Episode:
                 if relay.process and not relay.is_running()]
 
     def _audit(self):
-        """The rules for a relay that faults still affect."""
+        """Checks the rules that must hold even while faults are active."""
         for relay in self.world.relays:
             if relay.is_running() and not self.world.has_small_disk:
                 self._audit_relay(relay)
@@ -161,7 +164,7 @@ class Episode:
         def refused(relay):
             error = relay.device.put_by_cli([Message("gw/event", b"last")])
             if error and self.world.has_small_disk:
-                self.world.requeue(relay, seed=0)  # dead messages take room
+                self.world.requeue(relay, seed=0)  # dead messages use space
             return [Violation(4, "a put is refused with nothing pending",
                               [error])] if error else []
 

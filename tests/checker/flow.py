@@ -36,9 +36,9 @@ TOPIC = "gw/flow"
 DIGITS = 8  # a payload starts with its number
 # Small messages share a transaction or a `postbag put`, up to this size.
 BATCH_BYTES = {"sql": 16000, "cli": 64000}
-# In an outage, the disk counts as full after refusals for this long.
+# In an outage, the disk counts as full once puts have failed for this long.
 PATIENCE_S = .6
-# The share of the disk that payloads must get in an outage.
+# In an outage, payloads must be able to fill at least this share of the disk.
 FAIR_SHARE = 1 / 3
 QUICK = ("3,mixed,sql",)
 GRID = (*QUICK, "8,mixed,sql", "3,60000,cli,receipts",
@@ -93,7 +93,7 @@ class Subscriber:
 
 
 class Writer:
-    """Offers a refused message again, until it is accepted."""
+    """Puts messages, and retries a refused one until it is accepted."""
 
     def __init__(self, gateway, case):
         self.gateway, self.case = gateway, case

@@ -71,7 +71,8 @@ class ForwardPlan(SuitePlan):
 
 
 class Notifications:
-    """As systemd's socket.  The log does not show when a reload is done."""
+    """A mock of systemd's notification socket.  It counts finished reloads,
+    which the relay's log does not show."""
 
     def __init__(self, path):
         self.path, self.reloads = path, 0
@@ -102,7 +103,9 @@ class ForwardWorld(SuiteWorld):
         """Called just before the relay's first start."""
         self.brokers = (self.local_broker, self.broker)
         self.proxies = (self.local_proxy, self.relay.proxy)
-        for side in (LOCAL, REMOTE):  # values that only a replay can bring
+        # These retained values are older than the relay's subscriptions, so it
+        # gets them only when the broker replays them.
+        for side in (LOCAL, REMOTE):
             self.publish_to(side, [(rules.OLD_TOPICS[side], True)])
             self.proxies[side].ignored_topic = STATE_TOPICS[side]
         self.relay.environment["NOTIFY_SOCKET"] = self.notifications.path
@@ -115,7 +118,7 @@ class ForwardWorld(SuiteWorld):
                     "client_id": section.name,
                     "mqtt_version": self.plan.versions[LOCAL],
                     "topic": list(section.rules),
-                    "drop_qos0": self.plan.seed % 2,  # spares QoS 1 rules
+                    "drop_qos0": self.plan.seed % 2,  # must not affect QoS 1
                     "mark_incoming": int(self.plan.seed % 4 == 3),
                     "retain": "yes" if section.retain else "no",
                     "coalesce": "yes" if section.coalesce else "no"}
@@ -143,7 +146,7 @@ class ForwardWorld(SuiteWorld):
                                for _ in range(count)])
 
     def publish_to(self, side, pairs):
-        """pairs: topic and RETAIN."""
+        """Publishes a new message for each (topic, retain) in `pairs`."""
         history = self.history
         filters = frozenset(self.proxies[side].filters)
         new = [model.Published(side, topic, b"p%d" % number, retain,
@@ -187,7 +190,7 @@ class ForwardWorld(SuiteWorld):
         if not relay.is_running() or relay.was_standby:
             self.reload(relay, "restart", {})
             return
-        # Unlike `reload`, this leaves all connections to the relay.
+        # Unlike `reload`, this lets the relay decide which connections end.
         relay.configure(relay.chosen)
         count = self.notifications.reloads
         relay.process.signal(signal.SIGHUP)
@@ -210,7 +213,7 @@ class ForwardWorld(SuiteWorld):
         return model.View(history)
 
     def unsubscribed(self):
-        """As Violations."""
+        """Returns a Violation if the relay lacks a subscription for a rule."""
         _, sections = self.history.configs[-1]
         lacking = [
             f"{section.name}: {rule}" for section in sections
@@ -221,7 +224,7 @@ class ForwardWorld(SuiteWorld):
         return [Violation("F1", "no subscription", lacking)] * bool(lacking)
 
     def retained(self, side):
-        """topic: payload"""
+        """Returns a broker's retained payloads by topic."""
         found = []
         with contextlib.closing(mqtt5.Client(
                 self.brokers[side].port, "reader", "#", found.append)) as one:
@@ -257,7 +260,8 @@ class ForwardEpisode(SuiteEpisode):
         return self.world.unsubscribed() or model.lost(self.world.view())
 
     def _reconnects(self):
-        """Returns when all that the new connections replay has crossed."""
+        """Restarts the relay, and waits until it has forwarded the retained
+        values that the brokers replay.  Returns False after a violation."""
         world = self.world
         world.relay.stop()
         for proxy in world.proxies:

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: MIT
 """The rules for forwarding, derived from docs/forwarding.md.
 
-F1. A message that a broker kept crosses, or Postbag reports its loss.
-F2. Nothing else crosses: no echo, and nothing that no rule takes.
-F3. The way in keeps the order, and only a fault repeats a message.
-F4. Retained values converge, and unchanged ones stay where they are.
-F5. The state topics and `check` tell the truth.
+F1. A message that a broker kept is forwarded, or Postbag reports its loss.
+F2. Nothing else is forwarded: no echo, and no message that matches no rule.
+F3. Incoming messages keep their order, and only a fault repeats a message.
+F4. Retained values converge, and unchanged ones are not sent again.
+F5. The state topics and `check` report the true state.
 """
 import collections
 from dataclasses import dataclass, field
@@ -20,7 +20,7 @@ SIDES = ("local", "remote")
 
 @dataclass(eq=False)
 class Published:
-    """By a program.  Its payload is unique."""
+    """A message that a program has published.  Its payload is unique."""
     side: int
     topic: str
     payload: bytes
@@ -46,12 +46,14 @@ class History:
     published: list = field(default_factory=list)
     wipes: tuple = pair()  # when the broker lost everything
     breaks: tuple = pair()  # when a fault ended a connection to it
-    missed_connack: tuple = (False, False)  # one that reported no session
+    # Whether the relay may have missed a CONNACK that reported no session.
+    missed_connack: tuple = (False, False)
     no_session_at: tuple = (0, 0)  # when a CONNACK last reported none
     consumed: frozenset = frozenset()  # (source, id) that the consumer has
     outbox: Outbox = None
     local_sends: list = field(default_factory=list)
-    local_closings: list = field(default_factory=list)  # for any reason
+    # When a connection to the local broker ended, for any reason.
+    local_closings: list = field(default_factory=list)
 
 
 class View:
@@ -78,7 +80,8 @@ class View:
                 in self.history.configs[published.config:]]
 
     def owed(self, one):
-        """The topics that it must reach, whenever the relay takes it."""
+        """The topics that a message must be forwarded to under every
+        configuration since its publication."""
         def is_subscribed(crossing):
             return any(filter_ == crossing.filter and (
                 one.side == REMOTE or client == crossing.section.name)
@@ -91,8 +94,9 @@ class View:
             for sections in self.configs_from(one)))
 
     def is_forgotten(self, one):
-        """A lost session or a changed rule lets retained values cross anew.
-        So does a remote broker that lacks our last value of a topic."""
+        """Whether a retained value may be forwarded again: after a lost
+        session or a changed rule, or if the remote broker lacks the last value
+        that the relay sent for a topic."""
         history = self.history
         return one.retain and (
             one.config + 1 < len(history.configs) or bool(self.stale)
@@ -101,9 +105,11 @@ class View:
                    for at in wipes))
 
     def may_return(self, one, side, topic):
-        """From there.  A broker's value also wins if the relay expects another
-        one, as after a change on both sides.  And a message has no mark
-        against a rule that was absent when it arrived."""
+        """Whether the copy of a message on (side, topic) may be forwarded
+        back.  That is allowed if the relay expects another retained value
+        there, as after a change on both sides.  It is also allowed if a rule
+        was added later, because the copy is not marked as an echo for that
+        rule."""
         takers = {tuple(crossing.section.name
                         for crossing in crossings(sections, side, topic))
                   for sections in self.configs_from(one)}
@@ -114,7 +120,7 @@ class View:
             or side == REMOTE and topic in self.stale)
 
     def allowed(self, one):
-        """(side, topic, RETAIN) of the messages that it may cause."""
+        """The (side, topic, RETAIN) of each copy that a message may cause."""
         found, sources = set(), [(one.side, one.topic)]
         for side, topic in sources:
             flags = {one.retain}
@@ -131,8 +137,10 @@ class View:
         return found
 
     def may_lose_retain(self, one, side, send):
-        """A second attempt, after a newer value for that topic or a second
-        row for this one.  A stop also holds overtaken rows for a retry."""
+        """Whether a send may lack RETAIN.  That needs a retry, and either a
+        newer value for the topic or a second outbox row for this value.  A
+        first send to the remote broker counts as a retry after a disconnect,
+        because a stop also holds overtaken rows for a retry."""
         if self.copies[side, send.topic, send.payload][0] is send and not (
                 side == REMOTE and self.had_break([side], one.at, send.at)):
             return False
@@ -144,7 +152,8 @@ class View:
                 for newer in published[published.index(one) + 1:])
 
     def has_arrived(self, side, topic, payload):
-        """If its PUBACK was cut off, the consumer may still have it."""
+        """A message whose PUBACK was lost has arrived if the consumer has
+        it."""
         return any(has_arrived(send) or send.fate == "passed"
                    and (send.source, send.id) in self.history.consumed
                    for send in self.copies.get((side, topic, payload), ()))
@@ -163,8 +172,9 @@ class View:
                    for side in sides for at in self.history.breaks[side])
 
     def may_be_copied(self, one, rows):
-        """The broker sends a copy for each filter.  The relay knows one only
-        under the same rules and on the same connection."""
+        """Whether overlapping filters may cause a duplicate.  The broker sends
+        a copy for each filter, and the relay recognizes the copies only under
+        the same rules and on the same connection."""
         filters = {filter_ for _, filter_ in one.filters
                    if matches(filter_, one.topic)}
         return len(filters) > 1 and (len(self.history.configs) > 1 or any(
@@ -172,7 +182,9 @@ class View:
             for at in self.history.local_closings if rows))
 
     def may_be_replayed(self, one):
-        """MQTT 3.1.1 shows RETAIN only in a replay, which then crosses too."""
+        """Whether a broker's replay of a retained value may be forwarded as
+        well.  MQTT 3.1.1 sets RETAIN only in a replay, so there it always
+        may."""
         return one.retain and (
             self.history.versions[one.side] != 5 or self.is_forgotten(one))
 
@@ -208,7 +220,7 @@ def stray(view):
                        f" {send.topic}" + " retained" * send.retain)
 
 
-@rule("F3", "the way in changed the order")
+@rule("F3", "incoming messages were forwarded out of order")
 def out_of_order(view):
     newest, seen = None, set()
     position = {one: n for n, one in enumerate(view.history.published)}
@@ -253,8 +265,9 @@ def repeated(view):
 
 
 def stays_local(view, local_topic, local_payload):
-    """A local program's value that no rule retains remotely, as with
-    `retain = no`.  A replay has no time, so it must not replace that."""
+    """Whether a local program published this value, and no rule retains it
+    remotely, as with `retain = no`.  A replayed remote value has no timestamp,
+    so it must not replace such a value."""
     one = view.by_payload.get(local_payload)
     _, sections = view.history.configs[-1]
     return one and one.side == LOCAL and not any(
@@ -264,9 +277,9 @@ def stays_local(view, local_topic, local_payload):
 
 @rule("F4", "a retained value differs between the brokers")
 def diverged(view, values):
-    """values: for each side, topic: payload, after a connect without faults.
-    Only what a program published there must cross; the rest would be an echo.
-    """
+    """`values` has each side's retained payloads by topic, after a connect
+    without faults.  Only a value that a program published on that side must be
+    forwarded; any other would be an echo."""
     history = view.history
     _, sections = history.configs[-1]
     fates = {send.topic: send.fate for send in history.outbox.sends
@@ -284,7 +297,8 @@ def diverged(view, values):
             for section, _, other in crossings(sections, side, topic):
                 if side == LOCAL and (not section.retain or other in exempt):
                     continue
-                # The copy that the way in has put back would be an echo.
+                # The relay itself has restored this value from the remote
+                # broker, so forwarding it would be an echo.
                 if side == LOCAL and other not in view.owed(one) \
                         and view.has_arrived(LOCAL, topic, payload):
                     continue
@@ -299,7 +313,8 @@ def diverged(view, values):
 
 @rule("F4", "a reconnect sent an unchanged value again")
 def resent(view, since):
-    """since: all was forwarded then, and nothing was published after it."""
+    """At the time `since`, everything had been forwarded, and nothing was
+    published afterwards."""
     for side, sends in enumerate(view.sends):
         for send in sends:
             if send.at > since:
@@ -313,7 +328,7 @@ def wrong_state(value, is_up):
         yield f"{value} while the uplink is {'up' if is_up else 'down'}"
 
 
-@rule("F5", "check reports a problem of forwarding that there is not")
+@rule("F5", "check reports a forwarding problem that does not exist")
 def false_alarm(history, report):
     filters = {(section.name, rule.filter(LOCAL))
                for _, sections in history.configs for section in sections

@@ -27,14 +27,14 @@ class Rule(namedtuple("Rule", "pattern way prefixes")):
                          *(prefix or '""' for prefix in self.prefixes)])
 
 
-# What a section makes of a message, and the filter that brings it.
+# A section that forwards a message, the matching filter, and the new topic.
 Crossing = namedtuple("Crossing", "section filter topic")
 
 
 class Section(namedtuple("Section", "name rules exclude retain coalesce",
                          defaults=((), True, False))):
     def cross(self, side, topic):
-        """A Crossing, or None."""
+        """Returns a Crossing, or None if the topic is not forwarded."""
         rules = [rule for rule in self.rules if WAYS[rule.way][side]
                  and matches(rule.filter(side), topic)]
         if not rules:
@@ -59,7 +59,8 @@ def keeps_session(sections):
 
 # options.needs_receipt knows that forwarded topics start with this.
 OUT = "gw/local/"
-# Rule: the sides at which the two ways then overlap, which needs MQTT 5.
+# Each Rule maps to the sides on which it makes incoming and outgoing topics
+# overlap.  Those sides need MQTT 5.
 RULES = {
     Rule("up/#", "out", ("", OUT)): (),
     Rule("up/a", "out", ("", OUT + "first/")): (),
@@ -79,7 +80,7 @@ CURRENT_RULES = {
     Rule("set/#", "out", ("", OUT + "now/")): (LOCAL,),
 }
 EXCLUDES = ("+/secret", "site/down/secret", "cloud/+/secret")
-# Rules match them, but they must not cross.
+# Rules match these topics, but they must not be forwarded.
 STATE_TOPICS = ("up/link", "cloud/down/link")
 # Both sides publish to the topics of `both`.  No rule matches `private`.
 TOPICS = [[f"{start}/{end}" for start in (*starts, OUT + "same", "private")

@@ -36,10 +36,10 @@ class Message:
     dest: str | None = None
     id: str | None = None
     seq: int = 0
-    put_at: float = 0  # not after the put
-    put_by: float = 0  # not before the commit
+    put_at: float = 0  # a time at or before the put
+    put_by: float = 0  # a time at or after the commit
     may_overflow: bool = False  # drop_oldest applied to a later put
-    may_yield: bool = False  # to a full disk, by drop_oldest
+    may_yield: bool = False  # drop_oldest may drop it on a full disk
     # What the operator did to it:
     replays: int = 0
     handed_back: int = 0  # it stopped needing a receipt while unconfirmed
@@ -67,15 +67,15 @@ class Send:
     payload: bytes | None = None  # None inside a JSON event
     replay: bool = False
     batched: bool = False
-    receipt: bool | None = False  # it needs one; None if that is uncertain
-    fate: str = "passed"  # to the broker; or "lost", "refused"
-    acked: bool = False  # with success
+    receipt: bool | None = False  # whether it needs a receipt; None: unknown
+    fate: str = "passed"  # passed on to the broker, "lost" or "refused"
+    acked: bool = False  # it got a PUBACK that reports success
     doubted: bool = False  # the relay may not have recorded the PUBACK
     retain: bool = False
 
     @property
     def is_readable(self):
-        """By the example consumer, which needs an envelope."""
+        """Whether it has the envelope that the example consumer needs."""
         return self.id is not None and self.source is not None
 
 

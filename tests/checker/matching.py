@@ -3,7 +3,8 @@
 
 
 class Matching:
-    """An item that has a place keeps one, though perhaps in another bin."""
+    """Assigns items to bins.  A placed item stays placed, but may move to
+    another bin to make room."""
 
     def __init__(self, capacities):
         self.capacities = capacities

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Random messages.  A run has a few styles, one for each program."""
+"""Random messages.  A run has a few Styles, each of which imitates one program
+that puts messages."""
 import itertools
 import random
 import uuid
@@ -9,7 +10,7 @@ from history import Message
 
 TRAITS = ("keys", "lanes", "ttl", "coalesce", "retain", "content_types",
           "odd_payloads", "large_payloads")
-# Messages below act/ may leave without an id, so their payloads are unique.
+# Messages below act/ may be sent without an id, so their payloads are unique.
 TOPICS = ("gw/event", "gw/value", "gw/alarm", "act/relay")
 CONTENT_TYPES = (None, "application/json", "application/senml+json",
                  "text/plain", "application/octet-stream")
@@ -85,7 +86,8 @@ class Style:
 
 
 def burst(style, seed, count, alike):
-    """alike: they differ only in their payloads, as for `put --lines`."""
+    """Returns `count` messages.  With `alike`, they differ only in their
+    payloads, as `put --lines` requires."""
     style.rng.seed(seed)
     largest = min(60000, 3000000 // count)
     if not alike or count == 1:
@@ -97,7 +99,7 @@ def burst(style, seed, count, alike):
 
 
 def publications(seed, count):
-    """For the local broker, from which the relay forwards."""
+    """Yields messages to publish at the local broker, for forwarding."""
     rng = random.Random(seed)
     names = rng.sample(sorted(OWN_PROPERTIES), rng.choice((0, 1, 1, 2, 3)))
     is_foreign = {"source", "id", "sequence"} & set(names)

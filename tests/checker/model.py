@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The rules, derived from the manual.  They read only the history.
 
-1. Every committed message reaches the consumer intact, or is in a lasting
+1. Every committed message reaches the consumer intact, or is in a durable
    record with a reason that applies to it.
 2. Nothing is reported as confirmed that the consumer has not committed.
 3. Order per key, the last coalesced value, repeats and size limits are as the
@@ -29,13 +29,14 @@ PURGE_SLACK_ROWS = 600
 # A held row and its index entries add less than this to the payload.
 HELD_ROW_BYTES = 400
 RESTORE_NOTICE_S = 3
-# Beyond so many exact ranges, outbox_lost joins the oldest ones.
+# With more exact ranges than this, outbox_lost merges the oldest ones.
 LOST_RANGES = 1000
 JSON_BLANKS = " \t\r\n"
 
 
 def rule(number, text):
-    """Makes a rule of a generator of examples."""
+    """Turns a generator of counterexamples into a function that returns a list
+    of Violations."""
     def decorate(examples_of):
         @functools.wraps(examples_of)
         def violations(*arguments):
@@ -122,7 +123,8 @@ class View:
 
     @functools.cached_property
     def last_accepted(self):
-        """Topic: the highest seq that the broker has not refused."""
+        """Maps each topic to its highest seq that the broker did not
+        refuse."""
         found = {}
         for message, sends in self.trail.sends.items():
             if any(send.fate != "refused" for send in sends):
@@ -136,9 +138,10 @@ class View:
 
     @functools.cached_property
     def beyond_share(self):
-        """The messages that may have been held or dead, if together they can
-        exceed their least share of a small disk.  They give way only if the
-        broker accepts others."""
+        """The messages that a small disk may force the relay to drop.  These
+        are all that may have been held or dead, if together they can exceed
+        the smallest share of the disk that they are allowed.  They are dropped
+        only if the broker accepts other messages."""
         held, keys = set(), set()
         may_give_way = self.trail.disk_bytes and self.last_accepted
         for m in self.known if may_give_way else ():
@@ -151,7 +154,7 @@ class View:
         return held if held and most > self.trail.disk_bytes // 8 else set()
 
     def may_be_detached(self, message):
-        """By another destination's relay, for drop_oldest."""
+        """Whether drop_oldest lets another destination's relay drop it."""
         return (self.trail.has_other_dest and message.lane == 0
                 and message.may_overflow)
 
@@ -186,7 +189,7 @@ class View:
 
     @functools.cached_property
     def records(self):
-        """Message: the rows of outbox_lost that could stand for it."""
+        """Maps each Message to the rows of outbox_lost that may count it."""
         found = collections.defaultdict(list)
         for loss in self.state.losses:
             for message in self.within(loss):
@@ -195,17 +198,18 @@ class View:
         return found
 
     def may_count_as_dropped(self, message):
-        """Although it arrived.  The manual allows that for a message that
-        was sent but not acknowledged."""
+        """Whether a message may be counted as dropped although it arrived. The
+        manual allows that if it was sent but not acknowledged."""
         return (message.rewound or message.discarded or any(
             send.doubted and send.fate != "refused"
-            # a receipt was asked of it later, and the consumer has none
+            # or it needed a receipt later, but the consumer could not read it
             or not send.is_readable and self.may_need_receipt(message)
             for send in self.trail.sent(message)))
 
     def is_cover(self, loss):
-        """An exact range that stands for fewer messages than it spans.  The
-        manual lists all of those as dropped, also the delivered ones."""
+        """Whether a loss is a merged range: it is marked exact, but counts
+        fewer messages than it spans.  According to the manual, all of them are
+        listed as dropped, even the delivered ones."""
         return (loss.exact and loss.reason not in ("limit", "coalesced")
                 and len(self.state.losses) >= LOST_RANGES
                 and loss.n < len(list(self.within(loss))))
@@ -223,10 +227,12 @@ class View:
 
     @functools.cached_property
     def matching(self):
-        """Gives each missing message a place in a record, and then fills the
-        other places with messages that may be counted."""
+        """Assigns each missing message to a row of outbox_lost, up to the
+        row's count.  Then it fills the remaining counts with other messages
+        that may be counted as dropped."""
         matching = Matching({loss: loss.n for loss in self.state.losses})
-        # If places are short, a message that was sent is the likelier victim.
+        # Unsent messages are assigned first.  If the counts are too low, a
+        # message that was sent is more likely to be the unrecorded loss.
         for message in sorted(self.missing,
                               key=lambda m: bool(self.trail.sent(m))):
             matching.add(message, self.records[message])
@@ -289,8 +295,9 @@ def falsely_dead(view):
         if error.startswith("refused"):
             applies = view.had(message, "refused")
         elif error.startswith("no receipt"):
-            # A backup does not know of later receipts, and the consumer has
-            # deleted those numbers.  Refused resends then use up the attempts.
+            # A restored backup lacks the later receipts, and the consumer has
+            # since deleted those sequence numbers.  If the broker then refuses
+            # the resends, they use up the attempts.
             applies = view.had(message, "lost") or (
                 message.rewound and view.had(message, "refused"))
             # A detach keeps the unconfirmed messages as dead letters.
@@ -328,7 +335,7 @@ def changed(view):
 
 @rule(1, "accepted by a broker, but never stored")
 def not_stored(payloads, stored):
-    """Forwarded messages and the replies to commands."""
+    """Checks forwarded messages and the replies to commands."""
     seen = {message.payload for message in stored}
     missing = [payload for payload in payloads if payload not in seen]
     if len(missing) > sum(message.topic is None for message in stored):
@@ -368,7 +375,7 @@ def out_of_order(view):
                 and not (message.replays or taken[0].replay)):
             first[message] = taken[0].at
     for group in groups(first, lambda m: (m.key, m.lane)):
-        newer = group[-1]  # the first to leave, of those after `message`
+        newer = group[-1]  # the first one sent among the later messages
         for message in reversed(group):
             if first[message] <= first[newer]:
                 newer = message
@@ -477,8 +484,8 @@ def unbounded_log(trails, state):
 
 @rule(5, "a lane is held up below its receipt window")
 def held_up(view):
-    """For a connected relay whose broker refuses nothing.  `check` cannot
-    name this cause, so the delay itself is the violation."""
+    """Applies to a connected relay whose broker refuses nothing.  `check`
+    cannot report this cause, so the delay itself is the violation."""
     trail, state = view.trail, view.state
     chosen = trail.options[-1][1]
     if (state.paused or state.max_bytes or trail.rewinds
@@ -507,9 +514,9 @@ def limit_drops(view):
 
 @rule(5, "check is OK although a message is overdue")
 def overdue(view, verdict, before):
-    """verdict: of a check that warns of waits that began before that time.
-    A wait for a receipt begins with the question, which follows the PUBACK
-    and needs a connection."""
+    """`verdict` is the state from a `check` that must warn of any wait that
+    began earlier than `before`.  The wait for a receipt begins when the relay
+    asks for it, which is after the PUBACK and needs a connection."""
     if verdict != "OK":
         return
     bulk_waits = view.trail.ever("bulk_hours")
@@ -527,7 +534,8 @@ def overdue(view, verdict, before):
 
 
 def lapsed(view):
-    """Lost by the broker in this run of the relay, and then expired."""
+    """Yields the messages that the broker lost since the relay's last start,
+    and that then expired."""
     for message in view.missing:
         sends = view.trail.sent(message)
         if (message.ttl_ms and sends and sends[-1].fate == "lost"
@@ -549,7 +557,8 @@ def silent_loss(view, verdict):
 
 @rule(5, "check is not OK although all is well")
 def false_alarm(view, report, happened):
-    """When all work is complete.  A finding needs a cause in the history."""
+    """Applies when all work is complete.  Each finding of `check` must have a
+    cause in the history."""
     trail = view.trail
     causes = {
         "dead": view.state.dead(),

@@ -16,7 +16,8 @@ def mount(source, target, kind=None, flags=0, data=None):
 
 
 def isolate():
-    """Later mounts end with this process.  False if that is not permitted."""
+    """Enters a private mount namespace, so that later mounts end with this
+    process.  Returns False if that is not permitted."""
     with contextlib.suppress(OSError):
         if libc.unshare(CLONE_NEWNS) == 0:
             mount("none", "/", flags=MS_REC | MS_PRIVATE)
@@ -29,7 +30,7 @@ def small_disk(folder, size):
 
 
 def seeing(folder, place):
-    """A prefix for a command that shall see the folder in another place."""
+    """Returns a command prefix that bind-mounts `folder` at `place`."""
     return ["unshare", "--mount", "sh", "-c",
             'mount --no-mtab --bind "$1" "$2" && shift 2 && exec "$@"', "-",
             folder, place]

@@ -2,8 +2,9 @@
 """The relay's options that a seed may set.  A new option is one row."""
 from collections import namedtuple
 
-# chance: that a seed sets it.  reloads: its weight in the choice of what a
-# reload changes.  needs: it is left out unless that option is set.
+# chance: the probability that a seed sets the option.  reloads: its weight
+# when the options that a reload changes are drawn.  needs: another option,
+# without which this one is left out.
 Option = namedtuple("Option", "name chance values reloads needs",
                     defaults=(1, None))
 OPTIONS = (
@@ -55,7 +56,7 @@ def draw(rng, excluded):
 
 
 def draw_changes(rng, excluded):
-    """For `changed`."""
+    """Draws the option changes of a reload, for `changed` to apply."""
     rows = [option for option in OPTIONS if option.name not in excluded]
     chosen = rng.choices(rows, [option.reloads for option in rows],
                          k=rng.choice((1, 1, 2, 3)))
@@ -63,7 +64,8 @@ def draw_changes(rng, excluded):
 
 
 def changed(options, changes):
-    """An option that already has the new value is removed."""
+    """Applies the changes.  An option that already has the new value is unset
+    instead."""
     result = {**options, **changes}
     return {name: value for name, value in result.items()
             if name not in changes or options.get(name) != value}

@@ -19,8 +19,8 @@ SETUPS = {"packet_limit": .15, "forward": .2, "commands": .12,
           "second_dest": .12, "released_consumer": .5}
 HEALTHY = .06  # the share of seeds without faults
 STANDBYS = .2  # the share in which a standby replaces a relay that stops
-# Of the seeds with refusals, the share in which a wrong ACL causes them all,
-# and in which the options that would limit the wait for it are unset.
+# The share of the seeds with refusals in which a wrong ACL causes them all.
+# These seeds unset the options that limit how long a refused message waits.
 ACLS = .5
 # The sizes of a run's bursts.
 COUNTS = ((1, 3, 8, 30), (1, 8, 30, 100, 300), (1, 30, 100, 300, 900),
@@ -76,7 +76,7 @@ class Plan:
         self.dests = ["main"] + ["cloud"] * ("second_dest" in self.features)
         self.events = []
         self._messages_left, self._wait_left = MAX_MESSAGES, MAX_WAIT_S
-        self._endings = {}  # of the conditions that last: feature: Event
+        self._endings = {}  # feature: the Event that ends its fault
         self._has_backup = False
         self._styles = rng.choice((1, 2, 3, 3, 8))
         self._counts = rng.choice(COUNTS)
@@ -124,7 +124,8 @@ class Plan:
         self.events.append(Event(name, self._relay, values))
 
     def _until(self, feature, name, **values):
-        """The next draw of this feature ends the condition."""
+        """Adds this event, which ends a fault, when the feature is next
+        drawn."""
         self._endings[feature] = Event(name, self._relay, values)
 
     def _put(self):

@@ -17,7 +17,8 @@ from mqttwire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, SUBACK,
 
 CLEAN_START, SESSION_PRESENT = 0x02, 0x01
 MESSAGE_EXPIRY, USER_PROPERTY = 0x02, 0x26
-# If a relay hangs up by itself, it may not have read PUBACKs of this age.
+# A relay that disconnects by itself may not have read the PUBACKs for the
+# messages of the last UNREAD_S seconds.
 UNREAD_S = 3
 
 Trouble = collections.namedtuple("Trouble", "share topic code",
@@ -107,12 +108,13 @@ class Proxy(faultproxy.Proxy):
         self.sends = []
         self.commands = []  # each payload that was passed to the relay
         self.connected_at = self.answered_at = 0
-        self.is_subscribed = False  # to commands
+        self.is_subscribed = False  # to the command topics
         self.filters = set()  # (client id, filter) that the broker has granted
         self.closed_at = []  # when each connection ended
-        self.failed_first_connect = False  # to a broker without sessions
+        # The relay may have missed a CONNACK that reported no session.
+        self.failed_first_connect = False
         self.may_end_session = False  # by a clean start
-        self.no_session_at = 0  # when a CONNACK last said so
+        self.no_session_at = 0  # when a CONNACK last reported no session
         self.ignored_topic = None
         self.is_up = True
         self._is_held = False
@@ -123,7 +125,8 @@ class Proxy(faultproxy.Proxy):
 
     @contextlib.contextmanager
     def held(self):
-        """Accepts no connection meanwhile, and then ends the old ones."""
+        """Refuses new connections in this context, and closes the existing
+        ones at its end."""
         self._is_held = True
         try:
             yield

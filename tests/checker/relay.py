@@ -25,18 +25,19 @@ class Relay:
         self.proxy = Proxy(broker_port, seed)
         self.trail = Trail(self.name, dest, messages=gateway.messages)
         self.ini = os.path.join(folder, self.name + ".ini")
-        self.chosen = {}  # from the table of options
-        self.applied = {}  # with the inherited ones
+        self.chosen = {}  # the options that the seed has drawn
+        self.applied = {}  # the same, plus the inherited options
         self.sections = {}  # [forward] and [consumer]
         self.environment = {}
         self.process = None
-        self.was_standby = False  # the process reads another file
+        self.was_standby = False  # if so, it reads the .standby file
         self._settings = {}
         self._sends_read = 0
         gateway.relays.append(self)
 
     def configure(self, chosen):
-        """Leaves out the options that this build lacks."""
+        """Writes the relay's file, without the options that this build
+        lacks."""
         known = self.device.known_options()
         self.chosen = chosen = {name: value for name, value in chosen.items()
                                 if f"`{name.split('.')[-1]}`" in known}
@@ -58,7 +59,8 @@ class Relay:
         return self.process is not None and self.process.is_running()
 
     def _starts(self):
-        """With an unchanged file, SIGHUP only causes a reconnect."""
+        """Counts starts and reloads in the log.  If the file is unchanged,
+        SIGHUP only causes a reconnect."""
         log = self.process.err()
         return log.count("relaying\n") + log.count("reconnect requested")
 
@@ -80,11 +82,13 @@ class Relay:
                            self.environment)
 
     def take_over(self, kill, inherits):
-        """inherits: the standby's file has no receipt options."""
+        """Starts a standby and stops the running relay.  With `inherits`, the
+        standby's file has no receipt options."""
         if not self.is_running():
             return
-        # If its start meets a locked database, it lets the other go first,
-        # which then is no standby and inherits nothing.
+        # Wait until the first relay has the lease.  If it found the database
+        # locked at its start, the second could get the lease first.  That one
+        # would then be no standby, and would inherit nothing.
         rig.wait_for(lambda: "outbound link: "
                      in self.process.err().rpartition(", epoch ")[2],
                      "the owner has started")
@@ -102,7 +106,8 @@ class Relay:
         if self.is_running():
             with self.interrupted():
                 self.process.kill() if kill else self.process.end()
-            # The next start takes a stop that it could not record for a crash.
+            # If the relay could not record its stop, the next start counts a
+            # crash.
             self.trail.kills += kill or (
                 "at shutdown: database or disk is full" in self.process.err())
         self.process = None
@@ -117,8 +122,9 @@ class Relay:
 
     @contextlib.contextmanager
     def interrupted(self):
-        """Around anything that ends the relay's connection.  The relay may
-        repeat, or count as dropped, what it had not recorded before."""
+        """Wraps any action that ends the relay's connection.  The relay may
+        then repeat, or count as dropped, the messages that it had not yet
+        recorded as settled."""
         before = self.state()
         with self.proxy.held():
             yield
@@ -132,8 +138,8 @@ class Relay:
         return device.read_state(self.device.db, self.dest)
 
     def reported_state(self):
-        """With what `ls` and `lost ls` report.  They run before the tables
-        are read, so a row that they misreport is still there."""
+        """The State, plus the output of `ls` and `lost ls`.  They run before
+        the tables are read, so a row that they misreport is still there."""
         rows = self.device.rows("ls", self.dest)
         losses = [
             Loss(row["first"], row["last"], row["messages"], row["reason"],

@@ -14,7 +14,7 @@ from plan import Plan
 from world import World
 
 MAX_WAIT_S = 4
-# Rows may be purged before the checker looks, so a trigger notes them.
+# Rows may be purged before the checker reads them, so a trigger copies them.
 JOURNAL = """
 CREATE TABLE journal(seq, id, topic, payload, at);
 CREATE TRIGGER note AFTER INSERT ON outbox BEGIN
@@ -40,7 +40,8 @@ class SuitePlan(Plan):
             self.options["max_rows"] = 40
 
     def _fix(self, option, value):
-        """No reload changes it.  None: the default."""
+        """Sets an option that no reload may change.  None means the
+        default."""
         self.excluded.add(option)
         self.options.pop(option, None)
         if value is not None:
@@ -87,7 +88,8 @@ class SuiteWorld(World):
         self.kills += [began] * kill
 
     def _restart(self, broker, wipes):
-        """It keeps its sessions and retained values, unless it wipes."""
+        """Restarts a broker.  It keeps its sessions and retained values,
+        unless `wipes` is set."""
         broker.end()
         if wipes:
             with contextlib.suppress(FileNotFoundError):
@@ -97,7 +99,8 @@ class SuiteWorld(World):
     def restart_broker(self, relay, wipes=False):
         was_running = self.consumer.is_running()
         with relay.interrupted():
-            self.consumer.kill()  # faster than its delay before a reconnect
+            # A restart is faster than the consumer's reconnect delay.
+            self.consumer.kill()
             self._restart(self.broker, wipes)
             if wipes:
                 relay.proxy.filters.clear()
@@ -110,7 +113,8 @@ class SuiteWorld(World):
         return []
 
     def outbox(self):
-        """The tables are read first: what they claim has happened before."""
+        """Reads the tables before the proxy's records, so that these include
+        every send that the tables reflect."""
         state = self.relay.state()
         rows = [Row(*row) for row in self.db.execute("SELECT * FROM journal")]
         sends = [send for send in self.relay.proxy.sends[:]

@@ -8,8 +8,9 @@ def has_arrived(send):
 
 
 def unreported(outbox, missing, is_replaced=lambda row: False):
-    """missing: for each message that has not arrived, its Rows.  Returns those
-    that are neither dead nor in outbox_lost for a reason that applies."""
+    """`missing` maps each message that has not arrived to its Rows.  Returns
+    the messages that are neither dead nor in outbox_lost for a reason that
+    applies."""
     may_drop = any(one.get("overflow") == "drop_oldest"
                    for one in outbox.options)
     troubled = {send.topic for send in outbox.sends if send.fate != "passed"}

@@ -50,7 +50,7 @@ class Controls(unittest.TestCase):
             {rule.__name__ for rule in model.AT_THE_END if rule(self.view())},
             set(rules))
 
-    def test_a_missing_message_needs_a_record(self):
+    def test_a_missing_message_needs_a_loss_record(self):
         message = self.put(ttl_ms=1000)
         self.expect("unaccounted")
         self.record(1, 1, 1, "ttl")
@@ -71,7 +71,7 @@ class Controls(unittest.TestCase):
         behind.key = "other"
         self.expect("unaccounted", "overcounted")
 
-    def test_a_summary_must_have_the_right_count(self):
+    def test_inexact_loss_range_must_have_the_right_count(self):
         for _ in range(3):
             newest = self.put(coalesce="v")
         self.send(newest)
@@ -97,14 +97,14 @@ class Controls(unittest.TestCase):
         message.rewound = True
         self.expect()
 
-    def test_an_acl_kills_only_with_max_attempts(self):
+    def test_unauthorized_message_dies_only_with_max_attempts(self):
         self.send(self.put(), "refused")
         self.state.held = {1: Held("dead", "refused: not authorized")}
         self.expect("dead_of_acl")
         self.trail.options.append((5, {**OPTIONS, "max_attempts": 3}))
         self.expect()
 
-    def test_an_unauthorized_message_dies_if_its_topic_passes(self):
+    def test_unauthorized_message_may_die_if_a_later_one_is_accepted(self):
         self.send(self.put())
         self.send(self.put(), "refused")
         self.send(self.put("gw/other"))
@@ -122,7 +122,7 @@ class Controls(unittest.TestCase):
         message.lane = 1
         self.expect("unaccounted", "overcounted")
 
-    def test_only_a_full_table_has_covers(self):
+    def test_loss_ranges_may_be_merged_only_in_a_full_table(self):
         self.put(ttl_ms=1)
         self.send(self.put())
         self.record(1, 2, 1, "ttl")
@@ -132,7 +132,7 @@ class Controls(unittest.TestCase):
             self.state.losses.append(Loss(seq, seq, 1, "ttl", True, 20))
         self.expect()
 
-    def test_payloads(self):
+    def test_payload_may_change_only_by_json_compaction(self):
         for payload, arrives in ((b'\n{"a b": 1}', b'{"a b":1}'),
                                  (b"\n1", b"\n1"), (b"{ a", b"{ a")):
             message = self.put(payload=payload)
@@ -148,7 +148,7 @@ class Controls(unittest.TestCase):
         self.state.owed = {1}
         self.assertFalse(model.falsely_confirmed(self.view()))
 
-    def test_order(self):
+    def test_messages_of_a_key_keep_their_order_unless_requeued(self):
         old, new = self.put(key="k"), self.put(key="k")
         self.send(new)
         self.send(old)
@@ -190,7 +190,7 @@ class Controls(unittest.TestCase):
         self.assertTrue(model.wrong_limit(put("drop_oldest", 70, 71), False))
         self.assertTrue(model.wrong_limit(put("reject", 90, 91), False))
 
-    def test_limits(self):
+    def test_backlog_and_log_must_stay_within_their_limits(self):
         def put(rows):
             return [({"max_rows": 80, "max_bytes": 0, "overflow": "reject"},
                      Backlog(0, 0), Backlog(rows, 0), [self.put()], None)]
@@ -209,7 +209,7 @@ class Controls(unittest.TestCase):
         self.state.paused = True
         self.assertFalse(model.held_up(self.view()))
 
-    def test_a_lost_message_is_overdue_from_the_question(self):
+    def test_wait_for_a_receipt_starts_when_the_relay_asks(self):
         self.now = 100
         send = self.send(self.put(), "lost")
         self.state.confirmed = dict.fromkeys(LANES, 0)
@@ -218,7 +218,7 @@ class Controls(unittest.TestCase):
         self.trail.connected_at = send.at + 2
         self.assertFalse(model.overdue(self.view(), "OK", send.at + 2))
 
-    def test_check_reports_a_lapse_and_nothing_else(self):
+    def test_check_must_warn_only_if_a_lost_message_expired(self):
         report = {"findings": [
             {"state": "WARNING", "check": "receipts_expired", "text": ""}]}
         self.assertTrue(model.false_alarm(self.view(), report, set()))

@@ -66,7 +66,7 @@ class Forwarding(Case):
                           in ("up/a", "up/b", "b")], ["x/up/a", "y/up/b", "b"])
         self.assertIsNone(section.cross(REMOTE, "x/up/a"))
 
-    def test_a_message_must_cross_if_there_was_a_subscription(self):
+    def test_message_must_be_forwarded_if_there_was_a_subscription(self):
         self.publish(REMOTE, "gw/down/a", filters=frozenset())
         self.expect()
         one = self.publish(REMOTE, "gw/down/a")
@@ -85,7 +85,7 @@ class Forwarding(Case):
         self.outbox.dead[1] = "refused"
         self.expect()
 
-    def test_a_record_needs_a_reason_that_applies_and_a_place(self):
+    def test_loss_record_needs_a_valid_reason_and_a_sufficient_count(self):
         self.store("gw/up/a", self.publish(LOCAL, "up/a").payload)
         self.record("limit")
         self.expect("lost")
@@ -106,7 +106,7 @@ class Forwarding(Case):
         send.payload = old.payload
         self.expect("lost")
 
-    def test_an_excluded_or_unmatched_message_stays(self):
+    def test_excluded_or_unmatched_message_is_not_forwarded(self):
         for topic in ("up/secret", "private/a"):
             self.outbox.sends.clear()
             one = self.publish(LOCAL, topic)
@@ -132,7 +132,7 @@ class Forwarding(Case):
         send.retain = True
         self.expect("stray")
 
-    def test_the_way_in_keeps_the_order(self):
+    def test_incoming_messages_keep_their_order(self):
         for topic in ("down/a", "down/b"):
             self.send(self.publish(REMOTE, "gw/" + topic), LOCAL,
                       "site/" + topic)
@@ -170,7 +170,7 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.expect("repeated")
 
-    def test_retained_values_converge_and_then_rest(self):
+    def test_retained_values_converge_and_are_not_resent(self):
         old = self.publish(LOCAL, "up/a", retain=True)
         new = self.publish(LOCAL, "up/a", retain=True)
         send = self.send(new, REMOTE, "gw/up/a")
@@ -189,7 +189,7 @@ class Forwarding(Case):
         self.history.missed_connack = (False, True)
         self.assertFalse(forward_model.diverged(View(self.history), values))
 
-    def test_a_new_rule_takes_a_value_unless_it_came_back(self):
+    def test_new_rule_must_forward_a_value_unless_it_is_an_echo(self):
         one = self.publish(LOCAL, "set/a", retain=True, filters=frozenset())
         values = [{"set/a": one.payload}, {}]
         self.assertTrue(forward_model.diverged(View(self.history), values))
@@ -198,7 +198,7 @@ class Forwarding(Case):
         one.filters = FILTERS
         self.assertTrue(forward_model.diverged(View(self.history), values))
 
-    def test_state_topic_and_check(self):
+    def test_state_topic_and_check_must_match_the_history(self):
         self.assertFalse(forward_model.wrong_state(b"0", False))
         self.assertTrue(forward_model.wrong_state(b"1", False))
         self.assertTrue(forward_model.wrong_state(None, True))
@@ -273,7 +273,7 @@ class Commands(Case):
         self.kills["relay"].append(self.tick())
         self.expect("C2")
 
-    def test_runs_are_numbered_and_alone(self):
+    def test_attempt_numbers_rise_and_runs_do_not_overlap(self):
         one = self.command("flaky", attempts=(1, 1))
         self.expect("C3")
         one.attempts = [1, 2]
@@ -281,7 +281,7 @@ class Commands(Case):
         one.overlaps = True
         self.expect("C3")
 
-    def test_one_effect(self):
+    def test_done_command_has_exactly_one_effect(self):
         one = self.command("put", "client", attempts=(1, 1, 1))
         self.expect("C4")
         self.store(f"gw/effect/{one.id}", b"")
@@ -289,7 +289,7 @@ class Commands(Case):
         one.effects = 2
         self.expect("C4")
 
-    def test_one_reply_that_arrives(self):
+    def test_done_command_has_one_reply_that_arrives_or_is_dead(self):
         self.command()
         reply, = self.outbox.rows
         self.store(reply.topic, reply.payload, reply.id)

@@ -32,7 +32,7 @@ class World:
         self.puts = []  # the results of Device.put_by_sql
         self.forwarded = []  # payloads that the local broker has accepted
         self.commanded = []  # payloads that the broker has accepted
-        self.excused = set()  # of those, where a fault may lose or repeat it
+        self.excused = set()  # payloads that a fault may lose or repeat
         self.has_small_disk = bool(plan.disk_bytes and tools.can_mount)
         self.happened = set()  # names of events
 
@@ -226,8 +226,8 @@ class World:
                 and (send.source, send.id) not in commits]
 
     def kill_broker(self, _):
-        """It loses its queues.  If they hold a message without a receipt,
-        only the connections end."""
+        """Kills the broker, which loses its queues.  If they hold a message
+        that needs no receipt, this only cuts the connections instead."""
         with contextlib.ExitStack() as stack:
             for relay in self.relays:
                 stack.enter_context(relay.interrupted())
@@ -236,7 +236,8 @@ class World:
                 return
             was_running = self.consumer.is_running()
             self.broker.kill()
-            self.consumer.kill()  # faster than its delay before a reconnect
+            # A restart is faster than the consumer's reconnect delay.
+            self.consumer.kill()
             for send in self.queued():
                 send.fate = "lost"
             self.relays[0].proxy.is_subscribed = False
@@ -332,8 +333,9 @@ class World:
         gateway.open()
 
     def restore(self, relay, how):
-        """running, stopped, killed: `.restore`, with the relays in that state.
-        file: replace the database.  image: replace the witness file too."""
+        """Restores the backup.  If `how` is running, stopped or killed, it
+        works like `.restore`, with the relays in that state.  `file` replaces
+        the database file, and `image` replaces the witness file too."""
         gateway = relay.device if relay.device.backup else self.devices[0]
         backup = gateway.backup
         if backup is None:
@@ -358,8 +360,9 @@ class World:
             self.start(gateway.relays[0])
 
     def clone(self, relay, beside):
-        """The copy has the same source, machine id and path.  Unless it runs
-        beside the original, that one stays off until a later start."""
+        """Starts a copy of the gateway with the same source, machine id and
+        path.  Unless `beside` is set, the original is stopped until a later
+        start event."""
         original = relay.device
         backup = self._take_backup(original)
         gateway = self._add_device("clone")
