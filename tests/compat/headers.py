@@ -5,8 +5,8 @@ import subprocess
 
 
 class Declarations:
-    """Taken from the preprocessor's output, so that it does not matter which
-    file holds a declaration."""
+    """The declarations that these headers provide.  They are taken from the
+    preprocessor's output, so it does not matter which file holds each."""
 
     def __init__(self, include, *names):
         self.includes = [f"#include <postbag/{name}>" for name in names]

@@ -87,13 +87,14 @@ class Case(rig.Case):
         self.db_path = os.path.join(self.folder, f"{self.databases}.db")
 
     def copy(self, name):
-        """Continue on a copy of a frozen database."""
+        """Make a copy of a frozen database the test's current database."""
         self.new_path()
         path, = files(name)
         shutil.copyfile(path, self.db_path)
 
     def pass_for_original(self):
-        """With its own inode, the file does not count as a copy."""
+        """Store the file's inode in it and clear the machine id, so that
+        Postbag does not detect it as a copy."""
         self.database().run(
             "UPDATE outbox_meta SET value = iif(key = 'file', ?, zeroblob("
             "length(value))) WHERE key IN ('file', 'machine')",

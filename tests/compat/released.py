@@ -21,7 +21,8 @@ LAST = list(COMMITS)[-1]
 
 
 def run_alone(version, *command, **options):
-    """Tests that run in parallel take turns in a release's folder."""
+    """Runs a command under a lock on the release's folder, which parallel
+    tests share."""
     with open(release.BUILD / version / "lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         subprocess.run(command, check=True, **options)
@@ -90,7 +91,7 @@ class Case(test_receipts.Case):
             self.ok_with(build, "verify")
 
     def start_program(self, *words):
-        """Its engine owns the destination when this returns."""
+        """Starts a program, and waits until its engine holds the lease."""
         self.starts += 1
         relay = self.keep(rig.Process(self.folder, f"relay{self.starts}",
                                       words))

@@ -63,7 +63,7 @@ class Flags(unittest.TestCase):
                   "forget": "gw1", "retire": "audit"}
 
     def parse(self, *words, env=()):
-        """None if the command line is refused."""
+        """Returns the parsed arguments, or None if they are refused."""
         with unittest.mock.patch("sys.argv", ["", *words]), \
                 unittest.mock.patch.dict(os.environ, env), \
                 contextlib.redirect_stderr(io.StringIO()), \
@@ -104,7 +104,8 @@ class Tests:
                     "PYTHONPATH": f"{backend.PACKAGE}:{self.frozen}"}
 
     def lines(self, name):
-        """A release's list applies to the rows of its own database."""
+        """Reads a list of this release only, because the list depends on the
+        rows in that release's database."""
         return release.lines(f"backend/{name}", self.version)
 
     def rows(self, sql):
@@ -126,7 +127,7 @@ class Tests:
         return self.broker()
 
     def start_worker(self, *words):
-        """However old the frozen commands get, it still resends them."""
+        """Starts a worker that resends the frozen commands at any age."""
         subscribed = "Sending SUBACK to postbag-backend"
         before = self.mosquitto.err().count(subscribed)
         worker = self.keep(rig.Process(self.folder, f"worker{before}", [
@@ -136,7 +137,7 @@ class Tests:
         return worker
 
     def start_other_consumers(self):
-        """Receipts wait for them."""
+        """Starts the database's other consumers, which receipts wait for."""
 
     def repeat(self, topic, attributes, payload):
         self.publish(self.mosquitto, topic, payload.decode(), *(

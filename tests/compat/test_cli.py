@@ -17,7 +17,8 @@ JSON_TYPES = {bool: "bool", int: "number", float: "number", str: "string",
 
 
 def groups(name, only=None):
-    """The frozen lists of headings, each followed by indented items."""
+    """Reads a frozen list in which each heading is followed by indented items.
+    Returns the items by heading."""
     found = {}
     for line in release.lines(name, only):
         if not line.startswith(" "):
@@ -75,7 +76,7 @@ class Input(Case):
         self.assertFalse(self.accepts("put --no-such-flag"))
         for command, flags in groups("flags.txt").items():
             with self.subTest(command):
-                # one call for all, unless that fails
+                # Try all flags in one call, and singly only if that fails.
                 if not self.accepts(" ".join([command, *flags])):
                     self.assertTrue(self.accepts(command), "command is gone")
                     self.assert_kept(flags, [
@@ -83,7 +84,8 @@ class Input(Case):
                         if self.accepts(f"{command} {flag}")])
 
     def test_ini_keys(self):
-        """The first error in the file must be the key added at its end."""
+        """An unknown key is added after all released keys.  It must cause the
+        first error, which shows that the others were accepted."""
         path = Path(self.folder, "gw.ini")
         path.touch(0o600)
         for column in (1, -1):
@@ -222,7 +224,8 @@ class Output(Case):
                                      columns)
 
     def start_relay(self):
-        """Returns its health message, once it has sent something."""
+        """Starts a relay, waits for a PUBACK, and returns its health
+        message."""
         self.copy("states.db")
         self.ok("init")
         broker = self.broker()
@@ -232,7 +235,7 @@ class Output(Case):
         message = rig.wait_for(health.payloads, "a health message")[0]
         rig.wait_for(lambda: self.live_state().get("last_puback_ms", "0")
                      != "0", "the relay reports a PUBACK")
-        # what it would report of a TLS connection
+        # Add the live state that the relay would report for a TLS connection.
         relay.pause()
         state, = Path(self.folder, "run").glob("*.state")
         with state.open("a", encoding="utf-8") as file:

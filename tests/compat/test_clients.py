@@ -35,7 +35,7 @@ class Clients(release.Case):
         self.copy("replies.db")
         broker = self.broker(name=f"broker{self.databases}")
         self.drain(broker)
-        # A copy, so that it does not find the client next to it.
+        # Run a copy, so that the program does not import the client beside it.
         subprocess.run(
             [interpreter, shutil.copy(program, self.folder), self.db_path],
             env={**os.environ, "PYTHONPATH": str(client),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Databases that the releases wrote are accepted, drained and defined alike.
+"""Today's build accepts and drains released databases, and has the same DDL.
 
 0.1.0:
   schema-1.db     a few messages and a command; max_rows alone
@@ -46,7 +46,7 @@
   commands.db     a stored reply_priority, a requeued command, and a retained
                   one without an id; the index inbox_content, whose 1500 other
                   commands were deleted with SQL
-  yielded.db      a stored reply and expired messages have yielded to a full
+  yielded.db      a stored reply and expired messages were deleted on a full
                   disk; the allowance that a clean stop leaves there
 0.5.0:
   setup.db        made by setup, and used with setup.ini; confirmed,
@@ -79,14 +79,15 @@ WITHOUT_WIRE = ["false-range.db", "replies.db", "parked.db", "urgent.db"]
 DDL = ("SELECT name, sql FROM sqlite_schema WHERE tbl_name GLOB '*box*'"
        " AND name <> 'outbox_name'")
 MIGRATE = "changed DDL needs a new schema version and a migration"
-# These only save time, and a release works beside them.
+# These indexes only speed up queries, and older releases tolerate them.
 ADDED = {"outbox_alike", "outbox_held_alike", "inbox_retry"}
 # A relay adds these when it first needs them.
 ON_DEMAND = {"outbox_held_retained", "inbox_content", "outbox_overtaken",
              "outbox_detach", "outbox_discard"}
 # For drop_oldest, a relay replaces the text that these had before 0.4.0.
 DROPPING = {"outbox_limit_rows", "outbox_limit_bytes"}
-# Likewise this one, which now also applies to the clients' rows.
+# A relay also replaces outbox_limit_room, which now applies to the clients'
+# rows too.  These are the old and new texts.
 GUARD_WHEN = ("WHEN NEW.boot IS NULL",
               "WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1)")
 GUARD_SLACK = ("BETWEEN 1 +", "BETWEEN iif(NEW.priority > 0, 8192, 1) +")
@@ -97,7 +98,8 @@ def destinations(name):
 
 
 def with_first_source(name, message):
-    """0.3.0 resent a message under a changed source, so it counted twice."""
+    """Gives an expected message the source of its first send.  0.3.0 resent it
+    under the changed source, so a back end counted it twice."""
     for source, in frozen(name, "SELECT json_extract(value, '$.source') FROM"
                           " outbox_meta WHERE key = 'receipts/main' AND"
                           " json_extract(value, '$.has_sources') IS NULL"):
@@ -111,7 +113,7 @@ class Databases(release.Case):
     def test_all_frozen_databases_are_covered(self):
         self.assertCountEqual([*WIRE, *WITHOUT_WIRE], NAMES)
 
-    def test_verify_accepts_them(self):
+    def test_verify_accepts_every_frozen_database(self):
         for name in NAMES:
             with self.subTest(name):
                 self.copy(name)

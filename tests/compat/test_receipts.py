@@ -148,14 +148,15 @@ class Sources(Case):
 
 
 class FalseRange(Case):
-    """Its range for `limit` is marked exact, but spans 29 stored rows."""
+    """The database has a loss range with the reason `limit` that is marked
+    exact, but spans 29 rows that are still stored."""
 
     def setUp(self):
         super().setUp()
         self.copy("false-range.db")
         self.ok("init")
 
-    def test_tools_call_no_stored_row_dropped(self):
+    def test_commands_report_no_stored_row_as_dropped(self):
         self.assertEqual(self.status()["unconfirmed"], 70)
         rows = json.loads(self.ok("ls", "--limit", "99", "-o", "json"))
         self.assertEqual([row["state"] for row in rows], 70 * ["published"])

@@ -118,7 +118,7 @@ class DiscardedTopic(Case):
 
 
 class DiscardedTopic040(DiscardedTopic):
-    """It ignores the request, and sends the backlog."""
+    """0.4.0 ignores the discard request, and sends the backlog."""
     version = "0.4.0"
     knows_requests = False
 
@@ -201,7 +201,8 @@ class SmallDisk(Case):
         self.roll_back()
 
     def fill(self):
-        """Without a relay, nothing renews the allowance."""
+        """Puts until one is refused.  Without a relay, nothing renews the
+        allowance of bytes that writers may add."""
         self.assertFalse(all(self.put(20000)
                              for _ in range(DISK_BYTES // 20000)))
 
@@ -271,7 +272,7 @@ class DropOldest(Case):
 
 
 class KeptReplies(Case):
-    # The replies so far, after the rollback and after the next upgrade.
+    # All replies sent after the rollback, and all after the next upgrade.
     sent = (["res/1", "res/2"], ["res/1", "res/2"])
     options = {"max_rows": 8, "reply_topics": "res/#",
                "sections": "[consumer a]\nfilter = cmd/a\nexec = printf ok"}
@@ -323,7 +324,7 @@ class Forwarding(Case):
                         f"uri = {self.local.uri()}\n{rules}"}
         return self.start(command)
 
-    def test_both_ways_and_back(self):
+    def test_forwarding_survives_upgrade_rollback_and_upgrade(self):
         self.begin()
         self.local = self.broker(name="local", lines=[
             "persistence true", f"persistence_location {self.folder}/"])
@@ -387,7 +388,8 @@ class RetainedValues(Case):
         self.publish(local, "t/same", "same", "-r")
         self.publish(self.mosquitto, "t/also", "also", "-r")
         for turn, command in enumerate((self.old, rig.COMMAND) * 2):
-            # Only the comparison finds a value with QoS 0.
+            # The broker does not queue QoS 0, so the relay finds this value
+            # only by comparing the retained values with its records.
             self.publish(brokers[turn // 2], "t/set", f"missed{turn}", "-r",
                          "-q", "0")
             relay = self.start(command)
@@ -403,13 +405,13 @@ class RetainedValues(Case):
 
 
 class Forwarding020(Forwarding):
-    """It has only the way out."""
+    """0.2.0 forwards only from the local broker to the remote one."""
     version = "0.2.0"
     old_rules = "filter = t/#"
 
 
 class Losses(Case):
-    def test_their_counts_outlast_a_rollback(self):
+    def test_forwarding_loss_counts_survive_a_rollback(self):
         self.begin()
         local = self.broker(name="local")
         self.options = {"sections": "[forward site]\n"
@@ -464,7 +466,7 @@ class Receipts(Case):
 class SourceAndPadding(Case):
     sources = b"1 /gw\x000 /new\x00"  # after a rollback to another source
 
-    def test_they_change_with_an_upgrade_and_survive_a_rollback(self):
+    def test_new_source_and_padding_survive_a_rollback(self):
         self.options = RECEIPTS
         self.begin()
         self.put()
@@ -498,7 +500,7 @@ class SourceAndPadding(Case):
 
 
 class SourceAndPadding030(SourceAndPadding):
-    """It resends all messages with its own source."""
+    """0.3.0 resends all messages with its own configured source."""
     version = "0.3.0"
     sources = b"0 /gw\x00"
 
@@ -527,7 +529,7 @@ class Parked(Case):
 class WrongAcl(Case):
     """max_attempts is unset, so a refused topic uses no attempts."""
     options = {"retry_base_ms": 10, "retry_cap_ms": 20}
-    # A third has no key, and the others share five.
+    # A third of the messages have no key, and the others share five keys.
     BACKLOG = """INSERT INTO outbox(topic, key, priority, payload)
         WITH RECURSIVE n(i) AS (VALUES (?1) UNION ALL
                                 SELECT i + 1 FROM n WHERE i + 1 < ?2)
@@ -545,7 +547,8 @@ class WrongAcl(Case):
             f"SELECT payload FROM outbox_held WHERE {where}")}
 
     def refuse(self, build, count):
-        """Runs a relay until the broker has refused so many more messages."""
+        """Starts a relay, and waits for `count` more refusals by the
+        broker."""
         before = self.mosquitto.err().count("Denied PUBLISH")
         relay = self.start(build)
         self.mosquitto.wait_err("Denied PUBLISH", before + count)
@@ -611,7 +614,7 @@ class WrongAcl(Case):
 
 
 class WrongAcl040(WrongAcl):
-    """For it, an unset max_attempts is 12."""
+    """In 0.4.0, an unset max_attempts means 12."""
     version = "0.4.0"
 
     def start_with_the_release(self):
@@ -628,7 +631,7 @@ class WrongAcl040(WrongAcl):
 class TablesOnDemand(Case):
     options = {"detach_after_s": 3600}
 
-    def test_the_release_works_beside_them(self):
+    def test_release_tolerates_the_tables_created_on_demand(self):
         self.begin()
         self.start_consumer(self.mosquitto)
         for build in (rig.COMMAND, self.old, rig.COMMAND):
@@ -648,7 +651,8 @@ class BackEnd(Case):
             self.backend, "SELECT payload FROM postbag_message")]
 
     def test_workers_take_turns_and_apply_each_message_once(self):
-        """Each meets the other build's relay, and a replay of all messages."""
+        """Each build's worker runs with the other build's relay, and gets a
+        replay of all messages."""
         self.begin()
         self.options = {**self.options, "keep_rows": 10}
         self.backend = os.path.join(self.folder, "backend.db")

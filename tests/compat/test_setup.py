@@ -6,8 +6,8 @@
   setup-fleet.ini    from --offline --name '${device}'
   setup-metered.ini  the same with --metered and --receipts
 
-The release read each of them without a warning.  The tests change only where
-things are, two waits that would make them slow, and how long ids are kept.
+The release read each of them without a warning.  The tests change only paths
+and addresses, two waits that would make them slow, and how long ids are kept.
 """
 import json
 import os
@@ -144,7 +144,8 @@ class Fleet(Case):
                 self.assert_read_without_a_warning()
 
     def start_device(self, name):
-        """Its name comes from a file, since a container may have no id."""
+        """Starts a device whose name comes from a file, because a container
+        may have no machine id."""
         serial = Path(self.folder, "serial")
         serial.write_text("gw7\n", "utf-8")
         self.mosquitto = self.broker()

@@ -120,7 +120,7 @@ class State030(Case):
         retained = self.subscriber(broker, topic="gw/cfg/out")
         self.assertEqual(rig.wait_for(retained.payloads, "a value"), ["out 2"])
 
-    def test_allowance_ends_when_a_relay_finds_room(self):
+    def test_relay_removes_the_disk_guard_when_space_is_free(self):
         db = self.open("metered.db")
         with self.assertRaisesRegex(sqlite3.DatabaseError, "is full"):
             db.put_many(0, 20, 60000)
@@ -272,7 +272,7 @@ class State040(Case):
             "SELECT CAST(payload AS TEXT) FROM inbox ORDER BY arrival"),
             [("requeued",), ("desired",), ("new",)])
 
-    def test_command_whose_reply_has_yielded_does_not_run_again(self):
+    def test_command_whose_reply_was_deleted_does_not_run_again(self):
         db = self.open("yielded.db")
         with self.assertRaisesRegex(sqlite3.DatabaseError, "is full"):
             db.put_many(0, 100, 60000)
@@ -318,7 +318,7 @@ class State050(Case):
              for one in self.all_messages(self.subscriber(broker), "end")],
             [("v", "new"), ("w", "only")])
 
-    def test_batch_does_not_wait_until_another_destination_detaches_it(self):
+    def test_waiting_batch_is_sent_before_the_detach_limit(self):
         """The stored limit is 2000 bytes, and the wait ends at half of it."""
         db = self.open("detach.db")
         db.put_many(2, 1, 1000)

@@ -27,14 +27,14 @@ import test_receipts
 LAST_TURN = 4
 BACKLOG = 200  # more than a window
 VALVE = "[consumer valve]\nfilter = cmd/valve\n"
-# The example sets a valve.  The trigger records each time that it does.
+# The example application sets a valve.  The trigger records each update.
 APPLICATION = """
 CREATE TABLE valve(name TEXT PRIMARY KEY, is_open);
 CREATE TABLE moved(name TEXT);
 CREATE TRIGGER valve_moved AFTER UPDATE ON valve
 BEGIN INSERT INTO moved VALUES (new.name); END;
 """
-# It fails until the turn that the command names has begun.
+# A handler that fails until the turn named in the payload has begun.
 NOTE = """
 cd "$(dirname "$0")" && test -e "turn$(cat)" || exit 1
 echo "$POSTBAG_ID" >>notes
@@ -85,7 +85,8 @@ class Case(released.Case):
         self.consumer = self.consumer or self.start_consumer(self.mosquitto)
 
     def allow_retained(self):
-        """mosquitto does not reload this option."""
+        """Restarts mosquitto with retained messages allowed, because a reload
+        does not apply that option."""
         conf = Path(self.mosquitto.conf)
         conf.write_text(conf.read_text("utf-8").replace(
             "retain_available false", ""), "utf-8")
@@ -144,7 +145,8 @@ class Case(released.Case):
                 ] + self.notes.read_text("utf-8").split()
 
     def wait_finished(self, read, work):
-        """All that is due has happened once, and nothing else has."""
+        """Waits until read() has each item of `work` that is due by this turn
+        exactly once, and nothing else."""
         due = collections.Counter(
             name for name, turn in work.items() if turn <= self.turn)
 
@@ -155,7 +157,8 @@ class Case(released.Case):
         self.wait_equal(difference, {"missing": [], "extra": []})
 
     def wait_inbox(self, build):
-        """Every command is stored, and only those of later turns are due."""
+        """Waits until every command is stored, and only those for later turns
+        are still due."""
         self.wait_equal(
             lambda: {row["id"]: row["state"] for row in json.loads(
                 self.ok_with(build, "inbox ls", "--limit", "999", "-o",
@@ -190,7 +193,7 @@ class Case(released.Case):
             for payloads in self.ordered.values() for payload in payloads))
 
     def leave_unconfirmed(self, build):
-        """Only with receipts."""
+        """Subclasses that use receipts override this."""
 
     def put_backlog(self):
         for number in range(BACKLOG):
@@ -222,8 +225,9 @@ class Case(released.Case):
         self.assertGreaterEqual(self.status_of(build)["pending"], BACKLOG)
 
     def leave_session(self):
-        """The new commands come last, so their effect proves that the repeats
-        have arrived."""
+        """Queues repeated and new commands in the broker's session.  The new
+        ones come last, so their effect proves that the repeats have
+        arrived."""
         for words in self.repeats:
             self.publish(self.mosquitto, *words)
         for _ in range(3):
@@ -348,7 +352,9 @@ class From020(Case):
         self.wait_status(build, pending=0, unconfirmed=12)
 
     def note_order(self, key, payload):
-        """What is in flight to no subscriber is resent out of order."""
+        """After a kill, the order is not checked: the broker discards the
+        messages in flight for lack of a subscriber, and their resends arrive
+        out of order."""
         if not self.is_killed:
             super().note_order(key, payload)
 
@@ -367,7 +373,7 @@ class From020(Case):
 
 
 class From030(From020):
-    """It also forwards inwards."""
+    """It also forwards from the remote broker to the local one."""
     version = rollback_to = "0.3.0"
     separators = (",", ":")
     rules = "topic = gw/# out 1\ntopic = down/# in 1"
@@ -378,7 +384,8 @@ class From030(From020):
         self.read_site("-E")
 
     def read_site(self, *options):
-        """Through a persistent session at the local broker."""
+        """Reads the incoming messages from a persistent session at the local
+        broker."""
         return subprocess.check_output(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
              "-c", "-i", "site", "-q", "1", "-t", "down/#", *options],

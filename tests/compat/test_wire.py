@@ -18,7 +18,7 @@ class Wire(release.Case):
         self.listener = self.subscriber(self.mosquitto, kind=wire.Publish)
 
     def sent(self, name, database, options):
-        """All that a relay sends, up to its first question."""
+        """Returns all that a relay sends, up to its first receipt question."""
         self.copy(database)
         self.ok("init")
         first = len(self.listener.messages())

@@ -31,8 +31,9 @@ class Publish:
 
 
 def decoded(fields):
-    """With the payload inflated, since zlib versions differ, and with events
-    and questions as member "json", without their random parts."""
+    """Normalizes a message for comparison.  The payload is inflated, because
+    zlib versions compress differently.  Events and receipt questions are
+    parsed into the member "json", without their random parts."""
     fields = dict(fields)
     payload = bytes.fromhex(fields.get("payload", ""))
     if payload.startswith(RAW_DEFLATED):
@@ -70,7 +71,7 @@ def property_name(text):
 
 @functools.lru_cache(maxsize=None)
 def released_names():
-    """Of all properties and members in the frozen samples."""
+    """The names of all properties and JSON members in the frozen samples."""
     groups = [sample["sent"]
               for sample in release.samples("wire-options.json").values()]
     for destinations in release.samples("wire.json").values():
