@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Firmware judges a file as relay --check does.
+"""Firmware validates a configuration file as relay --check does.
 
     test_app_check.py FIRMWARE
 """
@@ -27,7 +27,8 @@ CONSUMER = "client_id = gw\n[consumer a]\nfilter = a\n"
 
 class Check(RelayCase):
     def both(self, **parts):
-        """The exit code and the lines of the command and of the firmware."""
+        """Returns (exit code, messages about the file) for the command and for
+        the firmware."""
         path = self.write("gw.ini", FILE.format(**{
             "db": self.path("new.db"), "uri": "tcp://127.0.0.1:1",
             "postbag": "", "mqtt": "", **parts}), 0o644)
@@ -85,7 +86,7 @@ class Check(RelayCase):
             self.assertIn(words, "\n".join(relay[1]))
         self.assertEqual(firmware, (0, relay[1]))
 
-    def test_what_only_the_relay_does_is_refused(self):
+    def test_firmware_refuses_options_that_need_the_relay_command(self):
         for parts, words in (
                 ({"mqtt": CONSUMER + "exec = /bin/true"},
                  r":11: exec works only .*because.*postbag_app_on"),

@@ -26,7 +26,7 @@ class Program(ForwardCase):
              "-I", os.path.join(pages.ROOT, "include"), "-x", "c++", "-"],
             input=CODE, text=True, check=True)
 
-    def test_has_delivered_when_it_ends(self):
+    def test_delivers_its_message_before_it_exits(self):
         broker = self.start_broker("broker")
         client = self.client(broker)
         subprocess.run([PROGRAM, broker.uri()], cwd=self.folder, check=True)

@@ -108,7 +108,7 @@ class Threads(Case):
         self.command("quick", "crash")
         self.assert_ends(app, 42)
 
-    def test_idle_threads_block_all_but_faults(self):
+    def test_idle_threads_block_all_signals_except_faults(self):
         others = set(range(1, 32)) - FAULTS - {signal.SIGKILL, signal.SIGSTOP}
         for habits in ("", "mainloop"):
             app = self.subscribed(habits)
@@ -136,7 +136,7 @@ class Threads(Case):
         app.wait_out("stepped", steps + 1)
         app.kill()
 
-    def test_running_handler_leaves_blocked_signals(self):
+    def test_running_handler_does_not_take_a_blocked_signal(self):
         for habits, step in (("block_before", b"."), ("", b"b")):
             app = self.subscribed(habits)
             app.popen.stdin.write(step)
@@ -145,7 +145,7 @@ class Threads(Case):
             app.wait_out("acted")
             self.assert_sigterm_waits(app)
 
-    def test_stored_command_leaves_signals_blocked_after_the_start(self):
+    def test_handler_at_startup_does_not_take_a_signal_blocked_later(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -154,7 +154,7 @@ class Threads(Case):
         app.wait_out("acted")
         self.assert_sigterm_waits(app)
 
-    def test_handler_that_begins_during_sigwait(self):
+    def test_handler_started_during_sigwait_does_not_take_the_signal(self):
         app = self.subscribed()
         app.popen.stdin.write(b"bw")
         app.wait_out("stepped")
@@ -225,7 +225,7 @@ class Exit(Case):
             app.popen.stdin.close()
             self.assert_ends(app)
 
-    def test_exit_of_a_child_leaves_the_connection(self):
+    def test_exit_of_a_forked_child_keeps_the_connection_open(self):
         app = self.subscribed("openssl", self.tls)
         app.popen.stdin.write(b"f")
         app.wait_out("stepped")
@@ -242,7 +242,7 @@ class Exit(Case):
 
 
 class Libraries(Case):
-    def test_each_order_of_two_libraries(self):
+    def test_two_paho_libraries_work_or_are_refused_in_each_order(self):
         for order in itertools.permutations(("a", "as", "c", "cs"), 2):
             names = [f"libpaho-mqtt3{kind}.so.1" for kind in order]
             preload = " ".join(names)
@@ -257,7 +257,7 @@ class Libraries(Case):
                              names[:1] if "c" in order[0] else [])
             app.kill()
 
-    def test_old_paho_only_sends(self):
+    def test_old_paho_may_send_but_not_receive(self):
         app = self.start("commands", LD_PRELOAD=MOCK_PAHO)
         self.assert_ends(app, 1)
         self.assertRegex(app.err(), "Paho 1.3.9 .* install Paho 1.3.12")

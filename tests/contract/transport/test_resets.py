@@ -101,7 +101,7 @@ class Paho(rig.Case):
             for _ in range(ATTEMPTS):
                 with server.accept()[0]:
                     counts.append(len(os.listdir(f"/proc/{relay.pid}/fd")))
-        # minima, because the relay opens files for a moment now and then
+        # Compare minima, because the relay sometimes opens a file briefly.
         first, last = min(counts[2:6]), min(counts[-4:])
         print(f"{ATTEMPTS} attempts: {first}, then {last} descriptors")
         self.assertLessEqual(last, first)
