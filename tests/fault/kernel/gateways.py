@@ -34,7 +34,7 @@ class Gateway:
 
     def __init__(self, medium):
         self.medium, self.name = medium, medium.name
-        self.started = None  # the counter that it found at its start
+        self.started = None  # the counter's value when the firmware started
         self.committed = 0
         self.refusals = 0  # since the last commit
         self.has_subscribed = False
@@ -62,7 +62,9 @@ class Gateway:
 
 
 class Case(rig.Case):
-    discards_every = 40  # as a broker that loses messages after the PUBACK
+    # The back end discards every 40th message once, like a broker that loses
+    # messages after the PUBACK.
+    discards_every = 40
 
     @classmethod
     def setUpClass(cls):
@@ -107,8 +109,8 @@ class Case(rig.Case):
         self.addCleanup(self.guest.cut_power)
 
     def start(self, gateway, synchronous="FULL", gap_ms=0, options=None):
-        """Starts it paused.  No commit that it has reported may be gone, nor
-        one whose message has arrived."""
+        """Starts the firmware with its writer paused.  Raises Loss if a commit
+        is gone that the firmware reported or whose message has arrived."""
         name = gateway.name
         if options is None:
             options = f"receipt_topic={name}/receipts {QUICK_RETRIES}"
@@ -140,7 +142,7 @@ class Case(rig.Case):
                                  f"{gateway.name}/reply")
 
     def fill(self, gateways, size):
-        """An outage that lasts until each of them refuses puts."""
+        """Cuts the link until each gateway's disk is full and puts fail."""
         self.link.close_door()
         self.link.cut()
         for gateway in gateways:

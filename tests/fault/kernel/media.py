@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
 """File systems on simulated storage, and how each one loses power.
 
-A cut is arm(), a wait for is_cut(), and finish(), which tells whether
-unflushed writes were lost.  With needs_reboot, qemu is killed before finish().
+To cut the power, call arm(), wait for is_cut(), and call finish(), which
+returns whether unflushed writes were lost.  With needs_reboot, qemu is killed
+before finish().
 """
 import subprocess
 from pathlib import Path
@@ -19,7 +20,7 @@ class Medium:
     needs_reboot = True
     has_cache = True
     single_process = False
-    gaps_ms = (0,)  # the writer's pause; each start draws one
+    gaps_ms = (0,)  # pauses between commits; each start picks one
 
     def __init__(self, name, folder, dice):
         self.name, self.dice = name, dice
@@ -34,7 +35,7 @@ class Medium:
         pass
 
     def format(self, guest):
-        """Leaves it mounted."""
+        """Prepares the file system, and leaves it mounted."""
         self.mount(guest)
 
     def arm(self, guest):
@@ -44,7 +45,8 @@ class Medium:
         return True
 
     def kill_firmware(self, guest):
-        """Returns when its last thread has closed the files."""
+        """Kills the firmware, and waits until its last thread has closed the
+        files."""
         guest.run(f"""
             pid=$(cat {self.path}.pid); kill -9 $pid || true
             while grep -s ^State: /proc/$pid/task/*/status | grep -qv zombie
@@ -78,7 +80,7 @@ class Disk(Medium):
                   f" -o {self.options} /dev/{self.device} {self.path}")
 
     def format(self, guest):
-        """Another file leaves 3 MiB."""
+        """Mounts the disk, and fills all but 3 MiB with a ballast file."""
         self.mount(guest)
         guest.run(f"cd {self.path}; fallocate -l"
                   f" $(($(stat -f -c '%a * %S' .) - {3 * MIB})) ballast; sync")
@@ -185,8 +187,8 @@ class Ubifs(Nand):
         self.mount(guest)
 
     def mount(self, guest):
-        """Half of all mounts draw a long delay for tst_recovery at their first
-        write, so this mounts until one draws none."""
+        """At the first write after a mount, tst_recovery chooses a long delay
+        in half of the cases.  This remounts until it chooses none."""
         guest.run(f"""
             dmesg -n 1
             for try in $(seq 40); do

@@ -22,7 +22,8 @@ CONTROL_CUTS = 20
 
 class Cuts(gateways.Case):
     def cut(self, group, is_online=True):
-        """Returns the names of those that lost unflushed writes."""
+        """Cuts the power of these gateways.  Returns the names of those that
+        lost unflushed writes."""
         for gateway in group:
             gateway.medium.arm(self.guest)
             if is_online:
@@ -46,7 +47,7 @@ class Cuts(gateways.Case):
                    self.random.choice(gateway.medium.gaps_ms))
 
     def work(self, group, is_online=True):
-        """Until each has made some commits."""
+        """Lets each gateway write until it has made a few commits."""
         targets = {g: g.committed + self.random.randint(3, 14) for g in group}
         sizes = (100, 1000, 4000) if is_online else (100,)
         for gateway in group:
@@ -82,8 +83,10 @@ class Cuts(gateways.Case):
             proof.say(f"K_{gateway.name}", cuts, (rig.SEED, rig.SEED))
 
     def control(self, *gateways_to_cut):
-        """Offline, because the relay syncs what it sends.  On new file
-        systems, because a full JFFS2 keeps flushing to collect garbage."""
+        """The negative control: with synchronous=OFF, a cut must lose a
+        commit.  It runs offline, because the relay syncs what it sends.  It
+        uses new file systems, because a full JFFS2 keeps flushing to collect
+        garbage."""
         group = list(gateways_to_cut)
         self.link.close_door()
         self.boot()
@@ -102,7 +105,7 @@ class Cuts(gateways.Case):
                     group.remove(gateway)
             if not group:
                 return
-        self.fail(f"the control went unnoticed: {[g.name for g in group]}")
+        self.fail(f"no loss with synchronous=OFF: {[g.name for g in group]}")
 
     def test_control_disks(self):
         self.control(self.add(media.Ext4, "ext4"),

@@ -28,12 +28,13 @@ class VolatileDisk:
         self.thread.start()
 
     def die_at_flush(self, count):
-        """Counts only flushes with work to do.  That one gets no answer."""
+        """Lets `count` more flushes succeed, and never answers the next one.
+        Flushes of an empty cache do not count."""
         self.flushes_left = count
 
     def lose_cache(self, dice):
-        """After qemu's end.  Each unflushed block survives with probability
-        1/2; returns how many did not."""
+        """Call this after qemu has ended.  Each unflushed block survives with
+        probability 1/2.  Returns the number of lost blocks."""
         self.thread.join()
         lost = 0
         for block, old in self.flushed.items():
