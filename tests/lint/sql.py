@@ -27,7 +27,8 @@ TOKEN = re.compile(rf"{LITERAL}|[][(){{}},]")
 
 
 def preprocess(cc, root, path):
-    """Its character constants become 0, since they may hold quotes."""
+    """Preprocesses a source file.  Character constants are replaced by 0,
+    because they may hold quotes."""
     code = subprocess.check_output(
         [cc, "-E", "-P", "-Isrc", "-Iinclude", path], cwd=root, text=True)
     return re.sub(rf"({LITERAL})|'(?:\\.|[^'\\])+'",
@@ -51,7 +52,8 @@ def arguments(code, start):
 
 
 def texts(expression, code):
-    """What a literal, a choice of literals or a constant can be, or []."""
+    """The possible texts of a literal, a ?: of literals, or a constant.
+    Returns [] for any other expression."""
     if re.fullmatch(r"\w+", expression):
         constant = re.search(
             rf"const char {expression}\[\] =\s*({LITERALS});", code)

@@ -16,7 +16,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 from csource import Source  # noqa: E402
 
-# Each folder of src/ may use these, and whatever they may use.
+# Each folder of src/ may use the listed folders, and all that those may use.
 USES = {
     "base": [],
     "mqtt": ["base"],

@@ -25,7 +25,7 @@ from option_rows import output  # noqa: E402
 PART = re.compile(
     r"^(<!-- (include|options|commands) (.*?)-->\n).*?^(?=<!-- end -->)",
     re.DOTALL | re.MULTILINE)
-SHARED_FROM = 3  # a flag that so many commands have is described once
+SHARED_FROM = 3  # a flag of at least this many commands is described once
 # The page has only the first line of a description, except for commands
 # that can lose data, or have their own exit codes or signals.
 DESCRIBED_IN_FULL = {"check", "relay", "dead-discard", "dest-remove",

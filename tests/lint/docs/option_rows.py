@@ -16,8 +16,8 @@ import tempfile
 
 Option = collections.namedtuple("Option", "name default low high unit help")
 
-TEXT = "text"  # as a unit: low and high bound the length
-MAX_CHOICE_BYTES = 32  # a text option that is no longer is a choice of words
+TEXT = "text"  # the unit of a text option; low and high bound its length
+MAX_CHOICE_BYTES = 32  # a text option up to this length is a choice of words
 SUFFIXES = {
     "ms": (("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000),
            ("ms", 1)),
@@ -112,7 +112,7 @@ def is_stored(option):
 
 
 def spelled(option, value):
-    """As a user would write it in the file."""
+    """Formats a value as a user would write it in the file."""
     if option.unit == TEXT:
         return f"`{value}`"
     number = int(value)
@@ -125,7 +125,8 @@ def spelled(option, value):
 
 
 def default_and_meaning(option, stored):
-    """What the help text says about the default moves to that column."""
+    """Returns the cells for the default and the meaning.  A default that the
+    help text names is moved from the meaning to its own cell."""
     text = BARE_CHOICES.sub("", STORED_CLAUSE.sub("", option.help))
     if is_stored(option):
         value = stored[option.name]

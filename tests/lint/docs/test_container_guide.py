@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
 """Follows the guide to containers with a mock engine: namespaces and chroot.
-A command that is not static gets its libraries into the image."""
+If postbag is linked dynamically, its libraries are copied into the image."""
 import json
 import os
 import re
@@ -34,7 +34,7 @@ def values(words, flag):
 
 
 def send_signal(engine, number):
-    """To the container's process 1."""
+    """Sends a signal to the container's process 1."""
     if engine.poll() is None:
         for pid in Path(f"/proc/{engine.pid}/task/{engine.pid}/children"
                         ).read_text().split():

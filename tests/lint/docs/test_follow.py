@@ -28,7 +28,7 @@ class Short(Guide):
         if subprocess.run(["/usr/bin/python3", "-c", "import paho.mqtt, pip"],
                           check=False).returncode != 0:
             self.skipTest("not installed: python3-paho-mqtt python3-pip")
-        # The system's pip saves the seconds of installing another.
+        # Use the system's pip, because installing another takes seconds.
         self.follow("receipts", {"-m venv": "-m venv --without-pip",
                                  "pip install": "pip install --no-index"})
 
@@ -36,7 +36,8 @@ class Short(Guide):
         self.follow("monitoring", end="## With Prometheus")
 
     def file_bytes(self, size, page=4096):
-        """Per message, for copies of a real put after a year of uptime."""
+        """Returns the file's growth per message.  The rows are copies of a
+        real put, with the timestamp of a year of uptime."""
         count = min(2000, 2_000_000 // size)
         self.db = self.path(f"{size}-{page}.db")
         self.init("--page-size", str(page))
@@ -70,7 +71,8 @@ class Short(Guide):
 
 class Long(Guide):
     def test_c(self):
-        """From a repository with the checkout's uncommitted changes."""
+        """The guide clones a repository, so this makes one that includes the
+        checkout's uncommitted changes."""
         clone = self.path("postbag")
         for name in "include", "port", "src":
             shutil.copytree(os.path.join(pages.ROOT, name), f"{clone}/{name}")

@@ -79,7 +79,7 @@ class Pages(harness.CliTest):
             stale, [], f"run tests/lint/docs/generate.py {harness.POSTBAG}")
 
     def test_defaults_and_values_of_options_are_accepted(self):
-        """As the page spells them, with their units."""
+        """Each value is tried as the page spells it, with its unit."""
         cells = re.findall(r"(?m)^\| `([\w.]+)` \| (.*?) \| (.*?) \| ",
                            PAGES["docs/configuration.md"])
         self.assertEqual(len(cells), len(list(
@@ -136,7 +136,8 @@ class Pages(harness.CliTest):
                            cwd=os.path.dirname(self.db))
 
     def run_c(self, code):
-        """Only compiled; test_tour.py runs the complete programs."""
+        """C examples are only compiled; test_tour.py runs the full
+        programs."""
         subprocess.run(
             [os.environ["CC"], "-std=c11", "-Wall", "-Wextra", "-Werror",
              "-Wno-unused-function", "-fsyntax-only", "-x", "c", "-I",
@@ -180,8 +181,9 @@ class Pages(harness.CliTest):
              for words in pages.quoted(row[0]) if words not in source], [])
 
     def test_named_tests_exist(self):
-        """The names after "Tests:"."""
-        # From another folder, or ctest would overwrite the running one's log.
+        """Each name after "Tests:" on a page must be a CTest test."""
+        # Run ctest in another folder, or it would overwrite the log of the
+        # ctest that runs this test.
         self.write("CTestTestfile.cmake",
                    f'subdirs("{os.environ["BUILD_DIR"]}")\n')
         listed = subprocess.run([os.environ["CTEST"], "-N"], cwd=self.folder,

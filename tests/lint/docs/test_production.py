@@ -16,7 +16,8 @@ from reader import Reader
 
 PAGE = pages.read("docs/guides/production.md")
 LAST_COMMAND = "kill $gateway $backend $broker\n"
-# Two reconnects with backoff, and a question for receipts each minute.
+# Recovery needs two reconnects with backoff, and the relay asks for receipts
+# only once a minute.
 RECOVERY_S = 150
 
 
@@ -26,7 +27,7 @@ def commands(text):
 
 
 class Production(harness.CliTest):
-    def test_it_is_short_and_sets_no_option_by_hand(self):
+    def test_page_is_short_and_sets_no_option_by_hand(self):
         self.assertLessEqual(len(PAGE.split()), 1500)
         with_certificates = PAGE[PAGE.index("## Start the broker"):]
         self.assertLessEqual(len(commands(with_certificates)), 12)
@@ -43,7 +44,7 @@ class Production(harness.CliTest):
         self.reader = Reader(self.folder, prefix + "/bin/postbag", {
             "listener 8883": f"listener {port} 127.0.0.1{as_root}",
             "8883": str(port),
-            # The system's pip saves the seconds of installing another.
+            # Use the system's pip, because installing another takes seconds.
             "-m venv": "-m venv --without-pip",
             "pip install": "pip install --no-index"}, {
             "PKG_CONFIG_PATH": os.path.dirname(pc),
@@ -78,7 +79,8 @@ class Production(harness.CliTest):
 
     def test_each_reading_alarm_and_command_has_one_effect(self):
         self.follow()
-        # Only the broker has what it acknowledges now, and it dies with that.
+        # With the back end down, only the broker holds the messages that it
+        # acknowledges.  Killing the broker then loses them.
         self.kill("backend")
         self.send()
         self.wait_for_reading()
