@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""The unit under a real systemd, in one boot of the emulated gateway.
+"""Tests the relay's systemd unit, in one boot of the emulated gateway.
 
     booted.py [TEST...]
 
@@ -34,7 +34,8 @@ cat /etc/group.plain >/etc/group
 
 
 def make_image():
-    """With more users, and with /etc/group and /etc/postbag writable."""
+    """Builds an image with more users, in which /etc/group and /etc/postbag
+    can be made writable."""
     shutil.rmtree(WORK, ignore_errors=True)
     etc = WORK / "overlay/etc"
     etc.mkdir(parents=True)
@@ -75,7 +76,7 @@ def make_var_writable():
 
 
 def install_package(members=""):
-    """What the recipes leave behind."""
+    """Creates the group and the state folder, as a package's recipe does."""
     make_var_writable()
     guest.run(f"echo postbag:x:800:{members} >>/etc/group; mkdir {STATE};"
               f"chgrp postbag {STATE}; chmod 2775 {STATE}")
@@ -105,7 +106,8 @@ class Unit(unittest.TestCase):
                          f" -u postbag-relay@{name}")
 
     def start_in_data(self, more="", service=""):
-        """With a writable /var, so that only the test's own subject fails."""
+        """Starts a relay with its database in /data.  /var is made writable,
+        so that it cannot be the cause of a failure."""
         make_var_writable()
         guest.run("mkdir /data/gw; chown firmware: /data/gw")
         self.configure("a", "/data/gw/a.db", f"User=firmware\n{service}", more)
@@ -162,7 +164,8 @@ class Unit(unittest.TestCase):
 
     def test_a_relay_that_cannot_start_is_tried_less_often(self):
         self.configure("a", "/data/a.db", "RestartSec=0", "colour = red")
-        guest.run("echo 10 >/run/postbag-a.starts")  # each takes seconds
+        # Pretend that ten starts have failed, because each takes seconds.
+        guest.run("echo 10 >/run/postbag-a.starts")
         self.assertNotEqual(
             guest.attempt("systemctl start postbag-relay@a")[0], 0)
         wait_for("the pause", lambda: guest.attempt("pidof sleep")[0] == 0)
@@ -209,7 +212,7 @@ class Unit(unittest.TestCase):
         install_package()
         self.assert_user_line_is_enough("firmware")
 
-    def test_root_needs_no_line(self):
+    def test_root_needs_no_user_line(self):
         install_package()
         self.assert_user_line_is_enough("root")
 
@@ -249,7 +252,7 @@ class Unit(unittest.TestCase):
         self.assertNotEqual(guest.attempt(
             "su app -c 'touch /run/postbag/forged'")[0], 0)
 
-    def test_a_second_user_who_only_puts(self):
+    def test_a_second_user_can_put_with_or_without_a_relay(self):
         db = f"{STATE}/gateway.db"
         install_package("firmware,app")
         run_as("firmware", f"postbag init {db}")

@@ -4,8 +4,8 @@
 
     linked.py NM RECEIVER SENDER WRITER APP FILE OBJECT...
 
-The programs register a consumer, only send, only put, send with
-postbag_app_open, and call postbag_app_open_file.
+RECEIVER is a program that registers a consumer.  SENDER only sends, and WRITER
+only puts.  APP sends with postbag_app_open; FILE calls postbag_app_open_file.
 """
 import re
 import subprocess
@@ -38,7 +38,7 @@ def main(nm, receiver, sender, writer, app, file, *objects):
 
     if not (linked(receiver, INBOX) and linked(sender, ENGINE)
             and linked(app, "app/app") and linked(file, READER)):
-        return "the check finds nothing even where it should"
+        return "the check is broken: it misses modules that must be linked"
     return "\n".join(
         [f"the sender links {name}" for name in linked(sender, INBOX)]
         + [f"the writer links {name}" for name in linked(writer, ENGINE)]

@@ -4,7 +4,7 @@
     test_init_scripts.py POSTBAG
 
 procd, logger, sleep and the mount tables are mocks.  The test musl_guest runs
-the BusyBox script without any.
+the BusyBox script without mocks.
 """
 import os
 import pwd
@@ -230,7 +230,7 @@ class Procd(Case):
             env=self.env)
         return [line.split("\t")[:-1] for line in done.stdout.splitlines()]
 
-    def test_both_scripts_are_executable_and_have_one_supervisor(self):
+    def test_both_scripts_are_executable_and_share_the_supervisor(self):
         self.assertTrue(os.access(PROCD, os.X_OK))
         self.assertTrue(os.access(BUSYBOX, os.X_OK))
         self.assertEqual(supervisor_of(PROCD), supervisor_of(BUSYBOX))

@@ -20,7 +20,7 @@ def run_path(build, prefix):
 
 
 class RunPath(unittest.TestCase):
-    def test_only_a_private_prefix_gets_one(self):
+    def test_only_a_private_prefix_gets_a_run_path(self):
         with tempfile.TemporaryDirectory() as build:
             self.assertEqual(run_path(build, "/opt/gw"),
                              "$ORIGIN/../lib64:$ORIGIN")

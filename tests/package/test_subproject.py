@@ -52,12 +52,12 @@ class Subproject(unittest.TestCase):
             self.assertIn("libown_zlib.a", line)
             self.assertNotIn("libz.", line)
 
-    def test_a_paho_without_tls_is_not_passed_over_silently(self):
+    def test_cmake_reports_a_paho_target_without_tls(self):
         said, _ = self.configure("paho-mqtt3a", "ON")
         self.assertIn("PAHO_WITH_SSL", said)
 
     def test_link_options_are_plain_flags(self):
-        """Meson does not translate CMake's prefix."""
+        """Meson does not translate CMake's prefix LINKER:."""
         said, line = self.configure("", "ON")
         self.assertNotIn("LINKER:", said)
         self.assertIn("-u,postbag__linux_deflate", line)

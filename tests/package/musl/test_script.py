@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What port/dist/static builds again, in a copy of a finished amd64 build.
+"""Checks what port/dist/static rebuilds, in a copy of a finished amd64 build.
 
     test_script.py FOLDER
 """

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""A new user's way with the static archive, in a booted 32-bit guest.
+"""Sets up the static archive as a new user would, in a booted 32-bit guest.
 
     run.py FOLDER
 
@@ -109,7 +109,7 @@ class Gateway(unittest.TestCase):
         self.guest.run("sed -i /^colour/d /etc/postbag/gateway.ini")
 
     def set_up_meter(self):
-        """A second relay, of another user, on the data partition."""
+        """Sets up a second relay, for another user, on the data partition."""
         self.follow_advice(self.guest.run(
             "mount /data; chown meter /etc/postbag/gw1.key\n"
             f"postbag {SETUP} --name meter --owner meter --offline"
@@ -119,7 +119,8 @@ class Gateway(unittest.TestCase):
             "grep '^Uid:.900' /proc/$(cat /var/run/postbag-meter.pid)/status\n"
             f"{SERVICE} stop; test -z \"$(pidof postbag)\"\n"
             "postbag put /data/meter/meter.db gw/meter/reading -m early\n"
-            # Below the mount, the relay could create a second database.
+            # Make the bare mount point writable, so that a relay that did not
+            # wait for the mount would create a second database.
             "umount /data; mkdir /data/meter; chown meter /data/meter; sync")
 
     def work_until_cut(self, boot):
