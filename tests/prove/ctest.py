@@ -20,7 +20,8 @@ OUTPUT = re.compile(r"(\d+): (.*)", re.DOTALL)
 START = re.compile(r" +Start +(\d+): (\S+)$")
 END = re.compile(r" *\d+/\d+ Test +#(\d+): (\S+) [. ]*(.*?) +([\d.]+) sec$")
 
-# folder: of its CMakeLists.txt; words: its command and environment.
+# folder: the folder of the test's CMakeLists.txt.  words: its command and
+# environment.
 Test = collections.namedtuple("Test", "name folder labels slots words")
 # state: passed, skipped, failed, or stopped before its end.
 Result = collections.namedtuple("Result", "name state seconds output")

@@ -31,7 +31,7 @@ def found_seeds():
 
 
 def environment(section, seed):
-    """A seed is repeated at the size at which the search found it."""
+    """A seed from the search runs at the largest size, as when it failed."""
     if seed is None:
         return section.build.size
     return {**sections.LARGEST, "POSTBAG_SEED": seed}
@@ -55,7 +55,8 @@ def plan(section, tests, tree):
 
 
 def load(job):
-    """Its result, if it has one on today's inputs."""
+    """Returns a job's stored result, or None if its inputs have changed or it
+    has not run."""
     try:
         record = json.loads((RESULTS / f"{job.name}.json").read_text("utf-8"))
     except (FileNotFoundError, json.JSONDecodeError):
@@ -80,7 +81,7 @@ def state(job):
 
 
 def run_round(jobs):
-    """Returns how many had not passed before."""
+    """Runs the jobs that have not passed yet, and returns their number."""
     due = [job for job in jobs if state(job) != "passed"]
     for seed in dict.fromkeys(job.seed for job in due):
         batch = {job.test.name: job for job in due if job.seed == seed}

@@ -18,9 +18,9 @@ import re
 import subprocess
 from pathlib import Path
 
-# They decide what runs, but no test's result.
+# These files select the tests to run, but do not affect a test's result.
 RUNNER = ("tests/prove/", "tests/run", ".ci/")
-# Tests that read more than the rules above say: name and paths, as patterns.
+# Further inputs of some tests: a prefix of test names, and a pattern of paths.
 ALSO = {"docs_": r".*\.md$",
         "package_debian": r".*\.md$|tests/package/test_debs",
         "cross_": "tests/(unit|contract/port|fault/sim)/",
@@ -62,7 +62,8 @@ class Tree:
                 and not name.startswith(RUNNER) and counts(Path(name))}
 
     def named_by(self, script):
-        """A module beside the script hides others of the same name."""
+        """The documents and Python files that a script imports or names.  A
+        module beside the script hides others of the same name."""
         data = (self.root / script).read_bytes()
         if not script.endswith(".py") and not data.startswith(b"#!"):
             return set()

@@ -102,7 +102,7 @@ class Project(unittest.TestCase):
 
 
 class Gate(Project):
-    def test_it_runs_at_medium_size_without_the_callers_seed(self):
+    def test_gate_runs_at_medium_size_without_the_callers_seed(self):
         self.assertIn("the gate has passed: 4 of 4", self.call("gate.py"))
         self.assertEqual(self.notes(), [f"{name} FULL=1" for name in GATE])
         self.assertRegex(self.call("gate.py", "table"),
@@ -127,7 +127,7 @@ class Gate(Project):
                          "(?s)the cause.*failed: a-a1.*has NOT passed")
         self.assertEqual(self.ran(code=1), ["a1"])
 
-    def test_it_resumes_after_an_interruption(self):
+    def test_gate_resumes_after_an_interruption(self):
         self.append("tests/two/test_b1.py", "import os, signal\n"
                     "if not os.path.exists('../../go'): signal.pause()")
         with self.start("gate.py") as process:

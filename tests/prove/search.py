@@ -27,7 +27,7 @@ WORK = ctest.ROOT / "build/search"
 FUZZ_FINDS = ctest.ROOT / "build/fuzz/broken"
 CORPUS = ctest.ROOT / "tests/fuzz/corpus"
 DEFAULT_MINUTES = 60
-# A new search begins with these, which the gate has least of.
+# A new search begins with these sections, which the gate covers least.
 FIRST = ("fuzz", "checker", "cpus", "simulation")
 # Some tests go on after a failure, and may be stopped before they exit.
 FAILURE = re.compile(r"\[  FAILED  \]|^seed \d+: FAILED|^repeat with "
@@ -35,8 +35,9 @@ FAILURE = re.compile(r"\[  FAILED  \]|^seed \d+: FAILED|^repeat with "
 
 
 def failing_seeds(output):
-    """All that the checker names.  Of other tests, the last seed before
-    cmocka's first failure, or else the last one."""
+    """Returns the failing seeds in a test's output.  The checker names each
+    one.  For other tests, this takes the last seed before cmocka's first
+    failure, or else the last seed of all."""
     if seeds := re.findall(r"repeat: POSTBAG_SEED=(\d+)", output):
         return seeds
     before = re.split(r"\[  (?:FAILED |ERROR  ) \]", output)[0]

@@ -13,10 +13,10 @@ TSAN = Build("tsan-all", "tsan", {}, None)
 LARGEST = {"POSTBAG_FULL": "1", "POSTBAG_PROVE": "1"}
 
 # A test belongs to the first section of its build whose pattern `tests`
-# matches the start of its name.  The search runs all of them.  The gate runs
-# those that `share` matches too or that have the build's label, but none
-# that is labelled `search`.  A share leaves out the tests that CI runs at the
-# same size.
+# matches the start of its name.  The search runs all of a section's tests.
+# The gate runs those that also match the pattern `share` or have the build's
+# label, unless they are labelled `search`.  `share` leaves out the tests that
+# CI already runs at the same size.
 Section = collections.namedtuple(
     "Section", "name tests about build share is_searched",
     defaults=(PLAIN, "", True))
