@@ -10,7 +10,7 @@ def table(columns, more="", options=""):
 
 
 def edit(old, new, name="#"):
-    """Changes a definition without running it."""
+    """Returns SQL that edits a stored definition without validating it."""
     return (f"PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql ="
             f" replace(sql, '{old}', '{new}') WHERE name = '{name}';"
             " PRAGMA writable_schema = RESET;")
@@ -134,7 +134,8 @@ def integrity(db, name):
 
 
 def snapshot(path, ours):
-    """Everything but the objects in `ours`."""
+    """Returns the database's settings, schema and rows, without the objects in
+    `ours`."""
     with connect(path) as db:
         found = {name: db.execute(f"PRAGMA {name}").fetchall() for name in (
             "user_version", "application_id", "page_size", "auto_vacuum")}

@@ -3,7 +3,7 @@
 written from their published behaviour.  They speak MQTT over TLS on loopback,
 with the files of certificates.sh.
 
-What a service would punish ends the connection and is listed in `violations`.
+Breaking a service's rules ends the connection and is listed in `violations`.
 Methods marked @api act for the back end, and may be called from any thread.
 """
 import asyncio
@@ -148,7 +148,7 @@ class Connection(asyncio.Protocol):
             self.cloud.queue.remove(message)
 
     def publish(self, topic, body, message=None):
-        """With QoS 1 if it is a message of the queue."""
+        """Publishes to the device, with QoS 1 if `message` is a Queued."""
         mid = b""
         if message:
             number = next(self.packet_ids)
@@ -159,7 +159,8 @@ class Connection(asyncio.Protocol):
 
 
 class Queued:
-    """Sent once on each connection that has the filter, until its PUBACK."""
+    """A message for the device.  Until its PUBACK arrives, it is sent once on
+    each connection that subscribes to its filter."""
 
     def __init__(self, wanted, topic, body):
         self.filter, self.topic, self.body = wanted, topic, body
@@ -167,7 +168,7 @@ class Queued:
 
 
 class Cloud:
-    CONNACK = b""  # its properties
+    CONNACK = b""  # the properties of the CONNACK
     NEEDS_CERTIFICATE = False
 
     def __init__(self, folder):
@@ -349,7 +350,8 @@ class Aws(Cloud):
         super().__init__(folder)
 
     def admits(self, c):
-        """As with a policy that uses the thing's name."""
+        """Accepts only the thing's name as the client id, as a policy
+        would."""
         require(30 <= c.keepalive <= 1200, "keep alive")
         return c.client == DEVICE
 
@@ -378,7 +380,8 @@ class Aws(Cloud):
             self.telemetry.append((topic, properties, payload))
 
     def judge(self, name, body, is_open):
-        """The device gets the verdict without subscribing to it."""
+        """Accepts or rejects a final status.  The device gets this response
+        without subscribing to it."""
         require(body.get("status") in self.FINAL, f"status in {body}")
         self.replies.append((name, body["status"]))
         if is_open:
@@ -392,7 +395,7 @@ class Aws(Cloud):
             f"{self.EXECUTIONS}{name}/response/{verdict}/json", answer)
 
     def end_job(self, name, body):
-        """Without a number, it is about the latest execution."""
+        """An update without an executionNumber refers to the latest one."""
         self.updates.append(body)
         job = self.jobs[0] if self.jobs else {}
         is_next = job.get("jobId") == name and body.get(
@@ -404,7 +407,8 @@ class Aws(Cloud):
             self.notify()
 
     def next_job(self):
-        """Its times and presigned URL differ each time."""
+        """Describes the next job.  Its times and presigned URL differ on each
+        call."""
         now = next(self.clock)
         if not self.jobs:
             return {"timestamp": now}
@@ -415,7 +419,8 @@ class Aws(Cloud):
 
     @api
     def notify(self):
-        """Lost unless the device has a session."""
+        """Announces the next job, but only if the device's session subscribes
+        to these notifications."""
         if self.connections and self.NEXT in self.connections[-1].filters:
             self.enqueue(self.NEXT, self.NEXT, self.next_job())
 
@@ -430,7 +435,7 @@ class Aws(Cloud):
 
     @api
     def cancel(self, force=False):
-        """The next job.  Returns whether the service agrees."""
+        """Cancels the next job.  Returns whether the service allows that."""
         if self.jobs[0]["status"] != "QUEUED" and not force:
             return False
         self.jobs.pop(0)

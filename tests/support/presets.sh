@@ -42,7 +42,8 @@ test_debug_and_build_ahead() {
     local status=0
     (renice -n 19 -p "$BASHPID" && build asan asan_tests &&
         build tsan threads_tests) >/dev/null 2>&1 &
-    # First as tests/run does, so that a program missing from its build shows.
+    # Run the quick tests first, as tests/run does, to detect a program that
+    # the target quick_tests does not build.
     { build debug quick_tests && run_tests debug quick -LE asan_only; } || status=$?
     { build debug && run_tests debug ci; } || status=$?
     wait

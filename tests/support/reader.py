@@ -60,7 +60,8 @@ class Reader:
             raise AssertionError(f"{command} gave {code}: {said}")
 
     def until(self, command, shown):
-        """Blanks may differ, but words and numbers must be whole."""
+        """Repeats a command until its output contains `shown`.  Whitespace may
+        differ, but only whole words and numbers match."""
         pattern = r"(?<!\w)" + r"\s+".join(map(re.escape, shown.split())) \
             + r"(?!\w)"
         said = ""
@@ -75,7 +76,8 @@ class Reader:
             raise AssertionError(f"{command}: no {shown} in {said}") from None
 
     def commands(self, block):
-        """Waits for events where the guide sleeps."""
+        """Runs a block's commands.  Where the guide sleeps, this waits for the
+        event instead."""
         for line in block.replace("\\\n", "").splitlines():
             line = re.sub(r"^sleep \d+; |; sleep \d+", "", line)
             command, _, shown = line.partition("  # ")

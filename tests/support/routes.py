@@ -47,10 +47,11 @@ def read_frame(file):
 
 
 class Front:
-    """Mock: ws://localhost:PORT/N leads to port N of 127.0.0.1.  It cuts the
-    broker's bytes into fragments, with pings between them, and writes those in
-    pieces.  With `answer` it only sends these bytes and hangs up.  With
-    `reply` too, it answers the client's first frame and awaits its Close."""
+    """A mock WebSocket front end: ws://localhost:PORT/N leads to port N of
+    127.0.0.1.  It splits the broker's data into fragments with pings between
+    them, and writes the frames in pieces.  With `answer`, it only sends these
+    bytes and disconnects.  With `reply` too, it first answers the client's
+    first frame and waits for its Close."""
 
     def __init__(self, certificate=None, key=None, answer=None, reply=None):
         self.requests, self.names, self.pongs, self.closes = [], [], [], []
@@ -224,7 +225,8 @@ class Case(rig.Case):
             {**self.DIRECT, **(env or {})}))
 
     def assert_delivers(self, subscriber, *mqtt, env=None):
-        """A message of several TLS records.  Returns the relay's log."""
+        """Checks that a message of several TLS records arrives.  Returns the
+        relay's log."""
         relay = self.relay(*mqtt, env=env)
         payload = relay.name * 9000
         self.database().put(payload)

@@ -8,7 +8,8 @@ HAPROXY_CONF = "/etc/haproxy/haproxy.cfg"
 
 
 class Server(rig.Process):
-    """One process; the command is followed by the path of `conf`."""
+    """A server process.  The text `conf` is written to a file, whose path is
+    appended to the command."""
 
     def __init__(self, folder, command, conf):
         self.folder = folder
