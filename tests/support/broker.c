@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Child processes that are brokers; see broker.h.
- */
+/* Runs brokers as child processes. See broker.h. */
 #include "broker.h"
 
 #include <arpa/inet.h>
@@ -33,7 +31,7 @@ struct broker {
     int port;
     pid_t pid;
     unsigned is_tls, is_tls12;
-    /* the scripted one */
+    /* These fields are only for the scripted broker. */
     unsigned is_fake;
     char settings[SETTING_COUNT][64];
     FILE *tell;
@@ -120,7 +118,7 @@ static int accepts(int port)
     return connected;
 }
 
-/* 0 if the process has ended instead. */
+/* Returns 1 once the broker accepts connections, or 0 if its process has exited. */
 static int wait_until_accepting(struct broker *b)
 {
     int64_t end = now_ms() + WAIT_MS;
@@ -185,8 +183,11 @@ void broker_write(struct broker *b, const char *name, const char *text)
 
 /* ---- processes ----------------------------------------------------------- */
 
-/* in, out: descriptors for the child, or -1; what it says besides goes to the
-   log. */
+/*
+ * Starts a child process with `in` and `out` as its standard input and output.
+ * With -1, it inherits the input, or writes its output to the log. Its standard
+ * error always goes to the log.
+ */
 static pid_t start(struct broker *b, char *const argv[], int in, int out)
 {
     int log = open(b->log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
@@ -262,7 +263,8 @@ static void write_config(struct broker *b, const struct broker_options *o)
     if (o->user != NULL)
         fprintf(f, "password_file %s/passwords\n", b->folder);
     if (geteuid() == 0)
-        fprintf(f, "user root\n"); /* else it could not read the folder */
+        /* Otherwise mosquitto drops root and cannot read the folder. */
+        fprintf(f, "user root\n");
     if (o->config != NULL)
         fputs(o->config, f);
     finish(f);
@@ -278,7 +280,7 @@ static void write_passwords(struct broker *b, const struct broker_options *o)
 
 static void start_mosquitto(struct broker *b)
 {
-    char env[] = "env"; /* becomes mosquitto, with the same pid */
+    char env[] = "env"; /* env execs mosquitto, so the pid stays the same */
     char name[] = "mosquitto";
     const char *inherited = getenv("PATH");
     char *path;
@@ -334,7 +336,7 @@ struct broker *broker_start_mosquitto(const struct broker_options *options)
     return b;
 }
 
-/* ---- the scripted one ---------------------------------------------------- */
+/* ---- the scripted broker ------------------------------------------------- */
 
 static void make_pipe(int ends[2])
 {
@@ -404,7 +406,7 @@ void broker_tell(struct broker *b, const char *format, ...)
         die("the scripted broker does not do: %s", line + 4);
 }
 
-/* ---- both ---------------------------------------------------------------- */
+/* ---- both kinds of broker ------------------------------------------------ */
 
 static void end_process(struct broker *b, int signal)
 {
@@ -413,9 +415,10 @@ static void end_process(struct broker *b, int signal)
     b->tell = NULL;
     if (b->pid == 0)
         return;
-    /* a stopped process takes no SIGTERM */
+    /* A stopped process does not handle SIGTERM, so resume it first. */
     (void)kill(b->pid, SIGCONT);
-    /* mosquitto forgets one that comes just before its main loop */
+    /* Repeat the signal: mosquitto misses one that arrives just before its main
+     * loop starts. */
     do {
         (void)kill(b->pid, signal);
         pause_ms(2);
@@ -449,7 +452,10 @@ void broker_restart(struct broker *b)
         die("does not start again, see %s", b->log);
 }
 
-/* The parent sees that the child stands still (WUNTRACED) or runs again. */
+/*
+ * Sends the signal, and waits until the child has stopped (WUNTRACED) or
+ * continued (WCONTINUED).
+ */
 static void signal_and_wait(struct broker *b, int signal, int option)
 {
     if (kill(b->pid, signal) != 0 || waitpid(b->pid, NULL, option) != b->pid)

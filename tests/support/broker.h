@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Brokers for tests: mosquitto, and the scripted one (fakebroker.py), each as
- * a child process on a free port of 127.0.0.1 with a folder of its own below
- * TMPDIR, which broker_stop removes.
+ * Brokers for tests: mosquitto, and a scripted broker (fakebroker.py). Each
+ * runs as a child process on a free port of 127.0.0.1. Each has its own folder
+ * under TMPDIR, which broker_stop removes.
  *
- * Nothing here returns an error: what goes wrong ends the program with a line
- * on stderr, since a test cannot go on without its broker.  A child dies with
- * the test (parent-death signal).  Use from one thread.
+ * These functions return no errors. A failure prints a line on stderr and
+ * exits, because a test cannot continue without its broker. The child dies with
+ * the test (parent-death signal). Use them from one thread only.
  */
 #ifndef POSTBAG_TEST_BROKER_H
 #define POSTBAG_TEST_BROKER_H
@@ -16,76 +16,92 @@
 struct broker;
 
 struct broker_options {
-    /* not 0: speak TLS, with certificates made now: see broker_file */
+    /* If nonzero, use TLS with newly generated certificates. See broker_file. */
     unsigned tls;
-    /* which of them the broker shows; NULL: "server" */
+    /* The name of the certificate that the broker presents. NULL means "server". */
     const char *certificate;
-    /* TLS by a shared key instead, "identity:hex"; NULL: certificates */
+    /* A pre-shared key, as "identity:hex", for TLS without certificates. May be
+     * NULL. */
     const char *psk;
-    /* not 0: TLS 1.2 at most */
+    /* If nonzero, the highest TLS version is 1.2. */
     unsigned is_tls12;
-    /* not 0: on ::1 too, on the same port */
+    /* If nonzero, the broker also listens on ::1, on the same port. */
     unsigned is_dual;
-    /* NULL: anybody may connect */
+    /* The required login. If user is NULL, anonymous clients may connect. */
     const char *user;
     const char *password;
-    /* more lines of mosquitto.conf; NULL: none */
+    /* Extra lines for mosquitto.conf, or NULL. */
     const char *config;
 };
 
-/* NULL options: plain, open, nothing kept across restarts.
-   Sessions and retained messages are kept with
-   .config = "persistence true\nautosave_interval 1\n". */
+/*
+ * Starts mosquitto. With NULL options, it has no TLS, no login and no
+ * persistence. To keep sessions and retained messages across restarts, set
+ *   .config = "persistence true\nautosave_interval 1\n"
+ */
 struct broker *broker_start_mosquitto(const struct broker_options *o);
-/* Settings as fakebroker.py describes, like "recvmax=5"; ends with NULL.  With
-   "tls=server" or another certificate it has those of broker_file. */
+/*
+ * Starts the scripted broker. `settings` is a NULL-terminated list of strings
+ * such as "recvmax=5"; fakebroker.py describes them. A setting "tls=NAME", such
+ * as "tls=server", also generates the certificates listed at broker_file.
+ */
 struct broker *broker_start_fake(const char *const settings[]);
-/* Ends the process and removes its folder; NULL is fine. */
+/* Terminates the broker and removes its folder. Accepts NULL. */
 void broker_stop(struct broker *b);
 
-/* kill -9, and start again on the same port with the same configuration. */
+/*
+ * broker_kill sends SIGKILL. broker_restart terminates the broker if it still
+ * runs, and starts it again with the same port and configuration.
+ */
 void broker_kill(struct broker *b);
 void broker_restart(struct broker *b);
-/* The process stands still: connections live but nothing answers. */
+/*
+ * Stops and continues the process. While it is stopped, its connections stay
+ * open but get no response.
+ */
 void broker_pause(struct broker *b);
 void broker_resume(struct broker *b);
 
 int broker_port(const struct broker *b);
-/* "tcp://127.0.0.1:1883"; with TLS "ssl://localhost:8883". */
+/* Returns a URI like "tcp://127.0.0.1:1883", or "ssl://localhost:8883" with TLS. */
 const char *broker_uri(const struct broker *b);
 /*
- * Path of a file in its folder.  Valid until the next call.  With TLS there are
+ * Returns the path of a file in the broker's folder. The path is valid until
+ * the next call. With TLS, the folder contains:
  *
- *   ca.pem other-ca.pem   and cas/, a folder with ca.pem as OpenSSL finds it
- *   server.pem            of ca for localhost, with server.key; the same with
- *     server-elsewhere    broker.example and *.broker.example instead,
- *     server-address      127.0.0.1 and ::1 instead,
- *     server-expired      valid in 2001,
- *     server-early        valid in 2040
- *   client.pem            of ca, with client.key; the same
- *     client-other        of other-ca,
- *     client-expired      valid in 2001
- *   client-both.pem       certificate and key in one
- *   client-chain.pem      certificate, and half of another one
- *   client-locked.key     the key, opened by "open sesame"
+ *   ca.pem, other-ca.pem  two certificate authorities
+ *   cas/                  a folder with ca.pem under its OpenSSL hash name
+ *   server.pem            signed by ca for localhost; its key is server.key
+ *     server-elsewhere    the same, but for broker.example and *.broker.example
+ *     server-address      the same, but for 127.0.0.1 and ::1
+ *     server-expired      the same, but valid in 2001
+ *     server-early        the same, but valid in 2040
+ *   client.pem            signed by ca; its key is client.key
+ *     client-other        the same, but signed by other-ca
+ *     client-expired      the same, but valid in 2001
+ *   client-both.pem       the certificate and its key in one file
+ *   client-chain.pem      the certificate, followed by half of another one
+ *   client-locked.key     the key, encrypted with the password "open sesame"
  */
 const char *broker_file(struct broker *b, const char *name);
-/* Put a copy of the file from in the place of to, at once. */
+/* Atomically replaces the file `to` with a copy of the file `from`. */
 void broker_replace(struct broker *b, const char *to, const char *from);
-/* Make a file, or replace it. */
+/* Creates or overwrites a file in the broker's folder. */
 void broker_write(struct broker *b, const char *name, const char *text);
 const char *broker_log(const struct broker *b);
 
-/* The scripted broker does a line of its standard input, and has done it when
-   this returns. */
+/*
+ * Sends a command to the scripted broker's standard input, and waits until the
+ * broker has executed it.
+ */
 void broker_tell(struct broker *b, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Lines of the log that hold the text. */
+/* Returns the number of lines in the broker's log that contain the text. */
 size_t broker_count(struct broker *b, const char *text);
-/* Wait up to 10 s until there are so many; 1 if so. */
+/* Waits up to 10 s for `count` log lines with the text. Returns 0 on timeout. */
 int broker_wait(struct broker *b, const char *text, size_t count);
 
-/* A free port of 127.0.0.1 on which nobody listens. */
+/* Returns a port of 127.0.0.1 on which no process listens. */
 int broker_free_port(void);
 
 #endif

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* A message whose sending ends the process, as a fault below us would. */
+/* Kills the process when it sends a message, like a crash in the transport. */
 #ifndef POSTBAG_TEST_DEADLY_H
 #define POSTBAG_TEST_DEADLY_H
 
 #include "postbag/transport.h"
 
-/* From now on sending to this topic ends in SIGKILL.  One transport of the
- * process; topic is borrowed. */
+/*
+ * Makes each later send to this topic raise SIGKILL. Only one transport per
+ * process can be changed in this way. The topic is borrowed.
+ */
 void deadly_make(struct postbag_transport *t, const char *topic);
 
 #endif

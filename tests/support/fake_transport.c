@@ -64,7 +64,7 @@ size_t fake_settle_all(struct fake_transport *t, int reason)
         t, reason >= 0x80 ? POSTBAG_EREFUSED : POSTBAG_OK, reason);
 }
 
-/* ---- the contract ---- */
+/* ---- the transport's operations ---- */
 
 static int decided(
     const struct fake_transport *t, enum fake_call call, int scripted)
@@ -128,7 +128,7 @@ static void read_properties(struct fake_sent *s, const struct postbag_frame *f)
     }
 }
 
-/* FNV-1a over bytes and their number. */
+/* Adds the length and then the bytes to an FNV-1a hash. */
 static uint64_t mix(uint64_t print, const void *bytes, size_t len)
 {
     const unsigned char *p = bytes;
@@ -215,7 +215,8 @@ static int fake_send(struct postbag_transport *base,
     if (t->send_accepts > 0)
         t->send_accepts--;
     if (!t->is_up)
-        return POSTBAG_ELINK; /* lost, but the engine has not seen it yet */
+        /* The link is lost, but the engine has not noticed yet. */
+        return POSTBAG_ELINK;
     record(t, f, token);
     if (t->auto_settle)
         fake_settle(t, t->count - 1, reason_for(t, f->topic));
@@ -318,7 +319,7 @@ struct fake_transport *fake_transport_new(void)
     return t;
 }
 
-/* ---- questions ---- */
+/* ---- queries for tests ---- */
 
 size_t fake_count(const struct fake_transport *t, const char *topic)
 {

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A transport without a network: it records each frame and settles it as the
- * script says, at once or when the test asks.  It keeps the contract of
- * transport.h, and aborts where the engine breaks it (send without a link,
- * connect twice, ...).  One thread.
+ * A mock transport without a network. It records each frame, and settles it
+ * either at once or when the test asks. It follows the contract of transport.h,
+ * and aborts if the engine breaks that contract, for example by sending without
+ * a connection or by connecting twice. Use it from one thread only.
  */
 #ifndef POSTBAG_TEST_FAKE_TRANSPORT_H
 #define POSTBAG_TEST_FAKE_TRANSPORT_H
@@ -14,88 +14,101 @@
 
 enum { FAKE_SENDS = 4096 };
 
-/* What can fail. */
+/* The operations that a test can make fail. */
 enum fake_call { FAKE_CONNECT, FAKE_SEND, FAKE_SUBSCRIBE, FAKE_CHECK };
 
-/* A frame that was accepted. */
+/* The record of a frame that the transport accepted. */
 struct fake_sent {
     uint32_t token, generation;
     int is_settled;
     size_t payload_len;
     unsigned retain;
     char topic[64];
-    char payload[64]; /* its beginning */
-    char id[40];      /* user properties; "" without */
-    char key[40];
-    long long seq; /* from sequence; 0 without */
+    char payload[64]; /* the first 63 bytes */
+    char id[40];      /* the user property "id", or "" */
+    char key[40];     /* the user property "partitionkey", or "" */
+    long long seq;    /* from the user property "sequence", or 0 */
     uint32_t expiry_s;
-    uint64_t print; /* differs where two frames do, but for expiry_s */
-    const struct postbag_frame *frame; /* only during on_send */
+    uint64_t print; /* a hash of the frame, without expiry_s */
+    const struct postbag_frame *frame; /* valid only during on_send */
 };
 
 struct fake_transport {
     struct postbag_transport base;
     const struct postbag_transport_events *up;
-    struct postbag_connect connect; /* the last */
+    struct postbag_connect connect; /* the argument of the last connect */
     int is_connecting, is_up;
 
-    /* Script.  connect_err: what connect answers; auto_up: the CONNACK, which
-       is `link`, comes at once. */
+    /* The test sets the following fields to script the transport. connect
+     * returns connect_err. If auto_up is set, the CONNACK arrives at once, with
+     * the values in `link`. */
     int connect_err;
     int auto_up;
     struct postbag_link link;
-    uint32_t servers; /* as many of them; 0: one */
-    /* send_err: what send answers, after send_accepts more sends. */
+    uint32_t servers; /* the number of servers; 0 means one */
+    /* send returns send_err, after it has accepted send_accepts more frames. */
     int send_err;
     unsigned send_accepts;
     int subscribe_err;
-    int is_suback_kept_back; /* subscribe is not answered */
-    int check_err;           /* what check answers */
-    /* asked at each call, if it is set: what it answers instead, or 0 */
+    int is_suback_kept_back; /* subscribe gets no SUBACK */
+    int check_err;           /* the result of check */
+    /* An optional callback for each operation in enum fake_call. It returns the
+     * error with which the operation fails, or 0. */
     int (*decide)(void *ctx, enum fake_call call);
     void *decide_ctx;
-    const char *client; /* who it is for the broker; NULL: somebody else */
-    /* is_transferring: bytes wait for the peer, and at each question it has
-       taken so many more. */
+    /* Stands for the client id: two transports with the same non-NULL pointer
+     * are rivals. */
+    const char *client;
+    /* The operation `transfers` returns is_transferring, which means that bytes
+     * are waiting for the peer. Each call adds `takes` to `taken`, the number
+     * of bytes that the peer has accepted. */
     int is_transferring;
     uint64_t taken, takes;
-    /* auto_settle: each send settles at once, as reason says (0: PUBACK of
-       success), or as refuse_reason where its topic is refuse_topic. */
+    /* If auto_settle is set, each send settles at once with the reason code
+     * `reason` (0 is a successful PUBACK). A send to refuse_topic gets
+     * refuse_reason instead. */
     int auto_settle;
     int reason;
     const char *refuse_topic;
     int refuse_reason;
-    const char *refuse_text; /* Reason String of refusals; NULL: none */
+    const char *refuse_text; /* the Reason String of refusals, or NULL */
     /* Called before a frame is recorded. */
     void (*on_send)(void *ctx, const struct fake_sent *s);
     void *on_send_ctx;
 
-    /* Record. */
+    /* The following fields record what the engine did. */
     unsigned is_corked;
     unsigned connects, disconnects, aborts, subscribes;
-    unsigned *destroyed;                   /* counted there; may be NULL */
-    const struct postbag_profile *checked; /* the last that was asked for */
+    /* Destroy increments this counter, unless the pointer is NULL. */
+    unsigned *destroyed;
+    const struct postbag_profile *checked; /* the argument of the last check */
     struct fake_sent sent[FAKE_SENDS];
     size_t count;
     size_t in_flight, most_in_flight;
-    size_t bytes, most_bytes; /* topic and payload, in flight */
+    size_t bytes, most_bytes; /* bytes of topic and payload in flight */
 };
 
-/* MQTT 5, up at once, nothing settles by itself.  Freed by destroy. */
+/*
+ * Creates an MQTT 5 transport that connects at once and settles nothing by
+ * itself. Its destroy operation frees it.
+ */
 struct fake_transport *fake_transport_new(void);
 
-/* The CONNACK of the attempt that runs. */
+/* Delivers the CONNACK for the current connection attempt. */
 void fake_come_up(struct fake_transport *t);
 void fake_lose(struct fake_transport *t, int err, int reason);
 
-/* Settle the i-th send: reason 0, or the PUBACK's of 0x80 and more. */
+/* Settles the i-th send with a PUBACK reason code. 0x80 and above are refusals. */
 void fake_settle(struct fake_transport *t, size_t i, int reason);
-/* Settle what is in flight, oldest first; returns how many. */
+/* Settles all sends in flight, oldest first, and returns their number. */
 size_t fake_settle_all(struct fake_transport *t, int reason);
 
-/* How often a topic was sent. */
+/* Returns the number of recorded sends to a topic. */
 size_t fake_count(const struct fake_transport *t, const char *topic);
-/* Topics from the i-th send on, joined by blanks; until the next call. */
+/*
+ * Returns the topics from the i-th send on, separated by spaces. The result is
+ * valid until the next call.
+ */
 const char *fake_topics(const struct fake_transport *t, size_t i);
 
 #endif

@@ -1,38 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The firmware of the tests: an engine with its relay thread, and, when told
- * to, work of its own.
+ * Test firmware: an engine with its relay thread, and an optional workload.
  *
  *   gateway DB uri=... client_id=... [option=value ...]
  *
- * Options are those of the engine and of the Paho transport, and
+ * It accepts the options of the engine, the Paho transport and trouble.h, and
+ * these:
  *
- *   work=N      commit N transactions, each with one row in table state and
- *               one message (payload: the row's n; key: one of four)
- *   gap_us=N    wait so long between two of them
- *   no_put=1    without the messages
- *   tolerate=1  say "refused N NAME", the error's, where a transaction fails;
- *               else it ends the firmware
- *   sync=NAME   synchronous of its own connection (FULL)
- *   deadly=T    crash when a message of topic T is handed to the transport
- *   hold_us=N   keep each of these transactions open for so long
- *   commands=F  subscribe to the filter F; a command adds a row to table
- *               effect, and is answered if it names a response topic; the
- *               point "handler" is passed before it returns
- *   pull=F      the same, but its own thread pulls them, in place of work; the
- *               points of a handled command are passed, too
- *   poison=ID   crash in the handler of the command with this id
- *   failing=F   one more consumer, that adds no row: it asks for another try
- *               of whatever has a topic that ends in "bad"
- *   slow=F      one more, that adds its row to table effect after slow_ms=N
- *   slow_part=F  one more, that waits for slow_ms=N before its transaction
+ *   work=N       commit N transactions, each with one row in the table state
+ *                and one message (payload: the row's n; key: one of four)
+ *   gap_us=N     wait N microseconds between these transactions
+ *   hold_us=N    keep each of them open for N microseconds
+ *   no_put=1     write only the rows, and no messages
+ *   tolerate=1   if a transaction fails, print "refused N ERROR_NAME" and
+ *                continue instead of exiting
+ *   sync=NAME    PRAGMA synchronous of the firmware's connection (default FULL)
+ *   deadly=T     crash when a message with topic T is passed to the transport
+ *   commands=F   subscribe to the filter F; the handler adds a row to the table
+ *                effect, replies if the command has a response topic, and
+ *                passes the crash point "handler" before it returns
+ *   pull=F       like commands, but the main thread pulls the commands instead
+ *                of doing `work`; it also passes the "handle.*" crash points
+ *   poison=ID    crash in the handler of the command with this id
+ *   failing=F    add a consumer that commits no row, and asks for a retry of
+ *                each command whose topic ends in "bad"
+ *   slow=F       add a consumer that waits for slow_ms=N and then adds its row
+ *                to the table effect
+ *   slow_part=F  add a consumer that waits for slow_ms=N before its transaction
  *
- * and those of trouble.h.
+ * On standard output it prints "ready", "thread TID" (the committing thread),
+ * "committed N" after each commit, and "worked" after the last commit. The log
+ * goes to standard error.
  *
- * It says on standard output "ready", "thread TID" (the one that commits),
- * "committed N" after each commit and "worked" after the last; the log goes
- * to standard error.  SIGTERM ends it in order; SIGUSR1 and SIGUSR2 make their
- * handler tell that the network is back, or gone; SIGHUP: offspring.h.
+ * SIGTERM shuts it down cleanly. SIGUSR1 hints to the engine that the network
+ * is up, and SIGUSR2 that it is down. SIGHUP starts the children of
+ * offspring.h.
  */
 #include <signal.h>
 #include <sqlite3.h>
@@ -118,7 +120,7 @@ static void die(const char *format, ...)
 
 static void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* One write for a line, so that a kill leaves whole lines only. */
+/* Prints with a single write, so that a kill never leaves a partial line. */
 static void say(const char *format, ...)
 {
     va_list args;
@@ -159,10 +161,14 @@ static void add_effect(sqlite3 *db, const struct postbag_command *cmd)
     sqlite3_finalize(s);
 }
 
-/* A true one: the worker's thread has blocked what raise() would send. */
+/*
+ * Causes a real segmentation fault, because the worker thread blocks the signal
+ * that raise() would send.
+ */
 static void crash(void)
 {
-    volatile char *volatile nowhere = NULL; /* or -O2 leaves the store out */
+    /* Without volatile, -O2 removes the store. */
+    volatile char *volatile nowhere = NULL;
 
     *nowhere = 'x';
 }
@@ -196,7 +202,7 @@ static enum postbag_outcome handle_or_fail(
     (void)ctx;
     if (len < 3 || strcmp(cmd->topic + len - 3, "bad") != 0)
         return POSTBAG_DONE;
-    add_effect(postbag_writer_db(w), cmd); /* which is rolled back */
+    add_effect(postbag_writer_db(w), cmd); /* the retry rolls this back */
     return POSTBAG_RETRY;
 }
 
@@ -321,7 +327,7 @@ static void shut(struct gateway *g)
         die("close: %s", sqlite3_errmsg(g->db));
 }
 
-/* The handler runs whenever, also amid a call of ours. */
+/* The signal handler can run at any time, even during a Postbag call. */
 static struct postbag *hinted;
 
 static void on_hint(int number)
@@ -371,7 +377,7 @@ static int put(struct gateway *g, long n, const struct postbag_id *id)
     return postbag_put(g->writer, &m, NULL);
 }
 
-/* 0, or SQLite's error. */
+/* Inserts a row into the table state, and returns SQLite's result code. */
 static int add_state(struct gateway *g, long n, const struct postbag_id *id)
 {
     sqlite3_bind_int64(g->insert, 1, n);
@@ -380,7 +386,7 @@ static int add_state(struct gateway *g, long n, const struct postbag_id *id)
     return sqlite3_reset(g->insert);
 }
 
-/* The name of what refused the transaction; NULL: it is committed. */
+/* Runs one transaction. Returns NULL if it committed, or else the error's name. */
 static const char *commit_one(struct gateway *g, long n)
 {
     struct postbag_id id;
@@ -403,7 +409,7 @@ static const char *commit_one(struct gateway *g, long n)
     return postbag_error_name(err);
 }
 
-/* Has SIGTERM come within so long? */
+/* Waits up to wait_us for a signal, and returns whether it was SIGTERM. */
 static int is_told_to_stop(struct gateway *g, uint32_t wait_us)
 {
     struct timespec wait = {.tv_sec = wait_us / 1000000,
@@ -471,7 +477,8 @@ int main(int argc, char **argv)
     static struct gateway g;
 
     read_words(&g, argc, argv);
-    /* before any thread starts, so that all of them leave it to run */
+    /* Block these signals before any thread starts. All threads inherit the
+     * mask, so only is_told_to_stop receives them. */
     sigemptyset(&g.stop);
     sigaddset(&g.stop, SIGTERM);
     sigaddset(&g.stop, SIGHUP);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Draws ids and writes them, 16 bytes each, to standard output:
+ * Generates ids and writes them to standard output, 16 bytes each:
  *
- *   ids COUNT          COUNT of the process, then COUNT of a child of its
- *   ids COUNT clock    the same as a bad generator would: seeded with the clock
+ *   ids COUNT          COUNT ids from this process, then COUNT from a child
+ *   ids COUNT clock    the same, but from a bad generator seeded with the clock
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,7 +46,7 @@ int main(int argc, char **argv)
     if (argc < 2)
         return 2;
     count = strtoul(argv[1], NULL, 10);
-    /* so that the child has what the generator had begun with */
+    /* Use the generator before the fork, so that the child inherits its state. */
     if (draw(1, bad) != 0 || draw(count - 1, bad) != 0)
         return 1;
     if (fork() == 0)

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Preloaded into a program, it kills it with SIGKILL at its N-th call of a
- * kind, counted over all its threads (a tracer counts each thread by itself):
+ * A preloaded library that kills its program with SIGKILL at the N-th call of
+ * one kind. It counts calls across all threads, whereas a tracer counts per
+ * thread.
  *
- *   KILLPOINT=KIND:N       before that call
- *   KILLPOINT=KIND:N:half  in the midst: after half of what it writes
- *   KILLPOINT=fdatasync:N:fail  it lives on: that call has failed
- *   KILLPOINT=KIND:N:hang  it lives on: that call never returns
+ *   KILLPOINT=KIND:N            die before that call
+ *   KILLPOINT=KIND:N:half       die after that call has written half its data
+ *   KILLPOINT=fdatasync:N:fail  do not die, but make that call fail
+ *   KILLPOINT=KIND:N:hang       do not die, but block in that call for ever
  *
- * KIND: pwrite64, fdatasync, fsync, ftruncate64, unlink, rename; of sockets,
- * send (writev, send or write) and recv (which kills after it, when something
- * has come).
+ * KIND is pwrite64, fdatasync, fsync, ftruncate64, unlink, rename, send or
+ * recv. The kind send covers writev, send and write on sockets. The kind recv
+ * counts only calls that return data, and kills after the call.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -26,14 +27,14 @@
 
 static atomic_ulong passed;
 
-/* ISO C does not convert a pointer to data into one to a function. */
+/* ISO C cannot convert a data pointer to a function pointer. */
 #define NEXT(function) \
     __extension__ __typeof__(&function) next = \
         (__typeof__(&function))dlsym(RTLD_NEXT, #function)
 
 enum ending { DIES, DIES_HALFWAY, FAILS, HANGS };
 
-/* Is this the call, and how does it end? */
+/* Counts a call. If KILLPOINT selects it, sets *how and returns 1, or hangs. */
 static int is_it(const char *kind, enum ending *how)
 {
     const char *point = getenv("KILLPOINT");
@@ -75,7 +76,10 @@ static int is_socket(int fd)
     return fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode);
 }
 
-/* So many of size bytes are still written: all, if it lives on. */
+/*
+ * Returns how many of `size` bytes to write, and sets *dies if the process must
+ * die after the write.
+ */
 static size_t cut(const char *kind, size_t size, int *dies)
 {
     enum ending how;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Disks in memory: their processes, power, faults.  See memdisk.h. */
+/* In-memory disks: processes, power cuts and injected faults. See memdisk.h. */
 #include "memdisk.h"
 
 #include <stdio.h>
@@ -72,7 +72,7 @@ struct memdisk *memdisk_of(const char *path, const char **name_out)
     return d;
 }
 
-/* All of its numbers are free again. */
+/* Resets the disk's processes, and cancels any scheduled kill or failure. */
 static void renew(struct memdisk *d)
 {
     nobody_has_it_open(d);
@@ -143,7 +143,7 @@ void memdisk_kill(struct memdisk *d, unsigned process)
 
 /* ---- calls ------------------------------------------------------------- */
 
-/* Is it this call's turn?  Then the trap is shut. */
+/* Counts a matching call. Returns 1 at the nth one, which disarms the trap. */
 static int springs(struct trap *t, enum memdisk_call call)
 {
     if (t->nth == 0 || (t->call != call && t->call != MEMDISK_ANY))
@@ -290,7 +290,7 @@ static uint64_t mix_bytes(uint64_t h, const unsigned char *at, size_t len)
     return mix(h, word ^ (uint64_t)len << 56);
 }
 
-/* Files stand in any order. */
+/* The files' hashes are added, so the order of the files does not matter. */
 uint64_t memdisk_print(const struct memdisk *d)
 {
     uint64_t sum = 0;
@@ -336,7 +336,8 @@ unsigned char *memdisk_bytes(
     *len_out = 0;
     if (f == NULL || !f->is_there)
         return NULL;
-    bytes_resize(&f->now, f->now.len + 1); /* so that there is a pointer */
+    /* Allocate, so that an empty file does not return NULL. */
+    bytes_resize(&f->now, f->now.len + 1);
     f->now.len--;
     *len_out = f->now.len;
     return f->now.at;

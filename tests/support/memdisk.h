@@ -1,32 +1,29 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A disk in memory, below the real SQLite: a VFS of ours whose processes can
- * be killed, whose power can be cut and whose calls can fail, at any moment,
- * and which does the same again from the same seed.
+ * An in-memory disk for the real SQLite, implemented as a VFS. At any point, a
+ * test can kill a process, cut the power or make a call fail. The same seed
+ * always gives the same result.
  *
- * What a power cut leaves of a file:
+ * A power cut keeps all synced data. Each change since a file's last sync may
+ * be kept or lost, and a write may be kept in part, sector by sector. Files are
+ * independent of each other, and the order of changes is not respected.
  *
- *     what was synced                is there
- *     what came after the last sync  is there, or is not, or in part, by
- *                                    sectors; each file for itself, and
- *                                    nothing keeps its order
+ * A new file's name is durable after the file's first sync. A deletion is
+ * durable after a sync of the folder. SQLite syncs the folder with the first
+ * sync of a new journal or WAL, and when it asks for that in xDelete.
+ * Preallocation (SQLITE_FCNTL_SIZE_HINT) is an ordinary change of the file's
+ * size. The -shm is memory that a database's connections share. It disappears
+ * with the last connection, and in a power cut.
  *
- * A file's name is there after the file's first sync.  That of a deleted one is
- * gone for good when the folder is synced, which SQLite does with the first
- * sync of a new journal or WAL, and where it says so.  The room that SQLite
- * asks for ahead (SQLITE_FCNTL_SIZE_HINT) is a change of the file's size as any
- * other.  The -shm is memory: of a file's connections while there are any, gone
- * with the last of them and after a power cut.
+ * A simulated process is just a number. A connection belongs to the process
+ * that was current when it was opened. After a process is killed, its calls
+ * fail with SQLITE_IOERR and change nothing, its -shm mappings become private,
+ * and its locks are released. So a test can kill the code under test at any
+ * point, let it run to its end without effect, and close it without leaks.
  *
- * A process is a number: connections belong to the one that was current when
- * they were opened.  The calls of a dead one fail with SQLITE_IOERR and change
- * nothing, what it has mapped of a -shm is its own from then on, its locks are
- * free.  So a test kills the code under test in the middle of whatever it does,
- * lets it run on to its end in a void, closes it, and nothing leaks.
- *
- * Also SQLite's clock, its randomness and its sleep come from here.  SQLite has
- * one of each for all files.  One thread.  What goes wrong here ends the test
- * program.
+ * This VFS also supplies SQLite's clock, random numbers and sleep, which are
+ * global for all files. Use it from one thread only. An error in the simulation
+ * itself aborts the test program.
  */
 #ifndef POSTBAG_TESTS_MEMDISK_H
 #define POSTBAG_TESTS_MEMDISK_H
@@ -36,16 +33,16 @@
 
 struct memdisk;
 
-/* What is left of that which was not synced. */
+/* Which unsynced changes survive a power cut. */
 enum memdisk_left {
     MEMDISK_NOTHING,
-    MEMDISK_ALL,  /* as when only processes end */
-    MEMDISK_TORN, /* all, but of the last write only some sectors */
-    MEMDISK_SOME, /* each change is there, is not, or (a write) in part */
+    MEMDISK_ALL,  /* all of them, as when only the processes die */
+    MEMDISK_TORN, /* all, but only some sectors of the last write */
+    MEMDISK_SOME, /* each change is kept, lost or (if it is a write) torn */
     MEMDISK_LEFTS
 };
 
-/* The calls that a disk can be asked for, for memdisk_fail and its counts. */
+/* The kinds of call on a disk, for injecting faults and for counting. */
 enum memdisk_call {
     MEMDISK_OPEN,
     MEMDISK_READ,
@@ -60,94 +57,128 @@ enum memdisk_call {
     MEMDISK_CALLS
 };
 
-/* Once, before the program's first connection: becomes SQLite's default VFS.
- * Paths that begin with "/disk" are ours; others go to SQLite's own. */
+/*
+ * Makes this SQLite's default VFS. Call it once, before the first connection.
+ * It handles paths from memdisk_path, and passes all others to SQLite's own
+ * VFS.
+ */
 void memdisk_install(void);
 
-/* An empty disk.  SQLite's random numbers begin anew, from this seed. */
+/* Creates an empty disk, and reseeds SQLite's random numbers with `seed`. */
 struct memdisk *memdisk_new(uint64_t seed);
-/* No connection to it is open, not even a dead one. */
+/* Frees the disk. All connections must be closed, even those of dead processes. */
 void memdisk_free(struct memdisk *d);
-/* "/disk7/NAME": what SQLite and Postbag are given; until the next call. */
+/*
+ * Returns the path to give to SQLite and Postbag, such as "/disk7/NAME". It is
+ * valid until the next call.
+ */
 const char *memdisk_path(const struct memdisk *d, const char *name);
-/* Files on it become those of another one, as they stand there, with what a
- * power cut may take back; processes are as new.  Nobody has it open. */
+/*
+ * Replaces the files of `to` with those of `from`, including their unsynced
+ * changes, and resets the processes of `to`. No connection to `to` may be open.
+ */
 void memdisk_copy(struct memdisk *to, const struct memdisk *from);
 
 /* ---- Processes and power ----------------------------------------------- */
 
-/* Connections that are opened from now on are of this process (0 at first); its
- * journals go with the connection.  Those of a dead one cannot be opened. */
+/*
+ * Sets the current process, which is 0 at first. Connections opened from now on
+ * belong to it, and so do their journals. A dead process cannot open any.
+ */
 void memdisk_process(struct memdisk *d, unsigned process);
-/* Another process of that number: the connections of the old one stay dead. */
+/* Reuses the number for a new process. The old one's connections stay dead. */
 void memdisk_revive(struct memdisk *d, unsigned process);
-/* SIGKILL. */
+/* Kills a simulated process, as SIGKILL would. */
 void memdisk_kill(struct memdisk *d, unsigned process);
 int memdisk_is_dead(const struct memdisk *d, unsigned process);
-/* All processes that there were die, and of the files is there what a power cut
- * leaves.  The luck hangs on the seed only. */
+/*
+ * Cuts the power: kills all processes, and keeps the unsynced changes that
+ * `left` selects. Random choices depend only on the seed.
+ */
 void memdisk_cut(struct memdisk *d, enum memdisk_left left, uint64_t seed);
-/* The nth call of this kind from now on, of this process or, if it is negative,
- * of any: the process that makes it dies before what it asks for is done.  0:
- * none.  died: called then, from within the call; may be NULL.  memdisk_cut may
- * be called from within it, and this. */
+/*
+ * Kills `process` at its nth call of this kind from now on, before the call
+ * takes effect. If `process` is negative, the calls of all processes count, and
+ * the caller of the nth dies. An nth of 0 cancels the kill.
+ *
+ * `died` may be NULL. It runs inside the fatal call, and may itself call
+ * memdisk_cut and memdisk_die_at.
+ */
 void memdisk_die_at(struct memdisk *d, int process, enum memdisk_call call,
     uint64_t nth, void (*died)(void *ctx), void *ctx);
 
 /* ---- Failing calls ----------------------------------------------------- */
 
-/* The nth call of this kind from now on, and if for_good is set all later
- * ones, answer rc (SQLITE_IOERR_WRITE, SQLITE_FULL, SQLITE_NOMEM ...) and do
- * nothing; of a write that fails half may be done (is_half).  nth 0: none.
- * Letting go of a lock never fails, nor does a barrier; they do not count. */
+/*
+ * Makes the nth call of this kind from now on return rc without effect.
+ * Examples of rc are SQLITE_IOERR_WRITE, SQLITE_FULL and SQLITE_NOMEM. With
+ * for_good, all later calls of the kind fail too. With is_half, a failing write
+ * still writes half its data. An nth of 0 cancels the failure. Unlocks and
+ * barriers never fail and are not counted.
+ */
 void memdisk_fail(struct memdisk *d, enum memdisk_call call, uint64_t nth,
     int rc, int for_good, int is_half);
-/* Calls so far; failed ones too, but not those of the dead. */
+/*
+ * Returns the number of calls, including failed ones but not those of dead
+ * processes.
+ */
 uint64_t memdisk_calls(const struct memdisk *d, enum memdisk_call call);
-/* Most bytes of all files but the -shm; of a write beyond only what fits is
- * done, and it answers SQLITE_FULL.  0: no end. */
+/*
+ * Limits the total size of all files except the -shm. A write beyond the limit
+ * writes the part that fits and returns SQLITE_FULL. 0 means no limit.
+ */
 void memdisk_room(struct memdisk *d, size_t bytes);
-/* 1: the disk takes no sync for one, as some do that say they had. */
+/* If `lies` is 1, syncs report success but do nothing, as on some real disks. */
 void memdisk_lie(struct memdisk *d, int lies);
-/* Bytes in a sector, by which writes are torn: 512, as at first, or 4096.
- * SQLite hears 4096, as from its own VFS. */
+/*
+ * Sets the sector size at which writes are torn: 512 (the default) or 4096. The
+ * size reported to SQLite is always 4096, as in its own VFS.
+ */
 void memdisk_sector(struct memdisk *d, unsigned bytes);
 
 /* ---- Watching ---------------------------------------------------------- */
 
-/* Called before each change (of a file made: MEMDISK_OPEN), from within the
- * call: what was promised by then is promised for the disk as it stands.  NULL:
- * no more.  It may kill, cut, and open connections to other disks. */
+/*
+ * Sets a callback that runs just before each change to the disk; NULL removes
+ * it. Creating a file is reported as MEMDISK_OPEN. In the callback, everything
+ * reported as durable so far must already be on the disk. The callback may kill
+ * processes, cut the power, and open connections to other disks.
+ */
 void memdisk_watch(struct memdisk *d,
     void (*changing)(void *ctx, enum memdisk_call how), void *ctx);
-/* Changes so far. */
+/* Returns the number of changes to the disk so far. */
 uint64_t memdisk_changes(const struct memdisk *d);
-/* Changes that a power cut may take back. */
+/* Returns the number of unsynced changes, which a power cut may undo. */
 size_t memdisk_pending(const struct memdisk *d);
 /* Was the last change a write to more than one sector? */
 int memdisk_can_be_torn(const struct memdisk *d);
-/* Another disk becomes what a power cut would leave of this one now. */
+/* Fills the disk `out` with the files that a power cut would leave on `d` now. */
 void memdisk_image(const struct memdisk *d, enum memdisk_left left,
     uint64_t seed, struct memdisk *out);
-/* A number of all files' names and contents: equal where they are. */
+/* Returns a hash of the names and contents of all files. */
 uint64_t memdisk_print(const struct memdisk *d);
 
 /* ---- Time -------------------------------------------------------------- */
 
-/* What SQLite's clock reads from now on, and what its sleeps do
- * (microseconds), for files on all disks.  NULLs, as at first: it stands at
- * 2027-01-15, and sleeping does nothing. */
+/*
+ * Sets SQLite's clock and sleep function, for all disks. With NULL, which is
+ * the default, the clock stays at 2027-01-15 and a sleep returns at once.
+ */
 void memdisk_clock(int64_t (*wall_ms)(void *ctx),
     void (*sleep_us)(void *ctx, int us), void *ctx);
 
 /* ---- Contents ---------------------------------------------------------- */
 
-/* A file's bytes, to damage or to look at; NULL: there is none.  Borrowed until
- * the next change. */
+/*
+ * Returns a file's bytes for the test to inspect or damage, or NULL if the file
+ * does not exist. The pointer is valid until the next change.
+ */
 unsigned char *memdisk_bytes(
     struct memdisk *d, const char *name, size_t *len_out);
-/* Put a file there, synced; replaces one of that name, and nobody has it
- * open.  bytes NULL: it is deleted. */
+/*
+ * Creates or replaces a file, and syncs it. If `bytes` is NULL, deletes the
+ * file. No live process may have it open.
+ */
 void memdisk_put(
     struct memdisk *d, const char *name, const void *bytes, size_t len);
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Files of a disk in memory (memdisk.h): their bytes as they stand, and what
- * changed since the last sync, each change with what it replaced.  So a sync
- * only forgets, and what a power cut leaves is made by undoing all of it and
- * doing some of it again.
+ * The files of an in-memory disk (memdisk.h). Each file has its current bytes
+ * and a list of the changes since its last sync, with the data that each change
+ * replaced. A sync just clears the list. A power cut undoes the listed changes
+ * and then reapplies some of them.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -111,7 +111,7 @@ static size_t keep(struct file *f, const void *data, size_t len)
     return at;
 }
 
-/* A change of `len` bytes from `at` on; what stands there is kept. */
+/* Records a change of `len` bytes at offset `at`, and saves the old bytes. */
 static struct change *note(
     struct file *f, enum change_kind kind, size_t at, size_t len)
 {
@@ -186,7 +186,7 @@ void file_copy(struct file *to, const struct file *from)
 
 /* ---- what a power cut leaves ------------------------------------------- */
 
-/* A file while it is made. */
+/* The state of a file while the result of a power cut is computed. */
 struct image {
     const struct file *of;
     int is_there;
@@ -221,7 +221,7 @@ static void apply(struct image *i, const struct change *c)
     }
 }
 
-/* Each sector of a write, or not. */
+/* Applies or skips each sector of a write at random. */
 static void apply_torn(struct image *i, const struct change *c)
 {
     size_t next;
@@ -245,7 +245,10 @@ static void apply_by_luck(struct image *i, const struct change *c)
         apply(i, c);
 }
 
-/* The name in it: what is left of a file does not hang on that of others. */
+/*
+ * Mixes the file's name into the seed, so that the result for one file does not
+ * depend on the other files.
+ */
 static uint64_t luck_of(const struct file *f, uint64_t seed)
 {
     for (const char *c = f->name; *c != '\0'; c++)
@@ -253,7 +256,10 @@ static uint64_t luck_of(const struct file *f, uint64_t seed)
     return seed;
 }
 
-/* All changes but the last `tail`. */
+/*
+ * Keeps the changes that survive the power cut. It undoes the last `tail`
+ * changes, and reapplies them as `left` specifies.
+ */
 static void leave_some(struct image *i, enum memdisk_left left, int is_last)
 {
     const struct file *f = i->of;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Between the parts of memdisk*.c: a disk, its files, and who has them open.
- * See memdisk.h. */
+/*
+ * Internal declarations of memdisk*.c: disks, files and open handles. See
+ * memdisk.h.
+ */
 #ifndef POSTBAG_TESTS_MEMDISK_PARTS_H
 #define POSTBAG_TESTS_MEMDISK_PARTS_H
 
@@ -10,7 +12,7 @@
 
 enum {
     NAME_BYTES = 64,
-    SHM_REGIONS = 16,  /* of a WAL of 65,000 frames */
+    SHM_REGIONS = 16,  /* enough for a WAL of 65,000 frames */
     SHM_BYTES = 32768, /* SQLite's WALINDEX_PGSZ */
     SHM_LOCKS = SQLITE_SHM_NLOCK,
     SQLITE_SECTOR = 4096
@@ -21,16 +23,18 @@ struct bytes {
     size_t len, size;
 };
 
-/* How a file was changed, so that it can be undone and done again.  Offsets are
- * those of file.kept. */
+/*
+ * A change to a file, recorded so that it can be undone and reapplied. `fresh`
+ * and `was_at` are the offsets of the new and the old bytes in file.kept.
+ */
 enum change_kind { MADE, WRITTEN, SIZED, DELETED };
 
 struct change {
     enum change_kind kind;
-    size_t at; /* SIZED: the new size */
+    size_t at; /* the offset in the file; for SIZED, the new size */
     size_t len, fresh;
-    size_t was_len, was_at; /* what it replaced, from `at` on */
-    size_t was_size;        /* of the file before */
+    size_t was_len, was_at; /* the old bytes, which began at offset `at` */
+    size_t was_size;        /* the file's size before the change */
 };
 
 struct shm {
@@ -43,39 +47,40 @@ struct file {
     char name[NAME_BYTES];
     int is_there;
     struct bytes now;
-    /* since the last sync */
+    /* The changes since the last sync. `kept` stores their old and new bytes. */
     struct change *changes;
     size_t count, room;
     struct bytes kept;
     struct shm shm;
 };
 
-/* An open file, as SQLite holds it. */
+/* An open file: this VFS's subclass of sqlite3_file. */
 struct handle {
-    sqlite3_file base; /* first: SQLite's */
+    sqlite3_file base; /* must be the first member */
     struct memdisk *disk;
     struct file *file;
     struct handle *next;
     unsigned process;
     int is_dead;
-    int deletes; /* when it is closed */
+    int deletes; /* delete the file on close */
     int is_new;  /* a journal whose name is not synced */
-    /* a database's: how SQLite spells it and its journals */
+    /* For a main database: SQLite's pointers to its path and to the paths of
+     * its journal and WAL. */
     const char *spelt, *journal, *wal;
     int level; /* SQLITE_LOCK_NONE ... */
     int keeps_wal, is_powersafe;
     size_t chunk;
     /* the -shm */
     int is_mapped;
-    unsigned shared, exclusive; /* locks, by bits */
+    unsigned shared, exclusive; /* bit masks of the locks held */
     volatile void *views[SHM_REGIONS];
-    int has_own_views; /* of a dead one */
+    int has_own_views; /* the views are private copies, after a kill */
 };
 
-/* What happens to a call: its nth from now on. */
+/* Triggers a failure or a kill at the nth call of a kind from now on. */
 struct trap {
     enum memdisk_call call;
-    uint64_t nth; /* 0: it is not set */
+    uint64_t nth; /* calls left; 0 if the trap is not armed */
 };
 
 struct memdisk {
@@ -84,7 +89,7 @@ struct memdisk {
     struct file *files;
     struct handle *handles;
     unsigned process;
-    unsigned char *dead; /* by process */
+    unsigned char *dead; /* one flag per process */
     size_t processes;
     uint64_t calls[MEMDISK_CALLS];
     uint64_t changes;
@@ -100,52 +105,61 @@ struct memdisk {
     void *died_ctx;
     void (*changing)(void *ctx, enum memdisk_call how);
     void *changing_ctx;
-    struct file *last; /* was changed last, by a write */
+    struct file *last; /* the file of the last change, if that was a write */
 };
 
-/* ---- memdisk_files.c: bytes, and what happened to them ---- */
+/* ---- memdisk_files.c: file contents and their changes ---- */
 
 __attribute__((noreturn, format(printf, 1, 2))) void memdisk_stop(
     const char *format, ...);
-/* NULL: there never was one. */
+/* Finds a file, even a deleted one. Returns NULL if the name was never used. */
 struct file *memdisk_file(const struct memdisk *d, const char *name);
 struct file *memdisk_make_file(struct memdisk *d, const char *name);
 void memdisk_free_files(struct memdisk *d);
-/* Change it, and keep how. */
+/* These change a file and record the change. file_sync clears the record. */
 void file_make(struct file *f);
 void file_write(struct file *f, size_t at, const void *data, size_t len);
 void file_resize(struct file *f, size_t size);
 void file_delete(struct file *f);
 void file_sync(struct file *f);
-/* As a sync of the folder: if it was deleted, that stays so. */
+/* Makes a deletion of the file durable, as a sync of its folder does. */
 void file_sync_name(struct file *f);
 void bytes_resize(struct bytes *b, size_t len);
 void bytes_put(struct bytes *b, size_t at, const void *data, size_t len);
-/* The file of another disk becomes this one, with its changes. */
+/* Copies a file to another disk, with its unsynced changes. */
 void file_copy(struct file *to, const struct file *from);
-/* `to` becomes what a power cut leaves of `from`; they may be the same.
- * is_last: the last write was to it. */
+/*
+ * Sets `to` to the state of `from` after a power cut. They may be the same
+ * file. is_last says that the disk's last change was a write to `from`.
+ */
 void file_cut(struct file *to, const struct file *from, enum memdisk_left left,
     uint64_t seed, size_t sector, int is_last);
 
 /* ---- memdisk.c ---- */
 
-/* The disk and the name on it that a path means; NULL: none of ours. */
+/* Splits a path into its disk and file name. Returns NULL for a real path. */
 struct memdisk *memdisk_of(const char *path, const char **name_out);
-/* Count a call, and say what comes of it: SQLITE_OK, or an error without it
- * being done. */
+/*
+ * Counts a call. Returns SQLITE_OK if it may proceed, or else the error with
+ * which it must fail.
+ */
 int memdisk_call(struct memdisk *d, unsigned process, enum memdisk_call call);
-/* The same of a call of an open file: a connection stays dead when its
- * process's number has become another's. */
+/*
+ * Like memdisk_call, for a call on an open file. A dead connection stays dead
+ * even if a new process reuses its process number.
+ */
 int handle_call(struct handle *h, enum memdisk_call call);
-/* The same of a call that cannot fail by itself; 0: its caller is dead. */
+/*
+ * Like handle_call, for a call that cannot fail. Returns 0 if the caller is
+ * dead.
+ */
 int handle_is_alive(struct handle *h, enum memdisk_call call);
 void memdisk_changing(struct memdisk *d, enum memdisk_call how);
 
 /* ---- memdisk_time.c ---- */
 
 uint64_t memdisk_draw(uint64_t *state);
-/* What SQLite's generator begins with. */
+/* Reseeds SQLite's random number generator. */
 void memdisk_begin_luck(uint64_t seed);
 void memdisk_take_time(struct sqlite3_vfs *vfs);
 
@@ -156,7 +170,7 @@ int shm_map(
 int shm_lock(sqlite3_file *f, int first, int count, int flags);
 void shm_barrier(sqlite3_file *f);
 int shm_unmap(sqlite3_file *f, int deletes);
-/* What it has mapped becomes its own, its locks are free. */
+/* For a killed process: makes the handle's mappings private and frees its locks. */
 void shm_die(struct handle *h);
 
 #endif

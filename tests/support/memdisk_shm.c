@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The -shm of a disk in memory (memdisk.h).  SQLite writes to it without
- * asking, so each connection has a mapping of its own to the same memory:
- * that of a process that dies is made a copy, and no longer changes what
- * others see.
+ * The -shm of an in-memory disk (memdisk.h). SQLite writes to it directly,
+ * without calling the VFS. So each connection gets its own mapping of the
+ * shared memory. When a process dies, its mappings are replaced with private
+ * copies, and other processes do not see its later writes.
  *
- * The memory is one file without a name, in slots.  What is given back is kept
- * for the next one, with a mapping: a power cut's images open and close
- * databases by the million.
+ * The memory is one anonymous file, divided into slots. Released slots and
+ * their mappings are reused, because power-cut tests open and close millions of
+ * databases.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -19,12 +19,12 @@
 /* ---- slots ------------------------------------------------------------- */
 
 enum {
-    SLOT_BYTES = 65536, /* also where pages of memory are as large */
+    SLOT_BYTES = 65536, /* page-aligned even with 64 KiB pages */
     SLOTS = 4096,
     SPARES = 4
 };
 
-/* One region of a -shm; mappings of it that nobody uses. */
+/* A slot holds one region of a -shm, and caches unused mappings of it. */
 struct slot {
     volatile void *spares[SPARES];
     int spare_count;
@@ -76,7 +76,7 @@ static void give_view(int slot, volatile void *view)
         unmap(view);
 }
 
-/* All zeros. */
+/* Returns a free slot, filled with zeros. */
 static int take_slot(void)
 {
     volatile void *view;
@@ -98,7 +98,7 @@ static struct handle *handle_of(sqlite3_file *f)
     return (struct handle *)(void *)f;
 }
 
-/* Of the living that have this file open, h too. */
+/* Iterates over the live handles of h's file, including h itself. */
 static struct handle *next_peer(const struct handle *h, struct handle *after)
 {
     struct handle *p = after == NULL ? h->disk->handles : after->next;
@@ -144,7 +144,7 @@ static void drop_views(struct handle *h)
     }
 }
 
-/* h has let go of it: was it the last? */
+/* Detaches h from the -shm, and frees the slots if no other handle maps it. */
 static void drop_memory(struct handle *h)
 {
     struct shm *s = &h->file->shm;
@@ -161,7 +161,7 @@ static void drop_memory(struct handle *h)
         unused[unused_count++] = s->regions[--s->count];
 }
 
-/* There is no -shm that could be deleted. */
+/* Ignores `deletes`, because the -shm is not a file here. */
 int shm_unmap(sqlite3_file *f, int deletes)
 {
     struct handle *h = handle_of(f);
@@ -236,8 +236,10 @@ int shm_lock(sqlite3_file *f, int first, int count, int flags)
     return SQLITE_OK;
 }
 
-/* Nothing is put off here; but this is where a process may die between two
- * things that it writes to the -shm. */
+/*
+ * No real barrier is needed. The call is a point at which a process can be
+ * killed between two writes to the -shm.
+ */
 void shm_barrier(sqlite3_file *f)
 {
     (void)handle_is_alive(handle_of(f), MEMDISK_SHM);

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* SQLite's clock, sleep and chance, which it has one of each of for all files:
- * see memdisk.h. */
+/*
+ * SQLite's clock, sleep and random numbers, which are global for all files. See
+ * memdisk.h.
+ */
 #include <stdlib.h>
 
 #include "memdisk_parts.h"
 
-static const int64_t epoch_ms = INT64_C(210866760000000); /* as Julian days */
+/* The Unix epoch, in milliseconds since Julian day 0. */
+static const int64_t epoch_ms = INT64_C(210866760000000);
 static const int64_t standing_ms = INT64_C(1800000000000);
 
 static struct {
@@ -34,7 +37,10 @@ uint64_t memdisk_draw(uint64_t *state)
     return z ^ (z >> 31);
 }
 
-/* SQLite asks once, and spins it out. */
+/*
+ * SQLite seeds its generator from the VFS only once, so reset that generator
+ * too.
+ */
 void memdisk_begin_luck(uint64_t seed)
 {
     luck = seed;
@@ -74,8 +80,11 @@ static int time_days(sqlite3_vfs *vfs, double *out)
     return rc;
 }
 
-/* The first real file that a process opens, a temporary one, say, makes SQLite
- * begin its luck anew: this might be a fork.  So let that be behind us. */
+/*
+ * SQLite reseeds its generator when a process opens its first real file, such
+ * as a temporary one, in case the process has forked. Trigger that now, so that
+ * it cannot happen during a test.
+ */
 static void open_a_real_file(sqlite3_vfs *vfs)
 {
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE |

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What SQLite asks of a disk in memory (memdisk.h): its methods.  They do what
- * those of SQLite's own VFS for Unix do, locks and answers too.
+ * The VFS methods of an in-memory disk (memdisk.h). They behave like those of
+ * SQLite's Unix VFS, including its locks and result codes.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -45,7 +45,7 @@ static size_t used(const struct memdisk *d)
     return bytes;
 }
 
-/* How long the file may become. */
+/* Returns the size to which the file can grow before the disk is full. */
 static size_t longest(const struct handle *h)
 {
     const struct memdisk *d = h->disk;
@@ -118,7 +118,7 @@ static int truncate_file(sqlite3_file *f, sqlite3_int64 size)
     return h->is_dead ? SQLITE_IOERR : SQLITE_OK;
 }
 
-/* Without a chunk the hint is not taken, nor is it by SQLite's own. */
+/* Handles a size hint. Like SQLite's VFS, ignores it unless a chunk size is set. */
 static int grow(struct handle *h, sqlite3_int64 size)
 {
     int rc;
@@ -169,7 +169,7 @@ static int size_file(sqlite3_file *f, sqlite3_int64 *out)
 
 /* ---- locks ------------------------------------------------------------- */
 
-/* The highest that another one has. */
+/* Returns the highest lock level that another live handle holds on the file. */
 static int level_of_others(const struct handle *h)
 {
     int level = SQLITE_LOCK_NONE;
@@ -193,7 +193,7 @@ static int lock_file(sqlite3_file *f, int level)
         (level > SQLITE_LOCK_SHARED && others >= SQLITE_LOCK_RESERVED))
         return SQLITE_BUSY;
     if (level == SQLITE_LOCK_EXCLUSIVE && others >= SQLITE_LOCK_SHARED) {
-        h->level = SQLITE_LOCK_PENDING; /* no new ones come in */
+        h->level = SQLITE_LOCK_PENDING; /* keeps new readers out */
         return SQLITE_BUSY;
     }
     h->level = level;
@@ -237,7 +237,7 @@ static int close_file(sqlite3_file *f)
     return SQLITE_OK;
 }
 
-/* Negative asks, others set. */
+/* A negative *arg reads the flag into *arg. Any other value sets the flag. */
 static int flag(int *flag, int *arg)
 {
     if (*arg < 0)
@@ -288,8 +288,11 @@ static int characteristics(sqlite3_file *f)
 
 /* ---- files by name ----------------------------------------------------- */
 
-/* A journal is of the process that its database's connection is of: SQLite
- * spells it by the same bytes. */
+/*
+ * Returns the database handle that owns a journal or WAL path, or NULL. SQLite
+ * passes the same pointer that it derived from the database's name, so
+ * comparing pointers identifies the connection, and thus the process.
+ */
 static const struct handle *database_of(
     const struct memdisk *d, const char *path)
 {
@@ -308,7 +311,7 @@ static int caller_is_dead(const struct memdisk *d, const char *path)
     return of == NULL ? memdisk_is_dead(d, d->process) : of->is_dead;
 }
 
-/* A call that names a file. */
+/* Like handle_call, for a call that identifies its file by path. */
 static int call_by_name(
     struct memdisk *d, const char *path, enum memdisk_call call)
 {
@@ -320,7 +323,7 @@ static int call_by_name(
     return caller_is_dead(d, path) ? SQLITE_IOERR : rc;
 }
 
-/* 0: the one who asked has died meanwhile. */
+/* Reports a change to the watcher. Returns 0 if the caller is dead afterwards. */
 static int change_by_name(
     struct memdisk *d, const char *path, enum memdisk_call how)
 {
@@ -432,7 +435,7 @@ static int delete_file(sqlite3_vfs *vfs, const char *path, int syncs_folder)
     return SQLITE_OK;
 }
 
-/* To SQLite an empty file is none. */
+/* As in SQLite's own VFS, an empty file counts as missing. */
 static int access_file(sqlite3_vfs *vfs, const char *path, int how, int *out)
 {
     const char *name;

@@ -15,8 +15,10 @@
 
 #define FUNCTION(f) ((void (*)(void))(f))
 
-/* The state is whether the key was given out.  Like a real provider, this one
-   logs in again at each load until then. */
+/*
+ * The store's state is one flag: whether it has returned the key. Until then it
+ * logs in again at each load, like a real provider.
+ */
 static void *store_open(void *provider, const char *uri)
 {
     (void)provider;

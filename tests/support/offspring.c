@@ -11,7 +11,7 @@ enum { AT_MOST_S = 300 };
 
 static void outlive_the_parent(void)
 {
-    (void)alarm(AT_MOST_S); /* should nobody end it */
+    (void)alarm(AT_MOST_S); /* in case the test never kills this process */
     for (;;)
         (void)pause();
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Children of a firmware of the tests: one that runs another program, and one
- * that only forks.  Both wait and say nothing.  The first dies with its parent;
- * the second keeps what it inherited, until the test ends it.
+ * Starts two idle child processes of the test firmware. The first execs another
+ * program, and dies with its parent. The second only forks, and keeps its
+ * inherited descriptors until the test kills it.
  */
 #ifndef POSTBAG_TEST_OFFSPRING_H
 #define POSTBAG_TEST_OFFSPRING_H
 
-/* Says "exec PID" and "fork PID" on standard output, and leaves them. */
+/* Starts both children, and prints "exec PID" and "fork PID" on standard output. */
 void offspring_make(void);
 
 #endif

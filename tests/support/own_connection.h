@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The application's connection, opened as the engine's options ask. */
+/* Opens the application's connection to match the engine's options. */
 #ifndef POSTBAG_TEST_OWN_CONNECTION_H
 #define POSTBAG_TEST_OWN_CONNECTION_H
 
@@ -8,7 +8,7 @@
 
 #include "postbag/postbag.h"
 
-/* SQLite's code. */
+/* Returns SQLite's result code. */
 static inline int own_connection(const struct postbag_config *c, sqlite3 **out)
 {
     char padded[512];

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What a test has shown, in lines that tests/prove/proof.py makes the table of
- * --prove from.  A row's name begins with the fault's number in the
- * matrix (T1 to T10, F11 to F32, S, C), as "F11_put".
+ * Prints the result lines from which tests/prove/proof.py builds the table for
+ * --prove. A row's name begins with the fault's number in the fault matrix (T1
+ * to T10, F11 to F32, S, C), as in "F11_put".
  */
 #ifndef POSTBAG_TESTS_PROOF_H
 #define POSTBAG_TESTS_PROOF_H
@@ -11,8 +11,11 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* So many independent trials, of these seeds (0 and 0: no luck in it), none of
- * which failed: else the test had failed before it got here. */
+/*
+ * Reports the number of independent trials that passed, and their range of
+ * seeds. Pass 0 and 0 if the test is not random. Call it only after all trials
+ * passed.
+ */
 static inline void proof_say(
     const char *row, uint64_t trials, uint64_t first_seed, uint64_t last_seed)
 {
@@ -22,8 +25,10 @@ static inline void proof_say(
     (void)fflush(stdout);
 }
 
-/* A negative control of that row: in so many of these trials what was broken on
- * purpose was noticed.  The caller fails if it never was. */
+/*
+ * Reports a negative control for the row: a deliberate bug was detected in
+ * `hits` of the trials. The caller must fail the test if hits is 0.
+ */
 static inline void proof_control(
     const char *row, const char *name, uint64_t hits, uint64_t trials)
 {

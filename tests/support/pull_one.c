@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* See pull_one.h.  A look first, so that nothing takes no lock. */
+/*
+ * See pull_one.h. It checks for a command before it begins a transaction, so
+ * polling an empty inbox takes no write lock.
+ */
 #include "pull_one.h"
 
 #include "postbag/pull.h"

@@ -7,9 +7,10 @@
 #include "postbag/postbag.h"
 
 /*
- * What handler does, in a transaction of w with the mark; passes the port's
- * points of a command that is handled.  Not OK: there is none, nothing
- * happened, or nobody knows; in all cases ask again.
+ * Pulls one command, runs the handler and marks the command done, all in one
+ * transaction of w. Calls the port's hook at the "handle.*" points. An error
+ * means that no command is due, that the transaction was rolled back, or that
+ * its outcome is unknown. In each case, call again.
  */
 int pull_one(const struct postbag_port *port, struct postbag_writer *w,
     postbag_handler handler, void *ctx);

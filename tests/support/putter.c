@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Firmware without a relay: puts through the C API, and now and then thinks
- * better of it.  tests/support/putter.py does the same in plain SQL.
+ * Test firmware without a relay. It puts messages through the C API, and rolls
+ * some of them back. tests/support/putter.py does the same in plain SQL.
  *
  *   putter DB NAME SEED COUNT
  *
- * COUNT transactions of 1 to 4 messages, each with a row in table kept.  One of
- * four is rolled back, one of four rolls its last message back to a savepoint.
- * Payloads are NAME-0, NAME-1, ...; topics t/PRIORITY; keys are shared by all
- * putters, and one of six messages has none.  Says "done" at the end.
+ * It runs COUNT transactions of 1 to 4 messages. Each message also has a row in
+ * the table kept. One transaction in four is rolled back. Another one in four
+ * rolls back its last message to a savepoint.
+ *
+ * The payloads are NAME-0, NAME-1 and so on, and the topics are t/PRIORITY. All
+ * putters share the same keys, and one message in six has no key. The program
+ * prints "done" at the end.
  */
 #include <sqlite3.h>
 #include <stdio.h>

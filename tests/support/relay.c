@@ -13,7 +13,7 @@
 
 #include "base/config.h"
 
-/* No engine needs more steps for what a test lets happen. */
+/* An engine that takes more steps than this in a test is in a busy loop. */
 enum { MOST_STEPS = 20000, MOST_STEPS_A_SECOND = 20 };
 
 void world_make(struct world *w)
@@ -134,14 +134,14 @@ void relay_tick(struct relay *r)
     step(r, 0);
 }
 
-/* Both clocks. */
+/* Moves the monotonic clock to mono_us, and the wall clock by the same amount. */
 static void jump_to(struct sim_port *sim, int64_t mono_us)
 {
     sim->wall_ms += mono_us / 1000 - sim->mono_us / 1000;
     sim->mono_us = mono_us;
 }
 
-/* Time jumps from deadline to deadline; wakes cost none. */
+/* Time jumps from deadline to deadline. A step after a wake-up takes no time. */
 static void run_ms(struct relay *r, int64_t ms, unsigned reasons)
 {
     struct sim_port *sim = &r->world->sim;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One engine as firmware runs it, but on the virtual clock (sim_port.h), the
- * scripted transport (fake_transport.h) and a real database file.  No real
+ * Runs an engine as firmware does, with a real database file, but with a
+ * simulated clock (sim_port.h) and a mock transport (fake_transport.h). No real
  * time passes.
  */
 #ifndef POSTBAG_TEST_RELAY_H
@@ -12,7 +12,7 @@
 #include "sim_port.h"
 #include "tempdb.h"
 
-/* What several relays of one test share. */
+/* The database and the simulated port, which all relays of a test share. */
 struct world {
     struct tempdb t;
     struct sim_port sim;
@@ -23,47 +23,60 @@ void world_remove(struct world *w);
 
 struct relay {
     struct world *world;
-    struct postbag_config options; /* set what you want before relay_open */
-    struct postbag_config config;  /* complete */
-    uint32_t window; /* 0: as in options; also below that option's minimum */
-    struct consumers consumers; /* none */
+    struct postbag_config options; /* set these before relay_open */
+    struct postbag_config config;  /* options, with the defaults filled in */
+    /* If nonzero, overrides the option `window`, even below its minimum. */
+    uint32_t window;
+    struct consumers consumers; /* empty by default */
     struct engine e;
-    struct sender *sender; /* in e */
-    struct link *link;     /* the outbound one, in e */
+    struct sender *sender; /* points into e */
+    struct link *link;     /* the outbound link in e */
     struct fake_transport *out;
     int is_open;
-    int64_t next_us; /* as the last step said */
-    int err;         /* of the last step */
+    int64_t next_us; /* the deadline that the last step returned */
+    int err;         /* the result of the last step */
     unsigned steps;
-    char log[1600];  /* the last lines, newest last */
-    unsigned errors; /* lines of level ERROR */
+    char log[1600];  /* the most recent log lines, newest last */
+    unsigned errors; /* the number of log lines of level ERROR */
 };
 
-/* Options of a new one: the defaults, run_dir "none". */
+/* Prepares a relay with the default options and run_dir "none". */
 void relay_init(struct relay *r, struct world *w);
-/* Must succeed; the transport is r->out. */
+/* Opens the engine, and asserts success. Its transport is r->out. */
 void relay_open(struct relay *r);
-/* Must fail: the error, and *why.  The transport is destroyed with it; r->out
- * is a new one, for another try. */
+/*
+ * Asserts that opening fails. Returns the error and fills *why. The failure
+ * destroys the transport, so r->out is replaced with a new one for the next
+ * try.
+ */
 int relay_cannot_open(struct relay *r, struct postbag_fault *why);
-/* May fail: the error; then nothing is left to close. */
+/*
+ * Opens the engine and returns the result. After an error, nothing needs
+ * closing.
+ */
 int relay_may_open(struct relay *r);
-/* As at the end of the process: stops, closes. */
+/* Stops and closes the engine, as in a clean exit of the process. */
 void relay_close(struct relay *r);
-/* As kill -9: what the engine would still save is not saved.  The lock files
- * are free, as the kernel would leave them. */
+/*
+ * Simulates SIGKILL: closes the engine without saving its pending state. Its
+ * file locks are released, as the kernel would release them.
+ */
 void relay_kill(struct relay *r);
 
-/* One step, woken as by a commit in this process. */
+/* Runs one step, as if a commit in this process had woken the engine. */
 void relay_step(struct relay *r);
-/* One step that was woken by the clock alone. */
+/* Runs one step, as if only a timer had expired. */
 void relay_tick(struct relay *r);
-/* Steps as a thread would do them, until so much time has passed.  Time jumps
- * from deadline to deadline.  Fails the test if the engine spins.  The first
- * step is at once, woken as by a commit in this process. */
+/*
+ * Steps the engine as its thread would, for ms of simulated time. Time jumps
+ * from deadline to deadline. The first step runs at once, as if a commit in
+ * this process had woken the engine. Fails the test if the engine busy-loops.
+ */
 void relay_run_ms(struct relay *r, int64_t ms);
-/* The same, but nobody tells the engine anything: it comes back by itself at
- * the deadlines that it named. */
+/*
+ * Like relay_run_ms, but without the initial wake-up. The first step runs at
+ * the deadline that the engine last returned.
+ */
 void relay_idle_ms(struct relay *r, int64_t ms);
 
 /* A world with one relay in it, for most tests. */
@@ -74,13 +87,13 @@ struct bench {
 
 int bench_set_up(void **state);
 int bench_tear_down(void **state);
-/* Open the relay; back when it owns the destination and its link is up. */
+/* Opens the relay, and runs it until it holds the lease and its link is up. */
 struct relay *bench_up(struct bench *b);
 
 #define BENCH(name) \
     cmocka_unit_test_setup_teardown(name, bench_set_up, bench_tear_down)
 
-/* Rows by plain SQL: topics "PREFIX1", "PREFIX2" ... */
+/* Inserts `count` messages with plain SQL, on topics "PREFIX1", "PREFIX2" ... */
 void relay_put(struct relay *r, const char *prefix, int count);
 void relay_put_key(struct relay *r, const char *topic, const char *key);
 

@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Where a test's series of seeds begins.  It is fixed, so that every run gives
- * the same result; only tests/run --search moves it. */
+/*
+ * Returns the first seed of a test's series. It is fixed, so that every run
+ * gives the same result. Only tests/run --search changes it.
+ */
 static inline uint64_t test_first_seed(uint64_t fixed)
 {
     const char *fresh = getenv("POSTBAG_FIRST_SEED");
@@ -16,7 +18,7 @@ static inline uint64_t test_first_seed(uint64_t fixed)
     return fresh != NULL ? strtoull(fresh, NULL, 10) : fixed;
 }
 
-/* POSTBAG_SEED if it is set, or else the first seed.  Prints it. */
+/* Prints and returns POSTBAG_SEED if it is set, or else the first seed. */
 static inline uint64_t test_seed(void)
 {
     const char *given = getenv("POSTBAG_SEED");

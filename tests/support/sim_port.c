@@ -27,7 +27,7 @@ static int note(struct sim_port *s, enum sim_call call)
     return err != 0 ? err : s->fails[call];
 }
 
-/* ---- time and chance ---- */
+/* ---- clocks and random numbers ---- */
 
 static int64_t wall_ms(void *ctx)
 {
@@ -118,7 +118,7 @@ static void wake(void *ctx, struct postbag_wake *w)
     w->reasons |= POSTBAG_WOKEN;
 }
 
-/* Time flies while a thread waits. */
+/* Never blocks. With no wake-up pending, the monotonic clock jumps to until_us. */
 static unsigned wait(void *ctx, struct postbag_wake *w, int64_t until_us)
 {
     struct sim_port *s = ctx;

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A port without time: the test moves the clocks, random numbers come from a
- * seed, and each function fails when told to.  Locks and files are the Linux
- * port's, so that two owners exclude each other as two processes do.  One
- * thread.
+ * A simulated port. The test advances its clocks, its random numbers come from
+ * a seed, and the test can make its functions fail. Locks and files use the
+ * Linux port, so two lock owners exclude each other as two processes would. Use
+ * it from one thread only.
  */
 #ifndef POSTBAG_TEST_SIM_PORT_H
 #define POSTBAG_TEST_SIM_PORT_H
 
 #include "postbag/port.h"
 
-/* What can fail; `calls` and `fails` are indexed by it. */
+/* The functions that a test can make fail. Indexes `calls` and `fails`. */
 enum sim_call {
     SIM_BOOT_ID,
     SIM_RANDOM,
@@ -32,32 +32,33 @@ enum sim_call {
 };
 
 struct sim_port {
-    struct postbag_port port; /* what the code under test gets */
+    struct postbag_port port; /* pass this to the code under test */
     int64_t wall_ms, mono_us;
-    uint8_t boot;    /* each byte of the boot id */
-    uint8_t machine; /* likewise; 0: it has none */
-    uint64_t file;   /* number of each file; 0: the real one */
-    uint64_t seed;   /* state of the generator */
-    /* random bytes are all this instead; -1: from the seed */
+    uint8_t boot;    /* the value of each byte of the boot id */
+    uint8_t machine; /* the same for the machine id; 0 means no machine id */
+    uint64_t file;   /* the id reported for every file; 0 means the real id */
+    uint64_t seed;   /* the state of the random number generator */
+    /* The value of every random byte, or -1 to generate them from the seed. */
     int random_byte;
-    int fails[SIM_CALLS];      /* the error to return; 0: work */
-    unsigned calls[SIM_CALLS]; /* made so far, failed ones too */
-    /* asked at each call, if it is set: the error to return, or 0 */
+    int fails[SIM_CALLS];      /* the error to return, or 0 to succeed */
+    unsigned calls[SIM_CALLS]; /* call counts, including failed calls */
+    /* An optional callback for each call. It returns the error to inject, or 0. */
     int (*decide)(void *ctx, enum sim_call call);
     void *decide_ctx;
-    int open_gates;           /* held now, of all gates */
-    struct postbag_room room; /* 1 GiB of 2 */
-    int is_copy_on_write;     /* the file system's type; 0 at first */
-    /* called once, by the next gate_enter: what happens in between */
+    int open_gates;           /* the number of gates that are held now */
+    struct postbag_room room; /* by default, 1 GiB free on a 2 GiB disk */
+    int is_copy_on_write;     /* whether the file system is copy-on-write */
+    /* Called once, by the next gate_enter. It simulates what happens while the
+     * caller waits for the gate. */
     void (*at_gate)(void *ctx);
     void *at_gate_ctx;
     char watched[160]; /* path of the last wake_watch */
-    unsigned is_woken; /* wake() was called since the last look */
+    unsigned is_woken; /* set by wake(), and cleared by the test */
 };
 
-/* 2027-01-15, one minute after boot. */
+/* Initialises the port. Its clocks read 2027-01-15, one minute after boot. */
 void sim_port_init(struct sim_port *s);
-/* Both clocks. */
+/* Advances both the wall clock and the monotonic clock. */
 void sim_pass_ms(struct sim_port *s, int64_t ms);
 
 #endif

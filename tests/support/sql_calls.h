@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Takes the place of the functions of src/db that run SQL: in the one program
- * that includes this, which the linker must be told of (postbag_wrap_sql of
- * tests/CMakeLists.txt), and which says what becomes of each call.
+ * Intercepts the functions of src/db that run SQL. The program that includes
+ * this header defines sql_call, which decides whether each call fails. Link it
+ * with postbag_wrap_sql in tests/CMakeLists.txt.
  */
 #ifndef POSTBAG_TESTS_SQL_CALLS_H
 #define POSTBAG_TESTS_SQL_CALLS_H
@@ -25,11 +25,17 @@ int __wrap_postbag__begin(struct db *db, enum db_sync sync);
 int __wrap_postbag__commit(struct db *db);
 int __wrap_postbag__db_end(struct db *db, int err);
 
-/* The program's: POSTBAG_OK, or the error of this call, which it leaves in the
- * fault of db.  caller: where in the code it is made. */
+/*
+ * Defined by the test program. Returns POSTBAG_OK to let the call run, or else
+ * an error, which it also stores in db's fault. `caller` is the call's return
+ * address.
+ */
 static int sql_call(struct db *db, const char *sql, const void *caller);
 
-/* BEGIN and COMMIT count once, with their real caller. */
+/*
+ * Set inside a wrapped BEGIN or COMMIT, so that sql_call sees it only once, and
+ * with its real caller.
+ */
 static _Thread_local int is_counted;
 
 #define SQL_CALL(db, sql) \

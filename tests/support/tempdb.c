@@ -44,7 +44,10 @@ static void copy_file(
     assert_int_equal(fclose(file), 0);
 }
 
-/* Only a program's first database is created.  Copying it is much faster. */
+/*
+ * Only a program's first database is built with SQL. Later ones are copies of
+ * it, which is much faster.
+ */
 void tempdb_make_tables(struct tempdb *t)
 {
     static struct image database, wal, shm;

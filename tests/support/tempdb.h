@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A database file in a folder of its own, and plain SQL on it as an
- * application would write it.  What goes wrong here fails the test.
+ * A database file in its own temporary folder, and helpers that run plain SQL
+ * on it as an application would. Any error here fails the test.
  */
 #ifndef POSTBAG_TEST_TEMPDB_H
 #define POSTBAG_TEST_TEMPDB_H
@@ -14,35 +14,43 @@ struct sqlite3;
 struct tempdb {
     char folder[96];
     char path[128];
-    struct sqlite3 *app; /* an application's connection; NULL: none yet */
+    struct sqlite3 *app; /* the application's connection, or NULL */
 };
 
-/* An empty folder; no file yet. */
+/* Creates an empty folder. The database file does not exist yet. */
 void tempdb_make(struct tempdb *t);
-/* ... with a database that has our tables. */
+/* Creates the folder and a database with Postbag's tables. */
 void tempdb_make_tables(struct tempdb *t);
-/* ... and with app connected. */
+/* Like tempdb_make_tables, and also opens the connection `app`. */
 void tempdb_make_outbox(struct tempdb *t);
 /* Closes app, removes the folder and all in it. */
 void tempdb_remove(struct tempdb *t);
 
-/* One more connection to the file, made if it is not there: WAL, a busy
- * timeout of 2 s.  The caller closes it. */
+/*
+ * Opens another connection, in WAL mode and with a busy timeout of 2 s. Creates
+ * the file if it is missing. The caller closes the connection.
+ */
 struct sqlite3 *tempdb_connect(const struct tempdb *t);
 
 #define PRINTF_LIKE(text, first) __attribute__((format(printf, text, first)))
 
 /* Run statements that must succeed. */
 void sql_run(struct sqlite3 *db, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Runs a statement count times, or until it fails.  Returns the successes.  It is
- * compiled once, which saves milliseconds per run with the outbox's triggers. */
+/*
+ * Runs a statement `count` times, or until it fails, and returns the number of
+ * successful runs. It compiles the statement only once, which saves
+ * milliseconds per run with the outbox's triggers.
+ */
 int sql_repeat(struct sqlite3 *db, int count, const char *sql);
-/* The one number of a query that must have one row. */
+/* Returns the result of a query, which must be exactly one integer. */
 int64_t sql_get(struct sqlite3 *db, const char *format, ...) PRINTF_LIKE(2, 3);
-/* All columns of all rows, joined: "1|a 2|b".  Valid until the next call. */
+/*
+ * Returns all rows of a query as text, such as "1|a 2|b". The text is valid
+ * until the next call.
+ */
 const char *sql_text(struct sqlite3 *db, const char *format, ...)
     PRINTF_LIKE(2, 3);
-/* A statement that must fail, with a message that has this part. */
+/* Asserts that a statement fails with an error message that contains `part`. */
 void sql_fails(struct sqlite3 *db, const char *part, const char *format, ...)
     PRINTF_LIKE(3, 4);
 

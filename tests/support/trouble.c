@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See trouble.h.  The program has an fdatasync of its own, which SQLite calls
- * instead of libc's.
+ * See trouble.h. This file defines fdatasync, so SQLite calls it instead of
+ * libc's.
  */
 #include "trouble.h"
 
@@ -22,7 +22,7 @@ static struct postbag_port port;
 static atomic_uint passed;
 static atomic_uint syncs;
 
-/* This thread's commit: the point within it, or NULL. */
+/* The name of the crash point in this thread's current commit, or NULL. */
 static _Thread_local const char *committing;
 
 void trouble_pass(const char *point)
@@ -56,7 +56,7 @@ static uint32_t draw(uint32_t seed, uint32_t number)
     return (uint32_t)(z >> 32);
 }
 
-/* libc's, or that of what is preloaded. */
+/* Calls the next fdatasync: that of libc, or of a preloaded library. */
 static int next_fdatasync(int fd)
 {
     __extension__ int (*next)(int) =
@@ -87,7 +87,7 @@ const struct postbag_port *trouble_port(const struct trouble *t)
     return &port;
 }
 
-/* ---- the transport's call ---------------------------------------------- */
+/* ---- timing the transport's `arrived` callback ------------------------- */
 
 static const struct postbag_transport_ops *real_ops;
 static struct postbag_transport_ops watched_ops;

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * What goes wrong within a firmware of the tests, when it is told to:
+ * Command-line options that inject faults into the test firmware:
  *
- *   die_at=POINT     SIGKILL at a named point: one of the port's hooks, or
- *                    "accept.sync" or "handle.sync", in the fdatasync of that
- *                    transaction, or a point that the program passes itself
- *   die_after=N      the N-th time that it is passed (1)
- *   fail_commits=N   of 1000 fdatasyncs of these transactions N report EIO,
- *                    drawn with seed=N
- *   tell_accepts=1   say "accept OUTCOME US" on standard output for each call
- *                    of the transport: with POSTBAG_OK or an error, and how
- *                    long it took, which is how long the transport's lock was
- *                    held
+ *   die_at=POINT     raise SIGKILL at a named crash point: a hook of the port,
+ *                    a point that the program passes to trouble_pass, or
+ *                    "accept.sync" or "handle.sync", which are in the fdatasync
+ *                    of the transaction that stores or handles a command
+ *   die_after=N      die the N-th time that the point is reached (default 1)
+ *   fail_commits=N   make N in 1000 fdatasyncs of those transactions fail with
+ *                    EIO; seed=N seeds the random choice
+ *   tell_accepts=1   print "accept OUTCOME US" on standard output each time the
+ *                    transport delivers a command; OUTCOME is POSTBAG_OK or an
+ *                    error, and US is the call's duration in microseconds,
+ *                    for which the transport's lock was held
  */
 #ifndef POSTBAG_TEST_TROUBLE_H
 #define POSTBAG_TEST_TROUBLE_H
@@ -26,13 +27,16 @@ struct trouble {
     uint32_t die_after, fail_commits, seed, tell_accepts;
 };
 
-/* The Linux port with the hooks; once, before any thread starts. */
+/*
+ * Returns the Linux port with the fault hooks. Call it once, before any thread
+ * starts.
+ */
 const struct postbag_port *trouble_port(const struct trouble *t);
 
-/* The transport of commands is looked at. */
+/* Implements tell_accepts for the transport that receives commands. */
 void trouble_watch(struct postbag_transport *inbound);
 
-/* The program is at such a point. */
+/* Marks a crash point. Kills the process if die_at and die_after select it. */
 void trouble_pass(const char *point);
 
 #endif

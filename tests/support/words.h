@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Options of a test program as words on its command line, key=value: all of
- * postbag_config and postbag_paho_config by their own names, and what the
- * program adds.
+ * Parses a test program's command-line options of the form key=value. The keys
+ * are the field names of postbag_config and postbag_paho_config, and any that
+ * the program adds.
  */
 #ifndef POSTBAG_TEST_WORDS_H
 #define POSTBAG_TEST_WORDS_H
@@ -28,12 +28,14 @@ struct word_option {
 #field, offsetof(type, field), 1 \
     }
 
-/* The struct's options; each table ends with a NULL name. */
+/* The options of each struct. Each table ends with a NULL name. */
 extern const struct word_option words_engine[]; /* struct postbag_config */
 extern const struct word_option words_paho[];   /* struct postbag_paho_config */
 
-/* Set the field of *into that "key=value" names; texts are borrowed.
-   @return 1, or 0 if the table has no such key */
+/*
+ * Sets the field of *into that "key=value" names. A string value is borrowed
+ * from `word`. Returns 1, or 0 if the table has no such key.
+ */
 int words_set(void *into, const struct word_option table[], const char *word);
 
 #endif
