@@ -47,6 +47,7 @@ int main(void)
 #else
 int main(void)
 {
-    return 77; /* skipped: as in tls_exit.c, only version 3 is affected */
+    /* Skip the test: only OpenSSL 3 is affected, as in tls_exit.c. */
+    return 77;
 }
 #endif

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A property of the configuration reader: random values, written in random
- * spellings, are read back as they were. */
+/*
+ * A property test of the configuration reader. It writes random values in
+ * random spellings, and checks that the same values are read back.
+ */
 #include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -103,7 +105,10 @@ static uint32_t write_number(FILE *to, const struct option_row *o)
     return n;
 }
 
-/* Random characters between two x, often at the greatest length. */
+/*
+ * Returns a random string that starts and ends with 'x'. One in eight has the
+ * option's maximum length.
+ */
 static char *new_text(const struct option_row *o, const char *alphabet)
 {
     uint32_t least = o->min == 0 ? 1 : o->min;

@@ -6,8 +6,9 @@
  *
  *     test_day FILE RUN_DIR BACK_END READING_S CHECK_S RUN_S [OFF_S RUN_S]...
  *
- * BACK_END is confirms, denies or absent.  Each output line has the second, and
- * "check" with its result, or a published topic, for health with the payload.
+ * BACK_END is confirms, denies or absent. Each output line starts with the
+ * simulated second. Then comes either "check" and its result, or a published
+ * topic. For a health message, the payload follows the topic.
  */
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -134,7 +135,10 @@ static void send_command(void)
                        .property_count = 1});
 }
 
-/* Returns whether the engine has news. */
+/*
+ * Acts as the broker: sends the pending CONNACK, or the pending PUBACKs and
+ * SUBACK. Returns whether it sent any, in which case the engine needs a step.
+ */
 static int serve(struct fake_transport *t)
 {
     if (t == NULL || !t->is_connecting)
@@ -202,7 +206,10 @@ static void handle_command(void)
     MUST(postbag_commit(writer));
 }
 
-/* An idle gateway does none of this.  Returns whether the engine has news. */
+/*
+ * Produces the readings, alarms and commands that are due in this second. An
+ * idle gateway (READING_S is 0) produces none. Returns whether any were due.
+ */
 static int work(void)
 {
     if (reading_s == 0)
@@ -297,7 +304,10 @@ static void check(void)
     (void)cli_check(&args);
 }
 
-/* The start is checked more often, since its states are short. */
+/*
+ * Runs the gateway for `seconds`. It checks every second at first, because the
+ * states during startup are short.
+ */
 static void run(int64_t seconds)
 {
     int64_t next_us = 0;
@@ -326,7 +336,8 @@ static int64_t number(const char *text)
 int main(int argc, char **argv)
 {
     MUST(argc < 7 || config_read(&config, argv[1]));
-    MUST(postbag_linux_port()->mono_us != mono_us); /* else adapt --wrap */
+    /* If this fails, update the name in --wrap. */
+    MUST(postbag_linux_port()->mono_us != mono_us);
     config.engine.run_dir = argv[2];
     for (int i = 0; i < config.section_count; i++)
         config.sections[i].keys.consumer.exec = NULL;

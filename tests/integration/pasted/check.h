@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* For the programs of test_pasted.py, in C and C++. */
+/* Helpers for the C and C++ programs that test_pasted.py builds. */
 #ifndef POSTBAG_TESTS_PASTED_CHECK_H
 #define POSTBAG_TESTS_PASTED_CHECK_H
 
@@ -25,7 +25,7 @@ static void run(sqlite3 *db, const char *sql)
     CHECK(sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK);
 }
 
-/* The rows of a table, which may be followed by WHERE. */
+/* Counts the rows of a table. A WHERE clause may follow the table's name. */
 static int count(sqlite3 *db, const char *table)
 {
     char sql[200];

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Calls the functions of the README and the headers after each kind of error.
- * Argument: a URI where nothing listens. */
+/*
+ * Runs the example functions from the README and the headers through each kind
+ * of error. The argument is a URI at which no broker listens.
+ */
 #include "check.h"
 
 #include <postbag/linux.h>

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag.hpp, and the C++ function of the C guide.
- * Argument: a URI where nothing listens. */
+/*
+ * Tests postbag.hpp and the C++ example in the C guide. The argument is a URI
+ * at which no broker listens.
+ */
 #include "check.h"
 
 #include <unistd.h>

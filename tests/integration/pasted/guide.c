@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the C guide's handler until the input ends. */
+/* Runs the C guide's handler until standard input has a character or is closed. */
 #include <stdio.h>
 
 #include "pasted.inc"
