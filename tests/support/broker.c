@@ -126,7 +126,8 @@ static int wait_until_accepting(struct broker *b)
         if (has_ended(b))
             return 0;
         if (now_ms() > end)
-            die("does not accept on port %d, see %s", b->port, b->log);
+            die("not accepting connections on port %d, see %s", b->port,
+                b->log);
         pause_ms(5);
     }
     return 1;
@@ -141,7 +142,7 @@ static void make_folder(struct broker *b)
         base != NULL && base[0] != '\0' ? base : "/tmp");
     if (len < 0 || (size_t)len >= sizeof(b->folder) ||
         mkdtemp(b->folder) == NULL)
-        die("no folder %s", b->folder);
+        die("cannot create the folder %s", b->folder);
     (void)snprintf(b->log, sizeof(b->log), "%s/log", b->folder);
 }
 
@@ -219,7 +220,7 @@ static void run(struct broker *b, const char *script)
     int status = 0;
     pid_t pid = start(b, argv, -1, -1);
     if (waitpid(pid, &status, 0) != pid || status != 0)
-        die("failed, see %s: %s", b->log, script);
+        die("a script failed, see %s: %s", b->log, script);
 }
 
 void broker_replace(struct broker *b, const char *to, const char *from)
@@ -331,7 +332,7 @@ struct broker *broker_start_mosquitto(const struct broker_options *options)
     write_config(b, o);
     start_mosquitto(b);
     if (!wait_until_accepting(b))
-        die("mosquitto ends at once, see %s", b->log);
+        die("mosquitto exited during startup, see %s", b->log);
     name_uri(b);
     return b;
 }
@@ -401,9 +402,9 @@ void broker_tell(struct broker *b, const char *format, ...)
     va_end(args);
     size_t before = broker_count(b, line);
     if (fprintf(b->tell, "%s\n", line + 4) < 0 || fflush(b->tell) != 0)
-        die("the scripted broker is gone, see %s", b->log);
+        die("the scripted broker has exited, see %s", b->log);
     if (!broker_wait(b, line, before + 1))
-        die("the scripted broker does not do: %s", line + 4);
+        die("the scripted broker did not execute: %s", line + 4);
 }
 
 /* ---- both kinds of broker ------------------------------------------------ */
@@ -449,7 +450,7 @@ void broker_restart(struct broker *b)
     }
     start_mosquitto(b);
     if (!wait_until_accepting(b))
-        die("does not start again, see %s", b->log);
+        die("mosquitto exited during its restart, see %s", b->log);
 }
 
 /*
@@ -459,7 +460,7 @@ void broker_restart(struct broker *b)
 static void signal_and_wait(struct broker *b, int signal, int option)
 {
     if (kill(b->pid, signal) != 0 || waitpid(b->pid, NULL, option) != b->pid)
-        die("signal %d", signal);
+        die("cannot send signal %d or wait for its effect", signal);
 }
 
 void broker_pause(struct broker *b)
@@ -494,7 +495,7 @@ size_t broker_count(struct broker *b, const char *text)
     size_t count = 0;
     FILE *f = fopen(b->log, "re");
     if (f == NULL)
-        die("no log %s", b->log);
+        die("cannot read the log %s", b->log);
     while (getline(&line, &size, f) >= 0)
         count += strstr(line, text) != NULL;
     free(line);

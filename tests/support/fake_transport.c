@@ -94,7 +94,8 @@ static int fake_connect(struct postbag_transport *base,
 
 void fake_come_up(struct fake_transport *t)
 {
-    demand(t->is_connecting && !t->is_up, "up without an attempt");
+    demand(
+        t->is_connecting && !t->is_up, "CONNACK without a connection attempt");
     t->is_up = 1;
     t->link.server = t->servers == 0 ? 0 : t->connect.server % t->servers;
     t->up->up(t->up->ctx, t->connect.generation, &t->link);
@@ -207,7 +208,7 @@ static int fake_send(struct postbag_transport *base,
     int err = decided(t, FAKE_SEND, POSTBAG_OK);
 
     demand(t->is_connecting, "send without a connection");
-    demand(t->count < FAKE_SENDS, "too many sends for the record");
+    demand(t->count < FAKE_SENDS, "more than FAKE_SENDS sends");
     if (err != POSTBAG_OK)
         return err;
     if (t->send_err != POSTBAG_OK && t->send_accepts == 0)
@@ -229,7 +230,8 @@ static int fake_subscribe(
     struct fake_transport *t = self(base);
     int err = decided(t, FAKE_SUBSCRIBE, t->subscribe_err);
 
-    demand(t->is_up && filters != NULL && count > 0, "subscribe to nothing");
+    demand(t->is_up && filters != NULL && count > 0,
+        "subscribe without a connection or a filter");
     t->subscribes++;
     if (err == POSTBAG_OK && !t->is_suback_kept_back)
         t->up->subscribed(t->up->ctx, t->connect.generation);
@@ -275,7 +277,7 @@ static int fake_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct fake_transport *t = self(base);
 
-    demand(t->is_connecting, "a question without a connection");
+    demand(t->is_connecting, "transfers called without a connection");
     t->taken += t->takes;
     *taken = t->taken;
     return t->is_transferring;

@@ -342,7 +342,7 @@ static void catch_hints(struct gateway *g)
     hinted = g->postbag;
     if (sigaction(SIGUSR1, &action, NULL) != 0 ||
         sigaction(SIGUSR2, &action, NULL) != 0)
-        die("no handler");
+        die("cannot install the signal handlers");
 }
 
 /* ---- work -------------------------------------------------------------- */
@@ -393,7 +393,7 @@ static const char *commit_one(struct gateway *g, long n)
     int err;
 
     if (postbag_id_new(g->engine.port, &id) != POSTBAG_OK)
-        die("no id");
+        die("cannot generate an id");
     err = postbag_begin(g->writer);
     if (err == POSTBAG_OK && add_state(g, n, &id) != SQLITE_OK)
         err = sqlite3_errcode(g->db) == SQLITE_FULL ? POSTBAG_ENOSPC

@@ -67,7 +67,7 @@ struct memdisk *memdisk_of(const char *path, const char **name_out)
     while (d != NULL && d->number != number)
         d = d->next;
     if (d == NULL)
-        memdisk_stop("there is no disk of %s", path);
+        memdisk_stop("no disk exists for the path %s", path);
     *name_out = path + len;
     return d;
 }

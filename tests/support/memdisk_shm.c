@@ -83,7 +83,7 @@ static int take_slot(void)
     int slot;
 
     if (unused_count == 0 && slot_count == SLOTS)
-        memdisk_stop("too many -shm");
+        memdisk_stop("too many -shm regions in use");
     slot = unused_count > 0 ? unused[--unused_count] : slot_count++;
     view = take_view(slot);
     memset((void *)(uintptr_t)view, 0, SHM_BYTES);
@@ -119,7 +119,7 @@ int shm_map(
     if (rc != SQLITE_OK)
         return rc;
     if (size != SHM_BYTES || region >= SHM_REGIONS)
-        memdisk_stop("region %d of %d bytes of a -shm", region, size);
+        memdisk_stop("unsupported -shm region %d of %d bytes", region, size);
     h->is_mapped = 1;
     while (extend && s->count <= region)
         s->regions[s->count++] = take_slot();
@@ -226,7 +226,7 @@ int shm_lock(sqlite3_file *f, int first, int count, int flags)
     unsigned wanted = ((1u << count) - 1u) << first;
 
     if (first < 0 || first + count > SHM_LOCKS)
-        memdisk_stop("lock %d of a -shm", first + count);
+        memdisk_stop("-shm lock %d is out of range", first + count);
     if ((flags & SQLITE_SHM_LOCK) != 0)
         return take(h, wanted, (flags & SQLITE_SHM_SHARED) != 0);
     if (handle_is_alive(h, MEMDISK_SHM)) {

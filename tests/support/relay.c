@@ -151,7 +151,7 @@ static void run_ms(struct relay *r, int64_t ms, unsigned reasons)
     sim->is_woken = 0;
     for (int64_t i = 0; reasons != 0 || r->next_us < end_us; i++) {
         if (i == most)
-            fail_msg("the engine spins: %s", r->log);
+            fail_msg("the engine is in a busy loop: %s", r->log);
         if (reasons == 0 && r->next_us > sim->mono_us)
             jump_to(sim, r->next_us);
         step(r, reasons);

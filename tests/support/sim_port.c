@@ -171,7 +171,8 @@ static void gate_leave(void *ctx, struct postbag_gate *g)
     struct sim_port *s = ctx;
 
     if (!g->is_held) {
-        (void)fprintf(stderr, "sim_port: a gate was left that nobody held\n");
+        (void)fprintf(
+            stderr, "sim_port: gate_leave on a gate that is not held\n");
         abort();
     }
     g->is_held = 0;

@@ -20,7 +20,7 @@ template <typename F> static void expect(int code, const char *text, F body)
         CHECK(strstr(e.what(), text) != nullptr);
         return;
     }
-    CHECK(!"it threw");
+    CHECK(!"an exception was thrown");
 }
 
 static void try_guard(postbag_writer *w, sqlite3 *db)
