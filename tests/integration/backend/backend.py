@@ -27,7 +27,8 @@ except services.Failure as error:
 
 @functools.cache
 def postgresql():
-    """Only processes crash here, so syncs would only cost time."""
+    """Returns the shared server. The tests crash only processes, never the
+    machine, so it runs without fsync."""
     return services.Postgresql(
         unittest.enterModuleContext(contextlib.ExitStack()), "--fsync=off")
 

@@ -13,8 +13,8 @@ NAME = "'gw-' || (100000 + n)"
 
 
 def add(db, gateways):
-    """One in 100 is away. Each has a waiting and two answered commands, and
-    one in ten has a dead letter."""
+    """Adds gateways, of which one in 100 is away. Each has one waiting and two
+    answered commands, and one in ten has a dead letter."""
     with db.transaction():
         db.run(f"{COUNT} INSERT INTO postbag_gateway(name, contact_ms, health,"
                f" away_after_ms, backlog, problems) SELECT {NAME}, {{now}} -"

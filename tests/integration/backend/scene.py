@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A small fleet with something to show, made from hand-written traffic."""
+"""A small example fleet for the fleet page, made from hand-written traffic."""
 import contextlib
 import logging
 
@@ -84,7 +84,7 @@ def odd(db):
 
 @contextlib.contextmanager
 def served(place):
-    """Yields the port."""
+    """Serves the fleet page for this database, and yields its port."""
     port = rig.free_port()
     site = WorkerSite(open_database(place, False), 1000, "default", Counters(),
                       lambda: True)

@@ -29,7 +29,7 @@ return [...document.querySelectorAll('body *')]
 
 @contextlib.contextmanager
 def chromium():
-    """It can reach only the loopback interface."""
+    """Yields a browser that can reach only the loopback interface."""
     from selenium import webdriver
     from selenium.webdriver.chrome.service import Service
     options = webdriver.ChromeOptions()
@@ -54,7 +54,7 @@ def show(browser, url, width=DESKTOP, scheme="light"):
 
 
 def luminance(colour):
-    """As in WCAG 2, with the offset for contrast ratios."""
+    """Returns the luminance of WCAG 2, plus the 0.05 of contrast ratios."""
     parts = [int(part) / 255 for part in colour[4:-1].split(",")]
     return 0.05 + sum(
         weight * (x / 12.92 if x <= 0.04045 else ((x + 0.055) / 1.055) ** 2.4)
@@ -95,7 +95,7 @@ class Page(unittest.TestCase):
             self.await_title("tank-0031")
             self.assertIn("KeyError: 'level'", self.find("main").text)
 
-    def test_it_fits_runs_nothing_and_loads_only_its_style(self):
+    def test_page_fits_has_no_script_and_loads_only_its_style(self):
         for width, path in itertools.product((DESKTOP, PHONE), (
                 "", f"?q={quote(scene.MARKUP)}", "gateway?name=pump-0412",
                 f"gateway?name={quote(scene.MARKUP)}",

@@ -213,7 +213,8 @@ class Short(Case):
 
         port = rig.free_port()
         self.start("metrics", f"--listen={port}", until="")
-        rig.wait_for(lambda: rig.listens(port), "it listens", interval=0.05)
+        rig.wait_for(lambda: rig.listens(port),
+                     "the metrics port is open", interval=0.05)
         with contextlib.closing(
                 http.client.HTTPConnection("127.0.0.1", port)) as scraper:
             scraper.request("GET", "/metrics")
@@ -315,7 +316,7 @@ class Long(Case):
         self.assertEqual(self.rows(1, "SELECT payload FROM postbag_dead"),
                          [(b"bom",)])
 
-    def test_a_doubtful_db_makes_no_file(self):
+    def test_a_db_value_that_is_no_file_name_creates_no_file(self):
         before = set(Path().iterdir())
         for place in "host=127.0.0.1 user=app", "service=prod", "$DB", "":
             for program in ([*PROGRAM, "init", f"--db={place}"], [

@@ -19,7 +19,8 @@ import fleet
 import rig
 from postbag_backend.broker import CAN_DELAY_ACKS
 
-# Messages and commands are per gateway, and kills per server or worker.
+# MESSAGES and COMMANDS are counts per gateway. KILLS is the count for each
+# server and each worker.
 GATEWAYS, MESSAGES, COMMANDS, KILLS = (
     (100, 2000, 20, 3) if rig.PROVE and CAN_DELAY_ACKS else
     (10, 600, 20, 3) if rig.PROVE or rig.FULL else (3, 60, 3, 1))
@@ -35,7 +36,8 @@ class Kills(unittest.TestCase):
                                  rig.COMMAND, backend.postgresql())
 
     def plan(self):
-        """(number of effects, event): events follow progress, not time."""
+        """Returns pairs of (number of effects, event). Each event is due at
+        that number of effects, not at a time."""
         victims = KILLS * [self.fleet.broker, self.fleet.database,
                            *self.fleet.workers]
         events = [(self.kill, each) for each in victims + self.fleet.gateways]
@@ -53,13 +55,13 @@ class Kills(unittest.TestCase):
         victim.start()
 
     def expire_session(self, gateway):
-        """Commands are due while the gateway is away."""
+        """Queues commands, and stops the gateway until its session expires."""
         self.fleet.command_each_gateway()
         gateway.stop()
         time.sleep(3 * SESSION_S)
         gateway.start()
 
-    def test_each_has_one_effect(self):
+    def test_each_message_and_command_has_one_effect(self):
         self.fleet.start_broker(queue=2 * GATEWAYS * WINDOW)
         for _ in range(WORKERS):
             self.fleet.start_worker()
@@ -78,7 +80,9 @@ class Kills(unittest.TestCase):
                          (GATEWAYS * MESSAGES, GATEWAYS * COMMANDS))
         self.fleet.check_commands()
         self.assertEqual(self.fleet.sql("SELECT error FROM postbag_dead"), "")
-        if rig.PROVE:  # each stream's last question leaves its numbers behind
+        # The sequence numbers of each stream's last receipt question stay in
+        # the table.
+        if rig.PROVE:
             self.assertLessEqual(
                 int(self.fleet.sql("SELECT count(*) FROM postbag_sequence")),
                 2 * GATEWAYS * WINDOW)
@@ -119,12 +123,12 @@ class Command(unittest.TestCase):
         port = process.out().splitlines()[0].rpartition(":")[2]
         self.assertFalse(rig.listens(int(port)))
 
-    def test_ends_by_itself(self):
+    def test_the_fleet_script_ends_by_itself(self):
         process = self.start()
         self.assertEqual(process.popen.wait(rig.WAIT_S), 0)
         self.assert_nothing_is_left(process)
 
-    def test_stays_until_it_is_stopped(self):
+    def test_the_fleet_script_runs_until_stopped_with_stay(self):
         process = self.start("--stay")
         self.assertEqual(process.end(), 128 + signal.SIGTERM)
         self.assert_nothing_is_left(process)

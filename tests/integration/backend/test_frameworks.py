@@ -31,7 +31,8 @@ class Reading(models.Model):
     gateway = models.TextField()
     value = models.FloatField()
 """
-# Django rolls back silently after the first, and has committed at the second.
+# Django silently rolls back message 2. For message 3, a hook fails after
+# Django has committed.
 DJANGO_PITFALLS = """
 import ingest
 from django.db import transaction

@@ -64,7 +64,7 @@ class Short(Case):
 
 
 class Long(Case):
-    def test_a_message_that_hangs_waits_ten_times_as_long(self):
+    def test_a_hung_handler_is_retried_after_ten_times_its_timeout(self):
         self.worker(STORE, "--alone", "--handler-timeout=0.5")
         self.feed("sleep 600")
         self.wait_count("postbag_postponed", 1)

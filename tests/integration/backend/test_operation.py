@@ -117,7 +117,7 @@ class Short(Case):
             self.assertRegex(
                 line, r"^(\d{4}-\S+Z postbag-backend: (INFO|WARNING): |    )")
 
-    def test_the_guides_environment_file(self):
+    def test_the_environment_file_of_the_guide_starts_a_worker(self):
         options = dict(re.findall(
             "(.*?)=(.*)", *pages.blocks(GUIDE, "properties")))
         Path("password").touch(0o600)
@@ -210,7 +210,7 @@ class Short(Case):
         self.assertEqual(self.call("--version"),
                          f"postbag-backend {version}\n")
 
-    def test_rules(self):
+    def test_each_alert_rule_has_a_passing_promtool_test(self):
         self.need("promtool")
         tests = RULES.with_suffix(".test.yml")
         self.call("test", "rules", tests, program=["promtool"])
@@ -252,13 +252,15 @@ class Long(Case):
             " * 1000 - 1000"), "the message is old", interval=0.1)
         self.assertEqual(worker.end(), 0)
         worker = self.worker("--alone", "--keep-messages=1s")
-        rig.wait_for(lambda: not self.count("postbag_message"), "it is gone",
+        rig.wait_for(lambda: not self.count("postbag_message"),
+                     "the message is deleted",
                      interval=0.1)
         self.assertEqual(self.count("postbag_command"), 1)
         self.assertEqual(self.count("postbag_id"), 1)
         self.assertEqual(worker.end(), 0)
         self.worker("--alone", "--keep-commands=1d")
-        rig.wait_for(lambda: not self.count("postbag_command"), "it is gone",
+        rig.wait_for(lambda: not self.count("postbag_command"),
+                     "the command is deleted",
                      interval=0.1)
 
     def test_an_idle_worker_sends_few_statements(self):
@@ -278,7 +280,8 @@ class Long(Case):
             self.skipTest("no IPv6")
         self.call("init")
         self.start("metrics", f"--listen=[::1]:{self.port}", until="")
-        rig.wait_for(lambda: self.get("/any", "::1")[0] == 200, "it answers",
+        rig.wait_for(lambda: self.get("/any", "::1")[0] == 200,
+                     "the metrics server answers",
                      10, 0.05)
 
     def test_process_1_ends_at_sigterm(self):
@@ -288,7 +291,8 @@ class Long(Case):
         self.call("init")
         parent = self.keep(rig.Process(self.folder, "first", [
             *unshare, *PROGRAM, "metrics", f"--listen={self.port}"]))
-        rig.wait_for(lambda: self.get("/")[0] == 200, "it answers")
+        rig.wait_for(lambda: self.get("/")[0] == 200,
+                     "the metrics server answers")
         os.kill(int(Path(f"/proc/{parent.pid}/task/{parent.pid}/children")
                     .read_text()), signal.SIGTERM)
         self.assertEqual(parent.popen.wait(10), 128 + signal.SIGTERM)

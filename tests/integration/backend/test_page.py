@@ -80,7 +80,7 @@ class Contents:
                 ("q=refused", ["pump-0077"]), ("q=p_mp", []), ("q='", [])):
             self.assertEqual(self.names(f"/?{query}"), names)
 
-    def test_the_new_view_agrees_with_the_released_one(self):
+    def test_the_status_view_agrees_with_the_released_fleet_view(self):
         crowd.add(self.db, 120)
         scene.ordinary(self.db)
         scene.command(self.db, "unheard", "reboot")
@@ -136,7 +136,7 @@ class Contents:
                      "Consumer default has no running worker"):
             self.assertIn(part, self.text("/"))
 
-    def test_what_gateways_send_stays_text_and_payloads_stay_hidden(self):
+    def test_gateway_text_is_escaped_and_payloads_stay_hidden(self):
         scene.odd(self.db)
         scene.receive(self.db, message(1, scene.SECRET), error=ValueError(
             f"not null\nDETAIL:  Failing row contains ({scene.SECRET})"))
@@ -150,7 +150,7 @@ class Contents:
 
 
 class Sqlite(OnSqlite, Contents, Case):
-    def test_values_of_the_wrong_type(self):
+    def test_values_of_the_wrong_type_do_not_break_the_page(self):
         self.sql("INSERT INTO postbag_command(gateway, name, created_ms,"
                  " sends) VALUES ('a', x'ff', 'today', '<b>'),"
                  " (CAST(x'e9' AS text), 'n', 1 << 62, 0)")
@@ -182,7 +182,7 @@ class Sqlite(OnSqlite, Contents, Case):
 
 
 class Postgresql(OnPostgresql, Contents, Case):
-    def test_a_restart_of_the_database(self):
+    def test_the_page_recovers_after_a_restart_of_the_database(self):
         self.get("/")
         backend.postgresql().stop()
         try:

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""The tests on paho-mqtt 2, a recent psycopg, Django and SQLAlchemy, which
-Debian 12 lacks.
+"""Runs the tests with paho-mqtt 2 and recent versions of psycopg, Django and
+SQLAlchemy, which Debian 12 lacks.
 
-With POSTBAG_PROVE=1 the benchmark runs too.
-
-POSTBAG_RECENT_BACKEND names a prefix that has PACKAGES; without it, micromamba
-installs them from conda-forge.
+With POSTBAG_PROVE=1 the benchmark runs too. POSTBAG_RECENT_BACKEND names a
+prefix that has PACKAGES; without it, micromamba installs them from
+conda-forge.
 """
 import os
 import subprocess

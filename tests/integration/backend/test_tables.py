@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""The rules, on a real SQLite and PostgreSQL, with hand-written traffic.
-Time passes by changing the stored timestamps."""
+"""How the back end stores messages, receipts and commands, on a real SQLite
+and PostgreSQL. The traffic is hand-written, and the tests simulate time by
+changing the stored timestamps."""
 import asyncio
 import contextlib
 import json
@@ -62,7 +63,7 @@ class Rules:
                              **options), wait or self.fail)
 
     def receive(self, *publishes, **options):
-        """Returns `have` of each answer."""
+        """Commits the traffic. Returns the `have` ranges of each answer."""
         answers = self.intake(**options).commit(
             [arrival for publish in publishes
              for arrival in wire.decode(Topics(), publish)])
@@ -139,7 +140,7 @@ class Rules:
         self.receive(question(floor=60))
         self.assertEqual(self.count("sequence"), 0)
 
-    def test_a_failing_handler_costs_only_its_message(self):
+    def test_a_failing_handler_affects_only_its_own_message(self):
         faults = [
             lambda db: int("\0"), lambda db: sys.exit("\0\udc80"),
             lambda db: db.execute("no SQL"), lambda db: db.commit(),
@@ -190,7 +191,7 @@ class Rules:
         self.receive(message(2), handler=handler)
         self.assertCountEqual(self.sql("SELECT n FROM effect"), [1, 2])
 
-    def test_malformed_is_kept_and_confirmed_until_it_is_repaired(self):
+    def test_a_malformed_message_is_confirmed_and_kept_for_repair(self):
         self.assertEqual(self.receive(
             bare(event(1, '"data_base64":"!"')), question(source="\udc80"),
             question([1, 1])), [[[1, 1]]])
@@ -202,10 +203,12 @@ class Rules:
                      " WHERE topic = 'gw/a/data'", event(1))
         self.assertEqual(self.sql("SELECT id FROM postbag_message"), ["id1"])
 
-    def test_ids_outlast_an_absence_and_then_go_in_steps(self):
+    def test_ids_outlast_an_absence_and_are_then_pruned_in_steps(self):
         self.enterContext(mock.patch.object(prune, "STEP_ROWS", 4))
         self.receive(*map(message, range(1, 11)))
-        for _ in range(5):  # back, but paused
+        # The gateway returns after 100 days each time, but sends only its
+        # health report.
+        for _ in range(5):
             self.later(100 * DAY_S)
             self.receive(health())
             prune.step(self.db, 2)
@@ -225,7 +228,8 @@ class Rules:
         self.command("one")
         self.assertEqual(self.sent(), [])
         self.receive(health(), health("offline"))
-        self.receive(message(1))  # overtaken by the will
+        # This message arrives after the will, but was sent before it.
+        self.receive(message(1))
         self.assertEqual(self.sent(), [])
         self.receive(health())
         self.later(100 * DAY_S)
@@ -233,7 +237,7 @@ class Rules:
         self.receive(message(2))
         self.assertEqual(self.sent(), ["one"])
 
-    def test_only_the_own_reply_releases_the_next_of_a_key(self):
+    def test_only_its_own_reply_releases_the_next_command_of_a_key(self):
         self.receive(health())
         for name, key in ("1k", "2k", "3j"):
             self.command(name, key)
@@ -244,7 +248,7 @@ class Rules:
         self.receive(reply("1", b"done"), handler=lambda *_: 1 / 0)
         self.assertEqual(self.sent(), ["2"])
 
-    def test_commands_do_not_pile_up(self):
+    def test_sends_and_resends_of_unanswered_commands_are_limited(self):
         self.receive(health(), message(1, gateway="b"))
         self.command("b", gateway="b")
         for number in range(20):
@@ -255,7 +259,7 @@ class Rules:
             self.later(100)
         self.assertEqual(counts, [17, 16, 16, 16, 0, 0])
 
-    def test_resends_are_equal_and_end_in_time(self):
+    def test_resends_are_identical_and_stop_at_the_time_limit(self):
         self.receive(bare(event(1)))
         self.command("one")
         first = self.due()
@@ -268,7 +272,7 @@ class Rules:
         self.receive(reply("one"))
         self.assertEqual(self.states(), ["answered"])
 
-    def test_states(self):
+    def test_commands_end_as_unknown_expired_or_rejected(self):
         self.receive(health())
         for name in ("sent", "behind"):
             self.command(name, ttl_ms=60_000)
@@ -288,7 +292,7 @@ class Rules:
         return self.sql("SELECT state, detail FROM postbag_command"
                         " ORDER BY number")
 
-    def test_only_a_dead_reply_has_a_reason(self):
+    def test_only_the_reply_to_a_dead_command_has_a_reason(self):
         self.assertEqual(self.settle(
             reply("c0", status="rejected", reason="at most 100 \u2113"),
             reply("c1", status="rejected", reason=""),
@@ -373,7 +377,7 @@ class Rules:
         self.assertEqual(self.receive(question([1, 9]), **a), [[[1, 2]]])
         self.assertEqual(consumers.problems(self.db), [])
 
-    def test_the_guard_ignores_old_versions_and_shows_gaps(self):
+    def test_in_order_ignores_old_versions_and_shows_gaps(self):
         seen = []
 
         @in_order
@@ -428,7 +432,7 @@ class Rules:
         self.assertEqual(self.sql("SELECT n FROM effect"), [1, 2, 3])
         self.assertEqual(handler.call_count, 3)
 
-    def test_ids_are_not_claimed_in_vain_for_a_slow_mock_handler(self):
+    def test_a_slow_mock_handler_makes_the_worker_claim_fewer_ids(self):
         claim = self.enterContext(
             mock.patch.object(writer.ids, "claim", wraps=writer.ids.claim))
 
@@ -445,7 +449,7 @@ class Rules:
             self.assertEqual(sizes(range(21, 51)), [2, 4, 8, 16])
         self.assertEqual(self.sql("SELECT n FROM effect"), [*range(1, 51)])
 
-    def test_a_will_that_a_report_has_overtaken_does_not_count(self):
+    def test_a_will_just_after_another_workers_report_is_ignored(self):
         self.receive(health(), worker="1")
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 1)
@@ -453,7 +457,7 @@ class Rules:
         self.receive(health("offline"), worker="2")
         self.assertEqual(self.count("presence WHERE online"), 0)
 
-    def test_a_floor_above_missing_numbers_is_reported_after_a_break(self):
+    def test_lost_confirmed_messages_are_reported_after_a_restart(self):
         def traffic(gateway, *numbers):
             return [*(message(n, gateway=gateway) for n in numbers), question(
                 [numbers[-1]] * 2, gateway=gateway, floor=numbers[-1] - 1)]
@@ -509,7 +513,8 @@ class Sqlite(Rules, unittest.TestCase):
         return self.enterContext(tempfile.TemporaryDirectory()) + "/db"
 
     def test_a_full_database_makes_no_dead_letter(self):
-        self.sql("PRAGMA max_page_count = 1")  # until it connects again
+        # The limit lasts until the worker reconnects.
+        self.sql("PRAGMA max_page_count = 1")
         waits = []
         self.receive(message(1, bytes(99999)), wait=waits.append)
         self.assertIn("full", str(*waits))
@@ -529,7 +534,7 @@ class Postgresql(Rules, unittest.TestCase):
     def new_database(self):
         return backend.empty_postgresql().url()
 
-    def test_a_reason_that_the_encoding_lacks_is_spelt_out(self):
+    def test_a_reason_that_the_encoding_cannot_hold_is_escaped(self):
         backend.postgresql().sql("CREATE DATABASE latin ENCODING 'LATIN1'"
                                  " LOCALE 'C' TEMPLATE template0")
         self.place = backend.postgresql().url("latin")
@@ -574,7 +579,7 @@ class Postgresql(Rules, unittest.TestCase):
         self.assertCountEqual(self.sql("SELECT n FROM effect"), [-1, 2, -3])
         self.assertEqual((self.count("postponed"), self.count("dead")), (1, 0))
 
-    def test_the_example_of_the_guard_keeps_the_newest_value(self):
+    def test_the_example_of_in_order_keeps_the_newest_value(self):
         self.sql("CREATE TABLE setting(gateway text, key text, value bytea,"
                  " PRIMARY KEY (gateway, key))")
         example = {}
@@ -636,7 +641,8 @@ class Postgresql(Rules, unittest.TestCase):
             workers = [pool.submit(self.receive, message(1), handler=slow,
                                    db=self.connect()) for _ in range(2)]
             rig.wait_for(lambda: inside.is_set() and self.sql(
-                "SELECT 1 FROM pg_locks WHERE NOT granted"), "one waits")
+                "SELECT 1 FROM pg_locks WHERE NOT granted"),
+                         "a worker waits for a lock")
             self.assertEqual(self.receive(question([1, 1])), [[]])
             release.set()
         self.assertEqual([worker.result() for worker in workers], [[], []])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Decoding keeps every byte, and bad input spoils only itself."""
+"""Decoding keeps every byte, and a bad message does not affect others."""
 import json
 import random
 import unittest
@@ -39,7 +39,7 @@ class Wire(unittest.TestCase):
                     (arrival.error, arrival.control, arrival.message.id,
                      arrival.message.payload), (None, None, None, payload))
 
-    def test_a_bad_event_spoils_no_other(self):
+    def test_a_bad_event_does_not_affect_the_rest_of_its_batch(self):
         for bad in ('"data_base64":"!"', '"data":nul', '"x":"\\u0000"',
                     '"data":' + "[" * 400000 + "]" * 400000):
             arrivals = decode(bare(batch(event(1), event(2, bad), event(3))))

@@ -26,7 +26,7 @@ RELEASE = "8f005116"  # 0.4.0
 
 
 class Short(workers.Case):
-    def test_the_first_command_loses_nothing_at_a_restart(self):
+    def test_the_first_readme_command_loses_nothing_at_a_restart(self):
         first = pages.blocks(pages.read("port/backend/README.md"), "sh")[0]
         mode = re.findall("--alone", first)
         self.assertEqual(self.worker(*mode).end(), 0)
@@ -35,7 +35,8 @@ class Short(workers.Case):
         self.wait_count("postbag_message", 50)
 
     def test_a_shared_worker_drains_before_it_ends(self):
-        # Several groups. With paho-mqtt 1.6, each message is a group.
+        # The backlog needs several commit groups. With paho-mqtt 1.6, each
+        # message is a group of its own.
         count = 600 if CAN_DELAY_ACKS else 100
         worker = self.worker(STORE)
         worker.pause()
@@ -144,8 +145,8 @@ class Long(workers.Case):
         self.assertEqual(worker.popen.wait(), 0)
 
     def test_handlers_that_deadlock_in_a_backlog_apply_each_once(self):
-        """Each group would outlast deadlock_timeout. Workers that repeat
-        such groups abort each other in turn, and rarely commit."""
+        """Each commit group would take longer than deadlock_timeout. Workers
+        that retried whole groups would keep aborting each other."""
         self.server.sql("CREATE TABLE total AS SELECT 0 AS n, name"
                         " FROM generate_series(0, 999) AS name")
         self.call("init", "--db", self.url)
@@ -210,7 +211,7 @@ class Long(workers.Case):
         self.wait_count("effect", 50)
         self.assertEqual(self.count("effect WHERE id <> '0'"), 0)
 
-    def test_the_next_broker_and_websockets(self):
+    def test_the_worker_falls_back_to_a_second_broker_on_websockets(self):
         port = rig.free_port()
         self.mosquitto = self.keep(rig.DefaultBroker(self.folder, "ws", (
             f"listener {port} 127.0.0.1", "protocol websockets",
@@ -244,7 +245,8 @@ class Long(workers.Case):
         worker = self.worker(
             uri=f"mqtt://127.0.0.1:{server.getsockname()[1]}", until="")
         link = self.enterContext(server.accept()[0])
-        link.sendall(b"\x20\5\0\0\2\x2a\0")  # CONNACK with that property
+        # This CONNACK says that shared subscriptions are not available.
+        link.sendall(b"\x20\5\0\0\2\x2a\0")
         worker.wait_err("no shared subscriptions")
 
     def test_the_log_names_the_database_without_its_password(self):
@@ -252,7 +254,7 @@ class Long(workers.Case):
         self.assertIn("dbname=postgres", log)
         self.assertNotIn("4711-secret", log)
 
-    def test_two_workers_with_one_client_id_are_told_so(self):
+    def test_two_workers_with_one_client_id_log_a_warning(self):
         first = self.worker("--alone")
         self.worker("--alone")
         first.wait_err("another worker may have the client id")
@@ -276,11 +278,11 @@ class Long(workers.Case):
 
         def is_reported():
             put(1)
-            time.sleep(1.5)  # the relay saves its floor in a pause
+            time.sleep(1.5)  # the relay saves its receipt floor while idle
             return "lost_confirmed" in self.call("status")
         rig.wait_for(is_reported, "the loss is reported")
 
-    def test_workers_of_040_are_replaced_one_at_a_time(self):
+    def test_workers_of_release_0_4_0_are_replaced_one_at_a_time(self):
         archive = subprocess.run(
             ["git", "-C", backend.ROOT, "archive", f"{RELEASE}:port/backend"],
             capture_output=True)
