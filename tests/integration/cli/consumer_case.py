@@ -14,7 +14,7 @@ max_attempts = 2
 
 
 class Reply(rig.Message):
-    """With the payload as bytes."""
+    """A received reply, with its payload as bytes."""
 
     def __init__(self, line):
         head, _, payload = line.rpartition("\t")
@@ -75,7 +75,7 @@ class ConsumerCase(RelayCase):
         wait_for(lambda: text in self.running.log_text(), text)
 
     def script(self, name, text):
-        """It runs in the test's folder."""
+        """Writes a shell script that runs in the test's folder."""
         return self.write(name, f"#!/bin/sh\ncd {self.folder}\n{text}\n",
                           0o755)
 

@@ -83,17 +83,19 @@ class Client(mqtt5.Client):
         return [one.payload.decode("latin-1") for one in self.messages]
 
     def until(self, last):
-        """The payloads so far, once this one has come."""
+        """Waits for the payload `last`, and returns all payloads so far."""
         self._wait(lambda: last in self.payloads())
         return self.payloads()
 
 
 class Peer(Client):
-    """Gets neither its own messages nor those retained before it came."""
+    """A client that receives neither its own messages nor those that were
+    retained before it subscribed."""
     OPTIONS = b"\x2d"
 
     def take_news(self):
-        """(topic, payload, RETAIN) since the last call, without the marks."""
+        """Returns (topic, payload, RETAIN) of each message since the last
+        call, except the marker messages."""
         news = [(one.topic, one.payload.decode(), one.retain)
                 for one in self.messages
                 if not one.payload.startswith(b"mark ")]
@@ -102,7 +104,9 @@ class Peer(Client):
 
 
 class Connection(faultproxy.Link):
-    packets = 0  # from the relay, whose second one follows the CONNACK
+    # This counts the relay's packets. The second one shows that the relay has
+    # received the CONNACK.
+    packets = 0
 
     def _from_client(self, first, body, whole):
         self.packets += 1
@@ -185,7 +189,8 @@ class ForwardCase(RelayCase):
         self.upstream = self.start_broker("upstream", *upstream_lines)
 
     def configure(self, *topics, **parts):
-        """With topic lines, or else with `filter`."""
+        """Writes the configuration. Its section has these topic lines, or else
+        a `filter`."""
         rules = ([f"{self.TOPIC_KEY} {topic}" for topic in topics]
                  or ["filter = " + parts.get("filter", "#")])
         return self.write("gw.ini", CONFIG.format(**{
@@ -206,13 +211,13 @@ class ForwardCase(RelayCase):
         self.assertIsNone(relay.process.poll(), relay.log_text())
 
     def forward(self, **parts):
-        """A relay that has subscribed."""
+        """Starts a relay, and waits until it has subscribed."""
         relay = self.start_relay(**parts)
         self.wait_log(relay, "subscribed to")
         return relay
 
     def publish(self, topic, payloads, *options, broker=None):
-        """With QoS 1, unless the options say otherwise."""
+        """Publishes with QoS 1, unless the options say otherwise."""
         subprocess.run(
             ["mosquitto_pub", "-h", "127.0.0.1", "-p",
              str((broker or self.local).port), "-q", "1", "-t", topic,
@@ -222,7 +227,7 @@ class ForwardCase(RelayCase):
             check=True, timeout=DEADLINE_S)
 
     def stored(self):
-        """Messages that were ever put."""
+        """Returns the number of messages that were ever put."""
         return self.sql("SELECT ifnull(max(seq), 0) FROM outbox")[0][0]
 
     def wait_counters(self, **wanted):
@@ -244,10 +249,12 @@ class ForwardCase(RelayCase):
 
 
 class TwoWayCase(ForwardCase):
-    """`site` and `cloud` are peers at the two brokers.  Each relay also has
-    the rules MARKS, through which `settle` sends its marks."""
+    """`site` and `cloud` are clients of the local and the upstream broker.
+    Each relay also has the rules in MARKS, through which `settle` sends its
+    marker messages."""
     MARKS = ("mark/out out", "mark/in in")
-    # Tests often wait for the saved cursor.  A full run keeps the default.
+    # Tests often wait for the cursor to be saved, so a short run saves it
+    # sooner. A full run keeps the default.
     PACE = "" if IS_FULL else "ack_delay_ms = 20\n"
     marks = 0
 
@@ -257,7 +264,7 @@ class TwoWayCase(ForwardCase):
         self.relays, self.links = [], []
 
     def tearDown(self):
-        """A sanitizer's report changes the exit code."""
+        """Checks each relay's exit code, which reveals a sanitizer error."""
         for relay in self.relays:
             if relay.process.poll() != -signal.SIGKILL:
                 self.assertEqual(relay.stop(), 0, relay.log_text())
@@ -273,7 +280,8 @@ class TwoWayCase(ForwardCase):
         self.cloud = self.peer(self.upstream)
 
     def link(self, broker, kind=Link):
-        """Each wakes Paho while another connects."""
+        """Returns a proxy for the broker. It wakes Paho whenever one of the
+        test's proxies waits for a CONNECT."""
         link = kind(broker)
         self.addCleanup(link.close)
         self.links.append(link)
@@ -291,12 +299,13 @@ class TwoWayCase(ForwardCase):
         return link.uri()
 
     def waiting(self, state="due"):
-        """Messages in the inbox."""
+        """Returns the number of inbox messages in this state."""
         return self.sql(
             f"SELECT count(*) FROM inbox WHERE state = '{state}'")[0][0]
 
     def stop(self, relay):
-        """With nothing in flight, so that the next relay repeats nothing."""
+        """Stops the relay when nothing is in flight, so that the next relay
+        repeats nothing."""
         self.wait_idle()
         self.assertEqual(relay.stop(), 0, relay.log_text())
 
@@ -313,7 +322,8 @@ class TwoWayCase(ForwardCase):
         return self.relays[-1]
 
     def bridge(self, *topics, **parts):
-        """A relay that has subscribed at both brokers."""
+        """Starts a relay, and waits until it has subscribed at both
+        brokers."""
         relay = self.launch(*topics, **parts)
         self.wait_log(relay, "mark/out at the local broker")
         self.wait_log(relay, " at the remote broker")
@@ -329,13 +339,14 @@ class TwoWayCase(ForwardCase):
         target.until(f"mark {self.marks}")
 
     def settle(self):
-        """Afterwards, earlier messages and their echoes have arrived."""
+        """Waits until all earlier messages and their echoes have arrived."""
         for _ in range(2):
             self.cross(self.site, "mark/out", self.cloud)
             self.cross(self.cloud, "mark/in", self.site)
 
     def assert_crossed(self, out=(), back=()):
-        """Exactly these have newly reached the cloud and the site."""
+        """Asserts that, since the last call, exactly `out` has reached the
+        cloud and `back` the site."""
         self.settle()
         self.assertEqual((self.cloud.take_news(), self.site.take_news()),
                          (list(out), list(back)))
@@ -349,7 +360,7 @@ class TwoWayCase(ForwardCase):
                 for one in client.messages if one.retain}
 
     def assert_check(self, code, words=""):
-        """The relay's live state may lag behind."""
+        """Repeats `check` until it matches, since the live state may lag."""
         def fits():
             self.last_check = self.run_cli("check", self.db, "--run-dir",
                                            self.run_dir)

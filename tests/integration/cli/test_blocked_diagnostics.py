@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The relay delivers and stops whatever its diagnostics are written to."""
+"""The relay still delivers and stops when its diagnostic output blocks."""
 import contextlib
 import fcntl
 import glob
@@ -53,12 +53,13 @@ class Blocked(RelayCase):
         relay.terminate()
         self.assertEqual(relay.wait(DEADLINE_S), 0)
 
-    def test_full_pipe_with_reloads(self):
+    def test_a_full_log_pipe_blocks_neither_delivery_nor_reload(self):
         _, pipe = self.closing(*os.pipe())
         fill(pipe)
         relay = self.start(pipe)
         self.delivers()
-        # this one is refused with a complaint after the engine has stopped
+        # The relay stops its engine, and only then logs an error and refuses
+        # this configuration.
         epoch = "SELECT epoch FROM outbox_dest"
         before = self.sql(epoch)
         self.config(self.port, more="[postbag]\ndest = missing\n")
@@ -67,14 +68,14 @@ class Blocked(RelayCase):
         self.delivers()
         self.stops(relay)
 
-    def test_stopped_terminal(self):
+    def test_a_stopped_terminal_does_not_block_the_relay(self):
         _, terminal = self.closing(*pty.openpty())
         termios.tcflow(terminal, termios.TCOOFF)
         relay = self.start(terminal)
         self.delivers()
         self.stops(relay)
 
-    def test_full_journal_and_notify_sockets(self):
+    def test_full_journal_and_notify_sockets_do_not_block_the_relay(self):
         journal, unread = socket.socketpair()
         with journal, unread, \
                 socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager, \
@@ -102,7 +103,8 @@ class Blocked(RelayCase):
                 text += os.read(reader, 65536)
             return wanted in text
         wait_for(lambda: has_read(b"<7>"), "the queued lines come")
-        # room for the rest: a relay that ends waits only a second for us
+        # Enlarge the pipe for the remaining lines, because a stopping relay
+        # waits only a second for its reader.
         fcntl.fcntl(pipe, 1031, 512 * 1024)  # F_SETPIPE_SZ
         relay.terminate()
         wait_for(lambda: has_read(b"stopped\n"), "the last line comes")

@@ -15,7 +15,7 @@ from harness import DEADLINE_S, POSTBAG, need, wait_for
 
 TIME_ERROR = 5
 KILL, ALLOW, FAIL = 0x80000000, 0x7fff0000, 0x00050000
-# adjtimex and clock_adjtime
+# The system call numbers of adjtimex and clock_adjtime.
 CALLS = {"x86_64": (159, 305), "aarch64": (171, 266)}.get(platform.machine())
 LIBC = ctypes.CDLL(None)
 
@@ -74,7 +74,8 @@ class Clock(ForwardCase):
             self.init()
             self.put_under("plain", None)
             self.put_under("allowed", ALLOW)
-            self.put_under("synchronized", FAIL)  # with errno 0: status 0
+            # With errno 0, the call returns 0, which means synchronized.
+            self.put_under("synchronized", FAIL)
             self.put_under("unreadable", FAIL | errno.EPERM)
             self.put_under("fatal", KILL)
             self.sql("INSERT INTO outbox(topic, payload) VALUES ('sql', 'x')")
@@ -87,9 +88,12 @@ class Clock(ForwardCase):
             self.assertTrue(all("time" in one for one in events.values()))
             self.assertIn("sound", self.ok("verify", self.db))
 
-    @unittest.skipUnless("POSTBAG_MOCK_ADJTIMEX" in os.environ, "a sanitizer")
+    @unittest.skipUnless("POSTBAG_MOCK_ADJTIMEX" in os.environ,
+                         "a sanitizer does not allow LD_PRELOAD")
     def test_busybox_ntpd_synchronizes_the_clock(self):
-        states = {  # a mock kernel's status and estimated error, and the mark
+        # Each has a mock kernel's status and estimated error, and the expected
+        # timequality.
+        states = {
             "boot": ("0x40 16000000", "unsynced"),
             "busybox-at-first": ("0xc1 16000000", None),
             "busybox": ("0x41 16000000", None),
@@ -120,7 +124,7 @@ class Clock(ForwardCase):
     ).returncode == 0, "needs a mount namespace")
 class Machine(ForwardCase):
     def boot(self, machine_id, is_transient):
-        """One run of the relay, with this /etc/machine-id; its stream."""
+        """Runs the relay once with this machine id. Returns the stream id."""
         folder = self.path("run")
         if not is_transient:  # the test's folder may be on a tmpfs
             folder = subprocess.check_output(

@@ -78,12 +78,12 @@ class Case(CliTest):
         self.assertEqual(self.cloud.replies, list(replies))
 
     def wait_command(self, condition, what):
-        """For a condition that runs the command, and reads state that the
-        relay writes once a second."""
+        """Waits with slow polling, for a condition that runs postbag and reads
+        state that the relay writes only once a second."""
         self.wait(lambda: time.sleep(0.3) or condition(), what)
 
     def wait_drained(self):
-        """After this, a hang-up repeats no reply."""
+        """Waits until nothing is pending, so a hang-up repeats no reply."""
         self.wait_command(lambda: self.status()["pending"] == 0, "PUBACKs")
 
     def telemetry(self, topic, body):
@@ -98,7 +98,7 @@ class Case(CliTest):
     def assert_no_warning(self):
         self.wait_command(lambda: self.run_cli(
             "check", self.db, "--run-dir", self.run_dir).returncode == 0,
-            "check")
+            "check is OK")
         self.assertNotRegex(self.relay.log_text(), "(?i)warning|error")
 
 
@@ -154,7 +154,7 @@ class IotHub(Case):
         self.assertEqual(
             re.findall('"(.*)" is ignored', self.relay.log_text()), ["soon"])
 
-    def test_methods(self):
+    def test_direct_methods_run_once_and_get_their_status(self):
         self.start()
         self.cloud.invoke("other", OPEN)  # no consumer
         replies = []
@@ -168,7 +168,7 @@ class IotHub(Case):
         self.assert_valve("true", "false", "false")
         self.assertRegex(self.relay.log_text(), "other.*no consumer wants\n")
 
-    def test_request_cannot_steer_the_reply(self):
+    def test_a_request_cannot_redirect_its_reply(self):
         self.start()
         rids = "1%2F2", "%23", "%2B", "1%26x%3D2", "%00", "%FF", "9" * 300
         for rid in rids:
@@ -196,7 +196,8 @@ class IotHub(Case):
         self.cloud.set_clock(2000)
         self.telemetry(self.EVENTS, 1)
         self.assertEqual(self.cloud.refusals, 0)
-        # too late: the hub refuses, until there is a new token and a signal
+        # The token is not renewed in time, so the hub refuses the relay until
+        # it gets a new token and SIGHUP.
         self.cloud.set_clock(3000)
         self.cloud.send_message("waits", OPEN)
         self.wait(lambda: self.cloud.refusals, "a refusal")
@@ -263,13 +264,14 @@ class Aws(Case):
         self.wait_replies(*replies, replies[1], ("e3", "REJECTED"))
         self.assert_valve("true", "true")
 
-    def test_jobs(self):
+    def test_each_job_execution_runs_once_and_is_reported(self):
         self.cloud.add_job("early", OPEN)  # nobody is notified of this one
         self.cloud.add_job("bad", {})
         self.start()
         replies = [("early", "SUCCEEDED"), ("bad", "REJECTED")]
         self.wait_replies(*replies)
-        # another execution, and a new job with the name of a deleted one
+        # First comes another execution of the job, then a new job that reuses
+        # the name of a deleted one.
         for polls, execution in (3, 2), (5, 1):
             self.wait(lambda: self.cloud.polls == polls, "start-next")
             self.cloud.add_job("early", CLOSE, execution)
@@ -324,7 +326,7 @@ class Aws(Case):
         self.assertEqual(self.ok("inbox", "next", self.db, "jobs"), "2\n")
         self.assertTrue(self.cloud.cancel(force))
         self.wait(lambda: self.relay.log_text().count("no longer lists") == 2,
-                  "the log")
+                  "the log reports both cancelled jobs")
         self.refused(NOT_FOUND, "no command", "inbox", "next", self.db, "jobs")
         self.wait_inbox(("dead", 1), ("dead", 1))
 
@@ -355,7 +357,7 @@ class Aws(Case):
         self.ok("pause", self.db)
         self.finish()
         self.ok("resume", self.db)
-        self.wait(lambda: not self.cloud.jobs, "its end")
+        self.wait(lambda: not self.cloud.jobs, "the second execution ends")
         self.assertEqual(self.cloud.updates[1],
                          {"status": "SUCCEEDED", "executionNumber": 2})
 
@@ -363,7 +365,7 @@ class Aws(Case):
         self.start((", $aws/things/gw1/jobs/+/update", ""))
         self.cloud.add_job("j", OPEN)
         self.wait(lambda: f"reply_topics does not allow {self.cloud.JOBS}j/"
-                  in self.relay.log_text(), "the log")
+                  in self.relay.log_text(), "the log names reply_topics")
 
     def finish(self, reply=""):
         arrival = self.ok("inbox", "next", self.db, "jobs").strip()

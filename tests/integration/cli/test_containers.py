@@ -35,7 +35,8 @@ class Containers(RelayCase):
 
     def container(self, *command, ahead_s=0, has_network=False, script=":",
                   options="rw"):
-        """The command line.  The test's folder is at box/ in there."""
+        """Returns a command line that runs `command` in a mock container,
+        where the test's folder is mounted at box/."""
         machine = self.write(uuid.uuid4().hex, uuid.uuid4().hex + "\n")
         return [*UNSHARE, f"--boottime={ahead_s}", f"--monotonic={ahead_s}",
                 *([] if has_network else ["--net"]), "sh", "-ec",
@@ -68,7 +69,7 @@ class Containers(RelayCase):
     def test_tools_see_a_healthy_relay(self):
         self.start_relay()
         same_path = [self.db, "--run-dir", self.run_dir]
-        # LXC and systemd-nspawn give each container its own
+        # LXC and systemd-nspawn give each container its own boot id.
         boot = self.write("boot", f"{uuid.uuid4()}\n")
         # the build tree may be closed to that user
         stranger = ("setpriv", "--reuid=4711", "--regid=4711",
@@ -83,7 +84,7 @@ class Containers(RelayCase):
         with self.subTest("another user, who may only read"):
             self.assert_healthy(self.place, stranger, options="ro")
 
-    def test_tools_see_trouble_from_there(self):
+    def test_tools_see_an_offline_and_a_dead_relay(self):
         relay = self.relay(self.nowhere())
         check = (POSTBAG, "check", *self.place, "--offline", "1s")
         wait_for(lambda: "not connected" in self.run_cli(
@@ -114,7 +115,7 @@ class Containers(RelayCase):
         self.assertIn('"link":"up"', self.output(
             POSTBAG, "status", *self.place, "-o", "json").replace(" ", ""))
 
-    def test_the_relays_path_says_whether_ram_was_chosen(self):
+    def test_ram_is_no_finding_if_the_relays_own_path_is_in_dev_shm(self):
         ram = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, ram)
         self.db = ram + "/gw.db"

@@ -41,7 +41,8 @@ RARE_QUESTIONS = merged(with_receipts(PRODUCTION),
 
 
 class Run:
-    """What a gateway has reported and sent, as lists of (second, what)."""
+    """A gateway's checks, health reports and sent topics, each as a list of
+    (second, value)."""
 
     def __init__(self, output):
         self.checks, self.health, self.topics = [], [], []
@@ -58,7 +59,8 @@ class Run:
         return [at for at, topic in self.topics if topic.endswith(end)]
 
     def findings(self, starts, connect_s):
-        """Until a relay first connects, check may report that, and no more."""
+        """Returns the problems that check and the health reports have named,
+        except a missing connection just after a start."""
         def is_starting(at, text):
             return any(0 <= at - start < connect_s for start in starts) and \
                 re.match(CONNECTING, text)
@@ -139,7 +141,8 @@ class Case(CliTest):
 
 
 class WholeDay(Case):
-    # A file takes half a minute of CPU time, so only the search has all.
+    # Each file takes half a minute of CPU time, so the gate runs only these.
+    # POSTBAG_PROVE=1 runs all.
     IN_THE_GATE = ("port/dist/production.ini", "cellular.ini with receipts",
                    "setup gw1 --receipts", "setup ${device} --metered")
 
@@ -158,7 +161,7 @@ class WholeDay(Case):
 
 
 class Healthy(Case):
-    def test_each_file(self):
+    def test_each_file_keeps_a_busy_gateway_ok(self):
         for name, text in self.files():
             with self.subTest(name):
                 self.stays_ok(text, MINUTE, 97, 16 * MINUTE)
@@ -185,7 +188,8 @@ class Healthy(Case):
 
 class Unhealthy(Case):
     def assert_reported(self, run, by):
-        """From five minutes after the first question, and for good."""
+        """Asserts that unconfirmed messages are reported from five minutes
+        after the first receipt question, and from then on."""
         asked = run.sent("/ask")[0]
         for at, text in run.checks:
             if not asked + 300 <= at < asked + by:

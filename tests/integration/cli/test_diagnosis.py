@@ -69,7 +69,7 @@ class Diagnosis(RelayCase):
             self.shows(f"command {number} .consumer valve. was not handled: "
                        f".*{why}")
 
-    def test_start_jitter(self):
+    def test_the_start_jitter_is_shown_and_logged(self):
         relay = self.relay(self.nowhere(),
                            more="[postbag]\nstart_jitter_ms = 3600000\n")
         # one start in 3600 draws less than a second, which is not logged
@@ -86,9 +86,9 @@ class Diagnosis(RelayCase):
         self.config(port, more="[postbag]\nstart_jitter_ms = 24h\n")
         relay.process.send_signal(signal.SIGHUP)
         wait_for(lambda: relay.log_text().count("link: connected") == 2,
-                 "it connects again")
+                 "the relay connects again")
 
-    def test_a_delivered_message_does_not_age_until_it_is_saved(self):
+    def test_a_delivered_but_unsaved_message_has_no_age(self):
         self.sql("INSERT INTO outbox(topic, payload, created_ms) VALUES"
                  " ('gw/t', '', (strftime('%s') - 600) * 1000)")
         self.relay(self.broker().port, more="[postbag]\nack_delay_ms = 1m\n")

@@ -15,7 +15,8 @@ import mounts  # noqa: E402
 
 class Lazytime(CliTest):
     def saving(self, options="noatime", block=4096, features="has_journal"):
-        """kB per message and MB a day, or None."""
+        """Returns the saving that doctor estimates, as (kB per message, MB a
+        day), or None if it gives none."""
         disk = self.path(f"a disk,lazytime {options} {block} {features}")
         image = self.path("image")
         if not CAN_MOUNT or not os.access("/dev/loop-control", os.W_OK):
@@ -39,7 +40,7 @@ class Lazytime(CliTest):
         self.assertEqual(self.saving(block=1024), (3, 27))
         self.assertEqual(self.saving("commit=60"), (2, 18))
 
-    def test_it_is_silent_with_lazytime_or_without_a_journal(self):
+    def test_no_advice_with_lazytime_or_without_a_journal(self):
         self.assertIsNone(self.saving("lazytime"))
         self.assertIsNone(self.saving(features="^has_journal"))
 

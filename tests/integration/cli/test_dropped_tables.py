@@ -45,7 +45,7 @@ class Case(RelayCase):
 
 
 class Init(Case):
-    def test_all_tables_with_the_view_left(self):
+    def test_init_recreates_all_tables_when_only_the_view_is_left(self):
         self.sql("CREATE TABLE app(x)")
         self.put_many(100)
         stream = self.sql(STREAM)
@@ -76,7 +76,7 @@ class Init(Case):
             self.drop([(kind, name)])
             self.assertIn("run postbag init", self.check(), name)
 
-    def test_the_view_alone_is_no_loss(self):
+    def test_dropping_only_the_view_is_not_reported_as_a_loss(self):
         before = self.definitions()
         self.drop(self.objects("view"))
         self.assertNotIn("dropped", self.check())
@@ -128,7 +128,7 @@ class Init(Case):
             "SELECT DISTINCT state IN ('pending', 'sending')"
             " FROM outbox_status WHERE topic = 'new'"), [(1,)])
 
-    def test_random_subsets(self):
+    def test_init_recovers_from_random_sets_of_dropped_objects(self):
         rng = random.Random(1)
         for n, frozen in enumerate(ROUNDS * [
                 "0.1.0/states.db", "0.1.0/schema-1.db", "0.2.0/receipts.db"]):
@@ -153,12 +153,13 @@ class Relays(Case):
         self.put_many(100)
         self.drop(self.objects("table"))
         relay = self.start()
-        wait_for(lambda: ", epoch " in relay.log_text(), "its start")
+        wait_for(lambda: ", epoch " in relay.log_text(), "the relay starts")
         self.assertIn(REPORT, relay.log_text())
         self.deliver("after")
         self.assertIn(REPORT, self.check())
         self.drop(self.objects("table"))
-        wait_for(lambda: "run postbag init" in relay.log_text(), "advice")
+        wait_for(lambda: "run postbag init" in relay.log_text(),
+                 "the log advises postbag init")
 
     def test_a_running_relay_goes_on_after_init(self):
         self.start()

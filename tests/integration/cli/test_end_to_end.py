@@ -26,7 +26,7 @@ ALL_STEPS = ["lookup", "connect", "tls", "login", "publish", "subscribe",
 
 
 def setUpModule():
-    """The name in client.pem is "client"."""
+    """Creates the certificates. The name in client.pem is "client"."""
     global CERTIFICATES
     CERTIFICATES = tempfile.mkdtemp(prefix="postbag-certificates-")
     unittest.addModuleCleanup(shutil.rmtree, CERTIFICATES)
@@ -82,7 +82,8 @@ class EndToEnd(RelayCase):
         self.assertFalse(os.path.exists(self.ini) or os.path.exists(self.db))
 
     def configure(self, *flags, **changes):
-        """An untested file, in which these options are changed or added."""
+        """Writes a configuration with setup --offline, and then changes or
+        adds these options."""
         self.assertEqual(self.setup("--offline", *flags).returncode, OK)
         changes = {"run_dir": self.run_dir, "start_jitter_ms": 1, **changes}
         with open(self.ini, encoding="utf-8") as file:
@@ -110,7 +111,7 @@ class EndToEnd(RelayCase):
 
 
 class Setup(EndToEnd):
-    def test_the_certificate_names_the_device_and_receipts_go_on(self):
+    def test_the_certificate_names_the_device_and_receipts_are_on(self):
         self.start_broker()
         self.start_back_end()
         result = self.setup()
@@ -126,7 +127,7 @@ class Setup(EndToEnd):
                 {"client_id = client", "source = /gateways/client",
                  "receipt_topics = gw/client/#"}, set(file.read().split("\n")))
 
-    def test_without_a_back_end_it_says_how_far_messages_are_safe(self):
+    def test_without_a_back_end_setup_warns_of_missing_receipts(self):
         self.start_broker()
         self.assert_fails(self.setup("--receipts"), "receipt",
                           "no back end subscribes.*start postbag-backend")
@@ -152,7 +153,7 @@ class Setup(EndToEnd):
         self.assertIn("\nmqtt_version = 4\n",
                       Path(self.ini).read_text("utf-8"))
 
-    def test_another_refusal_is_no_reason_for_311_and_shows_a_way_on(self):
+    def test_a_refused_login_suggests_offline_and_not_mqtt_311(self):
         result = self.setup_with_mock("refuse=0x86")
         self.assert_fails(result, "login", "bad user name")
         self.assertNotIn("3.1.1", result.out)
@@ -180,7 +181,7 @@ class Setup(EndToEnd):
             with self.subTest(words):
                 self.assert_fails(self.setup(url=url), step, words)
 
-    def test_the_printed_acl_lines_are_the_remedy(self):
+    def test_the_printed_acl_lines_make_setup_succeed(self):
         self.start_broker("")
         result = self.setup("--name", "gw1")
         self.assert_fails(result, "publish", "not authorized")
@@ -190,7 +191,7 @@ class Setup(EndToEnd):
         result = self.setup("--name", "gw1", "--receipts")
         self.assertEqual(result.returncode, OK, result.err)
 
-    def test_an_acl_without_reading_fails_although_mosquitto_grants_it(self):
+    def test_a_write_only_acl_fails_although_the_suback_succeeds(self):
         self.start_broker("pattern write gw/%u/#")
         self.assert_fails(self.setup(), "receipt", "write, but not read.*ACL")
 
@@ -228,14 +229,14 @@ class Setup(EndToEnd):
         self.assertNotRegex(text, rf"= {re.escape(socket.gethostname())}\n")
 
     @unittest.skipUnless(os.geteuid() == 0, "not permitted: setuid")
-    def test_it_tests_with_the_rights_of_the_owner(self):
+    def test_setup_tests_with_the_rights_of_the_owner(self):
         self.start_broker()
         self.assert_fails(self.setup("--owner", "nobody"), "TLS",
                           "Permission denied.*chown")
 
 
 class Doctor(EndToEnd):
-    def test_it_fails_a_file_that_connects_but_cannot_send(self):
+    def test_doctor_fails_a_file_that_connects_but_cannot_send(self):
         self.start_broker()
         self.configure("--name", "gw1")
         self.assertIn("sound", self.ok("doctor", "-c", self.ini))
@@ -275,13 +276,13 @@ class Doctor(EndToEnd):
         rig.wait_for(lambda: len(self.json("inbox", "ls", self.db)) == 3,
                      "the commands that the broker has kept")
 
-    def test_it_leaves_no_trace_on_one_connection(self):
+    def test_doctor_leaves_no_trace_on_one_connection(self):
         self.leaves_no_trace()
 
-    def test_it_leaves_no_trace_on_two_connections(self):
+    def test_doctor_leaves_no_trace_on_two_connections(self):
         self.leaves_no_trace(single_connection=0)
 
-    def test_it_keeps_the_session_of_consumers_that_are_not_in_the_file(self):
+    def test_doctor_keeps_the_session_of_consumers_not_in_the_file(self):
         broker = self.broker()
         self.db = self.path("gw.db")
         self.ini = self.config(
@@ -296,21 +297,21 @@ class Doctor(EndToEnd):
             [*firmware, "-C", "1", "-W", "5"], capture_output=True,
             check=False).stdout, b"c1\n")
 
-    def test_it_works_before_there_is_a_database(self):
+    def test_doctor_works_before_there_is_a_database(self):
         self.start_broker()
         self.configure(db=self.path("later.db"))
         self.assertEqual(self.steps(), dict.fromkeys(ALL_STEPS[:-1], "ok"))
         self.assertFalse(os.path.exists(self.path("later.db")))
 
-    def test_it_tests_only_what_the_file_uses(self):
+    def test_doctor_tests_only_what_the_file_uses(self):
         self.db = self.path("gw.db")
         self.ini = self.config(self.broker().port)
         self.assertEqual(self.steps(), {
             "connect": "ok", "login": "ok", "publish": "untested"})
         self.refused(USAGE, "--config", "doctor", self.db, "--end-to-end")
 
-    def test_a_broker_that_refuses_in_other_ways(self):
-        """With a mock broker."""
+    def test_a_refused_filter_or_a_hang_up_points_to_the_acl(self):
+        """The broker is a mock."""
         for step, setting in (("subscribe", "subrefuse=135"),
                               ("subscribe", "subcut=c"),
                               ("publish", "cuttopic=h")):
@@ -335,7 +336,7 @@ class Doctor(EndToEnd):
 
 
 class BesideRelay(EndToEnd):
-    def test_it_opens_no_connection(self):
+    def test_doctor_opens_no_connection_beside_a_relay(self):
         self.start_broker()
         self.configure("--receipts")
         self.start_back_end()
@@ -345,14 +346,14 @@ class BesideRelay(EndToEnd):
                      "all steps", interval=0.2)
         self.assertEqual(self.mosquitto.err().count(" as client "), 1)
 
-    def test_it_reports_a_wrong_acl_before_the_first_message(self):
+    def test_doctor_reports_a_wrong_acl_before_the_first_message(self):
         self.start_broker()
         self.configure("--name", "gw1")
         self.start_relay()
         self.assertEqual(self.steps(REFUSED)["publish"], "failed")
         self.assertIn("ACL", self.said)
 
-    def test_it_blames_the_acl_if_the_broker_hangs_up_after_a_refusal(self):
+    def test_doctor_blames_the_acl_for_a_hang_up_after_a_refusal(self):
         self.db = self.path("gw.db")
         acl = self.write("acl", "topic read #\n")
         broker = self.broker("allow_anonymous true", f"acl_file {acl}",
@@ -377,22 +378,23 @@ class BesideRelay(EndToEnd):
         self.rewrite_state(relay, health="refused", delivered=1, unsaved=0)
         self.assertEqual(self.steps()["publish"], "warning")
 
-    def test_it_reports_an_absent_back_end(self):
+    def test_doctor_reports_an_absent_back_end(self):
         self.start_broker()
         self.configure("--receipts")
         self.start_relay()
         self.put("gw/client/data/x", "1")
-        rig.wait_for(lambda: "question=open" in self.live_state(), "asking")
+        rig.wait_for(lambda: "question=open" in self.live_state(),
+                     "a receipt question")
         self.assertEqual(self.steps(REFUSED)["receipt"], "failed")
 
-    def test_it_reports_the_step_at_which_the_relay_fails(self):
+    def test_doctor_reports_the_step_at_which_the_relay_fails(self):
         self.start_broker()
         self.configure("--ca-file", pem("other-ca.pem"))
         self.start_relay()
         self.assertEqual(self.steps(REFUSED), {"tls": "failed"})
         self.assertIn("unknown CA", self.said)
 
-    def test_it_does_not_vouch_for_a_file_that_the_relay_has_not_read(self):
+    def test_doctor_warns_of_a_file_that_the_relay_has_not_read(self):
         self.db = self.path("gw.db")
         relay = self.relay(self.broker().port)
         self.wait_for_status(link="up")

@@ -160,17 +160,19 @@ class Programs(ConsumerCase):
         self.wait_for_log("done without a reply")
         self.assertEqual(self.sql("SELECT count(*) FROM outbox"), [(0,)])
 
-    def test_hung_program_is_killed_with_its_children_and_blocks_nobody(self):
+    def test_hung_program_and_children_are_killed_and_block_nothing(self):
         hangs = self.script(
             "hangs", "trap '' TERM; sleep 600 & echo $! $$ >pids; wait")
         self.start(section("a", hangs, "exec_timeout_ms = 1s"),
                    section("b", "echo -n b"))
         self.send("a", "1")
-        pids = wait_for(lambda: self.read("pids").split(), "its start")
+        pids = wait_for(lambda: self.read("pids").split(),
+                        "the program starts")
         self.send("b", "2")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"b")
         self.wait_for_log("killed after exec_timeout_ms")
-        wait_for(lambda: not any(is_running(int(p)) for p in pids), "the end")
+        wait_for(lambda: not any(is_running(int(p)) for p in pids),
+                 "the program and its child end")
         self.wait_for_inbox("state", ("dead",), ("done",))
 
     def test_background_child_neither_delays_the_reply_nor_is_killed(self):
@@ -193,7 +195,8 @@ class Programs(ConsumerCase):
                       "keyversion", "7")
             replies = self.wait_for_replies(i + 1)
         fds, env, signals = (reply.payload for reply in replies)
-        self.assertEqual(fds.split(), [b"0", b"1", b"2", b"3"])  # 3: of ls
+        # Descriptor 3 is the directory that ls reads.
+        self.assertEqual(fds.split(), [b"0", b"1", b"2", b"3"])
         self.assertEqual([int(mask, 16) & 0x7fffffff
                           for mask in signals.split()[1::2]], [0, 0])
         self.assertNotIn(b"secret", env)
@@ -202,7 +205,7 @@ class Programs(ConsumerCase):
                   "POSTBAG_KEY_VERSION": "7", "POSTBAG_PREVIOUS_VERSION": None}
         self.assertEqual({n: variables(env).get(n) for n in wanted}, wanted)
 
-    def test_quoting(self):
+    def test_exec_line_is_split_at_blanks_outside_quotes(self):
         cases = {
             """printf [%s] a 'b  c' "it's" '' x"y z" $HOME \\n ; note""":
                 b"[a][b  c][it's][][xy z][$HOME][\\n]",
@@ -238,7 +241,7 @@ class Lifecycle(ConsumerCase):
     def start_waiting(self):
         self.start(section("a", self.script("a", WAITS)))
         self.send("a", "1")
-        return int(wait_for(lambda: self.read("pid"), "its start"))
+        return int(wait_for(lambda: self.read("pid"), "the program starts"))
 
     def test_reload_waits_for_the_program_and_applies_the_sections(self):
         self.start_waiting()
@@ -252,7 +255,8 @@ class Lifecycle(ConsumerCase):
         self.wait_for_replies(2)
         self.config(self.mosquitto.port, more=ENGINE + section("b", "echo c"))
         self.running.process.send_signal(signal.SIGHUP)
-        wait_for(lambda: self.running.log_text().count("relaying") == 3, "it")
+        wait_for(lambda: self.running.log_text().count("relaying") == 3,
+                 "the second reload")
         self.send("b", "3")
         self.assertEqual([r.payload for r in self.wait_for_replies(3)],
                          [b"", b"b\n", b"c\n"])
@@ -278,7 +282,7 @@ class Lifecycle(ConsumerCase):
     def test_program_does_not_outlive_a_killed_relay(self):
         pid = self.start_waiting()
         self.running.kill()
-        wait_for(lambda: not is_running(pid), "its end")
+        wait_for(lambda: not is_running(pid), "the program ends")
 
     def test_several_databases_have_a_session_and_arguments_each(self):
         for name in ("x", "y 'z"):

@@ -68,7 +68,7 @@ client_id = gw-${{id}}
         self.assertEqual(re.findall(r"(\w+) contains \${", result.err),
                          ["filter"])
 
-    def test_a_name_may_be_in_any_case_and_its_own_spelling_wins(self):
+    def test_variable_names_ignore_case_but_an_exact_match_wins(self):
         env = {"GOOD": "20", "BAD": "x"}
         use = "window = ${device}"
         for lines in ("DEVICE = env:GOOD",
@@ -111,7 +111,7 @@ client_id = gw-${{id}}
             self.assert_refused(words, self.ONE + lines, {"V": value},
                                 mqtt=use)
 
-    def test_the_machine_id(self):
+    def test_a_variable_can_take_the_machine_id(self):
         result = self.check("[variables]\nid = machine-id\n",
                             db=self.path("${id}.db"))
         if result.returncode == USAGE:  # as in many containers
@@ -147,7 +147,7 @@ client_id = gw-${{id}}
 
 
 class Production(Case):
-    def test_each_setting_is_a_warning(self):
+    def test_each_setting_unfit_for_production_gets_a_warning(self):
         result = self.check(uri="ws://broker.example/mqtt?token=x",
                             postbag="skip_sync_before_send = yes")
         self.assertEqual(result.returncode, 0, result.err)
@@ -164,7 +164,7 @@ class Production(Case):
         self.assertNotIn(
             "token", self.check(mqtt="username = A1b2", mode=0o640).advice)
 
-    def test_bulk_replies_that_can_be_dropped_or_held_back(self):
+    def test_replies_that_can_be_dropped_or_delayed_get_a_warning(self):
         consumer = "client_id = gw\n[consumer a]\nfilter = c\n"
         for option, key, warns in (
                 ("overflow = drop_oldest", "", True),
@@ -177,7 +177,7 @@ class Production(Case):
                 self.assertEqual(result.returncode, 0, result.err)
                 self.assertEqual("reply_priority" in result.advice, warns)
 
-    def test_no_tls_is_fine_only_if_no_broker_is_elsewhere(self):
+    def test_missing_tls_gets_a_warning_unless_all_brokers_are_local(self):
         for uri, warns in (
                 ("mqtt://broker.example", True), ("tcp://[::1]:1", False),
                 ("ws://LocalHost/mqtt, tcp://127.0.0.2:1", False),
@@ -190,7 +190,7 @@ class Production(Case):
                 self.assertEqual(result.returncode, 0, result.err)
                 self.assertEqual("no TLS" in result.advice, warns)
 
-    def test_what_is_no_token_in_the_file(self):
+    def test_no_token_warning_if_the_secret_is_outside_the_file(self):
         secret = self.write("secret", "abcdef", 0o600)
         for parts in (
                 {"mqtt": "username = ${v}"},
@@ -203,13 +203,13 @@ class Production(Case):
             self.assertEqual(result.returncode, 0, result.err)
             self.assertNotIn("token", result.advice)
 
-    def test_the_shipped_file_has_none(self):
+    def test_the_production_file_gets_no_warning(self):
         self.assert_no_warning(PRODUCTION)
 
-    def test_the_cellular_file_has_none(self):
+    def test_the_cellular_file_gets_no_warning(self):
         self.assert_no_warning(PRODUCTION.with_name("cellular.ini"))
 
-    def test_the_openwrt_file_has_none(self):
+    def test_the_openwrt_file_gets_no_warning(self):
         self.write("name", "gw1\n")
         self.assert_no_warning(PRODUCTION.parent / "openwrt/postbag.ini")
 
@@ -256,7 +256,7 @@ class Values(Case):
                              (f"{huge}ms{huge}ms2s", "a duration")):
             self.assert_refused(words, postbag=f"lease_ms = {value}")
 
-    def test_values_that_are_too_long_in_all_are_refused(self):
+    def test_values_whose_total_size_is_too_large_are_refused(self):
         topic = "x" * 4000
         for text in (
                 "".join(f"[consumer c{i}]\nfilter = {'x' * 65000}\n"
@@ -286,7 +286,7 @@ class Values(Case):
             self.assertEqual(result.returncode, 0, result.err)
             self.assertEqual("not executable" in result.err, warns, name)
 
-    def test_what_is_seldom_meant_is_a_warning(self):
+    def test_a_likely_mistake_in_a_value_gets_a_warning(self):
         consumer = "client_id = gw\n[consumer c]\n"
         for text, words in (
                 (consumer + "filter = a/b c/d", "the space"),
@@ -300,7 +300,7 @@ class Values(Case):
             self.assertEqual(result.returncode, 0, result.err)
             self.assertRegex(result.err, r"gw\.ini:\d+: warning: .*" + words)
 
-    def test_hints(self):
+    def test_common_mistakes_are_refused_with_a_hint(self):
         self.assert_refused("with a space", mqtt="[consumer.c]\nfilter = a")
         self.assert_refused("with a space", mqtt="[forward.f]\nfilter = a")
         self.assert_refused("twice", mqtt="client-id = a\nclient_id = b")

@@ -86,7 +86,7 @@ class Content(Case):
         self.assertIn(a.properties[EXPIRY], range(1, 101))
         self.assertIn(b.properties[EXPIRY], range(101, 1001))
 
-    def test_what_only_looks_like_an_event_or_like_ours_crosses(self):
+    def test_lookalikes_of_events_and_of_own_messages_are_forwarded(self):
         self.forward(forward="prefix = up/")
         sensor = self.client(self.local, "sensor", None)
         sensor.send("t", 'no JSON: "specversion"')
@@ -116,7 +116,7 @@ class Content(Case):
                          ["retained", "not wrapped"])
         self.assertEqual([one.retain for one in self.cloud.messages], [1, 0])
 
-    def test_what_cannot_be_stored_is_counted_and_blocks_nothing(self):
+    def test_an_unstorable_message_is_counted_and_blocks_nothing(self):
         relay = self.forward(postbag="max_payload = 100",
                              forward="prefix = " + "p" * 600)
         self.publish("big", "x" * 101)
@@ -233,7 +233,7 @@ class Full(Case):
         self.publish("t", self.PAYLOADS, "-q", "0")
         self.wait_counters(forwarded=7, forward_lost=5, forwards_blocked=0)
 
-    def test_drop_oldest(self):
+    def test_drop_oldest_makes_room_for_new_messages(self):
         self.forward(postbag="max_rows = 8\noverflow = drop_oldest",
                      upstream=rig.nowhere())
         self.publish("t", self.PAYLOADS)
@@ -270,7 +270,7 @@ class Loops(Case):
         self.wait_counters(forward_loops=3, forwarded=2)
 
     @LONG
-    def test_without_an_envelope_the_prefix_and_health_topic_tell(self):
+    def test_without_an_envelope_loops_are_recognized_by_topic(self):
         self.bridge_back()
         self.forward(postbag="envelope = raw\nhealth_topic = health",
                      forward="prefix = up/")
@@ -290,7 +290,7 @@ class Check(ForwardCase):
         else:
             self.refused(USAGE, error, "relay", "--check", "--config", config)
 
-    def test_loops_on_one_broker(self):
+    def test_check_refuses_a_loop_on_one_broker(self):
         for topics, prefix, loops in (
                 ("a", "none", True), ("#", "up/", True), ("a/#", "a/", True),
                 ("+/+/#", "up/", True), ("+", "up-", True),
@@ -304,7 +304,7 @@ class Check(ForwardCase):
                    forward="prefix = b/\n[forward b]\nuri = tcp://[::1]\n"
                    "filter = b/#\nprefix = a/")
 
-    def test_mistakes(self):
+    def test_check_names_mistakes_in_a_forward_section(self):
         other = "tcp://localhost:1884"
         self.check("prefix must", other, forward="prefix = a/+/")
         self.check("one broker", f"{other},{other}")

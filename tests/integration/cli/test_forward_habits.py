@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A proxy gives mosquitto the habits of other brokers."""
+"""A proxy makes mosquitto behave like other brokers."""
 import unittest
 
 from forwarding import LONG, Link, TwoWayCase, user
@@ -12,7 +12,8 @@ RULES = ('heat both 1 "" gw/', 'mode in 1 "" gw/')
 
 
 class Habits(Link):
-    rename = None  # the Subscription Identifier; to 0: omit it
+    # A function that maps the Subscription Identifier. A result of 0 omits it.
+    rename = None
     ignores_no_local = replays_nothing = False
 
     def from_client(self, link, first, body):
@@ -48,7 +49,7 @@ class Case(TwoWayCase):
         return link
 
     def mend(self, link):
-        """Until the relay has subscribed again."""
+        """Restores the link, and waits until the relay has resubscribed."""
         before = self.upstream.err().count("mark/in (QoS")
         link.up()
         self.upstream.wait_err("mark/in (QoS", before + 2)
@@ -77,15 +78,15 @@ class Replays(Case):
         self.cloud.send("gw/heat", "18", retain=1)
         self.assert_crossed(back=[("mode", "auto", 1), ("heat", "18", 1)])
 
-    def test_without_an_identifier_as_from_rabbitmq(self):
+    def test_a_replay_without_an_identifier_as_from_rabbitmq(self):
         self.assert_setting_survives(lambda n: 0 if n % 2 else n)
 
-    def test_with_the_later_identifier_as_from_emqx(self):
+    def test_a_replay_with_the_later_identifier_as_from_emqx(self):
         self.assert_setting_survives(lambda n: n + n % 2,
                                      repeated=[("mode", "auto", 1)])
         self.assert_check(0)
 
-    def test_a_new_message_with_the_identifier_of_the_replay(self):
+    def test_a_new_message_with_the_replays_identifier_is_forwarded(self):
         self.begin()
         far = self.habits(self.upstream, rename=lambda n: n - 1 + n % 2)
         self.cloud.send("gw/mode", "auto", retain=1)
@@ -94,12 +95,13 @@ class Replays(Case):
         self.assert_crossed(back=[("mode", "auto", 1)] * 2)
 
     @LONG
-    def test_without_an_identifier_on_any_message(self):
+    def test_a_replay_is_recognized_without_any_identifiers(self):
         self.assert_setting_survives(lambda n: 0)
 
 
 class NoReplay(Case):
-    """Of a broker without values, or as from RabbitMQ to a wildcard."""
+    """The broker replays no retained values after a SUBSCRIBE. Either it has
+    none, or it acts as RabbitMQ does for a wildcard filter."""
     MARKS = ("mark/out out 1", "mark/in in 1")
 
     def assert_answer_crosses(self, values, **parts):
@@ -113,17 +115,18 @@ class NoReplay(Case):
         self.cloud.send("gw/heat", "answer", retain=1)
         self.assert_crossed(back=[("heat", "answer", 1)])
 
-    def test_an_answer_to_our_backlog_is_new(self):
+    def test_an_answer_to_our_backlog_is_forwarded(self):
         self.assert_answer_crosses("123")
 
-    def test_an_answer_to_one_raw_value_is_new(self):
+    def test_an_answer_to_one_raw_value_is_forwarded(self):
         self.assert_answer_crosses("1", postbag="envelope = raw")
 
-    def test_an_answer_to_a_raw_backlog_is_new(self):
+    def test_an_answer_to_a_raw_backlog_is_forwarded(self):
         self.assert_answer_crosses("123", postbag="envelope = raw")
 
     def confirm(self, waiting, later=()):
-        """Values wait for the first local session, and a device repeats 18."""
+        """Remote values wait for the first local session. Then a local device
+        repeats the value 18. Returns the payloads that go upstream."""
         self.begin()
         near = self.link(self.local)
         near.down()
@@ -142,10 +145,10 @@ class NoReplay(Case):
         self.settle()
         return [one[1] for one in self.cloud.take_news()]
 
-    def test_a_local_confirmation_of_a_value_that_waited_is_new(self):
+    def test_a_local_confirmation_of_a_delayed_value_is_forwarded(self):
         self.assertEqual(self.confirm(["17", "18"]), ["18"])
 
-    def test_also_after_the_next_value(self):
+    def test_a_local_confirmation_after_a_newer_value_is_forwarded(self):
         self.assertEqual(self.confirm(["18"], later=["19"]), ["18"])
 
     def begin_with_values(self):
@@ -171,7 +174,7 @@ class NoReplay(Case):
         self.assert_check(0)
 
     @LONG
-    def test_one_that_could_undo_a_newer_value_is_a_stored_loss(self):
+    def test_dropping_a_possible_replay_is_recorded_as_a_loss(self):
         far = self.begin_with_values()
         self.ok("pause", self.db)
         self.wait_log(self.relays[0], "paused")
@@ -196,7 +199,7 @@ class NoReplay(Case):
         self.wait_log(relay, "the connection was lost")
         self.cloud.send("set/a", "1", retain=1)
         self.cloud.send("mark/in", "mark read")
-        wait_for(self.waiting, "the relay has read it")
+        wait_for(self.waiting, "the relay stores a message")
         near.up()
         self.assert_crossed(back=[("set/a", "1", 1)])
 
@@ -246,7 +249,7 @@ class Sessions(Case):
         self.wait_idle()
         self.upstream.restart()
         wait_for(lambda: self.retained(self.upstream) == {"heat": "18"},
-                 "the value")
+                 "the value is restored")
         self.assertNotIn("may be lost", relay.log_text())
 
     @LONG
@@ -260,10 +263,10 @@ class Sessions(Case):
         self.bridge(*RULES, mqtt="keepalive_s = 300")
         self.wait_counters(forward_sessions_lost=1)
         wait_for(lambda: self.retained(self.upstream) == {"gw/heat": "18"},
-                 "the value")
+                 "the value is restored")
 
     @LONG
-    def test_receive_maximum_is_a_fair_size_for_flashmqs_queue(self):
+    def test_receive_maximum_is_512_to_suit_the_queue_of_flashmq(self):
         self.begin()
         far = self.link(self.upstream)
         self.bridge(upstream=far.uri(), forward="[consumer c]\nfilter = c")
@@ -278,7 +281,7 @@ class Records(Case):
                  f"{count} records")
 
     @LONG
-    def test_they_end_with_their_value_rule_or_section(self):
+    def test_records_are_deleted_with_their_value_rule_or_section(self):
         self.begin()
         for topic in ("set/kept", "set/cleared", "up/missed", "rule", "b"):
             self.site.send(topic, topic, retain=1)

@@ -19,8 +19,8 @@ BATCH = 40
 class Kills(ForwardCase):
     def setUp(self):
         super().setUp()
-        self.last_seqs = []  # of each life
-        self.logged = set()  # the lives that logged a duplicate
+        self.last_seqs = []  # the last seq after each run of the relay
+        self.logged = set()  # the runs that logged a duplicate
 
     def note_life(self, relay):
         if "caused a duplicate" in relay.log_text():
@@ -36,7 +36,7 @@ class Kills(ForwardCase):
                 for seq, payload in payloads.items() if seq != first[payload]}
 
     def subscribe(self, *options):
-        """The upstream broker keeps this session's messages."""
+        """Runs mosquitto_sub upstream, with a persistent session."""
         return subprocess.run(
             ["mosquitto_sub", "-V", "5", "-h", "127.0.0.1", "-p",
              str(self.upstream.port), "-i", "cloud", "-c", "-x", "3600", "-q",
@@ -44,7 +44,7 @@ class Kills(ForwardCase):
             capture_output=True, text=True, check=True, timeout=120).stdout
 
     def live_and_die(self, published, chance):
-        """The kill comes somewhere within the messages that wait."""
+        """Publishes a batch, and kills the relay at a random point in it."""
         before = self.stored()
         self.publish("t", range(published, published + BATCH))
         relay = self.start_relay(postbag="\n".join(rig.OFTEN_KILLED))
@@ -58,7 +58,8 @@ class Kills(ForwardCase):
         relay = self.forward(postbag="\n".join(rig.LAST_LIFE))
         self.publish("t", "end")
         rig.wait_for(lambda: self.sql(
-            "SELECT 1 FROM outbox WHERE payload = CAST('end' AS BLOB)"), "end")
+            "SELECT 1 FROM outbox WHERE payload = CAST('end' AS BLOB)"),
+                     "the last message is stored")
         self.wait_for_status(delivered=self.stored())
         self.assertEqual(relay.stop(), 0)
         self.note_life(relay)
@@ -83,7 +84,8 @@ class Kills(ForwardCase):
         self.assertEqual(payloads, {*map(str, range(KILLS * BATCH)), "end"})
         ids = len(set(arrivals))
         self.assertEqual(ids, self.stored())
-        # A life logs only its first duplicate, and may be killed before that.
+        # Each run of the relay logs only its first duplicate, and may be
+        # killed before that.
         lives = self.lives_with_duplicates(text)
         self.assertLessEqual(self.logged, lives)
         self.assertLessEqual(len(lives - self.logged), 2 + KILLS // 10)
@@ -102,7 +104,7 @@ class BothWays(TwoWayCase):
     RULE = 't/# both 1 "" gw/'
 
     def subscribe(self, broker, *options):
-        """The broker keeps this session's messages."""
+        """Runs mosquitto_sub at this broker, with a persistent session."""
         return subprocess.run(
             ["mosquitto_sub", "-V", "5", "-h", "127.0.0.1", "-p",
              str(broker.port), "-i", "watcher", "-c", "-x", "3600", "-q", "1",
@@ -110,7 +112,7 @@ class BothWays(TwoWayCase):
             capture_output=True, text=True, check=True, timeout=120).stdout
 
     def seen(self, broker, way):
-        """The numbers that the broker took, in order."""
+        """Returns the numbers that the broker received, in order."""
         count = len(re.findall(r"Received PUBLISH .*'(gw/)?t/", broker.err()))
         if broker not in self.lines:
             self.lines[broker] = self.subscribe(broker, "-C", str(count))
@@ -122,7 +124,8 @@ class BothWays(TwoWayCase):
                 self.sql("SELECT ifnull(max(arrival), 0) FROM inbox")[0][0])
 
     def live_and_die(self, life, chance):
-        """The kill comes within the messages of one of the two ways."""
+        """Publishes in both directions, and kills the relay at a random point
+        in one of them."""
         way = chance.randrange(2)
         target = self.progress()[way] + chance.randint(1, 2 * BATCH)
         numbers = range(2 * life * BATCH, 2 * (life + 1) * BATCH)
@@ -158,7 +161,7 @@ class BothWays(TwoWayCase):
         back = self.seen(self.local, "in")
         self.assertEqual(set(out), set(sent))
         self.assertEqual(list(dict.fromkeys(back)), sent)
-        # no echo
+        # No message has come back to the broker where it was published.
         self.assertEqual(self.seen(self.local, "out"), sent)
         self.assertEqual(self.seen(self.upstream, "in"), sent)
         self.assertEqual(self.waiting("dead"), 0)

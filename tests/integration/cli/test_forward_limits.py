@@ -21,7 +21,7 @@ class Stingy(Link):
     """Changes the broker's answers, since mosquitto grants everything."""
     grant = None    # the code of each SUBACK
     connack = None  # the properties of each CONNACK
-    forgets = False  # the session, at the next CONNECT
+    forgets = False  # makes the broker drop the session at the next CONNECT
     answers_after = 0  # refusals wait until so many messages have come
 
     def __init__(self, broker):
@@ -118,7 +118,7 @@ class Grants(Case):
 
 
 class WayIn(Case):
-    def test_what_the_local_broker_cannot_take_is_dead_at_once(self):
+    def test_a_message_unfit_for_the_local_broker_is_dead_at_once(self):
         self.begin(local=["max_packet_size 1000", "retain_available false"])
         relay = self.bridge("cmd in")
         self.cloud.burst("cmd", ["before", "x" * 2000])
@@ -141,14 +141,14 @@ class WayIn(Case):
         self.bridge("cmd in", local=near.uri(),
                     postbag="max_attempts = 3\nretry_base_ms = 10")
         self.cloud.burst("cmd", "abcde")
-        wait_for(lambda: self.waiting("dead") == 4, "all have died")
+        wait_for(lambda: self.waiting("dead") == 4, "a to d are dead")
         self.assert_crossed(back=on("cmd", "e"))
         self.assertEqual([row[:2] for row in self.dead()],
                          list(zip("abcd", expected)))
         self.assertEqual([near.published.count(one) for one in "abcd"],
                          expected)
 
-    def test_a_passing_refusal_is_retried_up_to_max_attempts(self):
+    def test_a_temporary_refusal_is_retried_up_to_max_attempts(self):
         """All five are in flight together, so e is accepted at once, and the
         next refusal of d is final."""
         self.assert_attempts([3, 3, 3, 2], answers_after=5)
@@ -176,7 +176,7 @@ class WayIn(Case):
         self.assert_crossed(back=on("cmd", ["first", *NUMBERS]))
 
     @LONG
-    def test_a_discard_lets_them_go(self):
+    def test_discarding_a_refused_message_releases_later_ones(self):
         self.refuse_the_first()
         self.ok("inbox", "discard", self.db, "--arrival", "1", "--yes")
         self.assert_crossed(back=on("cmd", NUMBERS))
@@ -212,7 +212,8 @@ class WayIn(Case):
         self.assertEqual(self.waiting() % 2, 0)
         near.up()
         wait_for(lambda: self.site.pump(.02)
-                 or self.site.payloads().count("7") == 2, "the last two")
+                 or self.site.payloads().count("7") == 2,
+                 "both copies of the last message")
         self.settle()
         self.assertEqual(
             sorted(self.site.take_news(), key=lambda one: one[0]),
@@ -221,7 +222,7 @@ class WayIn(Case):
 
 class Sessions(Case):
     @LONG
-    def test_one_that_is_lost_while_the_inbox_is_full_is_renewed(self):
+    def test_a_session_lost_while_the_inbox_is_full_is_renewed(self):
         self.begin()
         near, far = self.link(self.local), self.stingy(self.upstream)
         relay = self.bridge("cmd in", local=near.uri(), upstream=far.uri(),
@@ -253,10 +254,10 @@ class Sessions(Case):
             self.cloud.until(f"up {count}")
         near.up()
         wait_for(lambda: self.site.pump(.02)
-                 or "7" in self.site.payloads(), "the refused one", 15)
+                 or "7" in self.site.payloads(), "message 7", 15)
 
     @LONG
-    def test_one_that_is_lost_while_the_outbox_is_full_is_renewed(self):
+    def test_a_session_lost_while_the_outbox_is_full_is_renewed(self):
         self.begin()
         self.ok("pause", self.db)
         near = self.stingy(self.local)
@@ -270,7 +271,7 @@ class Sessions(Case):
         self.cross(self.site, "t", self.cloud)
 
     @LONG
-    def test_a_client_id_keeps_it_for_a_renamed_section(self):
+    def test_a_client_id_keeps_the_session_of_a_renamed_section(self):
         self.begin()
         self.stop(self.bridge("t out", forward="client_id = mine"))
         self.site.send("t", "while away")
@@ -287,7 +288,8 @@ class Sessions(Case):
 
 class Storage(Case):
     def spoil(self, *events, how="ROLLBACK"):
-        """As after an I/O error, SQLite ends the whole transaction."""
+        """Makes these statements fail. By default, SQLite rolls back the whole
+        transaction, as after an I/O error."""
         self.sql(*(f"CREATE TRIGGER spoil{i} BEFORE {event} BEGIN"
                    f" SELECT RAISE({how}, 'spoiled'); END"
                    for i, event in enumerate(events)))

@@ -25,7 +25,8 @@ class Manual(TwoWayCase):
         return relay
 
     def start_cloud(self):
-        """With TLS and a password.  Returns the example, made to use them."""
+        """Starts the brokers, the upstream one with TLS and a password.
+        Returns the guide's configuration, adapted to them."""
         cert, key = self.path("ca.pem"), self.path("key.pem")
         subprocess.run(
             ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",

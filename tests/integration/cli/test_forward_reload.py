@@ -26,7 +26,8 @@ class Reload(TwoWayCase):
         self.begin()
 
     def connects(self):
-        """Of the section `local`, and of the uplink."""
+        """Returns the number of connects of the section `local`, and that of
+        the uplink."""
         return (self.local.err().count("-local (p5"),
                 self.upstream.err().count(" as gw "))
 
@@ -81,7 +82,7 @@ class Reload(TwoWayCase):
         self.assertEqual(self.connects(), (1, 2))
 
     @LONG
-    def test_the_first_way_in_and_the_removal_of_the_last(self):
+    def test_the_first_in_rule_can_be_added_and_the_last_removed(self):
         relay = self.forward(filter="t")
         self.wait_for_status(link="up")
         self.reload(relay, "t")
@@ -164,7 +165,7 @@ class Reload(TwoWayCase):
         far = self.waking(self.upstream)
         relay = self.bridge(upstream=far, forward=other)
         self.cloud.send("cmd", "kept")
-        wait_for(self.waiting, "it is stored")
+        wait_for(self.waiting, "the message is stored")
         self.wait_counters(forwards_blocked=1)
         self.reload(relay, upstream=far)
         self.wait_log(relay, "forward/b: the section was removed")

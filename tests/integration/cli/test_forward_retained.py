@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Retained values converge after a gap, and unchanged ones stay put."""
+"""Retained values converge after an outage. Unchanged ones are not resent."""
 import signal
 import unittest
 
@@ -32,7 +32,7 @@ class Retained(TwoWayCase):
         self.relay = self.bridge(*RULES, **self.parts)
 
     def mend(self, link):
-        """Until the relay has subscribed again."""
+        """Restores the link, and waits until the relay has resubscribed."""
         broker, mark = ((self.local, "mark/out (QoS") if link is self.near
                         else (self.upstream, "mark/in (QoS"))
         before = broker.err().count(mark)
@@ -40,13 +40,14 @@ class Retained(TwoWayCase):
         broker.wait_err(mark, before + 2)
 
     def miss(self, broker, topic, payload):
-        """A session keeps no message with QoS 0."""
+        """Publishes a retained value that the absent relay misses, because its
+        session keeps no message with QoS 0."""
         self.publish(topic, payload, "-r", "-q", "0", broker=broker)
         peer = self.site if broker is self.local else self.cloud
         peer.until(payload)
         peer.take_news()
 
-    def test_only_what_changed_while_the_relay_was_away_crosses(self):
+    def test_only_values_changed_while_the_relay_was_away_cross(self):
         self.begin_with_values()
         self.stop(self.relay)
         self.miss(self.local, "up/a", "2")
@@ -59,7 +60,7 @@ class Retained(TwoWayCase):
         self.restart_relay()
         self.assert_crossed()
 
-    def test_a_remote_broker_that_returns_to_an_older_state_is_put_right(self):
+    def test_a_remote_broker_with_an_older_state_gets_newer_values(self):
         self.begin_with_values(upstream=self.persistence("upstream"))
         self.upstream.popen.send_signal(signal.SIGUSR1)
         self.upstream.wait_err("Saving in-memory database")
@@ -75,7 +76,7 @@ class Retained(TwoWayCase):
             "the newer values")
         self.assertEqual(self.retained(self.local)["set/l"], "3")
 
-    def test_so_is_a_local_one_if_its_value_has_our_mark(self):
+    def test_a_local_broker_with_an_older_marked_value_is_updated(self):
         self.begin_with_values(local=self.persistence("local"))
         self.restart_with(*RULES, forward="mark_incoming = yes")
         self.cloud.send("gw/set/r", "old", retain=1)
@@ -98,12 +99,12 @@ class Retained(TwoWayCase):
         self.assertNotIn("gone back", self.relay.log_text())
         self.assertNotIn("up/a", [one[0] for one in self.cloud.take_news()])
 
-    def test_a_new_exclude_does_not_pass_for_an_older_state(self):
+    def test_a_new_exclude_is_not_mistaken_for_an_older_state(self):
         self.begin_with_values()
         self.restart_with(*RULES, forward="exclude = set/l")
 
     @LONG
-    def test_nor_does_a_new_local_prefix(self):
+    def test_a_new_local_prefix_is_not_mistaken_for_an_older_state(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], "set/# both 1 new/ gw/")
         wanted = {"new/set/l", "new/set/r"}
@@ -111,7 +112,7 @@ class Retained(TwoWayCase):
                  "the values under the new prefix")
 
     @LONG
-    def test_nor_does_a_value_sent_while_its_topic_had_no_way_in(self):
+    def test_a_value_sent_without_an_in_rule_is_not_an_older_state(self):
         self.begin_with_values()
         self.restart_with(*RULES[:2], 'set/# out 1 "" gw/')
         self.site.send("set/l", "2", retain=1)
@@ -139,7 +140,7 @@ class Retained(TwoWayCase):
             lambda: self.retained(self.upstream).get("gw/set/l") == "ours",
             "the value that had come back")
 
-    def test_also_if_the_value_that_came_in_was_the_last(self):
+    def test_a_conflict_converges_if_the_incoming_value_came_last(self):
         self.begin_with_values()
         self.parts["forward"] = "mark_incoming = yes"
         self.restart_with(*RULES)
@@ -166,7 +167,7 @@ class Retained(TwoWayCase):
         self.assert_crossed([("up/a", "1", 1)], [("down/a", "1", 1)])
 
     @LONG
-    def test_gaps_of_each_link(self):
+    def test_a_value_missed_in_an_outage_of_either_link_crosses(self):
         self.begin_with_values()
         self.near.down()
         self.miss(self.local, "up/a", "2")
@@ -178,7 +179,7 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_crossed(back=[("down/a", "3", 1)])
 
-    def test_a_backlog_swaps_no_values(self):
+    def test_a_backlog_does_not_bring_back_old_values(self):
         self.begin_with_values()
         self.far.down()
         stored = self.stored()
@@ -211,7 +212,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.cloud.take_news(), [])
 
     @LONG
-    def test_also_if_the_relay_stops_while_it_connects(self):
+    def test_values_are_restored_after_a_stop_during_the_connect(self):
         self.begin_with_values()
         self.near.down()
         self.local.restart()
@@ -244,7 +245,7 @@ class Retained(TwoWayCase):
         self.assert_restored_around_new_value()
 
     @LONG
-    def test_nor_one_that_waits_for_room_in_the_outbox(self):
+    def test_a_restored_value_does_not_replace_one_waiting_for_space(self):
         self.begin_with_values(postbag="max_rows = 16")
         self.far.down()
         self.local.restart()
@@ -255,7 +256,9 @@ class Retained(TwoWayCase):
         self.site.send("set/r", "new", retain=1)
         self.wait_log(self.relay, "leaving messages at the local broker")
         self.far.up()
-        self.site.until("1")  # of the rule `in`, which does not wait
+        # This is the value of the `in` rule, which is restored without waiting
+        # for space in the outbox.
+        self.site.until("1")
         self.ok("resume", self.db)
         self.assert_restored_around_new_value()
 
@@ -299,7 +302,7 @@ class Retained(TwoWayCase):
         self.mend(self.far)
         self.assert_converges()
 
-    def test_a_plain_message_coalesces_no_value(self):
+    def test_an_unretained_message_does_not_coalesce_a_retained_one(self):
         self.begin_with_values(forward="coalesce = yes")
         self.change_offline()
         stored = self.stored()
@@ -352,12 +355,12 @@ class Retained(TwoWayCase):
         self.far.refusals = {}
         self.assert_newer_value_stays()
 
-    def test_nor_does_one_that_met_a_quota(self):
+    def test_a_value_refused_by_a_quota_does_not_replace_a_newer_one(self):
         self.overtake(QUOTA_EXCEEDED)
         self.far.refusals = {}
         self.assert_newer_value_stays()
 
-    def test_nor_does_a_dead_letter_that_is_requeued_after_a_restart(self):
+    def test_a_requeued_dead_letter_does_not_replace_a_newer_value(self):
         self.overtake(UNSPECIFIED, "max_attempts = 1")
         self.wait_for_status(dead=1)
         self.restart_relay()
@@ -389,13 +392,13 @@ class Retained(TwoWayCase):
                          ["new", "only"])
         self.site.until("old")
 
-    def test_nor_does_a_retried_value_on_the_way_in(self):
+    def test_a_retried_incoming_value_does_not_replace_a_newer_one(self):
         self.overtake_on_the_way_in(QUOTA_EXCEEDED)
         self.near.refusals = {}
         self.assert_newest_values_are_local()
 
     @LONG
-    def test_nor_does_a_value_that_waited_for_the_local_acl(self):
+    def test_a_value_delayed_by_the_acl_does_not_replace_a_newer_one(self):
         self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50")
         self.near.refusals = {"old": NOT_AUTHORIZED, "new": NOT_AUTHORIZED}
         for payload in ("old", "new"):
@@ -407,7 +410,7 @@ class Retained(TwoWayCase):
         self.assertEqual(self.retained(self.local)["down/a"], "new")
 
     @LONG
-    def test_nor_does_a_requeued_value_on_the_way_in(self):
+    def test_a_requeued_incoming_value_does_not_replace_a_newer_one(self):
         self.overtake_on_the_way_in(PAYLOAD_INVALID)
         wait_for(lambda: not self.waiting(), "two are dead")
         self.restart_relay()
@@ -450,7 +453,8 @@ class Retained(TwoWayCase):
         # An attempt that is already in flight still has RETAIN.
         attempts = "SELECT attempts FROM outbox_held"
         before = self.sql(attempts)
-        wait_for(lambda: self.sql(attempts) != before, "its refusal")
+        wait_for(lambda: self.sql(attempts) != before,
+                 "the next attempt is refused")
         self.far.refusals = {}
         self.cloud.until("2")
         self.assertEqual(self.retained(self.upstream)["gw/set/l"], "3")
@@ -467,7 +471,7 @@ class Retained(TwoWayCase):
         self.site.until("2")
         self.assertEqual(self.retained(self.local)["set/r"], "3")
 
-    def test_nor_does_one_of_a_topic_that_was_forbidden(self):
+    def test_a_forbidden_value_does_not_replace_a_newer_local_one(self):
         self.begin_with_values(postbag="retry_base_ms = 10\nretry_cap_ms = 50")
         self.near.refusals = {"2": NOT_AUTHORIZED}
         self.cloud.send("gw/set/r", "2", retain=1)
@@ -493,7 +497,7 @@ class Retained(TwoWayCase):
         self.assert_newer_value_stays()
 
     @LONG
-    def test_a_plain_message_coalesces_no_held_value(self):
+    def test_an_unretained_message_does_not_coalesce_a_held_value(self):
         self.hold(forward="coalesce = yes")
         self.site.send("up/a", "not retained")
         self.cloud.until("not retained")
@@ -509,7 +513,7 @@ class Retained(TwoWayCase):
         self.assert_crossed(out=[("new/up/a", "1", 1)])
 
     @LONG
-    def test_mqtt_3_1_1(self):
+    def test_retained_values_converge_on_mqtt_3_1_1(self):
         self.begin()
         old = {"mqtt": "mqtt_version = 4", "forward": "mqtt_version = 4"}
         self.site.send("up/a", "1", retain=1)

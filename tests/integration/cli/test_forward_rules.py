@@ -45,7 +45,7 @@ def random_rule(chance):
 
 
 def random_topic(chance, rules, side):
-    """Mostly one that a rule matches, or nearly matches."""
+    """Returns a topic that usually matches a rule, or nearly does."""
     rule = chance.choice(rules)
     levels = []
     for level in (rule.prefixes[side ^ (chance.random() < .2)]
@@ -58,13 +58,15 @@ def random_topic(chance, rules, side):
 
 
 def names(rules, side, topic):
-    """At least those that it can have on the other side."""
+    """Returns a superset of the names that the topic can have on the other
+    side."""
     return {rule.prefixes[1 - side] + topic.removeprefix(rule.prefixes[side])
             for rule in rules} | {topic}
 
 
 def random_retained(chance, rules):
-    """None meets another: which of two values wins is a race in a bridge."""
+    """Returns retained messages, no two of which map to the same topic. In a
+    bridge, a race would decide which of two such values wins."""
     chosen = {}
     for side in (LOCAL, REMOTE) * 5:
         topic = random_topic(chance, rules, side)
@@ -139,7 +141,7 @@ class Rules(TwoWayCase):
             os.remove(broker.err_path)
         return at_start, later
 
-    def test_subscribers_see_the_same(self):
+    def test_subscribers_see_the_same_as_with_a_mosquitto_bridge(self):
         self.maxDiff = None
         crossed = copies = 0
         for seed in range(rig.SEED, rig.SEED + ROUNDS):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What else a mosquitto bridge does: QoS 0, notifications, few bytes."""
+"""Further features of a mosquitto bridge: QoS 0, notifications and a low
+overhead in bytes."""
 import unittest
 
 from forwarding import LONG, Link, TwoWayCase
@@ -60,18 +61,18 @@ class Qos0(Case):
         self.assert_check(0)
 
     @LONG
-    def test_nor_what_was_sent_into_a_dead_link(self):
+    def test_a_message_sent_into_a_dead_link_is_not_resent(self):
         self.begin_dropping()
         size, self.far.swallows = self.far.size, True
         self.site.send("now/a", "late")
-        wait_for(lambda: self.far.size > size, "it has vanished")
+        wait_for(lambda: self.far.size > size, "the message is dropped")
         self.far.down()
         self.far.swallows = False
         self.far.up()
         self.assert_crossed()
 
     @LONG
-    def test_only_the_current_retained_value_follows(self):
+    def test_only_the_current_retained_value_is_sent_after_an_outage(self):
         self.begin_dropping()
         self.far.down()
         self.wait_log(self.relays[0], "next try")
@@ -86,7 +87,7 @@ class Qos0(Case):
 
 
 class RemoteState(Case):
-    def test_it_follows_the_link_and_stays_off_the_site(self):
+    def test_remote_state_follows_the_link_and_is_not_forwarded(self):
         def wait_state(value):
             wait_for(lambda: self.retained(self.upstream).get("gw/up")
                      == value, f"the state {value}")
@@ -143,7 +144,7 @@ class Check(Case):
         self.assertEqual(result.returncode, code, result.err)
         return result.err
 
-    def test_qos_0_is_named_unless_it_is_honoured(self):
+    def test_a_qos_0_rule_gets_a_warning_without_drop_qos0(self):
         for rule in ("a/# out 0", "a/# in", "a/#"):
             self.assertRegex(self.judge(rule), "rule a/# .*QoS 0.*drop_qos0")
         self.assertNotIn("the rule", self.judge("a", forward="drop_qos0 = 1"))
@@ -161,7 +162,7 @@ class Check(Case):
         self.assertNotIn("the rule", self.judge('# both 1 "" gw/',
                                                 "# in 1 a/ gw/a/"))
 
-    def test_a_connection_has_one_will(self):
+    def test_remote_state_topic_is_refused_beside_another_will(self):
         key = "remote_state_topic = up\n"
         for parts in ({"postbag": "health_topic = h"},
                       {"mqtt": "will_topic = w"},

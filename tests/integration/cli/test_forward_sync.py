@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Group commit, by the order of the relay's system calls."""
+"""Checks group commit by the order of the relay's system calls."""
 import collections
 import os
 import re
@@ -14,7 +14,7 @@ CALL = re.compile(r"(\d+) +(?:<\.\.\. (\w+) resumed>|(\w+)\()(.*)")
 NAME = re.compile(rb"<\d{4}>")
 BURST, LONE = 200, 6
 
-# begin and end count the lines of the trace.
+# begin and end are line numbers in the trace.
 Call = collections.namedtuple(
     "Call", "thread name data is_wal begin end result")
 
@@ -50,7 +50,8 @@ class Sync(TwoWayCase):
     PACE = ""
 
     def trace(self, way, send):
-        """Only one way has messages, so all PUBACKs belong to it."""
+        """Returns the relay's system calls while `send` runs. Messages flow in
+        only one direction, so all PUBACKs belong to it."""
         self.begin()
         source, target = ((self.site, self.cloud) if way == "out"
                           else (self.cloud, self.site))
@@ -59,7 +60,8 @@ class Sync(TwoWayCase):
             self.path("trace"), "-e", "inject=fdatasync:delay_enter=30000",
             "-e", "trace=pwrite64,fdatasync,sendto,writev,recvfrom,poll,ppoll",
             POSTBAG, "relay", "--config", self.configure(f"t {way}")],
-            env={"ASAN_OPTIONS": "detect_leaks=0"})  # that needs ptrace
+            # LeakSanitizer does not work under strace.
+            env={"ASAN_OPTIONS": "detect_leaks=0"})
         self.addCleanup(relay.clean_up)
         relay.wait_err("subscribed to")
         send(source, target)
@@ -129,8 +131,9 @@ class Sync(TwoWayCase):
             waits = [call for call in calls if call.name.endswith("poll")
                      and call.thread == write.thread
                      and read.end < call.end < write.begin]
-            delayed += len(waits) > 1  # the first ends with its arrival
-        # The check of the lease can come between, every 2 s.
+            # The first poll is no delay: it ends when the message arrives.
+            delayed += len(waits) > 1
+        # The lease check, which runs every 2 s, can add a poll to a few.
         self.assertLess(delayed, LONE / 2)
 
 

@@ -45,7 +45,7 @@ class WayIn(TwoWayCase):
         self.assertEqual(c[:4], ("site/c", b"", 0, {}))
         self.wait_counters(forwarded_in=6, forwarded=2)
 
-    def test_what_cannot_be_stored_is_counted_and_blocks_nothing(self):
+    def test_an_unstorable_message_is_counted_and_blocks_nothing(self):
         self.begin()
         self.bridge("# in 1 a/ gw/", postbag="max_payload = 300000",
                     forward=f"[forward b]\nuri = {self.local.uri()}\n"
@@ -145,7 +145,7 @@ class WayIn(TwoWayCase):
         self.assertEqual(self.sql("SELECT length(payload) FROM inbox"
                                   " WHERE state = 'dead'"), [(2000,)])
 
-    def test_it_goes_on_with_a_full_outbox(self):
+    def test_the_way_in_goes_on_with_a_full_outbox(self):
         self.begin()
         self.ok("pause", self.db)
         relay = self.bridge("t both", postbag="max_rows = 8",
@@ -160,7 +160,8 @@ class WayIn(TwoWayCase):
         self.wait_counters(forwards_blocked=0, forward_lost=0)
 
     def fill_the_inbox(self, **parts):
-        """The second section's broker is down, so its messages fill it."""
+        """Fills the inbox with messages for a second section, whose broker is
+        down."""
         near = self.link(self.local)
         near.down()
         relay = self.bridge(
@@ -170,7 +171,8 @@ class WayIn(TwoWayCase):
         self.wait_log(relay, "leaving messages at the remote broker")
         self.site.burst("up", NUMBERS)
         self.assertEqual(self.cloud.until(NUMBERS[-1]), NUMBERS)
-        self.assertEqual(self.waiting(), 7)  # an eighth is for commands
+        # The last eighth of the inbox is reserved for commands.
+        self.assertEqual(self.waiting(), 7)
         self.assert_check(1, "waiting for room")
         near.up()
         self.site.until(NUMBERS[-1])
@@ -286,7 +288,7 @@ class WayIn(TwoWayCase):
         self.assert_way_out_works("subrefuse=135", "refused the filter t")
 
     @LONG
-    def test_nor_does_a_filter_that_ends_the_connection(self):
+    def test_a_hang_up_over_a_filter_does_not_stop_the_way_out(self):
         self.assert_way_out_works("subcut=t", "going on without subscribing")
 
 
@@ -303,7 +305,7 @@ class Keys(TwoWayCase):
                             [("s/raw/a", "3", 0)])
         self.wait_counters(unsolicited=0)
 
-    def test_exclude_knows_the_remote_name_and_spares_a_whole_in_rule(self):
+    def test_exclude_matches_remote_names_but_cancels_no_in_rule(self):
         self.begin()
         self.bridge("s/# out", "s/set in", "# in 1 far/ gw/",
                     forward="exclude = s/set , gw/secret")
@@ -330,7 +332,7 @@ class Keys(TwoWayCase):
         self.site.send("$x/t", "x")
         self.assert_crossed(on("own/$x/t", "x"))
 
-    def test_coalesce(self):
+    def test_coalesce_keeps_only_the_last_message_of_each_topic(self):
         self.begin()
         self.ok("pause", self.db)
         self.bridge("s/# out", forward="coalesce = yes")
@@ -340,7 +342,7 @@ class Keys(TwoWayCase):
         self.ok("resume", self.db)
         self.assert_crossed([("s/a", "29", 0), ("s/b", "29", 0)])
 
-    def test_state_topic(self):
+    def test_state_topic_follows_the_uplink(self):
         def wait_state(value):
             wait_for(lambda: self.retained(self.local).get("link") == value,
                      f"the state {value}")
@@ -366,14 +368,14 @@ class Keys(TwoWayCase):
 
 
 class Sessions(TwoWayCase):
-    def test_the_local_one_never_expires(self):
+    def test_the_local_session_never_expires(self):
         self.begin()
         near, far = self.link(self.local), self.link(self.upstream)
         self.bridge("t both", local=near.uri(), upstream=far.uri())
         self.assertEqual([link.connects[0][0x11] for link in (near, far)],
                          [0xFFFFFFFF, 604800])
 
-    def test_restored_ones_with_old_filters(self):
+    def test_old_filters_of_restored_sessions_are_unsubscribed(self):
         self.begin(self.persistence("local"), self.persistence("upstream"))
         near, far = self.link(self.local), self.link(self.upstream)
         parts = {"local": near.uri(), "upstream": far.uri()}
@@ -425,7 +427,7 @@ class Loops(TwoWayCase):
                             [("t/a", "in", 1)])
 
     def test_no_echo_through_a_shared_subscription(self):
-        """It cannot have No Local."""
+        """A shared subscription cannot have the No Local option."""
         self.begin()
         self.bridge("$share/g/t out", "t in")
         self.cloud.send("t", "in")
@@ -433,7 +435,8 @@ class Loops(TwoWayCase):
         self.assert_crossed(on("t", ["out"]), on("t", ["in"]))
 
     def test_no_echo_through_a_subscription_of_release_0_2_0(self):
-        """It lacks No Local, and a broker may keep it so when we renew it."""
+        """Such a subscription lacks the No Local option, and a broker may keep
+        the old options when the relay subscribes again."""
         self.begin()
         subprocess.run(
             ["mosquitto_sub", "-h", "127.0.0.1", "-p", str(self.local.port),
@@ -447,7 +450,7 @@ class Loops(TwoWayCase):
             self.assert_crossed(on("t", ["out"]), on("t", ["in"]))
             self.stop(relay)
 
-    def test_the_health_topic_stays_off_the_site(self):
+    def test_the_health_topic_is_not_forwarded_to_the_local_broker(self):
         self.begin()
         self.bridge("gw/# in", postbag="health_topic = gw/health")
         self.cloud.send("gw/health", "as a will is", retain=1)
@@ -473,12 +476,13 @@ class Loops(TwoWayCase):
         self.local.wait_err("Received SUBACK")
         self.site = self.peer(self.local)
         relay = self.forward(filter="site/#", forward="prefix = gw/7/")
-        self.site.burst("site/lamp", ["on"] * 20)  # fast on a slow machine too
+        # Twenty messages make the loop fast enough on a slow machine too.
+        self.site.burst("site/lamp", ["on"] * 20)
         self.wait_log(relay, "is there a loop")
         self.assert_check(1, "loop")
 
     @LONG
-    def test_receipts_stay_off_the_site(self):
+    def test_receipts_are_not_forwarded_to_the_local_broker(self):
         self.begin()
         self.bridge("# both", postbag="receipt_topic = r\nreceipt_s = 1\n"
                     "source = /gw\nhealth_topic = health")
@@ -508,7 +512,7 @@ class Mistakes(TwoWayCase):
             self.assertEqual(result.returncode, USAGE, result.err)
             self.assertRegex(result.err, r"gw\.ini:\d+: .*" + words)
 
-    def test_topic_lines(self):
+    def test_invalid_topic_lines_are_refused(self):
         for line, words in (
                 ("a/#/b", "invalid pattern"), ("a+ in", "invalid pattern"),
                 ("a inn", "must be PATTERN"), ("a inn 1", "must be PATTERN"),
@@ -525,7 +529,7 @@ class Mistakes(TwoWayCase):
                 ("a" * 4096, "4095 bytes")):
             self.assert_refused(words, "fine", line)
 
-    def test_keys(self):
+    def test_invalid_keys_are_refused(self):
         self.assert_refused("exclude", "a", forward="exclude = a, b/#/c")
         self.assert_refused("exclude", "a", forward="exclude = a,,b")
         self.assert_refused("state_topic", "a", forward="state_topic = a/+")

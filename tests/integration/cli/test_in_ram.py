@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""RAM that looks like lasting storage is reported everywhere."""
+"""A database in RAM is reported everywhere, even if its path looks like
+persistent storage."""
 import json
 import os
 import pathlib
@@ -39,7 +40,7 @@ class InRam(RelayCase):
                           f"upperdir={upper}/upper,workdir={upper}/work")
 
     def ext4(self, device):
-        """On a loop device that is mounted under this name."""
+        """Mounts an ext4 image from a loop device named /dev/`device`."""
         image = self.path(device)
         subprocess.run(["mkfs.ext4", "-q", image, "32M"], check=True,
                        capture_output=True)
@@ -95,7 +96,7 @@ class InRam(RelayCase):
                 capture_output=True, check=False).returncode, code)
 
     @LONG
-    def test_a_path_below_dev_shm_is_chosen(self):
+    def test_a_path_below_dev_shm_is_deliberate_and_no_finding(self):
         folder = tempfile.mkdtemp(dir="/dev/shm")
         self.addCleanup(shutil.rmtree, folder)
         self.expect(folder, is_finding=False)
@@ -104,7 +105,7 @@ class InRam(RelayCase):
         self.expect(self.overlay(self.mount("r w", "tmpfs", "nr_inodes=999")))
 
     @LONG
-    def test_an_overlay_whose_tmpfs_is_out_of_sight(self):
+    def test_an_overlay_whose_tmpfs_is_no_longer_mounted(self):
         upper = self.mount("rw", "tmpfs", "size=77m")
         folder = self.overlay(upper)
         mounts.unmount(upper)
@@ -119,8 +120,8 @@ class InRam(RelayCase):
         self.expect(self.overlay(self.ext4("zram0")))
 
     @LONG
-    def test_an_overlay_on_a_disk_lasts(self):
-        self.ext4("zram0")  # of the same size
+    def test_an_overlay_on_a_disk_is_not_reported_as_ram(self):
+        self.ext4("zram0")  # an unrelated zram device of the same size
         self.expect(self.overlay(self.ext4("mmcblk0")), in_ram=False)
 
 

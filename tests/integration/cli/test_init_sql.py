@@ -19,7 +19,7 @@ class InitSql(RelayCase):
         self.addCleanup(db.close)
         return db
 
-    def test_it_creates_what_init_creates_with_a_stream_of_its_own(self):
+    def test_the_script_creates_what_init_does_with_a_new_stream(self):
         for flags in ([], ["--max-payload", "100"]):
             self.init(*flags)
             script = self.ok("init", "--sql", *flags)
@@ -49,7 +49,7 @@ class InitSql(RelayCase):
         self.assertEqual(self.status()["delivered"], 3000)
         self.ok("verify", self.db)
 
-    def test_it_leaves_an_existing_outbox_unchanged(self):
+    def test_the_script_leaves_an_existing_outbox_unchanged(self):
         self.ok("dest", "add", self.db, "cloud")
         self.ok("dest", "remove", self.db, "main", "--yes")
         self.init("--max-payload", "99", "--profile", "aws", "--dest", "cloud")
@@ -59,7 +59,7 @@ class InitSql(RelayCase):
         db.executescript(self.ok("init", "--sql", "--max-payload", "5"))
         self.assertEqual(list(db.iterdump()), before)
 
-    def test_it_refuses_a_taken_name_and_an_incomplete_outbox(self):
+    def test_the_script_refuses_a_taken_name_or_an_incomplete_outbox(self):
         for path, change, name in (
                 (":memory:", "CREATE TABLE Inbox(x)", "Inbox"),
                 (self.db, "DROP TABLE outbox", "outbox_cursor")):
@@ -71,7 +71,7 @@ class InitSql(RelayCase):
                 db.executescript(self.ok("init", "--sql"))
             self.assertEqual(dump(db), before)
 
-    def test_it_refuses_flags_that_need_a_database(self):
+    def test_init_sql_refuses_flags_that_need_a_database(self):
         self.refused(USAGE, "no DB", "init", "--sql", self.db)
         for flag in ("--profile=aws", "--dest=a", "--page-size=512",
                      "--prepare=8M", "--single-process", "--sector-padding",

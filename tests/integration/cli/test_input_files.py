@@ -62,7 +62,7 @@ class Configuration(Case):
                  " mean uri in [mqtt]?")):
             self.fails(":4: " + cause, f"{self.head}{line}\n{MQTT}")
 
-    def test_other_files_are_named_for_what_they_are(self):
+    def test_a_utf_16_binary_or_huge_file_is_refused_with_the_cause(self):
         self.fails(": is UTF-16", (self.head + MQTT).encode("utf-16"))
         self.fails(": is too large", "# comment\n" * 200000)
         self.refused(USAGE, "is no text file", "relay", "-c", self.db)
@@ -108,7 +108,7 @@ class Running(Case):
             self.assertEqual(self.status()["pending"], 0)
         self.ok("relay", self.db, "--uri", "tls://[::1]:8883/", "--check")
 
-    def test_commented_database_is_kept_only_if_it_exists(self):
+    def test_a_comment_after_db_is_literal_only_if_that_file_exists(self):
         text = (self.head.replace("gw.db", "gw.db  # ours") +
                 f"[mqtt]\nuri = tcp://127.0.0.1:{self.broker().port}\n")
         self.assertNotIn("warning: db", self.delivers(text))

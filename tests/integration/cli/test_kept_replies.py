@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Work that a program or script has done is not repeated for its reply."""
+"""A program or script does not run again when its reply cannot be queued."""
 import contextlib
 import json
 import os
@@ -96,7 +96,7 @@ class FullOutbox(Case):
                        stderr=subprocess.DEVNULL, timeout=250, check=True)
         self.assert_once_each(ids)
 
-    def test_replies_outlive_a_crash_a_stop_their_section_and_their_rows(self):
+    def test_replies_survive_a_crash_a_stop_a_removal_and_a_purge(self):
         program = section("a", self.script("a", ACT))
         self.start_full(program)
         self.send("a", "1", b"", "-D", "publish", "correlation-data", "x")
@@ -135,9 +135,11 @@ class FullOutbox(Case):
         for count, name in enumerate("abc", 1):
             self.send(name, "1")
             self.wait_for_done(count)
-        wait_for(lambda: self.count("outbox WHERE priority = 3"), "its place")
+        wait_for(lambda: self.count("outbox WHERE priority = 3"),
+                 "the urgent reply is in the outbox")
         wait_for(lambda: self.json("status", self.db)["inbox"]
-                 ["kept_reply_age_ms"] > 1000, "a second")
+                 ["kept_reply_age_ms"] > 1000,
+                 "the oldest kept reply is a second old")
         self.assertIn("2 replies wait", self.ok("status", self.db))
         self.assertIn("replies that wait to enter the outbox: 2",
                       self.run_cli("check", self.db, "--warn-age", "1s").out)
@@ -238,7 +240,7 @@ class FailingStorage(Case):
             "a", program, "exec_max_output = 2M")
         self.start("min_free_bytes = 1\n", self.program)
         self.send("a", "1")
-        wait_for(lambda: self.read("runs"), "its start")
+        wait_for(lambda: self.read("runs"), "the program starts")
 
     def assert_once(self):
         self.assertEqual(len(self.wait_for_replies(1)[0].payload), self.SIZE)
@@ -259,13 +261,14 @@ class FailingStorage(Case):
         self.use_disk(32 << 20)
         self.start_waiting()
         os.rename(self.db + "-reserved-space", self.path("disk/taken"))
-        os.mkdir(self.db + "-reserved-space")  # the relay gets no new one
+        # This keeps the relay from reserving space again.
+        os.mkdir(self.db + "-reserved-space")
         stat = os.statvfs(self.path("disk"))
         self.write("disk/filler", "x" * stat.f_bavail * stat.f_frsize)
         self.write("go", "")
         self.wait_for_log("command handling is paused")
 
-    def test_replies_leave_a_disk_that_they_have_filled(self):
+    def test_kept_replies_are_sent_although_they_fill_the_disk(self):
         self.use_disk(8 << 20)
         self.start_full("min_free_bytes = 6M\nmax_payload = 200k\n", section(
             "a", "head -c 100000 /dev/zero", "exec_max_output = 200k"))
@@ -307,7 +310,7 @@ class FailingStorage(Case):
             db.execute("BEGIN IMMEDIATE")
             self.write("go", "")
             wait_for(lambda: "handling is paused" in self.running.log_text(),
-                     "the end of its wait", 60)
+                     "the relay gives up waiting for the lock", 60)
         self.assert_once()
 
     def test_requeue_of_an_older_command_does_not_undo_a_run(self):
@@ -316,7 +319,7 @@ class FailingStorage(Case):
         for i in "12":
             self.send("a", i, b"", "-D", "publish", "user-property",
                       "partitionkey", "k")
-        wait_for(lambda: self.read("runs"), "its start")
+        wait_for(lambda: self.read("runs"), "the program starts")
         self.ok("inbox", "requeue", self.db, "--all")
         self.write("go", "")
         self.wait_for_done(2)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What a relay that closes last leaves in a prepared WAL."""
+"""The state of a prepared WAL after a relay closes the last connection."""
 import os
 import shutil
 import unittest

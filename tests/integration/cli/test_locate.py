@@ -65,7 +65,8 @@ class Locate(RelayCase):
              f"tcp://127.0.0.1:{self.broker().port}"],
             stderr=subprocess.DEVNULL, **as_user)
         self.addCleanup(end, relay)
-        wait_for(lambda: "link         up" in self.ok("status", self.db), "up")
+        wait_for(lambda: "link         up" in self.ok("status", self.db),
+                 "the link is up")
         subprocess.run([command, "check", self.db], check=True,
                        capture_output=True, **as_user)
         self.assertEqual(os.listdir(foreign), [])
@@ -93,7 +94,8 @@ class OnlyConfiguration(RelayCase):
         return shutil.move(self.config(port), self.path("etc/postbag/" + name))
 
     def says(self, code, text, line):
-        """Runs it with the test's folder etc as /etc."""
+        """Runs postbag with the test's folder etc mounted as /etc, and checks
+        its exit code and output."""
         result = subprocess.run(
             [*UNSHARE, "sh", "-c", 'mount --bind etc /etc && exec "$@"', "sh",
              POSTBAG, *line.split()], cwd=self.folder, text=True, check=False,
@@ -102,7 +104,7 @@ class OnlyConfiguration(RelayCase):
         self.assertEqual(result.returncode, code, (line, result.stdout))
         self.assertIn(text, result.stdout)
 
-    def test_commands_that_read_use_it(self):
+    def test_commands_that_read_use_the_only_configuration(self):
         self.install("gateway.ini", self.broker().port)
         self.install("gateway.ini.old")
         for line, text in {
@@ -123,13 +125,13 @@ class OnlyConfiguration(RelayCase):
             self.says(USAGE, "missing argument", line)
         self.says(USAGE, "--config", "relay --once")
 
-    def test_a_word_that_was_a_database_still_is_one(self):
+    def test_an_ambiguous_argument_is_still_taken_as_the_database(self):
         self.install("gateway.ini")
         self.says(NOT_FOUND, "7: No such file", "ls 7")
         self.says(NOT_FOUND, "7: No such file", "inbox show 7 --id c1")
         self.says(USAGE, "missing argument", "show gw.db")
 
-    def test_none_or_several_are_an_error(self):
+    def test_no_configuration_or_several_are_an_error(self):
         self.says(USAGE, "/etc/postbag has no *.ini", "status")
         self.install("b.ini")
         self.install("a.ini")

@@ -32,7 +32,7 @@ class UnmountedPartition(RelayCase):
         fstab = self.write("fstab", f"none {escaped}/ tmpfs nofail 0 0\n")
         self.listed = f"mount --bind {fstab} /etc/fstab"
 
-    def test_commands_name_it(self):
+    def test_commands_name_an_unmounted_partition(self):
         setup = ["setup", "tcp://127.0.0.1:1", "--offline", "--name", "gw1",
                  "--config", self.path("new.ini"), "--db", self.new]
         for code, *words in ((3, "put", self.new, "t", "-m", "x"),
@@ -44,7 +44,7 @@ class UnmountedPartition(RelayCase):
                 self.assertIn(f"{self.point} is not mounted", said.stderr)
                 self.assertNotIn("init creates", said.stderr)
 
-    def test_a_mounted_one_gets_no_warning(self):
+    def test_a_mounted_partition_gets_no_warning(self):
         said = with_mounts(f"{self.listed}; mount '{self.point}'", POSTBAG,
                            "init", self.new)
         self.assertEqual((said.returncode, said.stderr), (0, ""))
@@ -66,7 +66,7 @@ class MountedFile(RelayCase):
         self.assertEqual(os.listdir(self.path("box")), ["gw.db"])
         self.assertEqual(pathlib.Path(self.db).read_bytes(), before)
 
-    def test_commands_refuse_it_before_they_write(self):
+    def test_commands_refuse_a_mounted_file_before_they_write(self):
         uri = f"tcp://127.0.0.1:{self.nowhere()}"
         os.symlink(self.inside, self.path("link.db"))
         for path in (self.inside, self.path("link.db")):
@@ -76,7 +76,7 @@ class MountedFile(RelayCase):
                 with self.subTest(path=path, command=name):
                     self.assert_refused(POSTBAG, name, path, *more)
 
-    def test_the_python_client_refuses_it(self):
+    def test_the_python_client_refuses_a_mounted_file(self):
         self.assert_refused(
             "env", f"PYTHONPATH={PYTHON_CLIENT}", sys.executable, "-B", "-c",
             f"import postbag; postbag.connect({self.inside!r})")
@@ -105,20 +105,20 @@ class MountedMachineId(RelayCase):
             POSTBAG, "relay", "--check", "--config", self.config(
                 self.nowhere(), more="[variables]\ndevice = machine-id\n"))
 
-    def test_it_counts_if_the_kernel_sets_it(self):
+    def test_a_machine_id_from_the_kernel_command_line_is_accepted(self):
         for options in ("systemd.machine_id=" + "a" * 32,
                         "ro systemd.machine_id=firmware quiet"):
             said = self.check_config(options)
             self.assertEqual(said.returncode, 0, said.stderr)
 
-    def test_otherwise_it_is_refused(self):
+    def test_a_machine_id_that_changes_at_each_boot_is_refused(self):
         for options in ("ro quiet", "rd.systemd.machine_id=firmware"):
             self.assertIn("changes at each boot",
                           self.check_config(options).stderr)
 
 
 class ReplacedDatabase(RelayCase):
-    def test_the_relay_exits_so_that_it_is_restarted(self):
+    def test_the_relay_exits_when_its_database_is_replaced(self):
         broker = self.broker()
         relay = self.relay(broker.port)
         wait_for(self.is_any_link_up, "the connection")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The device's name: where a fleet's file takes it from, how a program learns
-it, and what is said when mosquitto refuses the topics of a wrong one."""
+it, and what Postbag reports when mosquitto refuses a wrong name's topics."""
 import json
 import os
 import re
@@ -148,7 +148,7 @@ class Config(NameCase):
             f"secret = file:/none\n[postbag]\ndb = {db}\n[mqtt]\n"
             f"password = ${{secret}}\n{mqtt}")
 
-    def test_it_prints_resolved_values_and_needs_no_secret(self):
+    def test_config_prints_resolved_values_and_needs_no_secret(self):
         flags = "-c", self.file("client_id = gw-${serial}", "/${serial}.db")
         for words, out in ((["name"], "gw-it's \"7\"\n"),
                            (["db"], "/it's \"7\".db\n"),
@@ -157,7 +157,7 @@ class Config(NameCase):
             self.assertEqual(self.ok("config", *words, *flags,
                                      env={"SERIAL": "it's \"7\""}), out)
 
-    def test_the_database_needs_no_name(self):
+    def test_config_db_works_without_the_name(self):
         self.assertEqual(
             self.ok("config", "db", "-c", self.file("client_id = ${serial}")),
             "/data/a b.db\n")
@@ -210,7 +210,7 @@ class WrongName(NameCase):
         self.assertEqual(self.running.log_text().count(words), 1)
         self.assertNotIn("ACL", self.running.log_text() + str(self.findings()))
 
-    def test_a_name_that_differs_from_the_certificates(self):
+    def test_a_name_that_differs_from_the_certificate_is_reported(self):
         words = 'name "0a1b" differs from its certificate\'s name "SN-0003"'
         self.put("gw/0a1b/data", "x")
         self.start("0a1b")
@@ -221,7 +221,7 @@ class WrongName(NameCase):
             self.run_cli("doctor", "-c", self.ini, "--end-to-end").out,
             '"0a1b" differs from the certificate\'s name "SN-0003"')
 
-    def test_a_changed_name_also_after_a_restart_and_without_messages(self):
+    def test_a_changed_name_is_reported_at_each_start_even_if_idle(self):
         self.ran_offline_as("gw1")
         self.without_certificate()
         for _ in range(2):
@@ -237,9 +237,10 @@ class WrongName(NameCase):
         self.assert_says('name "gw1" differs from its earlier name "0a1b"')
         self.write("acl", "topic readwrite gw/#\n")
         self.mosquitto.popen.send_signal(signal.SIGHUP)
-        wait_for(lambda: "name" not in self.findings(), "the finding's end")
+        wait_for(lambda: "name" not in self.findings(),
+                 "the finding is cleared")
 
-    def test_a_broker_that_refuses_the_login(self):
+    def test_a_changed_name_is_reported_if_the_login_is_refused(self):
         """The mock answers as a broker that checks the will's topic."""
         mock = rig.FakeBroker(self.folder, "refuse=0x87")
         self.addCleanup(mock.clean_up)
@@ -248,13 +249,13 @@ class WrongName(NameCase):
         self.start("0a1b")
         self.assert_says('name "0a1b" differs from its earlier name "gw1"')
 
-    def test_mqtt_311_shows_it_by_missing_receipts(self):
+    def test_on_mqtt_311_missing_receipts_reveal_a_wrong_name(self):
         self.edit(keepalive_s="60\nmqtt_version = 4", receipt_s="1")
         self.put("gw/0a1b/data", "x")
         self.start("0a1b")
         self.running.wait_err('"0a1b" differs from its certificate\'s name')
 
-    def test_nothing_is_said_while_nothing_is_refused(self):
+    def test_a_changed_name_is_not_reported_if_nothing_is_refused(self):
         self.ran_offline_as("0a1b")
         self.without_certificate()
         self.put("gw/gw1/data", "x")
@@ -263,10 +264,11 @@ class WrongName(NameCase):
         self.assertNotIn("name", self.findings())
         self.assertNotIn("differs", self.running.log_text())
 
-    def test_the_right_name_still_points_to_the_acl(self):
+    def test_a_refusal_with_the_right_name_points_to_the_acl(self):
         self.put("other/topic", "x")
         self.start("SN-0003")
-        wait_for(lambda: "ACL" in self.findings().get("refused", ""), "advice")
+        wait_for(lambda: "ACL" in self.findings().get("refused", ""),
+                 "check points to the ACL")
         self.assertNotIn("name", self.findings())
 
 

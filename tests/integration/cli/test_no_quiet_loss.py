@@ -12,12 +12,13 @@ import unittest
 from harness import OK, RelayCase, wait_for
 
 PUT = "INSERT INTO outbox(topic, payload, {}) VALUES ('{}', 'x', {})"
-# Without a running relay, these say nothing of drops.
+# These findings come from the absence of a relay, not from a drop.
 UNRELATED = {"lease", "pressure"}
 
 
 class Ways(RelayCase):
-    """Each way drops message 1, and returns the others that it drops."""
+    """Each scenario drops message 1, and returns the seq of any other messages
+    that it drops."""
 
     def setUp(self):
         super().setUp()
@@ -98,7 +99,7 @@ class Ways(RelayCase):
         self.sql("INSERT INTO outbox(topic, payload) WITH n(i) AS (VALUES (1)"
                  " UNION ALL SELECT i + 1 FROM n WHERE i < 2020)"
                  " SELECT iif(i % 2, 'denied', 'gw/t'), 'x' FROM n")
-        # The cursor has passed them, and every other one is dead.
+        # Move the cursor past all messages, and make the odd ones dead.
         self.sql("INSERT INTO outbox_held(dest, seq, state, id, topic,"
                  " payload, priority, retain, created_ms, dead_ms)"
                  " SELECT 'main', seq, 'dead', id, topic, payload, 0, 0,"
@@ -206,7 +207,8 @@ class Ways(RelayCase):
         self.insert(column="retain", value=1)
         self.insert(column="retain, priority", value="1, 3")
         self.drain()
-        self.sql("UPDATE outbox_overtaken SET seq = 99")  # a row that is lost
+        # This seq stands for a row that was lost.
+        self.sql("UPDATE outbox_overtaken SET seq = 99")
         self.salvage()
         self.assertEqual(self.sql("SELECT seq FROM outbox_overtaken"), [(3,)])
 

@@ -41,7 +41,7 @@ class Problems(RelayCase):
         self.assertEqual(self.check(), (0, []))
         self.assertEqual(self.status()["qos0_lost"], 3)
 
-    def test_a_state_is_reported_while_it_lasts(self):
+    def test_an_ongoing_problem_is_reported_regardless_of_its_age(self):
         self.rewrite_state(self.running, filters_qos0="1 0")
         self.assertEqual(self.check(), (1, ["filters_qos0"]))
 

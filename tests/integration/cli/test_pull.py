@@ -27,7 +27,8 @@ while not inbox.step():
 class Pull(ConsumerCase):
     def setUp(self):
         super().setUp()
-        self.db = self.path("a?b %41#.db")  # none of it is a URI's syntax
+        # These characters must not be parsed as parts of a URI.
+        self.db = self.path("a?b %41#.db")
         self.init()
         self.start("reply_dead = 1\n", section("a"))
 
@@ -117,8 +118,8 @@ class Pull(ConsumerCase):
         self.send("a", "c1")
         self.assertEqual(self.wait_for_replies(1)[0].payload, b"x")
 
-    def test_a_file_that_fails_never_looks_like_a_finished_command(self):
-        """Scripts take exit code 3 for that."""
+    def test_a_file_error_never_looks_like_a_finished_command(self):
+        """Scripts take exit code 3 to mean that the command is finished."""
         self.send("a", "c1", bytes(60000))
         self.next()
         for path, why in ((self.path("no/such"), "No such file"),

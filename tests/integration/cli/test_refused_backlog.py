@@ -29,7 +29,7 @@ class WrongAcl(RelayCase):
         self.assertLessEqual(status["dead"], 100)
         self.assertEqual(status["delivered"] + status["dead"], 601)
 
-    def test_once_sends_what_an_earlier_run_has_parked(self):
+    def test_once_sends_messages_that_an_earlier_run_set_aside(self):
         self.init()
         self.put_many(600)
         self.put("allowed", "x")

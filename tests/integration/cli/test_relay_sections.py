@@ -11,7 +11,7 @@ from consumer_case import ENGINE, ConsumerCase, section
 from forwarding import ForwardCase
 from harness import DEADLINE_S, OK, USAGE, wait_for
 
-GRACE_S = 5  # for PUBACKs, at a stop or reload
+GRACE_S = 5  # how long a stop or reload waits for PUBACKs
 WATCHDOG_S = 0.4
 
 
@@ -29,12 +29,13 @@ class LongReload(ConsumerCase):
                              WATCHDOG_USEC=str(int(WATCHDOG_S * 1e6))):
             self.start(section("a", program, "exec_timeout_ms = 1h"))
         self.send("a", "1", reply_to=None)
-        wait_for(lambda: self.read("started"), "its start")
+        wait_for(lambda: self.read("started"), "the program starts")
 
     def reload(self):
         self.config(self.mosquitto.port, more=ENGINE + section("b"))
         self.manager.setblocking(False)
-        with self.assertRaises(BlockingIOError):  # make room in its queue
+        # Empty the queue of the manager's socket.
+        with self.assertRaises(BlockingIOError):
             while True:
                 self.manager.recv(64)
         self.manager.settimeout(DEADLINE_S)
@@ -80,7 +81,8 @@ class Failures(ConsumerCase):
 
 class Receipts(ForwardCase):
     def test_questions_and_answers_that_come_back_are_not_forwarded(self):
-        """Each would need a receipt, and so cause the next question."""
+        """If forwarded, each would need a receipt, and so cause another
+        receipt question."""
         self.start_brokers()
         self.forward(postbag="receipt_topic = gw/receipts")
         for level in ("ask", "answer", "asked"):

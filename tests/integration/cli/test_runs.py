@@ -20,7 +20,7 @@ from test_exec import is_running
 
 EXAMPLES = pathlib.Path(__file__).parents[3] / "boards/host/examples"
 LONG = unittest.skipUnless(rig.FULL, "runs with POSTBAG_FULL=1")
-# It ends with the test, because its folder is removed.
+# This loop ends with the test at the latest, when gw.db is removed.
 LOOP = "while [ -e gw.db -a ! -e go ]; do sleep 0.05; done"
 NEW_BOOT = "wc -l <reboots >boot_id; "
 SECOND_BOOT = "[ $(wc -l <reboots) = 1 ] || echo second >boot_id; "
@@ -34,7 +34,7 @@ class Case(ConsumerCase):
         super().start(*sections)
 
     def restart(self):
-        """After the relay has ended."""
+        """Waits for the relay to end, and starts a new one."""
         self.running.process.wait(DEADLINE_S)
         self.running = self.relay(self.mosquitto.port, more=self.sections)
 
@@ -155,7 +155,7 @@ class Overlap(Case):
         self.start(section("a", self.script(
             "a", f"echo $POSTBAG_ATTEMPT >>runs; {LOOP}")))
         self.send("a", "1")
-        wait_for(lambda: self.read("runs"), "its start")
+        wait_for(lambda: self.read("runs"), "the program starts")
         standby = self.relay(self.mosquitto.port, "gw2", more=self.sections)
         wait_for(lambda: "relaying" in standby.log_text(), "the standby")
         standby.stop()  # its worker has looked for a command by now
@@ -207,10 +207,10 @@ class Orphans(Case):
                     found.append(int(path.name))
         return found
 
-    def test_subreaper(self):
+    def test_a_relay_that_is_a_subreaper_reaps_orphans(self):
         self.assert_reaps(sys.executable, "-c", SUBREAPER)
 
-    def test_first_process_of_a_namespace(self):
+    def test_a_relay_that_is_process_1_reaps_orphans(self):
         unshare = ["unshare", "--map-root-user", "--pid", "--kill-child",
                    "--mount-proc"]
         if subprocess.run([*unshare, "true"], check=False).returncode:
@@ -233,14 +233,15 @@ class Recipes(Case):
         self.write("relay", str(self.running.process.pid))
 
     def after_end(self):
-        """The next mock reboot waits for the next relay's process id."""
+        """Restarts the relay once it has ended. The next mock reboot waits
+        until the new relay's process id has been written."""
         self.running.process.wait(DEADLINE_S)
         os.remove(self.path("relay"))
         self.restart()
         self.write("relay", str(self.running.process.pid))
 
     def test_reboot_replies_after_the_restart(self):
-        """As an init system does, it signals the program too."""
+        """Like an init system, the mock reboot signals the program too."""
         self.start_recipe("reboot.sh", reboot=NEW_BOOT + "kill $relay $PPID")
         for count in (1, 2):
             self.send("a", str(count))

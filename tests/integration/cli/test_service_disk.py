@@ -71,7 +71,7 @@ class Service(RelayCase):
                             [*self.command, "relay", "--config", config])
         self.addCleanup(relay.clean_up)
         wait_for(lambda: "relay owns" in relay.err() or
-                 not relay.is_running(), "it starts")
+                 not relay.is_running(), "the relay starts")
         self.assertTrue(relay.is_running(), relay.err())
         return relay
 
@@ -102,7 +102,8 @@ class Restart(Service):
         self.wait_for_status(delivered=100)
 
     def close_last(self):
-        """SQLite deletes the -wal and -shm files."""
+        """Opens and closes the only connection, so that SQLite deletes the
+        -wal and -shm files."""
         self.sql("SELECT count(*) FROM outbox")
 
     def test_root_has_taken_the_reserved_blocks_of_ext4(self):
@@ -119,7 +120,7 @@ class Restart(Service):
 
 
 class Btrfs(Service):
-    def test_nobody_dies_and_all_is_sent(self):
+    def test_a_full_btrfs_crashes_no_process_and_all_is_sent(self):
         self.mount("btrfs", 128)
         shm = pathlib.Path(self.db + "-shm")
         shm.unlink()
@@ -169,8 +170,10 @@ class Running(Service):
         self.wait_for_status(link="up")
 
     def assert_reported(self, cause):
-        wait_for(lambda: self.check().get("stalled") == "CRITICAL", "check")
-        wait_for(lambda: self.health().get("stalled") == "CRITICAL", "health")
+        wait_for(lambda: self.check().get("stalled") == "CRITICAL",
+                 "check reports the stall")
+        wait_for(lambda: self.health().get("stalled") == "CRITICAL",
+                 "the health report has the stall")
         self.assertIn(cause, self.running.err())
 
 
@@ -210,7 +213,7 @@ class SeveralDatabases(RelayCase):
         disk = os.statvfs(self.path("disk"))
         return disk.f_bavail * disk.f_frsize / MIB
 
-    def test_twelve_leave_most_of_the_disk_to_one(self):
+    def test_twelve_databases_leave_most_of_the_disk_to_a_busy_one(self):
         os.mkdir(self.path("disk"))
         mounts.small_disk(self.path("disk"), 64 * MIB)
         self.addCleanup(mounts.unmount, self.path("disk"))

@@ -16,7 +16,8 @@ from harness import ERROR, LOCKED, OK, POSTBAG, USAGE, RelayCase
 import pages
 
 URL = "tcp://127.0.0.1:1"
-# A system without init, machine id and lasting storage.
+# This script mocks a system that has no init, no machine id and no persistent
+# storage.
 BARE = """for folder in /etc /run /var/lib /srv /data; do
     [ ! -d $folder ] || mount -t tmpfs none $folder
 done; mkdir /etc/init.d
@@ -25,7 +26,8 @@ needs_root = unittest.skipUnless(os.geteuid() == 0, "not permitted: chown")
 
 
 def options(text):
-    """Also the receipt options that are commented out."""
+    """Returns the file's options, including the receipt options that are
+    commented out."""
     parser = configparser.ConfigParser(interpolation=None)
     parser.read_string(re.sub(r"(?m)^# (receipt_\w+ =)", r"\1", text))
     return {key: value for section in parser.values()
@@ -56,7 +58,7 @@ class SetupCase(RelayCase):
         self.assertEqual(glob.glob(glob.escape(self.ini) + "*"), [])
 
     def in_mount_namespace(self, script, **streams):
-        """With the command as "$0"."""
+        """Runs a shell script in a new mount namespace; "$0" is postbag."""
         command = ["unshare", "--map-root-user", "--mount"]
         if subprocess.run([*command, "true"], capture_output=True,
                           check=False).returncode != 0:
@@ -75,7 +77,7 @@ class File(SetupCase):
                 result = self.run_cli("relay", "--check", "-c", self.ini)
                 self.assertEqual((result.returncode, result.stderr), (OK, b""))
 
-    def test_it_has_the_settings_of_the_shipped_files(self):
+    def test_the_file_has_the_settings_of_the_shipped_files(self):
         for name, flags in (("production", []), ("cellular", ["--metered"])):
             self.ini = self.path(f"{name}.ini")
             self.db = "/var/lib/postbag/gateway.db"
@@ -111,7 +113,7 @@ class File(SetupCase):
                       self.setup("--mqtt-version", "3.1.1"))
         self.assertEqual(options(self.text())["mqtt_version"], "4")
 
-    def test_the_check_warns_of_a_file_that_no_connect_can_use(self):
+    def test_the_check_warns_of_an_unusable_password_or_ca_file(self):
         secret = self.write("secret", "x", 0o600)
         ca_file = self.write("ca.pem", "x")
         self.setup("--name=a", "--password-file", secret, "--ca-file", ca_file,
@@ -142,7 +144,7 @@ class File(SetupCase):
                 self.assertEqual("[consumer commands] and [consumer x] overlap"
                                  in result.err, overlaps)
 
-    def test_receipts_are_off_unless_asked_for_and_it_says_so(self):
+    def test_receipts_are_off_unless_asked_for_and_setup_says_so(self):
         out = self.setup("--name", "gw1")
         self.assertNotRegex(self.text(), "(?m)^receipt")
         self.assertIn("safe only as far as the broker", out)
@@ -163,7 +165,7 @@ class File(SetupCase):
         self.assertEqual(result.returncode, OK, result.err)
         self.assertIn("password_file: /s7/${x} is missing", result.err)
 
-    def test_it_overwrites_no_file(self):
+    def test_setup_overwrites_no_file(self):
         self.ini = self.write("mine.ini", "mine")
         self.refused(ERROR, "overwrites no file", *self.words("--name=a"))
         self.assertEqual(self.text(), "mine")
@@ -176,7 +178,7 @@ class File(SetupCase):
         self.setup("--username", "token")
         self.assertEqual(os.stat(self.ini).st_mode & 0o777, 0o600)
 
-    def test_an_open_or_missing_secret_is_named(self):
+    def test_a_world_readable_or_missing_secret_is_named(self):
         secret = self.write("secret", "x", 0o644)
         self.fails(USAGE, "setup: password_file: all users can read",
                    "--name=a", "--password-file", secret)
@@ -218,7 +220,7 @@ class OddInput(SetupCase):
                 command, = re.findall(r"postbag relay .*", out)
                 self.assertEqual(shlex.split(command)[3:], [self.ini])
 
-    def test_what_cannot_be_written_is_refused(self):
+    def test_values_that_the_file_cannot_hold_are_refused(self):
         for word, *flags in (
                 ("control", "--name", "a\n[mqtt]\nproxy = http://x"),
                 ("control", "--name", "a", "--ca-file", "x\nproxy = y"),
@@ -244,21 +246,21 @@ class OddInput(SetupCase):
 
 
 class Database(SetupCase):
-    def test_it_is_private_whatever_the_umask(self):
+    def test_the_database_is_private_whatever_the_umask(self):
         self.addCleanup(os.umask, os.umask(0))
         self.setup("--name", "gw1")
         for path in glob.glob(self.db + "*"):
             self.assertEqual(os.stat(path).st_mode & 0o777, 0o600, path)
         self.assertEqual(self.ok("verify", self.db).split()[-1], "sound")
 
-    def test_a_new_one_has_small_pages(self):
+    def test_a_new_database_has_small_pages(self):
         self.setup("--name", "gw1")
         self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
         self.db, self.ini = self.write("empty.db", ""), self.path("empty.ini")
         self.setup("--name", "gw1")
         self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
 
-    def test_an_existing_one_keeps_its_data(self):
+    def test_an_existing_database_keeps_its_data(self):
         self.db = self.path("gw.db")
         self.sql("CREATE TABLE mine AS SELECT 42")
         message = self.put("t", "x")
@@ -277,7 +279,7 @@ class Database(SetupCase):
         self.assertIn("second writer",
                       self.run_cli(*self.words("--name=a")).err)
 
-    def test_an_existing_one_keeps_its_receipts(self):
+    def test_an_existing_database_keeps_its_receipts(self):
         self.db = self.path("gw.db")
         relay = self.relay(self.nowhere(), more="[postbag]\nreceipt_topic = r")
         relay.wait_err("next try")
@@ -291,7 +293,7 @@ class Database(SetupCase):
         os.unlink(self.db)
         self.setup("--name", "gw1")
 
-    def test_it_does_not_test_beside_a_running_relay(self):
+    def test_setup_refuses_to_test_beside_a_running_relay(self):
         self.db = self.path("gw.db")
         self.relay(self.nowhere()).wait_err("next try")
         self.refused(LOCKED, "relay is running", "setup", URL, "--name=a",
@@ -333,7 +335,7 @@ class Database(SetupCase):
         self.assertIn("cannot see /root/a.db", done.stdout)
 
     @needs_root
-    def test_the_owner_gets_it_and_can_relay(self):
+    def test_the_owner_gets_the_database_and_can_use_it(self):
         nobody = pwd.getpwnam("nobody")
         os.chmod(self.folder, 0o755)
         self.addCleanup(os.umask, os.umask(0o077))
@@ -341,7 +343,9 @@ class Database(SetupCase):
         self.assertIn("runuser -u nobody -- postbag relay", out)
         for path in glob.glob(self.db + "*"):
             self.assertEqual(os.stat(path).st_uid, nobody.pw_uid, path)
-        with open(POSTBAG, "rb") as program:  # its folder may be private
+        # Run postbag by descriptor, because the user nobody may be unable to
+        # enter its folder.
+        with open(POSTBAG, "rb") as program:
             subprocess.run(
                 [f"/proc/self/fd/{program.fileno()}", "put", "-c", self.ini,
                  "t", "-m", "x"], pass_fds=[program.fileno()], check=True,
@@ -350,7 +354,7 @@ class Database(SetupCase):
         self.assertEqual(self.sql("PRAGMA page_size"), [(1024,)])
 
     @needs_root
-    def test_the_owner_gets_a_new_folder_that_has_the_file_too(self):
+    def test_owner_works_with_database_and_file_in_one_new_folder(self):
         os.chmod(self.folder, 0o755)
         self.ini = self.path("data/new.ini")
         self.setup("--name", "gw1", "--owner", "nobody")
@@ -374,7 +378,7 @@ class Systems(SetupCase):
         return done.stdout
 
     def flash(self):
-        """A command that gives /srv lasting storage."""
+        """Returns a shell command that mounts persistent storage on /srv."""
         folder = self.enterContext(
             tempfile.TemporaryDirectory(dir=os.path.dirname(POSTBAG)))
         if subprocess.check_output(["stat", "-fc%T", folder]) == b"tmpfs\n":

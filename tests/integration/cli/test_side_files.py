@@ -14,7 +14,8 @@ from harness import (DEADLINE_S, ERROR, OK, POSTBAG, RelayCase, end, rig,
                      wait_for)
 
 USER, GROUP = 61001, 61002
-# Tests wait for the saved cursor.  A full run keeps the default.
+# Tests wait for the cursor to be saved, so a short run saves it sooner. A full
+# run keeps the default.
 PACE = "" if rig.FULL else "[postbag]\nack_delay_ms = 20\n"
 
 
@@ -69,12 +70,12 @@ class SideFiles(ServiceUserCase):
         self.assertNotRegex(
             self.as_user("relay", "--once", "--config", self.ini), "<[34]>")
 
-    def test_a_run_as_root_repairs_a_lock_file_of_roots(self):
+    def test_a_run_as_root_repairs_a_lock_file_that_root_owns(self):
         lock = self.write("gw.db-housekeeper", "", 0o600)
         self.once(self.ini)
         self.assertEqual(access(lock), (USER, GROUP, 0o660))
 
-    def test_a_file_that_is_linked_in_is_not_given_away(self):
+    def test_a_hard_linked_lock_file_keeps_its_owner(self):
         other = self.write("other", "", 0o600)
         os.link(other, self.db + "-housekeeper")
         self.assertEqual(self.once(self.ini).returncode, 0)
@@ -177,7 +178,7 @@ class WriteAccess(ServiceUserCase):
         self.wait_for_status(link="up", pending=0)
         self.assertIsNone(relay.poll())
 
-    def test_it_waits_for_the_wal_and_then_for_the_shm_file(self):
+    def test_the_relay_waits_for_the_wal_and_then_for_the_shm_file(self):
         self.set_writable(False, self.wal, self.shm)
         relay = self.start_relay()
         self.wait_for_denial(self.wal)
@@ -188,16 +189,17 @@ class WriteAccess(ServiceUserCase):
         self.assert_delivers(relay)
         self.assertEqual(self.logged().count(self.shm), 1)
 
-    def test_it_waits_for_a_directory_in_which_to_create_the_wal(self):
+    def test_the_relay_waits_for_a_directory_to_create_the_wal_in(self):
         self.sql("SELECT 1 FROM outbox")  # closing removes -wal and -shm
         self.assertFalse(os.path.exists(self.wal))
         self.set_writable(False, self.folder)
         relay = self.start_relay()
-        wait_for(lambda: "waiting for it" in self.logged(), "the wait")
+        wait_for(lambda: "waiting for it" in self.logged(),
+                 "the relay logs that it waits")
         self.set_writable(True, self.folder)
         self.assert_delivers(relay)
 
-    def test_it_can_be_stopped_while_it_waits(self):
+    def test_the_relay_can_be_stopped_while_it_waits(self):
         self.set_writable(False, self.wal)
         relay = self.start_relay()
         self.wait_for_denial(self.wal)
@@ -226,7 +228,7 @@ class WriteAccess(ServiceUserCase):
         self.set_writable(False, *self.everything)
         self.assert_delivers(relay)
 
-    def test_it_waits_when_a_reload_reopens_the_database(self):
+    def test_the_relay_waits_when_a_reload_reopens_the_database(self):
         relay = self.start_relay()
         self.assert_delivers(relay)
         self.set_writable(False, self.wal)

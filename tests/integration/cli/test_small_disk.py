@@ -31,7 +31,7 @@ class OnSmallDisk:
 
 
 class Unconfirmed(OnSmallDisk, RelayCase):
-    """No consumer answers."""
+    """No back end answers the receipt questions."""
     RECEIPTS = ("[postbag]\nack_delay_ms = 20\nreceipt_topic = gw/receipts\n"
                 "receipt_topics = ")
     COUNT = 10
@@ -62,14 +62,14 @@ class Copying(Unconfirmed):
         self.wait_for_status(delivered=2 * self.COUNT, unconfirmed=0, held=0)
 
     @LONG
-    def test_they_are_sent_again_when_their_topic_loses_receipts(self):
+    def test_messages_are_resent_when_their_topic_loses_receipts(self):
         self.assert_sent_again(self.RECEIPTS + "gw/other\n")
 
-    def test_they_are_sent_again_when_receipts_go_off(self):
+    def test_messages_are_resent_when_receipts_are_switched_off(self):
         self.assert_sent_again("")
 
     @LONG
-    def test_other_messages_go_on_leaving(self):
+    def test_messages_that_need_no_receipt_are_still_sent(self):
         for count in (400, 800):
             self.put_many(400)
             self.wait_for_status(delivered=self.COUNT + count,
@@ -89,7 +89,7 @@ class CopyingHeaders(Copying):
 
 
 class Restart(Unconfirmed):
-    def test_it_sends_while_the_database_file_cannot_grow(self):
+    def test_the_relay_sends_while_the_database_file_cannot_grow(self):
         self.put_many(400)
         self.wait_until_all_have_left_the_log()
         self.assertEqual(self.first.stop(), OK)
@@ -123,7 +123,7 @@ class SpareFile(OnSmallDisk, RelayCase):
         self.relay(self.broker().port)
         self.wait_for_status(delivered=count)
 
-    def test_purge_frees_such_a_disk(self):
+    def test_purge_frees_a_disk_that_the_wal_has_filled(self):
         self.fill_with_wal()
         self.ok("purge", self.db, "--yes")
         self.put("gw/event", "x")
@@ -151,8 +151,9 @@ class SmallDisk(OnSmallDisk, TwoWayCase):
         self.begin()
 
     def overfill(self, topic, size, words):
-        """Returns the payloads, which are more than the disk holds.  The first
-        refusal need not be the last, so it waits until no more are stored."""
+        """Publishes more than the disk holds, and returns the payloads. The
+        relay may store more after its first refusal, so this waits until the
+        inbox stops growing."""
         payloads = [json.dumps({"id": i}).ljust(size)
                     for i in range(DISK_BYTES // size)]
         self.publish(topic, payloads, broker=self.upstream)

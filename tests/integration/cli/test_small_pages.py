@@ -41,7 +41,8 @@ class FullDisk(test_small_disk.OnSmallDisk, BySetup):
             relay, total = self.relay(port), total + count
             self.wait_for_status(delivered=total, pending=0)
             wait_for(lambda: self.run_cli("put", self.db, "gw/event", "-m",
-                                          "x").returncode == OK, "room")
+                                          "x").returncode == OK,
+                     "a put succeeds")
             total += 1
             self.wait_for_status(delivered=total, pending=0)
             self.assertEqual(relay.stop(), OK)
@@ -59,7 +60,7 @@ class FullDisk(test_small_disk.OnSmallDisk, BySetup):
 class Padding(BySetup):
     def is_warned(self, more):
         relay = self.relay(self.nowhere(), more=f"[postbag]\n{more}")
-        wait_for(lambda: "epoch" in relay.log_text(), "the start")
+        wait_for(lambda: "epoch" in relay.log_text(), "the relay starts")
         self.assertEqual(relay.stop(), OK)
         return "needs pages of 4096 bytes" in relay.log_text()
 

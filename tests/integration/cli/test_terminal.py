@@ -27,7 +27,8 @@ def columns_of(line):
 
 
 class Screen:
-    """The command with its output on a terminal; width 0: it has no size."""
+    """Runs the command with its output on a terminal. Width 0 means that the
+    terminal reports no size."""
 
     def __init__(self, args, width, env=None, **streams):
         self.ours, theirs = os.openpty()
@@ -42,7 +43,7 @@ class Screen:
         os.close(theirs)
 
     def read(self):
-        """False at the end."""
+        """Reads more output. Returns False at its end."""
         if not select.select([self.ours], [], [], DEADLINE_S)[0]:
             raise AssertionError(f"nothing follows {self.raw[-900:]}")
         try:
@@ -98,7 +99,7 @@ class Lists(TerminalCase):
                  " 'ttl', 1, 1700000000000)")
         self.ok("dest", "add", self.db, "z" * 36)
 
-    def test_each_list_fits_and_keeps_what_matters(self):
+    def test_each_list_fits_the_width_and_keeps_its_main_columns(self):
         self.fill()
         lists = {
             "ls": r"1  dead .*evt/door(?s:.*)2  pending .*/温度(?s:.*)/😀",
@@ -137,7 +138,7 @@ class Lists(TerminalCase):
         self.assertEqual([columns_of(line.split("not auth")[0])
                           for line in lines], [head.index("ERROR")] * 3)
 
-    def test_width_is_the_terminals_then_columns_then_80(self):
+    def test_width_comes_from_the_terminal_then_columns_then_80(self):
         self.put(TOPICS[2], "x")
         for width, variable, wanted in ((50, "70", 50), (0, "70", 70),
                                         (0, "", 80), (0, "-5", 80)):
@@ -145,7 +146,7 @@ class Lists(TerminalCase):
                              env={"COLUMNS": variable})
             self.assertEqual(max(map(columns_of, text.splitlines())), wanted)
 
-    def test_scripts_get_everything(self):
+    def test_output_for_scripts_is_never_shortened(self):
         self.put(TOPICS[0], "x")
         self.assertRegex(self.ok("ls", self.db, env={"COLUMNS": "40"}),
                          f"^     SEQ  ID {{36}}STATE .*\n.* {TOPICS[0]}  -")
@@ -174,19 +175,20 @@ class Status(TerminalCase):
         self.wait_for_status(link="up")
 
     def put_in_lanes(self, priorities):
-        """Together, because a lane's first message makes the relay save."""
+        """Inserts a message for each priority. They are inserted together,
+        because a lane's first message makes the relay save its cursor."""
         self.sql(*("INSERT INTO outbox(topic, payload, priority)"
                    f" VALUES ('t', '1', {lane})" for lane in priorities))
 
     def wait_until_delivered(self, count):
         wait_for(lambda: f"{count} of them delivered" in self.ok(
-            "status", *self.ini), "the relay's state has them")
+            "status", *self.ini), "status shows the deliveries")
 
     def states(self, *command):
         return re.findall(r"(?m)^ *\d+  ([a-z]+) ",
                           self.seen(*command, *self.ini))
 
-    def test_it_begins_with_the_verdict_of_check(self):
+    def test_status_begins_with_the_verdict_of_check(self):
         self.put("t", "x")
         self.sql(KILL.format(1), SETTLE.format(1))
         args = (self.db, "--run-dir", self.run_dir)
@@ -200,7 +202,8 @@ class Status(TerminalCase):
 
     def test_long_lines_are_folded(self):
         self.relay(self.nowhere(), base_ms=30000)
-        wait_for(lambda: self.status()["link_error"], "its state is there")
+        wait_for(lambda: self.status()["link_error"],
+                 "status has a link error")
         for width in (80, 60, 40):
             text = self.seen("status", "-c", self.path("gw.ini"), width=width)
             self.assert_fits(text.split("\n\n", 1)[1].replace(self.db, ""),
@@ -237,7 +240,7 @@ class Status(TerminalCase):
         self.start("")
         self.put_in_lanes("0001")
         self.wait_until_delivered(4)
-        # the one in flight is 3 or 4
+        # The live state does not say whether message 3 or 4 is in flight.
         self.rewrite_state(self.running, unsaved=3, in_flight=1)
         self.assertEqual(self.states("ls"),
                          ["delivered"] * 2 + ["sending"] * 2)
@@ -274,7 +277,7 @@ class Progress(TerminalCase):
             self.assert_fits(bar, 39)
         self.assertNotIn("delivered in", self.once(config).err)
 
-    def test_relay_once_says_why_it_stays_at_the_end(self):
+    def test_relay_once_says_what_it_waits_for_at_the_end(self):
         port = self.broker().port
         for more, why in (("60s", r"saving \(ack_delay_ms\)"),
                           ("10\nreceipt_topic = r", "waiting for receipts")):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What an operator sees of receipts without a consumer, and switching off."""
+"""What an operator sees when no back end sends receipts, and what happens when
+receipts are switched off."""
 import subprocess
 import time
 import unittest
@@ -31,7 +32,8 @@ class Unconfirmed(RelayCase):
         self.assertRegex(self.ok("status", self.db),
                          r"\nunconfirmed +3, oldest 1 ?h")
         self.at_terminal("top", self.db).shows("3 unconfirmed, oldest 1")
-        self.assert_waits(r"\d\d?", OK)  # it has only just asked
+        # The relay has only just asked for a receipt.
+        self.assert_waits(r"\d\d?", OK)
         now_s = time.clock_gettime(time.CLOCK_BOOTTIME)
         self.rewrite_state(relay, asked_ms=int(now_s - 400) * 1000)
         self.assert_waits(r"4\d\d", 1)
@@ -53,7 +55,7 @@ class Unconfirmed(RelayCase):
                          rf"unconfirmed_age_seconds{{.*}} {seconds}\b")
         return check.out
 
-    def test_dest_remove_reports_them(self):
+    def test_dest_remove_reports_unconfirmed_messages(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.ok("dest", "add", self.db, "cloud")
         self.assertIn("3 unconfirmed",
@@ -103,7 +105,7 @@ class Unconfirmed(RelayCase):
         self.assertEqual(self.sql(SCHEMA), before)
         self.assertEqual(self.status()["unconfirmed"], 3)
 
-    def test_off_sends_them_once_more_and_returns_to_schema_1(self):
+    def test_receipts_off_resends_once_and_returns_to_schema_1(self):
         self.assertEqual(self.once(self.config(self.port)).returncode, OK)
         before = self.sql(SCHEMA)
         self.assertEqual(self.deliver_three().stop(), OK)
@@ -115,7 +117,7 @@ class Unconfirmed(RelayCase):
         self.assertIn("schema 1\n", self.ok("status", self.db))
         self.ok("verify", self.db)
 
-    def test_once_resumes_what_the_database_paused_for_an_old_relay(self):
+    def test_once_ends_a_pause_that_was_meant_for_an_old_relay(self):
         self.assertEqual(self.deliver_three().stop(), OK)
         self.sql("UPDATE outbox_meta SET value = 1000 WHERE key = 'max_rows'",
                  "UPDATE outbox_receipt SET extra_rows = 1000")

@@ -50,7 +50,8 @@ class Names(ConsumerCase):
     def test_an_unknown_consumer_is_named(self):
         self.refused(NOT_FOUND, "unknown consumer", "inbox", "next", self.db,
                      "set")
-        # known from the configuration, without a broker or a command
+        # The configuration alone makes a consumer known. That needs neither a
+        # broker nor a command.
         relay = self.relay(self.nowhere(), more=section("set") + section("b"))
         wait_for(lambda: "unknown" not in self.run_cli(
             "inbox", "next", self.db, "set").err, "the relay's consumers")

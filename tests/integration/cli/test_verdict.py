@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""check, the metrics and the health message give one verdict, which lasts."""
+"""check, the metrics and the health message report the same problems, also
+after a restart."""
 import json
 import os
 import pathlib
@@ -68,7 +69,8 @@ class Verdict(RelayCase):
         self.addCleanup(shutil.rmtree, self.run_dir)
         relay = self.start()
         self.all_say()
-        self.rewrite_state(relay, mono_ms=1)  # spares the wait of 30 s
+        # This avoids waiting 30 s for the state to become stale.
+        self.rewrite_state(relay, mono_ms=1)
         self.assertEqual(self.check(), {"stalled": "CRITICAL"})
         self.assertEqual(self.metrics(), {"stalled": "CRITICAL"})
         self.assertIn("STALLED", self.tool("status").out)
@@ -104,7 +106,8 @@ class Verdict(RelayCase):
         pull = "[consumer a]\nfilter = gw/cmd\n"
         relay = self.start(pull)
         self.command(b'x\n{"id":1}\n')
-        wait_for(lambda: len(self.sql("SELECT 1 FROM inbox")) == 2, "both")
+        wait_for(lambda: len(self.sql("SELECT 1 FROM inbox")) == 2,
+                 "both commands are stored")
         relay.stop()
         self.sql("UPDATE inbox SET mono_ms = mono_ms - 4000000")
         self.start(pull)
@@ -130,7 +133,7 @@ class Verdict(RelayCase):
         self.start("receipt_topic = gw/r\nraw_topics = gw/raw\n")
         self.wait_for_status(delivered=2, unconfirmed=1, receipts_exempt=1)
 
-    def test_traps_of_commands_are_logged(self):
+    def test_risky_command_settings_are_logged(self):
         relay = self.start("receipt_topic = gw/r\nreply_topics = gw/res\n"
                            "[consumer a]\nfilter = gw/cmd\n")
         self.command(b'{"id":"door"}\n' * 3)
@@ -140,7 +143,8 @@ class Verdict(RelayCase):
         self.assertIn("replies need a receipt", relay.log_text())
 
     def fill(self, mib, rows):
-        """Returns the share of what fitted at which check first warned."""
+        """Fills a small disk. Returns the fraction of the successful puts that
+        came before check's first warning."""
         if not CAN_MOUNT:
             self.skipTest("not permitted: mount")
         disk = self.path("disk")
@@ -158,10 +162,10 @@ class Verdict(RelayCase):
         self.assertTrue(warned[-1])
         return warned.count(False) / len(warned)
 
-    def test_a_filling_disk(self):
+    def test_check_warns_when_the_disk_is_80_percent_full(self):
         self.assertAlmostEqual(self.fill(16, 13), .8, delta=.05)
 
-    def test_a_disk_that_refuses_large_transactions(self):
+    def test_check_warns_before_a_large_transaction_is_refused(self):
         self.fill(4, 13)
 
 
