@@ -23,7 +23,7 @@ function suppress(body) {
   try {
     body();
   } catch {
-    // as a careless handler does
+    // Ignore the error, as a careless handler would.
   }
 }
 

@@ -8,7 +8,7 @@ import node_tools
 import rig
 from node_tools import ROOT
 
-# The clients find the command there.
+# The clients look for the postbag command in PATH.
 os.environ["PATH"] = os.path.dirname(rig.COMMAND) + ":" + os.environ["PATH"]
 
 
@@ -51,7 +51,7 @@ class Case(rig.Case):
             cwd=self.folder))
 
     def relay(self, broker, *options):
-        """It has subscribed to cmd/valve when this returns."""
+        """Starts a relay, and waits until it has subscribed to cmd/valve."""
         path = os.path.join(self.folder, "relay.ini")
         with open(path, "w", encoding="utf-8") as file:
             file.write("\n".join([

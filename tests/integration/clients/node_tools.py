@@ -31,7 +31,8 @@ def compile_driver(version):
         shutil.rmtree(MODULES / "better-sqlite3")
         (MODULES / "better-sqlite3-node18").rename(MODULES / "better-sqlite3")
     prefix = Path(shutil.which("node")).resolve().parents[1]
-    # That warning takes most of GCC's time on a file as long as sqlite3.c.
+    # GCC would spend most of its time on -Wmisleading-indentation, because
+    # sqlite3.c is so long.
     settings = ["CFLAGS=-g0 -Wno-misleading-indentation", "CXXFLAGS=-g0"]
     if (prefix / "include/node/node.h").exists():
         settings.append(f"npm_config_nodedir={prefix}")
@@ -40,7 +41,7 @@ def compile_driver(version):
 
 
 def install():
-    """Afterwards, Node finds the packages through NODE_PATH."""
+    """Installs the packages if necessary, and points NODE_PATH to them."""
     if not (shutil.which("node") and shutil.which("npm")):
         print("skipped: not installed: node npm")
         sys.exit(77)

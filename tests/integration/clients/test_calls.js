@@ -68,7 +68,7 @@ test("values are stored exactly", () => {
   }
 });
 
-test("other values are refused by name", () => {
+test("invalid values are refused with the argument's name", () => {
   const before = rows("SELECT count(*) FROM outbox");
   for (const [name, values] of Object.entries({
     topic: [5, "a/#", "", "a\0"], key: [5, "\ud800"],

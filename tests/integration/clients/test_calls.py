@@ -148,7 +148,7 @@ class Python(languages.Case):
         self.assertEqual(len(ids), 64)
         self.assertEqual(ids, {str(uuid.UUID(id, version=4)) for id in ids})
 
-    def test_other_values_are_refused_by_name(self):
+    def test_invalid_values_are_refused_with_the_arguments_name(self):
         for name, values in dict(
                 topic=[5, "a/#", "", "a\0"], key=[5, b"k", "\ud800"],
                 payload=[None, {1}, float("nan"), {"a": b""}, "x" * 70000],
@@ -166,7 +166,7 @@ class Python(languages.Case):
 
     def test_put_outside_a_transaction_is_refused(self):
         with self.assertRaisesRegex(postbag.Error, "needs a transaction"):
-            with self.own:  # begins none
+            with self.own:  # this begins no transaction
                 postbag.put(self.own, "t", "x")
         self.assertEqual(self.count("outbox"), 0)
 

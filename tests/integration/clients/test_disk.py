@@ -26,7 +26,9 @@ class SmallDisk:
         self.db_path = os.path.join(disk, "gw.db")
         self.postbag("init", self.db_path)
         self.db = self.database()
-        self.count("outbox")  # so that the client does not close last
+        # Keep a connection open, so that the client's is not the last one to
+        # close.
+        self.count("outbox")
 
     def put(self, count, payload, code=0):
         script = Path(self.folder, "put" + self.SUFFIX)
@@ -39,11 +41,12 @@ class SmallDisk:
         self.put(400, "x" * 65)
         self.assertLess(os.path.getsize(self.db_path + "-wal"), 1100000)
 
-    def test_puts_obey_the_allowance(self):
+    def test_puts_obey_the_free_space_allowance(self):
         relay = self.relay(self.broker())
         rig.wait_for(lambda: self.count(
-            "sqlite_schema WHERE name = 'outbox_limit_room'"), "the guard")
-        relay.kill()  # a clean stop would remove the guard
+            "sqlite_schema WHERE name = 'outbox_limit_room'"),
+                     "the trigger exists")
+        relay.kill()  # a clean stop would drop the trigger
         self.db.run("UPDATE outbox_meta SET value = 0"
                     " WHERE key IN ('room_small', 'room_large')")
         self.assertIn("OutboxFull", self.put(10, "x" * 20000, 1).err())

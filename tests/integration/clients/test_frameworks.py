@@ -41,7 +41,8 @@ def blocks(heading, language="py"):
 
 class Project(languages.Python, languages.Case):
     def setUp(self):
-        rig.Case.setUp(self)  # without init
+        # This skips languages.Case.setUp, which would run postbag init.
+        rig.Case.setUp(self)
         self.root = Path(self.folder)
         self.db_path = str(self.root / "gateway.db")
         self.db = self.database()
@@ -94,7 +95,8 @@ class Project(languages.Python, languages.Case):
 
 class Frameworks(Project):
     def manage(self, *commands):
-        """In one process, because Django starts slowly."""
+        """Runs these management commands in one process, because Django starts
+        slowly."""
         self.python("manage.py", "shell", "-c", "\n".join([
             "from django.core.management import call_command",
             "from importlib import invalidate_caches",
@@ -142,7 +144,8 @@ class Frameworks(Project):
 
     def test_sqlalchemy_with_alembic(self):
         begin, include, upgrade, put = blocks("### SQLAlchemy and Alembic")
-        # Without a pool, the default of 1.4, this takes three times as long.
+        # SQLAlchemy 1.4 uses no pool by default, which makes this test three
+        # times as slow.
         pool = "" if rig.PROVE else "poolclass=pool.QueuePool"
         self.append("models.py", "from sqlalchemy import *\n"
                     "from sqlalchemy import event, pool\n"
@@ -150,7 +153,8 @@ class Frameworks(Project):
                     f"engine = create_engine('sqlite:///gateway.db', {pool})"
                     f"\n{begin}Base = declarative_base()\n"
                     "class Reading(Base):\n"
-                    "    __tablename__ = 'inbox_reading'\n"  # like our names
+                    # The table's name deliberately resembles those of Postbag.
+                    "    __tablename__ = 'inbox_reading'\n"
                     "    name = Column(Text, primary_key=True)")
         self.alembic("init migrations", "revision -m postbag")
         env = self.root / "migrations/env.py"
@@ -192,7 +196,7 @@ class Frameworks(Project):
         self.assertEqual(self.db.rows("SELECT topic FROM outbox"),
                          [("gw/SN'7/evt/valve",)])
 
-    def test_unit_test(self):
+    def test_the_unit_test_example_of_the_guide_runs(self):
         self.write_sql()
         self.postbag("init", self.db_path)
         self.python("-c", "import postbag, sqlite3\nfrom pathlib import Path\n"

@@ -138,7 +138,7 @@ class Handlers:
         self.assertEqual(rest, [None] * (len(others) + 1))
         self.assertEqual(self.kept("status, payload")[0], ("rejected", ""))
 
-    def test_reason_is_made_fit_for_mqtt(self):
+    def test_reject_reason_is_shortened_and_cleaned_for_mqtt(self):
         cases = {
             "": None, 'a "b" \\ ü': 'a "b" \\ ü', "x" * 70000: "x" * 200,
             "x" * 198 + "üü": "x" * 198 + "ü", "x" * 199 + "ü": "x" * 199,
@@ -205,7 +205,9 @@ class Handlers:
         self.store("ok", id="before")
         self.store("crash")
         self.store("ok", id="after")
-        for _ in range(3):  # the first crash follows a success: not counted
+        # The first crash follows a success, so it is not counted as an
+        # attempt.
+        for _ in range(3):
             self.db.run("UPDATE inbox SET due_ms = NULL")
             self.once(code=-9, maxAttempts=2)
         self.once(maxAttempts=2)
@@ -284,7 +286,7 @@ class Handlers:
                          [("due", 0, "database or disk is full")])
         self.assertEqual(self.effects(), [])
 
-    def test_lock_in_the_handler_counts_once_it_has_lasted(self):
+    def test_lock_in_the_handler_counts_an_attempt_only_if_it_lasts(self):
         old_ms, locked = mono_ms() - HOUR_MS, "database is locked"
         self.store("own lock", id="new", error=locked)
         self.store("own lock", id="old", mono_ms=old_ms)
@@ -349,12 +351,12 @@ class Handlers:
         *_, before, after = map(read_bytes, (1, 2, 3))
         self.assertLess(after - before, 300000)
 
-    def test_skipped_commands_follow_their_retry(self):
+    def test_commands_behind_a_retry_run_after_it(self):
         self.block_a_key(70, 1000)
         self.finish()
         self.assertEqual(self.effects(), ["head", *map(str, range(70))])
 
-    def test_skipped_commands_follow_a_discard(self):
+    def test_commands_behind_a_retry_run_once_it_is_discarded(self):
         self.block_a_key(70, HOUR_MS)
         self.store("ok")
         self.app()
@@ -372,7 +374,7 @@ class Handlers:
         app = self.once(code=1, pragma="synchronous = NORMAL")
         self.assertIn("synchronous = FULL", app.err())
 
-    def test_sql_is_the_public_one(self):
+    def test_client_uses_the_sql_of_the_examples(self):
         client = self.CLIENT.read_text()
         for file, names in (("commands", ["next"]),
                             ("replies", ["create", "keep"])):

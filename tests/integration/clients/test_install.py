@@ -44,7 +44,8 @@ class Install(languages.Case):
         self.assertTrue((self.project / "postbag/py.typed").exists())
 
     def npm(self, line, *flags):
-        """The driver is added afterwards, to save compiling it again."""
+        """Runs an npm command of the README. better-sqlite3 is linked in
+        afterwards, to avoid compiling it again."""
         node_tools.install()
         del os.environ["NODE_PATH"]
         (self.project / "package.json").write_text("{}")

@@ -33,7 +33,8 @@ class WithRelay:
         self.sender.barrier()
 
     def assert_one_reply_each(self, ids):
-        """A copy with the same message id is allowed."""
+        """Asserts one reply per command. Duplicates of a reply that have the
+        same message id count as one."""
         def replies():
             return {(m.property("causationid"), m.id)
                     for m in self.replies.messages()}
@@ -92,7 +93,7 @@ class WithRelay:
             "unknown consumer vlave; the relay has: valve")
 
     def test_guide_from_start_to_end(self):
-        """The driver is the one that is compiled already."""
+        """The test uses the better-sqlite3 that is already compiled."""
         folder = os.path.join(self.folder, "guide")
         os.mkdir(folder)
         reader = Reader(folder, rig.COMMAND, {

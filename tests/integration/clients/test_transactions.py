@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The Python client on the application's connections: atomic, or it raises."""
+"""The Python client on the application's own connections: a put is atomic with
+the application's writes, or it raises an exception."""
 import asyncio
 import contextlib
 import errno
@@ -85,7 +86,7 @@ class Sqlite3(Case):
                 self.assertRaisesRegex(postbag.Error, "needs a", put, db)
         self.assert_both(0)
 
-    def test_half_a_block_is_not_committed(self):
+    def test_writes_after_a_rollback_in_a_block_are_not_committed(self):
         for rest in put, lambda db: db.execute(INSERT):
             with self.assertRaisesRegex(postbag.Error, "transaction"):
                 with postbag.transaction(self.connect()) as db:
@@ -252,7 +253,7 @@ class SqlAlchemy(Case):
                 raise KeyError
         self.assert_both(1)
 
-    def test_connection(self):
+    def test_put_is_atomic_on_a_sqlalchemy_connection(self):
         self.assert_atomic(self.engine().begin,
                            lambda db: put(db) or db.exec_driver_sql(INSERT))
         with self.engine(future=True).connect() as db:
