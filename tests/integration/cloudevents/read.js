@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: MIT
 // Reads MQTT messages with the CloudEvents SDK in strict mode, as a consumer
-// that has them from an MQTT client.
+// would after receiving them from an MQTT client.
 //
-// In, a line each:  {"contentType": ..., "properties": {...}, "payload": hex}
-// Out, a line each: {"event": {...}, "data": hex}, or {"error": "..."}
+// Each input line:  {"contentType": ..., "properties": {...}, "payload": hex}
+// Each output line: {"event": {...}, "data": hex}, or {"error": "..."}
 "use strict";
 
 const readline = require("node:readline");
 const { CloudEvent, MQTT } = require("cloudevents");
 
-// What the consumer has in its hands, as the bytes that it stands for.
+// Converts the data that the SDK has decoded back to bytes.
 function bytesOf(event) {
   if (event.data === undefined)
     return Buffer.alloc(0);
@@ -27,7 +27,7 @@ function read(message) {
     headers: message.properties,
     body: isStructured ? payload.toString() : payload,
   }, true);
-  // toEvent looks at the required attributes only; this at all of them
+  // toEvent checks only the required attributes. The constructor checks all.
   const checked = new CloudEvent({ ...event }, true);
   const { data, data_base64, ...attributes } = checked;
   return { event: attributes, data: bytesOf(checked).toString("hex") };

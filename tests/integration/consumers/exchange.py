@@ -35,7 +35,7 @@ class Exchange:
         self.addCleanup(self.client.close)
 
     def ask(self, ranges, **members):
-        """Returns the answer's ranges."""
+        """Sends a receipt question, and returns the ranges of its answer."""
         nonce = str(self.random.random())
         self.client.publish(ASK, question(ranges, nonce=nonce, **members))
         rig.wait_for(lambda: self.client.pump(0.01) or self.answers, "answer")
@@ -48,7 +48,7 @@ class Exchange:
     def numbers(self, table):
         return sorted(map(int, self.sql(f"SELECT seq FROM {table}")))
 
-    def test_answer_names_what_is_committed_and_was_asked(self):
+    def test_answer_lists_the_committed_numbers_that_were_asked_for(self):
         self.start_subscribed()
         self.connect_gateway()
         for seq in (1, 2, 3, 5, 6, 9, LARGEST):

@@ -17,7 +17,8 @@ IDLE_PINGS = 3
 
 
 class Backlog(SqliteDatabase):
-    """Needs self.server, the broker, and CONSUMER."""
+    """A mixin. The test class must set CONSUMER and self.server, which is the
+    broker."""
 
     def start_consumer(self):
         self.keep(rig.Process(self.folder, "consumer", [
@@ -100,7 +101,8 @@ class Nginx(Backlog, routes.Case):
     CONSUMER = os.path.join(proof.BACKEND, "consumer_sqlite.py")
 
     def start(self, lines=""):
-        """Returns the options that lead to nginx."""
+        """Starts mosquitto behind nginx. Returns the relay's options for
+        connecting through nginx."""
         self.ca, key = self.certify("server")
         self.upstream = rig.free_port()
         self.server = self.keep(rig.DefaultBroker(self.folder, lines=[
@@ -126,7 +128,8 @@ class Nginx(Backlog, routes.Case):
         self.assert_fails("400; does it need a client certificate", *mqtt)
 
     def test_idle_link_stays_up_also_behind_haproxy(self):
-        """Two minutes; each would cut it within one."""
+        """The links idle for two minutes. Without pings, either proxy would
+        close them within one minute."""
         mqtt = self.start()
         haproxy = self.keep(servers.Haproxy(self.folder, self.upstream))
         self.relay(*mqtt)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
-// For the tests: what a consumer prints to a full pipe holds it up, as it does
-// in other languages.
+// Makes console.log block while its pipe is full, as printing does in the
+// consumers of other languages. The tests rely on that.
 "use strict";
 
 const fs = require("node:fs");
