@@ -8,7 +8,7 @@ import rig
 
 
 class Case(rig.Case):
-    """A firmware, and what the command says about it."""
+    """Runs a gateway, and reads what the postbag command reports about it."""
 
     version = 5
 
@@ -47,7 +47,8 @@ class Case(rig.Case):
         return json.loads(self.cli("status", "-o", "json"))["destinations"][0]
 
     def wait_live(self, key, value):
-        """Of a problem, value is its count."""
+        """Waits for this value in the live state. If the key names a problem,
+        the value is its count."""
         rig.wait_for(
             lambda: self.live_state().get(key, "").split(" ")[0] == str(value),
             f"the live state has {key}={value}", 10)
@@ -78,7 +79,8 @@ class Subscriptions(Case):
         self.assertNotIn("reports no session", self.firmware.err())
 
     def guarded_broker(self, *filters):
-        """Only the dynamic security plugin refuses a SUBSCRIBE."""
+        """Starts a mosquitto that allows only these filters. That needs the
+        dynamic security plugin, since an ACL file refuses no SUBSCRIBE."""
         config = self.folder + "/dynsec.json"
         with open(config, "w", encoding="utf-8") as file:
             json.dump({
@@ -130,7 +132,7 @@ class Subscriptions(Case):
             self.command(broker, name, "-q", "0")
         self.firmware.wait_text(broker.err, "Sending PUBLISH to gateway-in", 3)
         rig.wait_for(lambda: "commands_blocked" in self.findings() or
-                     "next try" in self.firmware.err(), "a reaction")
+                     "next try" in self.firmware.err(), "commands are blocked")
         self.own.run("COMMIT")
         self.command(broker, "d")
         self.wait_effects(*"abcd")

@@ -180,7 +180,7 @@ class Seeded(Case):
 
 
 class Damage(Case):
-    def test_a_lost_leaf_costs_only_its_rows(self):
+    def test_a_lost_leaf_page_loses_only_its_own_rows(self):
         for part in app.OWN:
             self.start(auto_vacuum=1)
             self.add(part)
@@ -207,7 +207,7 @@ class Damage(Case):
             self.sql(before["index", index] or "REINDEX")
             self.assert_same(before, part)
 
-    def test_an_own_index_on_the_outbox_is_no_damage(self):
+    def test_an_applications_index_on_the_outbox_is_no_damage(self):
         self.start()
         self.sql("CREATE INDEX i ON outbox(own(seq) COLLATE backwards)")
         self.put(40)
@@ -222,12 +222,13 @@ class Damage(Case):
         self.erase(self.leaf("t_old"))
         self.assertNotIn("left out", self.salvage(6))
 
-    def test_a_free_page_that_is_in_use(self):
+    def test_a_used_page_on_the_freelist_is_found_and_repaired(self):
         self.uri = self.broker().uri()
         self.start()
         self.add("no key")
         self.put(40)
-        # A view that comes first makes SQLite skip the freelist.
+        # SQLite's quick_check skips the freelist if a view comes first in its
+        # list of tables. Add views until one does.
         with app.connect(self.db_path) as db:
             for n in range(99):
                 db.executescript(f"CREATE VIEW v{n} AS SELECT 1;"
@@ -261,7 +262,8 @@ class Refusals(Case):
 
     def test_mock_of_an_encrypted_file(self):
         pathlib.Path(self.db_path).write_bytes(self.random.randbytes(40960))
-        self.assert_refused("encrypted", (1, 2, 5, 6))  # as released
+        # These are the exit codes of the released versions.
+        self.assert_refused("encrypted", (1, 2, 5, 6))
 
     def test_mock_of_a_newer_sqlite(self):
         self.start()
@@ -272,7 +274,7 @@ class Refusals(Case):
             file.write((3999000).to_bytes(4, "big"))
         self.assert_refused("SQLite 3.999")
 
-    def test_vacuum_names_what_it_lacks(self):
+    def test_vacuum_names_the_missing_collation_or_function(self):
         for part, cause in (("index collation", "backwards"),
                             ("check function", "own"),
                             ("replaced collation", "an index of t")):

@@ -21,7 +21,8 @@ def events(sent):
 
 
 def payloads(sent):
-    """Follows docs/wire-format.md, for payloads that start with a digit."""
+    """Unpacks a packet as docs/wire-format.md describes. The original payloads
+    must start with a digit."""
     body = sent.payload
     if body[:1] in b"[x":
         return [str(one["data"]).encode() for one in events(sent)]
@@ -41,8 +42,8 @@ def numbers(packets):
 
 
 class Judge(faultproxy.Proxy):
-    """verdict(packet): None passes it on; else a reason code, "hang up" or
-    "silence"."""
+    """A proxy that calls verdict(packet) for each PUBLISH. The result is None
+    to forward it, a reason code to refuse it, "hang up" or "silence"."""
 
     def __init__(self, port, verdict):
         self.verdict, self.sent, self.passed = verdict, [], []
@@ -107,10 +108,12 @@ class Batches(rig.Case):
         return self.own.rows("SELECT seq, state FROM outbox_held")
 
     def unanswered(self, *options):
-        """What is sent without any PUBACK, before a last unkeyed message."""
+        """Returns the numbers that the relay sends while no PUBACK comes. A
+        last message without a key marks the end."""
         self.put([0], topic="end")
         self.start(*options, verdict=lambda sent: "silence")
-        rig.wait_for(lambda: 0 in numbers(self.proxy.sent), "the last one")
+        rig.wait_for(lambda: 0 in numbers(self.proxy.sent),
+                     "message 0 is sent")
         return numbers(self.proxy.sent)[:-1]
 
     def test_pipelining_stops_at_other_topics_retained_and_coalescing(self):
@@ -160,7 +163,7 @@ class Batches(rig.Case):
             self.assertEqual(of_key, sorted(of_key))
         self.assertEqual(self.own.counts()["delivered"], 1920)
 
-    def test_what_must_go_alone_does(self):
+    def test_messages_that_cannot_be_batched_are_sent_alone(self):
         for first, columns in enumerate((
                 {"retain": 1}, {"coalesce": str}, {"topic": "spBv1.0/g"},
                 {"topic": "own/format"}, {"topic": str},
@@ -219,7 +222,7 @@ class Batches(rig.Case):
         self.assertEqual(set(numbers(passed)), set(range(1, 201)) - {100})
         self.assertEqual([seq for seq, _ in self.held()], [100])
 
-    def test_messages_that_crash_the_relay_go_alone(self):
+    def test_a_message_that_crashes_the_relay_is_then_sent_alone(self):
         """The relay is killed whenever it sends message 100."""
         def kill(sent):
             self.has_crashed |= 100 in numbers([sent])
@@ -236,7 +239,7 @@ class Batches(rig.Case):
             rig.wait_for(lambda: not self.proxy.links, "the link is closed")
             if any(numbers([sent]) == [100] for sent in self.proxy.sent):
                 return
-        self.fail("message 100 never went alone")
+        self.fail("message 100 was never sent alone")
 
     def test_wrong_options_are_named(self):
         for options, cause in (

@@ -62,7 +62,7 @@ class Binary(Case):
                        ("unreadable", "done"))
         self.assertEqual(self.wait_replies(3)[0].property("status"), "expired")
         rig.wait_for(lambda: self.live_state().get(
-            "commands_expired", "").startswith("1 "), "it is counted")
+            "commands_expired", "").startswith("1 "), "the expiry is counted")
 
     def test_expirytime_in_other_iso_8601_spellings(self):
         relay = self.start()
@@ -81,7 +81,7 @@ class Binary(Case):
         relay.wait_err('expirytime "1/2/2025"')
         self.assertEqual(relay.err().count('expirytime "'), 1)
 
-    def test_data_that_is_an_event_lends_no_attributes(self):
+    def test_attributes_of_an_event_inside_the_data_are_ignored(self):
         self.start()
         self.publish(self.link, "cmd/a",
                      event("in", expirytime=in_minutes(-9)),
@@ -102,7 +102,7 @@ class Structured311(Case):
         return (reply.topic, members.get("correlationdata"),
                 members.get("traceparent"), members.get("status"))
 
-    def test_members_are_attributes(self):
+    def test_json_members_become_the_commands_attributes(self):
         self.start(self.version, "identity=cloudevents")
         self.send(event("a", partitionkey="valve", keyversion=7,
                         traceparent=TRACE, responsetopic="reply/a",

@@ -24,13 +24,13 @@ class Feedback(rig.Case):
         return self.own.value("SELECT count(*) FROM effect")
 
     def wait_quiet(self, foreign, most):
-        """Until every message has come back and is finished."""
+        """Waits until every message has come back and has been handled."""
         def is_quiet():
             self.assertLessEqual(self.runs(), most)
             return self.own.value(
                 "SELECT (SELECT ifnull(max(seq), 0) FROM outbox) + ? ="
                 " (SELECT count(*) FROM inbox WHERE state <> 'due')", foreign)
-        rig.wait_for(is_quiet, "nothing is under way")
+        rig.wait_for(is_quiet, "all commands are finished")
 
     def loop_ends(self, most):
         self.publish(self.link, "gw/1/cmd", '{"id":"c1"}')
@@ -75,7 +75,7 @@ class Feedback(rig.Case):
     def test_deliberate_commands_to_oneself_are_handled(self):
         self.start()
         self.handler_puts("'' || NEW.rowid", when="NEW.rowid < 40")
-        # a message that never came back, long ago
+        # This is the old record of a message that never came back.
         self.own.run("INSERT INTO outbox_meta VALUES ('echo', 16630),"
                      " ('echo:0000000000000000000000000001', x'00')")
         self.own.put("first of a chain", "gw/1/cmd")

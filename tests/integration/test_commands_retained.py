@@ -12,7 +12,8 @@ class Retained(rig.Case):
         self.starts = 0
 
     def restart(self, *options):
-        """Whatever is retained has been handled when this returns."""
+        """Restarts the gateway, and waits until it has handled all retained
+        commands."""
         if self.relay is not None:
             self.assertEqual(self.relay.end(), 0)
         self.starts += 1
@@ -49,7 +50,8 @@ class Retained(rig.Case):
                      > newest, "the ids are forgotten")
 
     def once(self, payload, *options):
-        """One is retained before the first start, one while subscribed."""
+        """Checks that two retained commands run once each. One is published
+        before the first start, and one while the gateway is subscribed."""
         self.publish(self.link, "cmd/b", payload % 1, "-r")
         self.restart(*options)
         self.publish(self.link, "cmd/a", payload % 2, "-r")
@@ -60,17 +62,18 @@ class Retained(rig.Case):
             self.restart(*options)
             self.assertEqual(self.runs(), 2)
 
-    def test_with_an_id(self):
+    def test_command_with_an_id_runs_once(self):
         self.once('{"id":"r%d"}')
 
-    def test_by_its_hash_on_3_1_1(self):
+    def test_command_identified_by_its_hash_runs_once_on_3_1_1(self):
         self.once("state %d", "no_identity=hash", "mqtt_version=4")
 
-    def test_unprotected(self):
+    def test_unprotected_command_runs_once(self):
         self.once("state %d", "no_identity=unprotected")
 
     def test_desired_state_that_changed_while_offline_is_handled(self):
-        """At QoS 0 the session keeps nothing: only the retained copy tells."""
+        """The session keeps no QoS 0 message, so the change arrives only as
+        the retained copy."""
         self.restart("no_identity=unprotected")
         self.publish(self.link, "cmd/a", "on", "-r")
         self.flush()
@@ -84,7 +87,7 @@ class Retained(rig.Case):
             self.restart("no_identity=unprotected")
             self.assertEqual(self.runs(), runs)
 
-    def test_clearing_it_is_no_command(self):
+    def test_clearing_a_retained_command_is_no_command(self):
         self.publish(self.link, "cmd/b", '{"id":"r"}', "-r")
         self.restart()
         self.publish(self.link, "cmd/b", "", "-r")
@@ -94,7 +97,7 @@ class Retained(rig.Case):
             self.own.rows("SELECT topic FROM inbox WHERE state = 'dead'"),
             [("cmd/never-retained",)])
 
-    def test_is_not_answered_at_every_connect(self):
+    def test_retained_command_is_not_answered_at_every_connect(self):
         self.restart("reply_topics=reply/#")
         self.publish(self.link, "cmd/a", '{"id":"r"}', "-r",
                      "-D", "publish", "response-topic", "reply/a")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A page in the middle of the log is overwritten, and nobody attends."""
+"""A page of the outbox is overwritten, and the relay recovers without an
+operator."""
 import os
 import subprocess
 
@@ -26,7 +27,8 @@ class DamageRecovery(rig.Case):
         own.connection.close()
 
     def damage(self, seq=1000, offset=0, data=b"\xa5" * 4096):
-        """The first and last seq of the overwritten page."""
+        """Overwrites the page that holds `seq`, and returns its first and last
+        seq."""
         own = self.database()
         own.run("PRAGMA wal_checkpoint(TRUNCATE)")
         (page, first, last), = own.rows(
@@ -61,7 +63,7 @@ class DamageRecovery(rig.Case):
         rig.wait_for(self.finds_damage, "check is critical")
         self.end_and_vacuum(relay)
 
-    def test_lost_end_is_counted_by_the_witness_and_not_exact(self):
+    def test_lost_last_page_is_estimated_from_the_witness_file(self):
         self.fill()
         relay = self.gateway(rig.nowhere(), name="first")
         rig.wait_for(lambda: os.path.exists(self.db_path + "-witness"),

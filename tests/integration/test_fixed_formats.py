@@ -33,7 +33,7 @@ class FixedFormats(rig.Case):
                     " VALUES (?, ?, ?)", topic, payload, retain)
 
     def send(self, topic, payload=PAYLOAD, retain=0):
-        """What the subscriber gets."""
+        """Puts a message, and returns it as the subscriber receives it."""
         before = len(self.sub.messages())
         self.put(topic, payload, retain)
         rig.wait_for(lambda: len(self.sub.messages()) > before, topic)
@@ -77,7 +77,7 @@ class FixedFormats(rig.Case):
         self.assert_wrapped("v1/devices/me/telemetry", "$aws/rules/r/t",
                             "$delayed/5/t", "spBv1.0x/t", EVENTS + "/")
 
-    def test_aws(self):
+    def test_aws_service_topics_get_no_envelope(self):
         self.start("profile=aws")
         self.assert_bare("$aws/things/gw/shadow/name/n/update",
                          "$aws/things/gw/jobs/7/update",
@@ -93,7 +93,7 @@ class FixedFormats(rig.Case):
         self.assertEqual(self.dead_errors(), 2 * [
             "profile aws: a message on a reserved topic must not be retained"])
 
-    def test_thingsboard(self):
+    def test_thingsboard_topics_get_no_envelope(self):
         self.start("profile=thingsboard")
         self.assert_bare("v1/devices/me/telemetry", "v1/gateway/attributes",
                          "v1/devices/me/rpc/response/3", "v2/t")

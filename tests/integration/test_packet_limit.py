@@ -44,8 +44,8 @@ class PacketLimit(rig.Case):
         self.assertLess(self.peak_bytes() - before, 8 * MIB)
 
     def test_many_huge_messages_lose_no_other_command(self):
-        """mosquitto 2.0.11 counts each one that it drops against Receive
-        Maximum until the next connection."""
+        """mosquitto 2.0.11 counts each message that it drops against Receive
+        Maximum, until the next connection."""
         self.send("huge", 5 * MIB, repeat=RECEIVE_MAXIMUM + 1)
         self.send("small", 0)
         self.firmware.end()

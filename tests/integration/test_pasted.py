@@ -150,7 +150,7 @@ class Handlers(Case):
         self.addCleanup(worker.popen.stdin.close)
         worker.wait_err("give --mqtt-version 3.1.1")
 
-    def test_valve(self):
+    def test_valve_example_answers_and_rejects_commands(self):
         self.start_gateway(BIN / "postbag_example_valve", self.server.uri(),
                            self.db_path)
         self.send_one_way("valve", "open")
@@ -158,12 +158,12 @@ class Handlers(Case):
         self.assertEqual(self.send("valve", "shut")[0], REJECTED)
         self.wait_one_way_is_done()
 
-    def test_main_loop(self):
+    def test_main_loop_example_answers_a_command(self):
         self.start_gateway(BIN / "postbag_example_mainloop",
                            self.server.uri(), self.db_path)
         self.assertEqual(self.send("reset", "now"), (ANSWERED, ""))
 
-    def test_relay_ini(self):
+    def test_relay_ini_example_answers_and_rejects_commands(self):
         config = write_relay_ini(self.folder, self.server, self.db_path)
         self.start_gateway(rig.COMMAND, "relay", "--config", config,
                            cwd=EXAMPLES)

@@ -27,8 +27,9 @@ class FastBroker(rig.Broker):
 
 
 def fast_clock():
-    """A prefix that makes the default keep alive last 3 s.  The faketime
-    command itself would take the signals."""
+    """Returns a command prefix that speeds up the clock, so that the default
+    keep alive lasts 3 s. It preloads the library, because the faketime command
+    would intercept the signals."""
     library = subprocess.check_output(
         ["faketime", "-f", "+0", "printenv", "LD_PRELOAD"], text=True).strip()
     return ["env", f"LD_PRELOAD={library.replace('time.so', 'timeMT.so')}",
@@ -44,7 +45,8 @@ class Case(routes.Case):
             self.folder, "holder", ["unshare", "--net", "sleep", "infinity"]))
         namespace = f"/proc/{holder.pid}/ns/net"
         own = os.readlink("/proc/self/ns/net")
-        rig.wait_for(lambda: os.readlink(namespace) != own, "its namespace")
+        rig.wait_for(lambda: os.readlink(namespace) != own,
+                     "the new namespace")
         self.there = ("nsenter", f"--net={namespace}")
         run("ip", "link", "add", self.device, "type", "veth", "peer", "name",
             "there", "netns", str(holder.pid))
@@ -57,7 +59,8 @@ class Case(routes.Case):
 
     @staticmethod
     def bring_up(prefix, device, address):
-        """Without offloading, so that a filter sees single segments."""
+        """Brings an interface up without segmentation offload, so that a
+        filter sees single segments."""
         run(*prefix, "ip", "address", "add", address + "/24", "dev", device)
         run(*prefix, "ip", "link", "set", device, "gso_max_segs", "1", "up")
 
@@ -87,14 +90,15 @@ class LargePackets(Case):
     OPTIONS = ("ack_timeout_ms = 2000", "connect_timeout_ms = 1500")
 
     def drop_above(self, size):
-        """On arrival, since a sender would notice its own filter."""
+        """Drops larger packets at the receiving end, since a sender would
+        notice its own filter."""
         for prefix, device in ((), self.device), (self.there, "there"):
             run(*prefix, "nft", f"""table inet {device} {{ chain in {{
                 type filter hook input priority 0
                 iifname {device} meta length > {size} drop; }}; }}""")
 
     def secure(self):
-        """The broker's handshake needs several segments."""
+        """Starts a TLS broker whose handshake needs several segments."""
         ca, key = self.certify("server", ",DNS:".join(
             f"name{n}.example" for n in range(150)))
         broker = self.broker(
@@ -161,7 +165,8 @@ class LargePackets(Case):
 
 class SlowDownloads(Case):
     def slow_down(self, rate, buffer_bytes):
-        """The broker's kernel still sends its buffer after a close."""
+        """Limits the download rate and the broker's send buffer. The kernel
+        still sends that buffer after the broker has closed the socket."""
         with open("/proc/sys/net/ipv4/tcp_wmem", "w", encoding="ascii") as f:
             f.write(f"4096 {buffer_bytes} {buffer_bytes}")
         run("tc", "qdisc", "add", "dev", self.device, "root", "tbf", "rate",

@@ -57,11 +57,12 @@ class Restore(rig.Case):
         self.deliver(200, 30)
         self.assert_noticed()
 
-    def test_log_has_grown_past_the_cursor_before_the_relay_looks(self):
+    def test_restore_is_noticed_after_the_log_has_passed_the_cursor(self):
         self.deliver(0, 5)
         self.own.connection.backup(self.backup)
         self.deliver(100, 20)
-        self.own.run("BEGIN IMMEDIATE")  # so that it is not paused in a write
+        # Hold the write lock, so that the relay is not paused in a write.
+        self.own.run("BEGIN IMMEDIATE")
         self.relay.pause()
         self.own.run("ROLLBACK")
         self.backup.backup(self.own.connection)

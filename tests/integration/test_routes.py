@@ -12,7 +12,8 @@ from routes import BINARY, CLOSE, FINAL, UPGRADE, frame
 CONNACK = frame(FINAL | BINARY, b"\x20\x03\x00\x00\x00")
 INTERIM = (b"HTTP/1.1 100 Continue\r\n\r\n"
            b"HTTP/1.1 103 Early Hints\r\nUpgrade: websocket\r\n\r\n")
-# Tests wait for the saved cursor.  A full run keeps the default.
+# Tests wait for the cursor to be saved, so a short run saves it sooner. A full
+# run keeps the default.
 PACE = [] if rig.FULL else ["ack_delay_ms = 20"]
 
 
@@ -70,7 +71,7 @@ class Routes(routes.Case):
         self.assert_fails("unknown CA", self.route("wss")[0])
         self.assertNotIn(" as gw ", broker.err())
 
-    def test_environment_chooses_no_proxy_but_exempts_brokers(self):
+    def test_environment_cannot_set_a_proxy_but_can_exempt_brokers(self):
         subscriber = self.subscriber(self.listeners())
         dead = f"http://127.0.0.1:{rig.refusing_port()}"
         env = {"http_proxy": dead, "https_proxy": dead,
@@ -204,7 +205,7 @@ class Routes(routes.Case):
         self.relay(f"uri = ws://127.0.0.1:{mock.port}").wait_err("connected")
         self.assertEqual(mock.requests[0][1]["User-Agent"], "postbag")
 
-    def test_proxy_status_is_the_final_one(self):
+    def test_interim_responses_of_a_proxy_are_skipped(self):
         for text, answer in (("403: it forbids", INTERIM + status(403)),
                              ("429: too many requests", status(429)),
                              ("501: it does not allow CONNECT", status(501))):

@@ -39,8 +39,8 @@ class Contract(routes.Case):
 
 
 class Resets(routes.Case):
-    """The firmware does not replace writev, so only the tunnel keeps Paho
-    from its double free."""
+    """The test gateway does not replace writev, so only Postbag's tunnel
+    prevents Paho's double free after a reset."""
 
     def survives(self, scheme, is_proxied=False):
         subscriber = self.subscriber(self.listeners())

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""The session, where mosquitto cannot be made to misbehave: a mock broker."""
+"""The inbound session on a mock broker, for faults that mosquitto cannot be
+made to show."""
 import rig
 import session_cases
 
@@ -34,7 +35,7 @@ class Mock(session_cases.Case):
         self.wait_live("filters_refused", 0)
         self.assert_connected_once()
 
-    def test_check_reports_an_inbound_link_that_brings_nothing(self):
+    def test_check_reports_a_subscribe_that_is_never_answered(self):
         self.start(self.fake_broker("subsilent=cmd/#"), "commands=cmd/#")
         self.wait_live("link", "up")
         rig.wait_for(lambda: self.findings("--offline", "1s") == {

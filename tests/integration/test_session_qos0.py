@@ -31,10 +31,11 @@ class Losses(session_cases.Case):
         self.start_locked()
         self.command(self.link, "late", "-q", "0", "-D", "publish",
                      "message-expiry-interval", "1")
+        # The handler for "bad" fails, so the row keeps all its columns.
         self.command(self.link, "a", "-q", "0", "-D", "publish",
                      "content-type", "x/y", "-D", "publish", "user-property",
                      "n", "v", "-D", "publish", "correlation-data", "c",
-                     topic="bad")  # never done, so its row stays whole
+                     topic="bad")
         self.wait_live("qos0_lost", 1)
         self.own.run("COMMIT")
         rig.wait_for(lambda: self.own.rows("SELECT 1 FROM inbox"), "a row")

@@ -33,7 +33,8 @@ class Case(rig.Case):
         return self.link.err().count(f"{what} gateway ")
 
     def start_on_full_disk(self, messages, size, *words):
-        """Only the drain makes room: the other file stays."""
+        """Starts the gateway on a full disk. The filler file stays, so only
+        draining the backlog frees space."""
         self.volume = volume = test_disk_full.Volume(self.folder, "tmpfs")
         self.addCleanup(volume.remove)
         self.db_path = os.path.join(volume.at, "gw.db")
@@ -41,7 +42,8 @@ class Case(rig.Case):
         words = (f"max_payload={2 * size}", "reconnect_cap_ms=300000", *words)
         self.start(*words)
         self.assertEqual(self.firmware.end(), 0)
-        # This backlog exceeds the stop's allowance; 0.3.0 leaves none.
+        # The backlog exceeds the allowance that a stopped relay leaves.
+        # Release 0.3.0 leaves none, so drop the trigger that enforces it.
         self.own.run("DROP TRIGGER IF EXISTS outbox_limit_room")
         # the WAL will have room for the command, but not the database file
         for first in range(1, messages, 600):
@@ -54,8 +56,9 @@ class Case(rig.Case):
         self.link.resume()
 
     def wait_stored(self):
-        """Without a query: a reader that stands still keeps the WAL from being
-        reused, and the command then waits for free disk space."""
+        """Waits for the command's PUBACK instead of querying the database. A
+        stalled reader would keep the WAL from being reused, and the command
+        would then wait for free disk space."""
         self.link.wait_err("Received PUBACK from gateway")
 
 
@@ -79,15 +82,16 @@ class Modes(Case):
     def test_without_consumers_there_is_no_session(self):
         self.gateway(self.link.uri(), "single_connection=1")
         self.link.wait_err("as gateway (p5, c1,")
-        rig.wait_for(lambda: self.live_state().get("link") == "up", "it is up")
+        rig.wait_for(lambda: self.live_state().get("link") == "up",
+                     "the link is up")
         self.assertEqual(self.live_state()["inbound"], "off")
 
-    def test_profile_uses_one_of_two_transports_also_when_stored(self):
+    def test_given_or_stored_profile_implies_a_single_connection(self):
         for name, words in (("given", ["profile=iothub"]), ("stored", [])):
             self.start("commands=cmd/#", "mqtt_version=4", "window=16", *words)
             self.command(name)
             rig.wait_for(lambda: (name,) in self.own.rows(
-                "SELECT command FROM effect"), "it is handled")
+                "SELECT command FROM effect"), "the command is handled")
             self.assertEqual(self.firmware.end(), 0)
         self.assertNotIn("gateway-in", self.link.err())
 

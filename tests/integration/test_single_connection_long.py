@@ -48,8 +48,9 @@ class FullDisk(single.Case):
 
 
 class RoomForOneCopy(single.Case):
-    """Counting an attempt copies the row.  If the database outgrew its file,
-    no checkpoint would succeed again."""
+    """The disk has space for only one copy of the command, but counting an
+    attempt copies its row. If the database outgrew its file, no checkpoint
+    would succeed again."""
 
     def start(self, *words):
         super().start(*words)
@@ -61,7 +62,7 @@ class RoomForOneCopy(single.Case):
     def check(self, words):
         self.start_on_full_disk(0, 850000, *words)
         self.wait_stored()
-        # It need not pause if a checkpoint comes before the handler.
+        # Handling need not pause if a checkpoint comes before the handler.
         rig.wait_for(
             lambda: "command handling is paused" in self.firmware.err()
             or self.own.rows("SELECT 1 FROM inbox WHERE state = 'done'"),

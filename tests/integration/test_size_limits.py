@@ -36,7 +36,8 @@ class SizeLimits(rig.Case):
         trigger = self.db.value(
             "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
         self.db.run("BEGIN IMMEDIATE")
-        self.db.run("DROP TRIGGER outbox_check")  # takes them, but slowly
+        # The trigger would accept these rows, but slowly.
+        self.db.run("DROP TRIGGER outbox_check")
         for column, form in columns.items():
             self.db.run(f"INSERT INTO outbox(topic, payload, key, {column})"
                         " VALUES ('t', 'kept', 'k', ?)",
@@ -73,7 +74,7 @@ class SizeLimits(rig.Case):
         self.db.wait_settled()
         self.assertRegex(self.db.value("SELECT error FROM outbox_held"),
                          "profile aws: .* max_packet is 131072")
-        self.assert_growth_below(20)  # two copies of the event are 24
+        self.assert_growth_below(20)  # two copies of the event take 24 MiB
 
     def start_put(self, *how):
         subprocess.run([rig.COMMAND, "init", self.db_path], check=True,

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Whatever headers a writer gets into the outbox leave as a valid CloudEvent
-on MQTT 3.1.1, and no value is lost."""
+"""Any headers that a writer can store in the outbox are sent as a valid
+CloudEvent on MQTT 3.1.1, and no value is lost."""
 import json
 import os
 import sqlite3
@@ -32,8 +32,9 @@ class Events(rig.Case):
         self.db = self.database()
 
     def put(self, headers):
-        """Before 3.42 SQLite refuses JSON5.  The trigger is then set aside,
-        which stores the row that a newer writer would."""
+        """Inserts a message with these headers. SQLite before 3.42 refuses
+        JSON5, so there the trigger is dropped meanwhile, to store the row as a
+        newer writer would."""
         trigger = self.db.value(
             "SELECT sql FROM sqlite_schema WHERE name = 'outbox_check'")
         is_old = sqlite3.sqlite_version_info < (3, 42)
@@ -66,7 +67,7 @@ class Events(rig.Case):
             json.dumps(expected, sort_keys=True), headers)
         return event
 
-    def test_names(self):
+    def test_header_names_become_valid_and_unique(self):
         self.start()
         self.assert_attributes({"X-Foo": "a", "unit_2": 'q"'},
                                {"xfoo": "a", "unit2": 'q"'})
@@ -85,7 +86,7 @@ class Events(rig.Case):
         self.assertEqual(sorted(event[k] for k in event.keys() - OURS),
                          list(range(5000)))
 
-    def test_numbers(self):
+    def test_numbers_that_are_not_32_bit_integers_become_strings(self):
         self.start()
         for name in ("a", "A"):
             for number, expected in (
@@ -101,7 +102,7 @@ class Events(rig.Case):
         self.assert_attributes({"subject": "", "dataschema": "v 2"},
                                {"xsubject": "", "xdataschema": "v 2"})
 
-    def test_time(self):
+    def test_an_invalid_time_is_kept_under_another_name(self):
         self.start()
         for time in ("2024-02-29T23:59:60Z", "2026-01-01t00:00:00.5-03:30"):
             self.assertEqual(
@@ -115,7 +116,7 @@ class Events(rig.Case):
                 {"xtime": time, "xexpirytime": time})
             self.assertRegex(event["time"], r"\A[-\d]{10}T[:.\d]{12}Z\Z")
 
-    def test_json5(self):
+    def test_json5_headers_become_valid_json(self):
         self.start()
         for headers, expected in JSON5:
             self.assert_attributes(headers, expected)

@@ -39,7 +39,7 @@ class Case(routes.Case):
         self.write("pin", pin + "\n")
 
     def uri_file(self, uri):
-        """As pkcs11-provider writes it."""
+        """Writes the URI to a PEM file, as pkcs11-provider does."""
         body = der(0x30, der(0x1A, b"PKCS#11 Provider URI v1.0")
                    + der(0x0C, uri.encode()))
         return self.write("uri.pem", (
@@ -48,7 +48,7 @@ class Case(routes.Case):
             "-----END PKCS#11 PROVIDER URI-----\n"))
 
     def provider(self, module, *lines):
-        """The environment that activates it."""
+        """Returns the environment that activates this OpenSSL provider."""
         return {"OPENSSL_CONF": self.write("openssl.cnf", "\n".join((
             "openssl_conf = init", "[init]", "providers = providers",
             "[providers]", "default = on", "token = token", "[on]",
@@ -56,7 +56,7 @@ class Case(routes.Case):
             *lines, "")))}
 
     def wait_for_retries(self, relay, text):
-        """Until three more attempts have ended with this text."""
+        """Waits until three more attempts have failed with this text."""
         relay.wait_err(text)
         for _ in range(3):  # each attempt reads cert_file
             os.rename(self.path("device.pem"), self.path("away.pem"))
@@ -135,7 +135,7 @@ class TokenKey(Case):
         self.assertEqual(relay.end(), 0)
         self.assertNotIn("4712", relay.err())
 
-    def test_uri_in_a_pem_file_has_the_same_guard(self):
+    def test_wrong_pin_is_presented_once_with_a_uri_in_a_pem_file(self):
         broker = self.make_token()
         relay = self.relay(
             *self.route("ssl"), self.cert, f"key_file = {self.uri_file(KEY)}",
@@ -199,7 +199,8 @@ class TokenKey(Case):
 
 
 class RealProvider(TokenKey):
-    """Without the engine.  A provider lists the tokens only once."""
+    """Repeats the tests with a real provider and no engine. A provider lists
+    the tokens only once, so it cannot find one that comes late."""
 
     test_rsa_key_in_a_token_that_comes_late_and_reconnects = None
     test_engine_serves_where_the_provider_finds_no_token = None
@@ -249,7 +250,7 @@ class TpmKey(Case):
         return self.tool(*line.split(), env=self.env)
 
     def start_tpm(self):
-        """With a resource manager, on a message bus of its own."""
+        """Starts swtpm and a resource manager, on a private message bus."""
         path = self.path("socket")
         tcti = "tabrmd:bus_type=session"
         self.env = {"TPM2TOOLS_TCTI": tcti, "TPM2OPENSSL_TCTI": tcti,
