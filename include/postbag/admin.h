@@ -46,7 +46,7 @@ struct postbag_admin_config {
         An existing database with another size gives EINVAL.  0: any size, and
         SQLite's default for a new database. */
     size_t page_bytes;
-    /** For postbag_admin_init(): told about dropped tables.  May be NULL. */
+    /** For postbag_admin_init(): logs dropped tables.  May be NULL. */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx; /**< passed to log */
     /** For postbag_admin_init(): 1 chooses incremental auto-vacuum, so that the
@@ -132,7 +132,7 @@ struct postbag_database {
     int64_t schema_version;
     int64_t max_payload; /**< bytes */
     int64_t max_rows;    /**< backlog limit; 0: none */
-    int64_t max_bytes;   /**< likewise */
+    int64_t max_bytes;   /**< backlog limit in bytes; 0: none */
     int64_t page_bytes;
     int64_t db_bytes;
     int64_t free_bytes; /**< part of db_bytes that is free for new rows */
@@ -141,35 +141,45 @@ struct postbag_database {
     int64_t inbox_deferred;
     int64_t inbox_done;
     int64_t inbox_dead;
-    int64_t inbox_claimed;  /**< requests claimed and not finished */
-    int64_t inbox_expired;  /**< part of inbox_dead: expired before handling */
-    int64_t waiting_rows;   /**< largest backlog, which max_rows limits */
-    int64_t waiting_bytes;  /**< largest backlog, which max_bytes limits */
-    char rows_dest[65];     /**< the destination with waiting_rows */
-    char bytes_dest[65];    /**< the destination with waiting_bytes */
-    int64_t rows_fill;      /**< per mille, as in struct postbag_pressure */
-    int64_t bytes_fill;     /**< likewise; priority 0 is refused from 1000 */
+    int64_t inbox_claimed; /**< requests claimed and not finished */
+    int64_t inbox_expired; /**< part of inbox_dead: expired before handling */
+    int64_t waiting_rows;  /**< largest backlog, which max_rows limits */
+    int64_t waiting_bytes; /**< largest backlog, which max_bytes limits */
+    char rows_dest[65];    /**< the destination with waiting_rows */
+    char bytes_dest[65];   /**< the destination with waiting_bytes */
+    int64_t rows_fill;     /**< per mille, as in struct postbag_pressure */
+    /** Like rows_fill, for bytes.  From 1000 on, puts of priority 0 are refused. */
+    int64_t bytes_fill;
     int64_t room_bytes;     /**< postbag_pressure::free_bytes; -1: unknown */
     int64_t min_free_bytes; /**< part of room_bytes that puts leave free */
-    int64_t inbox_bytes; /**< payloads and headers: due, deferred or claimed */
-    int64_t inbox_max_rows;  /**< limit for those commands; 0: none */
-    int64_t inbox_max_bytes; /**< likewise */
-    int64_t inbox_forgotten; /**< done, deleted early by inbox_done_max_rows */
-    int64_t wal_used_bytes;  /**< part of wal_bytes written since its reset */
-    int64_t is_wal, auto_vacuum; /**< PRAGMA journal_mode is wal; auto_vacuum */
-    int64_t repairs; /**< of damage, since the last postbag_admin_vacuum() */
-    int64_t disk_free_bytes;   /**< free on the file system; -1: unknown */
-    int64_t kept_replies;      /**< replies that wait for room in the outbox */
-    int64_t kept_reply_age_ms; /**< of the oldest; 0 if there is none */
+    /** Payload and header bytes of the due, deferred and claimed commands. */
+    int64_t inbox_bytes;
+    /** The limit on due, deferred and claimed commands; 0 means no limit. */
+    int64_t inbox_max_rows;
+    int64_t inbox_max_bytes; /**< limit for inbox_bytes; 0: none */
+    /** Done commands that inbox_done_max_rows caused to be deleted early. */
+    int64_t inbox_forgotten;
+    int64_t wal_used_bytes; /**< part of wal_bytes written since its reset */
+    /** Whether the database is in WAL mode, and the value of PRAGMA auto_vacuum. */
+    int64_t is_wal, auto_vacuum;
+    /** The number of damage repairs since the last postbag_admin_vacuum(). */
+    int64_t repairs;
+    int64_t disk_free_bytes; /**< free on the file system; -1: unknown */
+    int64_t kept_replies;    /**< replies that wait for room in the outbox */
+    /** The age of the oldest kept reply; 0 if there is none. */
+    int64_t kept_reply_age_ms;
     /** A table, index or trigger that postbag_admin_init() must recreate, or "". */
     char missing[32];
-    /** What was lost, if any were recreated in the last 24 hours, or "". */
+    /** Describes what was lost, if any such objects were recreated in the last
+        24 hours; otherwise "". */
     char recreated[200];
-    /** Per mille of what fits on the disk; puts are refused from 1000. */
+    /** How full the database is, in per mille of what fits on the disk.  From
+        1000 on, puts are refused. */
     int64_t disk_fill;
     int64_t lacks_room; /**< 1: the disk has no room for a put of max_payload */
-    int64_t oldest_due_age_ms; /**< of the due commands; 0 if there is none */
-    char oldest_due_consumer[72]; /**< its consumer, or "" */
+    /** The age of the oldest due command; 0 if there is none. */
+    int64_t oldest_due_age_ms;
+    char oldest_due_consumer[72]; /**< that command's consumer, or "" */
 };
 
 /**
@@ -202,7 +212,8 @@ struct postbag_status {
     int64_t dropped;   /**< see postbag_admin_lost_list() */
     int64_t passed;    /**< addressed to another destination */
     int64_t replayed;  /**< queued again by postbag_admin_replay() */
-    /** Left minus right side.  Nonzero means a bug or damage, never load. */
+    /** The left side of the equation above minus its right side.  Nonzero means
+        a bug or damage; load never causes it. */
     int64_t ledger_gap;
     int64_t put_bytes;
     int64_t pending_bytes;
@@ -210,15 +221,20 @@ struct postbag_status {
     int64_t held_retry;   /**< waiting for a retry or a replay */
     int64_t held_behind;  /**< waiting behind such a message of their key */
     int64_t held_suspect; /**< suspected of causing disconnects */
-    /** Put time of the oldest pending or held message.  This and its age are 0
-        if there is none, or none for this destination in the next 10,000. */
+    /** When the oldest pending or held message was put.  This and oldest_age_ms
+        are 0 if there is no such message, or if none of the next 10,000 rows is
+        for this destination. */
     int64_t oldest_ms;
-    /** Monotonic if postbag_put() wrote it in this boot, else by wall clock. */
+    /** That message's age.  It is measured by the monotonic clock if
+        postbag_put() wrote the message in this boot, and otherwise by the wall
+        clock. */
     int64_t oldest_age_ms;
-    int64_t put_rate_milli; /**< puts per 1000 s, over 10 s or more; or -1 */
-    int lease;              /**< enum postbag_lease */
+    /** Puts per 1000 s, averaged over at least 10 s; -1 if unknown. */
+    int64_t put_rate_milli;
+    int lease; /**< enum postbag_lease */
     int64_t epoch;
-    int64_t lease_left_ms;     /**< until expiry; negative: since expiry */
+    /** Time until the lease expires; negative if it has already expired. */
+    int64_t lease_left_ms;
     uint8_t owner[16];         /**< holder of the lease; zeros: nobody */
     char profile[33];          /**< broker profile; "": never set */
     int64_t dropped_ttl;       /**< part of dropped: ttl_ms expired */
@@ -235,7 +251,8 @@ struct postbag_status {
     int64_t receipts; /**< 1: receipts are on (option receipt_topic) */
     /** Delivered messages that are kept until the consumer confirms them. */
     int64_t unconfirmed;
-    int64_t unconfirmed_age_ms; /**< of the oldest, like oldest_age_ms */
+    /** The age of the oldest unconfirmed message, measured like oldest_age_ms. */
+    int64_t unconfirmed_age_ms;
     int64_t held_refused; /**< part of held_retry that the broker refused */
 };
 
@@ -411,8 +428,9 @@ struct postbag_lost {
     int64_t hi;
     int64_t messages; /**< how many were dropped */
     int64_t bytes;    /**< their topics and payloads */
-    unsigned exact;   /**< 1: all of lo..hi; 0: only some of that range */
-    int64_t at_ms;    /**< wall clock of the last drop */
+    /** 1 if all messages from lo to hi were dropped; 0 if only some were. */
+    unsigned exact;
+    int64_t at_ms; /**< wall clock of the last drop */
 };
 
 /** Which entries of outbox_lost to list. */
@@ -731,7 +749,7 @@ struct postbag_salvaged {
     int64_t commands; /**< in any state */
     int64_t rows;     /**< in all tables, including the application's */
     int64_t damaged;  /**< rows that were readable but invalid, and skipped */
-    int64_t holes;    /**< unreadable ranges */
+    int64_t holes;    /**< the number of unreadable ranges of rows */
     int64_t left_out; /**< schema entries that are invalid or not recreated */
     unsigned without_wal; /**< 1: the WAL or its index was unreadable */
 };

@@ -116,11 +116,14 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_versions(struct postbag *p,
 
 /* ---- Ids and reply topics per consumer ---------------------------------- */
 
-/** NULL keeps what the engine's options and the profile say. */
+/**
+ * Options of one consumer.  A NULL field keeps the setting from the engine's
+ * options or the profile.
+ */
 struct postbag_consumer_options {
     size_t struct_size;
-    const char *identity;    /**< as the option */
-    const char *no_identity; /**< as the option */
+    const char *identity;    /**< overrides the option identity */
+    const char *no_identity; /**< overrides the option no_identity */
     /** The response topic of every command, whatever the command itself names.
         A location of option identity in braces stands for its value, as in
         `res/{topic:3}/{json:$.ticket}`.  A command gets no response topic if a
@@ -132,7 +135,8 @@ struct postbag_consumer_options {
         has failed.  Returns the reason for `inbox.error` and the log, of which
         199 bytes are copied, or NULL for a general one. */
     const char *(*slow_error)(void *ctx);
-    /** Overrides the option; 0 keeps it.  Needs a handler. */
+    /** Overrides the option max_attempts; 0 keeps it.  Setting it for a
+        consumer without a handler is an error. */
     uint32_t max_attempts;
     /** Nonzero: the slow part must not run more often than attempts are counted.
         Each run is then counted on disk before it starts, so max_attempts 1
@@ -140,10 +144,11 @@ struct postbag_consumer_options {
         waits and calls only the handler again, with the same ctx.  That
         handler should use postbag_reply_or_keep(). */
     uint32_t has_outside_effect;
-    /** Both or neither; called with the consumer's ctx, on its thread.  A
-        command is taken only after try_lock has returned nonzero; otherwise it
-        is called again after 100 ms.  unlock follows when the result is
-        recorded or given up. */
+    /** An optional lock around each command.  Set both functions or neither.
+        They are called with the consumer's ctx, on its thread.  A command is
+        taken only after try_lock has returned nonzero; otherwise try_lock is
+        called again after 100 ms.  unlock follows when the result is recorded
+        or given up. */
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);
     /** 0..3: the priority of replies that have none.  It is stored in the
@@ -235,7 +240,8 @@ struct postbag_put_off {
     size_t struct_size;
     const char *why;   /**< for operators, at most 199 bytes; NULL: a default */
     unsigned for_good; /**< nonzero: dead-letter it now */
-    /** These three have the ranges and defaults of the options so named. */
+    /** These three have the ranges and defaults of the options with the same
+        names. */
     uint32_t retry_base_ms, retry_cap_ms, max_attempts;
     /** For the command's sender, as in postbag_reject().  If the command is now
         dead, an engine with option reply_dead sends it.  NULL: no reply. */

@@ -49,7 +49,7 @@ enum postbag_wake_reason {
 /** Free space on a file system. */
 struct postbag_room {
     int64_t free_bytes;
-    int64_t size_bytes; /**< of the whole file system */
+    int64_t size_bytes; /**< the size of the whole file system */
     int64_t free_files; /**< free inodes; -1: unlimited */
     int is_in_ram;      /**< 1: known to be volatile, like a tmpfs */
 };
@@ -64,7 +64,8 @@ struct postbag_port {
     int64_t (*wall_ms)(void *ctx);
     /** Monotonic time since boot, including suspend (CLOCK_BOOTTIME). */
     int64_t (*mono_us)(void *ctx);
-    /** 16 bytes whose first 8 change exactly when mono_us restarts. */
+    /** Get a boot ID of 16 bytes.  Its first 8 bytes change when, and only
+        when, mono_us restarts. */
     int (*boot_id)(void *ctx, uint8_t out[16]);
     int (*random)(void *ctx, void *buf, size_t len);
     /** A random (version 4) UUID. */

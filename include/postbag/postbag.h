@@ -292,7 +292,8 @@ struct postbag_writer_config {
         the process's only copy of SQLite, and have the outbox in "main".
         Without an engine it may be in memory, for unit tests. */
     struct sqlite3 *db;
-    const struct postbag_port *port; /**< borrowed likewise */
+    /** Borrowed until postbag_writer_close(). */
+    const struct postbag_port *port;
     /** The engine in this process, whose gate the writer shares and which
         postbag_commit() wakes.  NULL: the relay is another process. */
     struct postbag *engine;

@@ -28,10 +28,11 @@ extern "C" {
  */
 struct postbag_pressure {
     size_t struct_size;
-    int64_t rows;      /**< pending for the slowest destination; not held */
+    /** Pending messages of the slowest destination, excluding held ones. */
+    int64_t rows;
     int64_t bytes;     /**< their topics and payloads */
     int64_t max_rows;  /**< as stored in the database; 0: no limit */
-    int64_t max_bytes; /**< likewise */
+    int64_t max_bytes; /**< as stored in the database; 0: no limit */
     int64_t rows_fill;
     int64_t bytes_fill;
     /** Age of the oldest pending message, or 0.  By the time since boot, or by
@@ -41,7 +42,7 @@ struct postbag_pressure {
         database's free pages; -1: unknown.  On a copy-on-write file system the
         free pages do not count, and a margin is held back until they exist. */
     int64_t free_bytes;
-    int64_t size_bytes;     /**< of the file system */
+    int64_t size_bytes;     /**< the total size of the file system */
     int64_t min_free_bytes; /**< as stored in the database */
     int64_t free_fill;      /**< 1000 * min_free_bytes / free_bytes */
 };
@@ -253,10 +254,14 @@ struct postbag_problem {
 /** One bucket per bound, and an unbounded one. */
 #define POSTBAG_BUCKETS 12
 
-/** Durations; lower bounds if unknown, as across a reboot without a clock. */
+/**
+ * A histogram of durations.  If a duration is unknown, as across a reboot
+ * without a clock, a lower bound is recorded.
+ */
 struct postbag_histogram {
     uint64_t sum_ms;
-    /** Not cumulative: above the previous bound, up to and with its own. */
+    /** Each bucket counts the durations above the previous bound, up to and
+        including its own.  The counts are not cumulative. */
     uint32_t buckets[POSTBAG_BUCKETS];
 };
 
@@ -315,9 +320,10 @@ struct postbag_backlog {
     size_t struct_size;
     int64_t rows[POSTBAG_LANES];  /**< pending messages, by priority */
     int64_t bytes[POSTBAG_LANES]; /**< their bytes, as in postbag_status */
-    /** Distance in seqs from the oldest stored row to the priority 0 cursor:
-        rows not purged yet, or kept for keep_s, keep_rows, slower destinations
-        or as the newest (up to 255). */
+    /** The distance in seqs from the oldest stored row to the cursor of
+        priority 0.  These rows are not purged yet, or are kept for keep_s,
+        keep_rows or a slower destination, or are among the newest rows (up to
+        255). */
     int64_t purge_lag;
     /** Like postbag_status::oldest_age_ms, for priorities 1 to 3. */
     int64_t urgent_age_ms;
@@ -345,7 +351,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_losses(
 struct postbag_consumer {
     const char *name;
     int64_t due, deferred, done, dead, claimed;
-    int64_t oldest_due_age_ms; /**< since its arrival; 0: none is due */
+    /** Time since the oldest due command arrived; 0 if none is due. */
+    int64_t oldest_due_age_ms;
 };
 
 /**

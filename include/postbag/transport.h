@@ -62,8 +62,10 @@ struct postbag_link {
     unsigned session_present;
     unsigned mqtt_version; /**< 4: MQTT 3.1.1; 5: MQTT 5 */
     uint32_t server;       /**< index among the transport's servers, from 0 */
-    int64_t own_certificate_end_s;    /**< notAfter, in seconds since 1970 */
-    int64_t server_certificate_end_s; /**< likewise */
+    /** When the client certificate expires (notAfter), in seconds since 1970. */
+    int64_t own_certificate_end_s;
+    /** The same for the server's certificate. */
+    int64_t server_certificate_end_s;
 };
 
 /**
@@ -131,19 +133,23 @@ struct postbag_subscription {
 
 /** Bits that help to tell a replayed retained message from a new one. */
 enum postbag_hint {
-    POSTBAG_HINT_REPLAY = 1,   /**< it is marked as a replay */
-    POSTBAG_HINT_HAS_ID = 2,   /**< it has a Subscription Identifier */
-    POSTBAG_HINT_OLD_ID = 4,   /**< which is from before the last request */
-    POSTBAG_HINT_ANSWERED = 8, /**< that request has had its first SUBACK */
+    POSTBAG_HINT_REPLAY = 1, /**< it is marked as a replay */
+    POSTBAG_HINT_HAS_ID = 2, /**< it has a Subscription Identifier */
+    /** That identifier is from before the last subscription request. */
+    POSTBAG_HINT_OLD_ID = 4,
+    /** The last subscription request has received its first SUBACK. */
+    POSTBAG_HINT_ANSWERED = 8,
     POSTBAG_HINT_NEW_ONLY = 16 /**< only a new subscription gets replays */
 };
 
 /** What a transport knows of the network path to its server.  0: unknown. */
 struct postbag_path {
-    /** Of all its connections, with TCP/IP headers and retransmissions. */
+    /** Totals over all connections, including TCP/IP headers and
+        retransmissions. */
     uint64_t bytes_sent, bytes_received;
     /* The rest describes the current attempt or connection. */
-    uint32_t quiet_ms;      /**< since its start, or the peer's last packet */
+    /** Time since the peer's last packet, or since the start if there was none. */
+    uint32_t quiet_ms;
     uint32_t round_trip_ms; /**< 0 until the peer has answered */
     uint32_t round;         /**< how often in a row all addresses have failed */
     /** 1: the network, not the peer, has stalled or ended the connection. */
@@ -284,11 +290,12 @@ struct postbag_profile {
     const char *name;
     uint32_t max_topic;   /**< bytes */
     uint32_t max_slashes; /**< in a topic */
-    /** This topic prefix and the next level do not count for those two. */
+    /** A topic prefix that, with the level after it, does not count towards
+        max_topic and max_slashes. */
     const char *uncounted;
     const char *topic_prefixes; /**< allowed prefixes, comma-separated */
     uint32_t max_packet;        /**< bytes of a whole PUBLISH */
-    uint32_t max_retained;      /**< the same with the RETAIN flag */
+    uint32_t max_retained;      /**< bytes of a whole PUBLISH with RETAIN */
     uint32_t max_inflight;      /**< unacknowledged messages */
     /** Bytes of unacknowledged packets; a larger packet is sent alone. */
     uint32_t max_inflight_bytes;
