@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commands with one effect each, by plain SQL; our library does the same, in
- * fewer lines (postbag/inbox.h):
+ * Applies each command once, using only plain SQL. The library does the same in
+ * fewer lines (postbag/inbox.h).
  *
  *     commands DATABASE commands.sql replies.sql
  *
- * Effect, reply and the mark "done" commit together: it may be killed at any
- * time.  Exit code 75: start it again, later; no command was charged for it.
+ * The effect, the reply and the mark "done" commit together, so the program may
+ * be killed at any time. Exit code 75 means that it should be started again
+ * later. Such an exit does not count as a failed attempt of any command.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -16,10 +17,14 @@
 #include <unistd.h>
 
 enum { MAX_ATTEMPTS = 12, RETRY_BASE_MS = 1000, RETRY_CAP_MS = 300000 };
-enum { NEVER = -1, FASTER = -2 }; /* beside SQLite's codes */
+/*
+ * Results besides SQLite's codes. NEVER: the command can never succeed. FASTER:
+ * another process has already finished it.
+ */
+enum { NEVER = -1, FASTER = -2 };
 enum { NEXT, REPLY, DONE, PUT_OFF, DEAD, CREATE, KEEP, MOVE, STATEMENTS };
 
-/* The effect of {"valve":"inlet","open":true}. */
+/* Applies a command whose payload is like {"valve":"inlet","open":true}. */
 static const char move[] =
     "WITH t(t) AS (SELECT CAST(payload AS TEXT) FROM inbox"
     "  WHERE arrival = :arrival),"
@@ -33,7 +38,7 @@ static const char answer[] = "{\"done\":true}";
 static sqlite3 *db;
 static sqlite3_stmt *sql[STATEMENTS];
 
-/* ---- what the statements ask for: set in each that asks ---------------- */
+/* ---- bind a named parameter in every statement that has it ------------- */
 
 static void set_number(const char *name, sqlite3_int64 value)
 {
@@ -77,7 +82,7 @@ static int set_boot(void)
     int n = 0;
 
     while (file != NULL && n < 16 && fscanf(file, "%2hhx", &boot[n]) == 1)
-        n += fscanf(file, "-") == 0; /* there is one, or not */
+        n += fscanf(file, "-") == 0; /* skips a dash, if there is one */
     if (file != NULL)
         (void)fclose(file);
     set_bytes(":boot", boot, n, 0);
@@ -90,7 +95,8 @@ static int run(int which)
 {
     int row = sqlite3_step(sql[which]) == SQLITE_ROW;
 
-    if (which == REPLY) /* of one, or of none */
+    /* Bind the row that REPLY returned to :reply, or NULL if it returned none. */
+    if (which == REPLY)
         set_bytes(
             ":reply", row ? sqlite3_column_text(sql[which], 0) : NULL, -1, 1);
     return sqlite3_reset(sql[which]);
@@ -121,7 +127,10 @@ static int take(void)
     return err;
 }
 
-/* The relay sends the status to the sender, if it has reply_dead = 1. */
+/*
+ * Marks the command as dead. A relay with reply_dead = 1 sends the status to
+ * the command's sender.
+ */
 static int give_up(const char *status, int is_tried, const char *why)
 {
     int err = sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL);
@@ -161,7 +170,8 @@ static int settle(int err, int attempts)
 
     (void)snprintf(why, sizeof(why), "%s",
         err == NEVER ? "not understood, or no such valve" : sqlite3_errmsg(db));
-    if (!sqlite3_get_autocommit(db)) /* a full disk may have ended it */
+    /* A full disk may already have ended the transaction. */
+    if (!sqlite3_get_autocommit(db))
         (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
     if (err == SQLITE_OK || err == FASTER)
         return SQLITE_OK;
@@ -170,7 +180,8 @@ static int settle(int err, int attempts)
     if ((err == SQLITE_CONSTRAINT || err == SQLITE_ERROR) &&
         strstr(why, "postbag: outbox is full") == NULL)
         return try_later(attempts, why);
-    /* the database's trouble, or the broker's, is not the command's */
+    /* A database error or a full outbox is not the command's fault, so it does
+     * not count as an attempt. */
     (void)fprintf(stderr, "later: %s\n", why);
     return err;
 }
@@ -190,7 +201,7 @@ static int take_one(void)
     is_expired = sqlite3_column_int(sql[NEXT], 13);
     err = sqlite3_reset(sql[NEXT]);
     if (err == SQLITE_OK && !is_there)
-        (void)usleep(200000); /* a look takes no lock */
+        (void)usleep(200000); /* polling takes no write lock */
     if (err != SQLITE_OK || !is_there)
         return err;
     if (is_expired)

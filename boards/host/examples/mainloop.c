@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Firmware of one loop: Postbag starts no thread (Paho has its own), and uses
- * no shared memory.  Each key on standard input is counted and told; a command
- * sets the count to 0.  The end of the input ends it.
+ * Firmware with a single main loop. Postbag starts no threads (Paho has its
+ * own) and uses no shared memory. The program counts and publishes each key on
+ * standard input, and a command resets the count to 0. It exits at the end of
+ * the input.
  *
  *     mainloop URI DATABASE
  */
@@ -17,7 +18,10 @@
 #include "postbag/paho.h"
 #include "postbag/postbag.h"
 
-/* PUBACKs and commands do not end the wait: they are seen at the next turn. */
+/*
+ * The longest sleep of the loop. PUBACKs and commands do not interrupt it, so
+ * they are noticed in the next iteration.
+ */
 enum { TURN_MS = 10 };
 
 static struct postbag_fault why;
@@ -63,7 +67,7 @@ static void press(struct postbag_writer *w, char key)
         run(postbag_writer_db(w), "UPDATE keys SET count = count + 1") ||
         postbag_put(w, &pressed, NULL);
 
-    /* The loop goes on, since only it can drain a full outbox. */
+    /* Continue after an error, because only this loop can drain a full outbox. */
     if (postbag_end(w, failed) != POSTBAG_OK)
         (void)fprintf(
             stderr, "cannot store: %s\n", postbag_writer_fault(w)->text);
@@ -82,7 +86,7 @@ static struct postbag *open_relay(const char *uri, const char *path)
         .port = postbag_linux_port(),
         .log = log_line,
         .run_dir = "none",
-        .single_process = 1}; /* a loop works without it, too */
+        .single_process = 1}; /* optional: a main loop also works without it */
     struct postbag *relay;
 
     must(postbag_paho_new(&config.transport, &broker, &why), why.text);
@@ -101,7 +105,7 @@ static struct postbag_writer *open_writer(
         .port = postbag_linux_port()};
     struct postbag_writer *w;
 
-    /* the VFS that option single_process asks for */
+    /* The option single_process requires the VFS unix-excl. */
     must(sqlite3_open_v2(path, &ours.db, SQLITE_OPEN_READWRITE, "unix-excl"),
         "database");
     must(sqlite3_busy_timeout(ours.db, 5000), "database");
@@ -113,8 +117,11 @@ static struct postbag_writer *open_writer(
     return w;
 }
 
-/* Postbag's share of a turn, with no transaction of ours open.  An error ends
- * nothing: it is tried again.  Returns how long the loop may sleep, in ms. */
+/*
+ * Does Postbag's work for one iteration. Call it with no transaction open.
+ * Errors are not fatal, because the work is retried. Returns how long the loop
+ * may sleep, in ms.
+ */
 static int turn(struct postbag *relay)
 {
     const struct postbag_port *port = postbag_linux_port();
@@ -126,7 +133,7 @@ static int turn(struct postbag *relay)
     if (err != POSTBAG_OK)
         (void)fprintf(stderr, "commands: %s\n", postbag_error_text(err));
     if (postbag_step(relay, &next_us) != POSTBAG_OK)
-        return TURN_MS; /* the log has told why */
+        return TURN_MS; /* the cause has been logged */
     wait_ms = (next_us - port->mono_us(port->ctx) + 999) / 1000;
     if (did_work || wait_ms < 0)
         return 0;
@@ -166,7 +173,8 @@ int main(int argc, char **argv)
     w = open_writer(relay, argv[2]);
     db = postbag_writer_db(w);
     loop(relay, w);
-    err = postbag_stop(relay, 5000); /* what is left leaves the next time */
+    /* Unsent messages stay queued for the next run. */
+    err = postbag_stop(relay, 5000);
     postbag_writer_close(w);
     must(sqlite3_close(db), "close");
     postbag_close(relay);

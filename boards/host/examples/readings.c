@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A reading and the message about it, both or neither, by plain SQL and without
- * our library (quickstart.c has that):  readings DATABASE SENSOR CELSIUS
+ * Stores a reading and its message, or neither. It uses only plain SQL; see
+ * quickstart.c for a program that uses the library.
  *
- * Exit code 1: refused; 2: wrong arguments; 75: try again later.
+ *     readings DATABASE SENSOR CELSIUS
+ *
+ * Exit codes: 1 if the reading is refused, 2 for wrong arguments, and 75 to try
+ * again later.
  */
 #include <sqlite3.h>
 #include <stdio.h>
@@ -27,7 +30,10 @@ static const char message[] =
 static const char state[] =
     "INSERT INTO reading(sensor, celsius) VALUES (?1, ?2)";
 
-/* What went wrong is what the reset returns. */
+/*
+ * Runs a statement and returns SQLite's code. sqlite3_reset returns the error
+ * of a failed step.
+ */
 static int run(sqlite3 *db, const char *sql, const char *sensor, double celsius)
 {
     sqlite3_stmt *s = NULL;
@@ -67,7 +73,8 @@ static int record(sqlite3 *db, const char *sensor, double celsius)
         err = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
     if (err != SQLITE_OK)
         err = report(db, err);
-    if (!sqlite3_get_autocommit(db)) /* a full disk may have ended it */
+    /* A full disk may already have ended the transaction. */
+    if (!sqlite3_get_autocommit(db))
         (void)sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
     return err;
 }
@@ -88,9 +95,9 @@ int main(int argc, char **argv)
         (void)fputs("refused: CELSIUS is not a number\n", stderr);
         return REFUSED;
     }
-    /* no SQLITE_OPEN_CREATE: a misspelt path makes no new database */
+    /* Without SQLITE_OPEN_CREATE, a misspelt path does not create a database. */
     if (sqlite3_open_v2(argv[1], &db, SQLITE_OPEN_READWRITE, NULL) ||
-        sqlite3_busy_timeout(db, 5000) || /* before all that may wait */
+        sqlite3_busy_timeout(db, 5000) || /* before any SQL that may wait */
         sqlite3_exec(db, settings, NULL, NULL, NULL))
         code = report(db, sqlite3_errcode(db));
     else
