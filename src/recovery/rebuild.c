@@ -12,7 +12,8 @@
 #include "db/page_check.h"
 #include "db/stand_in.h"
 
-#define BLANK "postbag_rebuild_7c1e94" /* no name of an application */
+/* A temporary table name that no application will use. */
+#define BLANK "postbag_rebuild_7c1e94"
 
 /* Every rowid of a damaged range is tried, up to EACH_ROWID of them.  Beyond
  * that the stride grows with the distance, and the search ends at max_gap. */
@@ -34,7 +35,7 @@ static int unless_read_failed(struct db *reader, int result)
 int postbag__table_is_damaged(struct db *reader, const char *table)
 {
     struct stmt s;
-    /* loads the schema, whose damage is not that of the table */
+    /* Load the schema first, so that damage there is not blamed on the table. */
     int result = postbag__check_compiles(reader, CHECK_TABLE);
 
     if (result != POSTBAG_OK)
@@ -76,16 +77,19 @@ enum { READ_SQL_SIZE = 96 };
 
 struct copy {
     struct db *db, *reader;
-    /* For the reader: the first rowid from ?1 on, the last one below ?1, and the
-       row at ?1. */
+    /* Queries for the reader. seek finds the first rowid from ?1 on, below
+     * finds the last rowid before ?1, and fetch reads the row ?1. */
     char seek[READ_SQL_SIZE], below[READ_SQL_SIZE], fetch[READ_SQL_SIZE];
     char *insert; /* has a parameter for each column */
     int columns;
     struct rebuilt *out;
 };
 
-/* 1: s stands on a row; 0: there is none; ECORRUPT; or a reason to give up.
- * Finish s in every case. */
+/*
+ * Runs a query on the damaged table. Returns 1 if s is on a row, 0 if there is
+ * no row, ECORRUPT for damage, or another error, which ends the rebuild. The
+ * caller must always finish s.
+ */
 static int read_at(
     struct copy *c, struct stmt *s, const char *sql, int64_t rowid)
 {
@@ -100,7 +104,7 @@ static int read_at(
     return found;
 }
 
-/* OK with the rowid, which is `none` if there is no row; or an error. */
+/* Stores the query's rowid in *out, or `none` if the query returns no row. */
 static int read_rowid(
     struct copy *c, const char *sql, int64_t from, int64_t none, int64_t *out)
 {
@@ -113,9 +117,11 @@ static int read_rowid(
     return found == 1 ? POSTBAG_OK : found;
 }
 
-/* The first rowid from `from` on; INT64_MAX at the end of the table.  A valid
- * page in the wrong place raises no error, so a jump is believed only if a
- * search from its far side agrees. */
+/*
+ * Finds the first rowid from `from` on, or INT64_MAX at the end of the table. A
+ * valid page in the wrong place raises no error. So if rowids are skipped, a
+ * backward search from the result must find the last copied row.
+ */
 static int find_next(struct copy *c, int64_t from, int64_t *next)
 {
     int64_t before = 0;
@@ -129,7 +135,7 @@ static int find_next(struct copy *c, int64_t from, int64_t *next)
     return err;
 }
 
-/* 1: copied; 0: there is no such row, or it is damaged; or an error. */
+/* Returns 1 if the row was copied, 0 if it is missing or damaged, or an error. */
 static int copy_row(struct copy *c, int64_t rowid)
 {
     struct stmt row;
@@ -141,14 +147,16 @@ static int copy_row(struct copy *c, int64_t rowid)
     postbag__finish(&row);
     if (found != 1)
         return found == POSTBAG_ECORRUPT ? 0 : found;
-    /* a constraint or the expression of an index refuses it */
+    /* A constraint or an index expression has refused the row. */
     if (err == POSTBAG_EINVAL || err == POSTBAG_ESCHEMA)
         return 0;
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* The next rowid to try after `failed`.  In a long gap it skips ahead, as far
- * as no row stands there, so that the search ends. */
+/*
+ * Chooses the next rowid to try after `failed`. In a long gap it skips ahead,
+ * so that the search ends, but never past a row that it can find.
+ */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {
     int64_t gap = failed - c->out->last;

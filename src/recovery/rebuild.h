@@ -31,7 +31,7 @@ POSTBAG_CHECK int postbag__freelist_is_damaged(struct db *reader);
 
 struct rebuilt {
     struct gaps gaps; /* lost ranges of rowids below `last` */
-    int64_t last;     /* highest rowid that was copied; 0: none */
+    int64_t last;     /* the highest rowid that was copied, or 0 */
     int is_end_lost;  /* rows after `last` were lost */
 };
 

@@ -95,7 +95,10 @@ static int mark_end(struct job *j)
                                 "WHERE key = '" META_STREAM "'");
 }
 
-/* Fails if the header is not masked, as under a VFS that encrypts it. */
+/*
+ * Saves the auto-vacuum mode, so that a vacuum can restore it. Fails if masking
+ * the header (header_mask.h) had no effect, as under a VFS that encrypts it.
+ */
 static int note_auto_vacuum(struct job *j)
 {
     int err = SQL_FIND(j->db,
@@ -133,7 +136,10 @@ static int rebuild(struct job *j)
 
 /* ---- unconfirmed messages ---- */
 
-/* The lane of a lost row is unknown, so this can include other rows. */
+/*
+ * Adds the unconfirmed messages in the log's gaps to *n. The lane of a lost row
+ * is unknown, so the count can be too high.
+ */
 static int count_unconfirmed_in_gaps(
     struct job *j, const char *dest, int64_t *n)
 {
@@ -155,8 +161,10 @@ static int count_owed(struct db *db, const char *dest, int64_t *out)
         SQL_TEXT(dest), SQL_TO(out));
 }
 
-/* The reader still sees the old table, and can count its rows through the
- * index. */
+/*
+ * Adds the rows lost from outbox_owed to *n. The reader still sees the old
+ * table, and can count its rows through the index.
+ */
 static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 {
     int64_t before = 0;
@@ -255,9 +263,12 @@ static int check(struct job *j)
                    : POSTBAG_OK;
 }
 
-/* The copy of the log is written to the WAL and then to the file.  If the
- * second part did not fit, the WAL could never be emptied again.  The size is
- * estimated from the running totals, with 64 bytes a row on top. */
+/*
+ * Checks that the disk has space for the rebuild. The copy of the log is
+ * written to the WAL and then to the database file. If the second write did not
+ * fit, the WAL could never be emptied again. The size is estimated from the
+ * running totals, plus 64 bytes per row.
+ */
 static int check_room(struct job *j, const struct postbag_port *port)
 {
     struct postbag_room room = {0};

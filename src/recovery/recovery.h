@@ -19,13 +19,15 @@
 #include "base/shared.h"
 #include "db/db.h"
 
-/* Zero-initialised. */
+/* The schedule of damage checks. Initialise it with zeros. */
 struct recovery {
-    int64_t due_us;    /* time of the next check; 0: none is planned */
-    int64_t last_us;   /* time of the last check */
-    int64_t pause_us;  /* minimum pause after the last check */
-    int has_dropped;   /* a damaged row was dropped: record that, too */
-    int is_unbalanced; /* rows are missing: fix the counters in any case */
+    int64_t due_us;   /* time of the next check, or 0 if none is planned */
+    int64_t last_us;  /* time of the last check */
+    int64_t pause_us; /* minimum pause after the last check */
+    /* The engine dropped a damaged row, so the next check must record damage. */
+    int has_dropped;
+    /* Rows are missing, so fix the counters even if no table is damaged. */
+    int is_unbalanced;
 };
 
 struct recovered {

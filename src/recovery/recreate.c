@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The definitions are copied from a model: a new outbox in memory. */
+/*
+ * See recreate.h. The definitions are copied from a model, which is a new
+ * outbox in memory.
+ */
 #include "recovery/recreate.h"
 
 #include <stdio.h>
@@ -27,9 +30,9 @@ struct job {
     const struct postbag_port *port;
     const char *dest;
     struct schema_names names;
-    char tables[256]; /* created tables, each between " " and "," */
+    char tables[256]; /* the recreated tables, as in " outbox, inbox," */
     int table_count, other_count;
-    char report[200]; /* "": nothing was lost */
+    char report[200]; /* describes the loss; empty if there was none */
 };
 
 static int is_recreated(const struct job *j, const char *table)
@@ -146,8 +149,11 @@ static int create_others(struct job *j)
     return err == POSTBAG_OK ? create_missing(j, 0) : err;
 }
 
-/* Copies the text in the first row and finishes the statement, so that the caller
- * can change the schema.  found: the result of SQL_SELECT.  1, 0 or an error. */
+/*
+ * Copies the text in the first row and finishes the statement, so that the
+ * caller can change the schema. `found` is the result of SQL_SELECT. Returns 1
+ * if a text was copied whole, 0 if not, or an error.
+ */
 static int take_text(struct stmt *s, int found, char *text, size_t size)
 {
     if (found == 1)
@@ -157,7 +163,10 @@ static int take_text(struct stmt *s, int found, char *text, size_t size)
     return found;
 }
 
-/* Replaces `sql` by the next DROP of a profile that has no destination. */
+/*
+ * Finds the next profile trigger whose destination no longer exists, and writes
+ * its DROP statement to `sql`.
+ */
 static int next_stray_profile(struct db *db, char *sql, size_t size)
 {
     struct stmt s;
@@ -194,7 +203,10 @@ static int next_dest(struct db *db, char *dest, size_t size)
     return take_text(&s, found, dest, size);
 }
 
-/* Each trigger that is missing takes a transaction of its own. */
+/*
+ * Restores the triggers that enforce limits and profiles. Each missing trigger
+ * takes its own transaction.
+ */
 static int restore_options(struct db *db)
 {
     const struct postbag_profile *profile;
@@ -219,9 +231,11 @@ static int restore_options(struct db *db)
 
 /* clang-format off */
 
-/* Selects (dest, lane, seq) for the seqs that other tables mention.  That lane
- * was settled up to that seq.  Lane -1 means all lanes, and NULL means that no
- * lane is known to be settled. */
+/*
+ * Selects (dest, lane, seq) for each seq that another table mentions. Each row
+ * shows that the lane was settled up to that seq. Lane -1 means all lanes, and
+ * NULL means that no lane is known to be settled.
+ */
 #define MARKS \
     "SELECT dest, lane, seq FROM outbox_late" \
     " UNION ALL SELECT dest, lane, upto FROM outbox_acks" \
@@ -261,9 +275,13 @@ static int restore_options(struct db *db)
     " FROM outbox_dest, (VALUES (0), (1), (2), (3))"
 
 static const struct step {
-    const char *table; /* the step runs if this was recreated; "": always */
-    const char *sql;   /* ?1: the destination to add if all are lost */
-    const char *sql_with_receipts; /* NULL: the same */
+    /* The step runs if this table was recreated. "" means always, and "," means
+     * if any table was. */
+    const char *table;
+    /* In this SQL, ?1 is the destination to add if all are lost. */
+    const char *sql;
+    /* Replaces sql if receipts are on; may be NULL. */
+    const char *sql_with_receipts;
 } steps[] = {
     /* The options are recovered from the text of the remaining triggers. */
     {" outbox_meta,", POSTBAG__INSERT_META, NULL},
@@ -288,7 +306,7 @@ static const struct step {
         " WHERE name = 'outbox_profile_' || hex(d.name)))", NULL},
 
     {"", MARK_END(MARKS), MARK_END(MARKS RECEIPT_MARKS)},
-    /* A running relay also takes a new stream as the sign to reload. */
+    /* A new stream id also makes a running relay reload its state. */
     {",",
         "UPDATE outbox_meta SET value = randomblob(16)"
         " WHERE key = '" META_STREAM "'",

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The triggers of drop_oldest as releases 0.1.0 to 0.3.0 write them, for
- * postbag__limits_write.  A database has them until a newer relay starts. */
+/*
+ * The triggers for drop_oldest as releases 0.1.0 to 0.3.0 wrote them, in the
+ * form that postbag__limits_write takes. A database keeps them until a newer
+ * relay starts.
+ */
 #ifndef POSTBAG_SRC_RELEASED_LIMITS_H
 #define POSTBAG_SRC_RELEASED_LIMITS_H
 

@@ -36,8 +36,10 @@ static int step_aside(struct salvage *s)
     return POSTBAG__EXEC_ALL(s->to, statements);
 }
 
-/* Runs the text in each row as a script, and finishes the statement.  err: the
- * result of SQL_SELECT. */
+/*
+ * Runs the text in each row as a script, and finishes the statement. `err` is
+ * the result of SQL_SELECT.
+ */
 static int run_each(struct db *to, struct stmt *scripts, int err)
 {
     for (; err == 1; err = postbag__row(scripts)) {
@@ -86,7 +88,10 @@ static int copy_ours(struct salvage *s)
                              : err;
 }
 
-/* If the stream id is not kept, the requests are void, and their rows stay. */
+/*
+ * Copies the requests to discard topics. If the stream id is not kept, they
+ * become void, and the messages that they cover stay.
+ */
 static int copy_discards(struct salvage *s)
 {
     int err;
@@ -100,9 +105,12 @@ static int copy_discards(struct salvage *s)
 
 /* ---- receipts ---- */
 
-/* The new database has schema 1, until a relay switches receipts on again.  So
- * unconfirmed messages go back to pending or held, and are sent once more.  A
- * cursor that is lost confirms nothing. */
+/*
+ * The new database has schema 1, until a relay switches receipts on again. So
+ * unconfirmed messages go back to pending or held, and are sent once more. If a
+ * lane's row of outbox_receipt is lost, none of its messages counts as
+ * confirmed.
+ */
 static int copy_receipts(struct salvage *s)
 {
     int is_whole = 1;
@@ -248,8 +256,10 @@ static int sweep(struct salvage *s)
     return POSTBAG__EXEC_ALL(s->to, statements);
 }
 
-/* outbox_overtaken is copied with the application's tables, so this runs
- * later. */
+/*
+ * outbox_overtaken is copied with the application's tables, so this step must
+ * run after those.
+ */
 static int limit_overtaken(struct salvage *s)
 {
     return postbag__ledger_limit_overtaken(s->to);

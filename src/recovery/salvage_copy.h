@@ -11,7 +11,7 @@
 #include "recovery/salvage_table.h"
 
 struct salvage {
-    struct db *from; /* postbag__db_open_damaged */
+    struct db *from; /* opened with postbag__db_open_damaged */
     struct db *to;   /* new and empty */
     const struct postbag_salvage *how;
     struct postbag_salvaged *out;
@@ -23,14 +23,19 @@ struct salvage {
     int log_is_whole, cursors_are_whole, held_is_whole, dests_are_whole;
 };
 
-/* Copies a table to s->to.  Clears *whole_out (may be NULL) on a loss. */
+/*
+ * Copies a table to s->to. If rows are lost, it clears *whole_out, unless that
+ * pointer is NULL.
+ */
 POSTBAG_CHECK int postbag__salvage_copy(
     struct salvage *s, const char *name, int *whole_out);
 /* Counts and reports a table that the caller has copied. */
 POSTBAG_CHECK int postbag__salvage_count(
     struct salvage *s, const struct salvage_table *t, int *whole_out);
-/* SQL_RUN under writable_schema; then reloads the schema.  The arguments end
- * with SQL_END. */
+/*
+ * Like SQL_RUN, with writable_schema on. It reloads the schema afterwards. The
+ * arguments must end with SQL_END.
+ */
 POSTBAG_CHECK int postbag__salvage_edit_schema(
     struct db *to, const char *sql, ...);
 /* Copies a table to s->lines.  Its rows are not counted. */

@@ -81,7 +81,8 @@ static const char *const cursors[] = {
 static const char *const rows[] = {
     "DELETE FROM outbox_held WHERE dest NOT IN (SELECT name FROM outbox_dest)"
     " OR seq > " PUT,
-    /* rows that all destinations have settled, even if not yet archived */
+    /* Delete the rows that all destinations have settled, even if they are not
+     * archived yet. */
     "DELETE FROM outbox WHERE seq < " PUT
     " AND NOT EXISTS (SELECT 1 FROM outbox_cursor c WHERE c.lane = priority"
     "  AND c.acked < seq AND (outbox.dest IS NULL OR outbox.dest = c.dest))",
@@ -278,8 +279,10 @@ static int count_lost(struct db *to, const char *dest, const struct lost *lost)
         SQL_TEXT(dest), SQL_INT(lost->n));
 }
 
-/* Records each row (lo, hi, n, is_replay) as a loss, and finishes the statement.
- * err: the result of SQL_SELECT. */
+/*
+ * Records each row (lo, hi, n, is_replay) as a loss, and finishes the
+ * statement. `err` is the result of SQL_SELECT.
+ */
 static int note_each(
     struct salvage *s, const struct dest *d, struct stmt *x, int err)
 {
@@ -301,8 +304,10 @@ static int note_each(
     return err;
 }
 
-/* The part of each lost range that the destination may not have received, without
- * the rows that are in the log or held. */
+/*
+ * Records the part of each lost range that the destination may not have
+ * received. Rows that are still in the log or held are not counted.
+ */
 static int note_lost_log_rows(struct salvage *s, const struct dest *d)
 {
     struct stmt x;
@@ -320,8 +325,10 @@ static int note_lost_log_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
-/* The old cursor has only the number of held and dead rows, so these go into a
- * summary entry. */
+/*
+ * Records the lost held and dead rows. The old cursor has only their number, so
+ * they go into a summary entry.
+ */
 static int note_lost_held_rows(struct salvage *s, const struct dest *d)
 {
     struct stmt x;

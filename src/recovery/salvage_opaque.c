@@ -7,10 +7,11 @@
 #include "db/stand_in.h"
 
 /* Temporary names in the new database. */
-#define STAGE "`postbag stage`"     /* the entries that were read, in order */
-#define TREE "postbag tree"         /* becomes an index */
-#define ENTRIES "`postbag entries`" /* TREE, but accepts NULL */
-#define KEYS "`postbag keys`"       /* the keys of the index's table */
+#define STAGE "`postbag stage`" /* the entries that were read, in order */
+#define TREE "postbag tree"     /* a table that becomes the new index */
+/* An imposter table over TREE's B-tree, which accepts NULL. */
+#define ENTRIES "`postbag entries`"
+#define KEYS "`postbag keys`" /* the keys of the index's table */
 
 /* ---- the statements ---- */
 
@@ -24,7 +25,7 @@ enum {
     READ_DOWN,
     WRITE_STAGE,
     FILL,
-    /* of an index only: */
+    /* Only the plan of an index has the following statements. */
     DEFINE_OLD,
     DEFINE_ENTRIES,
     DEFINE_KEYS,
@@ -32,7 +33,11 @@ enum {
     REINDEX
 };
 
-/* x: the fields of a record of the index or WITHOUT ROWID table ?1. */
+/*
+ * Two common table expressions. x lists the fields of a record of ?1, which is
+ * an index or a WITHOUT ROWID table. f has their number and the statements for
+ * staging them.
+ */
 #define FIELDS \
     "WITH x AS (SELECT *, 'c' || seqno AS c, iif(desc, ' DESC', '') AS up," \
     "  printf('c%d COLLATE postbag_append_%d', seqno, desc) AS appended" \
@@ -59,7 +64,11 @@ static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
         SQL_TEXT(name));
 }
 
-/* A misplaced page repeats keys, which the stand-in would not notice. */
+/*
+ * Plans the copy of a WITHOUT ROWID table whose key uses a collation of the
+ * application. It removes duplicate keys itself, because a misplaced page can
+ * repeat keys, and the stand-in collation would not notice.
+ */
 static int plan_of_ordered_table(
     struct db *from, struct stmt *plan, const char *name)
 {
@@ -82,8 +91,11 @@ static int plan_of_ordered_table(
         SQL_TEXT(name));
 }
 
-/* ?1: the index.  ?2: its table.  ks: the table's key, NULL for a rowid.  refs:
- * the fields of the index that hold that key. */
+/*
+ * Plans the copy of the index ?1 of the table ?2. In the SQL, ks lists the
+ * table's key columns, and is NULL for a rowid table. refs lists the fields of
+ * the index that hold that key.
+ */
 static int plan_of_index(
     struct db *from, struct stmt *plan, const char *name, const char *table)
 {
@@ -119,7 +131,8 @@ static int plan_of_index(
 struct job {
     struct salvage *s;
     const char *name;
-    struct stmt line; /* type, name, tbl_name, sql, rootpage */
+    /* The object's old schema row: type, name, tbl_name, sql and rootpage. */
+    struct stmt line;
     struct stmt plan;
     struct salvage_table copied;
 };
@@ -156,9 +169,12 @@ static int find_line(struct job *j)
             SQL_TEXT(j->name)));
 }
 
-/* A generated column may fail for an old row, or give another value now.
- * NOCASE, RTRIM, lower, upper and LIKE may be the application's own, as with
- * ICU: then SQLite does not find all rows in the index. */
+/*
+ * Two cases are opaque. A generated column may fail for an old row, or give
+ * another value now. And the application may have replaced NOCASE, RTRIM,
+ * lower, upper or LIKE, as ICU does; SQLite then reports rows as missing from
+ * the index.
+ */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {
     int found = SQL_FIND(s->from,
@@ -224,7 +240,10 @@ static int copy_in_order(struct job *j)
     return err;
 }
 
-/* Reloading the schema forgets the imposters. */
+/*
+ * Drops the staging table. Reloading the schema also removes the imposter
+ * tables.
+ */
 static int drop_stage(struct db *to)
 {
     return postbag__exec(
@@ -350,7 +369,10 @@ static int copy_rows(struct job *j, int *whole_out)
                : err;
 }
 
-/* Supplies the schema row of the index, in case that is lost or damaged. */
+/*
+ * Copies the index of a constraint. It first rewrites the index's schema row,
+ * in case that is lost or damaged.
+ */
 static int copy_constraint(struct job *j, const char *index)
 {
     struct db *lines = &j->s->lines;

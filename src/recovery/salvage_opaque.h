@@ -20,10 +20,13 @@ POSTBAG_CHECK int postbag__salvage_is_opaque(
 /* Both return ENOTFOUND, and leave nothing behind, if the object cannot be
  * copied this way. */
 
-/* Also copies the indexes of its constraints.  Clears *whole_out on a loss. */
+/*
+ * Copies a table and the indexes of its constraints. Clears *whole_out if rows
+ * are lost.
+ */
 POSTBAG_CHECK int postbag__salvage_opaque_table(
     struct salvage *s, const char *name, int *whole_out);
-/* Call this after its table is copied.  Entries of lost rows are left out. */
+/* Copies an index, without the entries of lost rows. Copy its table first. */
 POSTBAG_CHECK int postbag__salvage_opaque_index(
     struct salvage *s, const char *name);
 

@@ -19,22 +19,29 @@
 
 /* ---- the statements ---- */
 
-/* How rows are addressed.  NOTHING: columns hide all three rowid names. */
+/*
+ * How rows are addressed. SALVAGE_BY_NOTHING is for a rowid table whose columns
+ * hide all three names of the rowid.
+ */
 enum salvage_by { SALVAGE_BY_ROWID, SALVAGE_BY_KEY, SALVAGE_BY_NOTHING };
 
-/* The columns of a plan, which is one row of generated statements.  One that
- * does not apply is NULL. */
+/*
+ * A plan is one row of generated statements, and these are its columns. A
+ * statement that does not apply is NULL.
+ */
 enum {
-    COLUMNS, /* column count; by rowid, the first column is the rowid */
-    /* on the damaged table: */
-    SCAN_UP,   /* by rowid: from ?1 */
-    SCAN_DOWN, /* likewise */
-    SEEK,      /* by rowid: the row ?1 */
-    /* on the new table: */
+    /* The number of columns copied. SALVAGE_BY_ROWID adds the rowid as the
+     * first. */
+    COLUMNS,
+    /* These statements run on the damaged table. */
+    SCAN_UP,   /* ascending scan; by rowid, it starts at ?1 */
+    SCAN_DOWN, /* descending scan; by rowid, it starts at ?1 */
+    SEEK,      /* reads the row with rowid ?1 */
+    /* These statements run on the new table. */
     INSERT,
-    DELETE,  /* by rowid: the row ?1 */
-    EXISTS,  /* likewise */
-    IS_LAST, /* by key: does the row with these columns sort last? */
+    DELETE,  /* deletes the row with rowid ?1 */
+    EXISTS,  /* tests for a row with rowid ?1 */
+    IS_LAST, /* tests whether a row sorts last by primary key */
     PLAN_COLUMNS
 };
 
@@ -47,13 +54,21 @@ struct salvage_sql {
     enum salvage_by by;
     int columns;
     struct stmt plan;               /* runs until the copy ends */
-    const char *text[PLAN_COLUMNS]; /* of the plan's row */
+    const char *text[PLAN_COLUMNS]; /* the statements in the plan's row */
 };
 
-/* ?1: the damaged table, ?2: the new one.  x: its columns with their parameter
- * numbers.  k: its primary key.  names, marks: column and parameter lists.  id:
- * a usable name for the rowid, possibly the INTEGER PRIMARY KEY (which has no
- * index).  up, down: the key order.  same: key equality. */
+/*
+ * Common table expressions for the plans. ?1 is the damaged table, and ?2 is
+ * the new one.
+ *
+ *   x             the table's columns, with their parameter numbers
+ *   k             the columns of its primary key
+ *   names, marks  the column list and the parameter list
+ *   id            a usable name for the rowid, possibly the INTEGER PRIMARY KEY
+ *                 (which has no index)
+ *   up, down      ORDER BY terms for ascending and descending key order
+ *   same          a condition that compares the key with the parameters
+ */
 #define WITH_COLUMNS \
     "WITH x AS (SELECT *, sum(hidden = 0) OVER (ORDER BY cid) AS place" \
     "  FROM pragma_table_xinfo(?2))," \
@@ -74,8 +89,10 @@ struct salvage_sql {
     "   AS down, (SELECT group_concat(same, ' AND ') FROM k) AS same" \
     "  FROM x WHERE hidden = 0) "
 
-/* These three return as SQL_SELECT does.  0: the rows cannot be addressed this
- * way. */
+/*
+ * These three return as SQL_SELECT does. The result is 0 if the rows cannot be
+ * addressed in that way.
+ */
 
 static int plan_by_rowid(struct salvage_sql *q)
 {
@@ -114,7 +131,10 @@ static int plan_by_key(struct salvage_sql *q)
         SQL_TEXT(q->name), SQL_TEXT(q->into));
 }
 
-/* NOT INDEXED: an index would return the rows in another order. */
+/*
+ * The scan uses NOT INDEXED, because an index would return the rows in another
+ * order.
+ */
 static int plan_by_nothing(struct salvage_sql *q)
 {
     q->by = SALVAGE_BY_NOTHING;
@@ -175,8 +195,10 @@ static int make_plan(struct salvage_sql *q)
 
 /* ---- the state of a copy ---- */
 
-/* GUESS: keys searched beyond the last known one.  SEEKS: ranges tried before
- * the rest is given up. */
+/*
+ * GUESS is how many keys are searched beyond the last known one. SEEKS is how
+ * many ranges are tried before the remaining ones count as lost.
+ */
 enum { GUESS = 1 << 16, SEEKS = 1 << 18 };
 
 struct range {
@@ -190,15 +212,18 @@ struct walk {
     int64_t guess;           /* search limit, if the end is unknown */
     int is_out_of_order;     /* a key appeared in the wrong place */
     int is_doubtful;         /* where a scan stopped is uncertain */
-    struct range *list;      /* to try: [at, count); lost: [0, lost) */
+    /* Entries [at, count) are still to be tried, and entries [0, lost) are lost. */
+    struct range *list;
     size_t at, count, size;
     size_t lost;
 };
 
 /* ---- one row ---- */
 
-/* A read error that may not affect the next row.  That includes EIO: one
- * storage block may be bad. */
+/*
+ * Is this a read error that may affect only the current row? That includes EIO,
+ * because a single storage block may be bad.
+ */
 static int is_damage(int err)
 {
     return err == POSTBAG_ECORRUPT || err == POSTBAG_EIO ||
@@ -321,8 +346,10 @@ static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
     return x->beyond;
 }
 
-/* Copies the rows from `at` to `end`.  ECORRUPT: the table is unreadable after
- * x->last. */
+/*
+ * Copies the rows from `at` to `end`. Returns ECORRUPT if the table is
+ * unreadable after x->last.
+ */
 static int walk(
     struct walk *w, int down, int64_t at, int64_t end, struct stretch *x)
 {
@@ -379,7 +406,7 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
     return POSTBAG_OK;
 }
 
-/* Reuses the slots of ranges that were tried. */
+/* Records a lost range, in the slot of a range that was already tried. */
 static void mark_lost(struct walk *w, int64_t lo, int64_t hi)
 {
     w->list[w->lost].lo = lo;
@@ -500,7 +527,7 @@ static int copy_by_rowid(struct walk *w)
 
 /* ---- a table without rowids ---- */
 
-/* The row just inserted must sort last. */
+/* Sets is_out_of_order unless the row just inserted sorts last in the new table. */
 static int check_order(struct walk *w, struct stmt *from)
 {
     int err = SQL_FIND(

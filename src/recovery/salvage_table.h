@@ -17,16 +17,19 @@ struct salvage_table {
     struct db *from; /* in a read transaction */
     struct db *to;   /* in a transaction; the table is empty, no triggers */
     const char *name;
-    const char *into; /* the table's name in `to`; NULL: the same */
-    /* Called for each unreadable range of rowids, both ends included; it may
-     * have held fewer rows, or none.  hi INT64_MAX: the table's end is unknown.
-     * 0, 0: the table has no rowids, or its rows are out of order. */
+    const char *into; /* the name in `to`, or NULL for the same name */
+    /*
+     * Called for each unreadable range of rowids, with both ends included. The
+     * range may have held fewer rows, or none. hi is INT64_MAX if the table's
+     * end is unknown. Both are 0 if the table has no rowids, or its rows are
+     * out of order.
+     */
     int (*lost)(void *ctx, const char *name, int64_t lo, int64_t hi);
     void *ctx;
     /* results */
-    int64_t rows;               /* copied */
-    int64_t damaged;            /* read, but invalid and left out */
-    int64_t holes;              /* how many ranges were lost */
+    int64_t rows;    /* rows that were copied */
+    int64_t damaged; /* rows that were read, but skipped as invalid */
+    int64_t holes;   /* how many ranges were lost */
     struct postbag_fault fault; /* the first read error */
 };
 

@@ -40,7 +40,10 @@ static const char no_lines[] =
     "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
     " AND (sql LIKE 'CREATE %' OR sql IS NULL AND type = 'index'), 0)";
 
-/* Triggers have a namespace of their own. */
+/*
+ * Is this one of Postbag's objects? Triggers have their own namespace, so a
+ * trigger's name is compared only with those of other triggers.
+ */
 static int is_ours(struct salvage *s, const char *kind, const char *name)
 {
     return SQL_FIND(s->to,
@@ -106,7 +109,10 @@ static int take_plain(struct salvage *s, const struct line *l)
     return err < 0 ? postbag__pass(&s->to->fault, &s->lines.fault) : err;
 }
 
-/* copy_numbers fills sqlite_sequence. */
+/*
+ * Creates and copies one of SQLite's own tables. The rows of sqlite_sequence
+ * are left to copy_numbers.
+ */
 static int take_internal(struct salvage *s, const struct line *l)
 {
     int err = postbag__salvage_edit_schema(s->to, l->sql, SQL_END);

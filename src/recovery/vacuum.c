@@ -27,7 +27,10 @@ static const char drop_indexes[] =
     "SELECT group_concat(printf('DROP INDEX \"%w\"', name), ';')"
     " FROM sqlite_schema WHERE type = 'index' AND name GLOB '" PREFIX "*'";
 
-/* A new index takes a free page, which must really be free. */
+/*
+ * A new index takes a page from the freelist. If that list is damaged, the page
+ * may still hold data.
+ */
 static int check_freelist(struct db *db)
 {
     struct page_check check = {0};
@@ -39,7 +42,10 @@ static int check_freelist(struct db *db)
     return err;
 }
 
-/* The statements that the query generates; NULL if there are none. */
+/*
+ * Sets *out to the statements that the query generates. If there are none, *out
+ * stays NULL.
+ */
 static int generate(struct db *db, const char *query, char **out)
 {
     struct stmt s;

@@ -5,12 +5,16 @@
 
 #include "db/db.h"
 
-/* Call this before opening the file exclusively.  ECORRUPT: a vacuum could
- * overwrite rows. */
+/*
+ * Call this before opening the file exclusively. Returns ECORRUPT if the
+ * freelist is damaged, so that a vacuum could overwrite rows.
+ */
 POSTBAG_CHECK int postbag__vacuum_check(struct db *reader);
-/* Destroys the pages that rebuilds have left, restores auto-vacuum and clears
- * the count of damage.  ESCHEMA: it needs a collation or function of the
- * application. */
+/*
+ * Vacuums the database. This destroys the unused pages that rebuilds have left,
+ * restores auto-vacuum and clears the count of damage. Returns ESCHEMA if the
+ * schema needs a collation or function of the application.
+ */
 POSTBAG_CHECK int postbag__vacuum(struct db *db);
 
 #endif

@@ -21,7 +21,7 @@
 /* The definitions are compared with a model: a database in memory, which this
  * library creates with the same options. */
 
-/* Returns an error of the model as one of the database. */
+/* If err is an error, copies the model's fault to db. Returns the error or OK. */
 static int of_model(struct db *model, struct db *db, int err)
 {
     return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &model->fault);
@@ -465,8 +465,11 @@ static int check_table(
                : postbag__verify_unreadable(db, v, "index", NULL, got);
 }
 
-/* A rebuild leaves the damaged tables' pages unused until the next vacuum.  SQLite
- * lists those last, so a finding that begins with one has no other. */
+/*
+ * A rebuild leaves the damaged tables' pages unused until the next vacuum, so
+ * those are not reported. SQLite lists unused pages last. If the list begins
+ * with one, it has no other findings.
+ */
 static int report_pages_after_repair(void *ctx, const char *text)
 {
     const char *first = strchr(text, '\n');

@@ -9,7 +9,7 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Most findings that are reported for one rule. */
+/* The maximum number of findings that are reported for one rule. */
 enum { VERIFY_MOST = 10 };
 
 struct verify_rule {

@@ -50,7 +50,7 @@ static const struct never cursor[] = {
     {"deaths", "deaths < 0"},
 };
 
-/* For both outbox and outbox_held. */
+/* These apply to both outbox and outbox_held. */
 static const struct never message[] = {
     {"seq", "seq < 1"},
     {"id", NOT_16("id")},
