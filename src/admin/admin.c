@@ -336,8 +336,11 @@ static int open_second(struct postbag_admin *a, struct db *second)
                              : postbag__pass(&a->db.fault, &second->fault);
 }
 
-/* As in the clients, the WAL takes up to an eighth of the free space, and at most
- * SQLite's default.  If the checkpoint fails, the put may still fit. */
+/*
+ * Checkpoints before a put if the WAL has reached an eighth of the free space,
+ * or SQLite's default of 1000 frames. The client libraries use the same rule. A
+ * failed checkpoint is ignored, because the put may still fit.
+ */
 static int bound_wal_for_put(struct postbag_admin *a)
 {
     enum { STEP_FRAMES = 16, MAX_FRAMES = 1000 };
@@ -469,8 +472,11 @@ static int purge_step(struct postbag_admin *a, struct purge *p)
     return postbag__db_end(&a->db, err);
 }
 
-/* A TRUNCATE checkpoint takes the write lock first, so it is safe too.  It may
- * get EBUSY while a relay runs; the relay then truncates the WAL itself. */
+/*
+ * Truncates the WAL, unless it was preallocated. A TRUNCATE checkpoint takes
+ * the write lock first, so it is as safe as bound_wal. It may get EBUSY while a
+ * relay runs; the relay then truncates the WAL itself.
+ */
 static int empty_wal(struct postbag_admin *a, struct db *second)
 {
     int64_t prepared = 0;

@@ -17,7 +17,8 @@ struct postbag_admin {
     const struct postbag_port *port;
     uint8_t boot[16];
     int is_writable;
-    int64_t checked_frames; /* WAL frames at a put's last size check */
+    /* The number of WAL frames when a put last checked the WAL's size. */
+    int64_t checked_frames;
 };
 
 /* Copies and validates the configuration, and checks the mount.  Errors, such as

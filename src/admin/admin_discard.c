@@ -14,9 +14,10 @@ enum { STEP_ROWS = 64, STEP_BYTES = 256 * 1024 }; /* per transaction */
 struct job {
     struct dest dest;
     struct discard_plan plan;
-    int64_t after; /* held rows up to here are done */
+    int64_t after; /* the seq of the last held row that was processed */
     int64_t count;
-    int is_blocked; /* a dead row stays, because the cursor is before it */
+    /* A dead row could not be dropped, because the cursor has not passed it yet. */
+    int is_blocked;
 };
 
 static int store_requests(struct job *j)
@@ -58,7 +59,10 @@ static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
     return err == POSTBAG_EAGAIN ? POSTBAG_OK : err;
 }
 
-/* Returns 1 if there may be more, 0 or an error. */
+/*
+ * Drops one batch of held rows. Returns 1 if more may remain, 0 if not, or an
+ * error.
+ */
 static int drop_some(struct job *j, int64_t wall_ms)
 {
     int64_t bytes = 0;

@@ -29,7 +29,10 @@ static int is_page_size(size_t bytes)
     return bytes >= 512 && bytes <= 65536 && (bytes & (bytes - 1)) == 0;
 }
 
-/* These take effect with the first write to an empty file. */
+/*
+ * Sets the page size and auto-vacuum mode. They take effect only with the first
+ * write to an empty file.
+ */
 static int request_layout(struct db *db, const struct postbag_admin_config *c)
 {
     char sql[100];
@@ -127,7 +130,7 @@ struct layout {
     struct db db;
     int64_t page_size, batch; /* rows per batch */
     int64_t rows;             /* rows in the next batch */
-    int64_t missing, spare;   /* pages: still to add, and free */
+    int64_t missing, spare;   /* pages still to add, and free pages */
     int64_t needed_mib;       /* free space needed at the start */
     int64_t repairs;          /* repairs of damage since the last vacuum */
     int is_begun;
@@ -174,7 +177,10 @@ static int count_pages(struct layout *l, int64_t db_bytes)
                : err;
 }
 
-/* Pages still to be allocated on the file system.  No sum can overflow. */
+/*
+ * Computes how many pages must still be allocated on the file system. None of
+ * the sums can overflow.
+ */
 static int pages_needed(struct layout *l, int64_t *out)
 {
     int64_t batch = l->rows * OVERFLOW_PAGES + l->rows / ROWS_A_PAGE;
@@ -277,7 +283,8 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
     if (err != POSTBAG_OK)
         return err;
     err = fill(l, c, db_bytes);
-    if (err == POSTBAG_OK) /* the housekeeper will not cut the WAL below it */
+    /* Record the size, so that the housekeeper does not shrink the WAL below it. */
+    if (err == POSTBAG_OK)
         err = postbag__wal_set_prepared(&l->db, wal_bytes);
     if (err == POSTBAG_OK)
         return drop_filler(l);
@@ -286,7 +293,10 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
     return postbag__pass(&l->db.fault, &first);
 }
 
-/* After a repair, a vacuum destroys rows, so it is left to the operator. */
+/*
+ * Releases the preallocated space with a vacuum. After a repair, a vacuum could
+ * destroy unrecovered rows, so it is then left to the operator.
+ */
 static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
 {
     int err = l->repairs > 0 ? POSTBAG_ECORRUPT

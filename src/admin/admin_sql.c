@@ -19,8 +19,11 @@ struct output {
     int stop; /* the callback's result */
 };
 
-/* Passes each row to the callback as one statement, and finishes the query.
- * err: the result of SQL_SELECT.  Returns 1 if the callback has stopped it. */
+/*
+ * Passes each row to the callback as one statement, and finishes the query.
+ * `err` is the result of SQL_SELECT. Returns 1 if the callback stopped the
+ * iteration.
+ */
 static int emit(struct output *out, struct stmt *s, int err)
 {
     for (; err == 1; err = postbag__row(s)) {
@@ -32,9 +35,12 @@ static int emit(struct output *out, struct stmt *s, int err)
     return err;
 }
 
-/* IF NOT EXISTS would accept the application's table of the same name, or pair a
- * new log with old cursors.  RAISE works only in a trigger, so the error text is
- * passed as an invalid JSON path. */
+/*
+ * Emits a statement that fails if only some of our names exist. Without it, IF
+ * NOT EXISTS would accept an application's table of the same name, or pair a
+ * new log with old cursors. RAISE works only in a trigger, so the error text is
+ * passed as an invalid JSON path.
+ */
 static int emit_precondition(struct output *out)
 {
     struct stmt s;

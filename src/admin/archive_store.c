@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An archive takes the prefix of the log that a destination has settled in all
- * lanes.  It goes in seq order, from where the last archive ended.  The purge
- * does not wait for it, so rows that are already deleted are reported as gone.
- * Runs on any thread, with its own connection.
+ * An archive exports the oldest part of the log, as far as a destination has
+ * settled it in all lanes. It proceeds in seq order, from where the last
+ * archive ended. The purge does not wait for it, so rows that are already
+ * deleted are reported as gone. Runs on any thread, with its own connection.
  */
 #include "admin/archive_store.h"
 

@@ -94,7 +94,10 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
     SQL_TEXT((w)->dest), SQL_INT((w)->from_seq), SQL_INT((w)->to_seq), \
         SQL_INT((w)->from_ms), SQL_INT((w)->to_ms)
 
-/* Finds the last row to queue now, and the first one left over (0: none). */
+/*
+ * Finds the last row to queue now, and the first row that is left for a later
+ * call. Each is 0 if there is no such row.
+ */
 static int find_end(struct db *db, const struct postbag_replay *which,
     int64_t *last, int64_t *next)
 {

@@ -14,12 +14,17 @@
  * rows. */
 POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count_out);
-/* Drops a held row.  ENOTFOUND: it is not held.  EAGAIN: the cursor has not
- * passed it yet. */
+/*
+ * Drops a held row. Returns ENOTFOUND if it is not held, and EAGAIN if the
+ * saved cursor has not passed it yet.
+ */
 POSTBAG_CHECK int postbag__discard(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t wall_ms);
-/* Queues settled rows again.  which->dest is required; a zero bound is none.
- * count_out: rows queued; next_out: the first row left over, or 0. */
+/*
+ * Queues settled rows again. which->dest is required, and a bound of 0 means
+ * unbounded. *count_out gets the number of rows queued. *next_out gets the seq
+ * of the first row that is left for a later call, or 0.
+ */
 POSTBAG_CHECK int postbag__replay(struct db *db,
     const struct postbag_replay *which, int64_t wall_ms, int64_t *count_out,
     int64_t *next_out);
