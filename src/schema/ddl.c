@@ -36,10 +36,12 @@ static const char outbox_tables[] =
 
     POSTBAG__INSERT_META ";"
 
-    /* epoch rises with each takeover and detach.  owner is 16 random bytes of
-       the relay, or NULL after a clean stop; boot and lease_until are its
-       deadline.  Rows below first_seq count as passed, and those up to archived
-       are in an archive.  A NULL profile means "any". */
+    /*
+     * epoch rises with each takeover and detach. owner is the relay's id of 16
+     * random bytes, or NULL after a clean stop. boot and lease_until say when
+     * its lease expires. Rows below first_seq count as passed, and rows up to
+     * `archived` are in an archive. A NULL profile means "any".
+     */
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"
     " epoch INTEGER NOT NULL DEFAULT 0,"
@@ -98,21 +100,22 @@ static const char outbox_tables[] =
 
     "CREATE INDEX outbox_urgent ON outbox(priority, seq) WHERE priority > 0;"
 
-    /* the running total of topic and payload bytes up to seq */
+    /* Each row has the running total of topic and payload bytes up to its seq. */
     "CREATE TABLE outbox_sum("
     " seq INTEGER PRIMARY KEY, bytes INTEGER NOT NULL"
     ") STRICT;"
 
     "INSERT INTO outbox_sum VALUES (0, 0);"
 
-    /* with keep_s or keep_rows: when the lane's cursor moved to upto */
+    /* Records when a lane's cursor moved to `upto`. It is used only with keep_s
+     * or keep_rows. */
     "CREATE TABLE outbox_acks("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, upto INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, boot BLOB, mono_ms INTEGER,"
     " PRIMARY KEY(dest, lane, upto)"
     ") STRICT, WITHOUT ROWID;"
 
-    /* the delivery of a row that had been held */
+    /* Records the delivery of each row that had been held. */
     "CREATE TABLE outbox_late("
     " dest TEXT NOT NULL, lane INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " at_ms INTEGER NOT NULL, attempts INTEGER NOT NULL,"
@@ -120,9 +123,9 @@ static const char outbox_tables[] =
     ") STRICT, WITHOUT ROWID";
 
 static const char outbox_triggers[] =
-    /* Frequent totals keep the rows after the last one cheap to count.  An
-       explicit seq of -1 is caught here: outbox_check cannot tell it from an
-       omitted seq. */
+    /* Totals are written often, so that few rows follow the last total and need
+     * adding up. This trigger also refuses an explicit seq of -1, which
+     * outbox_check cannot distinguish from an omitted seq. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -143,7 +146,10 @@ static const char outbox_triggers[] =
 
 #define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_NAMES_ROW_IN_VIEW)
 
-/* The columns of a conventional outbox table, per destination and row. */
+/*
+ * A view with the columns of a conventional outbox table. It has one row for
+ * each destination and message.
+ */
 static const char status_view[] =
     "CREATE VIEW outbox_status AS"
     " SELECT o.seq, d.name AS dest, o.id, o.topic, o.key, o.priority,"
@@ -328,8 +334,10 @@ static const char held_triggers[] =
 
 /* ---- dropped messages ---- */
 
-/* The oldest exact entry, if there are too many.  Their number is kept in
- * outbox_cursor, whose page is written anyway when an entry is added. */
+/*
+ * Selects the oldest exact entry if a destination has too many. Their number is
+ * kept in outbox_cursor, whose page is written anyway when an entry is added.
+ */
 #define FROM_SURPLUS \
     " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
     " AND (SELECT losses FROM outbox_cursor" \
@@ -392,7 +400,8 @@ _Static_assert(
     POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in POSTBAG__UNSTAMPED");
 
 static const char expiry[] =
-    /* when a relay first saw the rows up to seq (sender/expiry/first_seen.h) */
+    /* Records when a relay first saw the rows up to seq. See
+     * sender/expiry/first_seen.h. */
     "CREATE TABLE outbox_seen("
     " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL, wall_ms INTEGER NOT NULL,"
@@ -463,8 +472,11 @@ static const char inbox_tables[] =
     " WHEN old.state = 'deferred'"
     " BEGIN" FORGET_KEY " END";
 
-/* Open means due, deferred or claimed.  The other two states are listed
- * instead, because SQLite builds a table for a longer list at each call. */
+/*
+ * A command is open if it is due, deferred or claimed. The SQL lists the other
+ * two states instead, because SQLite builds a table for a longer IN list at
+ * each call.
+ */
 #define INBOX_ADD_NEW \
     " UPDATE inbox_sum SET" \
     "  open_rows = open_rows +(NEW.state NOT IN ('done', 'dead'))," \

@@ -15,13 +15,13 @@ POSTBAG_CHECK int postbag__schema_create(struct db *db);
 #define POSTBAG__ADDED_INDEXES \
     "'outbox_alike', 'outbox_held_alike', 'inbox_retry'"
 enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
-/* Creates those that are missing. */
+/* Creates any of these indexes that are missing. */
 POSTBAG_CHECK int postbag__schema_add_indexes(struct db *db);
 
 /* The table outbox_discard exists only once a topic was discarded.  Release
  * 0.4.0 ignores it. */
 int postbag__has_discards(struct db *db);
-/* Creates it, unless it exists. */
+/* Creates outbox_discard, unless it exists. */
 POSTBAG_CHECK int postbag__schema_add_discards(struct db *db);
 
 /* Stores max_payload and rewrites the trigger that enforces it. */

@@ -19,8 +19,11 @@
 
 /* clang-format off */
 
-/* Counts the rows in each destination's cursor of `lane`.  Bytes above the
- * newest running total were never counted as put. */
+/*
+ * Adds the dropped rows to the counters of each destination's cursor for
+ * `lane`. It skips the bytes of rows after the newest running total, because
+ * that total does not include them either.
+ */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \
     " settled_rows = settled_rows + l.n," \
@@ -35,7 +38,10 @@
     "  GROUP BY d.name) l" \
     " WHERE dest = l.name AND lane = " lane ";"
 
-/* A subquery l of each destination's loss: name, lo, hi, n and bytes. */
+/*
+ * A subquery named l, with one row for each destination that loses messages.
+ * Its columns are name, lo, hi, n and bytes.
+ */
 #define DROP_LOSSES(rows) \
     "(SELECT d.name, min(o.seq) AS lo, max(o.seq) AS hi, count(*) AS n," \
     "  sum(" DROP_BYTES ") AS bytes" \

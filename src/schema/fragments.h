@@ -8,7 +8,7 @@
 
 #include "schema/meta_keys.h"
 
-/* The most entries of outbox_lost per destination that name exact ranges. */
+/* The maximum number of exact entries in outbox_lost for one destination. */
 enum { POSTBAG__LOST_MOST = 1000 };
 
 /* The rows of a new outbox_meta. */
@@ -65,7 +65,10 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "        length(CAST(payload AS BLOB)))), 0) FROM " in "outbox" \
     "  WHERE seq > (SELECT max(seq) FROM " in "outbox_sum)))"
 
-/* A blob's length is known without reading it; a text must be read. */
+/*
+ * The size of the message o: its topic plus its payload. A blob's length is
+ * known without reading it, but a text must be read.
+ */
 #define DROP_BYTES \
     "length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob'," \
     " length(o.payload), length(CAST(o.payload AS BLOB)))"
@@ -85,19 +88,27 @@ enum { POSTBAG__LOST_MOST = 1000 };
  * any. */
 #define POSTBAG__ROW_IS_PASSED \
     "(o.seq < d.first_seq OR ifnull(o.dest <> d.name, 0))"
-/* Entry l of outbox_lost covers row o.  Summary entries cover no row.  Neither
- * do entries for a limit, whose rows are deleted.  The stored view lacks that
- * rule; see postbag__lost_correct. */
+/*
+ * True if the range of entry l of outbox_lost includes row o. Summary entries
+ * never match. Neither do entries with the reason "limit", whose rows are
+ * deleted. The stored view lacks that second rule; see postbag__lost_correct.
+ */
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
-/* The same, and row o was certainly dropped: the entry is not a cover, which
- * spans more rows than it counts (lost_store.h). */
+/*
+ * Like POSTBAG__LOST_COVERS_ROW, but true only if row o was certainly dropped.
+ * It excludes entries that span more rows than they count, which lost_store.h
+ * calls covers.
+ */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
 #define POSTBAG__LOST_NAMES_ROW_IN_VIEW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"
-/* names_row: one of the conditions above. */
+/*
+ * The state of row o. Pass one of the POSTBAG__LOST_* conditions above as
+ * names_row.
+ */
 #define POSTBAG__ROW_STATE(names_row) \
     "CASE WHEN h.seq IS NOT NULL THEN h.state" \
     " WHEN " POSTBAG__ROW_IS_PASSED " THEN 'passed'" \

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The keys of outbox_meta.  Other releases read them, and stored triggers
+ * The keys of outbox_meta. Other releases read them, and stored triggers
  * contain some, so keys and values are part of the database format.
  *
- * Each comment gives the value's format and the file that owns it.  A comment
- * that begins with "+" belongs to a prefix, and first says what follows it in
- * the key.  A macro that ends in _END is the first text after all keys with that
- * prefix, for a range query.  The macros have no SQL quotes.
+ * Each comment gives the value's format and the file that owns it. If a macro
+ * is a prefix, its comment first says which suffix completes the key. A macro
+ * that ends in _END is the first text after all keys with that prefix, for a
+ * range query. The macros have no SQL quotes.
  *
  * The clients in port/python and port/node also use some keys, which
  * docs/database-format.md lists.
@@ -18,127 +18,200 @@
 
 /* ---- versions and identity ---- */
 
-/* An integer, or SCHEMA_UNFINISHED during a salvage.  schema/version.c */
+/*
+ * The schema version, or SCHEMA_UNFINISHED during a salvage. See
+ * schema/version.c.
+ */
 #define META_SCHEMA_VERSION "schema_version"
-/* The oldest version that may use the tables; by default the schema's own.
- * schema/version.c */
+/*
+ * The oldest version that may use the tables. It defaults to the schema's own
+ * version. See schema/version.c.
+ */
 #define META_SCHEMA_OLDEST "schema_oldest"
-/* A version number that only a later release writes.  schema/version.c */
+/*
+ * The version that a backfill has reached. Only a later release writes it. See
+ * schema/version.c.
+ */
 #define META_SCHEMA_FILLED "schema_filled"
-/* 16 random bytes that identify this log.  maintenance/witness.c */
+/* 16 random bytes that identify this log. See maintenance/witness.c. */
 #define META_STREAM "stream"
-/* 16 bytes: a hash of the machine id at the last open.  maintenance/witness.c */
+/* A 16-byte hash of the machine id at the last open. See maintenance/witness.c. */
 #define META_MACHINE "machine"
-/* The inode at the last open; 0 if unknown.  maintenance/witness.c */
+/* The file's inode at the last open, or 0 if unknown. See maintenance/witness.c. */
 #define META_FILE "file"
 
 /* ---- stored options and limits ---- */
 
-/* Bytes.  schema/ddl.c */
+/* The payload limit in bytes. See schema/ddl.c. */
 #define META_MAX_PAYLOAD "max_payload"
-/* Messages; 0 means no limit.  outbox/limit_store.c */
+/* The backlog limit in messages; 0 means no limit. See outbox/limit_store.c. */
 #define META_MAX_ROWS "max_rows"
-/* Bytes; 0 means no limit.  outbox/limit_store.c */
+/* The backlog limit in bytes; 0 means no limit. See outbox/limit_store.c. */
 #define META_MAX_BYTES "max_bytes"
-/* The text "reject" or "drop_oldest".  outbox/limit_store.c */
+/* The text "reject" or "drop_oldest". See outbox/limit_store.c. */
 #define META_OVERFLOW "overflow"
-/* Two seqs as text, the higher first and padded to 20 characters.  No bulk row
- * lies between them.  outbox/limit_sql.h */
+/*
+ * Two seqs between which no bulk row lies. They are stored as text, with the
+ * higher one first and padded to 20 characters. See outbox/limit_sql.h.
+ */
 #define META_NO_BULK "no_bulk"
-/* Bytes.  disk/room.c */
+/* The disk space in bytes that puts must leave free. See disk/room.c. */
 #define META_MIN_FREE_BYTES "min_free_bytes"
-/* While space is short: bounds on two estimates of the bytes that all rows ever
- * put have used.  An INSERT must stay within one of them.  disk/sql_guard.c */
+/*
+ * These limit plain SQL while disk space is short. There are two estimates of
+ * the space used by all rows ever put, one suited to small rows and one to
+ * large rows. Each key holds the limit for one estimate, and an INSERT must
+ * stay within at least one of them. See disk/sql_guard.c.
+ */
 #define META_ROOM_SMALL "room_small"
 #define META_ROOM_LARGE "room_large"
 
 /* ---- sending ---- */
 
-/* + dest.  A blob: the list of a struct sources.  outbox/sources.c */
+/*
+ * The suffix is the destination. The value is a blob with the list in a struct
+ * sources. See outbox/sources.c.
+ */
 #define META_SOURCES "sources/"
-/* + dest.  A blob: the list of a struct streams.  outbox/streams.c */
+/*
+ * The suffix is the destination. The value is a blob with the list in a struct
+ * streams. See outbox/streams.c.
+ */
 #define META_STREAMS "streams/"
-/* + dest.  A JSON object: the options that select the messages which need a
- * receipt, and the relay's epoch.  outbox/receipt_options.c */
+/*
+ * The suffix is the destination. The value is a JSON object with the relay's
+ * epoch and the options that select which messages need a receipt. See
+ * outbox/receipt_options.c.
+ */
 #define META_RECEIPTS "receipts/"
-/* + dest.  A JSON array: the wall clock, boot time and boot mark of the save,
- * then a count and an age in seconds for each row of POSTBAG_LOSS_MAP.
- * query/loss_store.c */
+/*
+ * The suffix is the destination. The value is a JSON array. It starts with the
+ * time of the save: the wall clock, the time since boot and the start of the
+ * boot id. A count and an age in seconds follow for each row of
+ * POSTBAG_LOSS_MAP. See query/loss_store.c.
+ */
 #define META_LOSSES "losses/"
-/* The newest seq when a standby last drained.  Rows up to it ignore
- * batch_wait_ms.  sender/batch/wait.c */
+/*
+ * The newest seq at the time when a standby relay last asked for a drain. Rows
+ * up to it ignore batch_wait_ms. See sender/batch/wait.c.
+ */
 #define META_DRAIN "drain"
 
 /* ---- repairs ---- */
 
-/* The number of repairs since the last vacuum.  recovery/recovery.c */
+/* The number of repairs since the last vacuum. See recovery/recovery.c. */
 #define META_DAMAGE_FOUND "damage_found"
-/* The mode, 1 or 2, that a rebuild suspended and a vacuum restores.
- * recovery/recovery.c */
+/*
+ * The auto-vacuum mode, 1 or 2, that a rebuild suspended and a vacuum restores.
+ * See recovery/recovery.c.
+ */
 #define META_AUTO_VACUUM "auto_vacuum"
-/* A JSON object: the report on the last dropped tables or salvage, and its time.
- * schema/recreated_sql.h */
+/*
+ * A JSON object with the report on the last dropped tables or salvage, and its
+ * time. See schema/recreated_sql.h.
+ */
 #define META_RECREATED "recreated"
 
 /* ---- receiving ---- */
 
-/* + dest, "/" and the server's index from 0.  The filters that the session may
- * hold, each followed by a NUL.  inbox/session.c */
+/*
+ * The suffix is the destination, "/" and the server's index from 0. The value
+ * lists the filters that the session may hold, each followed by a NUL. See
+ * inbox/session.c.
+ */
 #define META_SESSION "session/"
-/* + dest.  A JSON object that maps each consumer to "pull", "handler" or "exec".
- * inbox/consumer_store.c */
+/*
+ * The suffix is the destination. The value is a JSON object that maps each
+ * consumer to "pull", "handler" or "exec". See inbox/consumer_store.c.
+ */
 #define META_CONSUMERS "consumers/"
 #define META_CONSUMERS_END "consumers0"
-/* + dest.  A JSON object that maps consumers to their reply_priority, as text.
- * inbox/consumer_store.c */
+/*
+ * The suffix is the destination. The value is a JSON object that maps consumers
+ * to their reply_priority, as text. See inbox/consumer_store.c.
+ */
 #define META_REPLY_PRIORITY "reply-priority/"
 #define META_REPLY_PRIORITY_END "reply-priority0"
-/* Counts requeues and discards, so that workers notice them.
- * inbox/bookmark.c */
+/*
+ * Counts requeues and discards, so that workers notice them. See
+ * inbox/bookmark.c.
+ */
 #define META_INBOX_REPAIRS "inbox_repairs"
-/* + a hash for the topic, in hex.  Text: an arrival number, a hash of the
- * message and a random part.  inbox/retained.c */
+/*
+ * The suffix is a hash for the topic, in hex. The value is a text with an
+ * arrival number, a hash of the message and a random part. See
+ * inbox/retained.c.
+ */
 #define META_RETAINED "retained:"
 #define META_RETAINED_END "retained;"
-/* + an arrival number, in hex.  A blob: the hashes of a block of purged
- * commands.  inbox/retained.c */
+/*
+ * The suffix is an arrival number, in hex. The value is a blob with the hashes
+ * of a block of purged commands. See inbox/retained.c.
+ */
 #define META_PURGED "purged:"
 #define META_PURGED_END "purged;"
 
 /* ---- feedback loops; all belong to inbox/loops/loops.c ---- */
 
-/* + the consumer.  Text: its budget in 10 digits, then its filter. */
+/*
+ * The suffix is the consumer. The value is a text: the consumer's loop budget
+ * in 10 digits, followed by its filter.
+ */
 #define META_LOOP_CONSUMER "consumer:"
 #define META_LOOP_CONSUMER_END "consumer;"
-/* The last serial number of an echo. */
+/*
+ * The last serial number given to an echo. An echo is a message that a handler
+ * has put and that is expected back as a command.
+ */
 #define META_ECHO_SERIAL "echo"
-/* + a chain's serial number in 12 digits.  The budget that it has spent. */
+/*
+ * The suffix is a chain's serial number in 12 digits. The value is the part of
+ * its budget that the chain has used.
+ */
 #define META_ECHO_CHAIN "echo#"
-/* + a hash of consumer and topic, and a serial number.  A blob: the message's
- * id, the hash of its payload, the loop flag and the chain. */
+/*
+ * The suffix is a hash of consumer and topic, followed by a serial number. The
+ * value is a blob with the echo's message id, the hash of its payload, its loop
+ * flag and its chain.
+ */
 #define META_ECHO "echo:"
 #define META_ECHO_END "echo;"
 
 /* ---- forwarding ---- */
 
-/* + "local/" and a client id, or "remote/", dest, "/" and a server.  Lines of
- * text: 1 if some filters may lack No Local, else 0, then the filters that the
- * session may hold.  bridge/subscriptions.c */
+/*
+ * The suffix is either "local/" and a client id, or "remote/", the destination,
+ * "/" and a server. The value is lines of text. The first is 1 if some filters
+ * may lack No Local, and otherwise 0. The others are the filters that the
+ * session may hold. See bridge/subscriptions.c.
+ */
 #define META_FORWARD_FILTERS "forward-filters/"
-/* + a client id.  The first of its local filters, for release 0.2.0.
- * bridge/subscriptions.c */
+/*
+ * The suffix is a client id. The value is its first local filter, which release
+ * 0.2.0 reads. See bridge/subscriptions.c.
+ */
 #define META_FORWARD_FIRST_FILTER "forward/"
-/* + hashes of broker and topic, in hex.  A struct record as text.
- * bridge/records.c */
+/*
+ * The suffix is the hashes of broker and topic, in hex. The value is a struct
+ * record as text. See bridge/records.c.
+ */
 #define META_FORWARD_RETAINED "forward-retained/"
-/* + dest.  The hashes of the brokers whose records are in use, in hex.
- * bridge/records.c */
+/*
+ * The suffix is the destination. The value lists, in hex, the hashes of the
+ * brokers whose records are in use. See bridge/records.c.
+ */
 #define META_FORWARD_BROKERS "forward-brokers/"
-/* + a hash of the topic, in hex.  The seq and priority of its newest message
- * with RETAIN, in one integer.  outbox/retain_sql.h */
+/*
+ * The suffix is a hash of the topic, in hex. The value is one integer that
+ * combines the seq and priority of the topic's newest message with RETAIN. See
+ * outbox/retain_sql.h.
+ */
 #define META_RETAIN_OUT "retain/"
-/* + hashes of consumer and topic, in hex.  The arrival number of the newest
- * message with RETAIN on the way in.  bridge/records.c */
+/*
+ * The suffix is the hashes of consumer and topic, in hex. The value is the
+ * arrival number of the newest inbound message with RETAIN. See
+ * bridge/records.c.
+ */
 #define META_RETAIN_IN "retain-in/"
 
 #endif

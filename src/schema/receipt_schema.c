@@ -25,9 +25,9 @@ static const char add[] =
     " PRIMARY KEY(dest, seq)"
     ") STRICT;"
 
-    /* The row is skipped silently, because after an error an older purge would
-       retry at every step.  That purge never returns to the row, so purge_upto
-       marks it to be purged when its receipt is saved. */
+    /* This trigger skips the DELETE silently, because after an error an older
+     * release's purge would retry at every step. That purge never returns to
+     * the row, so purge_upto marks it to be purged when its receipt is saved. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
@@ -46,9 +46,12 @@ static const char add[] =
     " FROM outbox_receipt WHERE dest = OLD.dest AND lane = 0;"
     " END;"
 
-    /* A relay without receipts has no window, and the limits do not count what
-       it has settled.  It is recognized by its epoch, and paused at the
-       limits. */
+    /*
+     * A relay without receipts does not limit its unconfirmed messages, and the
+     * size limits do not count rows that it has settled. These two triggers
+     * recognize such a relay by its epoch, and pause it when those rows reach a
+     * size limit.
+     */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"
     " extra_rows = extra_rows + NEW.settled_rows - OLD.settled_rows,"

@@ -20,8 +20,10 @@
 #include "db/db.h"
 #include "schema/meta_keys.h"
 
-/* Marks an owed row that a newer message has replaced.  Owed rows are resent
- * without RETAIN, so release 0.2.0 ignores the value. */
+/*
+ * Marks a row of outbox_owed that a newer message has replaced. Those rows are
+ * resent without RETAIN, so release 0.2.0 ignores the value.
+ */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
 #define RECEIPT_FORGET_META \
@@ -30,7 +32,10 @@
 
 enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
 
-/* Runs no SQL, so the answer is as of the connection's last query. */
+/*
+ * Does the database have the receipt tables? This runs no SQL, so it sees the
+ * schema as of the connection's last query.
+ */
 int postbag__has_receipts(struct db *db);
 
 /* Migrate from schema 1 to 2, and back.  In the caller's transaction. */

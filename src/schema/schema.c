@@ -52,7 +52,10 @@ static int create_or_check(struct db *db)
                         : postbag__version_check(db, version);
 }
 
-/* For a new database, whose pages are still only in the WAL. */
+/*
+ * Preallocates the file of a new database, whose pages are still only in the
+ * WAL.
+ */
 static int grow_ahead(struct db *db)
 {
     int64_t page_size;
@@ -63,7 +66,7 @@ static int grow_ahead(struct db *db)
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The mark commits with the tables, so they never exist without it. */
+/* The "unfinished" mark commits with the tables, so they never exist without it. */
 int postbag__schema_begin(struct db *db)
 {
     int err = postbag__begin(db, DB_FULL);

@@ -10,7 +10,7 @@
 /* The schema_version of the target of a salvage in progress. */
 #define SCHEMA_UNFINISHED "'unfinished'"
 
-/* ESCHEMA if the database has that mark. */
+/* Returns ESCHEMA if the schema version is SCHEMA_UNFINISHED. */
 POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
 
 /* ESCHEMA unless "main" holds an outbox that this library can use. */
@@ -18,8 +18,10 @@ POSTBAG_CHECK int postbag__schema_check(struct db *db);
 
 /* Fails with ESCHEMA, because the application uses this name. */
 int postbag__schema_refuse_name(struct db *db, const char *name);
-/* Fails with the reason why there is no outbox_meta.  taken: one of our names
- * that is in use, or NULL. */
+/*
+ * Fails with an error that explains why there is no outbox_meta. `taken` is one
+ * of our names that is in use, or NULL.
+ */
 int postbag__schema_explain_missing(struct db *db, const char *taken);
 
 /* Reads the version numbers of an existing outbox. */
