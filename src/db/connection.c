@@ -186,7 +186,7 @@ static int wait_for_lock(void *arg, int tries)
     return 1;
 }
 
-/* ESTORAGE with the text `what`, unless the PRAGMA returns `wanted`. */
+/* Fails with ESTORAGE and the text `what`, unless the PRAGMA returns `wanted`. */
 static int require_pragma(
     struct db *db, const char *pragma, const char *wanted, const char *what)
 {
@@ -251,8 +251,11 @@ static int enter_wal(struct db *db, const struct postbag_port *port)
         "the database cannot be put into WAL mode");
 }
 
-/* Takes the lock of the first read before allocating the -shm file, so that
- * none is created while another process has exclusive access. */
+/*
+ * Takes a shared lock, as the first read would, and then allocates the -shm
+ * file. The lock ensures that no -shm file is created while another process has
+ * exclusive access.
+ */
 static int join_wal(struct db *db, const struct postbag_port *port)
 {
     sqlite3_file *file = postbag__db_file(db);
@@ -330,11 +333,12 @@ static int configure(struct db *db, const struct postbag_port *port,
     (void)sqlite3_extended_result_codes(db->handle, 1);
     (void)sqlite3_busy_handler(db->handle, wait_for_lock, db);
     postbag__db_defend(db, 1);
-    /* before the first read, which then takes the exclusive lock and keeps
-       it */
+    /* Set the locking mode before the first read, which then takes the
+     * exclusive lock and keeps it. */
     err = mode == DB_ALONE ? postbag__exec(db, "PRAGMA locking_mode=EXCLUSIVE")
                            : POSTBAG_OK;
-    /* before the first read, which may have to rebuild the WAL index */
+    /* Allocate the -shm file before the first read, which may have to rebuild
+     * the WAL index. */
     if (err == POSTBAG_OK && port != NULL && postbag__db_says_wal(db))
         err = join_wal(db, port);
     /* An untrusted schema is "malformed" if it calls a function of the
@@ -373,8 +377,10 @@ static int configure(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_OK ? postbag__guard_open(db, port) : err;
 }
 
-/* SQLite reports a lack of inodes as it reports a lack of permission, and likewise
- * a lack of space for a new -wal or -shm file.  So the port is asked. */
+/*
+ * SQLite gives the same error for a lack of permission, of inodes, and of space
+ * for a new -wal or -shm file. This asks the port, to distinguish them.
+ */
 static int explain_open(
     struct db *db, const struct postbag_port *port, const char *path, int err)
 {
@@ -418,7 +424,10 @@ static int fail_open(struct db *db, int err)
     return err;
 }
 
-/* Returns 1 if it should be tried again. */
+/*
+ * Makes one attempt to open. Returns 1 if it has freed disk space, and the
+ * caller should try again.
+ */
 static int try_open(struct db *db, const struct postbag_port *port,
     const char *path, unsigned how, enum db_sync sync, uint32_t busy_ms)
 {
@@ -513,8 +522,11 @@ static int lacks_side_file(struct db *db, const char *end)
     return rc == SQLITE_OK && !is_there;
 }
 
-/* The URI query for reading a copy, or NULL if the file is not one.  In
- * EXCLUSIVE locking mode SQLite keeps the WAL index in memory. */
+/*
+ * Returns the URI query for reading a copied database that lacks its -wal or
+ * -shm file, or NULL for any other file. No -shm file is needed, because SQLite
+ * keeps the WAL index in memory in EXCLUSIVE locking mode.
+ */
 static const char *query_of_copy(const char *path)
 {
     struct db probe = {.owned = 1};
@@ -566,7 +578,8 @@ void postbag__db_close(struct db *db)
         return;
     postbag__db_give_back(db);
     if (db->owned && db->handle != NULL) {
-        /* SQLite opens the WAL at the first read, which may not have come */
+        /* If no read has happened, SQLite has not opened the WAL and will not
+         * unmap the -shm file itself. */
         postbag__shm_forget(db);
         postbag__close_and_clear_wal(db);
     }

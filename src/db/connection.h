@@ -14,15 +14,20 @@ enum db_open_mode {
 };
 
 unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding);
-/* From the configuration of an engine or an admin handle. */
+/* Returns the traits that the configuration of an engine or an admin selects. */
 #define POSTBAG__TRAITS(c) \
     postbag__db_traits((c)->single_process, (c)->sector_padding)
-/* ESTORAGE, with the remedy, if a borrowed connection lacks one of these. */
+/*
+ * Fails with ESTORAGE if a borrowed connection lacks one of these traits. The
+ * fault says how to open the connection correctly.
+ */
 POSTBAG_CHECK int postbag__db_demand_traits(struct db *db, unsigned traits);
 
-/* Opens in WAL mode, without automatic checkpoints and with a small cache.
- * how: an enum db_open_mode, or-ed with the traits.  After a failure the
- * connection is closed; closing it again is harmless. */
+/*
+ * Opens a connection in WAL mode, without automatic checkpoints and with a
+ * small cache. `how` is an enum db_open_mode, or-ed with the traits. After a
+ * failure the connection is closed; closing it again is harmless.
+ */
 POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
     unsigned how, enum db_sync sync, uint32_t busy_ms);
 /* The same for a process's first connection, which also allocates the -shm
@@ -30,22 +35,30 @@ POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
 POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
     const struct postbag_port *port, const char *path, unsigned how,
     enum db_sync sync, uint32_t busy_ms);
-/* Opens a possibly corrupt database read-only, without checks and without a
- * checkpoint at close.  is_frozen: take no lock and ignore the WAL, for when
- * the WAL or its index prevents reading. */
+/*
+ * Opens a possibly corrupt database read-only, without checks and without a
+ * checkpoint at close. With is_frozen, it takes no lock and ignores the WAL.
+ * Use that if the WAL or its index prevents reading.
+ */
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, unsigned traits, int is_frozen);
-/* Fallback after DB_READ, or the above (is_damaged), failed with EIO.  A copy
- * on read-only media that lacks its -shm or -wal cannot be in use, so it is
- * read without locks, including any WAL.  In other cases the error stays. */
+/*
+ * A fallback for when opening with DB_READ, or with postbag__db_open_damaged
+ * (is_damaged), has failed with EIO. A copy on read-only media that lacks its
+ * -shm or -wal file cannot be in use. So this reads it without locks, including
+ * its WAL if there is one. In all other cases it returns EIO again.
+ */
 POSTBAG_CHECK int postbag__db_open_copy(
     struct db *db, const char *path, int is_damaged);
 void postbag__db_close(struct db *db);
 /* Sets SQLite's defensive mode, which forbids writes to sqlite_schema and to
  * shadow tables.  It is on after open. */
 void postbag__db_defend(struct db *db, int is_on);
-/* For a transaction that returns to many pages: with the usual cache, SQLite
- * would write them again and again. */
+/*
+ * Switches to a larger page cache, or back. Use it for a transaction that
+ * changes many pages repeatedly, which SQLite would otherwise write again and
+ * again.
+ */
 void postbag__db_enlarge_cache(struct db *db, int is_on);
 /* Enables or disables triggers, which are on after open.  A change makes all
  * statements compile again. */
@@ -67,7 +80,7 @@ POSTBAG_CHECK int postbag__db_library_check(struct postbag_fault *why);
  * 3.44.6)? */
 int postbag__db_checkpoint_is_sound(int version);
 int postbag__db_library_version(void);
-const char *postbag__db_library_name(void); /* as "3.40.1" */
+const char *postbag__db_library_name(void); /* such as "3.40.1" */
 
 /* Reads a PRAGMA with an integer value. */
 POSTBAG_CHECK int postbag__db_pragma(

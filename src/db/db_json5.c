@@ -124,7 +124,7 @@ static int is_word(const char *at, size_t len, const char *word)
     return len == strlen(word) && sqlite3_strnicmp(at, word, (int)len) == 0;
 }
 
-/* A point needs a digit on each side. */
+/* JSON needs a digit on each side of a decimal point, so this adds zeros. */
 static void put_decimal(sqlite3_str *out, const char *at, size_t len)
 {
     size_t whole = strspn(at, digits);
@@ -168,7 +168,7 @@ static void put_value(sqlite3_str *out, const char *at, size_t len)
         put_decimal(out, at, len);
 }
 
-/* Anything up to the next blank, quote or punctuation. */
+/* Rewrites one word: all text up to the next blank, quote or punctuation. */
 static const char *put_word(sqlite3_str *out, const char *at)
 {
     size_t len = 1;
@@ -242,7 +242,10 @@ static void json_function(sqlite3_context *ctx, int argc, sqlite3_value **argv)
         sqlite3_result_text(ctx, json, -1, sqlite3_free);
 }
 
-/* To define it twice would expire the connection's statements. */
+/*
+ * Checks first whether the function exists, because defining it again would
+ * expire the connection's prepared statements.
+ */
 int postbag__json5_register(struct db *db)
 {
     sqlite3_stmt *probe = NULL;

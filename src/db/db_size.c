@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* SQL's length() loads a text.  The blob API only reads the record's header. */
+/*
+ * See db_size.h. This uses the blob API, which reads only the record's header.
+ * SQL's length() would load a whole text.
+ */
 #include "db/db_size.h"
 
 #include <sqlite3.h>

@@ -9,8 +9,10 @@
  * Returns the previous limit. */
 int postbag__db_limit_values(struct db *db, int bytes);
 
-/* Bytes of a text or blob; 0 for another type and for a missing row.  Negative:
- * an error. */
+/*
+ * Returns the size of a text or blob in bytes, 0 for another type or a missing
+ * row, or a negative error.
+ */
 POSTBAG_CHECK int postbag__db_value_size(
     struct db *db, const char *table, const char *column, int64_t rowid);
 

@@ -7,8 +7,10 @@
 
 enum { WAL_HEADER_BYTES = 32, FRAME_HEADER_BYTES = 24 };
 
-/* Zeroes the page number.  A full copy-on-write file system refuses even that,
- * but can still truncate. */
+/*
+ * Invalidates a frame by zeroing its page number. A full copy-on-write file
+ * system refuses even that write, so the fallback is to truncate the WAL.
+ */
 static int erase_frame(sqlite3_file *wal, int64_t at)
 {
     static const unsigned char zeros[4];
@@ -22,11 +24,15 @@ static int is_zero(const unsigned char field[4])
     return (field[0] | field[1] | field[2] | field[3]) == 0;
 }
 
-/* Returns 1 if recovery finds no commit after the first `frames`.  It stops at
- * a frame without a page number or with other salts than the header.
+/*
+ * Returns 1 if SQLite's recovery would find no commit after the first `frames`
+ * frames. Recovery stops at a frame that has no page number, or whose salts
+ * differ from the header's.
  *
- * Only the first commit frame is erased.  After a failed restart of the WAL,
- * these are checkpointed frames, of which recovery must take all or none. */
+ * With may_erase, this erases the first such commit frame, and no other. After
+ * a failed restart of the WAL, the frames here are already checkpointed, and
+ * recovery must apply either all of them or none.
+ */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {
     unsigned char header[WAL_HEADER_BYTES];

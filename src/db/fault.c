@@ -22,7 +22,10 @@ static int constraint_error(const char *text)
     return POSTBAG_EINVAL;
 }
 
-/* SQLite has no newer file format, so the format number is corrupt. */
+/*
+ * No newer SQLite file format exists, so "unsupported file format" means that
+ * the format number is corrupt.
+ */
 static int schema_error(const char *text)
 {
     return strcmp(text, "unsupported file format") == 0 ? POSTBAG_ECORRUPT
@@ -71,8 +74,11 @@ static int error_of(int extended, const char *text)
     }
 }
 
-/* SQLite reports a full disk or quota by the operation that failed.  A failed
- * sync stays EIO, because the state of the disk is unknown. */
+/*
+ * SQLite's code for a full disk or quota names only the operation that failed,
+ * so this checks errno. A failed sync stays EIO, because the state of the disk
+ * is unknown.
+ */
 static int is_out_of_space(struct db *db, int extended)
 {
     int cause = db->handle == NULL ? 0 : sqlite3_system_errno(db->handle);
@@ -208,7 +214,10 @@ int postbag__db_check_access(struct db *db)
     return POSTBAG_OK;
 }
 
-/* A file keeps its last errno forever, so require it to match errnum. */
+/*
+ * Did this file cause the error? SQLite never clears a file's last errno, so it
+ * counts only if it equals errnum.
+ */
 static int has_failed_with(sqlite3_file *file, int errnum)
 {
     int last = 0;
@@ -229,7 +238,7 @@ static void find_failed(struct reason *r, struct db *db, int code, int errnum)
 {
     set_path(r, is_about_shm(code) ? "-shm" : "");
     r->errnum = errnum;
-    if (code == SQLITE_FULL) { /* also by max_page_count */
+    if (code == SQLITE_FULL) { /* max_page_count can also cause this */
         r->errnum = errnum == ENOSPC ? errnum : 0;
         return;
     }

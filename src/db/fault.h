@@ -12,8 +12,10 @@ int postbag__db_fault(struct db *db, int rc);
 int postbag__db_fault_at(struct db *db, int rc, const char *path);
 /* The same for the connection's last call, including the application's. */
 int postbag__db_last(struct db *db);
-/* Adds the affected file and the system's reason to db->fault, whose cause must
- * be SQLite's extended code.  errnum: errno as SQLite left it. */
+/*
+ * Adds the affected file and the system's reason to db->fault, whose cause must
+ * be SQLite's extended code. `errnum` is errno as SQLite left it.
+ */
 void postbag__db_name_file(struct db *db, const char *path, int errnum);
 /* EIO if a new connection would not be allowed to write. */
 POSTBAG_CHECK int postbag__db_check_access(struct db *db);

@@ -8,14 +8,15 @@
 #define FORMAT_MAGIC "SQLite format 3"
 
 enum {
-    FORMAT_FREELIST_AT = 32, /* first page, and number of pages */
+    /* The freelist's first page number, followed by its page count. */
+    FORMAT_FREELIST_AT = 32,
     FORMAT_LARGEST_ROOT_AT = 52,
     FORMAT_INCREMENTAL_AT = 64,
     FORMAT_WRITER_VERSION_AT = 96,
     FORMAT_HEADER_BYTES = 100,
     FORMAT_WAL_PAGE_SIZE_AT = 8,
     FORMAT_WAL_HEADER_BYTES = 32,
-    FORMAT_FRAME_HEADER_BYTES = 24 /* starts with the page number */
+    FORMAT_FRAME_HEADER_BYTES = 24 /* the header starts with the page number */
 };
 
 static inline uint32_t postbag__format_u32(const unsigned char *at)

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Makes sure that a commit lasts.  SQLite reports success even if it writes to
- * a deleted WAL, or without the locks that it believes it holds.  A process
- * loses those when it forks, or closes any descriptor of the files.
+ * Checks that a commit will not be lost. SQLite reports success even if it
+ * writes to a deleted WAL, or without the locks that it believes it holds. A
+ * process loses those locks when it forks, or closes any descriptor of the
+ * files.
  *
- * It cannot detect a lock that is lost during the COMMIT itself, during a
- * checkpoint, or with locking_mode=EXCLUSIVE.
+ * The guard cannot detect a lock that is lost during the COMMIT itself, during
+ * a checkpoint, or with locking_mode=EXCLUSIVE.
  */
 #ifndef POSTBAG_SRC_DB_GUARD_H
 #define POSTBAG_SRC_DB_GUARD_H
@@ -25,16 +26,20 @@ void postbag__guard_close(struct db *db);
 /* Was the guard opened by another process, which has forked this one?  The
  * connection must then not be used, not even to roll back.  Any thread. */
 int postbag__is_forked(const struct db *db);
-/* The same as an error: OK or ESTATE. */
+/* Returns ESTATE if postbag__is_forked is true, and otherwise OK. */
 POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
-/* Call after BEGIN IMMEDIATE.  If the write lock is then lost, and no other
- * process commits, the check takes it again. */
+/*
+ * Call this after BEGIN IMMEDIATE. If the write lock is then lost,
+ * postbag__guard_check takes it again, unless another process has committed.
+ */
 void postbag__guard_note_write_lock(struct db *db);
 /* May another process have committed during this write transaction? */
 int postbag__guard_is_overtaken(const struct db *db);
-/* Checks that a commit would last.  ESTATE: the process has forked.  EBUSY:
- * this transaction must be repeated.  ESTORAGE: no commit on this connection
- * would last. */
+/*
+ * Checks that a commit now would not be lost. Returns ESTATE if the process has
+ * forked, and EBUSY if this transaction must be repeated. ESTORAGE means that
+ * every commit on this connection could be lost.
+ */
 POSTBAG_CHECK int postbag__guard_check(struct db *db);
 
 #endif

@@ -29,12 +29,13 @@ enum db_trait {
 
 /* See guard.h. */
 struct db_guard {
-    const struct postbag_port *port; /* NULL: not guarded */
-    struct postbag_guard *locks;     /* NULL: the port has none */
+    const struct postbag_port *port; /* NULL if there is no guard */
+    struct postbag_guard *locks;     /* NULL if the port has no guard locks */
     int64_t process;
-    uint64_t wal_id;                /* 0: unknown */
+    uint64_t wal_id; /* the WAL's file id at open, or 0 if unknown */
     const volatile uint32_t *index; /* the WAL index's header, or NULL */
-    uint32_t seen; /* its checksum when we last had the write lock */
+    /* The checksum in that header when we last took the write lock. */
+    uint32_t seen;
 };
 
 /* See statement.h.  A compiled statement takes 2 to 20 KiB. */
@@ -50,15 +51,19 @@ struct db_cache {
 struct db {
     struct sqlite3 *handle;
     struct db_cache cache;
-    struct sqlite3_stmt *rollback; /* prepared ahead, to work without memory */
-    int owned; /* 0: borrowed from the application, which closes it */
+    /* ROLLBACK, prepared in advance so that it works when memory runs out. */
+    struct sqlite3_stmt *rollback;
+    /* 0 if the handle is borrowed from the application, which closes it. */
+    int owned;
     enum db_sync sync;
-    unsigned traits;      /* enum db_trait */
-    uint32_t busy_ms;     /* longest wait for another process's lock */
-    uint32_t own_busy_ms; /* busy_ms outside a write turn */
-    uint32_t random;      /* jitter of the waits */
-    uint32_t commits;     /* calls of postbag__commit */
-    int64_t last_rowid;   /* of our last INSERT, if borrowed */
+    unsigned traits;  /* enum db_trait */
+    uint32_t busy_ms; /* longest wait for another process's lock */
+    /* Saves busy_ms during a write turn (write_turn.h). */
+    uint32_t own_busy_ms;
+    uint32_t random;  /* random state for the jitter of lock waits */
+    uint32_t commits; /* the number of calls to postbag__commit */
+    /* On a borrowed connection, the rowid of our own last INSERT. */
+    int64_t last_rowid;
     struct db_guard guard;
     struct postbag_fault fault; /* the last error */
 };
@@ -69,8 +74,11 @@ unsigned postbag__db_data_version(struct db *db);
 struct sqlite3_file *postbag__db_file(struct db *db);
 /* The same for the WAL; NULL before the connection's first read. */
 struct sqlite3_file *postbag__db_wal(struct db *db);
-/* The words of the WAL index's header, valid until close.  NULL without a WAL,
- * and in exclusive locking mode, where SQLite keeps it to itself. */
+/*
+ * Returns the WAL index's header as 32-bit words, valid until close. Returns
+ * NULL without a WAL, and in exclusive locking mode, where the index is in
+ * SQLite's private memory.
+ */
 const volatile uint32_t *postbag__db_wal_index(struct db *db);
 /* Positions in that header: the last commit's frame number, and the database's
  * size in pages after it. */

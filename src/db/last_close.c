@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Only SQLite knows, without a race, that it closes last and has copied every
- * frame.  With a journal_size_limit it then truncates a persistent WAL, under
- * its exclusive lock.  That one call is replaced here by erasing the header.
+ * Only SQLite can determine without a race that this is the last connection,
+ * and that every frame is checkpointed. If journal_size_limit is set, it then
+ * truncates a persistent WAL under its exclusive lock. This file intercepts
+ * that truncation, and erases the WAL's header instead.
  */
 #include "db/last_close.h"
 
@@ -21,8 +22,11 @@ struct closing {
     int64_t page_size;
 };
 
-/* Without a WAL, SQLite would count the space that was allocated ahead as pages
- * for ever.  Its own checkpoint cuts that off only if it had a frame to copy. */
+/*
+ * Cuts the preallocated space off the database file. Once the WAL is empty,
+ * SQLite would permanently count that space as pages. Its own checkpoint cuts
+ * the space off only if it had a frame to copy.
+ */
 static void trim_database(const struct closing *c)
 {
     sqlite3_file *file = c->database;
@@ -108,7 +112,8 @@ void postbag__close_and_clear_wal(struct db *db)
 {
     struct closing c = {.database = postbag__db_file(db)};
     sqlite3_file *wal = NULL;
-    const struct postbag_fault fault = db->fault; /* read after the close */
+    /* Callers read it after the close. */
+    const struct postbag_fault fault = db->fault;
     int persists = -1;
 
     if (c.database != NULL)

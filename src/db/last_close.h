@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The WAL outlives our last connection, because laying it out anew costs flash.
- * Its frames must not: SQLite would apply them to a restored database file.
+ * The WAL file is kept after our last connection closes, because allocating it
+ * again wears the flash. Its frames must be invalidated, or SQLite would apply
+ * them to a database file restored from a backup.
  */
 #ifndef POSTBAG_SRC_DB_LAST_CLOSE_H
 #define POSTBAG_SRC_DB_LAST_CLOSE_H

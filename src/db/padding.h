@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The stored option sector_padding.  SQLite decides on padding when a
- * connection opens the WAL, which it must do to read the option. */
+/*
+ * Stores the option sector_padding in the database. SQLite decides on padding
+ * when a connection opens the WAL, so that is already decided by the time the
+ * stored option can be read.
+ */
 #ifndef POSTBAG_SRC_DB_PADDING_H
 #define POSTBAG_SRC_DB_PADDING_H
 
@@ -9,8 +12,10 @@
 /* Stores the option if this connection pads. */
 POSTBAG_CHECK int postbag__padding_store(struct db *db);
 
-/* Is the option stored, although this connection does not pad?  1, 0 or an
- * error.  Damage is left to the checks that follow. */
+/*
+ * Returns 1 if the option is stored but this connection does not pad, 0 if not,
+ * or an error. Damage is not reported here, but left to later checks.
+ */
 POSTBAG_CHECK int postbag__padding_is_missing(struct db *db);
 
 /* Fills the last sector of a commit with a second, filler commit, which a power

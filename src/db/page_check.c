@@ -11,18 +11,18 @@
 #include "db/file_format.h"
 #include "db/stand_in.h"
 
-enum { MAX_FINDINGS = 100 }; /* of one quick_check */
+enum { MAX_FINDINGS = 100 }; /* the most that one quick_check reports */
 enum { LOCK_WAIT_MS = 2000 };
 
 struct scan {
     struct db reader;
     struct page_check *check;
     int64_t page_size, pages;
-    int64_t unseen; /* free pages that the walk has not come to */
+    int64_t unseen; /* free pages that the freelist walk has not reached */
     uint32_t next_trunk;
     uint32_t used_free_page;
     unsigned char *free_leaves; /* one bit per page */
-    int result;                 /* of check->finding */
+    int result;                 /* the result of check->finding */
 };
 
 /* ---- observing reads ---- */
@@ -89,7 +89,11 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
         s->result = s->check->finding(s->check->ctx, text);
 }
 
-/* Unused pages are listed last, so a list that has them is complete. */
+/*
+ * Do these findings mean that the freelist may be damaged? A truncated list may
+ * hide such a finding. Unused pages are listed last, so a list that includes
+ * them has omitted nothing else.
+ */
 static int casts_doubt_on_freelist(const char *text)
 {
     int lines = 1;
@@ -101,8 +105,11 @@ static int casts_doubt_on_freelist(const char *text)
            (lines >= MAX_FINDINGS && strstr(text, "never used") == NULL);
 }
 
-/* Pages are checked before rows, and all their findings are in the first row.
- * ESCHEMA after that comes from an expression of the application. */
+/*
+ * Reads only the first result row, which has all findings about pages. SQLite
+ * checks the table rows afterwards, so an ESCHEMA from the step is due to an
+ * expression of the application, and is ignored.
+ */
 static int quick_check(struct scan *s, const char *pragma)
 {
     struct stmt x;
@@ -172,7 +179,11 @@ static int run_tapped(struct scan *s)
     return err;
 }
 
-/* Closing the connection rolls back.  No page reaches the WAL before. */
+/*
+ * Deletes the views and virtual tables from the schema, and then checks.
+ * Closing the connection rolls that back. With cache_spill off, no page reaches
+ * the WAL.
+ */
 static int run_without_views(struct scan *s)
 {
     int err;

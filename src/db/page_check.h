@@ -18,12 +18,15 @@ struct page_check {
     /* Called for each finding; may be NULL.  A nonzero result ends the check. */
     int (*finding)(void *ctx, const char *text);
     void *ctx;
-    /* Holds the write lock, to hide the views in a transaction that is rolled
-     * back.  SQLite then checks the freelist itself, even if it is encrypted. */
+    /* If set, the check takes the write lock, and hides the views in a
+     * transaction that it rolls back. SQLite then checks the freelist itself,
+     * even in an encrypted file. */
     int hides_views;
     /* results */
-    int is_freelist_damaged; /* or other damage has ended the check early */
-    int is_freelist_unread;  /* as in an encrypted file */
+    /* Also set if other damage ended the check early. */
+    int is_freelist_damaged;
+    /* The freelist could not be followed, as in an encrypted file. */
+    int is_freelist_unread;
 };
 
 /* Reads the file of db through a connection of its own.  Returns OK even if

@@ -64,8 +64,10 @@
  * `count` parameters. */
 #define SQL_COLUMNS(from, first, count) \
     SQL_ARG_COLUMNS, ((struct stmt *){(from)}), (int)(first), (int)(count)
-/* After all of these: the place for the next column of the row.  NULL reads as
- * 0.  Without a row it stays unchanged. */
+/*
+ * Receives the next column of the result row. List these after all bound
+ * arguments. NULL reads as 0. Without a row, the variable stays unchanged.
+ */
 #define SQL_TO(place) SQL_ARG_TO, ((int64_t *){(place)})
 
 /* ---- behind the macros ---- */

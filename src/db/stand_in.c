@@ -9,7 +9,7 @@
 
 enum { MAX_FUNCTIONS = 1000 };
 
-/* SQLite passes the stored text first. */
+/* Sorts every new text after the stored one, which SQLite passes first. */
 static int compare(
     void *is_descending, int a_len, const void *a, int b_len, const void *b)
 {

@@ -43,7 +43,7 @@ void postbag__finish(struct stmt *s)
 
     if (s->handle == NULL)
         return;
-    /* a step's error comes again here; it is already recorded */
+    /* The reset repeats the last step's error, which is already recorded. */
     (void)sqlite3_reset(s->handle);
     if (s->has_bindings)
         (void)sqlite3_clear_bindings(s->handle);

@@ -13,11 +13,11 @@
 
 #include "db/handle.h"
 
-/* All zeros: not running. */
+/* A running statement. A zeroed struct is valid, and means that none is running. */
 struct stmt {
     struct db *db;
     struct sqlite3_stmt *handle;
-    uintptr_t address; /* of its text */
+    uintptr_t address; /* the address of its SQL text, for the cache */
     int has_bindings;
 };
 
@@ -32,11 +32,14 @@ void postbag__finish(struct stmt *s);
 int64_t postbag__col_i64(struct stmt *s, int col);
 int postbag__col_is_null(struct stmt *s, int col);
 int postbag__col_is_text(struct stmt *s, int col);
-/* Is its type one of these?  i, r, t, b, n: integer, real, text, blob, NULL. */
+/*
+ * Returns whether the column's type is in `types`, a string of the letters i
+ * (integer), r (real), t (text), b (blob) and n (NULL).
+ */
 int postbag__col_is(struct stmt *s, int col, const char *types);
-/* NULL for NULL */
+/* Returns NULL if the column is NULL. */
 const char *postbag__col_text(struct stmt *s, int col);
-/* "" for NULL, which a corrupt row can hold even in a NOT NULL column. */
+/* Returns "" for NULL, which a corrupt row can hold even in a NOT NULL column. */
 const char *postbag__col_string(struct stmt *s, int col);
 /* Bytes of a text or blob; *len_out is 0 for NULL. */
 const void *postbag__col_bytes(struct stmt *s, int col, size_t *len_out);

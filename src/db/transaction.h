@@ -13,8 +13,11 @@ POSTBAG_CHECK int postbag__commit(struct db *db);
 void postbag__rollback(struct db *db);
 /* Commits if err is POSTBAG_OK; else rolls back and returns err. */
 POSTBAG_CHECK int postbag__db_end(struct db *db, int err);
-/* Prepares ROLLBACK, so that it works without memory.  Done by open.  Repeat it
- * after DDL, an authorizer or sqlite3_db_config, which expire statements. */
+/*
+ * Prepares ROLLBACK in advance, so that it works when memory runs out. Opening
+ * a connection calls this. Call it again after DDL, a new authorizer or
+ * sqlite3_db_config, all of which expire statements.
+ */
 POSTBAG_CHECK int postbag__rollback_prepare(struct db *db);
 int postbag__in_transaction(const struct db *db);
 

@@ -32,7 +32,7 @@ static int looks_encrypted(sqlite3_file *file)
     return n > 1;
 }
 
-/* 0 if it cannot be read. */
+/* Reads a big-endian 32-bit number from a file. Returns 0 if the read fails. */
 static uint32_t number_at(sqlite3_file *file, int64_t at)
 {
     unsigned char bytes[4];

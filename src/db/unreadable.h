@@ -6,9 +6,11 @@
 
 #include "db/handle.h"
 
-/* After ECORRUPT in db->fault.  Changes it to ESQLITE if the file is encrypted,
- * or if a newer SQLite wrote a schema that ours cannot parse.  Returns the
- * code. */
+/*
+ * Call this when db->fault has ECORRUPT. It changes the fault to ESQLITE if the
+ * file is encrypted, or if a newer SQLite wrote a schema that ours cannot
+ * parse. Returns the fault's code.
+ */
 int postbag__explain_unreadable(struct db *db);
 
 #endif

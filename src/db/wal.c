@@ -15,7 +15,7 @@
 #include "db/transaction.h"
 #include "postbag/port.h"
 
-/* The file grows by the smaller chunk when it has a size to aim at. */
+/* The file grows in chunks. The smaller one is used if there is a target size. */
 enum { CHUNK_BYTES = DB_AHEAD_BYTES / 2, SMALL_CHUNK_BYTES = 32 * 1024 };
 
 int postbag__db_slim(struct db *db)
@@ -81,7 +81,7 @@ static int limit_wal(struct db *db, int64_t bytes)
     return postbag__exec(db, sql);
 }
 
-/* SQLite writes no page whose content stays the same, hence a counter. */
+/* Increments a counter, because SQLite does not write a page that is unchanged. */
 int postbag__db_touch(struct db *db)
 {
     return postbag__exec(db,
@@ -150,8 +150,11 @@ static int64_t pages_by_wal(struct db *db, int64_t page_size, int64_t frames)
     return big_endian(pages);
 }
 
-/* Where fallocate is missing, as on UBIFS, SQLite or libc grows a file by
- * writing zeros, which could hit pages that a checkpoint is copying. */
+/*
+ * Takes or releases SQLite's checkpoint lock, which is held while the file
+ * grows. Without fallocate, as on UBIFS, SQLite or libc grows a file by writing
+ * zeros, which could overwrite pages that a checkpoint is copying.
+ */
 static int checkpoint_lock(struct db *db, int action)
 {
     enum { WAL_CKPT_LOCK = 1 };
@@ -161,7 +164,10 @@ static int checkpoint_lock(struct db *db, int action)
         file, WAL_CKPT_LOCK, 1, action | SQLITE_SHM_EXCLUSIVE);
 }
 
-/* SQLite rounds each new size of the file up to a multiple of this; 0: none. */
+/*
+ * Makes SQLite round each new file size up to a multiple of `bytes`. 0 turns
+ * that off.
+ */
 static void set_chunk(sqlite3_file *file, int bytes)
 {
     (void)file->pMethods->xFileControl(file, SQLITE_FCNTL_CHUNK_SIZE, &bytes);
@@ -288,7 +294,10 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     return POSTBAG_OK;
 }
 
-/* SQLite truncates only after it has copied a frame. */
+/*
+ * Truncates the file itself, because a checkpoint does so only if it has copied
+ * a frame.
+ */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
@@ -387,9 +396,11 @@ int postbag__wal_bytes(struct db *db, int64_t *out)
     return postbag__db_fault(db, rc);
 }
 
-/* Does frame i (from 0) carry the header's salts?  A reused WAL keeps stale
- * frames after the current ones (SQLite's file format, 4.2).  1, 0, or -1 if it
- * cannot be read. */
+/*
+ * Returns 1 if frame i (from 0) has the header's salts, 0 if not, or -1 if it
+ * cannot be read. A reused WAL keeps stale frames after the current ones
+ * (SQLite's file format, 4.2).
+ */
 static int is_current_frame(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t i)
 {
@@ -471,8 +482,10 @@ int postbag__wal_frames(struct db *db, int64_t *out)
 
 /* ---- the -shm file ---- */
 
-/* SQLite's WALINDEX_PGSZ, and how many frames the first region has room for
- * (each further one has some more). */
+/*
+ * The size of a region of the -shm file (SQLite's WALINDEX_PGSZ), and how many
+ * frames the first region indexes. Later regions index slightly more.
+ */
 enum { REGION = 32768, REGION_FRAMES = 4062 };
 
 static sqlite3_file *shm_owner(struct db *db)

@@ -23,7 +23,10 @@ POSTBAG_CHECK int postbag__pin(struct db *db);
 POSTBAG_CHECK int postbag__pin_slim(struct db *db);
 /* Make every commit that this connection can see durable: sync the WAL. */
 POSTBAG_CHECK int postbag__sync_wal(struct db *db);
-/* PASSIVE checkpoint.  frames_out: in the WAL; done_out: copied to the file. */
+/*
+ * Runs a PASSIVE checkpoint. *frames_out gets the number of frames in the WAL,
+ * and *done_out the number copied to the database file.
+ */
 POSTBAG_CHECK int postbag__checkpoint(
     struct db *db, int *frames_out, int *done_out);
 /* TRUNCATE checkpoint, which empties the -wal file.  EBUSY while another
@@ -34,7 +37,10 @@ POSTBAG_CHECK int postbag__db_touch(struct db *db);
 /* Shrinks a fully checkpointed WAL to `bytes`, by a small commit that restarts
  * it.  A reader can prevent the restart; the size then stays. */
 POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
-/* The size that postbag_prepare has given the WAL; 0: none is recorded. */
+/*
+ * These read and store the WAL size that postbag_prepare allocated. It is 0 if
+ * none is recorded.
+ */
 POSTBAG_CHECK int postbag__wal_prepared(struct db *db, int64_t *bytes_out);
 POSTBAG_CHECK int postbag__wal_set_prepared(struct db *db, int64_t bytes);
 enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
@@ -55,27 +61,34 @@ static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
     return bytes / (page_size < DB_USUAL_PAGE_BYTES ? page_size / 64 : 64);
 }
 
-/* The database file is kept larger than its pages.  Otherwise the WAL could take
- * all free space, and the checkpoint that would shrink it could never run.
- * file_bytes is the size to aim at; 0: DB_AHEAD_BYTES beyond the pages. */
+/*
+ * The database file is kept larger than its pages need. Otherwise the WAL could
+ * take all free space, and the checkpoint that would shrink it could never run.
+ * In the functions below, file_bytes is the target size of the file. If it is
+ * 0, the target is DB_AHEAD_BYTES beyond the pages.
+ */
 enum { DB_AHEAD_BYTES = 256 * 1024 };
 /* The size of the database file; 0 if it is unknown. */
 int64_t postbag__db_file_bytes(struct db *db);
-/* Would a checkpoint shrink the file?  Never for file_bytes 0. */
+/* Would a checkpoint shrink the file? Always false if file_bytes is 0. */
 int postbag__db_is_too_large(
     struct db *db, int64_t page_size, int64_t file_bytes);
-/* Grows the file in chunks, as far as there is space.  It uses the file handle
- * of `checkpoints`.  frames: see postbag__wal_frames.
- * Returns 1 if the file has grown, 0 if not, or an error. */
+/*
+ * Grows the file in chunks, as far as there is space. It uses the file handle
+ * of `checkpoints`. `frames` comes from postbag__wal_frames. Returns 1 if the
+ * file has grown, 0 if not, or an error.
+ */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
 /* Grows the file to at least `bytes`, if there is space and no checkpoint
  * runs. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
-/* Between these two calls, checkpoints on `checkpoints` do not cut the file
- * below *keep_out.  db must hold the write lock: if the database grew
- * meanwhile, a checkpoint could double the file.  Pass that size to the second
- * call if the whole WAL was copied, and 0 otherwise. */
+/*
+ * Between these two calls, checkpoints on `checkpoints` do not shrink the file
+ * below *keep_out. Pass that size to the second call if the whole WAL was
+ * copied, and 0 otherwise. db must hold the write lock, because a checkpoint
+ * could double the file if the database grew meanwhile.
+ */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
@@ -102,7 +115,7 @@ int postbag__wal_ends_with_commit(struct db *db);
  * SIGBUS. */
 POSTBAG_CHECK int postbag__shm_back(
     struct db *db, const struct postbag_port *port, int64_t frames);
-/* Undoes that before close, if SQLite never opened the WAL. */
+/* Unmaps the -shm file before a close, if SQLite never opened the WAL. */
 void postbag__shm_forget(struct db *db);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See watch.h.  Engine thread. */
+/* See watch.h. Runs on the engine's thread. */
 #include "db/watch.h"
 
 #include <string.h>
@@ -47,7 +47,8 @@ int postbag__watch_step(
     } else if (!(reasons & POSTBAG_WOKEN) && now_us < w->next_us) {
         return POSTBAG_OK;
     }
-    /* first, so that the version includes a commit that ends in between */
+    /* Check the WAL before reading the version, so that the version includes
+     * any commit that finishes between the two. */
     if (now_us < w->until_us && postbag__wal_ends_with_commit(w->db))
         w->until_us = 0;
     err = SQL_GET_ROW(w->db, &w->version_pragma, "PRAGMA data_version");

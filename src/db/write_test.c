@@ -10,8 +10,11 @@
 #include "db/db.h"
 #include "db/write_turn.h"
 
-/* After an error of the disk, ext4 still grants access but refuses to open a file
- * for writing.  Closing one of SQLite's files would drop its locks. */
+/*
+ * After a disk error, ext4 still passes an access check but refuses to open a
+ * file for writing. So this opens a file. It uses the lock file, because
+ * closing one of SQLite's files would drop SQLite's locks.
+ */
 int postbag__test_access(
     struct db *db, const struct postbag_port *port, const char *lock_path)
 {

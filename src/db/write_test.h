@@ -13,16 +13,23 @@
 #include "base/shared.h"
 #include "db/handle.h"
 
-/* Writes nothing.  EIO if the database's files cannot be opened for writing.
- * lock_path: a lock file beside them that exists. */
+/*
+ * Returns EIO if the database's files cannot be opened for writing. It writes
+ * nothing. lock_path names an existing lock file in the same folder.
+ */
 POSTBAG_CHECK int postbag__test_access(
     struct db *db, const struct postbag_port *port, const char *lock_path);
 
-/* Identifies the frame after the last commit; 0: there is none. */
+/*
+ * Returns a nonzero fingerprint of the frame after the last commit, or 0 if
+ * there is no such frame.
+ */
 uint32_t postbag__uncommitted_frame(struct db *db);
 
-/* Makes a small durable commit.  Unless is_retry, it does nothing if that frame
- * belonged to a transaction that has committed since. */
+/*
+ * Makes a small durable commit as a test. Unless is_retry is set, it skips the
+ * test if no uncommitted frame remains once it has the write lock.
+ */
 POSTBAG_CHECK int postbag__test_commit(
     struct db *db, struct shared *shared, int is_retry);
 

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A turn at writing: the process's gate, the wait for SQLite's write lock, and
- * BEGIN IMMEDIATE.  SQLite's lock is unfair, so the threads of a process first
- * queue at the gate.
+ * A write turn has three steps: enter the process's gate, wait for SQLite's
+ * write lock, and run BEGIN IMMEDIATE. SQLite's lock is unfair, so the threads
+ * of a process first queue at the gate.
  *
  * lock_ms is the longest wait for another process during the turn; 0 keeps the
- * connection's own timeout.  After an error, such as EBUSY, nothing is held.
+ * connection's own timeout. After an error, such as EBUSY, neither the gate nor
+ * the lock is held.
  *
- * If the engine finds the database locked, it tries again with backoff.  If
- * others have committed meanwhile, it polls the lock briefly to meet the gap
- * between two commits.  Reserving more rows instead would mean more duplicates.
+ * If the engine finds the database locked, it tries again with backoff. If
+ * others have committed meanwhile, it polls the lock briefly, to get it between
+ * two of their commits. Reserving more rows per turn instead would cause more
+ * duplicates after a crash.
  */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H
@@ -19,11 +21,11 @@
 
 enum {
     TURN_GATE_MS = 50, /* the engine's wait at the gate */
-    /* Enough to meet the gap between two commits of a busy writer. */
+    /* Long enough to get the lock between two commits of a busy writer. */
     TURN_POLL_MS = 20
 };
 
-/* A turn with one transaction. */
+/* Begins a turn that has one transaction. */
 POSTBAG_CHECK int postbag__turn_begin(
     struct db *db, struct shared *shared, enum db_sync sync, uint32_t lock_ms);
 /* The same, with one time limit for the gate and the lock together. */
@@ -33,7 +35,7 @@ POSTBAG_CHECK int postbag__turn_begin_within(
 POSTBAG_CHECK int postbag__turn_end(
     struct db *db, struct shared *shared, int err);
 
-/* A turn with several transactions, which the caller begins and ends. */
+/* Starts a turn for several transactions, which the caller begins and ends. */
 POSTBAG_CHECK int postbag__turn_take(
     struct db *db, struct shared *shared, uint32_t gate_ms, uint32_t lock_ms);
 /* Ends either kind of turn, and rolls back what is open. */
