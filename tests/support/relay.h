@@ -90,9 +90,6 @@ int bench_tear_down(void **state);
 /* Opens the relay, and runs it until it holds the lease and its link is up. */
 struct relay *bench_up(struct bench *b);
 
-#define BENCH(name) \
-    cmocka_unit_test_setup_teardown(name, bench_set_up, bench_tear_down)
-
 /* Inserts `count` messages with plain SQL, on topics "PREFIX1", "PREFIX2" ... */
 void relay_put(struct relay *r, const char *prefix, int count);
 void relay_put_key(struct relay *r, const char *topic, const char *key);

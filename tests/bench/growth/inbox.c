@@ -181,11 +181,10 @@ static void run(const void *one, int rows)
     world_free(w);
 }
 
-static void test_no_cost_grows_with_the_inbox(void **state)
+PLAIN_CASE(test_no_cost_grows_with_the_inbox)
 {
     int missed = 0;
 
-    (void)state;
     for (size_t i = 0; i < COUNT(mixes); i++)
         missed += meter_compare(mixes[i].name, run, &mixes[i]);
     assert_int_equal(missed, 0);
@@ -193,8 +192,5 @@ static void test_no_cost_grows_with_the_inbox(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_cost_grows_with_the_inbox)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 enum { LONG_MS = 60000 };
 
 static struct tempdb t;
@@ -75,13 +77,12 @@ static int subscribe(void *filter, struct postbag_app *opened)
     return postbag_on(opened->engine, "c", filter, handle, NULL);
 }
 
-static void test_sends_and_receives_over_tls(void **state)
+CASE(test_sends_and_receives_over_tls)
 {
     struct broker *b =
         broker_start_mosquitto(&(struct broker_options){.tls = 1});
     char filter[] = "cmd/#";
 
-    (void)state;
     mqtt.ca_file = broker_file(b, "ca.pem");
     config.setup = subscribe;
     config.setup_ctx = filter;
@@ -98,12 +99,11 @@ static void test_sends_and_receives_over_tls(void **state)
     broker_stop(b);
 }
 
-static void test_connection_follows_the_options(void **state)
+CASE(test_connection_follows_the_options)
 {
     struct stat wal;
     char path[160];
 
-    (void)state;
     options.single_process = options.sector_padding = 1;
     assert_ok(open_at(nowhere));
     assert_int_equal(sql_get(app->db, "PRAGMA synchronous"), 2);
@@ -116,9 +116,8 @@ static void test_connection_follows_the_options(void **state)
     assert_true(wal.st_size > 0);
 }
 
-static void test_close_reports_a_forgotten_commit(void **state)
+CASE(test_close_reports_a_forgotten_commit)
 {
-    (void)state;
     assert_ok(open_at(nowhere));
     assert_ok(postbag_begin(app->writer));
     assert_ok(postbag_put_text(app->writer, "t", "x"));
@@ -126,11 +125,10 @@ static void test_close_reports_a_forgotten_commit(void **state)
     assert_has(last_line, "not committed");
 }
 
-static void test_close_reports_an_unfinished_write(void **state)
+CASE(test_close_reports_an_unfinished_write)
 {
     sqlite3_stmt *s;
 
-    (void)state;
     assert_ok(open_at(nowhere));
     sql_run(app->db, "CREATE TABLE t(x)");
     assert_ok(sqlite3_prepare_v2(
@@ -141,12 +139,11 @@ static void test_close_reports_an_unfinished_write(void **state)
 }
 
 /* A forked child lacks Paho's threads, so it could never connect. */
-static void test_child_of_a_running_engine_cannot_open(void **state)
+CASE(test_child_of_a_running_engine_cannot_open)
 {
     pid_t child;
     int status;
 
-    (void)state;
     options.start_jitter_ms = 86400000;
     assert_ok(open_at(nowhere));
     mqtt.uri = nowhere;
@@ -170,11 +167,10 @@ static void assert_refused(int err, const char *cause)
     assert_ok(postbag_app_close(app, 0));
 }
 
-static void test_failed_open_logs_the_cause(void **state)
+CASE(test_failed_open_logs_the_cause)
 {
     char filter[] = "#/a";
 
-    (void)state;
     assert_refused(open_at("ftp://127.0.0.1"), "uri");
     assert_refused(open_at(NULL), "uri");
     assert_refused(
@@ -192,16 +188,7 @@ static void test_failed_open_logs_the_cause(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_sends_and_receives_over_tls),
-        TEST_IN(test_connection_follows_the_options),
-        TEST_IN(test_close_reports_a_forgotten_commit),
-        TEST_IN(test_close_reports_an_unfinished_write),
-        TEST_IN(test_child_of_a_running_engine_cannot_open),
-        TEST_IN(test_failed_open_logs_the_cause),
-    };
-
     (void)unsetenv("http_proxy");
     (void)unsetenv("https_proxy");
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -14,6 +14,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 #define SECRET "correct-horse-battery"
 #define COMMANDS \
     "[consumer commands]\nfilter = gw/gw7/cmd/#\n" \
@@ -150,11 +152,10 @@ static void use(int (*setup)(void *, struct postbag_app *), const char *name)
 
 /* ---- consumers ---- */
 
-static void test_a_section_without_a_handler_is_a_pull_consumer(void **state)
+CASE(test_a_section_without_a_handler_is_a_pull_consumer)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
-    (void)state;
     use(with_section, "valve");
     assert_ok(open_with("reply_topics = res/#\nkeep_rows = 9",
         "client_id = gw7\ninbound_client_id = gw7-in\n" COMMANDS
@@ -193,21 +194,18 @@ static void assert_one_copy(const char *postbag, const char *name)
     assert_int_equal(handled, 1);
 }
 
-static void test_postbag_on_with_a_narrower_filter(void **state)
+CASE(test_postbag_on_with_a_narrower_filter)
 {
-    (void)state;
     assert_one_copy("single_connection = 1", "valve");
 }
 
-static void test_postbag_on_with_the_name_of_a_section(void **state)
+CASE(test_postbag_on_with_the_name_of_a_section)
 {
-    (void)state;
     assert_one_copy("", "commands");
 }
 
-static void test_postbag_on_needs_no_section_but_a_client_id(void **state)
+CASE(test_postbag_on_needs_no_section_but_a_client_id)
 {
-    (void)state;
     use(with_own, "valve");
     assert_ok(open_with("", "client_id = gw7"));
     assert_true(broker_wait(broker, "SUBACK to gw7-commands", 1));
@@ -218,9 +216,8 @@ static void test_postbag_on_needs_no_section_but_a_client_id(void **state)
     assert_has(lines, "needs client_id");
 }
 
-static void test_an_unknown_name_lists_the_consumers(void **state)
+CASE(test_an_unknown_name_lists_the_consumers)
 {
-    (void)state;
     use(with_section, "valve");
     assert_int_equal(
         open_with("", "client_id = gw7\n" COMMANDS), POSTBAG_ENOTFOUND);
@@ -241,9 +238,8 @@ static int credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-static void test_callbacks_work_but_options_are_refused(void **state)
+CASE(test_callbacks_work_but_options_are_refused)
 {
-    (void)state;
     mqtt.credentials = credentials;
     assert_ok(open_with("", ""));
     assert_string_equal(app->device, "");
@@ -258,12 +254,11 @@ static void test_callbacks_work_but_options_are_refused(void **state)
     assert_has(lines, "sets window: move it to [postbag]");
 }
 
-static void test_the_connection_follows_the_file(void **state)
+CASE(test_the_connection_follows_the_file)
 {
     char shm[160];
     int is_powersafe = -1;
 
-    (void)state;
     assert_ok(open_with("single_process = yes\nsector_padding = yes", ""));
     send_command("t");
     (void)snprintf(shm, sizeof(shm), "%s-shm", t.path);
@@ -274,9 +269,8 @@ static void test_the_connection_follows_the_file(void **state)
     assert_ok(postbag_app_close(app, LONG_MS));
 }
 
-static void test_a_missing_file_is_reported(void **state)
+CASE(test_a_missing_file_is_reported)
 {
-    (void)state;
     assert_int_equal(
         postbag_app_open_file(&app, path, &config), POSTBAG_ENOTFOUND);
     assert_has(lines, ".ini: No such file");
@@ -287,9 +281,8 @@ static void test_a_missing_file_is_reported(void **state)
 
 /* ---- the reader as library code ---- */
 
-static void test_the_environment_is_not_modified(void **state)
+CASE(test_the_environment_is_not_modified)
 {
-    (void)state;
     assert_ok(setenv("http_proxy", "http://127.0.0.1:1", 1));
     assert_ok(setenv("no_proxy", "127.0.0.1", 1));
     assert_ok(setenv("PAHO_C_CLIENT_USE_HTTP_PROXY", "TRUE", 1));
@@ -301,9 +294,8 @@ static void test_the_environment_is_not_modified(void **state)
     assert_has(lines, ".ini:6: uri: the environment has http_proxy");
 }
 
-static void test_no_secret_stays_in_freed_memory(void **state)
+CASE(test_no_secret_stays_in_freed_memory)
 {
-    (void)state;
     assert_ok(setenv("PASSWORD", SECRET, 1));
     watches_free = 1;
     assert_ok(open_with("", "username = u\npassword = " SECRET));
@@ -330,13 +322,12 @@ static void *read_often(void *failure)
     return NULL;
 }
 
-static void test_threads_read_at_the_same_time(void **state)
+CASE(test_threads_read_at_the_same_time)
 {
     static char rest[20000] = "client_id = ${v}\n";
     pthread_t other;
     void *result;
 
-    (void)state;
     for (int i = 0; i < 1000; i++)
         strcat(rest, i % 2 ? "; a comment\n" : "[mqtt]\n");
     write_file("[variables]\nv = hostname", strcat(rest, "[forward a]"));
@@ -349,21 +340,7 @@ static void test_threads_read_at_the_same_time(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_a_section_without_a_handler_is_a_pull_consumer),
-        TEST_IN(test_postbag_on_with_a_narrower_filter),
-        TEST_IN(test_postbag_on_with_the_name_of_a_section),
-        TEST_IN(test_postbag_on_needs_no_section_but_a_client_id),
-        TEST_IN(test_an_unknown_name_lists_the_consumers),
-        TEST_IN(test_callbacks_work_but_options_are_refused),
-        TEST_IN(test_the_connection_follows_the_file),
-        TEST_IN(test_a_missing_file_is_reported),
-        TEST_IN(test_the_environment_is_not_modified),
-        TEST_IN(test_no_secret_stays_in_freed_memory),
-        TEST_IN(test_threads_read_at_the_same_time),
-    };
-
     (void)unsetenv("http_proxy");
     (void)unsetenv("https_proxy");
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -13,6 +13,8 @@
 #include "contract_groups.h"
 #include "contract_support.h"
 
+#define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
+
 /* ---- lock_file ---------------------------------------------------------- */
 
 static int lock(const char *path, struct postbag_lock **out)
@@ -25,7 +27,7 @@ static void unlock(struct postbag_lock *l)
     port->unlock_file(port->ctx, l);
 }
 
-static void test_lock_taken_excludes_within_the_process(void **state)
+CASE(test_lock_taken_excludes_within_the_process)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *first = NULL;
@@ -38,7 +40,7 @@ static void test_lock_taken_excludes_within_the_process(void **state)
     unlock(second);
 }
 
-static void test_lock_other_file_is_independent(void **state)
+CASE(test_lock_other_file_is_independent)
 {
     struct postbag_lock *first = NULL;
     struct postbag_lock *second = NULL;
@@ -49,7 +51,7 @@ static void test_lock_other_file_is_independent(void **state)
     unlock(second);
 }
 
-static void test_lock_survives_closing_another_descriptor(void **state)
+CASE(test_lock_survives_closing_another_descriptor)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -64,7 +66,7 @@ static void test_lock_survives_closing_another_descriptor(void **state)
     unlock(l);
 }
 
-static void test_lock_folder_missing_is_an_error_not_busy(void **state)
+CASE(test_lock_folder_missing_is_an_error_not_busy)
 {
     struct postbag_lock *l = NULL;
     int err = lock(in_folder(*state, "none/lock"), &l);
@@ -73,7 +75,7 @@ static void test_lock_folder_missing_is_an_error_not_busy(void **state)
     assert_int_not_equal(err, POSTBAG_EBUSY);
 }
 
-static void test_lock_taken_excludes_another_process(void **state)
+CASE(test_lock_taken_excludes_another_process)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -116,7 +118,7 @@ static pid_t fork_holder(const char *path)
     return child;
 }
 
-static void test_lock_is_released_when_its_holder_is_killed(void **state)
+CASE(test_lock_is_released_when_its_holder_is_killed)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -147,7 +149,7 @@ static void expect_content(const char *path, const char *text)
     assert_string_equal(buf, text);
 }
 
-static void test_replace_with_shorter_content_leaves_no_old_bytes(void **state)
+CASE(test_replace_with_shorter_content_leaves_no_old_bytes)
 {
     const char *path = in_folder(*state, "state");
 
@@ -160,7 +162,7 @@ static void test_replace_with_shorter_content_leaves_no_old_bytes(void **state)
     assert_int_equal(count_entries(*state), 1);
 }
 
-static void test_replace_creates_a_missing_parent_folder(void **state)
+CASE(test_replace_creates_a_missing_parent_folder)
 {
     const char *path = in_folder(*state, "run/state");
 
@@ -170,13 +172,13 @@ static void test_replace_creates_a_missing_parent_folder(void **state)
     expect_content(path, "y");
 }
 
-static void test_replace_two_folders_missing_is_an_error(void **state)
+CASE(test_replace_two_folders_missing_is_an_error)
 {
     assert_true(replace(in_folder(*state, "a/b/state"), "x") < 0);
     assert_int_equal(count_entries(*state), 0);
 }
 
-static void test_replace_of_a_folder_fails_and_leaves_no_file(void **state)
+CASE(test_replace_of_a_folder_fails_and_leaves_no_file)
 {
     const char *path = in_folder(*state, "state");
 
@@ -220,7 +222,7 @@ static void read_on(void *arg)
     }
 }
 
-static void test_replace_is_atomic_for_a_concurrent_reader(void **state)
+CASE(test_replace_is_atomic_for_a_concurrent_reader)
 {
     struct reading r = {.path = in_folder(*state, "state")};
     char longer[LONG];
@@ -248,7 +250,7 @@ static void test_replace_is_atomic_for_a_concurrent_reader(void **state)
 
 /* ---- read_file, machine_id, file_id -------------------------------------- */
 
-static void test_read_returns_the_latest_content(void **state)
+CASE(test_read_returns_the_latest_content)
 {
     const char *path = in_folder(*state, "note");
     char buf[8];
@@ -273,7 +275,7 @@ static void test_read_returns_the_latest_content(void **state)
     assert_int_equal(len, 0);
 }
 
-static void test_read_a_folder_is_an_error(void **state)
+CASE(test_read_a_folder_is_an_error)
 {
     char buf[8];
     size_t len = 9;
@@ -285,7 +287,7 @@ static void test_read_a_folder_is_an_error(void **state)
         POSTBAG_EIO);
 }
 
-static void test_file_id_is_stable_and_differs_for_a_copy(void **state)
+CASE(test_file_id_is_stable_and_differs_for_a_copy)
 {
     char path[256];
     char other[256];
@@ -310,7 +312,7 @@ static void test_file_id_is_stable_and_differs_for_a_copy(void **state)
     assert_true(first == second);
 }
 
-static void test_file_size_follows_the_file(void **state)
+CASE(test_file_size_follows_the_file)
 {
     const char *path = in_folder(*state, "file");
     int64_t size = -1;
@@ -324,13 +326,12 @@ static void test_file_size_follows_the_file(void **state)
     assert_int_equal(size, 5);
 }
 
-static void test_machine_id_is_stable(void **state)
+PLAIN_CASE(test_machine_id_is_stable)
 {
     uint8_t first[16];
     uint8_t second[16];
     int err;
 
-    (void)state;
     if (port->machine_id == NULL)
         skip();
     err = port->machine_id(port->ctx, first);
@@ -343,7 +344,7 @@ static void test_machine_id_is_stable(void **state)
 
 /* ---- storage_check ------------------------------------------------------ */
 
-static void test_storage_local_folder_is_fine(void **state)
+CASE(test_storage_local_folder_is_fine)
 {
     const char *path = in_folder(*state, "app.db");
 
@@ -352,8 +353,7 @@ static void test_storage_local_folder_is_fine(void **state)
     assert_int_equal(port->storage_check(port->ctx, path), POSTBAG_OK);
 }
 
-static void test_storage_missing_folder_fails_but_not_with_estorage(
-    void **state)
+CASE(test_storage_missing_folder_fails_but_not_with_estorage)
 {
     int err = port->storage_check(port->ctx, in_folder(*state, "none/app.db"));
 
@@ -377,7 +377,7 @@ static char *map(const char *path, off_t bytes, size_t len)
     return at;
 }
 
-static void test_pages_reserved_have_blocks_and_are_unchanged(void **state)
+CASE(test_pages_reserved_have_blocks_and_are_unchanged)
 {
     const char *path = in_folder(*state, "mapped");
     const size_t len = 8 * (size_t)sysconf(_SC_PAGESIZE);
@@ -398,7 +398,7 @@ static void test_pages_reserved_have_blocks_and_are_unchanged(void **state)
 
 /* Pages beyond the end of the file stand in for a full disk: in both cases a
    write would raise SIGBUS. */
-static void test_pages_that_cannot_be_reserved_return_enospc(void **state)
+CASE(test_pages_that_cannot_be_reserved_return_enospc)
 {
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
     char *at;
@@ -412,7 +412,7 @@ static void test_pages_that_cannot_be_reserved_return_enospc(void **state)
     assert_int_equal(munmap(at, 3 * page), 0);
 }
 
-static void test_room_is_reported_whether_or_not_the_file_exists(void **state)
+CASE(test_room_is_reported_whether_or_not_the_file_exists)
 {
     const char *path = in_folder(*state, "app.db");
     struct postbag_room before;
@@ -429,7 +429,7 @@ static void test_room_is_reported_whether_or_not_the_file_exists(void **state)
     assert_int_equal(after.size_bytes, before.size_bytes);
 }
 
-static void test_room_folder_missing_is_an_error(void **state)
+CASE(test_room_folder_missing_is_an_error)
 {
     struct postbag_room room;
 
@@ -441,30 +441,5 @@ static void test_room_folder_missing_is_an_error(void **state)
 
 int run_file_contract(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN_FOLDER(test_lock_taken_excludes_within_the_process),
-        TEST_IN_FOLDER(test_lock_other_file_is_independent),
-        TEST_IN_FOLDER(test_lock_survives_closing_another_descriptor),
-        TEST_IN_FOLDER(test_lock_folder_missing_is_an_error_not_busy),
-        TEST_IN_FOLDER(test_lock_taken_excludes_another_process),
-        TEST_IN_FOLDER(test_lock_is_released_when_its_holder_is_killed),
-        TEST_IN_FOLDER(test_replace_with_shorter_content_leaves_no_old_bytes),
-        TEST_IN_FOLDER(test_replace_creates_a_missing_parent_folder),
-        TEST_IN_FOLDER(test_replace_two_folders_missing_is_an_error),
-        TEST_IN_FOLDER(test_replace_of_a_folder_fails_and_leaves_no_file),
-        TEST_IN_FOLDER(test_replace_is_atomic_for_a_concurrent_reader),
-        TEST_IN_FOLDER(test_read_returns_the_latest_content),
-        TEST_IN_FOLDER(test_read_a_folder_is_an_error),
-        TEST_IN_FOLDER(test_file_id_is_stable_and_differs_for_a_copy),
-        TEST_IN_FOLDER(test_file_size_follows_the_file),
-        cmocka_unit_test(test_machine_id_is_stable),
-        TEST_IN_FOLDER(test_storage_local_folder_is_fine),
-        TEST_IN_FOLDER(test_storage_missing_folder_fails_but_not_with_estorage),
-        TEST_IN_FOLDER(test_pages_reserved_have_blocks_and_are_unchanged),
-        TEST_IN_FOLDER(test_pages_that_cannot_be_reserved_return_enospc),
-        TEST_IN_FOLDER(test_room_is_reported_whether_or_not_the_file_exists),
-        TEST_IN_FOLDER(test_room_folder_missing_is_an_error),
-    };
-
-    return cmocka_run_group_tests_name("port: files", tests, NULL, NULL);
+    return run_case_group("port: files", NULL, NULL);
 }

@@ -37,11 +37,10 @@ static void drop(struct postbag_gate *g)
     port->gate_free(port->ctx, g);
 }
 
-static void test_gate_free_is_entered_even_after_the_deadline(void **state)
+PLAIN_CASE(test_gate_free_is_entered_even_after_the_deadline)
 {
     struct postbag_gate *g = make();
 
-    (void)state;
     assert_int_equal(enter(g, in_ms(PATIENCE_MS)), POSTBAG_OK);
     leave(g);
     assert_int_equal(enter(g, 0), POSTBAG_OK);
@@ -51,12 +50,11 @@ static void test_gate_free_is_entered_even_after_the_deadline(void **state)
     drop(g);
 }
 
-static void test_gate_held_returns_ebusy_only_at_the_deadline(void **state)
+PLAIN_CASE(test_gate_held_returns_ebusy_only_at_the_deadline)
 {
     struct postbag_gate *g = make();
     int64_t until_us;
 
-    (void)state;
     assert_int_equal(enter(g, 0), POSTBAG_OK);
     assert_int_equal(enter(g, 0), POSTBAG_EBUSY);
     until_us = now_us() + 15300;
@@ -68,12 +66,11 @@ static void test_gate_held_returns_ebusy_only_at_the_deadline(void **state)
     drop(g);
 }
 
-static void test_gate_waiter_does_not_spin(void **state)
+PLAIN_CASE(test_gate_waiter_does_not_spin)
 {
     struct postbag_gate *g = make();
     clock_t from = clock();
 
-    (void)state;
     assert_int_equal(enter(g, 0), POSTBAG_OK);
     assert_int_equal(enter(g, in_ms(200)), POSTBAG_EBUSY);
     assert_true(clock() - from < CLOCKS_PER_SEC / 10);
@@ -179,13 +176,12 @@ static void expect_all_counted(const struct match *m)
 /* With a FIFO queue, no thread enters twice in a row while another waits.  A
    thread that is preempted before it queues up misses its turn, so some repeats
    are allowed.  With a plain mutex, nearly all entries are repeats. */
-static void test_gate_is_exclusive_and_fair_under_contention(void **state)
+PLAIN_CASE(test_gate_is_exclusive_and_fair_under_contention)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {0};
     unsigned i;
 
-    (void)state;
     need_threads();
     play_match(&m, players);
     expect_all_counted(&m);
@@ -196,13 +192,12 @@ static void test_gate_is_exclusive_and_fair_under_contention(void **state)
 
 /* Two threads keep timing out and retrying, from any position in the queue.
    The other two must still get their turns. */
-static void test_gate_queue_stays_intact_when_waiters_time_out(void **state)
+PLAIN_CASE(test_gate_queue_stays_intact_when_waiters_time_out)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {
         {.patience_us = 7}, {0}, {.patience_us = 45}, {0}};
 
-    (void)state;
     need_threads();
     play_match(&m, players);
     expect_all_counted(&m);
@@ -217,12 +212,11 @@ static void leave_for_holder(void *arg)
     leave(arg);
 }
 
-static void test_gate_can_be_released_by_another_thread(void **state)
+PLAIN_CASE(test_gate_can_be_released_by_another_thread)
 {
     struct postbag_gate *g = make();
     struct postbag_thread *t;
 
-    (void)state;
     need_threads();
     assert_int_equal(enter(g, 0), POSTBAG_OK);
     t = start(leave_for_holder, g);
@@ -230,20 +224,6 @@ static void test_gate_can_be_released_by_another_thread(void **state)
     join(t);
     leave(g);
     drop(g);
-}
-
-int run_gate_contract(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_gate_free_is_entered_even_after_the_deadline),
-        cmocka_unit_test(test_gate_held_returns_ebusy_only_at_the_deadline),
-        cmocka_unit_test(test_gate_waiter_does_not_spin),
-        cmocka_unit_test(test_gate_is_exclusive_and_fair_under_contention),
-        cmocka_unit_test(test_gate_queue_stays_intact_when_waiters_time_out),
-        cmocka_unit_test(test_gate_can_be_released_by_another_thread),
-    };
-
-    return cmocka_run_group_tests_name("port: gate", tests, NULL, NULL);
 }
 
 /* ---- Threads ------------------------------------------------------------ */
@@ -261,13 +241,12 @@ static void look(void *arg)
     (void)pthread_sigmask(SIG_BLOCK, NULL, &s->mask);
 }
 
-static void test_thread_started_and_joined_ran_once(void **state)
+PLAIN_CASE(test_thread_started_and_joined_ran_once)
 {
     struct seen s = {0};
     struct postbag_thread *t;
     int niceness;
 
-    (void)state;
     need_threads();
     for (niceness = 0; niceness <= 19; niceness++) {
         assert_int_equal(
@@ -278,7 +257,7 @@ static void test_thread_started_and_joined_ran_once(void **state)
     }
 }
 
-static void test_thread_started_has_all_signals_blocked(void **state)
+PLAIN_CASE(test_thread_started_has_all_signals_blocked)
 {
     /* qemu has no signals above 62, even on MIPS, which has 127. */
     const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
@@ -288,7 +267,6 @@ static void test_thread_started_has_all_signals_blocked(void **state)
     sigset_t after;
     size_t i;
 
-    (void)state;
     need_threads();
     (void)pthread_sigmask(SIG_BLOCK, NULL, &before);
     join(start(look, &s));
@@ -300,12 +278,7 @@ static void test_thread_started_has_all_signals_blocked(void **state)
     }
 }
 
-int run_thread_contract(void)
+int run_gate_contract(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_thread_started_and_joined_ran_once),
-        cmocka_unit_test(test_thread_started_has_all_signals_blocked),
-    };
-
-    return cmocka_run_group_tests_name("port: threads", tests, NULL, NULL);
+    return run_case_group("port: gate and threads", NULL, NULL);
 }

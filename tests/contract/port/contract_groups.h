@@ -5,9 +5,7 @@
 
 int run_time_contract(void);
 int run_wake_contract(void);
-int run_watch_contract(void);
 int run_gate_contract(void);
-int run_thread_contract(void);
 int run_file_contract(void);
 
 #endif

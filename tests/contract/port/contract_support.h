@@ -5,15 +5,12 @@
 #define POSTBAG_CONTRACT_SUPPORT_H
 
 #include <limits.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
 
-#include <cmocka.h>
-
+#include "../../support/cases.h"
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
@@ -56,8 +53,5 @@ _Noreturn void stay(void);
 void need_threads(void);
 struct postbag_thread *start(void (*run)(void *), void *arg);
 void join(struct postbag_thread *t);
-
-#define TEST_IN_FOLDER(name) \
-    cmocka_unit_test_setup_teardown(name, folder_setup, folder_teardown)
 
 #endif

@@ -9,9 +9,8 @@
 
 #define IDS 20000
 
-static void test_table_has_all_required_functions(void **state)
+PLAIN_CASE(test_table_has_all_required_functions)
 {
-    (void)state;
     assert_true(port->struct_size >= sizeof(struct postbag_port));
     assert_true(port->wall_ms && port->mono_us && port->boot_id);
     assert_true(port->random && port->uuid);
@@ -23,12 +22,11 @@ static void test_table_has_all_required_functions(void **state)
     assert_true(!port->thread_start == !port->thread_join);
 }
 
-static void test_mono_clock_never_goes_back(void **state)
+PLAIN_CASE(test_mono_clock_never_goes_back)
 {
     int64_t last = now_us();
     int i;
 
-    (void)state;
     for (i = 0; i < 200000; i++) {
         int64_t now = now_us();
 
@@ -38,14 +36,13 @@ static void test_mono_clock_never_goes_back(void **state)
 }
 
 /* Compares the monotonic clock with the CPU time of a busy loop. */
-static void test_mono_clock_counts_microseconds(void **state)
+PLAIN_CASE(test_mono_clock_counts_microseconds)
 {
     const clock_t busy = CLOCKS_PER_SEC / 20;
     int64_t from_us = now_us();
     clock_t from = clock();
     int64_t took_us;
 
-    (void)state;
     while (clock() - from < busy)
         ;
     took_us = now_us() - from_us;
@@ -53,23 +50,21 @@ static void test_mono_clock_counts_microseconds(void **state)
     assert_true(took_us < (int64_t)PATIENCE_MS * 1000);
 }
 
-static void test_wall_clock_returns_unix_time(void **state)
+PLAIN_CASE(test_wall_clock_returns_unix_time)
 {
     int64_t before_s = time(NULL);
     int64_t wall_ms = port->wall_ms(port->ctx);
 
-    (void)state;
     assert_true(wall_ms / 1000 >= before_s - 1);
     assert_true(wall_ms / 1000 <= (int64_t)time(NULL) + 1);
 }
 
-static void test_boot_id_read_twice_is_the_same(void **state)
+PLAIN_CASE(test_boot_id_read_twice_is_the_same)
 {
     const uint8_t nothing[16] = {0};
     uint8_t first[16] = {0};
     uint8_t second[16] = {0};
 
-    (void)state;
     assert_int_equal(port->boot_id(port->ctx, first), POSTBAG_OK);
     assert_int_equal(port->boot_id(port->ctx, second), POSTBAG_OK);
     assert_memory_equal(first, second, sizeof(first));
@@ -77,25 +72,23 @@ static void test_boot_id_read_twice_is_the_same(void **state)
 }
 
 /* The kernel may return a request of 4 KiB in several parts. */
-static void test_random_large_buffer_is_filled_to_the_end(void **state)
+PLAIN_CASE(test_random_large_buffer_is_filled_to_the_end)
 {
     const uint8_t nothing[16] = {0};
     uint8_t buf[4096 + 1] = {0};
     size_t at;
 
-    (void)state;
     assert_int_equal(port->random(port->ctx, buf, 4096), POSTBAG_OK);
     for (at = 0; at < 4096; at += sizeof(nothing))
         assert_memory_not_equal(buf + at, nothing, sizeof(nothing));
     assert_int_equal(buf[4096], 0);
 }
 
-static void test_random_two_calls_differ(void **state)
+PLAIN_CASE(test_random_two_calls_differ)
 {
     uint8_t first[16];
     uint8_t second[16];
 
-    (void)state;
     assert_int_equal(port->random(port->ctx, first, 16), POSTBAG_OK);
     assert_int_equal(port->random(port->ctx, second, 16), POSTBAG_OK);
     assert_memory_not_equal(first, second, 16);
@@ -107,12 +100,11 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, 16);
 }
 
-static void test_uuid_values_are_distinct_and_version_4(void **state)
+PLAIN_CASE(test_uuid_values_are_distinct_and_version_4)
 {
     uint8_t(*ids)[16] = malloc(IDS * sizeof(*ids));
     size_t i;
 
-    (void)state;
     assert_non_null(ids);
     for (i = 0; i < IDS; i++) {
         assert_int_equal(port->uuid(port->ctx, ids[i]), POSTBAG_OK);
@@ -127,16 +119,5 @@ static void test_uuid_values_are_distinct_and_version_4(void **state)
 
 int run_time_contract(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table_has_all_required_functions),
-        cmocka_unit_test(test_mono_clock_never_goes_back),
-        cmocka_unit_test(test_mono_clock_counts_microseconds),
-        cmocka_unit_test(test_wall_clock_returns_unix_time),
-        cmocka_unit_test(test_boot_id_read_twice_is_the_same),
-        cmocka_unit_test(test_random_large_buffer_is_filled_to_the_end),
-        cmocka_unit_test(test_random_two_calls_differ),
-        cmocka_unit_test(test_uuid_values_are_distinct_and_version_4),
-    };
-
-    return cmocka_run_group_tests_name("port: time and ids", tests, NULL, NULL);
+    return run_case_group("port: time and ids", NULL, NULL);
 }

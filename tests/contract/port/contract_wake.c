@@ -11,6 +11,8 @@
 #include "contract_groups.h"
 #include "contract_support.h"
 
+#define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
+
 static struct postbag_wake *make(void)
 {
     struct postbag_wake *w = NULL;
@@ -32,13 +34,12 @@ static unsigned wait_for(struct postbag_wake *w, int64_t ms)
 
 /* ---- wake and wait ------------------------------------------------------ */
 
-static void test_wait_does_not_time_out_early(void **state)
+PLAIN_CASE(test_wait_does_not_time_out_early)
 {
     const int64_t lengths_us[] = {0, 1, 70, 999, 1000, 1001, 20300};
     struct postbag_wake *w = make();
     size_t i;
 
-    (void)state;
     for (i = 0; i < sizeof(lengths_us) / sizeof(lengths_us[0]); i++) {
         int64_t until_us = now_us() + lengths_us[i];
 
@@ -49,43 +50,39 @@ static void test_wait_does_not_time_out_early(void **state)
     drop(w);
 }
 
-static void test_wait_does_not_spin(void **state)
+PLAIN_CASE(test_wait_does_not_spin)
 {
     struct postbag_wake *w = make();
     clock_t from = clock();
 
-    (void)state;
     assert_int_equal(wait_for(w, 200), 0);
     assert_true(clock() - from < CLOCKS_PER_SEC / 10);
     drop(w);
 }
 
-static void test_wait_with_a_past_deadline_returns_at_once(void **state)
+PLAIN_CASE(test_wait_with_a_past_deadline_returns_at_once)
 {
     struct postbag_wake *w = make();
 
-    (void)state;
     assert_int_equal(port->wait(port->ctx, w, INT64_MIN), 0);
     assert_int_equal(port->wait(port->ctx, w, 0), 0);
     drop(w);
 }
 
-static void test_wait_sees_an_earlier_wake(void **state)
+PLAIN_CASE(test_wait_sees_an_earlier_wake)
 {
     struct postbag_wake *w = make();
 
-    (void)state;
     port->wake(port->ctx, w);
     assert_int_equal(port->wait(port->ctx, w, INT64_MAX), POSTBAG_WOKEN);
     assert_int_equal(wait_for(w, 5), 0);
     drop(w);
 }
 
-static void test_wait_merges_several_wakes_into_one(void **state)
+PLAIN_CASE(test_wait_merges_several_wakes_into_one)
 {
     struct postbag_wake *w = make();
 
-    (void)state;
     port->wake(port->ctx, w);
     port->wake(port->ctx, w);
     port->wake(port->ctx, w);
@@ -112,14 +109,13 @@ static void play(void *arg)
     }
 }
 
-static void test_wake_from_another_thread_ends_each_wait(void **state)
+PLAIN_CASE(test_wake_from_another_thread_ends_each_wait)
 {
     struct game g = {0};
     struct postbag_thread *t;
     unsigned bad = 0;
     int i;
 
-    (void)state;
     need_threads();
     g.here = make();
     g.there = make();
@@ -134,20 +130,6 @@ static void test_wake_from_another_thread_ends_each_wait(void **state)
     assert_int_equal(g.bad, 0);
     drop(g.here);
     drop(g.there);
-}
-
-int run_wake_contract(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_wait_does_not_time_out_early),
-        cmocka_unit_test(test_wait_does_not_spin),
-        cmocka_unit_test(test_wait_with_a_past_deadline_returns_at_once),
-        cmocka_unit_test(test_wait_sees_an_earlier_wake),
-        cmocka_unit_test(test_wait_merges_several_wakes_into_one),
-        cmocka_unit_test(test_wake_from_another_thread_ends_each_wait),
-    };
-
-    return cmocka_run_group_tests_name("port: wake", tests, NULL, NULL);
 }
 
 /* ---- wake_watch --------------------------------------------------------- */
@@ -180,7 +162,7 @@ static void expect_quiet(struct postbag_wake *w)
     fail_msg("woken again and again with nothing written");
 }
 
-static void test_watch_write_by_another_process_is_seen(void **state)
+CASE(test_watch_write_by_another_process_is_seen)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -197,7 +179,7 @@ static void test_watch_write_by_another_process_is_seen(void **state)
     drop(w);
 }
 
-static void test_watch_write_by_this_process_is_seen(void **state)
+CASE(test_watch_write_by_this_process_is_seen)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -209,7 +191,7 @@ static void test_watch_write_by_this_process_is_seen(void **state)
     drop(w);
 }
 
-static void test_watch_sees_a_file_that_is_created_later(void **state)
+CASE(test_watch_sees_a_file_that_is_created_later)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -223,7 +205,7 @@ static void test_watch_sees_a_file_that_is_created_later(void **state)
     drop(w);
 }
 
-static void test_watch_sees_a_recreated_file(void **state)
+CASE(test_watch_sees_a_recreated_file)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -245,7 +227,7 @@ static void test_watch_sees_a_recreated_file(void **state)
 }
 
 /* The file is deleted and recreated before the next wait. */
-static void test_watch_file_swapped_between_waits_is_seen(void **state)
+CASE(test_watch_file_swapped_between_waits_is_seen)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -261,7 +243,7 @@ static void test_watch_file_swapped_between_waits_is_seen(void **state)
     drop(w);
 }
 
-static void test_watch_file_renamed_follows_the_name(void **state)
+CASE(test_watch_file_renamed_follows_the_name)
 {
     char away[PATH_MAX];
     const char *path;
@@ -284,7 +266,7 @@ static void test_watch_file_renamed_follows_the_name(void **state)
     drop(w);
 }
 
-static void test_watch_other_files_do_not_wake(void **state)
+CASE(test_watch_other_files_do_not_wake)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -301,7 +283,7 @@ static void test_watch_other_files_do_not_wake(void **state)
     drop(w);
 }
 
-static void test_watch_second_path_replaces_the_first(void **state)
+CASE(test_watch_second_path_replaces_the_first)
 {
     char first[PATH_MAX];
     const char *second;
@@ -320,7 +302,7 @@ static void test_watch_second_path_replaces_the_first(void **state)
     drop(w);
 }
 
-static void test_watch_and_wake_are_both_reported(void **state)
+CASE(test_watch_and_wake_are_both_reported)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -337,7 +319,7 @@ static void test_watch_and_wake_are_both_reported(void **state)
     drop(w);
 }
 
-static void test_watch_folder_missing_is_an_error(void **state)
+CASE(test_watch_folder_missing_is_an_error)
 {
     const char *path = in_folder(*state, "none/a-wal");
     struct postbag_wake *w;
@@ -380,7 +362,7 @@ static void spin(int64_t us)
 }
 
 /* Another thread creates the file just before, during or after wake_watch. */
-static void test_watch_racing_with_file_creation_misses_no_change(void **state)
+CASE(test_watch_racing_with_file_creation_misses_no_change)
 {
     struct making m = {.path = in_folder(*state, "a-wal")};
     struct postbag_wake *w;
@@ -429,7 +411,7 @@ static bool is_locked(const char *path)
 }
 
 /* SQLite's locks are POSIX locks: any close() of the file would drop them. */
-static void test_watch_does_not_release_posix_locks(void **state)
+CASE(test_watch_does_not_release_posix_locks)
 {
     const char *path = in_folder(*state, "a-wal");
     struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -449,22 +431,7 @@ static void test_watch_does_not_release_posix_locks(void **state)
     assert_false(is_locked(path));
 }
 
-int run_watch_contract(void)
+int run_wake_contract(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN_FOLDER(test_watch_write_by_another_process_is_seen),
-        TEST_IN_FOLDER(test_watch_write_by_this_process_is_seen),
-        TEST_IN_FOLDER(test_watch_sees_a_file_that_is_created_later),
-        TEST_IN_FOLDER(test_watch_sees_a_recreated_file),
-        TEST_IN_FOLDER(test_watch_file_swapped_between_waits_is_seen),
-        TEST_IN_FOLDER(test_watch_file_renamed_follows_the_name),
-        TEST_IN_FOLDER(test_watch_other_files_do_not_wake),
-        TEST_IN_FOLDER(test_watch_second_path_replaces_the_first),
-        TEST_IN_FOLDER(test_watch_and_wake_are_both_reported),
-        TEST_IN_FOLDER(test_watch_folder_missing_is_an_error),
-        TEST_IN_FOLDER(test_watch_racing_with_file_creation_misses_no_change),
-        TEST_IN_FOLDER(test_watch_does_not_release_posix_locks),
-    };
-
-    return cmocka_run_group_tests_name("port: watch", tests, NULL, NULL);
+    return run_case_group("port: wake and watch", NULL, NULL);
 }

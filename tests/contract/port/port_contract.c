@@ -13,6 +13,5 @@ int port_contract_run(const struct postbag_port *under_test)
     failed = run_time_contract();
     if (failed != 0)
         return failed; /* the other groups depend on the clock */
-    return run_wake_contract() + run_watch_contract() + run_gate_contract() +
-           run_thread_contract() + run_file_contract();
+    return run_wake_contract() + run_gate_contract() + run_file_contract();
 }

@@ -13,7 +13,7 @@ static int refusal; /* an errno; 0: none */
     (refusal != 0 ? (errno = refusal, -1) : syscall(__VA_ARGS__))
 #include "inode.c" /* NOLINT(bugprone-suspicious-include) */
 
-static void test_file_id_and_size_match_stat(void **state)
+CASE_WITH(folder_setup, folder_teardown, test_file_id_and_size_match_stat)
 {
     static const int refusals[] = {0, ENOSYS, EPERM, ENOENT};
     const char *path = in_folder(*state, "file");
@@ -38,9 +38,5 @@ static void test_file_id_and_size_match_stat(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN_FOLDER(test_file_id_and_size_match_stat),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -22,9 +22,10 @@
 #include "port_contract.h"
 #include "postbag/linux.h"
 
-static void test_table_is_a_singleton_and_has_no_hook(void **state)
+#define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
+
+PLAIN_CASE(test_table_is_a_singleton_and_has_no_hook)
 {
-    (void)state;
     assert_ptr_equal(postbag_linux_port(), postbag_linux_port());
     assert_null(postbag_linux_port()->hook);
 }
@@ -37,11 +38,10 @@ static int64_t boottime_us(void)
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-static void test_mono_clock_is_clock_boottime(void **state)
+PLAIN_CASE(test_mono_clock_is_clock_boottime)
 {
     int i;
 
-    (void)state;
     for (i = 0; i < 1000; i++) {
         int64_t before = boottime_us();
         int64_t now = now_us();
@@ -69,7 +69,7 @@ static void make_ids(uint8_t (*ids)[16], size_t count)
 
 /* Each of two processes generates half of the ids.  Set
    POSTBAG_TEST_IDS=1000000 for a long run. */
-static void test_uuid_values_of_concurrent_processes_are_distinct(void **state)
+PLAIN_CASE(test_uuid_values_of_concurrent_processes_are_distinct)
 {
     const char *wish = getenv("POSTBAG_TEST_IDS");
     size_t half = (wish ? strtoul(wish, NULL, 10) : 200000) / 2;
@@ -79,7 +79,6 @@ static void test_uuid_values_of_concurrent_processes_are_distinct(void **state)
     pid_t children[2];
     size_t i;
 
-    (void)state;
     assert_ptr_not_equal(ids, MAP_FAILED);
     for (i = 0; i < 2; i++) {
         children[i] = fork();
@@ -95,50 +94,11 @@ static void test_uuid_values_of_concurrent_processes_are_distinct(void **state)
     assert_int_equal(munmap(ids, bytes), 0);
 }
 
-/* ---- Threads ------------------------------------------------------------ */
-
-struct seen {
-    int niceness;
-    int policy;
-    char name[16];
-    size_t stack_bytes;
-};
-
-static void look(void *arg)
-{
-    struct seen *s = arg;
-    pthread_attr_t attr;
-
-    s->niceness = getpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid));
-    s->policy = (int)syscall(SYS_sched_getscheduler, 0); /* musl has a stub */
-    (void)pthread_getname_np(pthread_self(), s->name, sizeof(s->name));
-    if (pthread_getattr_np(pthread_self(), &attr) != 0)
-        return;
-    (void)pthread_attr_getstacksize(&attr, &s->stack_bytes);
-    (void)pthread_attr_destroy(&attr);
-}
-
-static void test_thread_gets_its_niceness_name_and_a_small_stack(void **state)
-{
-    int before = getpriority(PRIO_PROCESS, 0);
-    struct postbag_thread *t;
-    struct seen s = {0};
-
-    (void)state;
-    assert_true(before < 11);
-    assert_int_equal(port->thread_start(port->ctx, &t,
-                         "postbag-with-a-long-name", 11, look, &s),
-        POSTBAG_OK);
-    join(t);
-    assert_int_equal(s.niceness, 11);
-    assert_int_equal(s.policy, SCHED_BATCH);
-    assert_string_equal(s.name, "postbag-with-a-");
-    assert_true(s.stack_bytes >= 256u * 1024);
-    assert_true(s.stack_bytes < 1024u * 1024);
-    assert_int_equal(getpriority(PRIO_PROCESS, 0), before);
-}
-
 /* ---- Interruption by signals ------------------------------------------- */
+
+/* These cases must come before the first one that starts a thread.  After a
+   signal handler, qemu-i386 7.2 leaves a thread with the thread-local storage of
+   the most recently started thread. */
 
 static atomic_int alarms;
 
@@ -174,12 +134,11 @@ static bool needs_more_alarms(int64_t end_us)
     return atomic_load(&alarms) <= 5 && now_us() < end_us;
 }
 
-static void test_wait_does_not_time_out_early_on_signals(void **state)
+CASE_WITH(catch_alarms, NULL, test_wait_does_not_time_out_early_on_signals)
 {
     struct postbag_wake *w = NULL;
     int64_t end_us = in_ms(PATIENCE_MS);
 
-    (void)state;
     assert_int_equal(port->wake_new(port->ctx, &w), POSTBAG_OK);
     ring_every_ms(1);
     do {
@@ -195,15 +154,14 @@ static void test_wait_does_not_time_out_early_on_signals(void **state)
 
 /* When signals interrupt it, the kernel fills a large buffer in several
    parts. */
-static void test_random_interrupted_by_signals_is_filled_to_the_end(
-    void **state)
+CASE_WITH(
+    catch_alarms, NULL, test_random_interrupted_by_signals_is_filled_to_the_end)
 {
     const size_t len = (size_t)16 << 20;
     const uint8_t nothing[16] = {0};
     uint8_t *buf = calloc(1, len);
     int err;
 
-    (void)state;
     assert_non_null(buf);
     ring_every_ms(1);
     err = port->random(port->ctx, buf, len);
@@ -214,12 +172,11 @@ static void test_random_interrupted_by_signals_is_filled_to_the_end(
     free(buf);
 }
 
-static void test_gate_does_not_time_out_early_on_signals(void **state)
+CASE_WITH(catch_alarms, NULL, test_gate_does_not_time_out_early_on_signals)
 {
     struct postbag_gate *g = NULL;
     int64_t end_us = in_ms(PATIENCE_MS);
 
-    (void)state;
     assert_int_equal(port->gate_new(port->ctx, &g), POSTBAG_OK);
     assert_int_equal(port->gate_enter(port->ctx, g, 0), POSTBAG_OK);
     ring_every_ms(1);
@@ -234,6 +191,48 @@ static void test_gate_does_not_time_out_early_on_signals(void **state)
     assert_true(atomic_load(&alarms) > 5);
     port->gate_leave(port->ctx, g);
     port->gate_free(port->ctx, g);
+}
+
+/* ---- Threads ------------------------------------------------------------ */
+
+struct seen {
+    int niceness;
+    int policy;
+    char name[16];
+    size_t stack_bytes;
+};
+
+static void look(void *arg)
+{
+    struct seen *s = arg;
+    pthread_attr_t attr;
+
+    s->niceness = getpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid));
+    s->policy = (int)syscall(SYS_sched_getscheduler, 0); /* musl has a stub */
+    (void)pthread_getname_np(pthread_self(), s->name, sizeof(s->name));
+    if (pthread_getattr_np(pthread_self(), &attr) != 0)
+        return;
+    (void)pthread_attr_getstacksize(&attr, &s->stack_bytes);
+    (void)pthread_attr_destroy(&attr);
+}
+
+PLAIN_CASE(test_thread_gets_its_niceness_name_and_a_small_stack)
+{
+    int before = getpriority(PRIO_PROCESS, 0);
+    struct postbag_thread *t;
+    struct seen s = {0};
+
+    assert_true(before < 11);
+    assert_int_equal(port->thread_start(port->ctx, &t,
+                         "postbag-with-a-long-name", 11, look, &s),
+        POSTBAG_OK);
+    join(t);
+    assert_int_equal(s.niceness, 11);
+    assert_int_equal(s.policy, SCHED_BATCH);
+    assert_string_equal(s.name, "postbag-with-a-");
+    assert_true(s.stack_bytes >= 256u * 1024);
+    assert_true(s.stack_bytes < 1024u * 1024);
+    assert_int_equal(getpriority(PRIO_PROCESS, 0), before);
 }
 
 /* ---- The gate's order --------------------------------------------------- */
@@ -299,7 +298,7 @@ static void await_queued(struct customer *c)
 }
 
 /* Threads 0 and 3 time out: one at the head of the queue, one in the middle. */
-static void test_gate_queue_is_served_in_order_of_arrival(void **state)
+PLAIN_CASE(test_gate_queue_is_served_in_order_of_arrival)
 {
     const unsigned order[] = {1, 2, 4, 5};
     struct line l = {0};
@@ -307,7 +306,6 @@ static void test_gate_queue_is_served_in_order_of_arrival(void **state)
     struct postbag_thread *threads[QUEUE];
     unsigned i;
 
-    (void)state;
     assert_int_equal(port->gate_new(port->ctx, &l.gate), POSTBAG_OK);
     assert_int_equal(port->gate_enter(port->ctx, l.gate, 0), POSTBAG_OK);
     for (i = 0; i < QUEUE; i++) {
@@ -354,7 +352,7 @@ ssize_t __wrap_write(int fd, const void *bytes, size_t len)
 }
 
 /* A child forked without exec has a copy of the descriptor. */
-static void test_lock_released_is_free_though_a_child_lives(void **state)
+CASE(test_lock_released_is_free_though_a_child_lives)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -372,7 +370,7 @@ static void test_lock_released_is_free_though_a_child_lives(void **state)
     assert_int_equal(reap(child), -SIGKILL);
 }
 
-static void test_lock_released_leaves_a_private_file(void **state)
+CASE(test_lock_released_leaves_a_private_file)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -384,7 +382,7 @@ static void test_lock_released_leaves_a_private_file(void **state)
     assert_int_equal(st.st_mode & 07777, 0600);
 }
 
-static void test_replace_under_any_umask_is_readable_by_all(void **state)
+CASE(test_replace_under_any_umask_is_readable_by_all)
 {
     struct stat st;
     mode_t before = umask(077);
@@ -397,7 +395,7 @@ static void test_replace_under_any_umask_is_readable_by_all(void **state)
     assert_int_equal(st.st_mode & 07777, 0644);
 }
 
-static void test_replace_keeps_the_old_content_if_the_write_fails(void **state)
+CASE(test_replace_keeps_the_old_content_if_the_write_fails)
 {
     const struct rlimit small = {.rlim_cur = 4096, .rlim_max = RLIM_INFINITY};
     const char *path = in_folder(*state, "state");
@@ -418,7 +416,7 @@ static void test_replace_keeps_the_old_content_if_the_write_fails(void **state)
     assert_int_equal(count_entries(*state), 1);
 }
 
-static void test_replace_disk_full_is_enospc(void **state)
+CASE(test_replace_disk_full_is_enospc)
 {
     const char *path = in_folder(*state, "state");
     static const char big[8192] = "x";
@@ -437,35 +435,9 @@ static void test_replace_disk_full_is_enospc(void **state)
 
 int main(void)
 {
-    /* These tests run before the first thread starts.  After a signal handler,
-       qemu-i386 7.2 leaves a thread with the thread-local storage of the most
-       recently started thread. */
-    const struct CMUnitTest signals[] = {
-        cmocka_unit_test_setup(
-            test_wait_does_not_time_out_early_on_signals, catch_alarms),
-        cmocka_unit_test_setup(
-            test_gate_does_not_time_out_early_on_signals, catch_alarms),
-        cmocka_unit_test_setup(
-            test_random_interrupted_by_signals_is_filled_to_the_end,
-            catch_alarms),
-    };
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table_is_a_singleton_and_has_no_hook),
-        cmocka_unit_test(test_mono_clock_is_clock_boottime),
-        cmocka_unit_test(test_uuid_values_of_concurrent_processes_are_distinct),
-        cmocka_unit_test(test_thread_gets_its_niceness_name_and_a_small_stack),
-        cmocka_unit_test(test_gate_queue_is_served_in_order_of_arrival),
-        TEST_IN_FOLDER(test_lock_released_is_free_though_a_child_lives),
-        TEST_IN_FOLDER(test_lock_released_leaves_a_private_file),
-        TEST_IN_FOLDER(test_replace_under_any_umask_is_readable_by_all),
-        TEST_IN_FOLDER(test_replace_keeps_the_old_content_if_the_write_fails),
-        TEST_IN_FOLDER(test_replace_disk_full_is_enospc),
-    };
     int failed;
 
     port = postbag_linux_port();
-    failed = cmocka_run_group_tests_name("signals", signals, NULL, NULL);
-    failed += port_contract_run(port);
-    return failed +
-           cmocka_run_group_tests_name("linux port", tests, NULL, NULL);
+    failed = run_cases();
+    return failed + port_contract_run(port);
 }

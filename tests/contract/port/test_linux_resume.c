@@ -19,11 +19,10 @@ static int mock_clock(clockid_t clock, struct timespec *out)
 #include "clock.c"   /* NOLINT(bugprone-suspicious-include) */
 #include "network.c" /* NOLINT(bugprone-suspicious-include) */
 
-static void test_only_a_long_suspend_is_reported_and_only_once(void **state)
+PLAIN_CASE(test_only_a_long_suspend_is_reported_and_only_once)
 {
     struct network n = {.routes = -1, .resumes = -1};
 
-    (void)state;
     suspended_s = 1000;
     postbag__linux_network_open(&n);
     for (int i = 0; i < 10; i++) {
@@ -38,8 +37,5 @@ static void test_only_a_long_suspend_is_reported_and_only_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_only_a_long_suspend_is_reported_and_only_once)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

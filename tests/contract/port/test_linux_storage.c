@@ -30,6 +30,8 @@ static int fake_statfs(const char *path, struct statfs *fs)
 
 #define statfs(path, fs) fake_statfs(path, fs)
 #include "storage.c"
+
+#define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
 #undef statfs
 
 static int check(const char *path)
@@ -42,7 +44,7 @@ static void make_folder(struct folder *f, const char *name)
     assert_int_equal(mkdir(in_folder(f, name), 0700), 0);
 }
 
-static void test_storage_network_types_are_refused(void **state)
+CASE(test_storage_network_types_are_refused)
 {
     const uint32_t types[] = {0x6969, 0x517B, 0xFF534D42, 0xFE534D42,
         0x01021997, 0x73757245, 0x5346414F, 0x6B414653, 0x00C36400};
@@ -57,7 +59,7 @@ static void test_storage_network_types_are_refused(void **state)
     }
 }
 
-static void test_storage_fuse_and_flash_types_are_fine(void **state)
+CASE(test_storage_fuse_and_flash_types_are_fine)
 {
     const uint32_t types[] = {0x65735546 /* FUSE */, 0x01021994 /* tmpfs */,
         0x24051905 /* UBIFS */, 0xF2F52010 /* F2FS */,
@@ -71,7 +73,7 @@ static void test_storage_fuse_and_flash_types_are_fine(void **state)
     }
 }
 
-static void test_storage_links_are_followed(void **state)
+CASE(test_storage_links_are_followed)
 {
     net_type = 0x6969;
     make_folder(*state, "net");
@@ -91,7 +93,7 @@ static void test_storage_links_are_followed(void **state)
     assert_int_equal(check(in_folder(*state, "twice.db")), POSTBAG_ESTORAGE);
 }
 
-static void test_storage_link_away_from_the_network_is_fine(void **state)
+CASE(test_storage_link_away_from_the_network_is_fine)
 {
     char target[PATH_MAX];
 
@@ -102,7 +104,7 @@ static void test_storage_link_away_from_the_network_is_fine(void **state)
     assert_int_equal(check(in_folder(*state, "net/link.db")), POSTBAG_OK);
 }
 
-static void test_storage_symlink_loop_is_an_error(void **state)
+CASE(test_storage_symlink_loop_is_an_error)
 {
     net_type = 0x6969;
     assert_int_equal(symlink("b", in_folder(*state, "a")), 0);
@@ -110,7 +112,7 @@ static void test_storage_symlink_loop_is_an_error(void **state)
     assert_int_equal(check(in_folder(*state, "a")), POSTBAG_EIO);
 }
 
-static void test_storage_relative_path_uses_the_working_folder(void **state)
+CASE(test_storage_relative_path_uses_the_working_folder)
 {
     char before[PATH_MAX];
     int in_net;
@@ -129,14 +131,5 @@ static void test_storage_relative_path_uses_the_working_folder(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN_FOLDER(test_storage_network_types_are_refused),
-        TEST_IN_FOLDER(test_storage_fuse_and_flash_types_are_fine),
-        TEST_IN_FOLDER(test_storage_links_are_followed),
-        TEST_IN_FOLDER(test_storage_link_away_from_the_network_is_fine),
-        TEST_IN_FOLDER(test_storage_symlink_loop_is_an_error),
-        TEST_IN_FOLDER(test_storage_relative_path_uses_the_working_folder),
-    };
-
-    return cmocka_run_group_tests_name("linux storage", tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "contract_support.h"
 #include "postbag/linux.h"
 
+#define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
+
 static struct postbag_wake *make_watching(const char *path)
 {
     struct postbag_wake *w = NULL;
@@ -48,7 +50,7 @@ static long queue_length(void)
 }
 
 /* Two kinds of events alternate, so that inotify does not merge them. */
-static void test_watch_queue_overflow_counts_as_change(void **state)
+CASE(test_watch_queue_overflow_counts_as_change)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -73,7 +75,7 @@ static void test_watch_queue_overflow_counts_as_change(void **state)
 
 /* The queue overflows with events of other files, so the event for the creation
    of the watched file is lost. */
-static void test_watch_file_made_during_overflow_is_seen(void **state)
+CASE(test_watch_file_made_during_overflow_is_seen)
 {
     const char *path;
     struct postbag_wake *w;
@@ -120,7 +122,7 @@ static unsigned count_watches(void)
     return count;
 }
 
-static void test_watch_keeps_exactly_one_inotify_watch(void **state)
+CASE(test_watch_keeps_exactly_one_inotify_watch)
 {
     char away[PATH_MAX];
     const char *path;
@@ -152,7 +154,7 @@ static void test_watch_keeps_exactly_one_inotify_watch(void **state)
 }
 
 /* The inode lives on while a descriptor is open. */
-static void test_watch_sees_a_new_file_while_the_old_one_is_open(void **state)
+CASE(test_watch_sees_a_new_file_while_the_old_one_is_open)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -174,7 +176,7 @@ static void test_watch_sees_a_new_file_while_the_old_one_is_open(void **state)
     port->wake_free(port->ctx, w);
 }
 
-static void test_watch_follows_a_file_replaced_by_rename(void **state)
+CASE(test_watch_follows_a_file_replaced_by_rename)
 {
     char other[PATH_MAX];
     const char *path;
@@ -194,7 +196,7 @@ static void test_watch_follows_a_file_replaced_by_rename(void **state)
 }
 
 /* The folder is removed and recreated.  The next wait must watch it again. */
-static void test_watch_survives_a_recreated_folder(void **state)
+CASE(test_watch_survives_a_recreated_folder)
 {
     char folder[PATH_MAX];
     const char *path;
@@ -213,7 +215,7 @@ static void test_watch_survives_a_recreated_folder(void **state)
     port->wake_free(port->ctx, w);
 }
 
-static void test_watch_no_descriptor_left_is_an_error(void **state)
+CASE(test_watch_no_descriptor_left_is_an_error)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = NULL;
@@ -240,16 +242,6 @@ static void test_watch_no_descriptor_left_is_an_error(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN_FOLDER(test_watch_queue_overflow_counts_as_change),
-        TEST_IN_FOLDER(test_watch_file_made_during_overflow_is_seen),
-        TEST_IN_FOLDER(test_watch_keeps_exactly_one_inotify_watch),
-        TEST_IN_FOLDER(test_watch_sees_a_new_file_while_the_old_one_is_open),
-        TEST_IN_FOLDER(test_watch_follows_a_file_replaced_by_rename),
-        TEST_IN_FOLDER(test_watch_survives_a_recreated_folder),
-        TEST_IN_FOLDER(test_watch_no_descriptor_left_is_an_error),
-    };
-
     port = postbag_linux_port();
-    return cmocka_run_group_tests_name("linux watch", tests, NULL, NULL);
+    return run_cases();
 }

@@ -1,20 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /* The unmodified port template has all required functions, and they return
    errors. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "port_template.h"
 
-static void test_template_table_has_all_required_functions(void **state)
+PLAIN_CASE(test_template_table_has_all_required_functions)
 {
     const struct postbag_port *p = postbag_template_port();
 
-    (void)state;
     assert_int_equal(p->struct_size, sizeof(*p));
     assert_true(p->wall_ms && p->mono_us && p->boot_id);
     assert_true(p->random && p->uuid);
@@ -24,7 +20,7 @@ static void test_template_table_has_all_required_functions(void **state)
     assert_true(p->replace_file && p->storage_check);
 }
 
-static void test_template_stubs_return_eio(void **state)
+PLAIN_CASE(test_template_stubs_return_eio)
 {
     const struct postbag_port *p = postbag_template_port();
     struct postbag_wake *wake = NULL;
@@ -32,7 +28,6 @@ static void test_template_stubs_return_eio(void **state)
     struct postbag_lock *lock = NULL;
     uint8_t id[16];
 
-    (void)state;
     assert_int_equal(p->boot_id(p->ctx, id), POSTBAG_EIO);
     assert_int_equal(p->uuid(p->ctx, id), POSTBAG_EIO);
     assert_int_equal(p->wake_new(p->ctx, &wake), POSTBAG_EIO);
@@ -43,10 +38,5 @@ static void test_template_stubs_return_eio(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_template_table_has_all_required_functions),
-        cmocka_unit_test(test_template_stubs_return_eio),
-    };
-
-    return cmocka_run_group_tests_name("port template", tests, NULL, NULL);
+    return run_cases();
 }

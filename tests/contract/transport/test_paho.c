@@ -3,20 +3,20 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/socket.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "paho_rig.h"
+
+#define CASE(name) CASE_WITH(rig_set_up, rig_tear_down, name)
 
 /* ---- PUBACK -------------------------------------------------------------- */
 
-static void test_paho_puback_reason_code_is_reported(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_puback_reason_code_is_reported)
 {
     static const struct {
         const char *payload;
@@ -28,21 +28,20 @@ static void test_paho_puback_reason_code_is_reported(void **state)
         {"rc=0x97", 0x97},
         {"rc=0x99", 0x99},
     };
-    struct rig *rig = *state;
     rig_up(rig);
     for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
         rig_settle(rig, cases[i].payload, i, POSTBAG_EREFUSED, cases[i].reason);
     assert_int_equal(rig->r.losts, 0);
 }
 
-static void test_paho_puback_no_subscribers_is_success(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_puback_no_subscribers_is_success)
 {
-    struct rig *rig = *state;
     rig_up(rig);
     rig_settle(rig, "rc=0x10", 0, POSTBAG_OK, 0);
 }
 
-static void test_paho_message_settles_only_after_its_puback(void **state)
+CASE(test_paho_message_settles_only_after_its_puback)
 {
     struct rig *rig = rig_again(state, "hold=1");
     rig_up(rig);
@@ -55,7 +54,7 @@ static void test_paho_message_settles_only_after_its_puback(void **state)
     assert_int_equal(recorder_settled_once(&rig->r, 50, POSTBAG_OK), 50);
 }
 
-static void test_paho_send_returns_eagain_when_all_slots_are_taken(void **state)
+CASE(test_paho_send_returns_eagain_when_all_slots_are_taken)
 {
     struct rig *rig = rig_again(state, "hold=1");
     rig_up(rig);
@@ -74,7 +73,7 @@ static void test_paho_send_returns_eagain_when_all_slots_are_taken(void **state)
 
 /* ---- CONNACK ------------------------------------------------------------- */
 
-static void test_paho_connack_refused_is_lost_with_reason(void **state)
+CASE(test_paho_connack_refused_is_lost_with_reason)
 {
     struct rig *rig = rig_again(state, "refuse=0x87");
     rig_lost(rig);
@@ -86,7 +85,7 @@ static void test_paho_connack_refused_is_lost_with_reason(void **state)
     assert_non_null(strstr(rig->r.lost_text, "0x87"));
 }
 
-static void test_paho_connack_wrong_version_names_the_option(void **state)
+CASE(test_paho_connack_wrong_version_names_the_option)
 {
     struct rig *rig = rig_again(state, "refuse=0x84");
     rig_lost(rig);
@@ -95,7 +94,7 @@ static void test_paho_connack_wrong_version_names_the_option(void **state)
     assert_non_null(strstr(rig->r.lost_text, "mqtt_version"));
 }
 
-static void test_paho_connack_v3_refused_is_lost_with_code(void **state)
+CASE(test_paho_connack_v3_refused_is_lost_with_code)
 {
     struct rig *rig = rig_again(state, "refuse=5");
     rig->config.mqtt_version = 4;
@@ -105,7 +104,7 @@ static void test_paho_connack_v3_refused_is_lost_with_code(void **state)
     assert_null(strstr(rig->r.lost_text, "mqtt_version"));
 }
 
-static void test_paho_connack_limits_are_in_the_link(void **state)
+CASE(test_paho_connack_limits_are_in_the_link)
 {
     const char *const settings[] = {
         "recvmax=7", "maxpacket=4294967295", "keepalive=65535", NULL};
@@ -118,16 +117,16 @@ static void test_paho_connack_limits_are_in_the_link(void **state)
     assert_int_equal(rig->r.link.keepalive_s, 65535);
 }
 
-static void test_paho_connack_without_limits_leaves_zero(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connack_without_limits_leaves_zero)
 {
-    struct rig *rig = *state;
     rig_up(rig);
     assert_int_equal(rig->r.link.receive_max, 0);
     assert_int_equal(rig->r.link.max_packet, 0);
     assert_int_equal(rig->r.link.keepalive_s, 0);
 }
 
-static void test_paho_connack_qos0_only_is_refused(void **state)
+CASE(test_paho_connack_qos0_only_is_refused)
 {
     struct rig *rig = rig_again(state, "maxqos=0");
     rig_lost(rig);
@@ -136,7 +135,7 @@ static void test_paho_connack_qos0_only_is_refused(void **state)
 }
 
 /* Packet: 1 + 1 + 2 + 7 (topic) + 2 + 1 (no properties) + payload. */
-static void test_paho_send_over_maximum_packet_size_is_einval(void **state)
+CASE(test_paho_send_over_maximum_packet_size_is_einval)
 {
     struct rig *rig = rig_again(state, "maxpacket=30");
     rig_up(rig);
@@ -147,7 +146,7 @@ static void test_paho_send_over_maximum_packet_size_is_einval(void **state)
 
 /* The packet has the same 14 bytes of overhead, plus 2 + 5 + 4 + 7 bytes of
    properties. */
-static void test_paho_send_counts_each_kind_of_property(void **state)
+CASE(test_paho_send_counts_each_kind_of_property)
 {
     const struct postbag_property user = {"a", "b"};
     struct postbag_frame f = {.topic = "rig/out",
@@ -166,8 +165,7 @@ static void test_paho_send_counts_each_kind_of_property(void **state)
     assert_int_equal(t->ops->send(t, &f, 1), POSTBAG_EINVAL);
 }
 
-static void test_paho_send_retained_without_broker_support_is_einval(
-    void **state)
+CASE(test_paho_send_retained_without_broker_support_is_einval)
 {
     struct rig *rig = rig_again(state, "retain=0");
     struct postbag_frame f = {.topic = "rig/out", .retain = 1};
@@ -176,7 +174,7 @@ static void test_paho_send_retained_without_broker_support_is_einval(
         rig->transport->ops->send(rig->transport, &f, 0), POSTBAG_EINVAL);
 }
 
-static void test_paho_server_keep_alive_is_used_next_time(void **state)
+CASE(test_paho_server_keep_alive_is_used_next_time)
 {
     struct rig *rig = rig_again(state, "keepalive=20");
     rig_lost(rig);
@@ -193,9 +191,9 @@ static void test_paho_server_keep_alive_is_used_next_time(void **state)
 /* The transport abandons the connection at its CONNACK, because the keep alive
    differs.  A message that follows the CONNACK must not be delivered or
    acknowledged. */
-static void test_paho_abandoned_connection_delivers_no_messages(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_abandoned_connection_delivers_no_messages)
 {
-    struct rig *rig = *state;
     rig->connect.session_expiry_s = 60;
     rig_up(rig);
     rig_disconnect(rig, 0);
@@ -213,7 +211,7 @@ static void test_paho_abandoned_connection_delivers_no_messages(void **state)
 }
 
 /* A broker that supports only MQTT 3.1.1 replies with a 3.1.1 CONNACK. */
-static void test_paho_connack_of_old_broker_names_the_option(void **state)
+CASE(test_paho_connack_of_old_broker_names_the_option)
 {
     struct rig *rig = rig_again(state, "v3only=1");
     rig_lost(rig);
@@ -229,9 +227,9 @@ static void test_paho_connack_of_old_broker_names_the_option(void **state)
 
 /* ---- CONNECT ------------------------------------------------------------- */
 
-static void test_paho_connect_carries_the_configured_values(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_carries_the_configured_values)
 {
-    struct rig *rig = *state;
     rig->config.username = "me";
     rig->config.keepalive_s = 33;
     rig->connect.session_expiry_s = 604800;
@@ -244,9 +242,9 @@ static void test_paho_connect_carries_the_configured_values(void **state)
         1);
 }
 
-static void test_paho_connect_keeps_maximum_expiry_and_caps_limits(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_keeps_maximum_expiry_and_caps_limits)
 {
-    struct rig *rig = *state;
     rig->connect.session_expiry_s = UINT32_MAX;
     rig->connect.receive_max = UINT32_MAX;
     rig->connect.max_packet = UINT32_MAX;
@@ -257,9 +255,9 @@ static void test_paho_connect_keeps_maximum_expiry_and_caps_limits(void **state)
         1);
 }
 
-static void test_paho_connect_without_session_expiry_starts_clean(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_without_session_expiry_starts_clean)
 {
-    struct rig *rig = *state;
     rig_up(rig);
     assert_int_equal(broker_count(rig->broker,
                          "clean=1 keepalive=60 client=rig user= expiry=None "
@@ -267,10 +265,9 @@ static void test_paho_connect_without_session_expiry_starts_clean(void **state)
         1);
 }
 
-static void test_paho_connect_v3_is_clean_only_without_session_expiry(
-    void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_v3_is_clean_only_without_session_expiry)
 {
-    struct rig *rig = *state;
     rig->config.mqtt_version = 4;
     rig_up(rig);
     assert_int_equal(broker_count(rig->broker, "version=4 clean=1"), 1);
@@ -287,9 +284,9 @@ static void set_will(struct rig *rig)
     rig->config.will_retain = 1;
 }
 
-static void test_paho_connect_carries_the_will(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_carries_the_will)
 {
-    struct rig *rig = *state;
     set_will(rig);
     rig->config.will_delay_s = 90;
     rig->connect.session_expiry_s = 600;
@@ -299,9 +296,9 @@ static void test_paho_connect_carries_the_will(void **state)
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:90"), 1);
 }
 
-static void test_paho_connect_v3_carries_the_will(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_v3_carries_the_will)
 {
-    struct rig *rig = *state;
     set_will(rig);
     rig->config.mqtt_version = 4;
     rig_up(rig);
@@ -311,9 +308,9 @@ static void test_paho_connect_v3_carries_the_will(void **state)
 
 /* The session must last as long as the will delay, because the broker sends the
    will when the session expires. */
-static void test_paho_connect_keeps_the_session_for_the_will(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_connect_keeps_the_session_for_the_will)
 {
-    struct rig *rig = *state;
     set_will(rig);
     rig->config.will_delay_s = 90;
     rig_up(rig);
@@ -321,7 +318,7 @@ static void test_paho_connect_keeps_the_session_for_the_will(void **state)
     assert_int_equal(broker_count(rig->broker, "expiry=90 "), 1);
 }
 
-static void test_paho_assigned_id_is_used_from_then_on(void **state)
+CASE(test_paho_assigned_id_is_used_from_then_on)
 {
     struct rig *rig = rig_again(state, "assignedid=gw-17");
     rig->config.client_id = NULL;
@@ -335,7 +332,7 @@ static void test_paho_assigned_id_is_used_from_then_on(void **state)
     assert_int_equal(broker_count(rig->broker, "client=gw-17 "), 2);
 }
 
-static void test_paho_assigned_id_does_not_replace_ours(void **state)
+CASE(test_paho_assigned_id_does_not_replace_ours)
 {
     struct rig *rig = rig_again(state, "assignedid=gw-17");
     rig_up(rig);
@@ -346,7 +343,7 @@ static void test_paho_assigned_id_does_not_replace_ours(void **state)
 
 /* ---- DISCONNECT ---------------------------------------------------------- */
 
-static void test_paho_server_disconnect_is_lost(void **state)
+CASE(test_paho_server_disconnect_is_lost)
 {
     struct rig *rig = rig_again(state, "discafter=3:0x8b");
     rig->connect.session_expiry_s = 60;
@@ -361,7 +358,7 @@ static void test_paho_server_disconnect_is_lost(void **state)
     assert_int_equal(rig->r.settled, 3);
 }
 
-static void test_paho_server_disconnect_reports_its_reason_string(void **state)
+CASE(test_paho_server_disconnect_reports_its_reason_string)
 {
     const char *const settings[] = {
         "discafter=1:0x8b", "words=back\tat\x1b[7mnoon", NULL};
@@ -377,9 +374,9 @@ static void test_paho_server_disconnect_reports_its_reason_string(void **state)
 
 /* Both transports have the same client id, but each must close only its own
    socket. */
-static void test_paho_two_handles_close_only_their_own_socket(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *one,
+    test_paho_two_handles_close_only_their_own_socket)
 {
-    struct rig *one = *state;
     struct rig *two = rig_fake(NULL);
     one->connect.session_expiry_s = 60;
     rig_connect(one);
@@ -425,10 +422,9 @@ static unsigned option(int fd, int level, int name)
     return value;
 }
 
-static void test_paho_socket_has_nodelay_keepalive_and_user_timeout(
-    void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_socket_has_nodelay_keepalive_and_user_timeout)
 {
-    struct rig *rig = *state;
     rig_up(rig);
     int fd = find_socket(broker_port(rig->broker));
     assert_true(fd >= 0);
@@ -437,9 +433,9 @@ static void test_paho_socket_has_nodelay_keepalive_and_user_timeout(
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT), 30000);
 }
 
-static void test_paho_socket_is_close_on_exec(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_socket_is_close_on_exec)
 {
-    struct rig *rig = *state;
     int seen = 0;
 
     rig_up(rig);
@@ -453,42 +449,7 @@ static void test_paho_socket_is_close_on_exec(void **state)
     assert_int_equal(seen, 2);
 }
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) \
-    cmocka_unit_test_setup_teardown(name, rig_set_up, rig_tear_down)
-    TEST(test_paho_puback_reason_code_is_reported),
-    TEST(test_paho_puback_no_subscribers_is_success),
-    TEST(test_paho_message_settles_only_after_its_puback),
-    TEST(test_paho_send_returns_eagain_when_all_slots_are_taken),
-    TEST(test_paho_connack_refused_is_lost_with_reason),
-    TEST(test_paho_connack_wrong_version_names_the_option),
-    TEST(test_paho_connack_of_old_broker_names_the_option),
-    TEST(test_paho_connack_v3_refused_is_lost_with_code),
-    TEST(test_paho_connack_limits_are_in_the_link),
-    TEST(test_paho_connack_without_limits_leaves_zero),
-    TEST(test_paho_connack_qos0_only_is_refused),
-    TEST(test_paho_send_counts_each_kind_of_property),
-    TEST(test_paho_send_over_maximum_packet_size_is_einval),
-    TEST(test_paho_send_retained_without_broker_support_is_einval),
-    TEST(test_paho_server_keep_alive_is_used_next_time),
-    TEST(test_paho_abandoned_connection_delivers_no_messages),
-    TEST(test_paho_connect_carries_the_configured_values),
-    TEST(test_paho_connect_keeps_maximum_expiry_and_caps_limits),
-    TEST(test_paho_connect_without_session_expiry_starts_clean),
-    TEST(test_paho_connect_v3_is_clean_only_without_session_expiry),
-    TEST(test_paho_connect_carries_the_will),
-    TEST(test_paho_connect_v3_carries_the_will),
-    TEST(test_paho_connect_keeps_the_session_for_the_will),
-    TEST(test_paho_assigned_id_is_used_from_then_on),
-    TEST(test_paho_assigned_id_does_not_replace_ours),
-    TEST(test_paho_server_disconnect_is_lost),
-    TEST(test_paho_server_disconnect_reports_its_reason_string),
-    TEST(test_paho_two_handles_close_only_their_own_socket),
-    TEST(test_paho_socket_has_nodelay_keepalive_and_user_timeout),
-    TEST(test_paho_socket_is_close_on_exec),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,16 +2,15 @@
 /* Tests Paho against the scripted broker, with acknowledgements that are
    missing, reordered, duplicated, unsolicited or truncated, and with each kind
    of refusal. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "paho_rig.h"
+
+#define CASE(name) CASE_WITH(rig_set_up, rig_tear_down, name)
 
 #define MANY 200
 
@@ -40,7 +39,7 @@ static void expect_each_settled(struct rig *rig, uint32_t count)
 
 /* ---- PUBACK -------------------------------------------------------------- */
 
-static void test_paho_puback_missing_leaves_its_message_unsettled(void **state)
+CASE(test_paho_puback_missing_leaves_its_message_unsettled)
 {
     struct rig *rig = rig_again(state, "skipack=3");
     rig_up(rig);
@@ -69,8 +68,7 @@ static void shuffle(struct rig *rig)
     }
 }
 
-static void test_paho_pubacks_in_reverse_order_match_their_messages(
-    void **state)
+CASE(test_paho_pubacks_in_reverse_order_match_their_messages)
 {
     const char *const settings[] = {"hold=1", "ackorder=reverse", NULL};
     struct rig *rig = begin(state, settings);
@@ -81,7 +79,7 @@ static void test_paho_pubacks_in_reverse_order_match_their_messages(
 
 /* The Reason String is passed on unescaped, and cut to 255 bytes.  Escaping is
    left to the code that displays it. */
-static void test_paho_puback_refusal_reports_the_reason_string(void **state)
+CASE(test_paho_puback_refusal_reports_the_reason_string)
 {
     struct rig *rig = rig_again(state, "words=%1b[31m%ffno");
     rig_up(rig);
@@ -98,13 +96,13 @@ static void test_paho_puback_refusal_reports_the_reason_string(void **state)
     assert_int_equal(rig->r.has_text, 0);
 }
 
-static void test_paho_pubacks_in_random_order_match_their_messages(void **state)
+CASE(test_paho_pubacks_in_random_order_match_their_messages)
 {
     const char *const settings[] = {"hold=1", "ackorder=random", NULL};
     shuffle(begin(state, settings));
 }
 
-static void test_paho_pubacks_duplicated_settle_a_message_once(void **state)
+CASE(test_paho_pubacks_duplicated_settle_a_message_once)
 {
     struct rig *rig = rig_again(state, "acktwice=1");
     rig_up(rig);
@@ -113,7 +111,7 @@ static void test_paho_pubacks_duplicated_settle_a_message_once(void **state)
     expect_each_settled(rig, MANY);
 }
 
-static void test_paho_pubacks_of_unknown_ids_settle_nothing(void **state)
+CASE(test_paho_pubacks_of_unknown_ids_settle_nothing)
 {
     struct rig *rig = rig_again(state, "ackunknown=1");
     rig_up(rig);
@@ -141,7 +139,7 @@ static void expect_refused(
     rig_up(rig);
 }
 
-static void test_paho_connack_each_refusal_keeps_its_code(void **state)
+CASE(test_paho_connack_each_refusal_keeps_its_code)
 {
     static const int codes[] = {0x80, 0x81, 0x82, 0x83, 0x84, 0x85, 0x86, 0x87,
         0x88, 0x89, 0x8A, 0x8C, 0x90, 0x95, 0x97, 0x99, 0x9A, 0x9B, 0x9C, 0x9D,
@@ -149,13 +147,13 @@ static void test_paho_connack_each_refusal_keeps_its_code(void **state)
     expect_refused(*state, 5, codes, sizeof(codes) / sizeof(codes[0]));
 }
 
-static void test_paho_connack_v3_each_refusal_keeps_its_code(void **state)
+CASE(test_paho_connack_v3_each_refusal_keeps_its_code)
 {
     static const int codes[] = {1, 2, 3, 4, 5};
     expect_refused(*state, 4, codes, sizeof(codes) / sizeof(codes[0]));
 }
 
-static void test_paho_connack_cut_in_two_is_lost(void **state)
+CASE(test_paho_connack_cut_in_two_is_lost)
 {
     struct rig *rig = rig_again(state, "halfconnack=1");
     rig_lost(rig);
@@ -171,7 +169,7 @@ static void test_paho_connack_cut_in_two_is_lost(void **state)
 
 /* ---- in the middle of a packet ------------------------------------------- */
 
-static void test_paho_puback_cut_in_two_settles_nothing(void **state)
+CASE(test_paho_puback_cut_in_two_settles_nothing)
 {
     struct rig *rig = rig_again(state, "halfpacket=5");
     rig_up(rig);
@@ -185,7 +183,7 @@ static void test_paho_puback_cut_in_two_settles_nothing(void **state)
     assert_int_equal(rig->r.outcomes[4].err, POSTBAG_ELINK);
 }
 
-static void test_paho_publish_cut_in_two_settles_with_elink(void **state)
+CASE(test_paho_publish_cut_in_two_settles_with_elink)
 {
     struct rig *rig = rig_again(state, "cutwithin=30000");
     char *payload = calloc(1, 60000);
@@ -210,12 +208,12 @@ static void test_paho_publish_cut_in_two_settles_with_elink(void **state)
 
 /* ---- DISCONNECT ---------------------------------------------------------- */
 
-static void test_paho_server_disconnect_keeps_each_code(void **state)
+CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
+    test_paho_server_disconnect_keeps_each_code)
 {
     static const int codes[] = {0x00, 0x80, 0x81, 0x82, 0x83, 0x87, 0x89, 0x8B,
         0x8D, 0x8E, 0x8F, 0x90, 0x93, 0x94, 0x95, 0x96, 0x97, 0x98, 0x99, 0x9A,
         0x9B, 0x9C, 0x9D, 0x9E, 0xA0, 0xA1, 0xA2};
-    struct rig *rig = *state;
     rig->connect.session_expiry_s = 60;
     for (uint32_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
         broker_tell(rig->broker, "set discafter=1:%d", codes[i]);
@@ -234,7 +232,7 @@ static void test_paho_server_disconnect_keeps_each_code(void **state)
 
 /* ---- silence ------------------------------------------------------------- */
 
-static void test_paho_abort_works_with_a_silent_broker(void **state)
+CASE(test_paho_abort_works_with_a_silent_broker)
 {
     struct rig *rig = rig_again(state, "silent=1");
     rig_up(rig);
@@ -245,25 +243,7 @@ static void test_paho_abort_works_with_a_silent_broker(void **state)
     assert_int_equal(recorder_settled_once(&rig->r, 10, POSTBAG_ELINK), 10);
 }
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) \
-    cmocka_unit_test_setup_teardown(name, rig_set_up, rig_tear_down)
-    TEST(test_paho_puback_missing_leaves_its_message_unsettled),
-    TEST(test_paho_pubacks_in_reverse_order_match_their_messages),
-    TEST(test_paho_pubacks_in_random_order_match_their_messages),
-    TEST(test_paho_puback_refusal_reports_the_reason_string),
-    TEST(test_paho_pubacks_duplicated_settle_a_message_once),
-    TEST(test_paho_pubacks_of_unknown_ids_settle_nothing),
-    TEST(test_paho_connack_each_refusal_keeps_its_code),
-    TEST(test_paho_connack_v3_each_refusal_keeps_its_code),
-    TEST(test_paho_connack_cut_in_two_is_lost),
-    TEST(test_paho_puback_cut_in_two_settles_nothing),
-    TEST(test_paho_publish_cut_in_two_settles_with_elink),
-    TEST(test_paho_server_disconnect_keeps_each_code),
-    TEST(test_paho_abort_works_with_a_silent_broker),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,8 +8,6 @@
  */
 #include <MQTTAsync.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -18,9 +16,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "paho_rig.h"
+
+#define CASE(name) CASE_WITH(set_up, rig_tear_down, name)
 
 /* An alarm fails a test that hangs, as it does if a callback deadlocks. */
 #define HANG_S 30
@@ -162,12 +161,19 @@ static void expect_bare(struct rig *rig, uint32_t mqtt_version)
     assert_null(seen.on_delivery);
 }
 
-static void test_paho_calls_disable_pahos_automatic_features(void **state)
+static int set_up(void **state)
+{
+    memset(&seen, 0, sizeof(seen));
+    (void)alarm(HANG_S);
+    return rig_set_up(state);
+}
+
+CASE(test_paho_calls_disable_pahos_automatic_features)
 {
     expect_bare(*state, 5);
 }
 
-static void test_paho_calls_v3_disable_pahos_automatic_features(void **state)
+CASE(test_paho_calls_v3_disable_pahos_automatic_features)
 {
     expect_bare(*state, 4);
 }
@@ -191,20 +197,19 @@ static void refuse_connect(struct rig *rig, int code, int reason)
     assert_int_equal(rig->r.lost_reason, 0x87);
 }
 
-static void test_paho_calls_refusal_in_code_is_reported(void **state)
+CASE(test_paho_calls_refusal_in_code_is_reported)
 {
     refuse_connect(*state, 0x87, 0);
 }
 
-static void test_paho_calls_refusal_in_reason_code_is_reported(void **state)
+CASE(test_paho_calls_refusal_in_reason_code_is_reported)
 {
     refuse_connect(*state, MQTTASYNC_FAILURE, 0x87);
 }
 
-static void test_paho_calls_puback_before_send_returns_is_matched(void **state)
+CASE_OF(set_up, rig_tear_down, struct rig *rig,
+    test_paho_calls_puback_before_send_returns_is_matched)
 {
-    struct rig *rig = *state;
-
     rig_up(rig);
     seen.late = &rig->r;
     for (uint32_t i = 0; i < 100; i++) {
@@ -216,10 +221,9 @@ static void test_paho_calls_puback_before_send_returns_is_matched(void **state)
     }
 }
 
-static void test_paho_calls_never_ask_paho_to_redeliver_a_message(void **state)
+CASE_OF(set_up, rig_tear_down, struct rig *rig,
+    test_paho_calls_never_ask_paho_to_redeliver_a_message)
 {
-    struct rig *rig = *state;
-
     rig->connect.session_expiry_s = 60;
     rig_up(rig);
     broker_tell(rig->broker, "publish rig/in one");
@@ -238,9 +242,8 @@ static void test_paho_calls_never_ask_paho_to_redeliver_a_message(void **state)
 /* ---- standard output ----------------------------------------------------- */
 
 /* Newer versions print while they connect to one of several servers. */
-static void test_paho_calls_print_nothing(void **state)
+CASE_OF(set_up, rig_tear_down, struct rig *rig, test_paho_calls_print_nothing)
 {
-    struct rig *rig = *state;
     int own = dup(STDOUT_FILENO);
     int file = memfd_create("stdout", MFD_CLOEXEC);
 
@@ -319,9 +322,9 @@ static void on_subscribed(void *ctx, uint32_t generation)
     c->below.subscribed(c->below.ctx, generation);
 }
 
-static void test_paho_calls_events_come_without_a_lock(void **state)
+CASE_OF(set_up, rig_tear_down, struct rig *rig,
+    test_paho_calls_events_come_without_a_lock)
 {
-    struct rig *rig = *state;
     struct caller c = {.rig = rig, .below = rig->r.events};
     const char *filter = "rig/in";
 
@@ -373,7 +376,7 @@ static struct rig *make_transport(struct rig *rig)
     return rig;
 }
 
-static void test_paho_calls_create_and_destroy_never_overlap(void **state)
+CASE(test_paho_calls_create_and_destroy_never_overlap)
 {
     struct rig *one = make_transport(*state);
     struct rig *two = make_transport(rig_fake(NULL));
@@ -388,27 +391,7 @@ static void test_paho_calls_create_and_destroy_never_overlap(void **state)
     assert_int_equal(atomic_load(&seen.overlaps), 0);
 }
 
-static int set_up(void **state)
-{
-    memset(&seen, 0, sizeof(seen));
-    (void)alarm(HANG_S);
-    return rig_set_up(state);
-}
-
-static const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, rig_tear_down)
-    TEST(test_paho_calls_disable_pahos_automatic_features),
-    TEST(test_paho_calls_v3_disable_pahos_automatic_features),
-    TEST(test_paho_calls_refusal_in_code_is_reported),
-    TEST(test_paho_calls_refusal_in_reason_code_is_reported),
-    TEST(test_paho_calls_puback_before_send_returns_is_matched),
-    TEST(test_paho_calls_never_ask_paho_to_redeliver_a_message),
-    TEST(test_paho_calls_print_nothing),
-    TEST(test_paho_calls_events_come_without_a_lock),
-    TEST(test_paho_calls_create_and_destroy_never_overlap),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

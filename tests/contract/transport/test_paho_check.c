@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the check of a transport's options against a broker profile, and the
  * detection of two transports with the same client id and broker. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "postbag/paho.h"
 #include "postbag/profile.h"
 
@@ -39,9 +36,8 @@ static void expect_kept(const struct postbag_paho_config *c,
     assert_non_null(strstr(why.text, profile));
 }
 
-static void test_paho_check_keepalive_is_within_the_profile(void **state)
+PLAIN_CASE(test_paho_check_keepalive_is_within_the_profile)
 {
-    (void)state;
     static const struct {
         const char *profile;
         unsigned mqtt_version;
@@ -68,9 +64,8 @@ static void test_paho_check_keepalive_is_within_the_profile(void **state)
     }
 }
 
-static void test_paho_check_mqtt_version_is_allowed_by_the_profile(void **state)
+PLAIN_CASE(test_paho_check_mqtt_version_is_allowed_by_the_profile)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     expect_kept(&c, "iothub", "mqtt_version: is 5");
     expect_kept(&c, "aws", NULL);
@@ -79,9 +74,8 @@ static void test_paho_check_mqtt_version_is_allowed_by_the_profile(void **state)
     expect_kept(&c, "aws", NULL);
 }
 
-static void test_paho_check_client_id_fits_the_profile(void **state)
+PLAIN_CASE(test_paho_check_client_id_fits_the_profile)
 {
-    (void)state;
     char id[130] = "";
     struct postbag_paho_config c = good();
     memset(id, 'x', 128);
@@ -94,9 +88,8 @@ static void test_paho_check_client_id_fits_the_profile(void **state)
     expect_kept(&c, "aws", NULL);
 }
 
-static void test_paho_check_defaults_suit_every_profile(void **state)
+PLAIN_CASE(test_paho_check_defaults_suit_every_profile)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.mqtt_version = 4;
     expect_kept(&c, "any", NULL);
@@ -121,9 +114,8 @@ static int are_rivals(
     return said;
 }
 
-static void test_paho_check_same_client_id_and_broker_conflict(void **state)
+PLAIN_CASE(test_paho_check_same_client_id_and_broker_conflict)
 {
-    (void)state;
     struct postbag_paho_config a = good();
     struct postbag_paho_config b = good();
     assert_int_equal(are_rivals(&a, &b), 1);
@@ -138,15 +130,7 @@ static void test_paho_check_same_client_id_and_broker_conflict(void **state)
     assert_int_equal(are_rivals(&b, &b), 0);
 }
 
-static const struct CMUnitTest tests[] = {
-    cmocka_unit_test(test_paho_check_keepalive_is_within_the_profile),
-    cmocka_unit_test(test_paho_check_mqtt_version_is_allowed_by_the_profile),
-    cmocka_unit_test(test_paho_check_client_id_fits_the_profile),
-    cmocka_unit_test(test_paho_check_defaults_suit_every_profile),
-    cmocka_unit_test(test_paho_check_same_client_id_and_broker_conflict),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which options postbag_paho_new accepts, and that errors name the
    option. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "postbag/paho.h"
 
 static struct postbag_paho_config good(void)
@@ -44,16 +41,14 @@ static void expect_refused(
         fail_msg("\"%s\" does not begin with %s", why.text, begins_with);
 }
 
-static void test_paho_new_required_options_are_enough(void **state)
+PLAIN_CASE(test_paho_new_required_options_are_enough)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     expect_good(&c);
 }
 
-static void test_paho_new_without_required_is_refused(void **state)
+PLAIN_CASE(test_paho_new_without_required_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.uri = NULL;
     expect_refused(&c, "uri:");
@@ -64,9 +59,8 @@ static void test_paho_new_without_required_is_refused(void **state)
     expect_refused(&c, "client_id:");
 }
 
-static void test_paho_new_will_without_its_topic_is_refused(void **state)
+PLAIN_CASE(test_paho_new_will_without_its_topic_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.will_payload = "gone";
     expect_refused(&c, "will_payload:");
@@ -86,9 +80,8 @@ static void test_paho_new_will_without_its_topic_is_refused(void **state)
     expect_refused(&c, "will_delay_s:");
 }
 
-static void test_paho_new_out_of_range_is_refused(void **state)
+PLAIN_CASE(test_paho_new_out_of_range_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.mqtt_version = 3;
     expect_refused(&c, "mqtt_version:");
@@ -103,9 +96,8 @@ static void test_paho_new_out_of_range_is_refused(void **state)
     expect_good(&c);
 }
 
-static void test_paho_new_length_out_of_range_is_refused(void **state)
+PLAIN_CASE(test_paho_new_length_out_of_range_is_refused)
 {
-    (void)state;
     char long_id[257];
     struct postbag_paho_config c = good();
     c.username = "";
@@ -119,7 +111,7 @@ static void test_paho_new_length_out_of_range_is_refused(void **state)
     expect_good(&c);
 }
 
-static void test_paho_new_text_that_is_not_utf8_is_refused(void **state)
+PLAIN_CASE(test_paho_new_text_that_is_not_utf8_is_refused)
 {
     static const char *const bad[] = {"a\nb", "\x1b[31m", "a\x7f", "\xc2\x85",
         "\xff", "a\x80", "\xc0\xaf", "\xc1\xbf", "\xe0\x9f\xbf", "\xed\xa0\x80",
@@ -128,7 +120,6 @@ static void test_paho_new_text_that_is_not_utf8_is_refused(void **state)
     static const char *const fine[] = {"\xc2\xa0", "ger\xc3\xa4t",
         "\xe2\x82\xac", "\xed\x9f\xbf\xee\x80\x80", "\xf0\x90\x80\x80",
         "\xf4\x8f\xbf\xbd"};
-    (void)state;
     struct postbag_paho_config c = good();
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         c.client_id = bad[i];
@@ -145,12 +136,11 @@ static void test_paho_new_text_that_is_not_utf8_is_refused(void **state)
     expect_refused(&c, "will_topic: is not UTF-8");
 }
 
-static void test_paho_new_valid_uris_are_accepted(void **state)
+PLAIN_CASE(test_paho_new_valid_uris_are_accepted)
 {
     static const char *const uris[] = {"tcp://h", "tcp://h:1", "mqtt://h:65535",
         "tcp://[::1]:1883", "tcp://broker.example.org", "tcp://a,mqtt://b:1",
         " tcp://a\t, tcp://[::1] ,tcp://a "};
-    (void)state;
     struct postbag_paho_config c = good();
     for (size_t i = 0; i < sizeof(uris) / sizeof(uris[0]); i++) {
         c.uri = uris[i];
@@ -158,7 +148,7 @@ static void test_paho_new_valid_uris_are_accepted(void **state)
     }
 }
 
-static void test_paho_new_bad_uris_are_refused(void **state)
+PLAIN_CASE(test_paho_new_bad_uris_are_refused)
 {
     static const char *const uris[] = {"h", "http://h", "tcp://", "tcp://:1883",
         "tcp://h:", "tcp://h:0", "tcp://h:65536", "tcp://h:18x", "tcp://h/t",
@@ -166,7 +156,6 @@ static void test_paho_new_bad_uris_are_refused(void **state)
         "tcp://[::1]1", "ws://h/a b", "tcp://h//", "tcp://[h]",
         "tcp://[::1%lo]", "tcp://h]", "tcp://.h", "tcp://h:1:2",
         "tcp://h:000001", "tcp://h?a", " "};
-    (void)state;
     struct postbag_paho_config c = good();
     for (size_t i = 0; i < sizeof(uris) / sizeof(uris[0]); i++) {
         c.uri = uris[i];
@@ -184,15 +173,14 @@ static void expect_secret(const char *uri)
     assert_null(strstr(why.text, "secret"));
 }
 
-static void test_paho_new_credentials_in_uri_are_not_shown(void **state)
+PLAIN_CASE(test_paho_new_credentials_in_uri_are_not_shown)
 {
-    (void)state;
     expect_secret("tcp://me:secret@h:1883");
     expect_secret("tcp://h, tcp://me:secret@h");
     expect_secret("tcp://me:secret,1@h:1883");
 }
 
-static void test_paho_new_wrong_uri_in_a_list_is_named(void **state)
+PLAIN_CASE(test_paho_new_wrong_uri_in_a_list_is_named)
 {
     static const struct {
         const char *uri;
@@ -204,7 +192,6 @@ static void test_paho_new_wrong_uri_in_a_list_is_named(void **state)
         {"tcp://a, tcp://b, ", "uri: entry 3, \"\": "},
         {",tcp://a", "uri: entry 1, \"\": "},
     };
-    (void)state;
     struct postbag_paho_config c = good();
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         c.uri = cases[i].uri;
@@ -212,9 +199,8 @@ static void test_paho_new_wrong_uri_in_a_list_is_named(void **state)
     }
 }
 
-static void test_paho_new_mix_of_tls_and_plain_uris_is_refused(void **state)
+PLAIN_CASE(test_paho_new_mix_of_tls_and_plain_uris_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.uri = "ssl://a, tcp://b";
     expect_refused(&c, "uri: entry 2, \"tcp://b\": all must use TLS");
@@ -222,11 +208,10 @@ static void test_paho_new_mix_of_tls_and_plain_uris_is_refused(void **state)
     expect_refused(&c, "uri: entry 2, \"ssl://b\": all must use TLS");
 }
 
-static void test_paho_new_long_uris_are_accepted_up_to_the_limit(void **state)
+PLAIN_CASE(test_paho_new_long_uris_are_accepted_up_to_the_limit)
 {
     char uris[4097];
     char host[300];
-    (void)state;
     struct postbag_paho_config c = good();
     for (size_t i = 0; i < 4096; i += 8)
         memcpy(uris + i, "tcp://h,", 8);
@@ -243,9 +228,8 @@ static void test_paho_new_long_uris_are_accepted_up_to_the_limit(void **state)
     expect_refused(&c, "uri: entry 1, ");
 }
 
-static void test_paho_new_tls_options_without_tls_are_refused(void **state)
+PLAIN_CASE(test_paho_new_tls_options_without_tls_are_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.ca_file = "/ca.pem";
     expect_refused(&c, "ca_file:");
@@ -267,9 +251,8 @@ static void test_paho_new_tls_options_without_tls_are_refused(void **state)
     expect_refused(&c, "psk_identity: needs a uri with ssl://");
 }
 
-static void test_paho_new_key_without_certificate_is_refused(void **state)
+PLAIN_CASE(test_paho_new_key_without_certificate_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.key_file = "/key.pem";
     expect_refused(&c, "key_file:");
@@ -278,17 +261,15 @@ static void test_paho_new_key_without_certificate_is_refused(void **state)
     expect_refused(&c, "key_password:");
 }
 
-static void test_paho_new_psk_file_without_identity_is_refused(void **state)
+PLAIN_CASE(test_paho_new_psk_file_without_identity_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.psk_file = "/psk";
     expect_refused(&c, "psk_file: needs psk_identity");
 }
 
-static void test_paho_new_password_and_its_file_are_refused(void **state)
+PLAIN_CASE(test_paho_new_password_and_its_file_are_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.password_file = "/password";
     expect_good(&c);
@@ -296,10 +277,8 @@ static void test_paho_new_password_and_its_file_are_refused(void **state)
     expect_refused(&c, "password_file: cannot be combined with password");
 }
 
-static void test_paho_new_ssl_uri_needs_a_tls_build_and_valid_options(
-    void **state)
+PLAIN_CASE(test_paho_new_ssl_uri_needs_a_tls_build_and_valid_options)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.uri = "ssl://h:8883";
 #ifdef POSTBAG_WITH_TLS
@@ -344,9 +323,8 @@ static int on_credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-static void test_paho_new_v3_password_alone_is_refused(void **state)
+PLAIN_CASE(test_paho_new_v3_password_alone_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.password = "secret";
     expect_good(&c);
@@ -365,17 +343,15 @@ struct newer {
     uint64_t unknown;
 };
 
-static void test_paho_new_newer_struct_with_zero_tail_is_accepted(void **state)
+PLAIN_CASE(test_paho_new_newer_struct_with_zero_tail_is_accepted)
 {
-    (void)state;
     struct newer c = {.known = good()};
     c.known.struct_size = sizeof(c);
     expect_good(&c.known);
 }
 
-static void test_paho_new_newer_struct_with_value_is_eversion(void **state)
+PLAIN_CASE(test_paho_new_newer_struct_with_value_is_eversion)
 {
-    (void)state;
     struct postbag_transport *t = NULL;
     struct newer c = {.known = good(), .unknown = 1};
     c.known.struct_size = sizeof(c);
@@ -383,49 +359,22 @@ static void test_paho_new_newer_struct_with_value_is_eversion(void **state)
     assert_null(t);
 }
 
-static void test_paho_new_older_struct_is_accepted(void **state)
+PLAIN_CASE(test_paho_new_older_struct_is_accepted)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.struct_size = offsetof(struct postbag_paho_config, username);
     c.username = ""; /* beyond the end of the older struct */
     expect_good(&c);
 }
 
-static void test_paho_new_without_size_is_refused(void **state)
+PLAIN_CASE(test_paho_new_without_size_is_refused)
 {
-    (void)state;
     struct postbag_paho_config c = good();
     c.struct_size = 0;
     expect_refused(&c, "struct_size");
 }
 
-static const struct CMUnitTest tests[] = {
-    cmocka_unit_test(test_paho_new_required_options_are_enough),
-    cmocka_unit_test(test_paho_new_without_required_is_refused),
-    cmocka_unit_test(test_paho_new_will_without_its_topic_is_refused),
-    cmocka_unit_test(test_paho_new_out_of_range_is_refused),
-    cmocka_unit_test(test_paho_new_length_out_of_range_is_refused),
-    cmocka_unit_test(test_paho_new_text_that_is_not_utf8_is_refused),
-    cmocka_unit_test(test_paho_new_valid_uris_are_accepted),
-    cmocka_unit_test(test_paho_new_bad_uris_are_refused),
-    cmocka_unit_test(test_paho_new_credentials_in_uri_are_not_shown),
-    cmocka_unit_test(test_paho_new_wrong_uri_in_a_list_is_named),
-    cmocka_unit_test(test_paho_new_mix_of_tls_and_plain_uris_is_refused),
-    cmocka_unit_test(test_paho_new_long_uris_are_accepted_up_to_the_limit),
-    cmocka_unit_test(test_paho_new_tls_options_without_tls_are_refused),
-    cmocka_unit_test(test_paho_new_key_without_certificate_is_refused),
-    cmocka_unit_test(test_paho_new_psk_file_without_identity_is_refused),
-    cmocka_unit_test(test_paho_new_password_and_its_file_are_refused),
-    cmocka_unit_test(test_paho_new_ssl_uri_needs_a_tls_build_and_valid_options),
-    cmocka_unit_test(test_paho_new_v3_password_alone_is_refused),
-    cmocka_unit_test(test_paho_new_newer_struct_with_zero_tail_is_accepted),
-    cmocka_unit_test(test_paho_new_newer_struct_with_value_is_eversion),
-    cmocka_unit_test(test_paho_new_older_struct_is_accepted),
-    cmocka_unit_test(test_paho_new_without_size_is_refused),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

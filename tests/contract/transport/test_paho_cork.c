@@ -12,7 +12,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 #define HANG_S 60
 
@@ -71,7 +74,7 @@ static void expect_in_order(struct rig *rig, uint32_t count)
         assert_int_equal(rig->r.order[i], i);
 }
 
-static void test_paho_cork_frame_is_copied_and_sent_after_a_puback(void **state)
+CASE(test_paho_cork_frame_is_copied_and_sent_after_a_puback)
 {
     char text[] = "abc";
     const struct postbag_property user = {text, text + 1};
@@ -99,7 +102,7 @@ static void test_paho_cork_frame_is_copied_and_sent_after_a_puback(void **state)
         1));
 }
 
-static void test_paho_cork_refusal_also_flushes_the_queue(void **state)
+CASE(test_paho_cork_refusal_also_flushes_the_queue)
 {
     struct rig *rig = begin(state, "rc=0x87");
     broker_tell(rig->broker, "set hold=");
@@ -107,7 +110,7 @@ static void test_paho_cork_refusal_also_flushes_the_queue(void **state)
     assert_int_equal(rig->r.outcomes[0].err, POSTBAG_EREFUSED);
 }
 
-static void test_paho_cork_off_flushes_without_a_puback(void **state)
+CASE(test_paho_cork_off_flushes_without_a_puback)
 {
     struct rig *rig = begin(state, "x");
     cork(rig, 0);
@@ -127,7 +130,7 @@ static int count_no_delay_sockets(void)
     return count;
 }
 
-static void test_paho_cork_off_disables_nagle(void **state)
+CASE(test_paho_cork_off_disables_nagle)
 {
     struct rig *rig = begin(state, "x");
     int while_corked = count_no_delay_sockets();
@@ -135,7 +138,7 @@ static void test_paho_cork_off_disables_nagle(void **state)
     assert_true(count_no_delay_sockets() > while_corked);
 }
 
-static void test_paho_cork_send_does_not_overtake_a_running_flush(void **state)
+CASE(test_paho_cork_send_does_not_overtake_a_running_flush)
 {
     struct rig *rig = begin(state, "x");
     stops_at = 2;
@@ -149,7 +152,7 @@ static void test_paho_cork_send_does_not_overtake_a_running_flush(void **state)
     expect_in_order(rig, 4);
 }
 
-static void test_paho_cork_failed_flush_ends_the_connection(void **state)
+CASE(test_paho_cork_failed_flush_ends_the_connection)
 {
     struct rig *rig = begin(state, "x");
     fails_at = 2;
@@ -170,8 +173,7 @@ static void wait_for_the_test(void *ctx, const struct postbag_frame *f)
 }
 
 /* By the time Paho reads the PUBACK, the broker has closed the connection. */
-static void test_paho_cork_last_puback_of_a_dead_link_sends_nothing(
-    void **state)
+CASE(test_paho_cork_last_puback_of_a_dead_link_sends_nothing)
 {
     struct rig *rig = begin(state, "x");
     pthread_mutex_lock(&rig->r.lock);
@@ -187,7 +189,7 @@ static void test_paho_cork_last_puback_of_a_dead_link_sends_nothing(
     assert_int_equal(sends, 1);
 }
 
-static void test_paho_cork_disconnect_discards_queued_frames(void **state)
+CASE(test_paho_cork_disconnect_discards_queued_frames)
 {
     struct rig *rig = begin(state, "x");
     rig_disconnect(rig, 0);
@@ -199,7 +201,7 @@ static void test_paho_cork_disconnect_discards_queued_frames(void **state)
     assert_int_equal(sends, 2);
 }
 
-static void test_paho_cork_toggling_amid_pubacks_keeps_the_order(void **state)
+CASE(test_paho_cork_toggling_amid_pubacks_keeps_the_order)
 {
     struct rig *rig = begin(state, "x");
     broker_tell(rig->broker, "set hold=");
@@ -212,21 +214,9 @@ static void test_paho_cork_toggling_amid_pubacks_keeps_the_order(void **state)
     expect_in_order(rig, 2000);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_paho_cork_frame_is_copied_and_sent_after_a_puback),
-    TEST(test_paho_cork_refusal_also_flushes_the_queue),
-    TEST(test_paho_cork_off_flushes_without_a_puback),
-    TEST(test_paho_cork_off_disables_nagle),
-    TEST(test_paho_cork_send_does_not_overtake_a_running_flush),
-    TEST(test_paho_cork_failed_flush_ends_the_connection),
-    TEST(test_paho_cork_last_puback_of_a_dead_link_sends_nothing),
-    TEST(test_paho_cork_disconnect_discards_queued_frames),
-    TEST(test_paho_cork_toggling_amid_pubacks_keeps_the_order),
-};
-
 int main(void)
 {
     if (sem_init(&stopped, 0, 0) != 0 || sem_init(&goes_on, 0, 0) != 0)
         return 1;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

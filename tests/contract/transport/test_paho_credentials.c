@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* User name and password of port/paho: options, a file, a callback. */
 
-#include "paho_test.h"
+#include "paho_rig.h"
 #include "tls_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 static struct rig *begin(void **state)
 {
@@ -26,7 +29,7 @@ static void refused_by_the_broker(struct rig *rig)
 
 /* ---- a file -------------------------------------------------------------- */
 
-static void test_credentials_file_is_read_at_each_connect(void **state)
+CASE(test_credentials_file_is_read_at_each_connect)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = tls_file(rig, "secret");
@@ -42,7 +45,7 @@ static void test_credentials_file_is_read_at_each_connect(void **state)
     tls_up_again(rig);
 }
 
-static void test_credentials_malformed_file_is_reported(void **state)
+CASE(test_credentials_malformed_file_is_reported)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = tls_file(rig, "secret");
@@ -59,7 +62,7 @@ static void test_credentials_malformed_file_is_reported(void **state)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-static void test_credentials_device_in_place_of_a_file_is_reported(void **state)
+CASE(test_credentials_device_in_place_of_a_file_is_reported)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = "/dev/zero";
@@ -94,7 +97,7 @@ static struct rig *begin_asking(void **state, struct answers *a)
     return rig;
 }
 
-static void test_credentials_callback_is_asked_at_each_connect(void **state)
+CASE(test_credentials_callback_is_asked_at_each_connect)
 {
     char token[] = "open sesame";
     struct answers a = {.password = "sesame close"};
@@ -111,7 +114,7 @@ static void test_credentials_callback_is_asked_at_each_connect(void **state)
     refused_by_the_broker(rig);
 }
 
-static void test_credentials_callback_may_change_the_user(void **state)
+CASE(test_credentials_callback_may_change_the_user)
 {
     struct answers a = {.username = "gateway", .password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);
@@ -120,7 +123,7 @@ static void test_credentials_callback_may_change_the_user(void **state)
     tls_up_again(rig);
 }
 
-static void test_credentials_callback_may_fall_back_to_the_options(void **state)
+CASE(test_credentials_callback_may_fall_back_to_the_options)
 {
     struct answers a = {.username = NULL};
     struct rig *rig = begin_asking(state, &a);
@@ -130,7 +133,7 @@ static void test_credentials_callback_may_fall_back_to_the_options(void **state)
     assert_int_equal(a.asked, 1);
 }
 
-static void test_credentials_callback_that_fails_ends_the_attempt(void **state)
+CASE(test_credentials_callback_that_fails_ends_the_attempt)
 {
     struct answers a = {.password = "open sesame", .answer = POSTBAG_EBUSY};
     struct rig *rig = begin_asking(state, &a);
@@ -140,7 +143,7 @@ static void test_credentials_callback_that_fails_ends_the_attempt(void **state)
     assert_int_equal(a.asked, 2);
 }
 
-static void test_credentials_invalid_username_ends_the_attempt(void **state)
+CASE(test_credentials_invalid_username_ends_the_attempt)
 {
     struct answers a = {.username = "gate\nway", .password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);
@@ -149,7 +152,7 @@ static void test_credentials_invalid_username_ends_the_attempt(void **state)
     tls_up_again(rig);
 }
 
-static void test_credentials_v3_password_alone_ends_the_attempt(void **state)
+CASE(test_credentials_v3_password_alone_ends_the_attempt)
 {
     struct answers a = {.password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);
@@ -160,19 +163,7 @@ static void test_credentials_v3_password_alone_ends_the_attempt(void **state)
     tls_up_again(rig);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_credentials_file_is_read_at_each_connect),
-    TEST(test_credentials_malformed_file_is_reported),
-    TEST(test_credentials_device_in_place_of_a_file_is_reported),
-    TEST(test_credentials_callback_is_asked_at_each_connect),
-    TEST(test_credentials_callback_may_change_the_user),
-    TEST(test_credentials_callback_may_fall_back_to_the_options),
-    TEST(test_credentials_callback_that_fails_ends_the_attempt),
-    TEST(test_credentials_invalid_username_ends_the_attempt),
-    TEST(test_credentials_v3_password_alone_ends_the_attempt),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -14,7 +14,10 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 #define BURST 100
 
@@ -59,7 +62,7 @@ static void expect_settled(struct rig *rig, uint32_t sent, uint32_t acked_max)
     assert_true(acked <= acked_max);
 }
 
-static void test_paho_cut_within_bursts_settles_all(void **state)
+CASE(test_paho_cut_within_bursts_settles_all)
 {
     struct rig *rig = begin(state);
     for (int i = 0; i < cycles; i++) {
@@ -81,7 +84,7 @@ static void test_paho_cut_within_bursts_settles_all(void **state)
 }
 
 /* Both handles share Paho's threads, lists and heap. */
-static void test_paho_cut_of_one_handle_spares_the_other(void **state)
+CASE(test_paho_cut_of_one_handle_spares_the_other)
 {
     struct rig *rig = begin(state);
     struct rig *other = rig_fake(NULL);
@@ -110,7 +113,7 @@ static void test_paho_cut_of_one_handle_spares_the_other(void **state)
     rig_free(other);
 }
 
-static void test_paho_abort_within_bursts_settles_all(void **state)
+CASE(test_paho_abort_within_bursts_settles_all)
 {
     struct rig *rig = begin(state);
     for (int i = 0; i < cycles; i++) {
@@ -125,7 +128,7 @@ static void test_paho_abort_within_bursts_settles_all(void **state)
     assert_int_equal(rig->r.late, 0);
 }
 
-static void test_paho_refusals_within_floods_lose_nothing(void **state)
+CASE(test_paho_refusals_within_floods_lose_nothing)
 {
     struct rig *rig = begin(state);
     rig->connect.session_expiry_s = 60;
@@ -155,7 +158,7 @@ static void test_paho_refusals_within_floods_lose_nothing(void **state)
 
 /* The transport disconnects while messages are arriving and sends are in
    flight. */
-static void test_paho_disconnects_within_floods_lose_nothing(void **state)
+CASE(test_paho_disconnects_within_floods_lose_nothing)
 {
     const size_t more = 50;
     struct rig *rig = begin(state);
@@ -188,7 +191,7 @@ static int transfers(struct rig *rig, uint64_t *taken)
     return rig->transport->ops->transfers(rig->transport, taken);
 }
 
-static void test_paho_idle_link_reports_no_transfer(void **state)
+CASE(test_paho_idle_link_reports_no_transfer)
 {
     struct rig *rig = begin(state);
     uint64_t taken = 0;
@@ -203,7 +206,7 @@ static void test_paho_idle_link_reports_no_transfer(void **state)
 
 /* Paho's thread writes during the pauses between sends, until the socket buffers
    at both ends are full.  Then send must fail instead of queueing in memory. */
-static void test_paho_send_on_a_stalled_link_returns_eagain(void **state)
+CASE(test_paho_send_on_a_stalled_link_returns_eagain)
 {
     static char payload[65536];
     const struct postbag_frame f = {
@@ -258,8 +261,7 @@ static int have_told(int port)
     return count;
 }
 
-static void test_paho_entry_in_the_error_queue_does_not_end_the_link(
-    void **state)
+CASE(test_paho_entry_in_the_error_queue_does_not_end_the_link)
 {
     struct rig *rig = begin(state);
     up(rig);
@@ -278,7 +280,7 @@ static void wait_for_all(void *ctx, const struct postbag_frame *f)
 
 /* QoS 0 messages need no PUBACK, whose failure would end the connection.  So
    Paho keeps reading them although the socket is shut down. */
-static void test_paho_delivers_nothing_after_a_refused_message(void **state)
+CASE(test_paho_delivers_nothing_after_a_refused_message)
 {
     struct rig *rig = begin(state);
     rig->r.on_arrived = wait_for_all;
@@ -293,21 +295,9 @@ static void test_paho_delivers_nothing_after_a_refused_message(void **state)
     assert_int_equal(rig->r.arrivals, 1);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_paho_cut_within_bursts_settles_all),
-    TEST(test_paho_cut_of_one_handle_spares_the_other),
-    TEST(test_paho_abort_within_bursts_settles_all),
-    TEST(test_paho_refusals_within_floods_lose_nothing),
-    TEST(test_paho_disconnects_within_floods_lose_nothing),
-    TEST(test_paho_idle_link_reports_no_transfer),
-    TEST(test_paho_send_on_a_stalled_link_returns_eagain),
-    TEST(test_paho_entry_in_the_error_queue_does_not_end_the_link),
-    TEST(test_paho_delivers_nothing_after_a_refused_message),
-};
-
 int main(int argc, char **argv)
 {
     if (argc > 1)
         cycles = (int)strtol(argv[1], NULL, 10);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the contents of sent and received packets against the scripted
    broker. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "paho_rig.h"
+
+#define CASE(name) CASE_OF(rig_set_up, rig_tear_down, struct rig *rig, name)
 
 /* ---- properties ---------------------------------------------------------- */
 
-static void test_paho_send_v5_carries_the_properties(void **state)
+CASE(test_paho_send_v5_carries_the_properties)
 {
     static const struct postbag_property users[] = {
         {"id", "42"}, {"source", "/gw/1"}};
@@ -31,7 +30,6 @@ static void test_paho_send_v5_carries_the_properties(void **state)
         .retain = 1,
         .is_text = 1,
     };
-    struct rig *rig = *state;
     rig_up(rig);
     assert_int_equal(
         rig->transport->ops->send(rig->transport, &f, 0), POSTBAG_OK);
@@ -44,7 +42,7 @@ static void test_paho_send_v5_carries_the_properties(void **state)
         1);
 }
 
-static void test_paho_send_v3_leaves_the_properties_out(void **state)
+CASE(test_paho_send_v3_leaves_the_properties_out)
 {
     struct postbag_frame f = {
         .topic = "rig/out",
@@ -53,7 +51,6 @@ static void test_paho_send_v3_leaves_the_properties_out(void **state)
         .content_type = "text/plain",
         .expiry_s = 5,
     };
-    struct rig *rig = *state;
     rig->config.mqtt_version = 4;
     rig_up(rig);
     assert_int_equal(
@@ -63,9 +60,8 @@ static void test_paho_send_v3_leaves_the_properties_out(void **state)
         broker_count(rig->broker, "topic=rig/out len=1 payload=b'x'\n"), 1);
 }
 
-static void test_paho_send_too_long_a_property_is_einval(void **state)
+CASE(test_paho_send_too_long_a_property_is_einval)
 {
-    struct rig *rig = *state;
     char *value = malloc(65537);
     assert_non_null(value);
     memset(value, 'v', 65536);
@@ -96,9 +92,8 @@ static void see(void *ctx, const struct postbag_frame *f)
             "|%s=%s", f->properties[i].name, f->properties[i].value);
 }
 
-static void test_paho_arrived_v5_has_the_properties(void **state)
+CASE(test_paho_arrived_v5_has_the_properties)
 {
-    struct rig *rig = *state;
     struct seen seen = {""};
     rig->r.on_arrived = see;
     rig->r.on_arrived_ctx = &seen;
@@ -110,9 +105,8 @@ static void test_paho_arrived_v5_has_the_properties(void **state)
     assert_string_equal(seen.text, "text/plain|rig/reply|77|9|1|on|a=1|b=zwei");
 }
 
-static void test_paho_arrived_expiry_of_0_becomes_1_second(void **state)
+CASE(test_paho_arrived_expiry_of_0_becomes_1_second)
 {
-    struct rig *rig = *state;
     struct seen seen = {""};
     rig->r.on_arrived = see;
     rig->r.on_arrived_ctx = &seen;
@@ -124,10 +118,9 @@ static void test_paho_arrived_expiry_of_0_becomes_1_second(void **state)
 
 /* ---- subscribe ----------------------------------------------------------- */
 
-static void test_paho_subscribe_asks_for_qos1(void **state)
+CASE(test_paho_subscribe_asks_for_qos1)
 {
     const char *const filters[] = {"a/+", "b/#"};
-    struct rig *rig = *state;
     rig_up(rig);
     assert_int_equal(
         rig->transport->ops->subscribe(rig->transport, filters, 2), POSTBAG_OK);
@@ -154,7 +147,8 @@ static void refuse_subscription(
 }
 
 /* The SUBACK of one of two filters is held back, PUBACKs are not. */
-static void test_paho_subscribe_granted_in_part_is_not_subscribed(void **state)
+CASE_WITH(rig_set_up, rig_tear_down,
+    test_paho_subscribe_granted_in_part_is_not_subscribed)
 {
     const char *const filters[] = {"a/+", "b/#"};
     struct rig *rig = rig_again(state, "subsilent=b/#");
@@ -167,48 +161,31 @@ static void test_paho_subscribe_granted_in_part_is_not_subscribed(void **state)
     assert_int_equal(rig->r.losts, 0);
 }
 
-static void test_paho_subscribe_refused_is_lost(void **state)
+CASE_WITH(rig_set_up, rig_tear_down, test_paho_subscribe_refused_is_lost)
 {
     refuse_subscription(rig_again(state, "subrefuse=0x87"), 5, 0x87);
 }
 
-static void test_paho_subscribe_v3_refused_is_lost(void **state)
+CASE_WITH(rig_set_up, rig_tear_down, test_paho_subscribe_v3_refused_is_lost)
 {
     refuse_subscription(rig_again(state, "subrefuse=0x80"), 4, 0x80);
 }
 
-static void test_paho_subscribe_granted_qos0_is_lost(void **state)
+CASE_WITH(rig_set_up, rig_tear_down, test_paho_subscribe_granted_qos0_is_lost)
 {
     refuse_subscription(rig_again(state, "subrefuse=0"), 5, 0);
 }
 
-static void test_paho_subscribe_not_connected_is_estate(void **state)
+CASE(test_paho_subscribe_not_connected_is_estate)
 {
     const char *const filters[] = {"a"};
-    struct rig *rig = *state;
     rig_up(rig);
     rig_disconnect(rig, 0);
     assert_int_equal(rig->transport->ops->subscribe(rig->transport, filters, 1),
         POSTBAG_ESTATE);
 }
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) \
-    cmocka_unit_test_setup_teardown(name, rig_set_up, rig_tear_down)
-    TEST(test_paho_send_v5_carries_the_properties),
-    TEST(test_paho_send_v3_leaves_the_properties_out),
-    TEST(test_paho_send_too_long_a_property_is_einval),
-    TEST(test_paho_arrived_v5_has_the_properties),
-    TEST(test_paho_arrived_expiry_of_0_becomes_1_second),
-    TEST(test_paho_subscribe_asks_for_qos1),
-    TEST(test_paho_subscribe_granted_in_part_is_not_subscribed),
-    TEST(test_paho_subscribe_refused_is_lost),
-    TEST(test_paho_subscribe_v3_refused_is_lost),
-    TEST(test_paho_subscribe_granted_qos0_is_lost),
-    TEST(test_paho_subscribe_not_connected_is_estate),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,18 +4,17 @@
  * disconnect must return promptly in every phase of an attempt, and must leak
  * no threads or descriptors.
  */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "fake_resolver.h"
 #include "paho_rig.h"
 #include "resources.h"
+
+#define CASE(name) CASE_OF(set_up, tear_down, struct attempt *a, name)
 
 /* Paho's threads wake up once a second. */
 #define SOON_MS 3000
@@ -114,53 +113,39 @@ static void give_up(struct attempt *a, void (*reached)(struct attempt *))
     assert_int_equal(a->r.late, 0);
 }
 
-static void test_paho_give_up_while_a_name_is_looked_up(void **state)
+CASE(test_paho_give_up_while_a_name_is_looked_up)
 {
     static const char *const loopback[] = {"127.0.0.1", NULL};
-    struct attempt *a = *state;
     resolver_answer_with(loopback);
     resolver_hang();
     make(a, "tcp://broker.test");
     give_up(a, wait_look_up);
 }
 
-static void test_paho_give_up_while_tcp_connects(void **state)
+CASE(test_paho_give_up_while_tcp_connects)
 {
-    struct attempt *a = *state;
     silence_deepen(&a->silence);
     make(a, "tcp://127.0.0.1");
     give_up(a, wait_socket);
 }
 
-static void test_paho_give_up_while_connack_is_awaited(void **state)
+CASE(test_paho_give_up_while_connack_is_awaited)
 {
-    struct attempt *a = *state;
     make(a, "tcp://127.0.0.1");
     give_up(a, wait_first_bytes);
 }
 
 #ifdef POSTBAG_WITH_TLS
-static void test_paho_give_up_within_the_handshake(void **state)
+CASE(test_paho_give_up_within_the_handshake)
 {
-    struct attempt *a = *state;
     make(a, "ssl://127.0.0.1");
     give_up(a, wait_first_bytes);
 }
 #endif
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    TEST(test_paho_give_up_while_a_name_is_looked_up),
-    TEST(test_paho_give_up_while_tcp_connects),
-    TEST(test_paho_give_up_while_connack_is_awaited),
-#ifdef POSTBAG_WITH_TLS
-    TEST(test_paho_give_up_within_the_handshake),
-#endif
-};
-
 int main(void)
 {
     resources_begin();
     rig_start_paho();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

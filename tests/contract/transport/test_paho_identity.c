@@ -6,8 +6,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
 #include "tls_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 /* After this time, an alarm ends the program of a test that hangs. */
 #define STUCK_S 20
@@ -27,7 +30,7 @@ static struct rig *begin(void **state, const char *cert, const char *key)
 
 /* ---- certificates -------------------------------------------------------- */
 
-static void test_identity_certificate_is_presented_to_the_broker(void **state)
+CASE(test_identity_certificate_is_presented_to_the_broker)
 {
     struct rig *rig = begin(state, "client.pem", "client.key");
     tls_up_again(rig);
@@ -36,24 +39,24 @@ static void test_identity_certificate_is_presented_to_the_broker(void **state)
     assert_in_range(left_s, 47 * 3600, 48 * 3600);
 }
 
-static void test_identity_certificate_and_key_may_be_one_file(void **state)
+CASE(test_identity_certificate_and_key_may_be_one_file)
 {
     tls_up_again(begin(state, "client-both.pem", NULL));
 }
 
-static void test_identity_missing_certificate_is_reported(void **state)
+CASE(test_identity_missing_certificate_is_reported)
 {
     tls_refused(begin(state, NULL, NULL), "wants a client certificate",
         "cert_file", NULL);
 }
 
-static void test_identity_of_another_ca_is_refused(void **state)
+CASE(test_identity_of_another_ca_is_refused)
 {
     tls_refused(begin(state, "client-other.pem", "client.key"),
         "refused our certificate: unknown CA", NULL);
 }
 
-static void test_identity_that_expired_is_refused_with_its_date(void **state)
+CASE(test_identity_that_expired_is_refused_with_its_date)
 {
     tls_refused(begin(state, "client-expired.pem", "client.key"),
         "refused our certificate: certificate expired", "expired on 2002-01-01",
@@ -66,14 +69,13 @@ static const struct broker_options with_certificate_tls12 = {
     .config = "require_certificate true\nuse_identity_as_username true\n",
 };
 
-static void test_identity_missing_certificate_is_reported_in_tls_1_2(
-    void **state)
+CASE(test_identity_missing_certificate_is_reported_in_tls_1_2)
 {
     struct rig *rig = tls_mosquitto(state, &with_certificate_tls12);
     tls_refused(rig, "does it want a client certificate?", "cert_file", NULL);
 }
 
-static void test_identity_of_another_ca_is_refused_in_tls_1_2(void **state)
+CASE(test_identity_of_another_ca_is_refused_in_tls_1_2)
 {
     struct rig *rig = tls_mosquitto(state, &with_certificate_tls12);
     rig->config.cert_file = tls_file(rig, "own.pem");
@@ -86,21 +88,21 @@ static void test_identity_of_another_ca_is_refused_in_tls_1_2(void **state)
 
 /* ---- keys ---------------------------------------------------------------- */
 
-static void test_identity_encrypted_key_works_with_its_password(void **state)
+CASE(test_identity_encrypted_key_works_with_its_password)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "open sesame";
     tls_up_again(rig);
 }
 
-static void test_identity_encrypted_key_needs_its_password(void **state)
+CASE(test_identity_encrypted_key_needs_its_password)
 {
     tls_refused(begin(state, "client.pem", "client-locked.key"),
         "key_file: ", "client-locked.key: is encrypted: it needs key_password",
         NULL);
 }
 
-static void test_identity_wrong_key_password_is_reported_not_shown(void **state)
+CASE(test_identity_wrong_key_password_is_reported_not_shown)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "sesame close";
@@ -109,7 +111,7 @@ static void test_identity_wrong_key_password_is_reported_not_shown(void **state)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-static void test_identity_key_of_another_certificate_is_reported(void **state)
+CASE(test_identity_key_of_another_certificate_is_reported)
 {
     tls_refused(begin(state, "client.pem", "server.key"), "key_file: ",
         "server.key: is not the key of the certificate in cert_file", NULL);
@@ -117,7 +119,7 @@ static void test_identity_key_of_another_certificate_is_reported(void **state)
 
 /* ---- files --------------------------------------------------------------- */
 
-static void test_identity_files_may_be_created_later(void **state)
+CASE(test_identity_files_may_be_created_later)
 {
     struct rig *rig = begin(state, "late.pem", "late.key");
     tls_refused(rig, "cert_file: ", "late.pem: No such file", NULL);
@@ -134,7 +136,7 @@ static void test_identity_files_may_be_created_later(void **state)
     tls_up_again(rig);
 }
 
-static void test_identity_damaged_chain_is_reported(void **state)
+CASE(test_identity_damaged_chain_is_reported)
 {
     struct rig *rig = begin(state, "chain.pem", "client.key");
     broker_replace(rig->broker, "chain.pem", "client.pem");
@@ -143,14 +145,14 @@ static void test_identity_damaged_chain_is_reported(void **state)
     tls_refused(rig, "cert_file: ", "chain.pem: a certificate of the", NULL);
 }
 
-static void test_identity_folder_in_place_of_a_file_is_reported(void **state)
+CASE(test_identity_folder_in_place_of_a_file_is_reported)
 {
     tls_refused(begin(state, "cas", "client.key"),
         "cert_file: ", "cas: is not a file", NULL);
 }
 
 /* Opening a FIFO like a regular file would block the engine forever. */
-static void test_identity_fifo_as_key_file_is_reported(void **state)
+CASE(test_identity_fifo_as_key_file_is_reported)
 {
     struct rig *rig = begin(state, "client.pem", "fifo");
     assert_int_equal(mkfifo(rig->config.key_file, 0600), 0);
@@ -159,7 +161,7 @@ static void test_identity_fifo_as_key_file_is_reported(void **state)
     (void)alarm(0);
 }
 
-static void test_identity_fifo_as_ca_file_is_reported(void **state)
+CASE(test_identity_fifo_as_ca_file_is_reported)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = tls_file(rig, "fifo");
@@ -169,7 +171,7 @@ static void test_identity_fifo_as_ca_file_is_reported(void **state)
     (void)alarm(0);
 }
 
-static void test_identity_device_as_ca_file_is_reported(void **state)
+CASE(test_identity_device_as_ca_file_is_reported)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = "/dev/zero";
@@ -177,7 +179,7 @@ static void test_identity_device_as_ca_file_is_reported(void **state)
 }
 
 /* The certificate and the key are replaced while the transport exists. */
-static void test_identity_is_replaced_without_a_restart(void **state)
+CASE(test_identity_is_replaced_without_a_restart)
 {
     struct rig *rig = begin(state, "own.pem", "own.key");
     broker_replace(rig->broker, "own.pem", "client-expired.pem");
@@ -214,7 +216,7 @@ static void expect_new_session(struct rig *rig)
     assert_int_equal(resumes(rig), 1);
 }
 
-static void test_session_ends_with_any_change_of_credentials(void **state)
+CASE(test_session_ends_with_any_change_of_credentials)
 {
     struct rig *rig = begin(state, "own.pem", "client.key");
     rig->config.username = "gw";
@@ -228,7 +230,7 @@ static void test_session_ends_with_any_change_of_credentials(void **state)
     tls_refused(rig, "TLS", NULL);
 }
 
-static void test_session_ends_when_its_ca_is_not_trusted(void **state)
+CASE(test_session_ends_when_its_ca_is_not_trusted)
 {
     struct rig *rig = begin(state, "client.pem", "client.key");
     rig->config.ca_file = NULL;
@@ -238,7 +240,7 @@ static void test_session_ends_when_its_ca_is_not_trusted(void **state)
     tls_refused(rig, "TLS", NULL);
 }
 
-static void test_session_belongs_to_one_server(void **state)
+CASE(test_session_belongs_to_one_server)
 {
     static char uris[128];
     struct rig *rig =
@@ -256,31 +258,7 @@ static void test_session_belongs_to_one_server(void **state)
     expect_new_session(rig);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_session_ends_with_any_change_of_credentials),
-    TEST(test_session_ends_when_its_ca_is_not_trusted),
-    TEST(test_session_belongs_to_one_server),
-    TEST(test_identity_certificate_is_presented_to_the_broker),
-    TEST(test_identity_certificate_and_key_may_be_one_file),
-    TEST(test_identity_missing_certificate_is_reported),
-    TEST(test_identity_of_another_ca_is_refused),
-    TEST(test_identity_that_expired_is_refused_with_its_date),
-    TEST(test_identity_missing_certificate_is_reported_in_tls_1_2),
-    TEST(test_identity_of_another_ca_is_refused_in_tls_1_2),
-    TEST(test_identity_encrypted_key_works_with_its_password),
-    TEST(test_identity_encrypted_key_needs_its_password),
-    TEST(test_identity_wrong_key_password_is_reported_not_shown),
-    TEST(test_identity_key_of_another_certificate_is_reported),
-    TEST(test_identity_files_may_be_created_later),
-    TEST(test_identity_damaged_chain_is_reported),
-    TEST(test_identity_folder_in_place_of_a_file_is_reported),
-    TEST(test_identity_fifo_as_key_file_is_reported),
-    TEST(test_identity_fifo_as_ca_file_is_reported),
-    TEST(test_identity_device_as_ca_file_is_reported),
-    TEST(test_identity_is_replaced_without_a_restart),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

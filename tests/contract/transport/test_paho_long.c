@@ -10,8 +10,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
 #include "resources.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define IS_SANITIZED 1
@@ -117,14 +120,14 @@ static void run_cycles(
         assert_true(growth < most_growth);
 }
 
-static void test_paho_cut_cycles_leak_nothing(void **state)
+CASE(test_paho_cut_cycles_leak_nothing)
 {
     run_cycles(begin(state, broker_start_fake(NULL)), 1, TCP_MOST);
 }
 
 #ifdef POSTBAG_WITH_TLS
 /* Both the broker and the client present a certificate. */
-static void test_paho_tls_cycles_leak_nothing(void **state)
+CASE(test_paho_tls_cycles_leak_nothing)
 {
     static const struct broker_options tls = {
         .tls = 1,
@@ -150,7 +153,7 @@ static void test_paho_tls_cycles_leak_nothing(void **state)
 
 /* Sends more messages than there are packet ids (65535), so Paho must reuse
    ids.  Each message must still settle exactly once. */
-static void test_paho_packet_ids_are_used_again(void **state)
+CASE(test_paho_packet_ids_are_used_again)
 {
     enum { MESSAGES = 70000, WINDOW = 500 };
     static const struct broker_options all_at_once = {
@@ -185,7 +188,7 @@ static double seconds(void)
 
 /* Paho's sending thread may miss a wakeup.  It must then find the queued
    message when it checks again a second later. */
-static void test_paho_missed_wakeups_do_not_stall_sending(void **state)
+CASE(test_paho_missed_wakeups_do_not_stall_sending)
 {
     enum { BURST = 3 };
     unsigned bursts = is_full ? 12000 : 500;
@@ -204,15 +207,6 @@ static void test_paho_missed_wakeups_do_not_stall_sending(void **state)
     assert_int_equal(rig->r.losts, 0);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_paho_packet_ids_are_used_again),
-    TEST(test_paho_missed_wakeups_do_not_stall_sending),
-    TEST(test_paho_cut_cycles_leak_nothing),
-#ifdef POSTBAG_WITH_TLS
-    TEST(test_paho_tls_cycles_leak_nothing),
-#endif
-};
-
 int main(void)
 {
     const char *full = getenv("POSTBAG_FULL");
@@ -224,5 +218,5 @@ int main(void)
     is_full = full != NULL && strcmp(full, "1") == 0;
     resources_begin();
     rig_start_paho();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

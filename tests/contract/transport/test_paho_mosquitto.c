@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Paho against mosquitto: a real session, passwords. */
 
-#include "paho_test.h"
+#include "paho_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 /* ---- sessions ------------------------------------------------------------ */
 
@@ -35,19 +38,19 @@ static void send_to_itself(struct rig *rig, uint32_t mqtt_version)
     assert_int_equal(rig->r.dup, 1);
 }
 
-static void test_paho_mosquitto_v5_keeps_a_refused_message(void **state)
+CASE(test_paho_mosquitto_v5_keeps_a_refused_message)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     send_to_itself(rig, 5);
     assert_int_equal(rig->r.link.receive_max, 20); /* mosquitto's default */
 }
 
-static void test_paho_mosquitto_v3_keeps_a_refused_message(void **state)
+CASE(test_paho_mosquitto_v3_keeps_a_refused_message)
 {
     send_to_itself(rig_mosquitto(state, NULL), 4);
 }
 
-static void test_paho_mosquitto_restart_is_survived(void **state)
+CASE(test_paho_mosquitto_restart_is_survived)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     rig_up(rig);
@@ -60,7 +63,7 @@ static void test_paho_mosquitto_restart_is_survived(void **state)
     rig_settle(rig, "two", 1, POSTBAG_OK, 0);
 }
 
-static void test_paho_mosquitto_abort_works_while_it_is_paused(void **state)
+CASE(test_paho_mosquitto_abort_works_while_it_is_paused)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     rig_up(rig);
@@ -81,7 +84,7 @@ static const struct broker_options with_password = {
     .password = "open sesame",
 };
 
-static void test_paho_mosquitto_right_password_connects(void **state)
+CASE(test_paho_mosquitto_right_password_connects)
 {
     struct rig *rig = rig_mosquitto(state, &with_password);
     rig->config.username = "gateway";
@@ -101,18 +104,18 @@ static void wrong_password(struct rig *rig, uint32_t mqtt_version, int reason)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-static void test_paho_mosquitto_v5_wrong_password_is_refused(void **state)
+CASE(test_paho_mosquitto_v5_wrong_password_is_refused)
 {
     wrong_password(rig_mosquitto(state, &with_password), 5, 0x87);
 }
 
-static void test_paho_mosquitto_v3_wrong_password_is_refused(void **state)
+CASE(test_paho_mosquitto_v3_wrong_password_is_refused)
 {
     wrong_password(rig_mosquitto(state, &with_password), 4, 5);
 }
 
 #ifdef POSTBAG_WITH_TLS
-static void test_paho_tls_refused_message_comes_again(void **state)
+CASE(test_paho_tls_refused_message_comes_again)
 {
     static const struct broker_options with_tls = {.tls = 1};
     char ca[256];
@@ -123,20 +126,7 @@ static void test_paho_tls_refused_message_comes_again(void **state)
 }
 #endif
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_paho_mosquitto_v5_keeps_a_refused_message),
-    TEST(test_paho_mosquitto_v3_keeps_a_refused_message),
-    TEST(test_paho_mosquitto_restart_is_survived),
-    TEST(test_paho_mosquitto_abort_works_while_it_is_paused),
-    TEST(test_paho_mosquitto_right_password_connects),
-    TEST(test_paho_mosquitto_v5_wrong_password_is_refused),
-    TEST(test_paho_mosquitto_v3_wrong_password_is_refused),
-#ifdef POSTBAG_WITH_TLS
-    TEST(test_paho_tls_refused_message_comes_again),
-#endif
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,19 +2,18 @@
 /* Tests host names, addresses and server lists, with a fake resolver. */
 #include <netdb.h>
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "fake_resolver.h"
 #include "paho_rig.h"
 #include "resources.h"
+
+#define CASE(name) CASE_OF(set_up, tear_down, struct rig *rig, name)
 
 static const char *const loopback[] = {"127.0.0.1", NULL};
 
@@ -66,27 +65,24 @@ static void release_and_wait(unsigned threads)
 
 /* ---- names --------------------------------------------------------------- */
 
-static void test_paho_name_is_resolved_and_connects(void **state)
+CASE(test_paho_name_is_resolved_and_connects)
 {
-    struct rig *rig = *state;
     rig_up(rig);
     rig_settle(rig, "x", 0, POSTBAG_OK, 0);
     assert_int_equal(resolver_calls(), 1);
     assert_true(resolver_was_shielded());
 }
 
-static void test_paho_name_is_looked_up_for_each_attempt(void **state)
+CASE(test_paho_name_is_looked_up_for_each_attempt)
 {
-    struct rig *rig = *state;
     rig_up(rig);
     rig_disconnect(rig, 0);
     rig_up(rig);
     assert_int_equal(resolver_calls(), 2);
 }
 
-static void test_paho_name_not_found_is_lost(void **state)
+CASE(test_paho_name_not_found_is_lost)
 {
-    struct rig *rig = *state;
     resolver_fail_with(EAI_NONAME);
     rig_lost(rig);
     assert_int_equal(rig->r.lost_err, POSTBAG_ELINK);
@@ -98,18 +94,16 @@ static void test_paho_name_not_found_is_lost(void **state)
     rig_up(rig);
 }
 
-static void test_paho_name_without_usable_address_is_lost(void **state)
+CASE(test_paho_name_without_usable_address_is_lost)
 {
     static const char *const link_local[] = {"fe80::1%1", NULL};
-    struct rig *rig = *state;
     resolver_answer_with(link_local);
     rig_lost(rig);
     expect_in_text(rig, "broker.test: has no address");
 }
 
-static void test_paho_address_is_not_looked_up(void **state)
+CASE(test_paho_address_is_not_looked_up)
 {
-    struct rig *rig = *state;
     rig->config.uri = broker_uri(rig->broker);
     rig_up(rig);
     assert_int_equal(resolver_calls(), 0);
@@ -117,10 +111,8 @@ static void test_paho_address_is_not_looked_up(void **state)
 
 /* ---- a resolver that hangs ----------------------------------------------- */
 
-static void test_paho_hanging_lookup_does_not_block_other_transports(
-    void **state)
+CASE(test_paho_hanging_lookup_does_not_block_other_transports)
 {
-    struct rig *rig = *state;
     struct rig *other = rig_fake(NULL);
     connect_and_hang(rig);
     rig_up(other);
@@ -132,10 +124,9 @@ static void test_paho_hanging_lookup_does_not_block_other_transports(
     assert_true(recorder_wait(&rig->r, &rig->r.ups, 1));
 }
 
-static void test_paho_hanging_lookup_makes_send_and_subscribe_fail(void **state)
+CASE(test_paho_hanging_lookup_makes_send_and_subscribe_fail)
 {
     const char *const filters[] = {"a"};
-    struct rig *rig = *state;
     connect_and_hang(rig);
     assert_int_equal(rig_send(rig, "x", 0), POSTBAG_ELINK);
     assert_int_equal(rig->transport->ops->subscribe(rig->transport, filters, 1),
@@ -146,9 +137,8 @@ static void test_paho_hanging_lookup_makes_send_and_subscribe_fail(void **state)
         POSTBAG_ESTATE);
 }
 
-static void test_paho_hanging_lookup_is_ignored_after_disconnect(void **state)
+CASE(test_paho_hanging_lookup_is_ignored_after_disconnect)
 {
-    struct rig *rig = *state;
     unsigned threads = resources_threads();
     connect_and_hang(rig);
     rig_disconnect(rig, 0);
@@ -160,9 +150,8 @@ static void test_paho_hanging_lookup_is_ignored_after_disconnect(void **state)
     rig_up(rig);
 }
 
-static void test_paho_hanging_lookup_may_outlive_the_transport(void **state)
+CASE(test_paho_hanging_lookup_may_outlive_the_transport)
 {
-    struct rig *rig = *state;
     unsigned threads = resources_threads();
     connect_and_hang(rig);
     rig_disconnect(rig, 0);
@@ -172,9 +161,8 @@ static void test_paho_hanging_lookup_may_outlive_the_transport(void **state)
     assert_int_equal(rig->r.late, 0);
 }
 
-static void test_paho_hanging_lookup_is_reused_by_the_next_attempt(void **state)
+CASE(test_paho_hanging_lookup_is_reused_by_the_next_attempt)
 {
-    struct rig *rig = *state;
     connect_and_hang(rig);
     for (int i = 0; i < 3; i++) {
         rig_disconnect(rig, 0);
@@ -187,10 +175,8 @@ static void test_paho_hanging_lookup_is_reused_by_the_next_attempt(void **state)
     assert_int_equal(resolver_calls(), 1);
 }
 
-static void test_paho_hanging_lookup_fails_an_attempt_on_another_name(
-    void **state)
+CASE(test_paho_hanging_lookup_fails_an_attempt_on_another_name)
 {
-    struct rig *rig = *state;
     rig->config.uri = "tcp://broker.test, tcp://spare.test";
     connect_and_hang(rig);
     rig_disconnect(rig, 0);
@@ -202,10 +188,9 @@ static void test_paho_hanging_lookup_fails_an_attempt_on_another_name(
     assert_int_equal(resolver_calls(), 1);
 }
 
-static void test_paho_hanging_lookup_allows_connecting_by_address(void **state)
+CASE(test_paho_hanging_lookup_allows_connecting_by_address)
 {
     char uris[160];
-    struct rig *rig = *state;
     (void)snprintf(
         uris, sizeof(uris), "%s,%s", rig->config.uri, broker_uri(rig->broker));
     rig->config.uri = uris;
@@ -218,9 +203,8 @@ static void test_paho_hanging_lookup_allows_connecting_by_address(void **state)
 }
 
 /* The lookup finishes before, during or after disconnect. */
-static void test_paho_lookup_result_may_race_with_disconnect(void **state)
+CASE(test_paho_lookup_result_may_race_with_disconnect)
 {
-    struct rig *rig = *state;
     unsigned threads = resources_threads();
     for (int i = 0; i < 30; i++) {
         resolver_answer_with(loopback);
@@ -237,10 +221,9 @@ static void test_paho_lookup_result_may_race_with_disconnect(void **state)
 /* ---- addresses ----------------------------------------------------------- */
 
 /* Nobody listens on 127.0.0.9. */
-static void test_paho_next_address_is_tried_after_a_refusal(void **state)
+CASE(test_paho_next_address_is_tried_after_a_refusal)
 {
     static const char *const two[] = {"127.0.0.9", "127.0.0.1", NULL};
-    struct rig *rig = *state;
     resolver_answer_with(two);
     rig_lost(rig);
     expect_in_text(rig, "no connection: broker.test (127.0.0.9:");
@@ -248,10 +231,9 @@ static void test_paho_next_address_is_tried_after_a_refusal(void **state)
     rig_up(rig);
 }
 
-static void test_paho_good_address_is_kept_until_it_fails(void **state)
+CASE(test_paho_good_address_is_kept_until_it_fails)
 {
     static const char *const two[] = {"127.0.0.9", "127.0.0.1", NULL};
-    struct rig *rig = *state;
     resolver_answer_with(two);
     rig_lost(rig);
     for (int i = 0; i < 3; i++) {
@@ -271,18 +253,17 @@ static void test_paho_good_address_is_kept_until_it_fails(void **state)
     rig_up(rig);
 }
 
-static void test_paho_attempts_alternate_between_ipv6_and_ipv4(void **state)
+CASE(test_paho_attempts_alternate_between_ipv6_and_ipv4)
 {
     static const char *const many[] = {"::ffff:127.0.0.7", "::ffff:127.0.0.8",
         "::ffff:127.0.0.9", "127.0.0.1", NULL};
-    struct rig *rig = *state;
     resolver_answer_with(many);
     rig_lost(rig);
     rig_disconnect(rig, 0);
     rig_up(rig);
 }
 
-static void test_paho_ipv6_is_reached_by_address_and_name(void **state)
+CASE_WITH(set_up, tear_down, test_paho_ipv6_is_reached_by_address_and_name)
 {
     static const char *const six[] = {"::1", NULL};
     char more[64];
@@ -312,12 +293,11 @@ static void test_paho_ipv6_is_reached_by_address_and_name(void **state)
 
 /* ---- servers ------------------------------------------------------------- */
 
-static void test_paho_server_index_wraps_around(void **state)
+CASE(test_paho_server_index_wraps_around)
 {
     static const uint32_t servers[] = {0, 1, 2, 3, UINT32_MAX};
     char uris[160];
     size_t seen[2] = {0, 0};
-    struct rig *rig = *state;
     struct rig *other = rig_fake(NULL);
     struct broker *brokers[2] = {rig->broker, other->broker};
     (void)snprintf(uris, sizeof(uris), " %s ,%s\t", rig->config.uri,
@@ -337,31 +317,9 @@ static void test_paho_server_index_wraps_around(void **state)
     rig_free(other);
 }
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    TEST(test_paho_name_is_resolved_and_connects),
-    TEST(test_paho_name_is_looked_up_for_each_attempt),
-    TEST(test_paho_name_not_found_is_lost),
-    TEST(test_paho_name_without_usable_address_is_lost),
-    TEST(test_paho_address_is_not_looked_up),
-    TEST(test_paho_hanging_lookup_does_not_block_other_transports),
-    TEST(test_paho_hanging_lookup_makes_send_and_subscribe_fail),
-    TEST(test_paho_hanging_lookup_is_ignored_after_disconnect),
-    TEST(test_paho_hanging_lookup_may_outlive_the_transport),
-    TEST(test_paho_hanging_lookup_is_reused_by_the_next_attempt),
-    TEST(test_paho_hanging_lookup_fails_an_attempt_on_another_name),
-    TEST(test_paho_hanging_lookup_allows_connecting_by_address),
-    TEST(test_paho_lookup_result_may_race_with_disconnect),
-    TEST(test_paho_next_address_is_tried_after_a_refusal),
-    TEST(test_paho_good_address_is_kept_until_it_fails),
-    TEST(test_paho_attempts_alternate_between_ipv6_and_ipv4),
-    TEST(test_paho_ipv6_is_reached_by_address_and_name),
-    TEST(test_paho_server_index_wraps_around),
-};
-
 int main(void)
 {
     resources_begin();
     rig_start_paho();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

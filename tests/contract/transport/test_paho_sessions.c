@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests last wills and broker-assigned client ids with Paho. */
 
-#include "paho_test.h"
+#include "paho_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 static const char *const gone[] = {"gw/gone"};
 
@@ -28,7 +31,7 @@ static void set_will(struct rig *rig)
     rig->config.will_payload = "gateway 1";
 }
 
-static void test_paho_will_is_sent_after_an_abort(void **state)
+CASE(test_paho_will_is_sent_after_an_abort)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -40,7 +43,7 @@ static void test_paho_will_is_sent_after_an_abort(void **state)
     rig_free(listener);
 }
 
-static void test_paho_will_v3_is_sent_after_an_abort(void **state)
+CASE(test_paho_will_v3_is_sent_after_an_abort)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -54,7 +57,7 @@ static void test_paho_will_v3_is_sent_after_an_abort(void **state)
 
 /* A marker message on the will's topic shows that no will was sent before
    it. */
-static void test_paho_will_is_not_sent_after_a_clean_disconnect(void **state)
+CASE(test_paho_will_is_not_sent_after_a_clean_disconnect)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -73,7 +76,7 @@ static void test_paho_will_is_not_sent_after_a_clean_disconnect(void **state)
 
 /* A session that ended with the connection would cut the will delay short.  So
    the session expiry is raised to the delay, although the caller asks for 0. */
-static void test_paho_will_delay_extends_the_session_expiry(void **state)
+CASE(test_paho_will_delay_extends_the_session_expiry)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;
@@ -88,7 +91,7 @@ static void test_paho_will_delay_extends_the_session_expiry(void **state)
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:60"), 1);
 }
 
-static void test_paho_will_is_cancelled_by_a_reconnect(void **state)
+CASE(test_paho_will_is_cancelled_by_a_reconnect)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -107,7 +110,7 @@ static void test_paho_will_is_cancelled_by_a_reconnect(void **state)
     rig_free(listener);
 }
 
-static void test_paho_will_retained_reaches_a_later_subscriber(void **state)
+CASE(test_paho_will_retained_reaches_a_later_subscriber)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener;
@@ -123,7 +126,7 @@ static void test_paho_will_retained_reaches_a_later_subscriber(void **state)
 
 /* ---- client ids ---------------------------------------------------------- */
 
-static void test_paho_assigned_id_keeps_its_session(void **state)
+CASE(test_paho_assigned_id_keeps_its_session)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "x", .payload_len = 1};
@@ -167,7 +170,7 @@ static struct rig *begin_assigned(void **state, const char *id)
     return rig;
 }
 
-static void test_paho_assigned_id_with_invalid_text_is_not_kept(void **state)
+CASE(test_paho_assigned_id_with_invalid_text_is_not_kept)
 {
     static const char *const ids[] = {
         "%ff%fe", "a%00b", "a%0ab", "a%1b", "a%c2%85"};
@@ -178,7 +181,7 @@ static void test_paho_assigned_id_with_invalid_text_is_not_kept(void **state)
     *state = rig_fake(NULL);
 }
 
-static void test_paho_assigned_id_is_kept_up_to_255_bytes(void **state)
+CASE(test_paho_assigned_id_is_kept_up_to_255_bytes)
 {
     char id[257];
     (void)snprintf(id, sizeof(id), "%0256d", 0);
@@ -196,7 +199,7 @@ static void refuse_once(struct rig *rig, int code)
     broker_tell(rig->broker, "set refuse=");
 }
 
-static void test_paho_assigned_id_is_forgotten_where_it_is_refused(void **state)
+CASE(test_paho_assigned_id_is_forgotten_where_it_is_refused)
 {
     struct rig *rig = begin_assigned(state, "gw-17");
     refuse_once(rig, 0x87);
@@ -205,7 +208,7 @@ static void test_paho_assigned_id_is_forgotten_where_it_is_refused(void **state)
     expect_next_id(rig, "client= ", 2);
 }
 
-static void test_paho_assigned_id_is_for_the_server_that_gave_it(void **state)
+CASE(test_paho_assigned_id_is_for_the_server_that_gave_it)
 {
     char uris[160];
     struct rig *other = rig_fake(NULL);
@@ -226,21 +229,7 @@ static void test_paho_assigned_id_is_for_the_server_that_gave_it(void **state)
     rig_free(other);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_paho_will_is_sent_after_an_abort),
-    TEST(test_paho_will_v3_is_sent_after_an_abort),
-    TEST(test_paho_will_is_not_sent_after_a_clean_disconnect),
-    TEST(test_paho_will_delay_extends_the_session_expiry),
-    TEST(test_paho_will_is_cancelled_by_a_reconnect),
-    TEST(test_paho_will_retained_reaches_a_later_subscriber),
-    TEST(test_paho_assigned_id_keeps_its_session),
-    TEST(test_paho_assigned_id_with_invalid_text_is_not_kept),
-    TEST(test_paho_assigned_id_is_kept_up_to_255_bytes),
-    TEST(test_paho_assigned_id_is_forgotten_where_it_is_refused),
-    TEST(test_paho_assigned_id_is_for_the_server_that_gave_it),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

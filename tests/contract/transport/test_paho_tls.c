@@ -4,14 +4,17 @@
 #include <openssl/ssl.h>
 #include <time.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
 #include "tls_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 static const struct broker_options plain = {.tls = 1};
 
 /* ---- names --------------------------------------------------------------- */
 
-static void test_tls_matching_host_connects(void **state)
+CASE(test_tls_matching_host_connects)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
@@ -19,7 +22,7 @@ static void test_tls_matching_host_connects(void **state)
 }
 
 /* The certificate names localhost, and not 127.0.0.1. */
-static void test_tls_wrong_host_is_refused_and_both_are_named(void **state)
+CASE(test_tls_wrong_host_is_refused_and_both_are_named)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_host(rig, "127.0.0.1");
@@ -27,7 +30,7 @@ static void test_tls_wrong_host_is_refused_and_both_are_named(void **state)
         "server_name", NULL);
 }
 
-static void test_tls_wrong_host_text_lists_all_names(void **state)
+CASE(test_tls_wrong_host_text_lists_all_names)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -35,7 +38,7 @@ static void test_tls_wrong_host_text_lists_all_names(void **state)
         rig, "broker.example, *.broker.example, not for localhost", NULL);
 }
 
-static void test_tls_server_name_is_checked_instead_of_the_host(void **state)
+CASE(test_tls_server_name_is_checked_instead_of_the_host)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -43,7 +46,7 @@ static void test_tls_server_name_is_checked_instead_of_the_host(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_server_name_matches_a_wildcard(void **state)
+CASE(test_tls_server_name_matches_a_wildcard)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -51,14 +54,14 @@ static void test_tls_server_name_matches_a_wildcard(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_wrong_server_name_is_refused(void **state)
+CASE(test_tls_wrong_server_name_is_refused)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.server_name = "broker.example";
     tls_refused(rig, "for localhost, not for broker.example", NULL);
 }
 
-static void test_tls_address_in_the_certificate_is_accepted(void **state)
+CASE(test_tls_address_in_the_certificate_is_accepted)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -66,7 +69,7 @@ static void test_tls_address_in_the_certificate_is_accepted(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_v6_address_in_the_certificate_is_accepted(void **state)
+CASE(test_tls_v6_address_in_the_certificate_is_accepted)
 {
     struct rig *rig = tls_mosquitto(
         state, &(struct broker_options){
@@ -75,8 +78,7 @@ static void test_tls_v6_address_in_the_certificate_is_accepted(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_name_does_not_match_a_certificate_for_addresses(
-    void **state)
+CASE(test_tls_name_does_not_match_a_certificate_for_addresses)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -85,14 +87,14 @@ static void test_tls_name_does_not_match_a_certificate_for_addresses(
 
 static const char *const fake_plain[] = {"tls=server", NULL};
 
-static void test_tls_host_is_sent_as_sni(void **state)
+CASE(test_tls_host_is_sent_as_sni)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     tls_up_again(rig);
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-static void test_tls_server_name_is_sent_as_sni(void **state)
+CASE(test_tls_server_name_is_sent_as_sni)
 {
     const char *const settings[] = {"tls=server-elsewhere", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -102,7 +104,7 @@ static void test_tls_server_name_is_sent_as_sni(void **state)
 }
 
 /* Names in certificates have no trailing dot. */
-static void test_tls_server_name_ignores_a_trailing_dot(void **state)
+CASE(test_tls_server_name_ignores_a_trailing_dot)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     rig->config.server_name = "localhost.";
@@ -110,7 +112,7 @@ static void test_tls_server_name_ignores_a_trailing_dot(void **state)
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-static void test_tls_address_is_not_sent_as_sni(void **state)
+CASE(test_tls_address_is_not_sent_as_sni)
 {
     const char *const settings[] = {"tls=server-address", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -121,21 +123,21 @@ static void test_tls_address_is_not_sent_as_sni(void **state)
 
 /* ---- chains -------------------------------------------------------------- */
 
-static void test_tls_unknown_ca_is_refused_and_named(void **state)
+CASE(test_tls_unknown_ca_is_refused_and_named)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "other-ca.pem");
     tls_refused(rig, "unknown CA: ca", "ca_file", NULL);
 }
 
-static void test_tls_system_cas_do_not_trust_the_test_ca(void **state)
+CASE(test_tls_system_cas_do_not_trust_the_test_ca)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-static void test_tls_ca_path_verifies_the_broker(void **state)
+CASE(test_tls_ca_path_verifies_the_broker)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
@@ -143,7 +145,7 @@ static void test_tls_ca_path_verifies_the_broker(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_replaced_ca_counts_at_the_next_connect(void **state)
+CASE(test_tls_replaced_ca_counts_at_the_next_connect)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     broker_replace(rig->broker, "trust.pem", "other-ca.pem");
@@ -155,7 +157,7 @@ static void test_tls_replaced_ca_counts_at_the_next_connect(void **state)
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-static void test_tls_ca_file_may_be_created_later(void **state)
+CASE(test_tls_ca_file_may_be_created_later)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "late.pem");
@@ -166,7 +168,7 @@ static void test_tls_ca_file_may_be_created_later(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_missing_folder_of_cas_is_named(void **state)
+CASE(test_tls_missing_folder_of_cas_is_named)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_path = tls_file(rig, "none");
@@ -177,7 +179,7 @@ static void test_tls_missing_folder_of_cas_is_named(void **state)
 
 /* ---- dates --------------------------------------------------------------- */
 
-static void test_tls_expired_certificate_is_refused_with_its_date(void **state)
+CASE(test_tls_expired_certificate_is_refused_with_its_date)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-expired"});
@@ -187,7 +189,7 @@ static void test_tls_expired_certificate_is_refused_with_its_date(void **state)
 
 /* A device whose clock is not set yet sees this error.  Correcting the time or
    the certificate is enough to connect. */
-static void test_tls_not_yet_valid_certificate_hints_at_the_clock(void **state)
+CASE(test_tls_not_yet_valid_certificate_hints_at_the_clock)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-early"});
@@ -198,7 +200,7 @@ static void test_tls_not_yet_valid_certificate_hints_at_the_clock(void **state)
     tls_up_again(rig);
 }
 
-static void test_tls_expiry_of_the_server_certificate_is_reported(void **state)
+CASE(test_tls_expiry_of_the_server_certificate_is_reported)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
@@ -209,7 +211,7 @@ static void test_tls_expiry_of_the_server_certificate_is_reported(void **state)
 
 /* ---- protocols ----------------------------------------------------------- */
 
-static void test_tls_alpn_is_offered(void **state)
+CASE(test_tls_alpn_is_offered)
 {
     const char *const settings[] = {"tls=server", "alpn=x-amzn-mqtt-ca", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -218,7 +220,7 @@ static void test_tls_alpn_is_offered(void **state)
     assert_int_equal(broker_count(rig->broker, "alpn=x-amzn-mqtt-ca"), 1);
 }
 
-static void test_tls_second_alpn_protocol_can_be_selected(void **state)
+CASE(test_tls_second_alpn_protocol_can_be_selected)
 {
     const char *const settings[] = {"tls=server", "alpn=mqtt", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -230,7 +232,7 @@ static void test_tls_second_alpn_protocol_can_be_selected(void **state)
 /* A broker that selects no ALPN protocol may still work, so the attempt
    continues.  If it then fails, the error text mentions ALPN as a likely
    cause. */
-static void test_tls_failed_attempt_reports_unaccepted_alpn(void **state)
+CASE(test_tls_failed_attempt_reports_unaccepted_alpn)
 {
     const char *const settings[] = {"tls=server", "dropconnack=1", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -260,19 +262,19 @@ static struct rig *begin_psk(void **state, const char *identity)
     return rig;
 }
 
-static void test_tls_psk_connects(void **state)
+CASE(test_tls_psk_connects)
 {
     struct rig *rig = begin_psk(state, "gateway");
     tls_up_again(rig);
     assert_int_equal(rig->r.link.server_certificate_end_s, 0);
 }
 
-static void test_tls_unknown_psk_identity_is_refused(void **state)
+CASE(test_tls_unknown_psk_identity_is_refused)
 {
     tls_refused(begin_psk(state, "somebody"), "psk_identity", NULL);
 }
 
-static void test_tls_wrong_psk_is_refused_and_replaced(void **state)
+CASE(test_tls_wrong_psk_is_refused_and_replaced)
 {
     struct rig *rig = begin_psk(state, "gateway");
     broker_write(rig->broker, "key", "ffeeddccbbaa99887766554433221100");
@@ -285,7 +287,7 @@ static void test_tls_wrong_psk_is_refused_and_replaced(void **state)
 
 /* With a pre-shared key, a broker that presents a certificate instead is not
    authenticated. */
-static void test_tls_psk_refuses_a_broker_with_a_certificate(void **state)
+CASE(test_tls_psk_refuses_a_broker_with_a_certificate)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     broker_write(rig->broker, "key", KEY);
@@ -307,7 +309,7 @@ static struct rig *second(struct rig *one)
 
 /* Two handles do their handshakes at once, and each must identify its own
    socket. */
-static void test_tls_two_links_alike_connect_at_once(void **state)
+CASE(test_tls_two_links_alike_connect_at_once)
 {
     const char *const filters[] = {"rig/#"};
     struct rig *one = tls_mosquitto(state, &plain);
@@ -351,13 +353,12 @@ static void expect_own_trust(void **state, const char *host)
     rig_free(two);
 }
 
-static void test_tls_two_links_with_other_options_connect_at_once(void **state)
+CASE(test_tls_two_links_with_other_options_connect_at_once)
 {
     expect_own_trust(state, "127.0.0.1");
 }
 
-static void test_tls_two_v6_links_with_other_options_connect_at_once(
-    void **state)
+CASE(test_tls_two_v6_links_with_other_options_connect_at_once)
 {
     expect_own_trust(state, "[::1]");
 }
@@ -395,19 +396,19 @@ static void expect_foreign_left_alone(
     SSL_CTX_free(ctx);
 }
 
-static void test_tls_handshake_of_another_client_is_left_alone(void **state)
+CASE(test_tls_handshake_of_another_client_is_left_alone)
 {
     expect_foreign_left_alone(state, "127.0.0.1", "127.0.0.1");
 }
 
-static void test_tls_handshake_of_another_paho_by_v6_is_left_alone(void **state)
+CASE(test_tls_handshake_of_another_paho_by_v6_is_left_alone)
 {
     expect_foreign_left_alone(state, "[::1]", "[::1");
 }
 
 /* ---- other mistakes ------------------------------------------------------ */
 
-static void test_tls_port_without_tls_is_named(void **state)
+CASE(test_tls_port_without_tls_is_named)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;
@@ -415,8 +416,7 @@ static void test_tls_port_without_tls_is_named(void **state)
     tls_refused(rig, "does this port speak TLS?", NULL);
 }
 
-static void test_tls_port_where_nobody_listens_is_not_blamed_on_tls(
-    void **state)
+CASE(test_tls_port_where_nobody_listens_is_not_blamed_on_tls)
 {
     char uri[64];
     struct rig *rig = rig_fake(NULL);
@@ -426,46 +426,7 @@ static void test_tls_port_where_nobody_listens_is_not_blamed_on_tls(
     tls_refused(rig, "refused, or not reachable", NULL);
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_tls_matching_host_connects),
-    TEST(test_tls_wrong_host_is_refused_and_both_are_named),
-    TEST(test_tls_wrong_host_text_lists_all_names),
-    TEST(test_tls_server_name_is_checked_instead_of_the_host),
-    TEST(test_tls_server_name_matches_a_wildcard),
-    TEST(test_tls_wrong_server_name_is_refused),
-    TEST(test_tls_address_in_the_certificate_is_accepted),
-    TEST(test_tls_v6_address_in_the_certificate_is_accepted),
-    TEST(test_tls_name_does_not_match_a_certificate_for_addresses),
-    TEST(test_tls_host_is_sent_as_sni),
-    TEST(test_tls_server_name_is_sent_as_sni),
-    TEST(test_tls_server_name_ignores_a_trailing_dot),
-    TEST(test_tls_address_is_not_sent_as_sni),
-    TEST(test_tls_unknown_ca_is_refused_and_named),
-    TEST(test_tls_system_cas_do_not_trust_the_test_ca),
-    TEST(test_tls_ca_path_verifies_the_broker),
-    TEST(test_tls_replaced_ca_counts_at_the_next_connect),
-    TEST(test_tls_ca_file_may_be_created_later),
-    TEST(test_tls_missing_folder_of_cas_is_named),
-    TEST(test_tls_expired_certificate_is_refused_with_its_date),
-    TEST(test_tls_not_yet_valid_certificate_hints_at_the_clock),
-    TEST(test_tls_expiry_of_the_server_certificate_is_reported),
-    TEST(test_tls_alpn_is_offered),
-    TEST(test_tls_second_alpn_protocol_can_be_selected),
-    TEST(test_tls_failed_attempt_reports_unaccepted_alpn),
-    TEST(test_tls_psk_connects),
-    TEST(test_tls_unknown_psk_identity_is_refused),
-    TEST(test_tls_wrong_psk_is_refused_and_replaced),
-    TEST(test_tls_psk_refuses_a_broker_with_a_certificate),
-    TEST(test_tls_two_links_alike_connect_at_once),
-    TEST(test_tls_two_links_with_other_options_connect_at_once),
-    TEST(test_tls_two_v6_links_with_other_options_connect_at_once),
-    TEST(test_tls_handshake_of_another_client_is_left_alone),
-    TEST(test_tls_handshake_of_another_paho_by_v6_is_left_alone),
-    TEST(test_tls_port_without_tls_is_named),
-    TEST(test_tls_port_where_nobody_listens_is_not_blamed_on_tls),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

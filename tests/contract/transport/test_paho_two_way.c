@@ -7,7 +7,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 enum { PATIENCE_MS = 10000, LARGE_BYTES = 16 << 20 };
 
@@ -56,7 +59,7 @@ static struct rig *receive_three(void **state)
     return rig;
 }
 
-static void test_paho_pubacks_are_deferred_and_sent_in_order(void **state)
+CASE(test_paho_pubacks_are_deferred_and_sent_in_order)
 {
     struct rig *rig = receive_three(state);
 
@@ -74,7 +77,7 @@ static void test_paho_pubacks_are_deferred_and_sent_in_order(void **state)
     assert_int_equal(pubacks_so_far(rig), 3);
 }
 
-static void test_paho_pubacks_do_not_interrupt_a_partial_write(void **state)
+CASE(test_paho_pubacks_do_not_interrupt_a_partial_write)
 {
     struct rig *rig = receive_three(state);
     char *payload = calloc(1, LARGE_BYTES);
@@ -122,7 +125,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-static void test_paho_two_way_filter_marks_replays_and_has_no_echo(void **state)
+CASE(test_paho_two_way_filter_marks_replays_and_has_no_echo)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {
@@ -157,11 +160,5 @@ static void test_paho_two_way_filter_marks_replays_and_has_no_echo(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_paho_pubacks_are_deferred_and_sent_in_order),
-        TEST(test_paho_pubacks_do_not_interrupt_a_partial_write),
-        TEST(test_paho_two_way_filter_marks_replays_and_has_no_echo),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,9 +8,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "paho_test.h"
+#include "paho_rig.h"
 #include "postbag/linux.h"
 #include "resources.h"
+#include "unit.h"
+
+#define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
 #define REQUEST "PAHO_C_CLIENT_USE_HTTP_PROXY"
 
@@ -46,9 +49,8 @@ static void expect_new(const char *uri, const char *refusal)
         assert_non_null(strstr(why.text, refusal));
 }
 
-static void test_paho_proxy_is_refused_with_a_remedy(void **state)
+PLAIN_CASE(test_paho_proxy_is_refused_with_a_remedy)
 {
-    (void)state;
     mock_version = "1.3.13";
     setenv("http_proxy", "http://127.0.0.1:9", 1);
     expect_new("tcp://h", "uri: the environment has http_proxy");
@@ -63,9 +65,8 @@ static void test_paho_proxy_is_refused_with_a_remedy(void **state)
     unsetenv("https_proxy");
 }
 
-static void test_paho_proxy_counts_only_on_request_from_1_3_14(void **state)
+PLAIN_CASE(test_paho_proxy_counts_only_on_request_from_1_3_14)
 {
-    (void)state;
     setenv("http_proxy", "http://127.0.0.1:9", 1);
     mock_version = "1.3.9";
     expect_new("tcp://h", "unset http_proxy");
@@ -107,7 +108,7 @@ static unsigned warnings_of_open(struct rig *rig, const char *uri)
     return warnings;
 }
 
-static void test_paho_open_warns_of_high_performance_over_tcp(void **state)
+CASE(test_paho_open_warns_of_high_performance_over_tcp)
 {
     struct rig *rig = *state = rig_fake(NULL);
     assert_int_equal(warnings_of_open(rig, rig->config.uri), 0);
@@ -119,7 +120,7 @@ static void test_paho_open_warns_of_high_performance_over_tcp(void **state)
     mock_is_high_performance = 0;
 }
 
-static void test_paho_writev_leaves_other_sockets_alone(void **state)
+CASE(test_paho_writev_leaves_other_sockets_alone)
 {
     char byte = 'x';
     const struct iovec part = {.iov_base = &byte, .iov_len = 1};
@@ -138,7 +139,7 @@ static void test_paho_writev_leaves_other_sockets_alone(void **state)
     assert_int_equal(errno, EBADF);
 }
 
-static void test_paho_1_3_16_runs_until_the_transport_is_destroyed(void **state)
+CASE(test_paho_1_3_16_runs_until_the_transport_is_destroyed)
 {
     mock_version = "1.3.16";
     unsigned threads = resources_threads();
@@ -154,16 +155,8 @@ static void test_paho_1_3_16_runs_until_the_transport_is_destroyed(void **state)
     assert_true(resources_wait_threads(threads));
 }
 
-static const struct CMUnitTest tests[] = {
-    TEST(test_paho_1_3_16_runs_until_the_transport_is_destroyed),
-    cmocka_unit_test(test_paho_proxy_is_refused_with_a_remedy),
-    cmocka_unit_test(test_paho_proxy_counts_only_on_request_from_1_3_14),
-    TEST(test_paho_open_warns_of_high_performance_over_tcp),
-    TEST(test_paho_writev_leaves_other_sockets_alone),
-};
-
 int main(void)
 {
     resources_begin();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,16 +2,15 @@
 /* The tests behind transport_contract.h. */
 #include "transport_contract.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "../../support/cases.h"
 #include "postbag/postbag.h"
 #include "recorder.h"
+
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *f, name)
 
 #define MANY 200
 
@@ -99,9 +98,8 @@ static void send_many(struct fixture *f, uint32_t count)
 
 /* ---- connections --------------------------------------------------------- */
 
-static void test_transport_connect_ready_peer_reports_up(void **state)
+CASE(test_transport_connect_ready_peer_reports_up)
 {
-    struct fixture *f = *state;
     connect_up(f, 7, 0);
     assert_int_equal(f->r.up_generation, 7);
     assert_int_equal(f->r.ups, 1);
@@ -110,9 +108,8 @@ static void test_transport_connect_ready_peer_reports_up(void **state)
     assert_int_equal(f->r.link.session_present, 0);
 }
 
-static void test_transport_connect_twice_is_refused(void **state)
+CASE(test_transport_connect_twice_is_refused)
 {
-    struct fixture *f = *state;
     struct postbag_connect c = {.generation = 2};
     connect_up(f, 1, 0);
     assert_int_equal(f->transport->ops->connect(f->transport, &c, &f->r.events),
@@ -121,9 +118,8 @@ static void test_transport_connect_twice_is_refused(void **state)
     assert_true(recorder_wait(&f->r, &f->r.settled, 1));
 }
 
-static void test_transport_connect_unreachable_reports_lost(void **state)
+CASE(test_transport_connect_unreachable_reports_lost)
 {
-    struct fixture *f = *state;
     f->transport->ops->destroy(f->transport);
     f->transport = f->peer->make_unreachable(f->peer->ctx);
     begin_connect(f, 3, 0);
@@ -136,9 +132,8 @@ static void test_transport_connect_unreachable_reports_lost(void **state)
     assert_int_equal(f->r.ups, 0);
 }
 
-static void test_transport_reconnect_has_the_new_generation(void **state)
+CASE(test_transport_reconnect_has_the_new_generation)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     disconnect(f, 0);
     connect_up(f, 2, 0);
@@ -148,9 +143,8 @@ static void test_transport_reconnect_has_the_new_generation(void **state)
     assert_int_equal(f->r.outcomes[0].err, POSTBAG_OK);
 }
 
-static void test_transport_kept_session_is_present_again(void **state)
+CASE(test_transport_kept_session_is_present_again)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 3600);
     assert_int_equal(f->r.link.session_present, 0);
     disconnect(f, 0);
@@ -158,9 +152,8 @@ static void test_transport_kept_session_is_present_again(void **state)
     assert_int_equal(f->r.link.session_present, 1);
 }
 
-static void test_transport_disconnect_before_up_returns(void **state)
+CASE(test_transport_disconnect_before_up_returns)
 {
-    struct fixture *f = *state;
     f->peer->stay_silent(f->peer->ctx);
     begin_connect(f, 1, 0);
     assert_true(f->peer->wait_connects(f->peer->ctx, 1));
@@ -170,27 +163,24 @@ static void test_transport_disconnect_before_up_returns(void **state)
     assert_int_equal(f->r.late, 0);
 }
 
-static void test_transport_disconnect_sends_a_disconnect_packet(void **state)
+CASE(test_transport_disconnect_sends_a_disconnect_packet)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     disconnect(f, 0);
     assert_true(f->peer->wait_closed(f->peer->ctx, 1));
     assert_int_equal(f->peer->count_goodbyes(f->peer->ctx), 1);
 }
 
-static void test_transport_abort_sends_no_disconnect_packet(void **state)
+CASE(test_transport_abort_sends_no_disconnect_packet)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     disconnect(f, 1);
     assert_true(f->peer->wait_closed(f->peer->ctx, 1));
     assert_int_equal(f->peer->count_goodbyes(f->peer->ctx), 0);
 }
 
-static void test_transport_cut_reports_lost_once(void **state)
+CASE(test_transport_cut_reports_lost_once)
 {
-    struct fixture *f = *state;
     connect_up(f, 5, 0);
     f->peer->cut(f->peer->ctx);
     assert_true(recorder_wait(&f->r, &f->r.losts, 1));
@@ -202,9 +192,8 @@ static void test_transport_cut_reports_lost_once(void **state)
 
 /* ---- sending ------------------------------------------------------------- */
 
-static void test_transport_send_settles_once(void **state)
+CASE(test_transport_send_settles_once)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     assert_int_equal(send_one(f, 42), POSTBAG_OK);
     assert_true(recorder_wait(&f->r, &f->r.settled, 1));
@@ -214,9 +203,8 @@ static void test_transport_send_settles_once(void **state)
     assert_int_equal(f->r.outcomes[42].err, POSTBAG_OK);
 }
 
-static void test_transport_sends_settle_in_order(void **state)
+CASE(test_transport_sends_settle_in_order)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     send_many(f, MANY);
     assert_true(recorder_wait(&f->r, &f->r.settled, MANY));
@@ -225,9 +213,8 @@ static void test_transport_sends_settle_in_order(void **state)
         assert_int_equal(f->r.order[i], i);
 }
 
-static void test_transport_send_not_connected_is_elink(void **state)
+CASE(test_transport_send_not_connected_is_elink)
 {
-    struct fixture *f = *state;
     assert_int_equal(send_one(f, 0), POSTBAG_ELINK);
     connect_up(f, 1, 0);
     disconnect(f, 0);
@@ -235,9 +222,8 @@ static void test_transport_send_not_connected_is_elink(void **state)
     assert_int_equal(f->r.settled, 0);
 }
 
-static void test_transport_send_after_lost_is_elink(void **state)
+CASE(test_transport_send_after_lost_is_elink)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     f->peer->cut(f->peer->ctx);
     assert_true(recorder_wait(&f->r, &f->r.losts, 1));
@@ -246,9 +232,8 @@ static void test_transport_send_after_lost_is_elink(void **state)
     assert_int_equal(f->r.settled, 0);
 }
 
-static void test_transport_disconnect_settles_what_is_in_flight(void **state)
+CASE(test_transport_disconnect_settles_what_is_in_flight)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 3600);
     f->peer->hold_acks(f->peer->ctx, 1);
     send_many(f, MANY);
@@ -258,9 +243,8 @@ static void test_transport_disconnect_settles_what_is_in_flight(void **state)
     assert_int_equal(recorder_settled_once(&f->r, MANY, POSTBAG_ELINK), MANY);
 }
 
-static void test_transport_cut_settles_what_is_in_flight(void **state)
+CASE(test_transport_cut_settles_what_is_in_flight)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 0);
     f->peer->hold_acks(f->peer->ctx, 1);
     send_many(f, MANY);
@@ -272,9 +256,8 @@ static void test_transport_cut_settles_what_is_in_flight(void **state)
     assert_int_equal(recorder_settled_once(&f->r, MANY, POSTBAG_ELINK), MANY);
 }
 
-static void test_transport_disconnected_reports_nothing_more(void **state)
+CASE(test_transport_disconnected_reports_nothing_more)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 3600);
     f->peer->hold_acks(f->peer->ctx, 1);
     send_many(f, 10);
@@ -291,9 +274,8 @@ static void test_transport_disconnected_reports_nothing_more(void **state)
 
 /* ---- receiving ----------------------------------------------------------- */
 
-static void test_transport_arrived_message_is_acknowledged(void **state)
+CASE(test_transport_arrived_message_is_acknowledged)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 3600);
     f->peer->publish(f->peer->ctx, "contract/in", "open");
     assert_true(recorder_wait(&f->r, &f->r.arrivals, 1));
@@ -311,9 +293,8 @@ static void count_acks(void *ctx, const struct postbag_frame *frame)
     f->acks_within += f->peer->count_acks(f->peer->ctx);
 }
 
-static void test_transport_ack_is_sent_after_arrived_returns(void **state)
+CASE(test_transport_ack_is_sent_after_arrived_returns)
 {
-    struct fixture *f = *state;
     f->r.on_arrived = count_acks;
     f->r.on_arrived_ctx = f;
     connect_up(f, 1, 3600);
@@ -323,9 +304,8 @@ static void test_transport_ack_is_sent_after_arrived_returns(void **state)
     assert_int_equal(f->acks_within, 0);
 }
 
-static void test_transport_refused_message_comes_again(void **state)
+CASE(test_transport_refused_message_comes_again)
 {
-    struct fixture *f = *state;
     recorder_answer(&f->r, POSTBAG_ENOSPC);
     connect_up(f, 1, 3600);
     f->peer->publish(f->peer->ctx, "contract/in", "open");
@@ -345,9 +325,8 @@ static void test_transport_refused_message_comes_again(void **state)
 }
 
 /* The other messages are already in transit when the first one is refused. */
-static void test_transport_delivers_nothing_after_a_refusal(void **state)
+CASE(test_transport_delivers_nothing_after_a_refusal)
 {
-    struct fixture *f = *state;
     connect_up(f, 1, 3600);
     disconnect(f, 0);
     for (int i = 0; i < 20; i++)
@@ -368,34 +347,11 @@ static void test_transport_delivers_nothing_after_a_refusal(void **state)
 
 /* ---- all ----------------------------------------------------------------- */
 
-#define CONTRACT(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-
 int contract_run(const struct contract_peer *peer)
 {
-    struct CMUnitTest tests[] = {
-        CONTRACT(test_transport_connect_ready_peer_reports_up),
-        CONTRACT(test_transport_connect_twice_is_refused),
-        CONTRACT(test_transport_connect_unreachable_reports_lost),
-        CONTRACT(test_transport_reconnect_has_the_new_generation),
-        CONTRACT(test_transport_kept_session_is_present_again),
-        CONTRACT(test_transport_disconnect_before_up_returns),
-        CONTRACT(test_transport_disconnect_sends_a_disconnect_packet),
-        CONTRACT(test_transport_abort_sends_no_disconnect_packet),
-        CONTRACT(test_transport_cut_reports_lost_once),
-        CONTRACT(test_transport_send_settles_once),
-        CONTRACT(test_transport_sends_settle_in_order),
-        CONTRACT(test_transport_send_not_connected_is_elink),
-        CONTRACT(test_transport_send_after_lost_is_elink),
-        CONTRACT(test_transport_disconnect_settles_what_is_in_flight),
-        CONTRACT(test_transport_cut_settles_what_is_in_flight),
-        CONTRACT(test_transport_disconnected_reports_nothing_more),
-        CONTRACT(test_transport_arrived_message_is_acknowledged),
-        CONTRACT(test_transport_ack_is_sent_after_arrived_returns),
-        CONTRACT(test_transport_refused_message_comes_again),
-        CONTRACT(test_transport_delivers_nothing_after_a_refusal),
-    };
-    for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++)
-        tests[i].initial_state = (void *)(uintptr_t)peer;
-    return _cmocka_run_group_tests(
-        peer->name, tests, sizeof(tests) / sizeof(tests[0]), NULL, NULL);
+    struct case_list *list = cases_of_this_file();
+
+    for (size_t i = 0; i < list->count; i++)
+        list->tests[i].initial_state = (void *)(uintptr_t)peer;
+    return run_case_group(peer->name, NULL, NULL);
 }

@@ -434,36 +434,29 @@ static void run_episodes(enum fault fault, unsigned few, unsigned many)
     assert_int_equal(failed, 0);
 }
 
-static void test_episodes(void **state)
+PLAIN_CASE(test_episodes)
 {
-    (void)state;
     run_episodes(CRASHES, 16, 1000);
     /* With this seed, several of the bridge's own values arrive before the replay
      * of an earlier one. */
     assert_true(is_traced || passes(CRASHES, 552));
 }
 
-static void test_failing_statements(void **state)
+PLAIN_CASE(test_failing_statements)
 {
-    (void)state;
     run_episodes(STATEMENTS, 25, 200);
 }
 
-static void test_failing_allocations(void **state)
+PLAIN_CASE(test_failing_allocations)
 {
-    (void)state;
     run_episodes(ALLOCATIONS, 10, 100);
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_episodes),
-        cmocka_unit_test(test_failing_statements),
-        cmocka_unit_test(test_failing_allocations)};
-
     cmocka_set_test_filter(argc > 1 ? argv[1] : "test_episodes");
     is_traced = getenv("POSTBAG_TRACE") != NULL;
     w = mmap(NULL, sizeof(*w), PROT_READ | PROT_WRITE,
         MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    return w == MAP_FAILED ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+    return w == MAP_FAILED ? 1 : run_cases();
 }

@@ -153,9 +153,8 @@ static struct postbag_stats stats(void)
 static const struct postbag_config defaults;
 static const struct postbag_config quick = {.retry_cap_ms = LONGEST_BACKOFF};
 
-static void test_a_wrong_acl_kills_nothing_and_writes_nothing(void **state)
+PLAIN_CASE(test_a_wrong_acl_kills_nothing_and_writes_nothing)
 {
-    (void)state;
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         int hours = getenv("POSTBAG_PROVE") != NULL ? 24 : 1;
 
@@ -180,9 +179,8 @@ static void test_a_wrong_acl_kills_nothing_and_writes_nothing(void **state)
     }
 }
 
-static void test_other_topics_pass_a_forbidden_one(void **state)
+PLAIN_CASE(test_other_topics_pass_a_forbidden_one)
 {
-    (void)state;
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, quick);
         w.forbidden = 1 << SET_A;
@@ -204,9 +202,8 @@ static void test_other_topics_pass_a_forbidden_one(void **state)
     }
 }
 
-static void test_a_topic_that_stays_forbidden_starves_no_probe(void **state)
+PLAIN_CASE(test_a_topic_that_stays_forbidden_starves_no_probe)
 {
-    (void)state;
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, quick);
         w.forbidden = ALL_TOPICS;
@@ -239,22 +236,18 @@ static void refuse_three_messages(int reason, int64_t ms)
     }
 }
 
-static void test_a_message_that_is_too_large_is_dead_at_once(void **state)
+PLAIN_CASE(test_a_message_that_is_too_large_is_dead_at_once)
 {
-    (void)state;
     refuse_three_messages(TOO_LARGE, 10 * SECOND);
 }
 
-static void test_a_forbidden_message_on_an_allowed_topic_becomes_dead(
-    void **state)
+PLAIN_CASE(test_a_forbidden_message_on_an_allowed_topic_becomes_dead)
 {
-    (void)state;
     refuse_three_messages(NOT_AUTHORIZED, 4 * LONGEST_BACKOFF);
 }
 
-static void test_max_attempts_limits_the_probes_if_it_is_set(void **state)
+PLAIN_CASE(test_max_attempts_limits_the_probes_if_it_is_set)
 {
-    (void)state;
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, (struct postbag_config){
                           .max_attempts = 3, .retry_cap_ms = LONGEST_BACKOFF});
@@ -272,9 +265,8 @@ static void test_max_attempts_limits_the_probes_if_it_is_set(void **state)
     }
 }
 
-static void test_a_full_inbox_evicts_only_for_accepted_topics(void **state)
+PLAIN_CASE(test_a_full_inbox_evicts_only_for_accepted_topics)
 {
-    (void)state;
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, (struct postbag_config){.inbox_max_rows = 16,
                           .retry_cap_ms = LONGEST_BACKOFF});
@@ -299,11 +291,10 @@ static void test_a_full_inbox_evicts_only_for_accepted_topics(void **state)
     }
 }
 
-static void test_drops_during_a_full_inbox_reconnect_are_counted(void **state)
+PLAIN_CASE(test_drops_during_a_full_inbox_reconnect_are_counted)
 {
     enum { READINGS = 500 };
 
-    (void)state;
     start(PUBACK, (struct postbag_config){.inbox_max_rows = 16});
     publish(DOWN, 100);
     for (int i = 0; i < READINGS; i++) {
@@ -326,16 +317,5 @@ static void test_drops_during_a_full_inbox_reconnect_are_counted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_wrong_acl_kills_nothing_and_writes_nothing),
-        cmocka_unit_test(test_other_topics_pass_a_forbidden_one),
-        cmocka_unit_test(test_a_topic_that_stays_forbidden_starves_no_probe),
-        cmocka_unit_test(test_a_message_that_is_too_large_is_dead_at_once),
-        cmocka_unit_test(
-            test_a_forbidden_message_on_an_allowed_topic_becomes_dead),
-        cmocka_unit_test(test_max_attempts_limits_the_probes_if_it_is_set),
-        cmocka_unit_test(test_a_full_inbox_evicts_only_for_accepted_topics),
-        cmocka_unit_test(test_drops_during_a_full_inbox_reconnect_are_counted)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

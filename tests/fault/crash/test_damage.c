@@ -208,8 +208,7 @@ static unsigned trials_wanted(void)
     return getenv("POSTBAG_FULL") != NULL ? FULL : FEW;
 }
 
-static void test_damaged_database_crashes_nothing_and_sends_no_garbage(
-    void **state)
+PLAIN_CASE(test_damaged_database_crashes_nothing_and_sends_no_garbage)
 {
     const char *given = getenv("POSTBAG_SEED");
     uint64_t first =
@@ -217,7 +216,6 @@ static void test_damaged_database_crashes_nothing_and_sends_no_garbage(
     unsigned trials = given == NULL ? trials_wanted() : 1;
     struct case_of t;
 
-    (void)state;
     for (unsigned i = 0; i < trials; i++)
         run_trial(&t, first + i);
     print_message("%u salvaged (%u whole), %u relays refused, %u published (%u"
@@ -260,12 +258,11 @@ static void end_control(struct case_of *t)
 
 /* Alters the expected topic of one message, so that it seems never to have been
  * put. */
-static void test_damage_control_garbage_is_noticed(void **state)
+PLAIN_CASE(test_damage_control_garbage_is_noticed)
 {
     unsigned hits = 0;
     struct case_of t;
 
-    (void)state;
     for (unsigned i = 0; i < CONTROLS; i++) {
         struct original *o = &originals[i % ORIGINALS];
         struct known *k = &o->known[o->count - 1 - i];
@@ -283,12 +280,11 @@ static void test_damage_control_garbage_is_noticed(void **state)
 }
 
 /* Zeroes a page without marking it as damaged, so the check must miss its rows. */
-static void test_damage_control_lost_page_is_noticed(void **state)
+PLAIN_CASE(test_damage_control_lost_page_is_noticed)
 {
     unsigned hits = 0;
     struct case_of t;
 
-    (void)state;
     for (unsigned i = 0; i < CONTROLS; i += 2) {
         struct original *o = &originals[i % ORIGINALS];
         const struct known *k = &o->known[o->count / 2 + i];
@@ -326,12 +322,5 @@ static int tear_down(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(
-            test_damaged_database_crashes_nothing_and_sends_no_garbage),
-        cmocka_unit_test(test_damage_control_garbage_is_noticed),
-        cmocka_unit_test(test_damage_control_lost_page_is_noticed),
-    };
-
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return run_case_group("tests", set_up, tear_down);
 }

@@ -3,12 +3,12 @@
  * are made to fail. */
 #include "memdisk_bench.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 /* ---- data after a power cut --------------------------------------------- */
 
-static void test_memdisk_file_that_was_never_synced_may_be_gone(void **state)
+CASE(test_memdisk_file_that_was_never_synced_may_be_gone)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     cut(b, MEMDISK_NOTHING, 0);
     assert_int_equal(b->len, -1);
@@ -16,10 +16,8 @@ static void test_memdisk_file_that_was_never_synced_may_be_gone(void **state)
     assert_int_equal(b->len, BLOCK);
 }
 
-static void test_memdisk_synced_data_survives_a_cut(void **state)
+CASE(test_memdisk_synced_data_survives_a_cut)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     sync_all(b);
     fill(b, 1, 'b');
@@ -31,10 +29,8 @@ static void test_memdisk_synced_data_survives_a_cut(void **state)
     assert_int_equal(sectors(b, 1, 'b'), SECTORS);
 }
 
-static void test_memdisk_undoes_overlapping_writes(void **state)
+CASE(test_memdisk_undoes_overlapping_writes)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     fill(b, 1, 'a');
     sync_all(b);
@@ -70,10 +66,8 @@ static void torn_by(struct bench *b, int smallest)
     assert_true(smallest == SECTORS || torn > DRAWS / 2);
 }
 
-static void test_memdisk_last_write_is_torn_by_sectors(void **state)
+CASE(test_memdisk_last_write_is_torn_by_sectors)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     sync_all(b);
     fill(b, 1, 'b');
@@ -84,9 +78,8 @@ static void test_memdisk_last_write_is_torn_by_sectors(void **state)
 }
 
 /* A later write can survive even if an earlier one does not. */
-static void test_memdisk_unsynced_writes_are_left_in_any_order(void **state)
+CASE(test_memdisk_unsynced_writes_are_left_in_any_order)
 {
-    struct bench *b = *state;
     int seen[2][2] = {{0}};
 
     fill(b, 0, 'a');
@@ -105,9 +98,8 @@ static void test_memdisk_unsynced_writes_are_left_in_any_order(void **state)
         assert_true(seen[i / 2][i % 2] > 0);
 }
 
-static void test_memdisk_cut_is_repeatable_with_the_same_seed(void **state)
+CASE(test_memdisk_cut_is_repeatable_with_the_same_seed)
 {
-    struct bench *b = *state;
     uint64_t first;
 
     fill(b, 0, 'a');
@@ -124,10 +116,8 @@ static void test_memdisk_cut_is_repeatable_with_the_same_seed(void **state)
     assert_true(memdisk_print(b->disk) == first);
 }
 
-static void test_memdisk_unsynced_truncation_may_be_undone(void **state)
+CASE(test_memdisk_unsynced_truncation_may_be_undone)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     sync_all(b);
     assert_int_equal(resize(b, 512), SQLITE_OK);
@@ -138,9 +128,8 @@ static void test_memdisk_unsynced_truncation_may_be_undone(void **state)
     assert_int_equal(b->len, 512);
 }
 
-static void test_memdisk_unsynced_deletion_may_be_undone(void **state)
+CASE(test_memdisk_unsynced_deletion_may_be_undone)
 {
-    struct bench *b = *state;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
 
     fill(b, 0, 'a');
@@ -158,9 +147,8 @@ static void test_memdisk_unsynced_deletion_may_be_undone(void **state)
 
 /* The first sync of a journal also syncs the directory, which makes the deletion of
  * other files durable. */
-static void test_memdisk_first_sync_of_a_journal_syncs_deletions(void **state)
+CASE(test_memdisk_first_sync_of_a_journal_syncs_deletions)
 {
-    struct bench *b = *state;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     sqlite3_file *new = calloc(1, (size_t)vfs->szOsFile);
 
@@ -182,10 +170,8 @@ static void test_memdisk_first_sync_of_a_journal_syncs_deletions(void **state)
     free(new);
 }
 
-static void test_memdisk_ignores_syncs_in_lying_mode(void **state)
+CASE(test_memdisk_ignores_syncs_in_lying_mode)
 {
-    struct bench *b = *state;
-
     memdisk_lie(b->disk, 1);
     fill(b, 0, 'a');
     sync_all(b);
@@ -197,9 +183,8 @@ static void test_memdisk_ignores_syncs_in_lying_mode(void **state)
     assert_int_equal(b->len, BLOCK);
 }
 
-static void test_memdisk_copy_keeps_unsynced_writes_undoable(void **state)
+CASE(test_memdisk_copy_keeps_unsynced_writes_undoable)
 {
-    struct bench *b = *state;
     struct memdisk *other = memdisk_new(3);
 
     fill(b, 0, 'a');
@@ -226,10 +211,8 @@ static void note_change(void *ctx, enum memdisk_call how)
 
 /* The callback runs before each change, so it can see data that is not yet
  * synced. */
-static void test_memdisk_calls_the_watcher_before_each_change(void **state)
+CASE(test_memdisk_calls_the_watcher_before_each_change)
 {
-    struct bench *b = *state;
-
     memdisk_watch(b->disk, note_change, b);
     fill(b, 0, 'a');
     sync_all(b);
@@ -246,10 +229,8 @@ static void test_memdisk_calls_the_watcher_before_each_change(void **state)
     assert_int_equal(memdisk_changes(b->disk), 5);
 }
 
-static void test_memdisk_fails_once_or_permanently(void **state)
+CASE(test_memdisk_fails_once_or_permanently)
 {
-    struct bench *b = *state;
-
     memdisk_fail(b->disk, MEMDISK_WRITE, 2, SQLITE_IOERR_WRITE, 0, 0);
     assert_int_equal(fill_block(b, 0, 'a'), SQLITE_OK);
     assert_int_equal(sync_file(b), SQLITE_OK);
@@ -267,10 +248,8 @@ static void test_memdisk_fails_once_or_permanently(void **state)
     assert_int_equal(memdisk_calls(b->disk, MEMDISK_SYNC), 4);
 }
 
-static void test_memdisk_write_that_fails_may_be_half_done(void **state)
+CASE(test_memdisk_write_that_fails_may_be_half_done)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     memdisk_fail(b->disk, MEMDISK_WRITE, 1, SQLITE_FULL, 0, 1);
     assert_int_equal(fill_block(b, 0, 'b'), SQLITE_FULL);
@@ -279,10 +258,8 @@ static void test_memdisk_write_that_fails_may_be_half_done(void **state)
     assert_int_equal(sectors(b, 0, 'b'), SECTORS / 2);
 }
 
-static void test_memdisk_enforces_its_capacity(void **state)
+CASE(test_memdisk_enforces_its_capacity)
 {
-    struct bench *b = *state;
-
     memdisk_put(b->disk, "other", "0123456789", 10);
     memdisk_room(b->disk, 10 + BLOCK + 512);
     fill(b, 0, 'a');
@@ -299,24 +276,6 @@ static void test_memdisk_enforces_its_capacity(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_memdisk_file_that_was_never_synced_may_be_gone),
-        TEST_IN(test_memdisk_synced_data_survives_a_cut),
-        TEST_IN(test_memdisk_undoes_overlapping_writes),
-        TEST_IN(test_memdisk_last_write_is_torn_by_sectors),
-        TEST_IN(test_memdisk_unsynced_writes_are_left_in_any_order),
-        TEST_IN(test_memdisk_cut_is_repeatable_with_the_same_seed),
-        TEST_IN(test_memdisk_unsynced_truncation_may_be_undone),
-        TEST_IN(test_memdisk_unsynced_deletion_may_be_undone),
-        TEST_IN(test_memdisk_first_sync_of_a_journal_syncs_deletions),
-        TEST_IN(test_memdisk_ignores_syncs_in_lying_mode),
-        TEST_IN(test_memdisk_copy_keeps_unsynced_writes_undoable),
-        TEST_IN(test_memdisk_calls_the_watcher_before_each_change),
-        TEST_IN(test_memdisk_fails_once_or_permanently),
-        TEST_IN(test_memdisk_write_that_fails_may_be_half_done),
-        TEST_IN(test_memdisk_enforces_its_capacity),
-    };
-
     memdisk_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,9 +2,10 @@
 /* Tests simulated process deaths and power cuts on the in-memory disk. */
 #include "memdisk_bench.h"
 
-static void test_memdisk_dead_process_changes_nothing(void **state)
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
+CASE(test_memdisk_dead_process_changes_nothing)
 {
-    struct bench *b = *state;
     sqlite3_int64 size;
     char byte;
 
@@ -32,11 +33,8 @@ static int can_open(struct bench *b)
     return rc == SQLITE_OK;
 }
 
-static void test_memdisk_dead_process_opens_nothing_until_restarted(
-    void **state)
+CASE(test_memdisk_dead_process_opens_nothing_until_restarted)
 {
-    struct bench *b = *state;
-
     memdisk_kill(b->disk, 0);
     assert_int_equal(can_open(b), 0);
     memdisk_process(b->disk, 1);
@@ -54,9 +52,8 @@ static void count_death(void *ctx)
     (*(int *)ctx)++;
 }
 
-static void test_memdisk_process_dies_before_its_call_takes_effect(void **state)
+CASE(test_memdisk_process_dies_before_its_call_takes_effect)
 {
-    struct bench *b = *state;
     int deaths = 0;
 
     memdisk_die_at(b->disk, 1, MEMDISK_WRITE, 1, count_death, &deaths);
@@ -79,10 +76,8 @@ static void cut_off(void *ctx)
     memdisk_cut(ctx, MEMDISK_NOTHING, 0);
 }
 
-static void test_memdisk_power_is_cut_within_a_call(void **state)
+CASE(test_memdisk_power_is_cut_within_a_call)
 {
-    struct bench *b = *state;
-
     fill(b, 0, 'a');
     sync_all(b);
     memdisk_die_at(b->disk, -1, MEMDISK_SYNC, 1, cut_off, b->disk);
@@ -94,10 +89,8 @@ static void test_memdisk_power_is_cut_within_a_call(void **state)
     assert_int_equal(sectors(b, 0, 'a'), SECTORS);
 }
 
-static void test_memdisk_keeps_what_a_killed_process_wrote(void **state)
+CASE(test_memdisk_keeps_what_a_killed_process_wrote)
 {
-    struct bench *b = *state;
-
     memdisk_die_at(b->disk, 0, MEMDISK_SYNC, 1, NULL, NULL);
     fill(b, 0, 'a');
     assert_int_equal(sync_file(b), SQLITE_IOERR);
@@ -109,14 +102,6 @@ static void test_memdisk_keeps_what_a_killed_process_wrote(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_memdisk_dead_process_changes_nothing),
-        TEST_IN(test_memdisk_dead_process_opens_nothing_until_restarted),
-        TEST_IN(test_memdisk_process_dies_before_its_call_takes_effect),
-        TEST_IN(test_memdisk_power_is_cut_within_a_call),
-        TEST_IN(test_memdisk_keeps_what_a_killed_process_wrote),
-    };
-
     memdisk_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,6 +9,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 struct bench {
     struct memdisk *disk;
     sqlite3 *open[6];
@@ -73,9 +75,8 @@ static int64_t rows(sqlite3 *db)
 
 /* ---- locks ------------------------------------------------------------- */
 
-static void test_memdisk_locks_exclude_with_a_journal(void **state)
+CASE(test_memdisk_locks_exclude_with_a_journal)
 {
-    struct bench *b = *state;
     sqlite3 *one = join(b, 1);
     sqlite3 *two = join(b, 2);
     sqlite3 *three = join(b, 3);
@@ -93,9 +94,8 @@ static void test_memdisk_locks_exclude_with_a_journal(void **state)
     assert_int_equal(rows(three), 1);
 }
 
-static void test_memdisk_wal_is_seen_by_all_connections(void **state)
+CASE(test_memdisk_wal_is_seen_by_all_connections)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
 
@@ -112,9 +112,8 @@ static void test_memdisk_wal_is_seen_by_all_connections(void **state)
     assert_int_equal(rows(one), 3);
 }
 
-static void test_memdisk_checkpoint_waits_for_readers(void **state)
+CASE(test_memdisk_checkpoint_waits_for_readers)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
 
@@ -130,9 +129,8 @@ static void test_memdisk_checkpoint_waits_for_readers(void **state)
 }
 
 /* Writes more frames than fit in the first region of the WAL index. */
-static void test_memdisk_wal_may_be_long(void **state)
+CASE(test_memdisk_wal_may_be_long)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
 
@@ -143,9 +141,8 @@ static void test_memdisk_wal_may_be_long(void **state)
     assert_string_equal(sql_text(two, "PRAGMA integrity_check"), "ok");
 }
 
-static void test_memdisk_wal_survives_close_with_persist_wal(void **state)
+CASE(test_memdisk_wal_survives_close_with_persist_wal)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
     int keeps = 1;
     size_t len;
@@ -161,9 +158,8 @@ static void test_memdisk_wal_survives_close_with_persist_wal(void **state)
 }
 
 /* As in SQLite's own VFS, a size hint takes effect only if a chunk size is set. */
-static void test_memdisk_grows_in_chunks(void **state)
+CASE(test_memdisk_grows_in_chunks)
 {
-    struct bench *b = *state;
     sqlite3 *one = join(b, 1);
     int chunk = 100000;
     sqlite3_int64 hint = 150000;
@@ -182,9 +178,8 @@ static void test_memdisk_grows_in_chunks(void **state)
 
 /* ---- death ------------------------------------------------------------- */
 
-static void test_memdisk_dead_process_has_no_locks(void **state)
+CASE(test_memdisk_dead_process_has_no_locks)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
 
@@ -196,9 +191,8 @@ static void test_memdisk_dead_process_has_no_locks(void **state)
     assert_string_equal(sql_text(two, "SELECT n FROM t"), "2");
 }
 
-static void test_memdisk_dead_process_has_no_locks_in_journal_mode(void **state)
+CASE(test_memdisk_dead_process_has_no_locks_in_journal_mode)
 {
-    struct bench *b = *state;
     sqlite3 *one = join(b, 1);
     sqlite3 *two = join(b, 2);
 
@@ -224,9 +218,8 @@ static void begin_with_100_rows(sqlite3 *db)
 
 /* A rollback removes uncommitted frames from the WAL index unconditionally. After
  * the process has died, those frames may belong to another process. */
-static void test_memdisk_dead_process_leaves_the_index_alone(void **state)
+CASE(test_memdisk_dead_process_leaves_the_index_alone)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
 
@@ -242,9 +235,8 @@ static void test_memdisk_dead_process_leaves_the_index_alone(void **state)
 
 /* Kills a process at each call of its commit in turn. The other process must see
  * all of the transaction or none of it. */
-static void test_memdisk_process_dies_at_each_call_of_a_commit(void **state)
+CASE(test_memdisk_process_dies_at_each_call_of_a_commit)
 {
-    struct bench *b = *state;
     sqlite3 *two = join_wal(b, 0);
     uint64_t nth = 1;
     int done = 0;
@@ -270,9 +262,8 @@ static void test_memdisk_process_dies_at_each_call_of_a_commit(void **state)
 
 /* A commit with synchronous=FULL survives. The later one with NORMAL does not,
  * because the -shm file and the unsynced frames are lost. */
-static void test_memdisk_power_cut_keeps_full_commits(void **state)
+CASE(test_memdisk_power_cut_keeps_full_commits)
 {
-    struct bench *b = *state;
     sqlite3 *one = join_wal(b, 1);
 
     sql_run(one, "INSERT INTO t VALUES (1)");
@@ -301,9 +292,8 @@ static uint64_t play(uint64_t seed)
     return print;
 }
 
-static void test_memdisk_same_seed_gives_the_same_bytes(void **state)
+CASE(test_memdisk_same_seed_gives_the_same_bytes)
 {
-    (void)state;
     assert_true(play(1) == play(1));
     assert_true(play(1) != play(2));
 }
@@ -318,9 +308,8 @@ static void slept(void *ctx, int us)
     ((struct bench *)ctx)->slept_us += us;
 }
 
-static void test_memdisk_uses_the_simulated_clock(void **state)
+CASE(test_memdisk_uses_the_simulated_clock)
 {
-    struct bench *b = *state;
     sqlite3 *one = join(b, 1);
     sqlite3 *two = join(b, 2);
 
@@ -336,11 +325,10 @@ static void test_memdisk_uses_the_simulated_clock(void **state)
     assert_int_equal(b->slept_us, 1000000);
 }
 
-static void test_memdisk_passes_other_paths_to_the_real_disk(void **state)
+CASE(test_memdisk_passes_other_paths_to_the_real_disk)
 {
     struct tempdb t;
 
-    (void)state;
     tempdb_make(&t);
     t.app = tempdb_connect(&t);
     sql_run(t.app, "CREATE TABLE t(n); INSERT INTO t VALUES (1)");
@@ -350,23 +338,6 @@ static void test_memdisk_passes_other_paths_to_the_real_disk(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_memdisk_locks_exclude_with_a_journal),
-        TEST_IN(test_memdisk_wal_is_seen_by_all_connections),
-        TEST_IN(test_memdisk_checkpoint_waits_for_readers),
-        TEST_IN(test_memdisk_wal_may_be_long),
-        TEST_IN(test_memdisk_wal_survives_close_with_persist_wal),
-        TEST_IN(test_memdisk_grows_in_chunks),
-        TEST_IN(test_memdisk_dead_process_has_no_locks),
-        TEST_IN(test_memdisk_dead_process_has_no_locks_in_journal_mode),
-        TEST_IN(test_memdisk_dead_process_leaves_the_index_alone),
-        TEST_IN(test_memdisk_process_dies_at_each_call_of_a_commit),
-        TEST_IN(test_memdisk_power_cut_keeps_full_commits),
-        TEST_IN(test_memdisk_same_seed_gives_the_same_bytes),
-        TEST_IN(test_memdisk_uses_the_simulated_clock),
-        TEST_IN(test_memdisk_passes_other_paths_to_the_real_disk),
-    };
-
     memdisk_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

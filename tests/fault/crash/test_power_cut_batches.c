@@ -47,25 +47,18 @@ static void batches(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-static void test_power_cut_loses_nothing_of_a_pipelined_key(void **state)
+PLAIN_CASE(test_power_cut_loses_nothing_of_a_pipelined_key)
 {
-    (void)state;
     power_cut_prove("F11_pipelined", pipeline, 5);
 }
 
-static void test_power_cut_loses_nothing_of_a_batch(void **state)
+PLAIN_CASE(test_power_cut_loses_nothing_of_a_batch)
 {
-    (void)state;
     power_cut_prove("F11_batch", batches, 5);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_loses_nothing_of_a_pipelined_key),
-        cmocka_unit_test(test_power_cut_loses_nothing_of_a_batch),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -384,24 +384,20 @@ static void handle_commands(struct power_cut *c)
 
 /* ---- cuts at every point ------------------------------------------------ */
 
-static void test_power_cut_keeps_acknowledged_commands(void **state)
+PLAIN_CASE(test_power_cut_keeps_acknowledged_commands)
 {
-    (void)state;
     power_cut_prove("F11_accept", accept_commands, 10);
 }
 
-static void test_power_cut_keeps_handled_commands_and_their_effects(
-    void **state)
+PLAIN_CASE(test_power_cut_keeps_handled_commands_and_their_effects)
 {
-    (void)state;
     power_cut_prove("F11_handle", handle_commands, 10);
 }
 
-static void test_power_cut_keeps_a_command_redelivered_after_kills(void **state)
+PLAIN_CASE(test_power_cut_keeps_a_command_redelivered_after_kills)
 {
     struct power_cut c = {.seed = 2};
 
-    (void)state;
     accept_after_kills(&c);
     assert_int_equal(c.first, SOUND);
 }
@@ -436,31 +432,19 @@ static void handle_in_two_transactions(struct power_cut *c)
     end(&b);
 }
 
-static void test_power_cut_without_a_sync_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_without_a_sync_is_noticed)
 {
-    (void)state;
     power_cut_control("F11_accept", "lying_disk", accept_on_a_lying_disk, LOST);
 }
 
-static void test_power_cut_between_effect_and_mark_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_between_effect_and_mark_is_noticed)
 {
-    (void)state;
     power_cut_control(
         "F11_handle", "two_transactions", handle_in_two_transactions, APART);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_keeps_acknowledged_commands),
-        cmocka_unit_test(
-            test_power_cut_keeps_handled_commands_and_their_effects),
-        cmocka_unit_test(
-            test_power_cut_keeps_a_command_redelivered_after_kills),
-        cmocka_unit_test(test_power_cut_without_a_sync_is_noticed),
-        cmocka_unit_test(test_power_cut_between_effect_and_mark_is_noticed),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -67,15 +67,13 @@ static void checkpoint(struct power_cut *c)
 
 /* ---- cuts at every point ------------------------------------------------ */
 
-static void test_power_cut_in_a_purge_keeps_unsettled_messages(void **state)
+PLAIN_CASE(test_power_cut_in_a_purge_keeps_unsettled_messages)
 {
-    (void)state;
     power_cut_prove("F11_purge", purge, 10);
 }
 
-static void test_power_cut_in_a_checkpoint_loses_nothing(void **state)
+PLAIN_CASE(test_power_cut_in_a_checkpoint_loses_nothing)
 {
-    (void)state;
     power_cut_prove("F11_checkpoint", checkpoint, 10);
 }
 
@@ -119,31 +117,19 @@ static void checkpoint_without_a_sync(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-static void test_power_cut_after_a_purge_of_unsettled_rows_is_noticed(
-    void **state)
+PLAIN_CASE(test_power_cut_after_a_purge_of_unsettled_rows_is_noticed)
 {
-    (void)state;
     power_cut_control("F11_purge", "unsettled", purge_too_much, LOST);
 }
 
-static void test_power_cut_in_an_unsynced_checkpoint_causes_damage(void **state)
+PLAIN_CASE(test_power_cut_in_an_unsynced_checkpoint_causes_damage)
 {
-    (void)state;
     power_cut_control(
         "F11_checkpoint", "lying_disk", checkpoint_without_a_sync, DAMAGED);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_in_a_purge_keeps_unsettled_messages),
-        cmocka_unit_test(test_power_cut_in_a_checkpoint_loses_nothing),
-        cmocka_unit_test(
-            test_power_cut_after_a_purge_of_unsettled_rows_is_noticed),
-        cmocka_unit_test(
-            test_power_cut_in_an_unsynced_checkpoint_causes_damage),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

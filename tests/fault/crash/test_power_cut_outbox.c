@@ -91,34 +91,28 @@ static void requeue(struct power_cut *c)
 
 /* ---- cuts at every point ------------------------------------------------ */
 
-static void test_power_cut_keeps_commits_with_synchronous_full(void **state)
+PLAIN_CASE(test_power_cut_keeps_commits_with_synchronous_full)
 {
-    (void)state;
     power_cut_prove("F11_put", put_full, 10);
 }
 
-static void test_power_cut_keeps_sent_messages_with_synchronous_normal(
-    void **state)
+PLAIN_CASE(test_power_cut_keeps_sent_messages_with_synchronous_normal)
 {
-    (void)state;
     power_cut_prove("F11_sent", put_normal, 5);
 }
 
-static void test_power_cut_resends_unacknowledged_messages(void **state)
+PLAIN_CASE(test_power_cut_resends_unacknowledged_messages)
 {
-    (void)state;
     power_cut_prove("F11_ack", acknowledge, 10);
 }
 
-static void test_power_cut_keeps_dead_and_held_messages(void **state)
+PLAIN_CASE(test_power_cut_keeps_dead_and_held_messages)
 {
-    (void)state;
     power_cut_prove("F11_hold", hold, 10);
 }
 
-static void test_power_cut_keeps_requeued_messages(void **state)
+PLAIN_CASE(test_power_cut_keeps_requeued_messages)
 {
-    (void)state;
     power_cut_prove("F11_requeue", requeue, 10);
 }
 
@@ -203,54 +197,34 @@ static void synchronous_off(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-static void test_power_cut_with_synchronous_normal_loses_commits(void **state)
+PLAIN_CASE(test_power_cut_with_synchronous_normal_loses_commits)
 {
-    (void)state;
     power_cut_control("F11_put", "normal_writer", normal_writer, LOST);
 }
 
-static void test_power_cut_on_a_disk_that_ignores_syncs_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_on_a_disk_that_ignores_syncs_is_noticed)
 {
-    (void)state;
     power_cut_control("F11_put", "lying_disk", lying_disk, LOST);
 }
 
-static void test_power_cut_after_a_send_without_a_sync_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_after_a_send_without_a_sync_is_noticed)
 {
-    (void)state;
     power_cut_control(
         "F11_sent", "no_sync_before_send", send_without_a_sync, PHANTOM);
 }
 
-static void test_power_cut_between_state_and_message_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_between_state_and_message_is_noticed)
 {
-    (void)state;
     power_cut_control("F11_put", "two_transactions", two_transactions, APART);
 }
 
-static void test_power_cut_with_synchronous_off_causes_damage(void **state)
+PLAIN_CASE(test_power_cut_with_synchronous_off_causes_damage)
 {
-    (void)state;
     power_cut_control("F11_put", "synchronous_off", synchronous_off, DAMAGED);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_keeps_commits_with_synchronous_full),
-        cmocka_unit_test(
-            test_power_cut_keeps_sent_messages_with_synchronous_normal),
-        cmocka_unit_test(test_power_cut_resends_unacknowledged_messages),
-        cmocka_unit_test(test_power_cut_keeps_dead_and_held_messages),
-        cmocka_unit_test(test_power_cut_keeps_requeued_messages),
-        cmocka_unit_test(test_power_cut_with_synchronous_normal_loses_commits),
-        cmocka_unit_test(
-            test_power_cut_on_a_disk_that_ignores_syncs_is_noticed),
-        cmocka_unit_test(test_power_cut_after_a_send_without_a_sync_is_noticed),
-        cmocka_unit_test(test_power_cut_between_state_and_message_is_noticed),
-        cmocka_unit_test(test_power_cut_with_synchronous_off_causes_damage),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

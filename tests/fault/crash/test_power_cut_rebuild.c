@@ -216,18 +216,13 @@ static void rebuild(struct power_cut *c)
     free(b);
 }
 
-static void test_power_cut_in_a_rebuild_loses_nothing_more(void **state)
+PLAIN_CASE(test_power_cut_in_a_rebuild_loses_nothing_more)
 {
-    (void)state;
     power_cut_prove("F12_rebuild", rebuild, 1);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_in_a_rebuild_loses_nothing_more),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -171,9 +171,8 @@ static void on_and_off(struct power_cut *c)
     end(&s);
 }
 
-static void test_power_cut_keeps_unconfirmed_messages(void **state)
+PLAIN_CASE(test_power_cut_keeps_unconfirmed_messages)
 {
-    (void)state;
     power_cut_prove("F12_receipts", on_and_off, 5);
 }
 
@@ -188,22 +187,16 @@ static void migrate_without_transaction(struct power_cut *c)
     end(&s);
 }
 
-static void test_power_cut_in_half_a_migration_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_in_half_a_migration_is_noticed)
 {
-    (void)state;
     power_cut_control(
         "F12_receipts", "no_transaction", migrate_without_transaction, APART);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_keeps_unconfirmed_messages),
-        cmocka_unit_test(test_power_cut_in_half_a_migration_is_noticed),
-    };
-
     if (getenv("POSTBAG_FULL") != NULL)
         messages = 150;
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

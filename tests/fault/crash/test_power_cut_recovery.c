@@ -183,10 +183,8 @@ static void recover(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-static void test_power_cut_in_the_recovery_from_a_power_cut_loses_nothing(
-    void **state)
+PLAIN_CASE(test_power_cut_in_the_recovery_from_a_power_cut_loses_nothing)
 {
-    (void)state;
     power_cut_prove("F12_recovery", recover, 4);
 }
 
@@ -206,23 +204,14 @@ static void recover_on_a_lying_disk(struct power_cut *c)
     lies = 0;
 }
 
-static void test_power_cut_in_a_recovery_with_ignored_syncs_is_noticed(
-    void **state)
+PLAIN_CASE(test_power_cut_in_a_recovery_with_ignored_syncs_is_noticed)
 {
-    (void)state;
     power_cut_control(
         "F12_recovery", "lying_disk", recover_on_a_lying_disk, LOST);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(
-            test_power_cut_in_the_recovery_from_a_power_cut_loses_nothing),
-        cmocka_unit_test(
-            test_power_cut_in_a_recovery_with_ignored_syncs_is_noticed),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -150,9 +150,8 @@ static void salvage(struct power_cut *c)
     end(&s);
 }
 
-static void test_power_cut_leaves_all_of_a_salvage_or_none(void **state)
+PLAIN_CASE(test_power_cut_leaves_all_of_a_salvage_or_none)
 {
-    (void)state;
     power_cut_prove("F12_salvage", salvage, 5);
 }
 
@@ -168,19 +167,13 @@ static void into_an_open_one(struct power_cut *c)
     end(&s);
 }
 
-static void test_power_cut_half_a_salvage_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_half_a_salvage_is_noticed)
 {
-    (void)state;
     power_cut_control("F12_salvage", "no_mark", into_an_open_one, APART);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_leaves_all_of_a_salvage_or_none),
-        cmocka_unit_test(test_power_cut_half_a_salvage_is_noticed),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

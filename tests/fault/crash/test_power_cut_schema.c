@@ -159,9 +159,8 @@ static void migrate(struct power_cut *c)
     power_cut_end(c);
 }
 
-static void test_power_cut_leaves_all_of_the_tables_or_none(void **state)
+PLAIN_CASE(test_power_cut_leaves_all_of_the_tables_or_none)
 {
-    (void)state;
     power_cut_prove("F12_migrate", migrate, 10);
 }
 
@@ -200,19 +199,13 @@ static void one_by_one(struct power_cut *c)
     memdisk_free(other);
 }
 
-static void test_power_cut_between_tables_is_noticed(void **state)
+PLAIN_CASE(test_power_cut_between_tables_is_noticed)
 {
-    (void)state;
     power_cut_control("F12_migrate", "no_transaction", one_by_one, APART);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_power_cut_leaves_all_of_the_tables_or_none),
-        cmocka_unit_test(test_power_cut_between_tables_is_noticed),
-    };
-
     power_cut_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

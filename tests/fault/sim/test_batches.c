@@ -48,33 +48,24 @@ static void run(const char *test, episode_tune tune, enum sim_mark mark)
     assert_true(tally.count[mark] > 0);
 }
 
-static void test_pipelined_keys_keep_their_order(void **state)
+PLAIN_CASE(test_pipelined_keys_keep_their_order)
 {
-    (void)state;
     run(__func__, tune_pipelined, PIPELINED);
 }
 
-static void test_batches_keep_every_guarantee(void **state)
+PLAIN_CASE(test_batches_keep_every_guarantee)
 {
-    (void)state;
     run(__func__, tune_batches, BATCH_FAILED);
 }
 
-static void test_receipts_recover_lost_batches(void **state)
+PLAIN_CASE(test_receipts_recover_lost_batches)
 {
-    (void)state;
     run(__func__, tune_receipts, BATCHED);
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_pipelined_keys_keep_their_order),
-        cmocka_unit_test(test_batches_keep_every_guarantee),
-        cmocka_unit_test(test_receipts_recover_lost_batches),
-    };
-
     trials_filter(argc, argv);
     episode_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

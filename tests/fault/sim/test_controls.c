@@ -37,9 +37,8 @@ static void tune_swap(struct params *p, struct luck *l)
     p->spoil = swap_two;
 }
 
-static void test_swapped_messages_are_noticed(void **state)
+PLAIN_CASE(test_swapped_messages_are_noticed)
 {
-    (void)state;
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T10_sim",
                           .tune = tune_swap,
@@ -58,9 +57,8 @@ static void tune_no_barrier(struct params *p, struct luck *l)
     p->rates[POWER_CUT] = 20;
 }
 
-static void test_normal_writer_without_sync_sends_undone_messages(void **state)
+PLAIN_CASE(test_normal_writer_without_sync_sends_undone_messages)
 {
-    (void)state;
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T2_sim",
                           .tune = tune_no_barrier,
@@ -78,9 +76,8 @@ static void tune_liar(struct params *p, struct luck *l)
     p->rates[POWER_CUT] = 20;
 }
 
-static void test_disk_that_ignores_syncs_loses_commits(void **state)
+PLAIN_CASE(test_disk_that_ignores_syncs_loses_commits)
 {
-    (void)state;
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T2_sim",
                           .tune = tune_liar,
@@ -105,9 +102,8 @@ static void tune_double(struct params *p, struct luck *l)
     p->spoil = double_effect;
 }
 
-static void test_second_effect_is_noticed(void **state)
+PLAIN_CASE(test_second_effect_is_noticed)
 {
-    (void)state;
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T5_sim",
                           .tune = tune_double,
@@ -118,14 +114,7 @@ static void test_second_effect_is_noticed(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_swapped_messages_are_noticed),
-        cmocka_unit_test(test_normal_writer_without_sync_sends_undone_messages),
-        cmocka_unit_test(test_disk_that_ignores_syncs_loses_commits),
-        cmocka_unit_test(test_second_effect_is_noticed),
-    };
-
     trials_filter(argc, argv);
     episode_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

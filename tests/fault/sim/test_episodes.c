@@ -13,13 +13,12 @@
 
 static struct tally all;
 
-static void test_regression_seeds_keep_all_rules(void **state)
+PLAIN_CASE(test_regression_seeds_keep_all_rules)
 {
     FILE *seeds = fopen(SIM_SEEDS, "r");
     uint64_t count = 0;
     char line[200];
 
-    (void)state;
     assert_non_null(seeds);
     while (fgets(line, sizeof(line), seeds) != NULL) {
         struct tally one = {0};
@@ -35,9 +34,8 @@ static void test_regression_seeds_keep_all_rules(void **state)
     (void)printf("%" PRIu64 " found seeds\n", count);
 }
 
-static void test_episodes_keep_all_rules(void **state)
+PLAIN_CASE(test_episodes_keep_all_rules)
 {
-    (void)state;
     all = trials_run(&(struct trials){.test = __func__,
         .row = "S_episodes",
         .first_seed = 1,
@@ -55,9 +53,8 @@ static void tune_batch_wait(struct params *p, struct luck *l)
         p->config.receipt_topic = BACKEND_TOPIC;
 }
 
-static void test_waiting_for_batches_keeps_all_rules(void **state)
+PLAIN_CASE(test_waiting_for_batches_keeps_all_rules)
 {
-    (void)state;
     (void)trials_run(&(struct trials){.test = __func__,
         .tune = tune_batch_wait,
         .first_seed = 500001,
@@ -115,15 +112,13 @@ static void run_acl(
         t.count[DENIED_BY_DISCONNECT], t.count[GAVE_WAY]);
 }
 
-static void test_wrong_acl_keeps_all_rules(void **state)
+PLAIN_CASE(test_wrong_acl_keeps_all_rules)
 {
-    (void)state;
     run_acl(__func__, tune_acl, 600001, 5);
 }
 
-static void test_tight_disk_keeps_all_rules(void **state)
+PLAIN_CASE(test_tight_disk_keeps_all_rules)
 {
-    (void)state;
     run_acl(__func__, tune_tight_disk, 700012, 3);
 }
 
@@ -138,12 +133,11 @@ static int missing(uint64_t least)
 
 /* D4: every fault and outcome must have occurred. Extra episodes run if a rare
  * one is missing. */
-static void test_every_fault_and_outcome_occurred(void **state)
+PLAIN_CASE(test_every_fault_and_outcome_occurred)
 {
     uint64_t least = getenv("POSTBAG_PROVE") != NULL ? 20 : 1;
     uint64_t most = all.episodes * 4;
 
-    (void)state;
     if (getenv("POSTBAG_SEED") != NULL)
         return;
     while (missing(least) > 0 && all.episodes < most)
@@ -156,16 +150,7 @@ static void test_every_fault_and_outcome_occurred(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_regression_seeds_keep_all_rules),
-        cmocka_unit_test(test_episodes_keep_all_rules),
-        cmocka_unit_test(test_waiting_for_batches_keeps_all_rules),
-        cmocka_unit_test(test_wrong_acl_keeps_all_rules),
-        cmocka_unit_test(test_tight_disk_keeps_all_rules),
-        cmocka_unit_test(test_every_fault_and_outcome_occurred),
-    };
-
     trials_filter(argc, argv);
     episode_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

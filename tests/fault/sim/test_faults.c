@@ -33,9 +33,8 @@ static void tune_T1(struct params *p, struct luck *l)
     more(p, LONG_LOCK, 5);
 }
 
-static void test_T1_rollback_leaves_no_outbox_row(void **state)
+PLAIN_CASE(test_T1_rollback_leaves_no_outbox_row)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T1_sim",
         .tune = tune_T1,
@@ -56,9 +55,8 @@ static void tune_T2(struct params *p, struct luck *l)
     more(p, CUT_IN_CALL, 40);
 }
 
-static void test_T2_crash_after_commit_loses_no_message(void **state)
+PLAIN_CASE(test_T2_crash_after_commit_loses_no_message)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T2_sim",
         .tune = tune_T2,
@@ -79,9 +77,8 @@ static void tune_T3(struct params *p, struct luck *l)
     more(p, NESTED, 100);
 }
 
-static void test_T3_two_relays_have_one_owner(void **state)
+PLAIN_CASE(test_T3_two_relays_have_one_owner)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T3_sim",
         .tune = tune_T3,
@@ -100,11 +97,10 @@ static void tune_T4(struct params *p, struct luck *l)
     more(p, ACK_LOST, 50);
 }
 
-static void test_T4_crash_after_publish_sends_the_same_again(void **state)
+PLAIN_CASE(test_T4_crash_after_publish_sends_the_same_again)
 {
     struct tally t;
 
-    (void)state;
     t = trials_run(&(struct trials){.test = __func__,
         .row = "T4_sim",
         .tune = tune_T4,
@@ -126,9 +122,8 @@ static void tune_T5(struct params *p, struct luck *l)
     more(p, NESTED, 100);
 }
 
-static void test_T5_concurrent_duplicates_have_one_effect(void **state)
+PLAIN_CASE(test_T5_concurrent_duplicates_have_one_effect)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T5_sim",
         .tune = tune_T5,
@@ -149,9 +144,8 @@ static void tune_T6(struct params *p, struct luck *l)
     more(p, HANDLER_RETRIES, 200);
 }
 
-static void test_T6_crash_before_the_ack_repeats_no_effect(void **state)
+PLAIN_CASE(test_T6_crash_before_the_ack_repeats_no_effect)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T6_sim",
         .tune = tune_T6,
@@ -170,9 +164,8 @@ static void tune_T7(struct params *p, struct luck *l)
     more(p, MUTE_CONNECT, 200);
 }
 
-static void test_T7_broker_outage_is_retried_with_backoff(void **state)
+PLAIN_CASE(test_T7_broker_outage_is_retried_with_backoff)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T7_sim",
         .tune = tune_T7,
@@ -192,9 +185,8 @@ static void tune_T8(struct params *p, struct luck *l)
     more(p, POISON, 30);
 }
 
-static void test_T8_poison_becomes_a_dead_letter(void **state)
+PLAIN_CASE(test_T8_poison_becomes_a_dead_letter)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T8_sim",
         .tune = tune_T8,
@@ -216,9 +208,8 @@ static void tune_T9(struct params *p, struct luck *l)
     more(p, BLACK_HOLE, 5);
 }
 
-static void test_T9_expired_lease_is_taken_over(void **state)
+PLAIN_CASE(test_T9_expired_lease_is_taken_over)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T9_sim",
         .tune = tune_T9,
@@ -240,9 +231,8 @@ static void tune_T10(struct params *p, struct luck *l)
     more(p, ACKS_REORDERED, 500);
 }
 
-static void test_T10_order_of_a_key_survives_refusals(void **state)
+PLAIN_CASE(test_T10_order_of_a_key_survives_refusals)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "T10_sim",
         .tune = tune_T10,
@@ -260,11 +250,10 @@ static void tune_no_relay(struct params *p, struct luck *l)
     p->has_no_relay = 1;
 }
 
-static void test_commit_without_relay_leaves_the_row_unsent(void **state)
+PLAIN_CASE(test_commit_without_relay_leaves_the_row_unsent)
 {
     struct tally t;
 
-    (void)state;
     t = trials_run(&(struct trials){.test = __func__,
         .row = "S_no_relay",
         .tune = tune_no_relay,
@@ -286,11 +275,10 @@ static void tune_no_fault(struct params *p, struct luck *l)
     p->has_two_connections = 1;
 }
 
-static void test_relay_gives_the_broker_one_event_per_id(void **state)
+PLAIN_CASE(test_relay_gives_the_broker_one_event_per_id)
 {
     struct tally t;
 
-    (void)state;
     t = trials_run(&(struct trials){.test = __func__,
         .row = "S_one_event",
         .tune = tune_no_fault,
@@ -309,11 +297,10 @@ static void tune_publish_and_crash(struct params *p, struct luck *l)
 }
 
 /* A subscriber that ignores known ids sees each message exactly once. */
-static void test_crash_after_publish_has_no_second_effect(void **state)
+PLAIN_CASE(test_crash_after_publish_has_no_second_effect)
 {
     struct tally t;
 
-    (void)state;
     t = trials_run(&(struct trials){.test = __func__,
         .row = "S_crash_before_mark",
         .tune = tune_publish_and_crash,
@@ -340,9 +327,8 @@ static void tune_deaths(struct params *p, struct luck *l)
     more(p, POWER_CUT, 100);
 }
 
-static void test_dead_message_stays_dead_after_a_power_cut(void **state)
+PLAIN_CASE(test_dead_message_stays_dead_after_a_power_cut)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "S_dead_stay",
         .tune = tune_deaths,
@@ -363,9 +349,8 @@ static void tune_command_keys(struct params *p, struct luck *l)
     more(p, HANDLER_RETRIES, 300);
 }
 
-static void test_commands_of_a_key_wait_behind_a_retry(void **state)
+PLAIN_CASE(test_commands_of_a_key_wait_behind_a_retry)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "S_command_keys",
         .tune = tune_command_keys,
@@ -376,25 +361,7 @@ static void test_commands_of_a_key_wait_behind_a_retry(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_T1_rollback_leaves_no_outbox_row),
-        cmocka_unit_test(test_T2_crash_after_commit_loses_no_message),
-        cmocka_unit_test(test_T3_two_relays_have_one_owner),
-        cmocka_unit_test(test_T4_crash_after_publish_sends_the_same_again),
-        cmocka_unit_test(test_T5_concurrent_duplicates_have_one_effect),
-        cmocka_unit_test(test_T6_crash_before_the_ack_repeats_no_effect),
-        cmocka_unit_test(test_T7_broker_outage_is_retried_with_backoff),
-        cmocka_unit_test(test_T8_poison_becomes_a_dead_letter),
-        cmocka_unit_test(test_T9_expired_lease_is_taken_over),
-        cmocka_unit_test(test_T10_order_of_a_key_survives_refusals),
-        cmocka_unit_test(test_commit_without_relay_leaves_the_row_unsent),
-        cmocka_unit_test(test_relay_gives_the_broker_one_event_per_id),
-        cmocka_unit_test(test_crash_after_publish_has_no_second_effect),
-        cmocka_unit_test(test_dead_message_stays_dead_after_a_power_cut),
-        cmocka_unit_test(test_commands_of_a_key_wait_behind_a_retry),
-    };
-
     trials_filter(argc, argv);
     episode_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -28,9 +28,8 @@ static void tune_liar(struct params *p, struct luck *l)
     p->consumer_lies = 1;
 }
 
-static void test_receipts_recover_what_the_broker_loses(void **state)
+PLAIN_CASE(test_receipts_recover_what_the_broker_loses)
 {
-    (void)state;
     trials_run(&(struct trials){.test = __func__,
         .row = "R_sim",
         .tune = tune_receipts,
@@ -48,27 +47,19 @@ static void assert_loss_is_noticed(episode_tune tune)
     assert_non_null(strstr(tally.broken, "R1_consumer_has_all"));
 }
 
-static void test_control_without_receipts_loses_messages(void **state)
+PLAIN_CASE(test_control_without_receipts_loses_messages)
 {
-    (void)state;
     assert_loss_is_noticed(tune_lossy);
 }
 
-static void test_control_with_false_receipts_loses_messages(void **state)
+PLAIN_CASE(test_control_with_false_receipts_loses_messages)
 {
-    (void)state;
     assert_loss_is_noticed(tune_liar);
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_receipts_recover_what_the_broker_loses),
-        cmocka_unit_test(test_control_without_receipts_loses_messages),
-        cmocka_unit_test(test_control_with_false_receipts_loses_messages),
-    };
-
     trials_filter(argc, argv);
     episode_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

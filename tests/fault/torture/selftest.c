@@ -2,15 +2,12 @@
 /*
  * Negative controls: scenarios with deliberate bugs, which a trial must detect.
  */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "proof.h"
 #include "scene.h"
 
@@ -139,9 +136,8 @@ static int is_noticed(const struct wrong *w, uint64_t nth)
     return struck > 0;
 }
 
-static void test_torture_detects_each_faulty_scenario(void **state)
+PLAIN_CASE(test_torture_detects_each_faulty_scenario)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof(wrongs) / sizeof(wrongs[0]); i++) {
         uint64_t hits = 0;
 
@@ -156,12 +152,10 @@ static void test_torture_detects_each_faulty_scenario(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_torture_detects_each_faulty_scenario)};
     int failed;
 
     stage_build();
-    failed = cmocka_run_group_tests(tests, NULL, NULL);
+    failed = run_cases();
     stage_strike();
     return failed;
 }

@@ -2,15 +2,12 @@
 /* OpenSSL's cleanup at exit races with Paho's threads, so the command must
  * turn it off even if it reads a certificate before it connects. */
 #include <openssl/crypto.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "postbag/paho.h"
 
 #if OPENSSL_VERSION_MAJOR == 3
@@ -19,13 +16,12 @@ static void on_cleanup(void)
     _exit(EXIT_FAILURE);
 }
 
-static void test_no_cleanup_runs_after_reading_a_certificate(void **state)
+PLAIN_CASE(test_no_cleanup_runs_after_reading_a_certificate)
 {
     char name[POSTBAG_PAHO_NAME_SIZE];
     int status = -1;
     pid_t child = fork();
 
-    (void)state;
     if (child == 0) {
         if (postbag_paho_certificate_name("/proc/self/exe", name, NULL) == 0)
             _exit(EXIT_FAILURE);
@@ -38,11 +34,7 @@ static void test_no_cleanup_runs_after_reading_a_certificate(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_cleanup_runs_after_reading_a_certificate),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }
 #else
 int main(void)

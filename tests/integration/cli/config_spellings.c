@@ -4,14 +4,12 @@
  * random spellings, and checks that the same values are read back.
  */
 #include <ctype.h>
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <string.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "common/cli.h"
 #include "config/config_read.h"
 #include "seed.h"
@@ -19,7 +17,7 @@
 #define PICK(list) ((list)[below(sizeof(list) / sizeof((list)[0]))])
 
 static char last_error[512];
-static uint64_t state;
+static uint64_t random_state;
 static struct config config;
 static char *texts[OPTION_COUNT];
 static uint32_t numbers[OPTION_COUNT];
@@ -50,8 +48,9 @@ int cli_fail(const char *what, const struct postbag_fault *fault)
 
 static uint32_t below(uint64_t limit)
 {
-    state = state * UINT64_C(6364136223846793005) + 1442695040888963407u;
-    return (uint32_t)((state >> 32) % limit);
+    random_state =
+        random_state * UINT64_C(6364136223846793005) + 1442695040888963407u;
+    return (uint32_t)((random_state >> 32) % limit);
 }
 
 static const char *const blanks[] = {"", " ", "\t", "    ", "\xC2\xA0"};
@@ -201,10 +200,9 @@ static void check_option(int i)
     numbers[i] = 0;
 }
 
-static void test_every_spelling_gives_the_same_values(void **unused)
+PLAIN_CASE(test_every_spelling_gives_the_same_values)
 {
-    (void)unused;
-    state = test_seed();
+    random_state = test_seed();
     for (int round = 0; round < 200; round++) {
         char path[] = "/tmp/postbag-config-XXXXXX";
         FILE *to = fdopen(mkstemp(path), "w");
@@ -222,9 +220,5 @@ static void test_every_spelling_gives_the_same_values(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_every_spelling_gives_the_same_values),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

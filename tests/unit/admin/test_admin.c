@@ -42,9 +42,8 @@ static void tear_down(struct world *w)
 
 /* ---- open -------------------------------------------------------------- */
 
-static void test_admin_open_without_a_file_fails_and_makes_none(void **state)
+PLAIN_CASE(test_admin_open_without_a_file_fails_and_makes_none)
 {
-    (void)state;
     const struct postbag_admin_config config = {
         .struct_size = sizeof(config),
         .db_path = "/tmp/postbag-no-such-file.db",
@@ -60,9 +59,8 @@ static void test_admin_open_without_a_file_fails_and_makes_none(void **state)
     assert_int_equal(access(config.db_path, F_OK), -1);
 }
 
-static void test_admin_open_without_tables_is_a_schema_error(void **state)
+PLAIN_CASE(test_admin_open_without_tables_is_a_schema_error)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_admin *a;
     struct postbag_fault why = {0};
@@ -77,9 +75,8 @@ static void test_admin_open_without_tables_is_a_schema_error(void **state)
     temp_db_close(&t);
 }
 
-static void test_admin_open_config_without_size_is_refused(void **state)
+PLAIN_CASE(test_admin_open_config_without_size_is_refused)
 {
-    (void)state;
     const struct postbag_admin_config config = {
         .db_path = "x", .port = postbag_linux_port()};
     struct postbag_admin *a;
@@ -88,9 +85,8 @@ static void test_admin_open_config_without_size_is_refused(void **state)
     assert_int_equal(postbag_admin_open(&a, NULL, NULL), POSTBAG_EINVAL);
 }
 
-static void test_admin_init_makes_an_outbox_and_sets_the_limit(void **state)
+PLAIN_CASE(test_admin_init_makes_an_outbox_and_sets_the_limit)
 {
-    (void)state;
     struct world w;
     struct postbag_database d = {.struct_size = sizeof(d)};
     struct postbag_admin_config config = {
@@ -112,9 +108,8 @@ static void test_admin_init_makes_an_outbox_and_sets_the_limit(void **state)
     tear_down(&w);
 }
 
-static void test_admin_profile_is_set_for_every_writer(void **state)
+PLAIN_CASE(test_admin_profile_is_set_for_every_writer)
 {
-    (void)state;
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "telemetry",
         .payload = "p",
@@ -141,9 +136,8 @@ static void test_admin_profile_is_set_for_every_writer(void **state)
     tear_down(&w);
 }
 
-static void test_admin_read_only_handle_refuses_changes(void **state)
+PLAIN_CASE(test_admin_read_only_handle_refuses_changes)
 {
-    (void)state;
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .payload = "p"};
     struct world w;
@@ -163,9 +157,8 @@ static void test_admin_read_only_handle_refuses_changes(void **state)
 
 /* ---- queries ---- */
 
-static void test_admin_result_fits_an_older_callers_struct(void **state)
+PLAIN_CASE(test_admin_result_fits_an_older_callers_struct)
 {
-    (void)state;
     struct {
         size_t struct_size;
         int64_t put;
@@ -191,9 +184,8 @@ static int note_name(void *ctx, const char *name)
     return 0;
 }
 
-static void test_admin_destinations_come_in_the_order_of_names(void **state)
+PLAIN_CASE(test_admin_destinations_come_in_the_order_of_names)
 {
-    (void)state;
     struct world w;
     char all[64] = "";
 
@@ -205,9 +197,8 @@ static void test_admin_destinations_come_in_the_order_of_names(void **state)
     tear_down(&w);
 }
 
-static void test_admin_live_path_is_that_of_the_real_file(void **state)
+PLAIN_CASE(test_admin_live_path_is_that_of_the_real_file)
 {
-    (void)state;
     struct world w;
     struct postbag_admin *other;
     char link[64], a[128], b[128];
@@ -235,9 +226,8 @@ static int note_row(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-static void test_admin_list_bad_filter_is_refused(void **state)
+PLAIN_CASE(test_admin_list_bad_filter_is_refused)
 {
-    (void)state;
     struct world w;
     struct postbag_row_filter filter = {.state = POSTBAG_ROW_ANY};
     int64_t last = 0;
@@ -273,9 +263,8 @@ static int keep_payload(void *ctx, const struct postbag_row *row)
 
 /* ---- repair ------------------------------------------------------------ */
 
-static void test_admin_put_queues_a_message_that_show_finds_by_id(void **state)
+PLAIN_CASE(test_admin_put_queues_a_message_that_show_finds_by_id)
 {
-    (void)state;
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "a/b",
         .payload = "hello",
@@ -294,9 +283,8 @@ static void test_admin_put_queues_a_message_that_show_finds_by_id(void **state)
     tear_down(&w);
 }
 
-static void test_admin_put_under_a_stored_id_queues_nothing(void **state)
+PLAIN_CASE(test_admin_put_under_a_stored_id_queues_nothing)
 {
-    (void)state;
     const struct postbag_id mine = {{1, 2, 3}};
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .id = &mine};
@@ -309,10 +297,8 @@ static void test_admin_put_under_a_stored_id_queues_nothing(void **state)
     tear_down(&w);
 }
 
-static void test_admin_put_bad_topic_is_named_and_leaves_no_transaction(
-    void **state)
+PLAIN_CASE(test_admin_put_bad_topic_is_named_and_leaves_no_transaction)
 {
-    (void)state;
     struct postbag_message m = {.struct_size = sizeof(m), .topic = "a/#"};
     struct world w;
 
@@ -324,9 +310,8 @@ static void test_admin_put_bad_topic_is_named_and_leaves_no_transaction(
     tear_down(&w);
 }
 
-static void test_admin_locked_database_is_busy(void **state)
+PLAIN_CASE(test_admin_locked_database_is_busy)
 {
-    (void)state;
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
     struct world w;
 
@@ -350,9 +335,8 @@ static void put_keyed(struct world *w, int n, const char *key)
         temp_db_run(&w->t, sql);
 }
 
-static void test_admin_requeue_one_keeps_id_and_is_due_at_once(void **state)
+PLAIN_CASE(test_admin_requeue_one_keeps_id_and_is_due_at_once)
 {
-    (void)state;
     struct world w;
     int64_t n = 0;
 
@@ -375,9 +359,8 @@ static void test_admin_requeue_one_keeps_id_and_is_due_at_once(void **state)
     tear_down(&w);
 }
 
-static void test_admin_requeue_orders_the_rows_of_a_key_by_seq(void **state)
+PLAIN_CASE(test_admin_requeue_orders_the_rows_of_a_key_by_seq)
 {
-    (void)state;
     struct world w;
     int64_t n = 0;
 
@@ -401,9 +384,8 @@ static void test_admin_requeue_orders_the_rows_of_a_key_by_seq(void **state)
     tear_down(&w);
 }
 
-static void test_admin_requeue_by_id_ignores_a_row_in_state_behind(void **state)
+PLAIN_CASE(test_admin_requeue_by_id_ignores_a_row_in_state_behind)
 {
-    (void)state;
     struct world w;
     struct postbag_id id;
     int64_t n = 0;
@@ -424,9 +406,8 @@ static void test_admin_requeue_by_id_ignores_a_row_in_state_behind(void **state)
     tear_down(&w);
 }
 
-static void test_admin_purge_takes_no_more_than_asked(void **state)
+PLAIN_CASE(test_admin_purge_takes_no_more_than_asked)
 {
-    (void)state;
     struct world w;
     int64_t n = 0;
 
@@ -441,9 +422,8 @@ static void test_admin_purge_takes_no_more_than_asked(void **state)
     tear_down(&w);
 }
 
-static void test_admin_purge_of_many_rows_keeps_the_wal_small(void **state)
+PLAIN_CASE(test_admin_purge_of_many_rows_keeps_the_wal_small)
 {
-    (void)state;
     struct world w;
     int64_t before = 0;
     int64_t after = 0;
@@ -473,29 +453,5 @@ static void test_admin_purge_of_many_rows_keeps_the_wal_small(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_admin_open_without_a_file_fails_and_makes_none),
-        cmocka_unit_test(test_admin_open_without_tables_is_a_schema_error),
-        cmocka_unit_test(test_admin_open_config_without_size_is_refused),
-        cmocka_unit_test(test_admin_init_makes_an_outbox_and_sets_the_limit),
-        cmocka_unit_test(test_admin_profile_is_set_for_every_writer),
-        cmocka_unit_test(test_admin_read_only_handle_refuses_changes),
-        cmocka_unit_test(test_admin_result_fits_an_older_callers_struct),
-        cmocka_unit_test(test_admin_destinations_come_in_the_order_of_names),
-        cmocka_unit_test(test_admin_live_path_is_that_of_the_real_file),
-        cmocka_unit_test(test_admin_list_bad_filter_is_refused),
-        cmocka_unit_test(test_admin_put_queues_a_message_that_show_finds_by_id),
-        cmocka_unit_test(test_admin_put_under_a_stored_id_queues_nothing),
-        cmocka_unit_test(
-            test_admin_put_bad_topic_is_named_and_leaves_no_transaction),
-        cmocka_unit_test(test_admin_locked_database_is_busy),
-        cmocka_unit_test(test_admin_requeue_one_keeps_id_and_is_due_at_once),
-        cmocka_unit_test(test_admin_requeue_orders_the_rows_of_a_key_by_seq),
-        cmocka_unit_test(
-            test_admin_requeue_by_id_ignores_a_row_in_state_behind),
-        cmocka_unit_test(test_admin_purge_takes_no_more_than_asked),
-        cmocka_unit_test(test_admin_purge_of_many_rows_keeps_the_wal_small),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

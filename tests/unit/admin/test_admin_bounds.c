@@ -12,7 +12,7 @@ static int is_on_no_disk(void *ctx, const char *path)
     return POSTBAG_EIO;
 }
 
-static void test_admin_failed_storage_check_is_reported(void **state)
+PLAIN_CASE(test_admin_failed_storage_check_is_reported)
 {
     struct postbag_port port = *postbag_linux_port();
     struct postbag_admin_config config = {.struct_size = sizeof(config),
@@ -21,7 +21,6 @@ static void test_admin_failed_storage_check_is_reported(void **state)
     struct postbag_fault why = {0};
     struct postbag_admin *a;
 
-    (void)state;
     port.storage_check = is_on_no_disk;
     assert_int_equal(postbag_admin_init(&config, 0, &why), POSTBAG_EIO);
     assert_has(why.text, "cannot query the file system");
@@ -36,7 +35,7 @@ static int tell_no_row(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-static void test_admin_invalid_sizes_and_states_are_refused(void **state)
+PLAIN_CASE(test_admin_invalid_sizes_and_states_are_refused)
 {
     struct postbag_row_filter filter = {.struct_size = sizeof(filter)};
     struct postbag_database d = {.struct_size = sizeof(d) + 1};
@@ -45,7 +44,6 @@ static void test_admin_invalid_sizes_and_states_are_refused(void **state)
     struct postbag_admin *a;
     struct temp_db t;
 
-    (void)state;
     temp_db_open(&t);
     config.db_path = t.path;
     assert_ok(postbag_admin_open(&a, &config, NULL));
@@ -62,7 +60,7 @@ static void test_admin_invalid_sizes_and_states_are_refused(void **state)
     temp_db_close(&t);
 }
 
-static void test_admin_arguments_that_are_missing_are_named(void **state)
+PLAIN_CASE(test_admin_arguments_that_are_missing_are_named)
 {
     struct postbag_admin_config config = {.struct_size = sizeof(config),
         .db_path = "/tmp/none.db",
@@ -71,7 +69,6 @@ static void test_admin_arguments_that_are_missing_are_named(void **state)
     struct postbag_salvaged done = {.struct_size = sizeof(done)};
     struct postbag_admin *a;
 
-    (void)state;
     assert_int_equal(postbag_admin_open(NULL, &config, &why), POSTBAG_EINVAL);
     assert_has(why.text, "out is NULL");
     assert_int_equal(
@@ -93,7 +90,7 @@ static int sync_nothing(void *ctx)
     return 0;
 }
 
-static void test_admin_invalid_replay_and_archive_are_refused(void **state)
+PLAIN_CASE(test_admin_invalid_replay_and_archive_are_refused)
 {
     struct postbag_admin_config config = {.struct_size = sizeof(config),
         .port = postbag_linux_port(),
@@ -106,7 +103,6 @@ static void test_admin_invalid_replay_and_archive_are_refused(void **state)
     struct temp_db t;
     int64_t n = 7;
 
-    (void)state;
     temp_db_open(&t);
     config.db_path = t.path;
     assert_ok(postbag_admin_open(&a, &config, NULL));
@@ -129,12 +125,5 @@ static void test_admin_invalid_replay_and_archive_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_admin_failed_storage_check_is_reported),
-        cmocka_unit_test(test_admin_invalid_sizes_and_states_are_refused),
-        cmocka_unit_test(test_admin_arguments_that_are_missing_are_named),
-        cmocka_unit_test(test_admin_invalid_replay_and_archive_are_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,6 +9,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct postbag_admin *a;
@@ -115,10 +117,8 @@ static void drop_two(struct world *w)
         " ('main', 2, 2, 1, 2, 'discarded', 1, 1)");
 }
 
-static void test_admin_care_verify_reports_findings_and_counts(void **state)
+CASE(test_admin_care_verify_reports_findings_and_counts)
 {
-    struct world *w = *state;
-
     drop_two(w);
     assert_ok(verify(w));
     assert_string_equal(
@@ -128,10 +128,8 @@ static void test_admin_care_verify_reports_findings_and_counts(void **state)
     assert_string_equal(w->told, "ledger|main 3 put 2 dropped|main ttl 1 2|");
 }
 
-static void test_admin_care_verify_is_stopped_by_a_callback(void **state)
+CASE(test_admin_care_verify_is_stopped_by_a_callback)
 {
-    struct world *w = *state;
-
     drop_two(w);
     sql_run(w->t.app, "DELETE FROM outbox_lost WHERE lo = 2;"
                       "INSERT INTO outbox_lost"
@@ -148,10 +146,8 @@ static void test_admin_care_verify_is_stopped_by_a_callback(void **state)
 }
 
 /* Verify ends its read transaction, so it does not pin the WAL. */
-static void test_admin_care_verify_ends_its_transaction(void **state)
+CASE(test_admin_care_verify_ends_its_transaction)
 {
-    struct world *w = *state;
-
     assert_ok(verify(w));
     assert_false(postbag__in_transaction(&w->a->db));
     drop_two(w);
@@ -159,9 +155,8 @@ static void test_admin_care_verify_ends_its_transaction(void **state)
     assert_has(w->told, "main 3 put");
 }
 
-static void test_admin_care_verify_without_callbacks(void **state)
+CASE(test_admin_care_verify_without_callbacks)
 {
-    struct world *w = *state;
     const struct postbag_verify v = {.struct_size = sizeof(v)};
     const struct postbag_verify other = {.struct_size = 0};
 
@@ -171,10 +166,8 @@ static void test_admin_care_verify_without_callbacks(void **state)
     assert_has(postbag_admin_fault(w->a)->text, "struct_size");
 }
 
-static void test_admin_care_verify_continues_past_a_missing_table(void **state)
+CASE(test_admin_care_verify_continues_past_a_missing_table)
 {
-    struct world *w = *state;
-
     drop_two(w);
     sql_run(w->t.app, "DROP TABLE outbox_held");
     assert_ok(verify(w));
@@ -182,20 +175,16 @@ static void test_admin_care_verify_continues_past_a_missing_table(void **state)
     assert_has(w->told, "|ledger|");
 }
 
-static void test_admin_care_verify_reports_missing_totals(void **state)
+CASE(test_admin_care_verify_reports_missing_totals)
 {
-    struct world *w = *state;
-
     drop_two(w);
     sql_run(w->t.app, "DELETE FROM outbox_sum");
     assert_ok(verify(w));
     assert_string_equal(w->told, "ledger|total|ledger|");
 }
 
-static void test_admin_care_verify_reports_a_missing_dest_table(void **state)
+CASE(test_admin_care_verify_reports_a_missing_dest_table)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "DROP TABLE outbox_dest");
     assert_ok(verify(w));
     assert_has(w->told, "schema|");
@@ -207,9 +196,8 @@ static void test_admin_care_verify_reports_a_missing_dest_table(void **state)
 
 /* ---- replay ---- */
 
-static void test_admin_care_replay_queues_delivered_rows(void **state)
+CASE(test_admin_care_replay_queues_delivered_rows)
 {
-    struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
     const struct postbag_replay which = {
         .struct_size = sizeof(which), .max_rows = 2};
@@ -235,9 +223,8 @@ static void test_admin_care_replay_queues_delivered_rows(void **state)
     postbag_admin_close(a);
 }
 
-static void test_admin_care_replay_refusals_change_nothing(void **state)
+CASE(test_admin_care_replay_refusals_change_nothing)
 {
-    struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
     struct postbag_replay which = {.struct_size = sizeof(which)};
     int64_t count = 7;
@@ -279,9 +266,8 @@ static int64_t archived(struct world *w)
     return sql_get(w->t.app, "SELECT archived FROM outbox_dest");
 }
 
-static void test_admin_care_archive_saves_progress_only_after_sync(void **state)
+CASE(test_admin_care_archive_saves_progress_only_after_sync)
 {
-    struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
     struct postbag_archive x = {
         .struct_size = sizeof(x), .ctx = w, .row = on_row, .sync = on_sync};
@@ -318,9 +304,8 @@ static void test_admin_care_archive_saves_progress_only_after_sync(void **state)
     postbag_admin_close(a);
 }
 
-static void test_admin_care_archive_exports_all_of_many_rows(void **state)
+CASE(test_admin_care_archive_exports_all_of_many_rows)
 {
-    struct world *w = *state;
     struct postbag_admin *a = open_admin(w->t.path, 1);
     const struct postbag_archive x = {
         .struct_size = sizeof(x), .ctx = w, .row = on_row, .sync = on_sync};
@@ -365,9 +350,8 @@ static void fill_and_empty(struct world *w)
         "DELETE FROM mine; INSERT INTO mine VALUES (42)");
 }
 
-static void test_admin_care_vacuum_gives_space_back(void **state)
+CASE(test_admin_care_vacuum_gives_space_back)
 {
-    struct world *w = *state;
     int64_t before = 0;
     int64_t after = 0;
 
@@ -385,9 +369,8 @@ static void test_admin_care_vacuum_gives_space_back(void **state)
     assert_string_equal(sql_text(w->t.app, "PRAGMA journal_mode"), "wal");
 }
 
-static void test_admin_care_vacuum_refuses_a_database_in_use(void **state)
+CASE(test_admin_care_vacuum_refuses_a_database_in_use)
 {
-    struct world *w = *state;
     int64_t before;
 
     fill_and_empty(w);
@@ -403,9 +386,8 @@ static void test_admin_care_vacuum_refuses_a_database_in_use(void **state)
 }
 
 /* While a DB_ALONE connection is open, no other connection can open. */
-static void test_admin_care_exclusive_connection_locks_others_out(void **state)
+CASE(test_admin_care_exclusive_connection_locks_others_out)
 {
-    struct world *w = *state;
     struct db alone;
     struct db other;
 
@@ -422,9 +404,8 @@ static void test_admin_care_exclusive_connection_locks_others_out(void **state)
     postbag__db_close(&other);
 }
 
-static void test_admin_care_vacuum_without_an_outbox_is_refused(void **state)
+CASE(test_admin_care_vacuum_without_an_outbox_is_refused)
 {
-    struct world *w = *state;
     struct tempdb strange;
     struct world other;
 
@@ -443,23 +424,5 @@ static void test_admin_care_vacuum_without_an_outbox_is_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_admin_care_verify_reports_findings_and_counts),
-        TEST_IN(test_admin_care_verify_is_stopped_by_a_callback),
-        TEST_IN(test_admin_care_verify_ends_its_transaction),
-        TEST_IN(test_admin_care_verify_without_callbacks),
-        TEST_IN(test_admin_care_verify_continues_past_a_missing_table),
-        TEST_IN(test_admin_care_verify_reports_missing_totals),
-        TEST_IN(test_admin_care_verify_reports_a_missing_dest_table),
-        TEST_IN(test_admin_care_replay_queues_delivered_rows),
-        TEST_IN(test_admin_care_replay_refusals_change_nothing),
-        TEST_IN(test_admin_care_archive_saves_progress_only_after_sync),
-        TEST_IN(test_admin_care_archive_exports_all_of_many_rows),
-        TEST_IN(test_admin_care_vacuum_gives_space_back),
-        TEST_IN(test_admin_care_vacuum_refuses_a_database_in_use),
-        TEST_IN(test_admin_care_exclusive_connection_locks_others_out),
-        TEST_IN(test_admin_care_vacuum_without_an_outbox_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

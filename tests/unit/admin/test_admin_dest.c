@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct sim_port sim;
@@ -44,10 +46,8 @@ static int64_t count(struct world *w)
     return sql_get(w->t.app, "SELECT count(*) FROM outbox_dest");
 }
 
-static void test_admin_dest_owned_by_a_relay_is_not_removed(void **state)
+CASE(test_admin_dest_owned_by_a_relay_is_not_removed)
 {
-    struct world *w = *state;
-
     for (int is_second = 0; is_second < 2; is_second++) {
         char *path = postbag__lease_lock_path(w->t.path, "cloud", is_second);
         struct postbag_lock *lock;
@@ -64,10 +64,8 @@ static void test_admin_dest_owned_by_a_relay_is_not_removed(void **state)
 }
 
 /* A destination of the same name can then be added again. */
-static void test_admin_dest_removed_leaves_the_locks_free(void **state)
+CASE(test_admin_dest_removed_leaves_the_locks_free)
 {
-    struct world *w = *state;
-
     assert_ok(postbag_admin_dest_remove(w->a, "cloud"));
     assert_int_equal(count(w), 1);
     for (int is_second = 0; is_second < 2; is_second++) {
@@ -80,19 +78,15 @@ static void test_admin_dest_removed_leaves_the_locks_free(void **state)
     }
 }
 
-static void test_admin_dest_whose_lock_fails_is_not_removed(void **state)
+CASE(test_admin_dest_whose_lock_fails_is_not_removed)
 {
-    struct world *w = *state;
-
     w->sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
     assert_int_equal(postbag_admin_dest_remove(w->a, "cloud"), POSTBAG_EIO);
     assert_int_equal(count(w), 2);
 }
 
-static void test_admin_dest_arguments_are_checked(void **state)
+CASE(test_admin_dest_arguments_are_checked)
 {
-    struct world *w = *state;
-
     assert_int_equal(
         postbag_admin_dest_add(w->a, NULL, POSTBAG_FROM_NOW), POSTBAG_EINVAL);
     assert_int_equal(postbag_admin_dest_add(w->a, "x", (enum postbag_from)2),
@@ -107,12 +101,5 @@ static void test_admin_dest_arguments_are_checked(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_admin_dest_owned_by_a_relay_is_not_removed),
-        TEST_IN(test_admin_dest_removed_leaves_the_locks_free),
-        TEST_IN(test_admin_dest_whose_lock_fails_is_not_removed),
-        TEST_IN(test_admin_dest_arguments_are_checked),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

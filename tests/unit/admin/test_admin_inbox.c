@@ -5,6 +5,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct sim_port sim;
@@ -53,9 +55,8 @@ static int64_t in_state(struct world *w, const char *name)
         w->t.app, "SELECT count(*) FROM inbox WHERE state = '%s'", name);
 }
 
-static void test_admin_inbox_requeue_by_bytes_of_the_id(void **state)
+CASE(test_admin_inbox_requeue_by_bytes_of_the_id)
 {
-    struct world *w = *state;
     struct postbag_inbox_choice c = {
         .struct_size = sizeof(c), .id = "\0\xff", .id_len = 2};
     int64_t n = 0;
@@ -70,9 +71,8 @@ static void test_admin_inbox_requeue_by_bytes_of_the_id(void **state)
     assert_int_equal(n, 0);
 }
 
-static void test_admin_inbox_discard_one_then_all(void **state)
+CASE(test_admin_inbox_discard_one_then_all)
 {
-    struct world *w = *state;
     struct postbag_inbox_choice c = {.struct_size = sizeof(c), .arrival = 1};
     int64_t n = 0;
 
@@ -83,9 +83,8 @@ static void test_admin_inbox_discard_one_then_all(void **state)
     assert_int_equal(in_state(w, "done"), 3);
 }
 
-static void test_admin_inbox_command_that_is_not_dead_is_not_found(void **state)
+CASE(test_admin_inbox_command_that_is_not_dead_is_not_found)
 {
-    struct world *w = *state;
     struct postbag_inbox_choice c = {.struct_size = sizeof(c), .arrival = 3};
 
     assert_int_equal(
@@ -96,9 +95,8 @@ static void test_admin_inbox_command_that_is_not_dead_is_not_found(void **state)
     assert_int_equal(in_state(w, "dead"), 2);
 }
 
-static void test_admin_inbox_arguments_are_checked(void **state)
+CASE(test_admin_inbox_arguments_are_checked)
 {
-    struct world *w = *state;
     struct postbag_inbox_choice c = {.struct_size = 0};
 
     assert_int_equal(
@@ -114,17 +112,5 @@ static void test_admin_inbox_arguments_are_checked(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_admin_inbox_requeue_by_bytes_of_the_id, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_admin_inbox_discard_one_then_all, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_admin_inbox_command_that_is_not_dead_is_not_found, set_up,
-            tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_admin_inbox_arguments_are_checked, set_up, tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,10 +8,10 @@
 #include "relay.h"
 #include "unit.h"
 
-static void test_admin_init_page_size_cannot_be_changed_later(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_admin_init_page_size_cannot_be_changed_later)
 {
     static const size_t wrong[] = {256, 1000, 131072};
-    struct bench *b = *state;
     char path[400];
     struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = path,
@@ -40,9 +40,5 @@ static void test_admin_init_page_size_cannot_be_changed_later(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_admin_init_page_size_cannot_be_changed_later),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct sim_port sim;
@@ -52,10 +54,8 @@ static int see_lost(void *ctx, const struct postbag_lost *lost)
     return 0;
 }
 
-static void test_command_is_shown_by_number_or_id(void **state)
+CASE(test_command_is_shown_by_number_or_id)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "INSERT INTO inbox(consumer, id, state, received_ms)"
                       " VALUES ('c', 'x', 'due', 1), ('c', 'y', 'due', 1)");
     assert_ok(postbag_admin_inbox_show(w->a, 2, NULL, 0, see_command, w));
@@ -69,9 +69,8 @@ static void test_command_is_shown_by_number_or_id(void **state)
     assert_has(postbag_admin_fault(w->a)->text, "choose a command");
 }
 
-static void test_lost_list_needs_an_existing_destination(void **state)
+CASE(test_lost_list_needs_an_existing_destination)
 {
-    struct world *w = *state;
     struct postbag_lost_filter f = {.struct_size = sizeof(f)};
 
     sql_run(w->t.app, "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason,"
@@ -90,12 +89,5 @@ static void test_lost_list_needs_an_existing_destination(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_command_is_shown_by_number_or_id, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_lost_list_needs_an_existing_destination, set_up, tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

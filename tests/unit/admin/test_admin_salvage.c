@@ -5,6 +5,8 @@
 
 #include "salvage_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static void write_file(const char *path, const char *text)
 {
     FILE *f = fopen(path, "wb");
@@ -14,29 +16,24 @@ static void write_file(const char *path, const char *text)
     assert_int_equal(fclose(f), 0);
 }
 
-static void test_admin_salvage_refuses_an_existing_target(void **state)
+CASE(test_admin_salvage_refuses_an_existing_target)
 {
-    struct world *w = *state;
-
     settle_file(w);
     write_file(w->saved, "mine");
     assert_int_equal(salvage(w), POSTBAG_EINVAL);
     assert_has(w->why.text, "there is a file");
 }
 
-static void test_admin_salvage_requires_a_target_path(void **state)
+CASE(test_admin_salvage_requires_a_target_path)
 {
-    struct world *w = *state;
     const struct postbag_salvage nowhere = {.struct_size = sizeof(nowhere)};
 
     assert_int_equal(salvage_with(w, &nowhere), POSTBAG_EINVAL);
     assert_int_equal(salvage_with(w, NULL), POSTBAG_EINVAL);
 }
 
-static void test_admin_salvage_reports_a_text_file_as_corrupt(void **state)
+CASE(test_admin_salvage_reports_a_text_file_as_corrupt)
 {
-    struct world *w = *state;
-
     settle_file(w);
     write_file(w->t.path, "this is no database, and never was, of any kind");
     assert_int_equal(salvage(w), POSTBAG_ECORRUPT);
@@ -44,9 +41,8 @@ static void test_admin_salvage_reports_a_text_file_as_corrupt(void **state)
 }
 
 /* The output of an interrupted salvage can be neither opened nor salvaged. */
-static void test_admin_salvage_refuses_an_interrupted_salvage(void **state)
+CASE(test_admin_salvage_refuses_an_interrupted_salvage)
 {
-    struct world *w = *state;
     struct postbag_fault why = {0};
     const struct postbag_admin_config c = {
         .struct_size = sizeof(c), .db_path = w->t.path, .port = &w->sim.port};
@@ -63,10 +59,8 @@ static void test_admin_salvage_refuses_an_interrupted_salvage(void **state)
 }
 
 /* SQLite does not open a file that is shorter than its header states. */
-static void test_admin_salvage_of_a_truncated_file_saves_early_rows(
-    void **state)
+CASE(test_admin_salvage_of_a_truncated_file_saves_early_rows)
 {
-    struct world *w = *state;
     uint32_t pages;
 
     put_messages(w, 400);
@@ -94,9 +88,8 @@ static int refuse(void *ctx, const char *name, int64_t rows, int64_t damaged,
     return 42;
 }
 
-static void test_admin_salvage_is_stopped_by_a_callback(void **state)
+CASE(test_admin_salvage_is_stopped_by_a_callback)
 {
-    struct world *w = *state;
     const struct postbag_salvage how = {
         .struct_size = sizeof(how), .to = w->saved, .table = refuse};
 
@@ -104,9 +97,8 @@ static void test_admin_salvage_is_stopped_by_a_callback(void **state)
     assert_int_equal(salvage_with(w, &how), 42);
 }
 
-static void test_admin_salvage_ignores_an_invalid_wal(void **state)
+CASE(test_admin_salvage_ignores_an_invalid_wal)
 {
-    struct world *w = *state;
     char wal[160];
 
     put_messages(w, 20);
@@ -117,11 +109,10 @@ static void test_admin_salvage_ignores_an_invalid_wal(void **state)
     assert_int_equal(w->s.messages, 20);
 }
 
-static void test_admin_salvage_sqlite_version_is_reported(void **state)
+CASE(test_admin_salvage_sqlite_version_is_reported)
 {
     unsigned bug = 7;
 
-    (void)state;
     assert_string_equal(postbag_sqlite_version(&bug), sqlite3_libversion());
     assert_true(bug <= 1);
     assert_string_equal(postbag_sqlite_version(NULL), sqlite3_libversion());
@@ -129,16 +120,5 @@ static void test_admin_salvage_sqlite_version_is_reported(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_admin_salvage_refuses_an_existing_target),
-        TEST_IN(test_admin_salvage_requires_a_target_path),
-        TEST_IN(test_admin_salvage_reports_a_text_file_as_corrupt),
-        TEST_IN(test_admin_salvage_refuses_an_interrupted_salvage),
-        TEST_IN(test_admin_salvage_of_a_truncated_file_saves_early_rows),
-        TEST_IN(test_admin_salvage_is_stopped_by_a_callback),
-        TEST_IN(test_admin_salvage_ignores_an_invalid_wal),
-        TEST_IN(test_admin_salvage_sqlite_version_is_reported),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "schema/schema.h"
 #include "sound.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static struct postbag_admin_config config_of(struct bench *b)
 {
     return (struct postbag_admin_config){
@@ -47,10 +49,9 @@ static int64_t fingerprint(struct bench *b)
 }
 
 /* Fails each statement in turn, until the tables are created. */
-static void test_tables_are_created_all_or_not_at_all(void **state)
+CASE(test_tables_are_created_all_or_not_at_all)
 {
     static const char count[] = "SELECT count(*) FROM sqlite_schema";
-    struct bench *b = *state;
     int64_t all = sql_get(b->w.t.app, count) + 1;
     struct postbag_admin_config c;
     int64_t found = 1;
@@ -71,9 +72,8 @@ static void test_tables_are_created_all_or_not_at_all(void **state)
 }
 
 /* DDL expires the connection's prepared ROLLBACK. */
-static void test_the_creating_connection_rolls_back_without_memory(void **state)
+CASE(test_the_creating_connection_rolls_back_without_memory)
 {
-    struct bench *b = *state;
     struct db db;
 
     start_empty(b);
@@ -87,9 +87,8 @@ static void test_the_creating_connection_rolls_back_without_memory(void **state)
     postbag__db_close(&db);
 }
 
-static void test_contract_checks_and_changes_nothing(void **state)
+CASE(test_contract_checks_and_changes_nothing)
 {
-    struct bench *b = *state;
     const struct postbag_admin_config c = config_of(b);
     int64_t before = fingerprint(b);
 
@@ -101,9 +100,8 @@ static void test_contract_checks_and_changes_nothing(void **state)
     assert_int_equal(contract(b), POSTBAG_ESCHEMA);
 }
 
-static void test_contract_leaves_newer_tables_to_their_version(void **state)
+CASE(test_contract_leaves_newer_tables_to_their_version)
 {
-    struct bench *b = *state;
     int64_t before;
 
     sql_run(b->w.t.app, "REPLACE INTO outbox_meta VALUES ('schema_version', 3),"
@@ -117,12 +115,5 @@ static void test_contract_leaves_newer_tables_to_their_version(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_tables_are_created_all_or_not_at_all),
-        BENCH(test_the_creating_connection_rolls_back_without_memory),
-        BENCH(test_contract_checks_and_changes_nothing),
-        BENCH(test_contract_leaves_newer_tables_to_their_version),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct db db;
@@ -68,10 +70,8 @@ static const char *next(struct world *w, int64_t most)
     return w->told;
 }
 
-static void test_archive_stops_at_the_first_pending_row(void **state)
+CASE(test_archive_stops_at_the_first_pending_row)
 {
-    struct world *w = *state;
-
     assert_string_equal(
         next(w, 100), "1 published|2 dead|5 published|6 published|");
     assert_int_equal(w->batch.rows, 4);
@@ -89,19 +89,15 @@ static void test_archive_stops_at_the_first_pending_row(void **state)
     assert_int_equal(w->batch.upto, 9);
 }
 
-static void test_archive_goes_on_after_each_batch(void **state)
+CASE(test_archive_goes_on_after_each_batch)
 {
-    struct world *w = *state;
-
     assert_string_equal(next(w, 2), "1 published|2 dead|");
     assert_string_equal(next(w, 2), "5 published|6 published|");
     assert_string_equal(next(w, 2), "");
 }
 
-static void test_archive_returns_lookup_and_callback_errors(void **state)
+CASE(test_archive_returns_lookup_and_callback_errors)
 {
-    struct world *w = *state;
-
     assert_int_equal(
         postbag__archive_next(&w->db, "mars", 9, note, w, &w->batch),
         POSTBAG_ENOTFOUND);
@@ -113,10 +109,8 @@ static void test_archive_returns_lookup_and_callback_errors(void **state)
         postbag__archive_next(&w->db, "main", 9, note, w, &w->batch), 5);
 }
 
-static void test_archive_counts_rows_that_were_already_purged(void **state)
+CASE(test_archive_counts_rows_that_were_already_purged)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "DELETE FROM outbox WHERE seq <= 2");
     assert_string_equal(next(w, 100), "5 published|6 published|");
     assert_int_equal(w->batch.gone, 2);
@@ -124,19 +118,15 @@ static void test_archive_counts_rows_that_were_already_purged(void **state)
     assert_int_equal(w->batch.gone, 0);
 }
 
-static void test_archive_starts_at_the_destinations_first_seq(void **state)
+CASE(test_archive_starts_at_the_destinations_first_seq)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "UPDATE outbox_dest SET first_seq = 6");
     assert_string_equal(next(w, 100), "6 published|");
     assert_int_equal(w->batch.gone, 0);
 }
 
-static void test_archive_mark_never_goes_back(void **state)
+CASE(test_archive_mark_never_goes_back)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__archive_mark(&w->db, "main", 6));
     assert_ok(postbag__archive_mark(&w->db, "main", 5));
     assert_int_equal(
@@ -145,14 +135,5 @@ static void test_archive_mark_never_goes_back(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_archive_stops_at_the_first_pending_row),
-        TEST_IN(test_archive_goes_on_after_each_batch),
-        TEST_IN(test_archive_returns_lookup_and_callback_errors),
-        TEST_IN(test_archive_counts_rows_that_were_already_purged),
-        TEST_IN(test_archive_starts_at_the_destinations_first_seq),
-        TEST_IN(test_archive_mark_never_goes_back),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 
 #include "held_rows.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static int discard(struct world *w, int64_t seq, const struct postbag_id *id)
 {
     int err;
@@ -15,10 +17,8 @@ static int discard(struct world *w, int64_t seq, const struct postbag_id *id)
     return err;
 }
 
-static void test_discard_is_recorded_and_counted(void **state)
+CASE(test_discard_is_recorded_and_counted)
 {
-    struct world *w = *state;
-
     hold(w, "main", 3, "dead", "", 2);
     hold(w, "other", 3, "dead", "", 2);
     assert_ok(discard(w, 3, NULL));
@@ -32,9 +32,8 @@ static void test_discard_is_recorded_and_counted(void **state)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-static void test_discard_by_id_ignores_the_seq(void **state)
+CASE(test_discard_by_id_ignores_the_seq)
 {
-    struct world *w = *state;
     struct postbag_id id;
 
     memset(&id, 2, sizeof(id));
@@ -46,7 +45,7 @@ static void test_discard_by_id_ignores_the_seq(void **state)
 
 /* Each case gives the states of rows 1 to 4, the key and lane of row 2, the row
  * to discard, and the states that remain.  The other rows have key k. */
-static void test_discard_releases_the_next_row_of_its_key(void **state)
+CASE(test_discard_releases_the_next_row_of_its_key)
 {
     static const struct {
         const char *what, *states[4], *key_two, *outcome;
@@ -67,7 +66,6 @@ static void test_discard_releases_the_next_row_of_its_key(void **state)
         {"another lane", {"retry", "behind", "behind", "behind"}, "k",
             "2|behind 3|retry 4|behind", 1, 1},
     };
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         sql_run(w->t.app, "DELETE FROM outbox_held");
@@ -80,10 +78,8 @@ static void test_discard_releases_the_next_row_of_its_key(void **state)
     }
 }
 
-static void test_discard_makes_the_next_due_at_once(void **state)
+CASE(test_discard_makes_the_next_due_at_once)
 {
-    struct world *w = *state;
-
     hold(w, "main", 1, "retry", "k", 0);
     hold(w, "main", 2, "behind", "k", 0);
     assert_ok(discard(w, 1, NULL));
@@ -92,19 +88,15 @@ static void test_discard_makes_the_next_due_at_once(void **state)
         "NULL|NULL");
 }
 
-static void test_discard_of_a_row_that_is_not_held_changes_nothing(void **state)
+CASE(test_discard_of_a_row_that_is_not_held_changes_nothing)
 {
-    struct world *w = *state;
-
     hold(w, "other", 1, "dead", "", 0);
     assert_int_equal(discard(w, 1, NULL), POSTBAG_ENOTFOUND);
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-static void test_discard_of_a_row_above_the_cursor_is_refused(void **state)
+CASE(test_discard_of_a_row_above_the_cursor_is_refused)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "UPDATE outbox_cursor SET acked = 1 WHERE lane = 0");
     hold(w, "main", 2, "dead", "", 0);
     assert_int_equal(discard(w, 2, NULL), POSTBAG_EAGAIN);
@@ -112,25 +104,13 @@ static void test_discard_of_a_row_above_the_cursor_is_refused(void **state)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-static void test_discard_without_the_table_is_an_error(void **state)
+CASE(test_discard_without_the_table_is_an_error)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "ALTER TABLE outbox_held RENAME TO gone");
     assert_int_equal(discard(w, 1, NULL), POSTBAG_ESCHEMA);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_discard_is_recorded_and_counted),
-        TEST_IN(test_discard_by_id_ignores_the_seq),
-        TEST_IN(test_discard_releases_the_next_row_of_its_key),
-        TEST_IN(test_discard_makes_the_next_due_at_once),
-        TEST_IN(test_discard_of_a_row_that_is_not_held_changes_nothing),
-        TEST_IN(test_discard_of_a_row_above_the_cursor_is_refused),
-        TEST_IN(test_discard_without_the_table_is_an_error),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

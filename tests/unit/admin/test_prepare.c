@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 enum { DB_BYTES = 1 << 20, WAL_BYTES = 256 * 1024 };
 
 struct desk {
@@ -54,9 +56,8 @@ static int64_t bytes(struct desk *d, const char *end)
     return stat(path, &st) == 0 ? (int64_t)st.st_size : -1;
 }
 
-static void test_prepare_preallocates_a_new_database(void **state)
+CASE(test_prepare_preallocates_a_new_database)
 {
-    struct desk *d = *state;
     int64_t wal;
 
     assert_ok(prepare(d, DB_BYTES, WAL_BYTES));
@@ -74,9 +75,8 @@ static void test_prepare_preallocates_a_new_database(void **state)
     assert_string_equal(sql_text(d->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-static void test_prepare_files_do_not_grow_later(void **state)
+CASE(test_prepare_files_do_not_grow_later)
 {
-    struct desk *d = *state;
     int64_t file;
     int64_t wal;
 
@@ -94,10 +94,8 @@ static void test_prepare_files_do_not_grow_later(void **state)
     assert_int_equal(bytes(d, "-wal"), wal);
 }
 
-static void test_prepare_keeps_existing_rows(void **state)
+CASE(test_prepare_keeps_existing_rows)
 {
-    struct desk *d = *state;
-
     assert_ok(prepare(d, 0, WAL_BYTES)); /* the WAL alone */
     assert_true(bytes(d, "-wal") >= WAL_BYTES);
     d->t.app = tempdb_connect(&d->t);
@@ -118,10 +116,8 @@ static void test_prepare_keeps_existing_rows(void **state)
 
 enum { SMALL = 1 << 18, LARGE = 20 << 20 };
 
-static void test_prepare_allocates_nothing_if_space_is_short(void **state)
+CASE(test_prepare_allocates_nothing_if_space_is_short)
 {
-    struct desk *d = *state;
-
     d->sim.room.free_bytes = 5 << 20;
     assert_int_equal(prepare(d, 5 << 20, WAL_BYTES), POSTBAG_ENOSPC);
     assert_has(
@@ -132,9 +128,8 @@ static void test_prepare_allocates_nothing_if_space_is_short(void **state)
     assert_ok(prepare(d, 4 << 20, WAL_BYTES));
 }
 
-static void test_prepare_needs_no_space_the_second_time(void **state)
+CASE(test_prepare_needs_no_space_the_second_time)
 {
-    struct desk *d = *state;
     int64_t file;
 
     assert_ok(prepare(d, DB_BYTES, WAL_BYTES));
@@ -154,11 +149,8 @@ static int shrinking_room(void *ctx, const char *path, struct postbag_room *out)
     return POSTBAG_OK;
 }
 
-static void test_prepare_releases_space_if_the_disk_fills_meanwhile(
-    void **state)
+CASE(test_prepare_releases_space_if_the_disk_fills_meanwhile)
 {
-    struct desk *d = *state;
-
     d->sim.port.room = shrinking_room;
     assert_int_equal(prepare(d, LARGE / 2, 0), POSTBAG_ENOSPC);
     assert_has(d->why.text,
@@ -175,9 +167,8 @@ static int limit_file(sqlite3 *db, char **why, const void *api)
     return sqlite3_exec(db, "PRAGMA max_page_count = 2048", NULL, NULL, NULL);
 }
 
-static void test_prepare_releases_space_if_free_space_is_unknown(void **state)
+CASE(test_prepare_releases_space_if_free_space_is_unknown)
 {
-    struct desk *d = *state;
     int err;
 
     d->sim.port.room = NULL;
@@ -191,9 +182,8 @@ static void test_prepare_releases_space_if_free_space_is_unknown(void **state)
 }
 
 /* A vacuum would destroy the rows that a rebuild could not reach. */
-static void test_prepare_does_not_vacuum_after_a_repair(void **state)
+CASE(test_prepare_does_not_vacuum_after_a_repair)
 {
-    struct desk *d = *state;
     sqlite3 *db;
     int err;
 
@@ -210,9 +200,8 @@ static void test_prepare_does_not_vacuum_after_a_repair(void **state)
     assert_has(d->why.text, "then run postbag vacuum");
 }
 
-static void test_prepare_errors_are_returned(void **state)
+CASE(test_prepare_errors_are_returned)
 {
-    struct desk *d = *state;
     struct postbag_admin_config c = {.struct_size = sizeof(c)};
 
     assert_int_equal(prepare(d, -1, 0), POSTBAG_EINVAL);
@@ -227,17 +216,5 @@ static void test_prepare_errors_are_returned(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_prepare_preallocates_a_new_database),
-        TEST_IN(test_prepare_files_do_not_grow_later),
-        TEST_IN(test_prepare_keeps_existing_rows),
-        TEST_IN(test_prepare_allocates_nothing_if_space_is_short),
-        TEST_IN(test_prepare_needs_no_space_the_second_time),
-        TEST_IN(test_prepare_releases_space_if_the_disk_fills_meanwhile),
-        TEST_IN(test_prepare_releases_space_if_free_space_is_unknown),
-        TEST_IN(test_prepare_does_not_vacuum_after_a_repair),
-        TEST_IN(test_prepare_errors_are_returned),
-    };
-
-    return cmocka_run_group_tests_name("prepare", tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct table *w, name)
+
 /* ---- selecting rows ---- */
 
 struct table {
@@ -82,9 +84,8 @@ static const char *replayed(struct table *w)
 
 /* The summary entry for coalesced rows does not exclude the stored rows in its
  * range. */
-static void test_replay_queues_stored_rows_in_a_coalesced_range(void **state)
+CASE(test_replay_queues_stored_rows_in_a_coalesced_range)
 {
-    struct table *w = *state;
     const struct postbag_replay all = {.from_seq = 1};
 
     sql_run(w->t.app,
@@ -97,10 +98,9 @@ static void test_replay_queues_stored_rows_in_a_coalesced_range(void **state)
     assert_int_equal(replay(w, &all), 4);
 }
 
-static void test_replay_queues_only_delivered_rows(void **state)
+CASE(test_replay_queues_only_delivered_rows)
 {
     const struct postbag_replay all = {.from_seq = 0};
-    struct table *w = *state;
 
     assert_int_equal(replay(w, &all), 5);
     assert_int_equal(w->next, 0);
@@ -123,7 +123,7 @@ static void test_replay_queues_only_delivered_rows(void **state)
     assert_int_equal(replay(w, &all), 0);
 }
 
-static void test_replay_bounds_include_their_ends(void **state)
+CASE(test_replay_bounds_include_their_ends)
 {
     static const struct {
         struct postbag_replay which;
@@ -136,7 +136,6 @@ static void test_replay_bounds_include_their_ends(void **state)
         {{.from_ms = 5001, .to_ms = 5999}, ""},
         {{.from_seq = 9}, ""},
     };
-    struct table *w = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         (void)replay(w, &all[i].which);
@@ -146,10 +145,9 @@ static void test_replay_bounds_include_their_ends(void **state)
     }
 }
 
-static void test_replay_goes_on_where_it_stopped(void **state)
+CASE(test_replay_goes_on_where_it_stopped)
 {
     struct postbag_replay which = {.max_rows = 2};
-    struct table *w = *state;
 
     assert_int_equal(replay(w, &which), 2);
     assert_string_equal(replayed(w), "1|retry 5|retry");
@@ -163,10 +161,9 @@ static void test_replay_goes_on_where_it_stopped(void **state)
 }
 
 /* A later row of the key changes from retry to behind. */
-static void test_replay_comes_before_later_rows_of_its_key(void **state)
+CASE(test_replay_comes_before_later_rows_of_its_key)
 {
     const struct postbag_replay which = {.from_seq = 6, .to_seq = 6};
-    struct table *w = *state;
 
     sql_run(w->t.app,
         "INSERT INTO outbox_held(dest, seq, state, held_ms, id, topic, payload,"
@@ -180,10 +177,9 @@ static void test_replay_comes_before_later_rows_of_its_key(void **state)
         "6|retry 8|behind");
 }
 
-static void test_replay_starts_at_the_destinations_first_seq(void **state)
+CASE(test_replay_starts_at_the_destinations_first_seq)
 {
     const struct postbag_replay all = {.from_seq = 0};
-    struct table *w = *state;
 
     sql_run(w->t.app, "DELETE FROM outbox_held;"
                       "UPDATE outbox_dest SET first_seq = 6;"
@@ -216,9 +212,9 @@ static int64_t replay_all(struct bench *b)
     return count;
 }
 
-static void test_replay_is_sent_with_its_id_and_a_replay_mark(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_replay_is_sent_with_its_id_and_a_replay_mark)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.keep_s = 3600;
@@ -252,11 +248,11 @@ static void test_replay_is_sent_with_its_id_and_a_replay_mark(void **state)
 }
 
 /* The ledger still balances when a replayed row becomes dead. */
-static void test_replay_that_is_refused_is_dead_like_others(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_replay_that_is_refused_is_dead_like_others)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = sound_finding};
-    struct bench *b = *state;
     struct relay *r;
     struct db db;
 
@@ -302,9 +298,9 @@ static struct relay *with_values(struct bench *b)
     return r;
 }
 
-static void test_replay_is_not_coalesced(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_replay_is_not_coalesced)
 {
-    struct bench *b = *state;
     struct relay *r = with_values(b);
 
     assert_int_equal(replay_all(b), 3);
@@ -323,11 +319,11 @@ static void test_replay_is_not_coalesced(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-static void test_replay_that_is_dropped_stays_published(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_replay_that_is_dropped_stays_published)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = sound_finding};
-    struct bench *b = *state;
     struct relay *r = with_values(b);
     struct db db;
 
@@ -346,18 +342,5 @@ static void test_replay_that_is_dropped_stays_published(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_replay_queues_only_delivered_rows),
-        TEST_IN(test_replay_queues_stored_rows_in_a_coalesced_range),
-        TEST_IN(test_replay_bounds_include_their_ends),
-        TEST_IN(test_replay_goes_on_where_it_stopped),
-        TEST_IN(test_replay_comes_before_later_rows_of_its_key),
-        TEST_IN(test_replay_starts_at_the_destinations_first_seq),
-        BENCH(test_replay_is_sent_with_its_id_and_a_replay_mark),
-        BENCH(test_replay_that_is_refused_is_dead_like_others),
-        BENCH(test_replay_is_not_coalesced),
-        BENCH(test_replay_that_is_dropped_stays_published),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

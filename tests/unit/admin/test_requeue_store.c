@@ -4,6 +4,8 @@
 
 #include "held_rows.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static int64_t requeue(
     struct world *w, const char *dest, int64_t seq, const struct postbag_id *id)
 {
@@ -15,10 +17,8 @@ static int64_t requeue(
     return count;
 }
 
-static void test_requeue_one_is_due_at_once_as_if_new(void **state)
+CASE(test_requeue_one_is_due_at_once_as_if_new)
 {
-    struct world *w = *state;
-
     hold(w, "main", 1, "dead", "", 0);
     hold(w, "main", 2, "dead", "", 0);
     assert_int_equal(requeue(w, "main", 2, NULL), 1);
@@ -29,9 +29,8 @@ static void test_requeue_one_is_due_at_once_as_if_new(void **state)
         "0|NULL|NULL|NULL|0");
 }
 
-static void test_requeue_by_id_ignores_the_seq(void **state)
+CASE(test_requeue_by_id_ignores_the_seq)
 {
-    struct world *w = *state;
     struct postbag_id id;
 
     memset(&id, 2, sizeof(id));
@@ -41,10 +40,8 @@ static void test_requeue_by_id_ignores_the_seq(void **state)
     assert_string_equal(states(w), "1|dead 2|retry");
 }
 
-static void test_requeue_all_affects_only_dead_rows(void **state)
+CASE(test_requeue_all_affects_only_dead_rows)
 {
-    struct world *w = *state;
-
     hold(w, "main", 1, "retry", "", 0);
     hold(w, "main", 2, "dead", "", 0);
     hold(w, "main", 3, "suspect", "", 0);
@@ -57,9 +54,8 @@ static void test_requeue_all_affects_only_dead_rows(void **state)
         states(w), "1|retry 2|retry 3|suspect 4|retry 5|behind");
 }
 
-static void test_requeue_by_name_hurries_what_is_tried_again(void **state)
+CASE(test_requeue_by_name_hurries_what_is_tried_again)
 {
-    struct world *w = *state;
     struct postbag_id id;
 
     memset(&id, 2, sizeof(id));
@@ -77,9 +73,8 @@ static void test_requeue_by_name_hurries_what_is_tried_again(void **state)
         "now 5 5,now 5 5,99 5 5");
 }
 
-static void test_requeue_skips_a_behind_or_missing_row(void **state)
+CASE(test_requeue_skips_a_behind_or_missing_row)
 {
-    struct world *w = *state;
     struct postbag_id id;
 
     memset(&id, 1, sizeof(id));
@@ -89,10 +84,8 @@ static void test_requeue_skips_a_behind_or_missing_row(void **state)
     assert_int_equal(requeue(w, "main", 0, &id), 0);
 }
 
-static void test_requeue_leaves_other_destinations_alone(void **state)
+CASE(test_requeue_leaves_other_destinations_alone)
 {
-    struct world *w = *state;
-
     hold(w, "main", 1, "dead", "", 0);
     hold(w, "other", 1, "dead", "", 0);
     hold(w, "other", 2, "dead", "", 0);
@@ -104,7 +97,7 @@ static void test_requeue_leaves_other_destinations_alone(void **state)
 }
 
 /* A row waits only behind an older row of the same key and lane. */
-static void test_requeue_only_the_oldest_of_a_key_is_tried(void **state)
+CASE(test_requeue_only_the_oldest_of_a_key_is_tried)
 {
     static const struct {
         const char *what, *one, *two, *key_one, *key_two, *outcome;
@@ -120,7 +113,6 @@ static void test_requeue_only_the_oldest_of_a_key_is_tried(void **state)
         {"no keys", "dead", "dead", "", "", "1|retry 2|retry", 0},
         {"other lanes", "dead", "dead", "k", "k", "1|retry 2|retry", 3},
     };
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         sql_run(w->t.app, "DELETE FROM outbox_held");
@@ -132,29 +124,24 @@ static void test_requeue_only_the_oldest_of_a_key_is_tried(void **state)
     }
 }
 
-static void test_requeue_is_not_blocked_by_an_older_dead_row(void **state)
+CASE(test_requeue_is_not_blocked_by_an_older_dead_row)
 {
-    struct world *w = *state;
-
     hold(w, "main", 1, "dead", "k", 0);
     hold(w, "main", 2, "dead", "k", 0);
     assert_int_equal(requeue(w, "main", 2, NULL), 1);
     assert_string_equal(states(w), "1|dead 2|retry");
 }
 
-static void test_requeue_is_not_blocked_by_another_destination(void **state)
+CASE(test_requeue_is_not_blocked_by_another_destination)
 {
-    struct world *w = *state;
-
     hold(w, "other", 1, "retry", "k", 0);
     hold(w, "main", 2, "dead", "k", 0);
     assert_int_equal(requeue(w, "main", 0, NULL), 1);
     assert_string_equal(states(w), "2|retry");
 }
 
-static void test_requeue_without_the_table_is_an_error(void **state)
+CASE(test_requeue_without_the_table_is_an_error)
 {
-    struct world *w = *state;
     int64_t count;
 
     sql_run(w->t.app, "ALTER TABLE outbox_held RENAME TO gone");
@@ -164,18 +151,5 @@ static void test_requeue_without_the_table_is_an_error(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_requeue_one_is_due_at_once_as_if_new),
-        TEST_IN(test_requeue_by_id_ignores_the_seq),
-        TEST_IN(test_requeue_all_affects_only_dead_rows),
-        TEST_IN(test_requeue_by_name_hurries_what_is_tried_again),
-        TEST_IN(test_requeue_skips_a_behind_or_missing_row),
-        TEST_IN(test_requeue_leaves_other_destinations_alone),
-        TEST_IN(test_requeue_only_the_oldest_of_a_key_is_tried),
-        TEST_IN(test_requeue_is_not_blocked_by_an_older_dead_row),
-        TEST_IN(test_requeue_is_not_blocked_by_another_destination),
-        TEST_IN(test_requeue_without_the_table_is_an_error),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -16,24 +16,22 @@ struct later {
     int c;
 };
 
-static void test_abi_same_version_is_copied(void **state)
+PLAIN_CASE(test_abi_same_version_is_copied)
 {
     const struct now from = {sizeof(from), 7, "b"};
     struct now to;
 
-    (void)state;
     assert_ok(postbag__adopt(&to, sizeof(to), &from));
     assert_int_equal(to.struct_size, sizeof(to));
     assert_int_equal(to.a, 7);
     assert_string_equal(to.b, "b");
 }
 
-static void test_abi_older_caller_gets_zeros_for_missing_fields(void **state)
+PLAIN_CASE(test_abi_older_caller_gets_zeros_for_missing_fields)
 {
     const struct now from = {offsetof(struct now, b), 7, "not looked at"};
     struct now to;
 
-    (void)state;
     memset(&to, 0x55, sizeof(to));
     assert_ok(postbag__adopt(&to, sizeof(to), &from));
     assert_int_equal(to.a, 7);
@@ -41,13 +39,11 @@ static void test_abi_older_caller_gets_zeros_for_missing_fields(void **state)
     assert_int_equal(to.struct_size, sizeof(to));
 }
 
-static void test_abi_newer_caller_is_accepted_if_new_fields_are_zero(
-    void **state)
+PLAIN_CASE(test_abi_newer_caller_is_accepted_if_new_fields_are_zero)
 {
     struct later from;
     struct now to;
 
-    (void)state;
     memset(&from, 0, sizeof(from));
     from.now = (struct now){sizeof(from), 7, "b"};
     assert_ok(postbag__adopt(&to, sizeof(to), &from));
@@ -57,12 +53,11 @@ static void test_abi_newer_caller_is_accepted_if_new_fields_are_zero(
     assert_int_equal(postbag__adopt(&to, sizeof(to), &from), POSTBAG_EVERSION);
 }
 
-static void test_abi_unset_size_is_refused(void **state)
+PLAIN_CASE(test_abi_unset_size_is_refused)
 {
     struct now from = {0, 7, "b"};
     struct now to;
 
-    (void)state;
     assert_int_equal(postbag__adopt(&to, sizeof(to), &from), POSTBAG_EVERSION);
     from.struct_size = sizeof(size_t);
     assert_int_equal(postbag__adopt(&to, sizeof(to), &from), POSTBAG_EVERSION);
@@ -70,13 +65,5 @@ static void test_abi_unset_size_is_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_abi_same_version_is_copied),
-        cmocka_unit_test(test_abi_older_caller_gets_zeros_for_missing_fields),
-        cmocka_unit_test(
-            test_abi_newer_caller_is_accepted_if_new_fields_are_zero),
-        cmocka_unit_test(test_abi_unset_size_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

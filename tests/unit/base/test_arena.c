@@ -5,6 +5,8 @@
 #include "failing_mem.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct arena *a, name)
+
 static int set_up(void **state)
 {
     static struct arena a;
@@ -22,9 +24,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void test_arena_added_bytes_end_with_nul(void **state)
+CASE(test_arena_added_bytes_end_with_nul)
 {
-    struct arena *a = *state;
     ptrdiff_t one = postbag__arena_add(a, "one-and-more", 3);
     ptrdiff_t two = postbag__arena_add(a, "two", 3);
 
@@ -32,18 +33,15 @@ static void test_arena_added_bytes_end_with_nul(void **state)
     assert_string_equal(postbag__arena_at(a, two), "two");
 }
 
-static void test_arena_distinguishes_null_from_empty(void **state)
+CASE(test_arena_distinguishes_null_from_empty)
 {
-    struct arena *a = *state;
-
     assert_null(postbag__arena_at(a, postbag__arena_add(a, NULL, 0)));
     assert_string_equal(postbag__arena_at(a, postbag__arena_add(a, "", 0)), "");
 }
 
-static void test_arena_keeps_its_content_when_it_grows(void **state)
+CASE(test_arena_keeps_its_content_when_it_grows)
 {
     static char large[100000];
-    struct arena *a = *state;
     ptrdiff_t first = postbag__arena_add(a, "first", 5);
     ptrdiff_t second;
 
@@ -55,10 +53,9 @@ static void test_arena_keeps_its_content_when_it_grows(void **state)
 }
 
 /* Tries lengths near the block size, where the NUL could overflow it. */
-static void test_arena_any_size_has_room_for_its_nul(void **state)
+CASE(test_arena_any_size_has_room_for_its_nul)
 {
     static char text[9000];
-    struct arena *a = *state;
 
     memset(text, 'x', sizeof(text));
     for (size_t len = 4080; len < 4110; len++) {
@@ -71,10 +68,9 @@ static void test_arena_any_size_has_room_for_its_nul(void **state)
     }
 }
 
-static void test_arena_reset_uses_its_block_again(void **state)
+CASE(test_arena_reset_uses_its_block_again)
 {
     static const char text[5000];
-    struct arena *a = *state;
     unsigned requests;
 
     assert_int_equal(postbag__arena_add(a, text, sizeof(text)), 0);
@@ -86,10 +82,9 @@ static void test_arena_reset_uses_its_block_again(void **state)
     assert_int_equal(mem_requests, requests);
 }
 
-static void test_arena_failed_growth_sticks_until_reset(void **state)
+CASE(test_arena_failed_growth_sticks_until_reset)
 {
     static const char large[5000];
-    struct arena *a = *state;
     ptrdiff_t first = postbag__arena_add(a, "first", 5);
 
     mem_is_out = 1;
@@ -103,10 +98,9 @@ static void test_arena_failed_growth_sticks_until_reset(void **state)
     assert_int_equal(postbag__arena_add(a, "fits", 4), 0);
 }
 
-static void test_arena_gives_a_large_block_back_after_the_peak(void **state)
+CASE(test_arena_gives_a_large_block_back_after_the_peak)
 {
     static const char large[1024 * 1024];
-    struct arena *a = *state;
 
     assert_int_equal(postbag__arena_add(a, large, sizeof(large)), 0);
     postbag__arena_reset(a);
@@ -121,15 +115,5 @@ static void test_arena_gives_a_large_block_back_after_the_peak(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_arena_added_bytes_end_with_nul),
-        TEST_IN(test_arena_distinguishes_null_from_empty),
-        TEST_IN(test_arena_keeps_its_content_when_it_grows),
-        TEST_IN(test_arena_any_size_has_room_for_its_nul),
-        TEST_IN(test_arena_reset_uses_its_block_again),
-        TEST_IN(test_arena_failed_growth_sticks_until_reset),
-        TEST_IN(test_arena_gives_a_large_block_back_after_the_peak),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,7 +5,7 @@
 #include "unit.h"
 
 /* A random value of UINT32_MAX gives the longest delay, the ceiling. */
-static void test_backoff_ceiling_doubles_up_to_the_cap(void **state)
+PLAIN_CASE(test_backoff_ceiling_doubles_up_to_the_cap)
 {
     static const struct {
         uint32_t failures, base_ms, cap_ms, ceiling_ms;
@@ -30,16 +30,14 @@ static void test_backoff_ceiling_doubles_up_to_the_cap(void **state)
         {1, 1, 1, 1},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__backoff_ms(all[i].failures, all[i].base_ms, all[i].cap_ms,
                 UINT32_MAX) != all[i].ceiling_ms)
             fail_msg("row %zu", i);
 }
 
-static void test_backoff_floor_is_a_tenth_of_the_ceiling(void **state)
+PLAIN_CASE(test_backoff_floor_is_a_tenth_of_the_ceiling)
 {
-    (void)state;
     assert_int_equal(postbag__backoff_ms(1, 1000, 300000, 0), 100);
     assert_int_equal(postbag__backoff_ms(3, 1000, 300000, 0), 400);
     assert_int_equal(postbag__backoff_ms(1000, 1000, 300000, 0), 30000);
@@ -48,12 +46,11 @@ static void test_backoff_floor_is_a_tenth_of_the_ceiling(void **state)
 }
 
 /* Each tenth of the range gets about a tenth of the delays. */
-static void test_backoff_of_a_fleet_spreads_over_the_whole_range(void **state)
+PLAIN_CASE(test_backoff_of_a_fleet_spreads_over_the_whole_range)
 {
     unsigned share[10] = {0};
     uint32_t random = 1;
 
-    (void)state;
     for (int i = 0; i < 100000; i++) {
         uint32_t ms;
 
@@ -68,11 +65,5 @@ static void test_backoff_of_a_fleet_spreads_over_the_whole_range(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_backoff_ceiling_doubles_up_to_the_cap),
-        cmocka_unit_test(test_backoff_floor_is_a_tenth_of_the_ceiling),
-        cmocka_unit_test(test_backoff_of_a_fleet_spreads_over_the_whole_range),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,7 +4,7 @@
 
 #include "unit.h"
 
-static void test_base64_matches_the_published_examples(void **state)
+PLAIN_CASE(test_base64_matches_the_published_examples)
 {
     static const struct {
         const char *in, *out;
@@ -19,14 +19,13 @@ static void test_base64_matches_the_published_examples(void **state)
     };
     char out[16];
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         postbag__base64(out, all[i].in, strlen(all[i].in));
         assert_string_equal(out, all[i].out);
     }
 }
 
-static void test_base64_binary_uses_the_whole_alphabet(void **state)
+PLAIN_CASE(test_base64_binary_uses_the_whole_alphabet)
 {
     /* the numbers 0 to 63 in six bits each */
     static const unsigned char in[48] = {0x00, 0x10, 0x83, 0x10, 0x51, 0x87,
@@ -36,18 +35,16 @@ static void test_base64_binary_uses_the_whole_alphabet(void **state)
         0xe3, 0x9e, 0xbb, 0xf3, 0xdf, 0xbf};
     char out[65];
 
-    (void)state;
     postbag__base64(out, in, sizeof(in));
     assert_string_equal(out, "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
                              "abcdefghijklmnopqrstuvwxyz0123456789+/");
 }
 
-static void test_base64_length_matches_the_output(void **state)
+PLAIN_CASE(test_base64_length_matches_the_output)
 {
     static const char in[100] = "\xff";
     char out[200];
 
-    (void)state;
     for (size_t len = 0; len <= sizeof(in); len++) {
         memset(out, '#', sizeof(out));
         postbag__base64(out, in, len);
@@ -58,11 +55,5 @@ static void test_base64_length_matches_the_output(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_base64_matches_the_published_examples),
-        cmocka_unit_test(test_base64_binary_uses_the_whole_alphabet),
-        cmocka_unit_test(test_base64_length_matches_the_output),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -16,11 +16,10 @@ static int puts_in_burst(struct burst *b, int64_t every_us)
     return count;
 }
 
-static void test_burst_is_more_than_a_thousand_puts_a_second(void **state)
+PLAIN_CASE(test_burst_is_more_than_a_thousand_puts_a_second)
 {
     struct burst b = {0};
 
-    (void)state;
     /* a damaged seq */
     assert_false(postbag__burst_is_on(&b, 1000000, INT64_MIN));
     assert_false(postbag__burst_is_on(&b, 2000000, 0));
@@ -29,21 +28,15 @@ static void test_burst_is_more_than_a_thousand_puts_a_second(void **state)
     assert_in_range(puts_in_burst(&b, BURST_NAP_US), 0, 4);
 }
 
-static void test_burst_is_over_for_the_first_put_after_a_pause(void **state)
+PLAIN_CASE(test_burst_is_over_for_the_first_put_after_a_pause)
 {
     struct burst b = {0};
 
-    (void)state;
     assert_true(puts_in_burst(&b, 100) > 0);
     assert_int_equal(puts_in_burst(&b, 1000000), 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_burst_is_more_than_a_thousand_puts_a_second),
-        cmocka_unit_test(test_burst_is_over_for_the_first_put_after_a_pause),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

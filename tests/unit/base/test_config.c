@@ -54,12 +54,11 @@ static const char **text_of(struct postbag_config *c, const struct option *o)
     return (const char **)(void *)((char *)c + o->at);
 }
 
-static void test_config_zero_means_the_default(void **state)
+PLAIN_CASE(test_config_zero_means_the_default)
 {
     const struct postbag_config from = least();
     struct postbag_config c;
 
-    (void)state;
     assert_ok(postbag__config_copy(&c, &from, NULL));
     for (size_t i = 0; i < COUNT(options); i++) {
         if (options[i].kind == U32)
@@ -123,20 +122,18 @@ static void check_text(const struct option *o)
 }
 
 /* With one message in flight, Paho's sender may oversleep by a second. */
-static void test_config_window_of_fewer_than_16_is_refused(void **state)
+PLAIN_CASE(test_config_window_of_fewer_than_16_is_refused)
 {
     struct postbag_config from = least();
     struct postbag_config c;
 
-    (void)state;
     from.window = 15;
     assert_int_equal(postbag__config_copy(&c, &from, NULL), POSTBAG_EINVAL);
     postbag__config_free(&c);
 }
 
-static void test_config_each_range_is_enforced(void **state)
+PLAIN_CASE(test_config_each_range_is_enforced)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(options); i++) {
         if (options[i].kind == U32)
             check_number(&options[i]);
@@ -145,9 +142,8 @@ static void test_config_each_range_is_enforced(void **state)
     }
 }
 
-static void test_config_defaults_are_within_their_ranges(void **state)
+PLAIN_CASE(test_config_defaults_are_within_their_ranges)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(options); i++) {
         const struct option *o = &options[i];
 
@@ -165,13 +161,12 @@ static void test_config_defaults_are_within_their_ranges(void **state)
     }
 }
 
-static void test_config_texts_are_copies(void **state)
+PLAIN_CASE(test_config_texts_are_copies)
 {
     struct postbag_config from = least();
     struct postbag_config c;
     char dest[] = "cloud", path[] = "/y.db";
 
-    (void)state;
     from.dest = dest;
     from.db_path = path;
     assert_ok(postbag__config_copy(&c, &from, NULL));
@@ -182,11 +177,10 @@ static void test_config_texts_are_copies(void **state)
     postbag__config_free(&c);
 }
 
-static void test_config_without_required_fields_is_refused(void **state)
+PLAIN_CASE(test_config_without_required_fields_is_refused)
 {
     struct postbag_config c;
 
-    (void)state;
     for (int i = 0; i < 3; i++) {
         struct postbag_config from = least();
 
@@ -201,7 +195,7 @@ static void test_config_without_required_fields_is_refused(void **state)
     }
 }
 
-static void test_config_struct_size_selects_the_version(void **state)
+PLAIN_CASE(test_config_struct_size_selects_the_version)
 {
     struct {
         struct postbag_config c;
@@ -210,7 +204,6 @@ static void test_config_struct_size_selects_the_version(void **state)
     struct postbag_config from = least();
     struct postbag_config c;
 
-    (void)state;
     from.struct_size = 0;
     assert_int_equal(postbag__config_copy(&c, &from, NULL), POSTBAG_EVERSION);
     postbag__config_free(&c);
@@ -230,13 +223,12 @@ static void test_config_struct_size_selects_the_version(void **state)
     postbag__config_free(&c);
 }
 
-static void test_config_reply_topics_must_be_filters(void **state)
+PLAIN_CASE(test_config_reply_topics_must_be_filters)
 {
     struct postbag_config from = least();
     struct postbag_config c;
     struct postbag_fault why;
 
-    (void)state;
     from.reply_topics = "re/#,re/+/x";
     assert_ok(postbag__config_copy(&c, &from, NULL));
     postbag__config_free(&c);
@@ -247,12 +239,11 @@ static void test_config_reply_topics_must_be_filters(void **state)
 }
 
 /* Text options must be valid MQTT text, but a path may have any bytes. */
-static void test_config_texts_must_be_valid_mqtt_text(void **state)
+PLAIN_CASE(test_config_texts_must_be_valid_mqtt_text)
 {
     static const char *const bad[] = {"a\x01", "a\x7f", "a\xff", "\xc2\x85"};
     static const char *const names[] = {"dest", "source", "reply_topics"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(options); i++) {
         const struct option *o = &options[i];
         struct postbag_config from = least();
@@ -272,17 +263,5 @@ static void test_config_texts_must_be_valid_mqtt_text(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_config_zero_means_the_default),
-        cmocka_unit_test(test_config_each_range_is_enforced),
-        cmocka_unit_test(test_config_window_of_fewer_than_16_is_refused),
-        cmocka_unit_test(test_config_defaults_are_within_their_ranges),
-        cmocka_unit_test(test_config_texts_are_copies),
-        cmocka_unit_test(test_config_without_required_fields_is_refused),
-        cmocka_unit_test(test_config_struct_size_selects_the_version),
-        cmocka_unit_test(test_config_reply_topics_must_be_filters),
-        cmocka_unit_test(test_config_texts_must_be_valid_mqtt_text),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

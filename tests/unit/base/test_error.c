@@ -11,7 +11,7 @@ static const int codes[] = {
 };
 
 /* Programs that were compiled against older releases rely on these values. */
-static void test_error_codes_keep_their_values(void **state)
+PLAIN_CASE(test_error_codes_keep_their_values)
 {
     static const struct {
         int code;
@@ -40,15 +40,13 @@ static void test_error_codes_keep_their_values(void **state)
         {-903, "ESQLITE"},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_string_equal(postbag_error_name(all[i].code), all[i].name);
     assert_int_equal(COUNT(all), COUNT(codes) + 1);
 }
 
-static void test_error_each_code_has_a_text_of_its_own(void **state)
+PLAIN_CASE(test_error_each_code_has_a_text_of_its_own)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(codes); i++) {
         const char *text = postbag_error_text(codes[i]);
 
@@ -58,29 +56,26 @@ static void test_error_each_code_has_a_text_of_its_own(void **state)
     }
 }
 
-static void test_error_unknown_code_is_named_so(void **state)
+PLAIN_CASE(test_error_unknown_code_is_named_so)
 {
-    (void)state;
     assert_string_equal(postbag_error_name(-999), "?");
     assert_string_equal(postbag_error_text(-999), "unknown error");
     assert_string_equal(postbag_error_text(0), "no error");
 }
 
-static void test_error_version_string_matches_the_macros(void **state)
+PLAIN_CASE(test_error_version_string_matches_the_macros)
 {
     char parts[32];
 
-    (void)state;
     (void)snprintf(parts, sizeof(parts), "%d.%d.%d", POSTBAG_VERSION_MAJOR,
         POSTBAG_VERSION_MINOR, POSTBAG_VERSION_PATCH);
     assert_string_equal(postbag_version(), parts);
 }
 
-static void test_fail_fills_the_fault_and_returns_the_code(void **state)
+PLAIN_CASE(test_fail_fills_the_fault_and_returns_the_code)
 {
     struct postbag_fault why = {.cause = 7};
 
-    (void)state;
     assert_int_equal(
         postbag__fail(&why, POSTBAG_EINVAL, "option %s", "dest"), -101);
     assert_int_equal(why.code, POSTBAG_EINVAL);
@@ -88,42 +83,38 @@ static void test_fail_fills_the_fault_and_returns_the_code(void **state)
     assert_string_equal(why.text, "option dest");
 }
 
-static void test_fail_text_that_is_too_long_is_cut(void **state)
+PLAIN_CASE(test_fail_text_that_is_too_long_is_cut)
 {
     char longer[300];
     struct postbag_fault why;
 
-    (void)state;
     memset(longer, 'x', sizeof(longer) - 1);
     longer[sizeof(longer) - 1] = '\0';
     (void)postbag__fail(&why, POSTBAG_EIO, "%s", longer);
     assert_int_equal(strlen(why.text), sizeof(why.text) - 1);
 }
 
-static void test_fail_without_a_fault_returns_the_code(void **state)
+PLAIN_CASE(test_fail_without_a_fault_returns_the_code)
 {
-    (void)state;
     assert_int_equal(postbag__fail(NULL, POSTBAG_EBUSY, "busy"), POSTBAG_EBUSY);
 }
 
-static void test_pass_copies_the_whole_fault(void **state)
+PLAIN_CASE(test_pass_copies_the_whole_fault)
 {
     const struct postbag_fault from = {
         .code = POSTBAG_EIO, .cause = 778, .text = "disk"};
     struct postbag_fault to = {0};
 
-    (void)state;
     assert_int_equal(postbag__pass(&to, &from), POSTBAG_EIO);
     assert_memory_equal(&to, &from, sizeof(to));
     assert_int_equal(postbag__pass(NULL, &from), POSTBAG_EIO);
 }
 
-static void test_error_worst_keeps_the_text_of_the_worst_error(void **state)
+PLAIN_CASE(test_error_worst_keeps_the_text_of_the_worst_error)
 {
     struct postbag_fault last = {0};
     struct worst w = {.last = &last};
 
-    (void)state;
     postbag__worst_note(&w, 1);
     assert_int_equal(postbag__worst(&w), POSTBAG_OK);
     postbag__worst_note(&w, postbag__fail(&last, POSTBAG_EBUSY, "locked"));
@@ -137,17 +128,5 @@ static void test_error_worst_keeps_the_text_of_the_worst_error(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_error_worst_keeps_the_text_of_the_worst_error),
-        cmocka_unit_test(test_error_codes_keep_their_values),
-        cmocka_unit_test(test_error_each_code_has_a_text_of_its_own),
-        cmocka_unit_test(test_error_unknown_code_is_named_so),
-        cmocka_unit_test(test_error_version_string_matches_the_macros),
-        cmocka_unit_test(test_fail_fills_the_fault_and_returns_the_code),
-        cmocka_unit_test(test_fail_text_that_is_too_long_is_cut),
-        cmocka_unit_test(test_fail_without_a_fault_returns_the_code),
-        cmocka_unit_test(test_pass_copies_the_whole_fault),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

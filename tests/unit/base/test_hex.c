@@ -6,9 +6,8 @@
 
 #include "unit.h"
 
-static void test_hex_round_trips_every_byte(void **state)
+PLAIN_CASE(test_hex_round_trips_every_byte)
 {
-    (void)state;
     for (unsigned i = 0; i < 256; i++) {
         unsigned char byte = (unsigned char)i;
         char expected[3];
@@ -22,33 +21,25 @@ static void test_hex_round_trips_every_byte(void **state)
     }
 }
 
-static void test_hex_decodes_either_case_in_place(void **state)
+PLAIN_CASE(test_hex_decodes_either_case_in_place)
 {
     char text[] = "4a4B6f";
 
-    (void)state;
     assert_true(postbag__hex_decode(text, text, 3));
     assert_memory_equal(text, "JKo", 3);
 }
 
-static void test_hex_refuses_short_text_and_other_characters(void **state)
+PLAIN_CASE(test_hex_refuses_short_text_and_other_characters)
 {
     static const char *const bad[] = {
         "", "a", "abc", "0x12", "12g4", "12 4", "123:", "/123", "\xc3\xa9..."};
     char out[2];
 
-    (void)state;
     for (size_t i = 0; i < COUNT(bad); i++)
         assert_false(postbag__hex_decode(out, bad[i], sizeof(out)));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_hex_round_trips_every_byte),
-        cmocka_unit_test(test_hex_decodes_either_case_in_place),
-        cmocka_unit_test(test_hex_refuses_short_text_and_other_characters),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

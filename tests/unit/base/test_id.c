@@ -7,22 +7,20 @@ static const struct postbag_id sample = {{0x01, 0x23, 0x45, 0x67, 0x89, 0xab,
     0x4c, 0xde, 0x80, 0xff, 0xfe, 0xdc, 0xba, 0x98, 0x76, 0x50}};
 static const char sample_text[] = "01234567-89ab-4cde-80ff-fedcba987650";
 
-static void test_id_format_writes_the_text(void **state)
+PLAIN_CASE(test_id_format_writes_the_text)
 {
     char text[37];
 
-    (void)state;
     postbag_id_format(&sample, text);
     assert_string_equal(text, sample_text);
 }
 
-static void test_id_parse_reads_either_case(void **state)
+PLAIN_CASE(test_id_parse_reads_either_case)
 {
     static const char *const texts[] = {sample_text,
         "01234567-89AB-4CDE-80FF-FEDCBA987650",
         "01234567-89aB-4CdE-80fF-FedCba987650"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_id id = {{0}};
 
@@ -31,7 +29,7 @@ static void test_id_parse_reads_either_case(void **state)
     }
 }
 
-static void test_id_parse_refuses_other_texts_and_leaves_out_alone(void **state)
+PLAIN_CASE(test_id_parse_refuses_other_texts_and_leaves_out_alone)
 {
     static const char *const texts[] = {
         "",
@@ -49,19 +47,17 @@ static void test_id_parse_refuses_other_texts_and_leaves_out_alone(void **state)
     };
     struct postbag_id id = sample;
 
-    (void)state;
     for (size_t i = 0; i < COUNT(texts); i++)
         if (postbag_id_parse(&id, texts[i]) != POSTBAG_EINVAL)
             fail_msg("accepted: %s", texts[i]);
     assert_memory_equal(&id, &sample, sizeof(id));
 }
 
-static void test_id_null_arguments_are_refused(void **state)
+PLAIN_CASE(test_id_null_arguments_are_refused)
 {
     struct postbag_id id;
     struct sim_port sim;
 
-    (void)state;
     sim_port_init(&sim);
     assert_int_equal(postbag_id_parse(NULL, sample_text), POSTBAG_EINVAL);
     assert_int_equal(postbag_id_parse(&id, NULL), POSTBAG_EINVAL);
@@ -69,13 +65,12 @@ static void test_id_null_arguments_are_refused(void **state)
     assert_int_equal(postbag_id_new(&sim.port, NULL), POSTBAG_EINVAL);
 }
 
-static void test_id_new_returns_the_ports_uuid_or_error(void **state)
+PLAIN_CASE(test_id_new_returns_the_ports_uuid_or_error)
 {
     struct sim_port sim;
     struct postbag_id a;
     struct postbag_id b;
 
-    (void)state;
     sim_port_init(&sim);
     assert_ok(postbag_id_new(&sim.port, &a));
     assert_ok(postbag_id_new(&sim.port, &b));
@@ -86,14 +81,5 @@ static void test_id_new_returns_the_ports_uuid_or_error(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_id_format_writes_the_text),
-        cmocka_unit_test(test_id_parse_reads_either_case),
-        cmocka_unit_test(
-            test_id_parse_refuses_other_texts_and_leaves_out_alone),
-        cmocka_unit_test(test_id_null_arguments_are_refused),
-        cmocka_unit_test(test_id_new_returns_the_ports_uuid_or_error),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

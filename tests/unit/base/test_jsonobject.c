@@ -14,29 +14,26 @@ static void expect(struct jsonobject *j, const char *wanted)
     postbag__free(text);
 }
 
-static void test_jsonobject_empty_is_an_object(void **state)
+PLAIN_CASE(test_jsonobject_empty_is_an_object)
 {
     struct jsonobject j = {0};
 
-    (void)state;
     expect(&j, "{}");
 }
 
-static void test_jsonobject_specials_are_escaped(void **state)
+PLAIN_CASE(test_jsonobject_specials_are_escaped)
 {
     struct jsonobject j = {0};
 
-    (void)state;
     postbag__jsonobject_add(&j, "a\"b", "c\\d\n\x01\x7f");
     postbag__jsonobject_add(&j, "", "");
     expect(&j, "{\"a\\\"b\":\"c\\\\d\\u000a\\u0001\\u007f\",\"\":\"\"}");
 }
 
-static void test_jsonobject_bytes_that_are_not_text_are_replaced(void **state)
+PLAIN_CASE(test_jsonobject_bytes_that_are_not_text_are_replaced)
 {
     struct jsonobject j = {0};
 
-    (void)state;
     postbag__jsonobject_add(&j, "ok", "\xc3\xa9\xf0\x9f\x98\x80");
     postbag__jsonobject_add(&j, "cut", "\xc3");
     postbag__jsonobject_add(&j, "odd",
@@ -50,7 +47,7 @@ static void test_jsonobject_bytes_that_are_not_text_are_replaced(void **state)
 }
 
 /* Uses every nonzero byte in keys and values, and outgrows the first block. */
-static void test_jsonobject_any_bytes_are_valid_json(void **state)
+PLAIN_CASE(test_jsonobject_any_bytes_are_valid_json)
 {
     struct temp_db t;
     struct jsonobject j = {0};
@@ -58,7 +55,6 @@ static void test_jsonobject_any_bytes_are_valid_json(void **state)
     char value[3];
     char *text;
 
-    (void)state;
     for (int c = 1; c < 256; c++) {
         value[0] = (char)c;
         value[1] = (char)(256 - c);
@@ -80,12 +76,5 @@ static void test_jsonobject_any_bytes_are_valid_json(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_jsonobject_empty_is_an_object),
-        cmocka_unit_test(test_jsonobject_specials_are_escaped),
-        cmocka_unit_test(test_jsonobject_bytes_that_are_not_text_are_replaced),
-        cmocka_unit_test(test_jsonobject_any_bytes_are_valid_json),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,20 +4,18 @@
 #include "postbag/linux.h"
 #include "unit.h"
 
-static void test_new_programs_get_the_whole_table(void **state)
+PLAIN_CASE(test_new_programs_get_the_whole_table)
 {
-    (void)state;
     assert_int_equal(
         postbag_linux_port()->struct_size, sizeof(struct postbag_port));
 }
 
 #undef postbag_linux_port
 
-static void test_old_binaries_get_the_table_of_their_release(void **state)
+PLAIN_CASE(test_old_binaries_get_the_table_of_their_release)
 {
     const struct postbag_port *port = postbag_linux_port();
 
-    (void)state;
     assert_int_equal(port->struct_size,
         offsetof(struct postbag_port, room) + sizeof(port->room));
     assert_non_null(port->room);
@@ -31,10 +29,5 @@ static void test_old_binaries_get_the_table_of_their_release(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_new_programs_get_the_whole_table),
-        cmocka_unit_test(test_old_binaries_get_the_table_of_their_release),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

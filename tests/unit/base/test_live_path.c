@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "base/live_path.h"
+#include "cases.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
-
-static void test_live_path_known_hash_gives_known_name(void **state)
+PLAIN_CASE(test_live_path_known_hash_gives_known_name)
 {
-    (void)state;
     char out[64];
 
     /* FNV-1a 64 of "a", from the published test vectors */
@@ -20,9 +16,8 @@ static void test_live_path_known_hash_gives_known_name(void **state)
     assert_string_equal(out, "/run/postbag/af63dc4c8601ec8c-main.state");
 }
 
-static void test_live_path_replaces_unsafe_characters_in_dest(void **state)
+PLAIN_CASE(test_live_path_replaces_unsafe_characters_in_dest)
 {
-    (void)state;
     char out[64];
 
     assert_int_equal(
@@ -31,9 +26,8 @@ static void test_live_path_replaces_unsafe_characters_in_dest(void **state)
     assert_string_equal(out, "/r x/cbf29ce484222325-.._A_b_.state");
 }
 
-static void test_live_path_small_buffer_is_refused(void **state)
+PLAIN_CASE(test_live_path_small_buffer_is_refused)
 {
-    (void)state;
     char out[64];
     const size_t need = sizeof("/r/cbf29ce484222325-main.state");
 
@@ -43,9 +37,8 @@ static void test_live_path_small_buffer_is_refused(void **state)
         postbag__live_path("/r", "", "main", out, need - 1), POSTBAG_ETOOBIG);
 }
 
-static void test_live_path_keeps_exactly_the_safe_characters(void **state)
+PLAIN_CASE(test_live_path_keeps_exactly_the_safe_characters)
 {
-    (void)state;
     char out[64];
 
     assert_int_equal(
@@ -56,12 +49,5 @@ static void test_live_path_keeps_exactly_the_safe_characters(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_live_path_known_hash_gives_known_name),
-        cmocka_unit_test(test_live_path_replaces_unsafe_characters_in_dest),
-        cmocka_unit_test(test_live_path_small_buffer_is_refused),
-        cmocka_unit_test(test_live_path_keeps_exactly_the_safe_characters),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -19,12 +19,11 @@ static void hear(void *ctx, const struct postbag_log_line *line)
     h->lines++;
 }
 
-static void test_log_hands_over_level_code_and_text(void **state)
+PLAIN_CASE(test_log_hands_over_level_code_and_text)
 {
     struct heard h = {0};
     const struct log log = {.write = hear, .ctx = &h};
 
-    (void)state;
     postbag__log(&log, POSTBAG_LOG_WARNING, POSTBAG_ELINK, "link %d", 7);
     assert_int_equal(h.lines, 1);
     assert_int_equal(h.line.level, POSTBAG_LOG_WARNING);
@@ -33,14 +32,13 @@ static void test_log_hands_over_level_code_and_text(void **state)
     assert_string_equal(h.text, "link 7");
 }
 
-static void test_log_fault_names_the_failed_operation(void **state)
+PLAIN_CASE(test_log_fault_names_the_failed_operation)
 {
     const struct postbag_fault fault = {
         .code = POSTBAG_ENOSPC, .cause = 13, .text = "disk full"};
     struct heard h = {0};
     const struct log log = {.write = hear, .ctx = &h};
 
-    (void)state;
     postbag__log_fault(&log, POSTBAG_LOG_ERROR, "save the cursor", &fault);
     assert_int_equal(h.line.level, POSTBAG_LOG_ERROR);
     assert_int_equal(h.line.code, POSTBAG_ENOSPC);
@@ -48,13 +46,12 @@ static void test_log_fault_names_the_failed_operation(void **state)
     assert_string_equal(h.text, "save the cursor: disk full");
 }
 
-static void test_log_line_that_is_too_long_is_cut(void **state)
+PLAIN_CASE(test_log_line_that_is_too_long_is_cut)
 {
     char longer[400];
     struct heard h = {0};
     const struct log log = {.write = hear, .ctx = &h};
 
-    (void)state;
     memset(longer, 'x', sizeof(longer) - 1);
     longer[sizeof(longer) - 1] = '\0';
     postbag__log(&log, POSTBAG_LOG_DEBUG, 0, "%s", longer);
@@ -62,23 +59,21 @@ static void test_log_line_that_is_too_long_is_cut(void **state)
 }
 
 /* A call through the NULL hook would crash the test. */
-static void test_log_without_a_hook_calls_nothing(void **state)
+PLAIN_CASE(test_log_without_a_hook_calls_nothing)
 {
     const struct postbag_fault fault = {.code = POSTBAG_EIO};
     struct heard h = {0};
     const struct log log = {.write = NULL, .ctx = &h};
 
-    (void)state;
     postbag__log(&log, POSTBAG_LOG_ERROR, POSTBAG_EIO, "unheard");
     postbag__log_fault(&log, POSTBAG_LOG_ERROR, "unheard", &fault);
     assert_int_equal(h.lines, 0);
 }
 
-static void test_log_limit_allows_one_line_per_interval(void **state)
+PLAIN_CASE(test_log_limit_allows_one_line_per_interval)
 {
     struct log_limit limit = {0};
 
-    (void)state;
     assert_true(postbag__log_allow(&limit, 0, 100));
     assert_false(postbag__log_allow(&limit, 0, 100));
     assert_false(postbag__log_allow(&limit, 99, 100));
@@ -89,13 +84,5 @@ static void test_log_limit_allows_one_line_per_interval(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_log_limit_allows_one_line_per_interval),
-        cmocka_unit_test(test_log_hands_over_level_code_and_text),
-        cmocka_unit_test(test_log_fault_names_the_failed_operation),
-        cmocka_unit_test(test_log_line_that_is_too_long_is_cut),
-        cmocka_unit_test(test_log_without_a_hook_calls_nothing),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,9 +4,8 @@
 
 #include "unit.h"
 
-static void test_alloc_is_zeroed_when_a_block_is_used_again(void **state)
+PLAIN_CASE(test_alloc_is_zeroed_when_a_block_is_used_again)
 {
-    (void)state;
     for (int i = 0; i < 100; i++) {
         unsigned char *block = postbag__alloc(64);
 
@@ -18,11 +17,10 @@ static void test_alloc_is_zeroed_when_a_block_is_used_again(void **state)
     }
 }
 
-static void test_resize_keeps_the_content(void **state)
+PLAIN_CASE(test_resize_keeps_the_content)
 {
     char *block = postbag__resize(NULL, 4);
 
-    (void)state;
     assert_non_null(block);
     memcpy(block, "abc", 4);
     block = postbag__resize(block, 100000);
@@ -31,32 +29,23 @@ static void test_resize_keeps_the_content(void **state)
     postbag__free(block);
 }
 
-static void test_copy_is_another_block_with_the_same_text(void **state)
+PLAIN_CASE(test_copy_is_another_block_with_the_same_text)
 {
     char text[] = "text";
     char *copy = postbag__copy(text);
 
-    (void)state;
     assert_non_null(copy);
     text[0] = 'n';
     assert_string_equal(copy, "text");
     postbag__free(copy);
 }
 
-static void test_copy_of_null_is_null(void **state)
+PLAIN_CASE(test_copy_of_null_is_null)
 {
-    (void)state;
     assert_null(postbag__copy(NULL));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_alloc_is_zeroed_when_a_block_is_used_again),
-        cmocka_unit_test(test_resize_keeps_the_content),
-        cmocka_unit_test(test_copy_is_another_block_with_the_same_text),
-        cmocka_unit_test(test_copy_of_null_is_null),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

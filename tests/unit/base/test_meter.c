@@ -16,14 +16,13 @@ static struct postbag_histogram read_one(const struct meter *m)
     return s.put_to_puback;
 }
 
-static void test_meter_bucket_holds_its_own_bound(void **state)
+PLAIN_CASE(test_meter_bucket_holds_its_own_bound)
 {
     static const uint32_t expected[POSTBAG_BUCKETS] = {2, 1, [10] = 1, 1};
     const int64_t took[] = {-3, 5, 6, week_ms, week_ms + 1};
     static struct meter m;
     struct postbag_histogram h;
 
-    (void)state;
     for (size_t i = 0; i < COUNT(took); i++)
         postbag__meter_observe(&m.put_to_puback, took[i]);
     h = read_one(&m);
@@ -39,12 +38,11 @@ static void *observe_many(void *m)
     return NULL;
 }
 
-static void test_meter_sum_of_two_threads_passes_32_bits(void **state)
+PLAIN_CASE(test_meter_sum_of_two_threads_passes_32_bits)
 {
     static struct meter m;
     pthread_t other;
 
-    (void)state;
     assert_int_equal(pthread_create(&other, NULL, observe_many, &m), 0);
     (void)observe_many(&m);
     assert_int_equal(pthread_join(other, NULL), 0);
@@ -53,10 +51,5 @@ static void test_meter_sum_of_two_threads_passes_32_bits(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_meter_bucket_holds_its_own_bound),
-        cmocka_unit_test(test_meter_sum_of_two_threads_passes_32_bits),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

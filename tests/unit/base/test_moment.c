@@ -18,7 +18,7 @@ static struct moment moment(int boot, int64_t mono_ms, int64_t wall_ms)
     return m;
 }
 
-static void test_moment_wall_time_is_corrected_or_unknown(void **state)
+PLAIN_CASE(test_moment_wall_time_is_corrected_or_unknown)
 {
     static const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
@@ -49,20 +49,18 @@ static void test_moment_wall_time_is_corrected_or_unknown(void **state)
             moment(1, HOUR_MS, today_ms), 0},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__moment_wall_ms(&all[i].then, &all[i].now) !=
             all[i].wall_ms)
             fail_msg("%s", all[i].what);
 }
 
-static void test_moment_now_reads_the_ports_clocks(void **state)
+PLAIN_CASE(test_moment_now_reads_the_ports_clocks)
 {
     struct sim_port sim;
     uint8_t boot[16];
     struct moment now, began;
 
-    (void)state;
     sim_port_init(&sim);
     sim.wall_ms = today_ms;
     sim.mono_us = INT64_C(1000) * HOUR_MS + 999;
@@ -78,7 +76,7 @@ static void test_moment_now_reads_the_ports_clocks(void **state)
 }
 
 /* The age is a lower bound: it counts only time that a clock can prove. */
-static void test_moment_age_is_a_lower_bound(void **state)
+PLAIN_CASE(test_moment_age_is_a_lower_bound)
 {
     const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
@@ -108,27 +106,18 @@ static void test_moment_age_is_a_lower_bound(void **state)
         {"later than now", moment(1, HOUR_MS, 0), moment(1, MINUTE_MS, 0), 0},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__moment_age_ms(&all[i].then, &all[i].now) != all[i].age_ms)
             fail_msg("%s", all[i].what);
 }
 
-static void test_moment_furthest_saturates_at_int64_max(void **state)
+PLAIN_CASE(test_moment_furthest_saturates_at_int64_max)
 {
-    (void)state;
     assert_int_equal(postbag__moment_furthest(5, 7), 12);
     assert_int_equal(postbag__moment_furthest(INT64_MAX - 6, 7), INT64_MAX);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_moment_wall_time_is_corrected_or_unknown),
-        cmocka_unit_test(test_moment_age_is_a_lower_bound),
-        cmocka_unit_test(test_moment_furthest_saturates_at_int64_max),
-        cmocka_unit_test(test_moment_now_reads_the_ports_clocks),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

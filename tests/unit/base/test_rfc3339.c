@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "base/rfc3339.h"
+#include "cases.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 
-#include <cmocka.h>
-
-static void test_rfc3339_known_instants_give_known_text(void **state)
+PLAIN_CASE(test_rfc3339_known_instants_give_known_text)
 {
     /* The numbers come from `date -u -d TEXT +%s`. */
     const struct {
@@ -24,7 +21,6 @@ static void test_rfc3339_known_instants_give_known_text(void **state)
         {INT64_C(1735689599000), "2024-12-31T23:59:59.000Z"},
     };
 
-    (void)state;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         char out[RFC3339_SIZE];
 
@@ -33,29 +29,27 @@ static void test_rfc3339_known_instants_give_known_text(void **state)
     }
 }
 
-static void test_rfc3339_formats_times_before_1970(void **state)
+PLAIN_CASE(test_rfc3339_formats_times_before_1970)
 {
     char out[RFC3339_SIZE];
 
-    (void)state;
     postbag__rfc3339(-1, out);
     assert_string_equal(out, "1969-12-31T23:59:59.999Z");
     postbag__rfc3339(INT64_C(-2208988800000), out);
     assert_string_equal(out, "1900-01-01T00:00:00.000Z");
 }
 
-static void test_rfc3339_outside_years_are_clamped(void **state)
+PLAIN_CASE(test_rfc3339_outside_years_are_clamped)
 {
     char out[RFC3339_SIZE];
 
-    (void)state;
     postbag__rfc3339(INT64_MAX, out);
     assert_string_equal(out, "9999-12-31T23:59:59.999Z");
     postbag__rfc3339(INT64_MIN, out);
     assert_string_equal(out, "0001-01-01T00:00:00.000Z");
 }
 
-static void test_rfc3339_only_real_instants_are_valid(void **state)
+PLAIN_CASE(test_rfc3339_only_real_instants_are_valid)
 {
     static const char *const valid[] = {"2024-02-29T23:59:60Z",
         "2000-02-29t00:00:00z", "2030-12-31T12:00:00.123456-23:59",
@@ -67,7 +61,6 @@ static void test_rfc3339_only_real_instants_are_valid(void **state)
         "2030-01-01T00:00:00", "2030-01-01T00:00:00.Z",
         "2030-01-01T00:00:00+0100", "2030-01-01T00:00:00+01:00x"};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
         if (!postbag__rfc3339_is_valid(valid[i]))
             fail_msg("%s", valid[i]);
@@ -77,7 +70,7 @@ static void test_rfc3339_only_real_instants_are_valid(void **state)
 }
 
 /* A command's expirytime may use these forms. */
-static void test_rfc3339_iso_8601_is_read_in_any_zone(void **state)
+PLAIN_CASE(test_rfc3339_iso_8601_is_read_in_any_zone)
 {
     static const char *const same[] = {"2027-01-15T08:00Z", "20270115T080000",
         "2027-01-15 09:30:00 +01:30", "2027-01-14T23:00:00,000-09",
@@ -89,7 +82,6 @@ static void test_rfc3339_iso_8601_is_read_in_any_zone(void **state)
         "2027-01-15T08:00 CET"};
     int64_t ms;
 
-    (void)state;
     for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++)
         if (!postbag__iso8601_read(same[i], &ms) ||
             ms != INT64_C(1800000000000))
@@ -101,13 +93,5 @@ static void test_rfc3339_iso_8601_is_read_in_any_zone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_rfc3339_known_instants_give_known_text),
-        cmocka_unit_test(test_rfc3339_formats_times_before_1970),
-        cmocka_unit_test(test_rfc3339_outside_years_are_clamped),
-        cmocka_unit_test(test_rfc3339_only_real_instants_are_valid),
-        cmocka_unit_test(test_rfc3339_iso_8601_is_read_in_any_zone),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

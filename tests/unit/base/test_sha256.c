@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Checks SHA-256 against the examples published with FIPS 180-4. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "base/sha256.h"
+#include "cases.h"
 
 static void to_hex(const uint8_t sum[SHA256_BYTES], char out[65])
 {
@@ -29,7 +26,7 @@ static void hash(const char *text, size_t len, size_t piece, char out[65])
     to_hex(sum, out);
 }
 
-static void test_sha256_published_messages_give_published_sums(void **state)
+PLAIN_CASE(test_sha256_published_messages_give_published_sums)
 {
     static const struct {
         const char *text, *sum;
@@ -48,19 +45,17 @@ static void test_sha256_published_messages_give_published_sums(void **state)
     };
     char hex[65];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         hash(all[i].text, strlen(all[i].text), 64, hex);
         assert_string_equal(hex, all[i].sum);
     }
 }
 
-static void test_sha256_a_million_bytes_give_the_published_sum(void **state)
+PLAIN_CASE(test_sha256_a_million_bytes_give_the_published_sum)
 {
     static char text[1000000];
     char hex[65];
 
-    (void)state;
     memset(text, 'a', sizeof(text));
     hash(text, sizeof(text), 977, hex);
     assert_string_equal(hex, "cdc76e5c9914fb9281a1c7e284d73e67"
@@ -68,13 +63,12 @@ static void test_sha256_a_million_bytes_give_the_published_sum(void **state)
 }
 
 /* Covers the block and padding boundaries, with many chunk sizes. */
-static void test_sha256_any_pieces_give_the_same_sum(void **state)
+PLAIN_CASE(test_sha256_any_pieces_give_the_same_sum)
 {
     char text[200];
     char whole[65];
     char parts[65];
 
-    (void)state;
     for (size_t i = 0; i < sizeof(text); i++)
         text[i] = (char)(i * 7);
     for (size_t len = 0; len <= sizeof(text); len++) {
@@ -86,13 +80,12 @@ static void test_sha256_any_pieces_give_the_same_sum(void **state)
     }
 }
 
-static void test_sha256_fields_cut_elsewhere_give_another_sum(void **state)
+PLAIN_CASE(test_sha256_fields_cut_elsewhere_give_another_sum)
 {
     struct sha256 h;
     uint8_t a[SHA256_BYTES];
     uint8_t b[SHA256_BYTES];
 
-    (void)state;
     postbag__sha256_begin(&h);
     postbag__sha256_field(&h, "ab", 2);
     postbag__sha256_field(&h, "c", 1);
@@ -106,12 +99,5 @@ static void test_sha256_fields_cut_elsewhere_give_another_sum(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sha256_published_messages_give_published_sums),
-        cmocka_unit_test(test_sha256_a_million_bytes_give_the_published_sum),
-        cmocka_unit_test(test_sha256_any_pieces_give_the_same_sum),
-        cmocka_unit_test(test_sha256_fields_cut_elsewhere_give_another_sum),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

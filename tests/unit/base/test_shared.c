@@ -5,14 +5,13 @@
 #include "sim_port.h"
 #include "unit.h"
 
-static void test_durable_mark_covers_all_up_to_it(void **state)
+PLAIN_CASE(test_durable_mark_covers_all_up_to_it)
 {
     static const int64_t marks[] = {1, 1000, INT64_C(0x7fffffff),
         INT64_C(0x80000000), INT64_C(0xfffffffe), INT64_C(0xffffffff),
         INT64_C(0x100000000), INT64_C(0x100000001), INT64_C(0x17fffffff),
         INT64_C(0x7fffffffffffffff)};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(marks); i++) {
         struct shared s = {.port = NULL};
 
@@ -29,23 +28,21 @@ static void test_durable_mark_covers_all_up_to_it(void **state)
     }
 }
 
-static void test_durable_mark_never_goes_back(void **state)
+PLAIN_CASE(test_durable_mark_never_goes_back)
 {
     struct shared s = {.port = NULL};
 
-    (void)state;
     postbag__note_durable(&s, 100);
     postbag__note_durable(&s, 90);
     assert_true(postbag__is_durable(&s, 100));
     assert_false(postbag__is_durable(&s, 101));
 }
 
-static void test_durable_mark_goes_on_across_the_wrap(void **state)
+PLAIN_CASE(test_durable_mark_goes_on_across_the_wrap)
 {
     struct shared s = {.port = NULL};
     int64_t seq = INT64_C(0xfffffff0);
 
-    (void)state;
     atomic_init(&s.durable, (unsigned)seq);
     for (int i = 0; i < 100; i++) {
         seq++;
@@ -58,22 +55,20 @@ static void test_durable_mark_goes_on_across_the_wrap(void **state)
     assert_true(postbag__is_durable(&s, seq));
 }
 
-static void test_durable_mark_covers_nothing_at_first(void **state)
+PLAIN_CASE(test_durable_mark_covers_nothing_at_first)
 {
     struct shared s = {.port = NULL};
 
-    (void)state;
     assert_false(postbag__is_durable(&s, 1));
 }
 
 /* ---- the gate ---- */
 
-static void test_gate_admits_one_holder_at_a_time(void **state)
+PLAIN_CASE(test_gate_admits_one_holder_at_a_time)
 {
     struct sim_port sim;
     struct shared s = {.port = &sim.port};
 
-    (void)state;
     sim_port_init(&sim);
     assert_ok(sim.port.gate_new(&sim, &s.gate));
     assert_ok(postbag__gate_enter(&s, 10));
@@ -94,24 +89,22 @@ static int enter(void *ctx, struct postbag_gate *g, int64_t until_us)
     return POSTBAG_OK;
 }
 
-static void test_gate_wait_ends_at_a_time_of_the_monotonic_clock(void **state)
+PLAIN_CASE(test_gate_wait_ends_at_a_time_of_the_monotonic_clock)
 {
     int no_gate;
     struct sim_port sim;
     struct shared s = {.port = &sim.port, .gate = (void *)&no_gate};
 
-    (void)state;
     sim_port_init(&sim);
     sim.port.gate_enter = enter;
     assert_ok(postbag__gate_enter(&s, UINT32_MAX));
     assert_int_equal(asked_until_us, sim.mono_us + (int64_t)UINT32_MAX * 1000);
 }
 
-static void test_gate_calls_succeed_without_a_gate(void **state)
+PLAIN_CASE(test_gate_calls_succeed_without_a_gate)
 {
     struct shared s = {.port = NULL};
 
-    (void)state;
     assert_ok(postbag__gate_enter(NULL, 10));
     postbag__gate_leave(NULL);
     assert_ok(postbag__gate_enter(&s, 10));
@@ -120,15 +113,5 @@ static void test_gate_calls_succeed_without_a_gate(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_durable_mark_covers_all_up_to_it),
-        cmocka_unit_test(test_durable_mark_never_goes_back),
-        cmocka_unit_test(test_durable_mark_goes_on_across_the_wrap),
-        cmocka_unit_test(test_durable_mark_covers_nothing_at_first),
-        cmocka_unit_test(test_gate_admits_one_holder_at_a_time),
-        cmocka_unit_test(test_gate_wait_ends_at_a_time_of_the_monotonic_clock),
-        cmocka_unit_test(test_gate_calls_succeed_without_a_gate),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

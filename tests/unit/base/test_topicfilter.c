@@ -1,53 +1,47 @@
 /* SPDX-License-Identifier: MIT */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
 
-#include <cmocka.h>
-
 #include "base/topicfilter.h"
+#include "cases.h"
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-static void test_topicfilter_valid_ones_are_taken(void **state)
+PLAIN_CASE(test_topicfilter_valid_ones_are_taken)
 {
     static const char *const all[] = {"a", "/", "#", "+", "a/b", "a/+", "a/#",
         "+/+/#", "/+", "a//b", "$SYS/#", "+/b/+", "a b", "$share/g/a/#",
         "$share/g/#", "$share/g//", "$sharepoint/a"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (!postbag__filter_is_valid(all[i]))
             fail_msg("refused %s", all[i]);
 }
 
-static void test_topicfilter_invalid_ones_are_refused(void **state)
+PLAIN_CASE(test_topicfilter_invalid_ones_are_refused)
 {
     static const char *const all[] = {"", "a#", "#/a", "a/#/b", "a+", "+a",
         "a/b+/c", "##", "++", "$share/", "$share/g", "$share/g/", "$share//a",
         "$share/g+/a", "$share/#/a"};
 
-    (void)state;
     assert_false(postbag__filter_is_valid(NULL));
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__filter_is_valid(all[i]))
             fail_msg("took %s", all[i]);
 }
 
-static void test_topicfilter_longest_is_65535_bytes(void **state)
+PLAIN_CASE(test_topicfilter_longest_is_65535_bytes)
 {
     static char filter[65537];
 
-    (void)state;
     memset(filter, 'a', 65535);
     assert_true(postbag__filter_is_valid(filter));
     filter[65535] = 'a';
     assert_false(postbag__filter_is_valid(filter));
 }
 
-static void test_topicfilter_matching_topics_match(void **state)
+PLAIN_CASE(test_topicfilter_matching_topics_match)
 {
     static const char *const all[][2] = {{"a/b", "a/b"}, {"#", "a"},
         {"#", "a/b/c"}, {"#", "/"}, {"+", "a"}, {"a/+", "a/b"}, {"a/+", "a/"},
@@ -56,13 +50,12 @@ static void test_topicfilter_matching_topics_match(void **state)
         {"$SYS/#", "$SYS/load"}, {"$SYS/+", "$SYS/load"},
         {"$share/g/a/+", "a/b"}, {"$share/g/#", "a"}, {"a/+/#", "a/b"}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (!postbag__filter_matches(all[i][0], all[i][1]))
             fail_msg("%s does not select %s", all[i][0], all[i][1]);
 }
 
-static void test_topicfilter_other_topics_do_not_match(void **state)
+PLAIN_CASE(test_topicfilter_other_topics_do_not_match)
 {
     static const char *const all[][2] = {{"a/b", "a"}, {"a", "a/b"},
         {"a/b", "a/bc"}, {"a/bc", "a/b"}, {"+", "a/b"}, {"+", "/a"},
@@ -72,15 +65,13 @@ static void test_topicfilter_other_topics_do_not_match(void **state)
         {"a/+/c", "a/b/d"}, {"#", ""}, {"a/#", "a/+"}, {"#", "#"}, {"+", "+"},
         {"a/", "a"}, {"a", "a/"}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__filter_matches(all[i][0], all[i][1]))
             fail_msg("%s selects %s", all[i][0], all[i][1]);
 }
 
-static void test_topicfilter_list_matches_if_any_filter_does(void **state)
+PLAIN_CASE(test_topicfilter_list_matches_if_any_filter_does)
 {
-    (void)state;
     assert_true(postbag__filters_match("a/+,b/#", "b/c/d"));
     assert_true(postbag__filters_match(" a/+ , b ", "a/x"));
     assert_true(postbag__filters_match("bad#,a", "a"));
@@ -91,9 +82,8 @@ static void test_topicfilter_list_matches_if_any_filter_does(void **state)
     assert_false(postbag__filters_match(NULL, "a"));
 }
 
-static void test_topicfilter_list_is_valid_if_each_is(void **state)
+PLAIN_CASE(test_topicfilter_list_is_valid_if_each_is)
 {
-    (void)state;
     assert_true(postbag__filters_are_valid(NULL));
     assert_true(postbag__filters_are_valid(""));
     assert_true(postbag__filters_are_valid("a, b/+,#"));
@@ -103,11 +93,10 @@ static void test_topicfilter_list_is_valid_if_each_is(void **state)
 
 /* A filter this long cannot occur, because the option that holds the list is
  * shorter. */
-static void test_topicfilter_list_rejects_an_overlong_filter(void **state)
+PLAIN_CASE(test_topicfilter_list_rejects_an_overlong_filter)
 {
     static char list[2048];
 
-    (void)state;
     memset(list, 'a', sizeof(list) - 1);
     assert_false(postbag__filters_match(list, list));
     assert_false(postbag__filters_are_valid(list));
@@ -118,9 +107,8 @@ static void test_topicfilter_list_rejects_an_overlong_filter(void **state)
     assert_true(postbag__filters_are_valid(list));
 }
 
-static void test_topicfilter_invalid_topic_or_filter_never_matches(void **state)
+PLAIN_CASE(test_topicfilter_invalid_topic_or_filter_never_matches)
 {
-    (void)state;
     assert_false(postbag__filter_matches("#", ""));
     assert_false(postbag__filter_matches("#", "a/+"));
     assert_false(postbag__filter_matches("$share/g", "a"));
@@ -128,18 +116,5 @@ static void test_topicfilter_invalid_topic_or_filter_never_matches(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_topicfilter_valid_ones_are_taken),
-        cmocka_unit_test(test_topicfilter_invalid_ones_are_refused),
-        cmocka_unit_test(test_topicfilter_longest_is_65535_bytes),
-        cmocka_unit_test(test_topicfilter_matching_topics_match),
-        cmocka_unit_test(test_topicfilter_other_topics_do_not_match),
-        cmocka_unit_test(test_topicfilter_list_matches_if_any_filter_does),
-        cmocka_unit_test(test_topicfilter_list_is_valid_if_each_is),
-        cmocka_unit_test(test_topicfilter_list_rejects_an_overlong_filter),
-        cmocka_unit_test(
-            test_topicfilter_invalid_topic_or_filter_never_matches),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

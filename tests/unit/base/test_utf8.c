@@ -24,7 +24,7 @@ static void check(const struct sample *all, size_t count, int valid)
             fail_msg("%s", all[i].what);
 }
 
-static void test_utf8_well_formed_text_is_valid(void **state)
+PLAIN_CASE(test_utf8_well_formed_text_is_valid)
 {
     static const struct sample all[] = {
         S("empty", ""),
@@ -40,11 +40,10 @@ static void test_utf8_well_formed_text_is_valid(void **state)
         S("mixed", "a\xc3\xa4\xe2\x82\xac\xf0\x9f\x93\xae z"),
     };
 
-    (void)state;
     check(all, COUNT(all), 1);
 }
 
-static void test_utf8_malformed_bytes_are_invalid(void **state)
+PLAIN_CASE(test_utf8_malformed_bytes_are_invalid)
 {
     static const struct sample all[] = {
         S("NUL alone", "\0"),
@@ -72,27 +71,24 @@ static void test_utf8_malformed_bytes_are_invalid(void **state)
         S("fault after good text", "good\xff"),
     };
 
-    (void)state;
     check(all, COUNT(all), 0);
 }
 
 /* The bytes after the given length would complete the sequence, but must not be
  * read. */
-static void test_utf8_truncated_sequence_is_invalid(void **state)
+PLAIN_CASE(test_utf8_truncated_sequence_is_invalid)
 {
     static const char *const whole[] = {
         "\xc3\xa4", "\xe2\x82\xac", "\xf0\x9f\x93\xae"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(whole); i++)
         for (size_t len = 1; len < strlen(whole[i]); len++)
             assert_false(postbag__utf8_is_valid(whole[i], len));
 }
 
 /* Encodes every code point by the rules of the RFC, and checks it. */
-static void test_utf8_accepts_all_but_surrogates_and_nul(void **state)
+PLAIN_CASE(test_utf8_accepts_all_but_surrogates_and_nul)
 {
-    (void)state;
     for (uint32_t c = 0; c < 0x120000; c++) {
         const char four[] = {(char)(0xf0 | c >> 18),
             (char)(0x80 | (c >> 12 & 63)), (char)(0x80 | (c >> 6 & 63)),
@@ -112,7 +108,7 @@ static void test_utf8_accepts_all_but_surrogates_and_nul(void **state)
 }
 
 /* MQTT 5, 1.5.4: control characters and non-characters. */
-static void test_utf8_mqtt_string_has_no_control_character(void **state)
+PLAIN_CASE(test_utf8_mqtt_string_has_no_control_character)
 {
     static const char *const bad[] = {"a\n", "\x01", "\x1f", "\x7f", "\xc2\x80",
         "\xc2\x9f", "\xef\xb7\x90", "\xef\xb7\xaf", "\xef\xbf\xbe",
@@ -120,14 +116,13 @@ static void test_utf8_mqtt_string_has_no_control_character(void **state)
     static const char *const good[] = {"", " ~", "\xc2\xa0", "\xef\xb7\x8f",
         "\xef\xb7\xb0", "\xef\xbf\xbd", "\xf0\x9f\x9a\xaa"};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
         assert_false(postbag_is_mqtt_text(bad[i], strlen(bad[i])));
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
         assert_true(postbag_is_mqtt_text(good[i], strlen(good[i])));
 }
 
-static void test_utf8_invisible_characters_are_not_printable(void **state)
+PLAIN_CASE(test_utf8_invisible_characters_are_not_printable)
 {
     static const struct {
         const char *text;
@@ -153,7 +148,6 @@ static void test_utf8_invisible_characters_are_not_printable(void **state)
         {"\xf0\x9f\x98\x80", 4},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__utf8_printable(all[i].text) != all[i].len)
             fail_msg("the %zu. of them", i);
@@ -161,14 +155,5 @@ static void test_utf8_invisible_characters_are_not_printable(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_utf8_well_formed_text_is_valid),
-        cmocka_unit_test(test_utf8_malformed_bytes_are_invalid),
-        cmocka_unit_test(test_utf8_truncated_sequence_is_invalid),
-        cmocka_unit_test(test_utf8_accepts_all_but_surrogates_and_nul),
-        cmocka_unit_test(test_utf8_mqtt_string_has_no_control_character),
-        cmocka_unit_test(test_utf8_invisible_characters_are_not_printable),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -16,17 +16,16 @@ static const char *printed(const char *text)
     return out;
 }
 
-static void test_printable_text_stays(void **state)
+PLAIN_CASE(test_printable_text_stays)
 {
     static const char *const all[] = {"", "not authorized",
         "\"quotes\", 'quotes' and \\ back", "gr\u00fc\u00df \u20ac \U0001f4ee"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_string_equal(printed(all[i]), all[i]);
 }
 
-static void test_printable_replaces_control_characters(void **state)
+PLAIN_CASE(test_printable_replaces_control_characters)
 {
     static const struct {
         const char *text, *printed;
@@ -41,17 +40,15 @@ static void test_printable_replaces_control_characters(void **state)
         {"cut \xe2\x82", "cut ??"},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_string_equal(printed(all[i].text), all[i].printed);
 }
 
-static void test_printable_long_text_is_cut_between_characters(void **state)
+PLAIN_CASE(test_printable_long_text_is_cut_between_characters)
 {
     char *text = malloc(65536);
     char out[8];
 
-    (void)state;
     assert_non_null(text);
     for (size_t start = 0; start < 3; start++) {
         memset(text, 'x', 65535);
@@ -66,11 +63,5 @@ static void test_printable_long_text_is_cut_between_characters(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_printable_text_stays),
-        cmocka_unit_test(test_printable_replaces_control_characters),
-        cmocka_unit_test(test_printable_long_text_is_cut_between_characters),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 struct desk {
     struct tempdb t;
     struct db db;
@@ -40,9 +42,8 @@ static int tear_down(void **state)
 
 /* ---- statements ---- */
 
-static void test_db_binds_keep_type_and_bytes(void **state)
+CASE(test_db_binds_keep_type_and_bytes)
 {
-    struct desk *d = *state;
     struct stmt *s = &d->s;
     size_t len;
 
@@ -69,9 +70,8 @@ static void test_db_binds_keep_type_and_bytes(void **state)
     assert_int_equal(postbag__row(s), 0);
 }
 
-static void test_db_null_column_differs_from_an_empty_one(void **state)
+CASE(test_db_null_column_differs_from_an_empty_one)
 {
-    struct desk *d = *state;
     struct stmt *s = &d->s;
     size_t len = 9;
 
@@ -86,10 +86,9 @@ static void test_db_null_column_differs_from_an_empty_one(void **state)
     assert_int_equal(postbag__col_is_null(s, 2), 0);
 }
 
-static void test_db_statement_does_not_run_after_a_bind_error(void **state)
+CASE(test_db_statement_does_not_run_after_a_bind_error)
 {
     static const char sql[] = "INSERT INTO x VALUES (?1, ?2)";
-    struct desk *d = *state;
 
     assert_int_equal(SQL_RUN(&d->db, sql, SQL_INT(1), SQL_INT(2), SQL_INT(3)),
         POSTBAG_EINVAL);
@@ -99,20 +98,17 @@ static void test_db_statement_does_not_run_after_a_bind_error(void **state)
     assert_int_equal(postbag__last_rowid(&d->db), 1);
 }
 
-static void test_db_cached_statement_has_no_old_bindings(void **state)
+CASE(test_db_cached_statement_has_no_old_bindings)
 {
     static const char sql[] = "INSERT INTO x VALUES (?1, ?2)";
-    struct desk *d = *state;
 
     assert_ok(SQL_RUN(&d->db, sql, SQL_INT(7), SQL_INT(8)));
     assert_ok(SQL_RUN(&d->db, sql, SQL_INT(9), SQL_TEXT(NULL)));
     assert_string_equal(sql_text(d->t.app, "SELECT * FROM x"), "7|8 9|NULL");
 }
 
-static void test_db_columns_of_a_row_keep_their_types(void **state)
+CASE(test_db_columns_of_a_row_keep_their_types)
 {
-    struct desk *d = *state;
-
     assert_ok(SQL_GET_ROW(&d->db, &d->s, "SELECT 0, 1.5, x'61', 4"));
     assert_ok(SQL_RUN(&d->db, "INSERT INTO x VALUES (?1, ?2), (?3, ?4)",
         SQL_INT(7), SQL_COLUMNS(&d->s, 1, 2), SQL_TEXT("b")));
@@ -121,18 +117,15 @@ static void test_db_columns_of_a_row_keep_their_types(void **state)
         "7|1.5 X'61'|'b'");
 }
 
-static void test_db_bad_sql_is_a_schema_error(void **state)
+CASE(test_db_bad_sql_is_a_schema_error)
 {
-    struct desk *d = *state;
-
     assert_int_equal(
         SQL_SELECT(&d->db, &d->s, "SELECT * FROM nowhere"), POSTBAG_ESCHEMA);
     assert_has(d->db.fault.text, "nowhere");
 }
 
-static void test_db_query_without_a_row_is_not_found(void **state)
+CASE(test_db_query_without_a_row_is_not_found)
 {
-    struct desk *d = *state;
     int64_t n = 5;
 
     assert_ok(SQL_GET(&d->db, "SELECT 7", SQL_TO(&n)));
@@ -143,10 +136,9 @@ static void test_db_query_without_a_row_is_not_found(void **state)
         SQL_GET(&d->db, "SELECT c FROM x", SQL_TO(&n)), POSTBAG_ESCHEMA);
 }
 
-static void test_db_cached_statement_follows_the_schema(void **state)
+CASE(test_db_cached_statement_follows_the_schema)
 {
     static const char sql[] = "SELECT x + ?1 FROM here";
-    struct desk *d = *state;
     int64_t n = 0;
 
     assert_ok(postbag__exec(&d->db, "CREATE TABLE here(x)"));
@@ -158,10 +150,9 @@ static void test_db_cached_statement_follows_the_schema(void **state)
     assert_int_equal(n, 8);
 }
 
-static void test_db_same_text_runs_twice_at_a_time(void **state)
+CASE(test_db_same_text_runs_twice_at_a_time)
 {
     static const char sql[] = "SELECT a FROM x WHERE a >= ?1 ORDER BY a";
-    struct desk *d = *state;
     int64_t n = 0;
 
     sql_run(d->t.app, "INSERT INTO x(a) VALUES (1), (2), (3)");
@@ -183,9 +174,8 @@ static int compiled_statements(struct db *db)
 }
 
 /* The changing SQL texts share one buffer, so they have the same address. */
-static void test_db_cache_is_bounded_and_keeps_hot_statements(void **state)
+CASE(test_db_cache_is_bounded_and_keeps_hot_statements)
 {
-    struct desk *d = *state;
     char sql[32];
     int64_t n;
 
@@ -205,10 +195,8 @@ static void test_db_cache_is_bounded_and_keeps_hot_statements(void **state)
 
 /* ---- transactions ---- */
 
-static void test_db_transaction_takes_the_write_lock_at_once(void **state)
+CASE(test_db_transaction_takes_the_write_lock_at_once)
 {
-    struct desk *d = *state;
-
     (void)sqlite3_busy_timeout(d->t.app, 0);
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
     assert_int_equal(postbag__in_transaction(&d->db), 1);
@@ -221,9 +209,8 @@ static void test_db_transaction_takes_the_write_lock_at_once(void **state)
     sql_run(d->t.app, "ROLLBACK");
 }
 
-static void test_db_begin_sets_how_durable_the_commit_is(void **state)
+CASE(test_db_begin_sets_how_durable_the_commit_is)
 {
-    struct desk *d = *state;
     int64_t level = 0;
 
     assert_ok(postbag__begin(&d->db, DB_FULL));
@@ -237,10 +224,8 @@ static void test_db_begin_sets_how_durable_the_commit_is(void **state)
     assert_int_equal(d->db.commits, 2);
 }
 
-static void test_db_begin_leaves_a_borrowed_connections_level_alone(
-    void **state)
+CASE(test_db_begin_leaves_a_borrowed_connections_level_alone)
 {
-    struct desk *d = *state;
     struct db borrowed;
     int64_t level = 0;
 
@@ -253,10 +238,8 @@ static void test_db_begin_leaves_a_borrowed_connections_level_alone(
     postbag__db_give_back(&borrowed);
 }
 
-static void test_db_commit_that_fails_has_rolled_back(void **state)
+CASE(test_db_commit_that_fails_has_rolled_back)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag__exec(&d->db,
         "PRAGMA foreign_keys=ON; CREATE TABLE p(id INTEGER PRIMARY KEY);"
         "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)"));
@@ -269,10 +252,8 @@ static void test_db_commit_that_fails_has_rolled_back(void **state)
 }
 
 /* The heap limit makes every further allocation fail. */
-static void test_db_rollback_needs_no_memory(void **state)
+CASE(test_db_rollback_needs_no_memory)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
     (void)sqlite3_hard_heap_limit64(1);
     assert_int_equal(postbag__commit(&d->db), POSTBAG_ENOMEM);
@@ -280,10 +261,8 @@ static void test_db_rollback_needs_no_memory(void **state)
     assert_int_equal(postbag__in_transaction(&d->db), 0);
 }
 
-static void test_db_rollback_keeps_the_fault_that_led_to_it(void **state)
+CASE(test_db_rollback_keeps_the_fault_that_led_to_it)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
     assert_int_equal(postbag__exec(&d->db, "INSERT INTO nowhere VALUES (1)"),
         POSTBAG_ESCHEMA);
@@ -292,7 +271,7 @@ static void test_db_rollback_keeps_the_fault_that_led_to_it(void **state)
     postbag__rollback(&d->db); /* fine without a transaction */
 }
 
-static void test_db_denied_statements_cannot_end_the_transaction(void **state)
+CASE(test_db_denied_statements_cannot_end_the_transaction)
 {
     static const char *const all[] = {"BEGIN", "COMMIT", "ROLLBACK",
         "SAVEPOINT s", "ATTACH ':memory:' AS m", "END", "PRAGMA query_only=1",
@@ -301,7 +280,6 @@ static void test_db_denied_statements_cannot_end_the_transaction(void **state)
     static const char *const fine[] = {"PRAGMA query_only",
         "PRAGMA data_version", "PRAGMA Table_Info(x)",
         "PRAGMA defer_foreign_keys=1"};
-    struct desk *d = *state;
     int denied = 0;
 
     postbag__deny_transactions(&d->db, &denied);
@@ -324,28 +302,8 @@ static void test_db_denied_statements_cannot_end_the_transaction(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_db_binds_keep_type_and_bytes),
-        TEST_IN(test_db_null_column_differs_from_an_empty_one),
-        TEST_IN(test_db_statement_does_not_run_after_a_bind_error),
-        TEST_IN(test_db_cached_statement_has_no_old_bindings),
-        TEST_IN(test_db_columns_of_a_row_keep_their_types),
-        TEST_IN(test_db_bad_sql_is_a_schema_error),
-        TEST_IN(test_db_query_without_a_row_is_not_found),
-        TEST_IN(test_db_cache_is_bounded_and_keeps_hot_statements),
-        TEST_IN(test_db_cached_statement_follows_the_schema),
-        TEST_IN(test_db_same_text_runs_twice_at_a_time),
-        TEST_IN(test_db_transaction_takes_the_write_lock_at_once),
-        TEST_IN(test_db_begin_sets_how_durable_the_commit_is),
-        TEST_IN(test_db_begin_leaves_a_borrowed_connections_level_alone),
-        TEST_IN(test_db_commit_that_fails_has_rolled_back),
-        TEST_IN(test_db_rollback_needs_no_memory),
-        TEST_IN(test_db_rollback_keeps_the_fault_that_led_to_it),
-        TEST_IN(test_db_denied_statements_cannot_end_the_transaction),
-    };
-
     /* Lookaside memory would escape the heap limit. */
     if (sqlite3_config(SQLITE_CONFIG_LOOKASIDE, 0, 0) != SQLITE_OK)
         return 1;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct tempdb *t, name)
+
 static int set_up(void **state)
 {
     static struct tempdb t;
@@ -21,12 +23,11 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void test_borrow_leaves_the_connection_as_it_was(void **state)
+CASE(test_borrow_leaves_the_connection_as_it_was)
 {
     static const char pragmas[] =
         "SELECT * FROM pragma_synchronous, pragma_cache_size,"
         " pragma_busy_timeout, pragma_trusted_schema, pragma_secure_delete";
-    struct tempdb *t = *state;
     char before[64];
     struct db db;
 
@@ -39,9 +40,8 @@ static void test_borrow_leaves_the_connection_as_it_was(void **state)
     assert_int_equal(sql_get(t->app, "PRAGMA wal_autocheckpoint"), 1000);
 }
 
-static void test_borrow_begin_does_not_set_how_durable_a_commit_is(void **state)
+CASE(test_borrow_begin_does_not_set_how_durable_a_commit_is)
 {
-    struct tempdb *t = *state;
     struct db db;
 
     t->app = tempdb_connect(t);
@@ -53,12 +53,11 @@ static void test_borrow_begin_does_not_set_how_durable_a_commit_is(void **state)
     assert_int_equal(sql_get(t->app, "PRAGMA synchronous"), DB_FULL);
 }
 
-static void test_borrow_of_a_temporary_file_is_refused(void **state)
+CASE(test_borrow_of_a_temporary_file_is_refused)
 {
     sqlite3 *temporary;
     struct db db;
 
-    (void)state;
     assert_int_equal(sqlite3_open("", &temporary), SQLITE_OK);
     assert_int_equal(postbag__db_borrow(&db, temporary), POSTBAG_ESTORAGE);
     assert_has(db.fault.text, "WAL");
@@ -67,9 +66,8 @@ static void test_borrow_of_a_temporary_file_is_refused(void **state)
 
 /* A connection from another copy of SQLite has a VFS that is not registered in
  * ours.  Unregistering the VFS simulates that. */
-static void test_borrow_from_another_sqlite_is_refused(void **state)
+CASE(test_borrow_from_another_sqlite_is_refused)
 {
-    struct tempdb *t = *state;
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);
     struct db db;
 
@@ -88,12 +86,5 @@ static void test_borrow_from_another_sqlite_is_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_borrow_leaves_the_connection_as_it_was),
-        TEST_IN(test_borrow_begin_does_not_set_how_durable_a_commit_is),
-        TEST_IN(test_borrow_of_a_temporary_file_is_refused),
-        TEST_IN(test_borrow_from_another_sqlite_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static struct {
     sqlite3_vfs vfs;
     sqlite3 *holder; /* commits after lets_go_after sleeps; 0: never */
@@ -66,19 +68,19 @@ static int begin_beside(
     return err;
 }
 
-static void test_busy_wait_gives_up_after_about_its_time(void **state)
+CASE(test_busy_wait_gives_up_after_about_its_time)
 {
     assert_int_equal(begin_beside(*state, 1000, 0), POSTBAG_EBUSY);
     assert_in_range(sleeper.slept_us, 900 * 1000, 1100 * 1000);
 }
 
-static void test_busy_wait_of_zero_does_not_wait(void **state)
+CASE(test_busy_wait_of_zero_does_not_wait)
 {
     assert_int_equal(begin_beside(*state, 0, 0), POSTBAG_EBUSY);
     assert_int_equal(sleeper.sleeps, 0);
 }
 
-static void test_busy_wait_ends_when_the_lock_is_free(void **state)
+CASE(test_busy_wait_ends_when_the_lock_is_free)
 {
     assert_ok(begin_beside(*state, 1000, 5));
     assert_int_equal(sleeper.sleeps, 5);
@@ -86,11 +88,5 @@ static void test_busy_wait_ends_when_the_lock_is_free(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_busy_wait_gives_up_after_about_its_time),
-        TEST_IN(test_busy_wait_of_zero_does_not_wait),
-        TEST_IN(test_busy_wait_ends_when_the_lock_is_free),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -63,13 +63,12 @@ static int64_t rows_after(const char *command)
     return rows;
 }
 
-static void test_last_close_leaves_no_frame_and_keeps_the_blocks(void **state)
+PLAIN_CASE(test_last_close_leaves_no_frame_and_keeps_the_blocks)
 {
     const unsigned modes[] = {
         DB_WRITE, DB_ALONE, DB_WRITE | DB_SINGLE, DB_WRITE | DB_PADDED};
     struct stat before, after;
 
-    (void)state;
     for (size_t i = 0; i < COUNT(modes); i++) {
         open_and_write(modes[i]);
         assert_ok(stat(path_with("-wal"), &before));
@@ -85,11 +84,10 @@ static void test_last_close_leaves_no_frame_and_keeps_the_blocks(void **state)
     }
 }
 
-static void test_wal_stays_valid_beside_another_connection(void **state)
+PLAIN_CASE(test_wal_stays_valid_beside_another_connection)
 {
     struct db reader;
 
-    (void)state;
     open_and_write(DB_WRITE);
     assert_ok(postbag__db_open(&reader, t.path, DB_READ, DB_NORMAL, 0));
     postbag__db_close(&db);
@@ -98,9 +96,8 @@ static void test_wal_stays_valid_beside_another_connection(void **state)
 }
 
 /* The backup stands for a file whose unsynced pages a power cut has undone. */
-static void test_wal_stays_valid_unless_the_file_is_synced(void **state)
+PLAIN_CASE(test_wal_stays_valid_unless_the_file_is_synced)
 {
-    (void)state;
     for (int is_copied = 0; is_copied <= 1; is_copied++) {
         open_and_write(DB_WRITE);
         if (is_copied) {
@@ -116,9 +113,8 @@ static void test_wal_stays_valid_unless_the_file_is_synced(void **state)
     }
 }
 
-static void test_close_without_a_commit_writes_nothing(void **state)
+PLAIN_CASE(test_close_without_a_commit_writes_nothing)
 {
-    (void)state;
     open_and_write(DB_WRITE);
     postbag__db_close(&db);
     wal_writes = 0;
@@ -129,11 +125,10 @@ static void test_close_without_a_commit_writes_nothing(void **state)
 }
 
 /* A handler may keep a statement on our connection beyond postbag_close. */
-static void test_close_that_a_statement_delays_leaves_no_frame(void **state)
+PLAIN_CASE(test_close_that_a_statement_delays_leaves_no_frame)
 {
     sqlite3_stmt *kept;
 
-    (void)state;
     open_and_write(DB_WRITE);
     assert_ok(sqlite3_prepare_v2(db.handle, "SELECT 1", -1, &kept, NULL));
     postbag__db_close(&db);
@@ -143,16 +138,8 @@ static void test_close_that_a_statement_delays_leaves_no_frame(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_last_close_leaves_no_frame_and_keeps_the_blocks),
-        cmocka_unit_test(test_wal_stays_valid_beside_another_connection),
-        cmocka_unit_test(test_wal_stays_valid_unless_the_file_is_synced),
-        cmocka_unit_test(test_close_without_a_commit_writes_nothing),
-        cmocka_unit_test(test_close_that_a_statement_delays_leaves_no_frame),
-    };
-
     hooked_db.hooks.xSync = sync_database;
     hooked_wal.hooks.xWrite = write_wal;
     install_hooked_vfs();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -86,25 +86,22 @@ static void expect_unknown(int rc, int cause)
     memdisk_free(disk);
 }
 
-static void test_commit_without_room_for_its_index_is_unknown(void **state)
+PLAIN_CASE(test_commit_without_room_for_its_index_is_unknown)
 {
-    (void)state;
     expect_unknown(SQLITE_IOERR_SHMSIZE, SQLITE_IOERR_SHMSIZE);
 }
 
-static void test_commit_without_memory_for_its_index_is_unknown(void **state)
+PLAIN_CASE(test_commit_without_memory_for_its_index_is_unknown)
 {
-    (void)state;
     expect_unknown(SQLITE_IOERR_NOMEM, SQLITE_NOMEM);
 }
 
 /* The write fails before any frame of the commit is in the WAL. */
-static void test_commit_without_room_in_the_wal_is_rolled_back(void **state)
+PLAIN_CASE(test_commit_without_room_in_the_wal_is_rolled_back)
 {
     struct memdisk *disk = memdisk_new(1);
     struct db db = {.handle = connect(disk)};
 
-    (void)state;
     assert_ok(postbag__begin(&db, DB_FULL));
     assert_ok(postbag__exec(&db, "INSERT INTO x VALUES (1)"));
     memdisk_fail(disk, MEMDISK_WRITE, 1, SQLITE_FULL, 0, 0);
@@ -169,9 +166,8 @@ static void expect_no_refused_commit_returns(
     assert_true(nth > 10); /* the commit takes six writes, then the padding */
 }
 
-static void test_commit_without_room_for_its_padding_stays_undone(void **state)
+PLAIN_CASE(test_commit_without_room_for_its_padding_stays_undone)
 {
-    (void)state;
     for (int stays_full = 0; stays_full <= 1; stays_full++) {
         expect_no_refused_commit_returns(stays_full, MEMDISK_ALL);
         expect_no_refused_commit_returns(stays_full, MEMDISK_NOTHING);
@@ -191,23 +187,20 @@ static void expect_after_full_sync(int stays_full, int expected)
     assert_int_equal(rows_after_cut(disk, &db, MEMDISK_ALL, 1), 1);
 }
 
-static void test_commit_without_room_to_sync_stays_undone(void **state)
+PLAIN_CASE(test_commit_without_room_to_sync_stays_undone)
 {
-    (void)state;
     expect_after_full_sync(0, POSTBAG_ENOSPC);
 }
 
-static void test_commit_that_cannot_be_undone_durably_is_unknown(void **state)
+PLAIN_CASE(test_commit_that_cannot_be_undone_durably_is_unknown)
 {
-    (void)state;
     expect_after_full_sync(1, POSTBAG_EIO);
 }
 
 /* The WAL then still has the frames from before the checkpoint.  If recovery
  * replayed only the first of them, they would undo later commits. */
-static void test_failed_wal_restart_loses_no_commit(void **state)
+PLAIN_CASE(test_failed_wal_restart_loses_no_commit)
 {
-    (void)state;
     for (int commits = 1; commits <= 20; commits++) {
         struct memdisk *disk = memdisk_new(1);
         struct db db = {.handle = connect(disk)};
@@ -230,16 +223,6 @@ static void test_failed_wal_restart_loses_no_commit(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_commit_without_room_for_its_index_is_unknown),
-        cmocka_unit_test(test_commit_without_memory_for_its_index_is_unknown),
-        cmocka_unit_test(test_commit_without_room_in_the_wal_is_rolled_back),
-        cmocka_unit_test(test_commit_without_room_for_its_padding_stays_undone),
-        cmocka_unit_test(test_commit_without_room_to_sync_stays_undone),
-        cmocka_unit_test(test_commit_that_cannot_be_undone_durably_is_unknown),
-        cmocka_unit_test(test_failed_wal_restart_loses_no_commit),
-    };
-
     memdisk_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

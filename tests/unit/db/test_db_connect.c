@@ -13,6 +13,8 @@
 #include "postbag/prepare.h"
 #include "postbag/upgrade.h"
 
+#define CASE(name) CASE_OF(set_up_empty, tear_down, struct desk *d, name)
+
 enum { SECTOR = 4096, FRAME = 4096 + 24 };
 
 /* Counts the connections to files that the current test has opened. */
@@ -87,10 +89,8 @@ static int try_writer(struct desk *d, struct postbag_fault *why)
     return err;
 }
 
-static void test_connect_options_apply_to_all_engine_connections(void **state)
+CASE(test_connect_options_apply_to_all_engine_connections)
 {
-    struct desk *d = *state;
-
     d->c.single_process = d->c.sector_padding = 1;
     add_inbound(d);
     open_with_commands(d);
@@ -106,9 +106,8 @@ static void test_connect_options_apply_to_all_engine_connections(void **state)
     assert_int_equal(d->sim.calls[SIM_RESERVE_PAGES], 0);
 }
 
-static void test_connect_options_apply_to_all_admin_connections(void **state)
+CASE(test_connect_options_apply_to_all_admin_connections)
 {
-    struct desk *d = *state;
     char to[160];
     struct postbag_salvage how = {.struct_size = sizeof(how), .to = to};
     struct postbag_admin_config c;
@@ -132,9 +131,8 @@ static void test_connect_options_apply_to_all_admin_connections(void **state)
     assert_int_equal(size_of(to, "-shm"), -1);
 }
 
-static void test_connect_single_reader_leaves_the_files_alone(void **state)
+CASE(test_connect_single_reader_leaves_the_files_alone)
 {
-    struct desk *d = *state;
     struct postbag_admin_config c;
     struct postbag_admin *a;
     int64_t wal;
@@ -151,9 +149,8 @@ static void test_connect_single_reader_leaves_the_files_alone(void **state)
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
 }
 
-static void test_connect_writer_that_lacks_an_option_is_refused(void **state)
+CASE(test_connect_writer_that_lacks_an_option_is_refused)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     d->c.single_process = d->c.sector_padding = 1;
@@ -186,9 +183,8 @@ static int is_locked(const char *path)
     return WEXITSTATUS(status);
 }
 
-static void test_connect_single_lock_outlasts_other_connections(void **state)
+CASE(test_connect_single_lock_outlasts_other_connections)
 {
-    struct desk *d = *state;
     const struct postbag_admin_config usual = tool(d, 0);
     struct postbag_admin *a;
     sqlite3 *plain;
@@ -207,9 +203,8 @@ static void test_connect_single_lock_outlasts_other_connections(void **state)
     assert_int_equal(is_locked(d->t.path), 0);
 }
 
-static void test_connect_to_a_locked_database_creates_no_file(void **state)
+CASE(test_connect_to_a_locked_database_creates_no_file)
 {
-    struct desk *d = *state;
     struct postbag_admin_config c = tool(d, 0);
     char to[160];
     struct postbag_salvage how = {.struct_size = sizeof(how), .to = to};
@@ -229,18 +224,16 @@ static void test_connect_to_a_locked_database_creates_no_file(void **state)
     assert_int_equal(size_of(to, ""), -1);
 }
 
-static void test_connect_that_cannot_map_names_the_option(void **state)
+CASE(test_connect_that_cannot_map_names_the_option)
 {
     struct db db = {0};
 
-    (void)state;
     assert_int_equal(postbag__db_fault(&db, SQLITE_IOERR_SHMMAP), POSTBAG_EIO);
     assert_has(db.fault.text, "single_process");
 }
 
-static void test_connect_reports_a_missing_vfs(void **state)
+CASE(test_connect_reports_a_missing_vfs)
 {
-    struct desk *d = *state;
     sqlite3_vfs *vfs = sqlite3_vfs_find("unix-excl");
     struct postbag_fault why;
     int err;
@@ -253,9 +246,8 @@ static void test_connect_reports_a_missing_vfs(void **state)
     assert_has(why.text, "no VFS unix-excl");
 }
 
-static void test_connect_padded_path_is_no_uri(void **state)
+CASE(test_connect_padded_path_is_no_uri)
 {
-    struct desk *d = *state;
     char path[160];
 
     (void)snprintf(path, sizeof(path), "/%s/a?psow=1#%%41 .db", d->t.folder);
@@ -290,19 +282,15 @@ static int is_last_commit_exposed(const struct desk *d)
     return (needed - 1) / SECTOR == end / SECTOR;
 }
 
-static void test_connect_padded_commit_shares_no_sector(void **state)
+CASE(test_connect_padded_commit_shares_no_sector)
 {
-    struct desk *d = *state;
-
     d->c.sector_padding = 1;
     open_it(d);
     assert_false(is_last_commit_exposed(d));
 }
 
-static void test_connect_usual_commit_shares_its_last_sector(void **state)
+CASE(test_connect_usual_commit_shares_its_last_sector)
 {
-    struct desk *d = *state;
-
     open_it(d);
     assert_true(is_last_commit_exposed(d));
     assert_int_equal(seen.single + seen.padded, 0);
@@ -317,9 +305,8 @@ static void store_padding(struct desk *d)
     assert_ok(postbag_admin_init(&c, 0, NULL));
 }
 
-static void test_connect_follows_the_stored_padding(void **state)
+CASE(test_connect_follows_the_stored_padding)
 {
-    struct desk *d = *state;
     struct db db;
 
     store_padding(d);
@@ -330,9 +317,8 @@ static void test_connect_follows_the_stored_padding(void **state)
     postbag__db_close(&db);
 }
 
-static void test_connect_unpadded_writer_commits_again(void **state)
+CASE(test_connect_unpadded_writer_commits_again)
 {
-    struct desk *d = *state;
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .port = d->c.port,
         .allow_no_busy_timeout = 1};
@@ -352,26 +338,7 @@ static void test_connect_unpadded_writer_commits_again(void **state)
     assert_ok(sqlite3_close(c.db));
 }
 
-#define EMPTY(name) \
-    cmocka_unit_test_setup_teardown(name, set_up_empty, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        EMPTY(test_connect_options_apply_to_all_engine_connections),
-        EMPTY(test_connect_options_apply_to_all_admin_connections),
-        EMPTY(test_connect_single_reader_leaves_the_files_alone),
-        EMPTY(test_connect_writer_that_lacks_an_option_is_refused),
-        EMPTY(test_connect_single_lock_outlasts_other_connections),
-        EMPTY(test_connect_to_a_locked_database_creates_no_file),
-        EMPTY(test_connect_that_cannot_map_names_the_option),
-        EMPTY(test_connect_reports_a_missing_vfs),
-        EMPTY(test_connect_padded_path_is_no_uri),
-        EMPTY(test_connect_padded_commit_shares_no_sector),
-        EMPTY(test_connect_follows_the_stored_padding),
-        EMPTY(test_connect_unpadded_writer_commits_again),
-        EMPTY(test_connect_usual_commit_shares_its_last_sector),
-    };
-
-    return cmocka_run_group_tests_name("db_connect", tests, NULL, NULL);
+    return run_cases();
 }

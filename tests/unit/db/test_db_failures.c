@@ -4,6 +4,8 @@
 
 #include "store_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static int set_up(void **state)
 {
     (void)world_open(state);
@@ -22,7 +24,7 @@ static void fails(struct world *w, const char *sql, int err, int cause)
     assert_int_equal(w->db.fault.cause, cause);
 }
 
-static void test_failures_of_statements_map_to_our_errors(void **state)
+CASE(test_failures_of_statements_map_to_our_errors)
 {
     static const struct {
         const char *sql;
@@ -42,13 +44,11 @@ static void test_failures_of_statements_map_to_our_errors(void **state)
     };
 
     for (size_t i = 0; i < COUNT(all); i++)
-        fails(*state, all[i].sql, all[i].err, all[i].cause);
+        fails(w, all[i].sql, all[i].err, all[i].cause);
 }
 
-static void test_failures_first_of_two_bind_errors_is_reported(void **state)
+CASE(test_failures_first_of_two_bind_errors_is_reported)
 {
-    struct world *w = *state;
-
     assert_int_equal(SQL_RUN(&w->db, "SELECT ?1", SQL_INT(1),
                          SQL_INT(2),                /* there is no ?2 */
                          SQL_BLOB("", 3000000000)), /* too big, but later */
@@ -56,19 +56,15 @@ static void test_failures_first_of_two_bind_errors_is_reported(void **state)
     assert_int_equal(w->db.fault.cause, SQLITE_RANGE);
 }
 
-static void test_failures_lock_of_another_is_busy(void **state)
+CASE(test_failures_lock_of_another_is_busy)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "BEGIN IMMEDIATE");
     fails(w, "BEGIN IMMEDIATE", POSTBAG_EBUSY, SQLITE_BUSY);
     sql_run(w->t.app, "COMMIT");
 }
 
-static void test_failures_old_snapshot_is_busy(void **state)
+CASE(test_failures_old_snapshot_is_busy)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__pin(&w->db));
     sql_run(w->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
     fails(w, "INSERT INTO outbox(topic, payload) VALUES ('t', '')",
@@ -76,9 +72,8 @@ static void test_failures_old_snapshot_is_busy(void **state)
     postbag__rollback(&w->db);
 }
 
-static void test_failures_checkpoint_in_an_own_transaction_is_busy(void **state)
+CASE(test_failures_checkpoint_in_an_own_transaction_is_busy)
 {
-    struct world *w = *state;
     int in_wal;
     int done;
 
@@ -89,9 +84,8 @@ static void test_failures_checkpoint_in_an_own_transaction_is_busy(void **state)
     postbag__rollback(&w->db);
 }
 
-static void test_failures_database_that_may_not_grow_is_no_space(void **state)
+CASE(test_failures_database_that_may_not_grow_is_no_space)
 {
-    struct world *w = *state;
     char sql[64];
 
     (void)snprintf(sql, sizeof(sql), "PRAGMA max_page_count = %d",
@@ -101,10 +95,8 @@ static void test_failures_database_that_may_not_grow_is_no_space(void **state)
         POSTBAG_ENOSPC, SQLITE_FULL);
 }
 
-static void test_failures_write_on_a_read_only_connection_is_eio(void **state)
+CASE(test_failures_write_on_a_read_only_connection_is_eio)
 {
-    struct world *w = *state;
-
     postbag__db_close(&w->db);
     assert_ok(postbag__db_open(&w->db, w->t.path, DB_READ, DB_NORMAL, 0));
     fails(w, "DELETE FROM outbox_lost", POSTBAG_EIO, SQLITE_READONLY);
@@ -116,10 +108,8 @@ static int stop(void *ctx)
     return 1;
 }
 
-static void test_failures_interrupted_may_be_tried_again(void **state)
+CASE(test_failures_interrupted_may_be_tried_again)
 {
-    struct world *w = *state;
-
     sqlite3_progress_handler(w->db.handle, 10, stop, NULL);
     fails(w,
         "WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n)"
@@ -128,10 +118,8 @@ static void test_failures_interrupted_may_be_tried_again(void **state)
 }
 
 /* The connection's last message belongs to another call, so it is not used. */
-static void test_failures_stale_message_is_not_reported(void **state)
+CASE(test_failures_stale_message_is_not_reported)
 {
-    struct world *w = *state;
-
     fails(w, "SELECT * FROM nowhere", POSTBAG_ESCHEMA, SQLITE_ERROR);
     assert_int_equal(
         postbag__db_fault(&w->db, SQLITE_IOERR_FSYNC), POSTBAG_EIO);
@@ -139,10 +127,8 @@ static void test_failures_stale_message_is_not_reported(void **state)
     assert_null(strstr(w->db.fault.text, "nowhere"));
 }
 
-static void test_failures_success_leaves_the_last_fault_alone(void **state)
+CASE(test_failures_success_leaves_the_last_fault_alone)
 {
-    struct world *w = *state;
-
     fails(w, "SELECT * FROM nowhere", POSTBAG_ESCHEMA, SQLITE_ERROR);
     assert_ok(postbag__exec(&w->db, "SELECT 1"));
     assert_int_equal(w->db.fault.code, POSTBAG_ESCHEMA);
@@ -169,10 +155,8 @@ static void close_all(struct world *w)
     w->t.app = NULL;
 }
 
-static void test_failures_file_that_is_no_database_is_corrupt(void **state)
+CASE(test_failures_file_that_is_no_database_is_corrupt)
 {
-    struct world *w = *state;
-
     close_all(w);
     write_at(&w->t, 0, "This file holds no tables at all");
     assert_int_equal(
@@ -181,9 +165,8 @@ static void test_failures_file_that_is_no_database_is_corrupt(void **state)
     assert_int_equal(w->db.fault.cause, SQLITE_NOTADB);
 }
 
-static void test_failures_page_of_rubbish_is_corrupt(void **state)
+CASE(test_failures_page_of_rubbish_is_corrupt)
 {
-    struct world *w = *state;
     long root = (long)sql_get(w->t.app,
         "SELECT rootpage FROM sqlite_schema WHERE name = 'outbox_sum'");
     long page_size = (long)sql_get(w->t.app, "PRAGMA page_size");
@@ -197,20 +180,5 @@ static void test_failures_page_of_rubbish_is_corrupt(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_failures_of_statements_map_to_our_errors),
-        TEST_IN(test_failures_first_of_two_bind_errors_is_reported),
-        TEST_IN(test_failures_lock_of_another_is_busy),
-        TEST_IN(test_failures_old_snapshot_is_busy),
-        TEST_IN(test_failures_checkpoint_in_an_own_transaction_is_busy),
-        TEST_IN(test_failures_database_that_may_not_grow_is_no_space),
-        TEST_IN(test_failures_write_on_a_read_only_connection_is_eio),
-        TEST_IN(test_failures_interrupted_may_be_tried_again),
-        TEST_IN(test_failures_stale_message_is_not_reported),
-        TEST_IN(test_failures_success_leaves_the_last_fault_alone),
-        TEST_IN(test_failures_file_that_is_no_database_is_corrupt),
-        TEST_IN(test_failures_page_of_rubbish_is_corrupt),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,7 +7,7 @@
 #include "tempdb.h"
 #include "unit.h"
 
-static void test_codes_of_sqlite_map_to_our_errors(void **state)
+PLAIN_CASE(test_codes_of_sqlite_map_to_our_errors)
 {
     static const struct {
         int rc, err;
@@ -41,7 +41,6 @@ static void test_codes_of_sqlite_map_to_our_errors(void **state)
         {SQLITE_MISMATCH, POSTBAG_EINVAL},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         struct db db = {.handle = NULL};
 
@@ -55,7 +54,7 @@ static void test_codes_of_sqlite_map_to_our_errors(void **state)
 }
 
 /* The message of the trigger's RAISE(ABORT) selects the error. */
-static void test_codes_of_constraints_depend_on_the_message(void **state)
+PLAIN_CASE(test_codes_of_constraints_depend_on_the_message)
 {
     static const struct {
         const char *text;
@@ -70,7 +69,6 @@ static void test_codes_of_constraints_depend_on_the_message(void **state)
     };
     struct db db = {.handle = NULL};
 
-    (void)state;
     assert_int_equal(sqlite3_open(":memory:", &db.handle), SQLITE_OK);
     assert_ok(postbag__exec(&db, "CREATE TABLE x(a)"));
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -90,14 +88,13 @@ static void test_codes_of_constraints_depend_on_the_message(void **state)
 }
 
 /* SQLite 3 has only the schema format numbers 1 to 4, so 9 is damage. */
-static void test_codes_of_an_unknown_file_format_mean_corruption(void **state)
+PLAIN_CASE(test_codes_of_an_unknown_file_format_mean_corruption)
 {
     static const unsigned char never[] = {0, 0, 0, 9};
     struct tempdb t;
     struct db db = {.handle = NULL};
     FILE *file;
 
-    (void)state;
     tempdb_make(&t);
     t.app = tempdb_connect(&t);
     sql_run(t.app, "PRAGMA journal_mode = DELETE; CREATE TABLE x(a)");
@@ -123,12 +120,11 @@ static int quota_is_over(sqlite3_vfs *vfs, int size, char *text)
 }
 
 /* SQLite's code names the operation, and errno gives the cause. */
-static void test_codes_of_file_errors_depend_on_errno(void **state)
+PLAIN_CASE(test_codes_of_file_errors_depend_on_errno)
 {
     sqlite3_vfs vfs = *sqlite3_vfs_find(NULL);
     struct db db = {.handle = NULL};
 
-    (void)state;
     vfs.zName = "over quota";
     vfs.xGetLastError = quota_is_over;
     assert_ok(sqlite3_vfs_register(&vfs, 0));
@@ -146,12 +142,5 @@ static void test_codes_of_file_errors_depend_on_errno(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_codes_of_sqlite_map_to_our_errors),
-        cmocka_unit_test(test_codes_of_constraints_depend_on_the_message),
-        cmocka_unit_test(test_codes_of_an_unknown_file_format_mean_corruption),
-        cmocka_unit_test(test_codes_of_file_errors_depend_on_errno),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -26,55 +26,42 @@ static void expect(const char *json5, const char *json)
     (void)sqlite3_close(db.handle);
 }
 
-static void test_blanks_and_comments_are_dropped(void **state)
+PLAIN_CASE(test_blanks_and_comments_are_dropped)
 {
-    (void)state;
     expect("[1, // one\r\n2, // two\xe2\x80\xa8 3 // three\r]", "[1,2,3]");
     expect("[\xe2\x80\x83 1,\xe2\x80\xa9 2,\xef\xbb\xbf 3]", "[1,2,3]");
     expect("[1,] // no line end", "[1]");
 }
 
-static void test_escapes_keep_their_meaning(void **state)
+PLAIN_CASE(test_escapes_keep_their_meaning)
 {
-    (void)state;
     expect("['a\\\r\nb\\\nc']", "[\"abc\"]");
     expect("['\\v\\x41\\'\"']", "[\"\\u000b\\u0041'\\\"\"]");
 }
 
-static void test_numbers_keep_their_value(void **state)
+PLAIN_CASE(test_numbers_keep_their_value)
 {
-    (void)state;
     expect("[.5, 5., +1, -0x10, 0x00000000000000001]", "[0.5,5.0,1,-16,1]");
     expect("[NaN, QNaN, SNaN]", "[null,null,null]");
     expect("[-Inf, 0x10000000000000000]", "[-9e999,9e999]");
 }
 
-static void test_malformed_text_stays_malformed(void **state)
+PLAIN_CASE(test_malformed_text_stays_malformed)
 {
     static const char *const texts[] = {"[1] /* open", "[1] / 2", "[,]",
         "[1,,]", "[.]", "[0xZ]", "[1 2]", "['a\\"};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         expect(texts[i], "malformed");
 }
 
-static void test_an_escaped_nul_cannot_shorten_a_value(void **state)
+PLAIN_CASE(test_an_escaped_nul_cannot_shorten_a_value)
 {
-    (void)state;
     expect("{a:'b\\0c'}", "malformed");
     expect("{a:'b\\x00c'}", "malformed");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_blanks_and_comments_are_dropped),
-        cmocka_unit_test(test_escapes_keep_their_meaning),
-        cmocka_unit_test(test_numbers_keep_their_value),
-        cmocka_unit_test(test_malformed_text_stays_malformed),
-        cmocka_unit_test(test_an_escaped_nul_cannot_shorten_a_value),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -16,11 +16,10 @@ static int remove_modules(
     return sqlite3_exec(db, "CREATE TEMP TABLE json_each(x)", NULL, NULL, NULL);
 }
 
-static void test_sqlite_without_json_is_refused(void **state)
+PLAIN_CASE(test_sqlite_without_json_is_refused)
 {
     struct postbag_fault why;
 
-    (void)state;
     assert_int_equal(
         sqlite3_auto_extension((void (*)(void))remove_modules), SQLITE_OK);
     assert_int_equal(postbag__db_library_check(&why), POSTBAG_ESQLITE);
@@ -31,9 +30,5 @@ static void test_sqlite_without_json_is_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sqlite_without_json_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static struct tempdb t;
 
 static int set_up(void **state)
@@ -60,9 +62,8 @@ static void make_file(const char *sql)
     sql_run(t.app, "%s", sql);
 }
 
-static void test_db_open_creates_a_file_only_with_db_create(void **state)
+CASE(test_db_open_creates_a_file_only_with_db_create)
 {
-    (void)state;
     assert_int_equal(open_and_close(DB_READ), POSTBAG_EIO);
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_EIO);
     assert_int_equal(access(t.path, F_OK), -1);
@@ -71,18 +72,16 @@ static void test_db_open_creates_a_file_only_with_db_create(void **state)
     assert_ok(open_and_close(DB_READ));
 }
 
-static void test_db_open_puts_the_database_into_wal_mode(void **state)
+CASE(test_db_open_puts_the_database_into_wal_mode)
 {
-    (void)state;
     make_file("CREATE TABLE app(v)");
     assert_ok(open_and_close(DB_CREATE));
     sql_run(t.app, "SELECT * FROM app"); /* rereads the file's header */
     assert_string_equal(sql_text(t.app, "PRAGMA journal_mode"), "wal");
 }
 
-static void test_db_open_keeps_a_foreign_files_journal_mode(void **state)
+CASE(test_db_open_keeps_a_foreign_files_journal_mode)
 {
-    (void)state;
     make_file("CREATE TABLE app(v)");
     assert_ok(open_and_close(DB_WRITE));
     sql_run(t.app, "CREATE TABLE outbox(v)");
@@ -91,13 +90,12 @@ static void test_db_open_keeps_a_foreign_files_journal_mode(void **state)
     assert_string_equal(sql_text(t.app, "PRAGMA journal_mode"), "delete");
 }
 
-static void test_db_open_does_not_parse_the_path_as_a_uri(void **state)
+CASE(test_db_open_does_not_parse_the_path_as_a_uri)
 {
     static const char name[] = "file:x%20y.db?mode=memory";
     char *before = getcwd(NULL, 0);
     struct db db;
 
-    (void)state;
     assert_int_equal(chdir(t.folder), 0);
     assert_ok(postbag__db_open(&db, name, DB_CREATE, DB_NORMAL, 0));
     postbag__db_close(&db);
@@ -109,22 +107,20 @@ static void test_db_open_does_not_parse_the_path_as_a_uri(void **state)
     free(before);
 }
 
-static void test_db_open_without_wal_is_refused(void **state)
+CASE(test_db_open_without_wal_is_refused)
 {
     struct db db;
 
-    (void)state;
     assert_int_equal(postbag__db_open(&db, ":memory:", DB_CREATE, DB_NORMAL, 0),
         POSTBAG_ESTORAGE);
     assert_has(db.fault.text, "WAL");
     postbag__db_close(&db);
 }
 
-static void test_db_open_of_another_encoding_is_refused(void **state)
+CASE(test_db_open_of_another_encoding_is_refused)
 {
     struct db db;
 
-    (void)state;
     make_file("PRAGMA encoding='UTF-16le'; CREATE TABLE app(v)");
     for (int mode = DB_READ; mode <= DB_CREATE; mode++) {
         assert_int_equal(
@@ -134,23 +130,21 @@ static void test_db_open_of_another_encoding_is_refused(void **state)
     }
 }
 
-static void test_db_open_reports_a_text_file_as_corrupt(void **state)
+CASE(test_db_open_reports_a_text_file_as_corrupt)
 {
     static const char text[4096] = "This is no database, but a long text.";
     FILE *f = fopen(t.path, "w");
 
-    (void)state;
     assert_non_null(f);
     assert_int_equal(fwrite(text, 1, sizeof(text), f), sizeof(text));
     assert_int_equal(fclose(f), 0);
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_ECORRUPT);
 }
 
-static void test_db_open_sets_pragmas_and_defensive_mode(void **state)
+CASE(test_db_open_sets_pragmas_and_defensive_mode)
 {
     struct db db;
 
-    (void)state;
     assert_ok(try_open(DB_CREATE, &db));
     assert_int_equal(pragma(&db, "trusted_schema"), 1);
     assert_int_equal(pragma(&db, "wal_autocheckpoint"), 0);
@@ -180,7 +174,7 @@ static int add_same(sqlite3 *app, char **error, const void *api)
         SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, same, NULL, NULL);
 }
 
-static void test_db_open_accepts_the_functions_of_the_application(void **state)
+CASE(test_db_open_accepts_the_functions_of_the_application)
 {
     static const char schema[] =
         "CREATE TABLE t(d CHECK (json_valid(d)), e AS (same(d)));"
@@ -190,7 +184,6 @@ static void test_db_open_accepts_the_functions_of_the_application(void **state)
     sqlite3 *app;
     struct db db;
 
-    (void)state;
     assert_ok(sqlite3_auto_extension((void (*)(void))add_same));
     assert_ok(sqlite3_open(t.path, &app));
     assert_ok(sqlite3_exec(app, schema, NULL, NULL, NULL));
@@ -204,13 +197,12 @@ static void test_db_open_accepts_the_functions_of_the_application(void **state)
     sqlite3_reset_auto_extension();
 }
 
-static void test_db_open_path_is_that_of_the_real_file(void **state)
+CASE(test_db_open_path_is_that_of_the_real_file)
 {
     char link[sizeof(t.folder) + 8];
     char real[PATH_MAX];
     struct db db;
 
-    (void)state;
     (void)snprintf(link, sizeof(link), "%s/link", t.folder);
     assert_ok(open_and_close(DB_CREATE));
     assert_int_equal(symlink(t.path, link), 0);
@@ -220,23 +212,21 @@ static void test_db_open_path_is_that_of_the_real_file(void **state)
     postbag__db_close(&db);
 }
 
-static void test_db_open_with_full_syncs_each_commit(void **state)
+CASE(test_db_open_with_full_syncs_each_commit)
 {
     struct db db;
 
-    (void)state;
     assert_ok(postbag__db_open(&db, t.path, DB_CREATE, DB_FULL, 0));
     assert_int_equal(pragma(&db, "synchronous"), DB_FULL);
     postbag__db_close(&db);
 }
 
 /* Allocating the WAL again would wear the flash. */
-static void test_db_open_keeps_the_wal_file(void **state)
+CASE(test_db_open_keeps_the_wal_file)
 {
     char wal[200];
     struct db db;
 
-    (void)state;
     (void)snprintf(wal, sizeof(wal), "%s-wal", t.path);
     assert_ok(try_open(DB_CREATE, &db));
     assert_ok(postbag__exec(&db, "CREATE TABLE x(a)"));
@@ -244,11 +234,10 @@ static void test_db_open_keeps_the_wal_file(void **state)
     assert_int_equal(access(wal, F_OK), 0);
 }
 
-static void test_db_open_gives_up_on_a_lock_in_time(void **state)
+CASE(test_db_open_gives_up_on_a_lock_in_time)
 {
     struct db db;
 
-    (void)state;
     make_file("PRAGMA journal_mode=WAL; CREATE TABLE x(a)");
     assert_ok(postbag__db_open(&db, t.path, DB_WRITE, DB_NORMAL, 10));
     sql_run(t.app, "BEGIN IMMEDIATE");
@@ -259,7 +248,7 @@ static void test_db_open_gives_up_on_a_lock_in_time(void **state)
     postbag__db_close(&db);
 }
 
-static void test_db_borrow_takes_wal_and_utf8_only(void **state)
+CASE(test_db_borrow_takes_wal_and_utf8_only)
 {
     static const struct {
         const char *sql, *part;
@@ -271,7 +260,6 @@ static void test_db_borrow_takes_wal_and_utf8_only(void **state)
         {"PRAGMA journal_mode=WAL", "", POSTBAG_OK},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         struct tempdb other;
         struct db db;
@@ -287,7 +275,7 @@ static void test_db_borrow_takes_wal_and_utf8_only(void **state)
     }
 }
 
-static void test_db_checkpoint_safety_depends_on_the_version(void **state)
+CASE(test_db_checkpoint_safety_depends_on_the_version)
 {
     static const struct {
         int version, is_sound;
@@ -308,15 +296,13 @@ static void test_db_checkpoint_safety_depends_on_the_version(void **state)
         {3053000, 1},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_int_equal(
             postbag__db_checkpoint_is_sound(all[i].version), all[i].is_sound);
 }
 
-static void test_db_library_version_is_the_runtime_version(void **state)
+CASE(test_db_library_version_is_the_runtime_version)
 {
-    (void)state;
     assert_ok(postbag__db_library_check(NULL));
     assert_int_equal(
         postbag__db_library_version(), sqlite3_libversion_number());
@@ -324,24 +310,5 @@ static void test_db_library_version_is_the_runtime_version(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_db_open_creates_a_file_only_with_db_create),
-        TEST_IN(test_db_open_puts_the_database_into_wal_mode),
-        TEST_IN(test_db_open_keeps_a_foreign_files_journal_mode),
-        TEST_IN(test_db_open_does_not_parse_the_path_as_a_uri),
-        TEST_IN(test_db_open_without_wal_is_refused),
-        TEST_IN(test_db_open_of_another_encoding_is_refused),
-        TEST_IN(test_db_open_reports_a_text_file_as_corrupt),
-        TEST_IN(test_db_open_sets_pragmas_and_defensive_mode),
-        TEST_IN(test_db_open_accepts_the_functions_of_the_application),
-        TEST_IN(test_db_open_path_is_that_of_the_real_file),
-        TEST_IN(test_db_open_with_full_syncs_each_commit),
-        TEST_IN(test_db_open_keeps_the_wal_file),
-        TEST_IN(test_db_open_gives_up_on_a_lock_in_time),
-        TEST_IN(test_db_borrow_takes_wal_and_utf8_only),
-        TEST_IN(test_db_checkpoint_safety_depends_on_the_version),
-        TEST_IN(test_db_library_version_is_the_runtime_version),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

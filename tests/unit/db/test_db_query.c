@@ -6,6 +6,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(open_db, close_db, name)
+
 static struct db db;
 
 static int open_db(void **state)
@@ -35,9 +37,8 @@ static int insert(int64_t a, const char *b, const void *c, size_t len)
         SQL_TEXT(b), SQL_BLOB(c, len));
 }
 
-static void test_query_binds_each_type(void **state)
+CASE(test_query_binds_each_type)
 {
-    (void)state;
     assert_int_equal(insert(INT64_MIN, "it's", "a\0b", 3), POSTBAG_OK);
     assert_int_equal(insert(2, NULL, NULL, 0), POSTBAG_OK);
     assert_string_equal(
@@ -45,12 +46,11 @@ static void test_query_binds_each_type(void **state)
         "-9223372036854775808|'it''s'|X'610062' 2|NULL|X''");
 }
 
-static void test_query_reports_whether_a_row_was_found(void **state)
+CASE(test_query_reports_whether_a_row_was_found)
 {
     static const char sql[] = "SELECT b FROM t WHERE a = ?1";
     int64_t n = -1;
 
-    (void)state;
     sql_run(db.handle, "INSERT INTO t(a, b) VALUES (1, 10), (2, 20)");
     assert_int_equal(SQL_FIND(&db, sql, SQL_INT(3), SQL_TO(&n)), 0);
     assert_int_equal(
@@ -61,11 +61,10 @@ static void test_query_reports_whether_a_row_was_found(void **state)
     assert_int_equal(n, 20);
 }
 
-static void test_query_returns_errors_of_each_step(void **state)
+CASE(test_query_returns_errors_of_each_step)
 {
     struct stmt s;
 
-    (void)state;
     assert_int_equal(SQL_SELECT(&db, &s, "SELEKT"), POSTBAG_ESCHEMA);
     postbag__finish(&s);
     assert_int_equal(
@@ -75,11 +74,10 @@ static void test_query_returns_errors_of_each_step(void **state)
     assert_has(db.fault.text, "UNIQUE");
 }
 
-static void test_db_end_commits_only_after_success(void **state)
+CASE(test_db_end_commits_only_after_success)
 {
     static const int results[] = {POSTBAG_EFULL, 1, POSTBAG_OK};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(results); i++) {
         assert_int_equal(postbag__begin(&db, DB_NORMAL), POSTBAG_OK);
         assert_int_equal(insert(results[i], "", "", 0), POSTBAG_OK);
@@ -89,16 +87,7 @@ static void test_db_end_commits_only_after_success(void **state)
     assert_string_equal(sql_text(db.handle, "SELECT a FROM t"), "0");
 }
 
-#define WITH_DB(test) cmocka_unit_test_setup_teardown(test, open_db, close_db)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        WITH_DB(test_query_binds_each_type),
-        WITH_DB(test_query_reports_whether_a_row_was_found),
-        WITH_DB(test_query_returns_errors_of_each_step),
-        WITH_DB(test_db_end_commits_only_after_success),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 enum { REGION = 32768 };
 
 struct world {
@@ -72,20 +74,16 @@ static int open_files(void)
     return n;
 }
 
-static void test_shm_has_its_blocks_after_open(void **state)
+CASE(test_shm_has_its_blocks_after_open)
 {
-    struct world *w = *state;
-
     close_app(w);
     assert_ok(open_backed(w, DB_WRITE));
     assert_int_equal(w->sim.calls[SIM_RESERVE_PAGES], 1);
     assert_true(shm_blocks(w) >= REGION);
 }
 
-static void test_shm_without_room_is_no_space_and_leaves_nothing_open(
-    void **state)
+CASE(test_shm_without_room_is_no_space_and_leaves_nothing_open)
 {
-    struct world *w = *state;
     int before;
 
     close_app(w);
@@ -100,10 +98,8 @@ static void test_shm_without_room_is_no_space_and_leaves_nothing_open(
 }
 
 /* The database is not yet in WAL mode. */
-static void test_shm_without_room_leaves_the_journal_mode(void **state)
+CASE(test_shm_without_room_leaves_the_journal_mode)
 {
-    struct world *w = *state;
-
     (void)sql_text(w->t.app, "PRAGMA journal_mode=DELETE");
     close_app(w);
     w->sim.fails[SIM_RESERVE_PAGES] = POSTBAG_ENOSPC;
@@ -116,10 +112,8 @@ static void test_shm_without_room_leaves_the_journal_mode(void **state)
     assert_int_equal(w->sim.calls[SIM_RESERVE_PAGES], 2);
 }
 
-static void test_shm_grows_with_the_wal(void **state)
+CASE(test_shm_grows_with_the_wal)
 {
-    struct world *w = *state;
-
     assert_ok(open_backed(w, DB_WRITE));
     assert_ok(postbag__shm_back(&w->db, &w->sim.port, 4061));
     assert_int_equal(w->sim.calls[SIM_RESERVE_PAGES], 2);
@@ -134,10 +128,8 @@ static void test_shm_grows_with_the_wal(void **state)
     assert_string_equal(sql_text(w->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-static void test_shm_older_port_is_not_asked_to_reserve_pages(void **state)
+CASE(test_shm_older_port_is_not_asked_to_reserve_pages)
 {
-    struct world *w = *state;
-
     w->sim.port.struct_size = offsetof(struct postbag_port, reserve_pages);
     assert_ok(open_backed(w, DB_WRITE));
     assert_int_equal(w->sim.calls[SIM_RESERVE_PAGES], 0);
@@ -146,17 +138,14 @@ static void test_shm_older_port_is_not_asked_to_reserve_pages(void **state)
     assert_ok(postbag__shm_back(&w->db, &w->sim.port, 0));
 }
 
-static void test_shm_other_errors_are_left_to_sqlite(void **state)
+CASE(test_shm_other_errors_are_left_to_sqlite)
 {
-    struct world *w = *state;
-
     w->sim.fails[SIM_RESERVE_PAGES] = POSTBAG_EIO;
     assert_ok(open_backed(w, DB_WRITE));
 }
 
-static void test_open_reports_a_lack_of_inodes(void **state)
+CASE(test_open_reports_a_lack_of_inodes)
 {
-    struct world *w = *state;
     struct db db;
 
     w->sim.room.free_files = 0;
@@ -172,19 +161,7 @@ static void test_open_reports_a_lack_of_inodes(void **state)
         POSTBAG_EIO);
 }
 
-#define WORLD(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        WORLD(test_shm_has_its_blocks_after_open),
-        WORLD(test_shm_without_room_is_no_space_and_leaves_nothing_open),
-        WORLD(test_shm_without_room_leaves_the_journal_mode),
-        WORLD(test_shm_grows_with_the_wal),
-        WORLD(test_shm_older_port_is_not_asked_to_reserve_pages),
-        WORLD(test_shm_other_errors_are_left_to_sqlite),
-        WORLD(test_open_reports_a_lack_of_inodes),
-    };
-
-    return cmocka_run_group_tests_name("db_shm", tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 struct desk {
     struct tempdb t;
     struct db db;
@@ -66,9 +68,8 @@ static void checkpoint_all(struct desk *d)
     assert_int_equal(total, done);
 }
 
-static void test_wal_frames_count_the_written_frames(void **state)
+CASE(test_wal_frames_count_the_written_frames)
 {
-    struct desk *d = *state;
     int64_t before = frames(d);
 
     commit(d, 10);
@@ -76,9 +77,8 @@ static void test_wal_frames_count_the_written_frames(void **state)
 }
 
 /* A restarted WAL still contains old frames after the new ones. */
-static void test_wal_frames_exclude_those_before_a_restart(void **state)
+CASE(test_wal_frames_exclude_those_before_a_restart)
 {
-    struct desk *d = *state;
     int64_t bytes, again;
 
     commit(d, 50);
@@ -91,9 +91,8 @@ static void test_wal_frames_exclude_those_before_a_restart(void **state)
     assert_true(bytes > 50 * 4096);
 }
 
-static void test_wal_checkpoint_copies_up_to_the_oldest_reader(void **state)
+CASE(test_wal_checkpoint_copies_up_to_the_oldest_reader)
 {
-    struct desk *d = *state;
     struct sqlite3 *reader;
     int total = 0;
     int done = 0;
@@ -111,9 +110,8 @@ static void test_wal_checkpoint_copies_up_to_the_oldest_reader(void **state)
     checkpoint_all(d);
 }
 
-static void test_wal_pin_holds_its_snapshot(void **state)
+CASE(test_wal_pin_holds_its_snapshot)
 {
-    struct desk *d = *state;
     struct db other;
     int64_t before, now;
     int total, done;
@@ -133,18 +131,15 @@ static void test_wal_pin_holds_its_snapshot(void **state)
     postbag__db_close(&other);
 }
 
-static void test_wal_pin_without_our_tables_leaves_nothing_open(void **state)
+CASE(test_wal_pin_without_our_tables_leaves_nothing_open)
 {
-    struct desk *d = *state;
-
     sql_run(d->t.app, "DROP VIEW outbox_status; DROP TABLE outbox_meta");
     assert_int_equal(postbag__pin(&d->db), POSTBAG_ESCHEMA);
     assert_int_equal(postbag__in_transaction(&d->db), 0);
 }
 
-static void test_wal_sync_works_before_and_after_the_first_read(void **state)
+CASE(test_wal_sync_works_before_and_after_the_first_read)
 {
-    struct desk *d = *state;
     struct db fresh;
 
     assert_ok(postbag__db_open(&fresh, d->t.path, DB_WRITE, DB_NORMAL, 0));
@@ -157,14 +152,5 @@ static void test_wal_sync_works_before_and_after_the_first_read(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_wal_frames_count_the_written_frames),
-        TEST_IN(test_wal_frames_exclude_those_before_a_restart),
-        TEST_IN(test_wal_checkpoint_copies_up_to_the_oldest_reader),
-        TEST_IN(test_wal_pin_holds_its_snapshot),
-        TEST_IN(test_wal_pin_without_our_tables_leaves_nothing_open),
-        TEST_IN(test_wal_sync_works_before_and_after_the_first_read),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

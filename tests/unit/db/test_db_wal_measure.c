@@ -7,6 +7,8 @@
 #include "postbag/linux.h"
 #include "store_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static int set_up(void **state)
 {
     sql_run(world_open(state)->t.app, "PRAGMA wal_autocheckpoint = 0");
@@ -56,10 +58,9 @@ static int64_t true_frames(struct sqlite3 *app)
 
 /* ---- frames and bytes ---- */
 
-static void test_wal_measure_frames_are_those_that_sqlite_counts(void **state)
+CASE(test_wal_measure_frames_are_those_that_sqlite_counts)
 {
     static const int counts[] = {1, 2, 3, 7, 20, 100, 5};
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(counts); i++) {
         int64_t ours;
@@ -73,11 +74,10 @@ static void test_wal_measure_frames_are_those_that_sqlite_counts(void **state)
     }
 }
 
-static void test_wal_measure_frames_of_any_page_size(void **state)
+PLAIN_CASE(test_wal_measure_frames_of_any_page_size)
 {
     static const int sizes[] = {512, 1024, 4096, 65536};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(sizes); i++) {
         struct tempdb t;
         struct db db;
@@ -96,13 +96,12 @@ static void test_wal_measure_frames_of_any_page_size(void **state)
     }
 }
 
-static void test_wal_measure_is_zero_without_a_wal(void **state)
+PLAIN_CASE(test_wal_measure_is_zero_without_a_wal)
 {
     sqlite3 *memory;
     struct db db = {0};
     int64_t size = -1;
 
-    (void)state;
     assert_int_equal(sqlite3_open(":memory:", &memory), SQLITE_OK);
     db.handle = memory;
     assert_int_equal(frames(&db), 0);
@@ -111,9 +110,8 @@ static void test_wal_measure_is_zero_without_a_wal(void **state)
     assert_int_equal(sqlite3_close(memory), SQLITE_OK);
 }
 
-static void test_wal_measure_bytes_are_the_size_of_the_file(void **state)
+CASE(test_wal_measure_bytes_are_the_size_of_the_file)
 {
-    struct world *w = *state;
     char path[sizeof(w->t.path) + 4];
     struct stat file;
     int64_t size;
@@ -135,8 +133,8 @@ static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
 }
 
 /* SQLite's xFileSize would also query the WAL's timestamps. */
-static void test_wal_measure_with_a_guard_takes_the_size_from_the_port(
-    void **state)
+CASE_WITH(set_up, tear_down,
+    test_wal_measure_with_a_guard_takes_the_size_from_the_port)
 {
     struct world *w = *state;
     sqlite3_file *wal = postbag__db_wal(&w->db);
@@ -158,7 +156,7 @@ static void test_wal_measure_with_a_guard_takes_the_size_from_the_port(
     wal->pMethods = real;
 }
 
-static void test_wal_measure_with_an_older_port(void **state)
+CASE_WITH(set_up, tear_down, test_wal_measure_with_an_older_port)
 {
     struct world *w = *state;
 
@@ -194,20 +192,18 @@ static void count_syncs(struct db *db, sqlite3_io_methods *methods)
     sync_rc = SQLITE_OK;
 }
 
-static void test_sync_wal_syncs_it_once(void **state)
+CASE(test_sync_wal_syncs_it_once)
 {
     static sqlite3_io_methods methods;
-    struct world *w = *state;
 
     count_syncs(&w->db, &methods);
     assert_ok(postbag__sync_wal(&w->db));
     assert_int_equal(syncs, 1);
 }
 
-static void test_sync_wal_that_fails_is_an_error(void **state)
+CASE(test_sync_wal_that_fails_is_an_error)
 {
     static sqlite3_io_methods methods;
-    struct world *w = *state;
 
     count_syncs(&w->db, &methods);
     sync_rc = SQLITE_IOERR_FSYNC;
@@ -215,22 +211,20 @@ static void test_sync_wal_that_fails_is_an_error(void **state)
     assert_int_equal(w->db.fault.cause, SQLITE_IOERR_FSYNC);
 }
 
-static void test_sync_wal_without_one_has_nothing_to_do(void **state)
+PLAIN_CASE(test_sync_wal_without_one_has_nothing_to_do)
 {
     sqlite3 *memory;
     struct db db = {0};
 
-    (void)state;
     assert_int_equal(sqlite3_open(":memory:", &memory), SQLITE_OK);
     db.handle = memory;
     assert_ok(postbag__sync_wal(&db));
     assert_int_equal(sqlite3_close(memory), SQLITE_OK);
 }
 
-static void test_sync_full_commit_syncs_and_normal_does_not(void **state)
+CASE(test_sync_full_commit_syncs_and_normal_does_not)
 {
     static sqlite3_io_methods methods;
-    struct world *w = *state;
 
     /* The first write may sync the WAL's header, so do it before counting. */
     put(w->db.handle, 1);
@@ -247,18 +241,5 @@ static void test_sync_full_commit_syncs_and_normal_does_not(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_wal_measure_frames_are_those_that_sqlite_counts),
-        cmocka_unit_test(test_wal_measure_frames_of_any_page_size),
-        cmocka_unit_test(test_wal_measure_is_zero_without_a_wal),
-        TEST_IN(test_wal_measure_bytes_are_the_size_of_the_file),
-        TEST_IN(test_wal_measure_with_a_guard_takes_the_size_from_the_port),
-        TEST_IN(test_wal_measure_with_an_older_port),
-        TEST_IN(test_sync_wal_syncs_it_once),
-        TEST_IN(test_sync_wal_that_fails_is_an_error),
-        cmocka_unit_test(test_sync_wal_without_one_has_nothing_to_do),
-        TEST_IN(test_sync_full_commit_syncs_and_normal_does_not),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 #include "reset_bug.h"
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { WAL_READ_LOCK_0 = 3 }; /* SQLite's file format, WAL index */
 
 /* Called once, when a checkpoint has begun and is about to copy. */
@@ -24,9 +26,8 @@ static int shm_lock(sqlite3_file *file, int offset, int n, int flags)
 
 /* Another copy of SQLite in the process has its own VFSs.  An unregistered VFS
  * looks the same. */
-static void test_connection_of_another_sqlite_copy_is_refused(void **state)
+CASE(test_connection_of_another_sqlite_copy_is_refused)
 {
-    struct bench *b = *state;
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);
     struct sqlite3 *app = NULL;
     struct db db;
@@ -71,9 +72,8 @@ static void step_relay(struct bench *b)
 
 /* The WAL may restart after another program's checkpoint has begun.  Only the
  * old pin keeps that checkpoint from copying. */
-static void test_pin_stays_while_a_foreign_checkpoint_runs(void **state)
+CASE(test_pin_stays_while_a_foreign_checkpoint_runs)
 {
-    struct bench *b = *state;
     int64_t copied;
 
     start_and_fill_wal(b, step_relay);
@@ -91,10 +91,8 @@ static void assert_locked(struct bench *b)
 }
 
 /* A commit during the relay's checkpoint could restart the WAL. */
-static void test_checkpoint_holds_the_write_lock(void **state)
+CASE(test_checkpoint_holds_the_write_lock)
 {
-    struct bench *b = *state;
-
     start_and_fill_wal(b, assert_locked);
     (void)sqlite3_busy_timeout(b->w.t.app, 0);
     relay_run_ms(&b->r, 1000);
@@ -104,13 +102,7 @@ static void test_checkpoint_holds_the_write_lock(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_connection_of_another_sqlite_copy_is_refused),
-        BENCH(test_pin_stays_while_a_foreign_checkpoint_runs),
-        BENCH(test_checkpoint_holds_the_write_lock),
-    };
-
     hooked_db.hooks.xShmLock = shm_lock;
     install_hooked_vfs();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct post *p, name)
+
 enum { POLL_MS = 5000, NOW = 1000000 };
 
 struct post {
@@ -74,15 +76,13 @@ static int wake_ups(struct post *p, int64_t ms)
     return count;
 }
 
-static void test_watch_idle_wakes_for_the_safety_poll_only(void **state)
+CASE(test_watch_idle_wakes_for_the_safety_poll_only)
 {
-    assert_int_equal(wake_ups(*state, 3600 * 1000), 3600 * 1000 / POLL_MS);
+    assert_int_equal(wake_ups(p, 3600 * 1000), 3600 * 1000 / POLL_MS);
 }
 
-static void test_watch_poll_finds_a_commit_without_an_event(void **state)
+CASE(test_watch_poll_finds_a_commit_without_an_event)
 {
-    struct post *p = *state;
-
     commit(p);
     assert_int_equal(step(p, 0), 0);
     p->now_us = postbag__watch_deadline(&p->w);
@@ -91,10 +91,8 @@ static void test_watch_poll_finds_a_commit_without_an_event(void **state)
     assert_int_equal(step(p, 0), 0);
 }
 
-static void test_watch_wake_up_causes_one_immediate_check(void **state)
+CASE(test_watch_wake_up_causes_one_immediate_check)
 {
-    struct post *p = *state;
-
     commit(p);
     p->now_us += 10;
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);
@@ -103,9 +101,8 @@ static void test_watch_wake_up_causes_one_immediate_check(void **state)
 }
 
 /* The file event comes with the write, but the commit is visible only later. */
-static void test_watch_event_searches_until_the_commit_is_seen(void **state)
+CASE(test_watch_event_searches_until_the_commit_is_seen)
 {
-    struct post *p = *state;
     int looks = 0;
 
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 0);
@@ -124,10 +121,8 @@ static void test_watch_event_searches_until_the_commit_is_seen(void **state)
         postbag__watch_deadline(&p->w), p->now_us + POLL_MS * 1000);
 }
 
-static void test_watch_event_without_a_commit_ends_after_a_second(void **state)
+CASE(test_watch_event_without_a_commit_ends_after_a_second)
 {
-    struct post *p = *state;
-
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 0);
     assert_in_range(wake_ups(p, 1100), 15, 22);
     assert_int_equal(wake_ups(p, POLL_MS - 200), 0);
@@ -135,20 +130,16 @@ static void test_watch_event_without_a_commit_ends_after_a_second(void **state)
 }
 
 /* An event that comes with a commit may belong to the next one. */
-static void test_watch_event_beside_a_commit_keeps_searching(void **state)
+CASE(test_watch_event_beside_a_commit_keeps_searching)
 {
-    struct post *p = *state;
-
     commit(p);
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 1);
     assert_int_equal(postbag__watch_deadline(&p->w) - p->now_us, 200);
 }
 
 /* The guard provides the WAL index. */
-static void test_watch_event_of_a_visible_commit_needs_no_search(void **state)
+CASE(test_watch_event_of_a_visible_commit_needs_no_search)
 {
-    struct post *p = *state;
-
     assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
     commit(p);
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 1);
@@ -198,10 +189,8 @@ static void assert_found_at_the_first_poll(struct post *p, const char *sql)
     assert_int_equal(wake_ups(p, POLL_MS - 1), 0);
 }
 
-static void test_watch_searches_while_a_commit_is_synced(void **state)
+CASE(test_watch_searches_while_a_commit_is_synced)
 {
-    struct post *p = *state;
-
     assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
     sql_run(p->t.app, "PRAGMA synchronous = FULL; PRAGMA cache_size = 2");
     commit(p);
@@ -219,10 +208,8 @@ static void test_watch_searches_while_a_commit_is_synced(void **state)
     assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (2)");
 }
 
-static void test_watch_ignores_its_own_commits(void **state)
+CASE(test_watch_ignores_its_own_commits)
 {
-    struct post *p = *state;
-
     assert_ok(postbag__begin(&p->db, DB_NORMAL));
     assert_ok(
         postbag__exec(&p->db, "UPDATE outbox_dest SET epoch = epoch + 1"));
@@ -230,10 +217,8 @@ static void test_watch_ignores_its_own_commits(void **state)
     assert_int_equal(step(p, POSTBAG_WOKEN), 0);
 }
 
-static void test_watch_reports_a_change_again_after_forget(void **state)
+CASE(test_watch_reports_a_change_again_after_forget)
 {
-    struct post *p = *state;
-
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);
     postbag__watch_forget(&p->w, p->now_us + 100);
@@ -245,18 +230,5 @@ static void test_watch_reports_a_change_again_after_forget(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_watch_idle_wakes_for_the_safety_poll_only),
-        TEST_IN(test_watch_poll_finds_a_commit_without_an_event),
-        TEST_IN(test_watch_wake_up_causes_one_immediate_check),
-        TEST_IN(test_watch_event_searches_until_the_commit_is_seen),
-        TEST_IN(test_watch_event_without_a_commit_ends_after_a_second),
-        TEST_IN(test_watch_event_beside_a_commit_keeps_searching),
-        TEST_IN(test_watch_event_of_a_visible_commit_needs_no_search),
-        TEST_IN(test_watch_searches_while_a_commit_is_synced),
-        TEST_IN(test_watch_ignores_its_own_commits),
-        TEST_IN(test_watch_reports_a_change_again_after_forget),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

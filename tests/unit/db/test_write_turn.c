@@ -10,6 +10,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *f, name)
+
 enum { OWN_WAIT_MS = 3, TURN_WAIT_MS = 7 };
 
 struct fixture {
@@ -76,10 +78,8 @@ static void assert_ended(struct fixture *f, int committed_rows)
         sql_get(f->t.app, "SELECT count(*) FROM item"), committed_rows);
 }
 
-static void test_turn_holds_gate_and_write_lock_until_its_commit(void **state)
+CASE(test_turn_holds_gate_and_write_lock_until_its_commit)
 {
-    struct fixture *f = *state;
-
     assert_ok(begin(f, TURN_WAIT_MS));
     assert_int_equal(f->sim.open_gates, 1);
     assert_int_equal(f->db.busy_ms, TURN_WAIT_MS);
@@ -90,20 +90,16 @@ static void test_turn_holds_gate_and_write_lock_until_its_commit(void **state)
     assert_ended(f, 1);
 }
 
-static void test_turn_without_a_lock_wait_uses_the_connections(void **state)
+CASE(test_turn_without_a_lock_wait_uses_the_connections)
 {
-    struct fixture *f = *state;
-
     assert_ok(begin(f, 0));
     assert_int_equal(f->db.busy_ms, OWN_WAIT_MS);
     assert_ok(end(f, POSTBAG_OK));
     assert_ended(f, 0);
 }
 
-static void test_callers_error_rolls_back_and_is_returned(void **state)
+CASE(test_callers_error_rolls_back_and_is_returned)
 {
-    struct fixture *f = *state;
-
     assert_ok(begin(f, TURN_WAIT_MS));
     insert(f);
     assert_int_equal(end(f, POSTBAG_EFENCED), POSTBAG_EFENCED);
@@ -111,10 +107,8 @@ static void test_callers_error_rolls_back_and_is_returned(void **state)
 }
 
 /* SQLite leaves the transaction open when a deferred constraint fails. */
-static void test_failed_commit_holds_nothing(void **state)
+CASE(test_failed_commit_holds_nothing)
 {
-    struct fixture *f = *state;
-
     assert_ok(postbag__exec(&f->db,
         "PRAGMA foreign_keys = ON; CREATE TABLE node(id INTEGER PRIMARY KEY,"
         " parent REFERENCES node DEFERRABLE INITIALLY DEFERRED)"));
@@ -125,10 +119,8 @@ static void test_failed_commit_holds_nothing(void **state)
     assert_ended(f, 0);
 }
 
-static void test_busy_write_lock_holds_nothing(void **state)
+CASE(test_busy_write_lock_holds_nothing)
 {
-    struct fixture *f = *state;
-
     sql_run(f->t.app, "BEGIN IMMEDIATE");
     assert_int_equal(begin(f, TURN_WAIT_MS), POSTBAG_EBUSY);
     assert_int_equal(f->sim.open_gates, 0);
@@ -137,10 +129,8 @@ static void test_busy_write_lock_holds_nothing(void **state)
     assert_ended(f, 0);
 }
 
-static void test_busy_gate_stays_with_its_holder(void **state)
+CASE(test_busy_gate_stays_with_its_holder)
 {
-    struct fixture *f = *state;
-
     assert_ok(postbag__gate_enter(&f->shared, 0));
     assert_int_equal(begin(f, TURN_WAIT_MS), POSTBAG_EBUSY);
     assert_has(f->db.fault.text, "waiting for another writer");
@@ -155,12 +145,11 @@ static void pass_40_ms(void *sim)
     sim_pass_ms(sim, 40);
 }
 
-static void test_time_at_the_gate_shortens_the_lock_wait(void **state)
+CASE(test_time_at_the_gate_shortens_the_lock_wait)
 {
     static const struct {
         uint32_t limit_ms, left_ms;
     } cases[] = {{100, 60}, {40, 0}, {30, 0}};
-    struct fixture *f = *state;
 
     for (size_t i = 0; i < COUNT(cases); i++) {
         f->sim.at_gate = pass_40_ms;
@@ -172,10 +161,8 @@ static void test_time_at_the_gate_shortens_the_lock_wait(void **state)
     }
 }
 
-static void test_release_rolls_back_only_the_open_transaction(void **state)
+CASE(test_release_rolls_back_only_the_open_transaction)
 {
-    struct fixture *f = *state;
-
     assert_ok(postbag__turn_take(&f->db, &f->shared, 0, TURN_WAIT_MS));
     assert_ok(postbag__begin(&f->db, DB_NORMAL));
     insert(f);
@@ -187,10 +174,8 @@ static void test_release_rolls_back_only_the_open_transaction(void **state)
     assert_ended(f, 1);
 }
 
-static void test_turn_works_without_an_engine(void **state)
+CASE(test_turn_works_without_an_engine)
 {
-    struct fixture *f = *state;
-
     assert_ok(postbag__turn_begin_within(&f->db, NULL, DB_FULL, TURN_WAIT_MS));
     assert_int_equal(f->db.busy_ms, TURN_WAIT_MS);
     insert(f);
@@ -200,17 +185,5 @@ static void test_turn_works_without_an_engine(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_turn_holds_gate_and_write_lock_until_its_commit),
-        TEST_IN(test_turn_without_a_lock_wait_uses_the_connections),
-        TEST_IN(test_callers_error_rolls_back_and_is_returned),
-        TEST_IN(test_failed_commit_holds_nothing),
-        TEST_IN(test_busy_write_lock_holds_nothing),
-        TEST_IN(test_busy_gate_stays_with_its_holder),
-        TEST_IN(test_time_at_the_gate_shortens_the_lock_wait),
-        TEST_IN(test_release_rolls_back_only_the_open_transaction),
-        TEST_IN(test_turn_works_without_an_engine),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* Tests when free space is measured, and the trigger that refuses plain SQL. */
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { MIN_FREE_BYTES = 8000, IDLE_PERIOD_MS = 4000 };
 
 static struct relay *start_idle(struct bench *b)
@@ -13,9 +15,8 @@ static struct relay *start_idle(struct bench *b)
 
 /* ---- measuring ---- */
 
-static void test_idle_relay_measures_without_a_write_or_wake_up(void **state)
+CASE(test_idle_relay_measures_without_a_write_or_wake_up)
 {
-    struct bench *b = *state;
     struct relay *r = start_idle(b);
     int64_t commits;
 
@@ -31,10 +32,8 @@ static void test_idle_relay_measures_without_a_write_or_wake_up(void **state)
     assert_int_equal(commit_count(b), commits);
 }
 
-static void test_burst_of_commits_is_measured_once(void **state)
+CASE(test_burst_of_commits_is_measured_once)
 {
-    struct bench *b = *state;
-
     (void)start_idle(b);
     b->w.sim.calls[SIM_ROOM] = 0;
     commit_and_step(b, 100);
@@ -50,9 +49,8 @@ static void assert_trigger_follows(struct bench *b)
     assert_true(refuses_all_sql(b));
 }
 
-static void test_space_is_measured_after_the_file_has_grown(void **state)
+CASE(test_space_is_measured_after_the_file_has_grown)
 {
-    struct bench *b = *state;
     int64_t before;
 
     (void)start_idle(b);
@@ -63,9 +61,8 @@ static void test_space_is_measured_after_the_file_has_grown(void **state)
     assert_trigger_follows(b);
 }
 
-static void test_space_is_measured_after_the_shm_has_grown(void **state)
+CASE(test_space_is_measured_after_the_shm_has_grown)
 {
-    struct bench *b = *state;
     int64_t bytes;
     int64_t shm_bytes;
 
@@ -83,9 +80,8 @@ static void test_space_is_measured_after_the_shm_has_grown(void **state)
 }
 
 /* The second commit comes too soon for a measurement, and is the last. */
-static void test_skipped_measurement_is_done_later(void **state)
+CASE(test_skipped_measurement_is_done_later)
 {
-    struct bench *b = *state;
     struct relay *r = start_idle(b);
 
     assert_int_equal(plain_put(b), SQLITE_OK);
@@ -111,10 +107,8 @@ static void start_and_fill_disk(struct bench *b)
     assert_has(sqlite3_errmsg(b->w.t.app), "min_free_bytes");
 }
 
-static void test_trigger_stays_until_an_eighth_more_is_free(void **state)
+CASE(test_trigger_stays_until_an_eighth_more_is_free)
 {
-    struct bench *b = *state;
-
     start_and_fill_disk(b);
     b->w.sim.room.free_bytes = 9000;
     relay_idle_ms(&b->r, 2000);
@@ -125,9 +119,8 @@ static void test_trigger_stays_until_an_eighth_more_is_free(void **state)
     assert_int_equal(b->r.errors, 0);
 }
 
-static void test_trigger_follows_other_programs_while_idle(void **state)
+CASE(test_trigger_follows_other_programs_while_idle)
 {
-    struct bench *b = *state;
     struct relay *r = start_idle(b);
 
     for (int i = 0; i < 2; i++) {
@@ -144,9 +137,8 @@ static void test_trigger_follows_other_programs_while_idle(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_idle_relay_does_not_write_to_a_full_disk(void **state)
+CASE(test_idle_relay_does_not_write_to_a_full_disk)
 {
-    struct bench *b = *state;
     int64_t commits;
 
     start_and_fill_disk(b);
@@ -159,10 +151,8 @@ static void test_idle_relay_does_not_write_to_a_full_disk(void **state)
 }
 
 /* Without a relay, nothing would remove it when space comes back. */
-static void test_clean_stop_removes_the_trigger(void **state)
+CASE(test_clean_stop_removes_the_trigger)
 {
-    struct bench *b = *state;
-
     start_and_fill_disk(b);
     relay_close(&b->r);
     assert_int_equal(plain_put(b), SQLITE_OK);
@@ -178,19 +168,15 @@ static void assert_next_relay_removes_trigger(struct bench *b)
     assert_int_equal(plain_put(b), SQLITE_OK);
 }
 
-static void test_trigger_of_a_killed_relay_is_removed(void **state)
+CASE(test_trigger_of_a_killed_relay_is_removed)
 {
-    struct bench *b = *state;
-
     start_and_fill_disk(b);
     relay_kill(&b->r);
     assert_next_relay_removes_trigger(b);
 }
 
-static void test_trigger_left_by_a_locked_out_stop_is_removed(void **state)
+CASE(test_trigger_left_by_a_locked_out_stop_is_removed)
 {
-    struct bench *b = *state;
-
     start_and_fill_disk(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
     relay_close(&b->r);
@@ -198,9 +184,8 @@ static void test_trigger_left_by_a_locked_out_stop_is_removed(void **state)
     assert_next_relay_removes_trigger(b);
 }
 
-static void test_trigger_is_installed_soon_after_a_held_lock(void **state)
+CASE(test_trigger_is_installed_soon_after_a_held_lock)
 {
-    struct bench *b = *state;
     struct relay *r = start_idle(b);
 
     b->w.sim.room.free_bytes = 0;
@@ -223,37 +208,18 @@ static int is_full_despite_free_pages(struct bench *b)
     return refuses_all_sql(b);
 }
 
-static void test_free_pages_keep_the_trigger_away(void **state)
+CASE(test_free_pages_keep_the_trigger_away)
 {
-    assert_false(is_full_despite_free_pages(*state));
+    assert_false(is_full_despite_free_pages(b));
 }
 
-static void test_free_pages_are_no_room_with_copy_on_write(void **state)
+CASE(test_free_pages_are_no_room_with_copy_on_write)
 {
-    struct bench *b = *state;
-
     b->w.sim.is_copy_on_write = 1;
     assert_true(is_full_despite_free_pages(b));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_idle_relay_measures_without_a_write_or_wake_up),
-        BENCH(test_burst_of_commits_is_measured_once),
-        BENCH(test_space_is_measured_after_the_file_has_grown),
-        BENCH(test_space_is_measured_after_the_shm_has_grown),
-        BENCH(test_skipped_measurement_is_done_later),
-        BENCH(test_trigger_stays_until_an_eighth_more_is_free),
-        BENCH(test_trigger_follows_other_programs_while_idle),
-        BENCH(test_idle_relay_does_not_write_to_a_full_disk),
-        BENCH(test_clean_stop_removes_the_trigger),
-        BENCH(test_trigger_of_a_killed_relay_is_removed),
-        BENCH(test_trigger_left_by_a_locked_out_stop_is_removed),
-        BENCH(test_trigger_is_installed_soon_after_a_held_lock),
-        BENCH(test_free_pages_keep_the_trigger_away),
-        BENCH(test_free_pages_are_no_room_with_copy_on_write),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,6 +9,8 @@
 #include "outbox/writer.h"
 #include "store_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *d, name)
+
 static struct room room;
 
 static int set_up(void **state)
@@ -32,9 +34,8 @@ static int check(struct world *d)
     return postbag__room_check(&room, d->sim.mono_us, 0, 0);
 }
 
-static void test_room_limit_is_stored_once(void **state)
+CASE(test_room_limit_is_stored_once)
 {
-    struct world *d = *state;
     uint32_t before = d->db.commits;
 
     assert_ok(postbag__room_set(&d->db, 262144)); /* the option's default */
@@ -51,20 +52,16 @@ static void test_room_limit_is_stored_once(void **state)
     assert_int_equal(d->db.commits, before + 2);
 }
 
-static void test_room_limit_that_cannot_be_stored_is_an_error(void **state)
+CASE(test_room_limit_that_cannot_be_stored_is_an_error)
 {
-    struct world *d = *state;
-
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     assert_int_equal(postbag__room_set(&d->db, 5), POSTBAG_EBUSY);
     sql_run(d->t.app, "COMMIT");
     assert_ok(postbag__room_set(&d->db, 5));
 }
 
-static void test_room_at_the_limit_is_full(void **state)
+CASE(test_room_at_the_limit_is_full)
 {
-    struct world *d = *state;
-
     assert_ok(postbag__room_set(&d->db, 1000));
     d->sim.room.free_bytes = 1001;
     assert_ok(check(d));
@@ -79,10 +76,8 @@ static void test_room_at_the_limit_is_full(void **state)
     assert_ok(check(d));
 }
 
-static void test_room_is_measured_every_10_ms_while_ample(void **state)
+CASE(test_room_is_measured_every_10_ms_while_ample)
 {
-    struct world *d = *state;
-
     assert_ok(postbag__room_set(&d->db, 1000));
     for (int i = 0; i < 1000; i++) {
         assert_ok(check(d));
@@ -91,10 +86,8 @@ static void test_room_is_measured_every_10_ms_while_ample(void **state)
     assert_int_equal(d->sim.calls[SIM_ROOM], 100);
 }
 
-static void test_room_is_measured_for_each_put_while_short(void **state)
+CASE(test_room_is_measured_for_each_put_while_short)
 {
-    struct world *d = *state;
-
     assert_ok(postbag__room_set(&d->db, 1000));
     d->sim.room.free_bytes = 1 << 20;
     assert_ok(check(d));
@@ -103,10 +96,8 @@ static void test_room_is_measured_for_each_put_while_short(void **state)
 }
 
 /* The check applies without min_free_bytes too. */
-static void test_room_must_hold_the_message_twice(void **state)
+CASE(test_room_must_hold_the_message_twice)
 {
-    struct world *d = *state;
-
     assert_ok(postbag__room_set(&d->db, 0));
     d->sim.room.free_bytes = 1500000;
     assert_ok(postbag__room_check(&room, d->sim.mono_us, 400000, 0));
@@ -115,9 +106,8 @@ static void test_room_must_hold_the_message_twice(void **state)
     assert_has(d->db.fault.text, "a message of 1000000 bytes needs room");
 }
 
-static void test_room_in_free_pages_of_the_database_counts(void **state)
+CASE(test_room_in_free_pages_of_the_database_counts)
 {
-    struct world *d = *state;
     struct postbag_pressure p;
 
     assert_ok(postbag__room_set(&d->db, 1000));
@@ -137,9 +127,8 @@ static void use_copy_on_write(struct world *d)
     assert_ok(postbag__room_init(&room, &d->db, &d->sim.port));
 }
 
-static void test_room_excludes_free_pages_with_copy_on_write(void **state)
+CASE(test_room_excludes_free_pages_with_copy_on_write)
 {
-    struct world *d = *state;
     struct postbag_pressure p;
 
     use_copy_on_write(d);
@@ -154,10 +143,8 @@ static void test_room_excludes_free_pages_with_copy_on_write(void **state)
 
 /* The file never shrinks, so it must stop growing before min_free_bytes.
  * Otherwise a purge could not end the refusal. */
-static void test_room_returns_with_a_purge_with_copy_on_write(void **state)
+CASE(test_room_returns_with_a_purge_with_copy_on_write)
 {
-    struct world *d = *state;
-
     use_copy_on_write(d);
     sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000)");
     d->sim.room.free_bytes = 262144 + 100000;
@@ -166,10 +153,8 @@ static void test_room_returns_with_a_purge_with_copy_on_write(void **state)
     assert_ok(check(d));
 }
 
-static void test_room_must_hold_the_wal_again_with_copy_on_write(void **state)
+CASE(test_room_must_hold_the_wal_again_with_copy_on_write)
 {
-    struct world *d = *state;
-
     use_copy_on_write(d);
     sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000) AS a;"
                       "CREATE TABLE old AS SELECT zeroblob(2000000);"
@@ -180,9 +165,8 @@ static void test_room_must_hold_the_wal_again_with_copy_on_write(void **state)
     assert_int_equal(check(d), POSTBAG_EFULL);
 }
 
-static void test_room_that_is_unknown_refuses_nothing(void **state)
+CASE(test_room_that_is_unknown_refuses_nothing)
 {
-    struct world *d = *state;
     struct postbag_pressure p;
 
     assert_ok(postbag__room_set(&d->db, 4000000000u));
@@ -199,13 +183,12 @@ static void test_room_that_is_unknown_refuses_nothing(void **state)
     assert_int_equal(p.free_fill, 0);
 }
 
-static void test_room_fill_is_1000_when_puts_are_refused(void **state)
+CASE(test_room_fill_is_1000_when_puts_are_refused)
 {
     static const struct {
         int64_t free_bytes, fill;
     } all[] = {{1 << 30, 0}, {4000, 250}, {2000, 500}, {1001, 999},
         {1000, 1000}, {1, 1000}, {0, 1000}};
-    struct world *d = *state;
     struct postbag_pressure p;
 
     assert_ok(postbag__room_fill(&room, &p));
@@ -222,9 +205,8 @@ static void test_room_fill_is_1000_when_puts_are_refused(void **state)
     }
 }
 
-static void test_room_put_is_refused_and_the_rest_commits(void **state)
+CASE(test_room_put_is_refused_and_the_rest_commits)
 {
-    struct world *d = *state;
     struct postbag_writer_config c = {
         .struct_size = sizeof(c), .db = d->t.app, .port = &d->sim.port};
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
@@ -261,9 +243,8 @@ static void leave_guard_behind(struct world *d)
 }
 
 /* A killed relay has left the trigger, and space has come back. */
-static void test_room_trigger_refuses_no_postbag_put(void **state)
+CASE(test_room_trigger_refuses_no_postbag_put)
 {
-    struct world *d = *state;
     struct postbag_writer_config c = {
         .struct_size = sizeof(c), .db = d->t.app, .port = &d->sim.port};
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
@@ -285,22 +266,5 @@ static void test_room_trigger_refuses_no_postbag_put(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_room_limit_is_stored_once),
-        TEST_IN(test_room_limit_that_cannot_be_stored_is_an_error),
-        TEST_IN(test_room_at_the_limit_is_full),
-        TEST_IN(test_room_is_measured_every_10_ms_while_ample),
-        TEST_IN(test_room_is_measured_for_each_put_while_short),
-        TEST_IN(test_room_must_hold_the_message_twice),
-        TEST_IN(test_room_in_free_pages_of_the_database_counts),
-        TEST_IN(test_room_excludes_free_pages_with_copy_on_write),
-        TEST_IN(test_room_returns_with_a_purge_with_copy_on_write),
-        TEST_IN(test_room_must_hold_the_wal_again_with_copy_on_write),
-        TEST_IN(test_room_that_is_unknown_refuses_nothing),
-        TEST_IN(test_room_fill_is_1000_when_puts_are_refused),
-        TEST_IN(test_room_put_is_refused_and_the_rest_commits),
-        TEST_IN(test_room_trigger_refuses_no_postbag_put),
-    };
-
-    return cmocka_run_group_tests_name("room", tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "limited_disk.h"
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 enum { LARGE_BYTES = 500000 };
 
 static int is_over_quota;
@@ -33,9 +35,8 @@ static struct relay *start_on_disk(struct bench *b, int64_t bytes)
 
 /* The application fills the WAL up to the disk's last byte, and the relay gets
  * no step in between. */
-static void test_checkpoint_finishes_after_the_wal_filled_the_disk(void **state)
+CASE(test_checkpoint_finishes_after_the_wal_filled_the_disk)
 {
-    struct bench *b = *state;
     struct relay *r = start_on_disk(b, 8 * MIB);
     int rc;
 
@@ -54,10 +55,8 @@ static void test_checkpoint_finishes_after_the_wal_filled_the_disk(void **state)
 }
 
 /* Allocated blocks would not spare a copy-on-write system any space. */
-static void test_file_grows_little_ahead_with_copy_on_write(void **state)
+CASE(test_file_grows_little_ahead_with_copy_on_write)
 {
-    struct bench *b = *state;
-
     b->w.sim.is_copy_on_write = 1;
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
     assert_true(bytes_ahead(b) <= AHEAD_BYTES * 3 / 2);
@@ -110,30 +109,30 @@ static void assert_bursts_leave_room(
     assert_intact(b);
 }
 
-static void test_bursts_of_small_rows_leave_room(void **state)
+CASE(test_bursts_of_small_rows_leave_room)
 {
-    assert_bursts_leave_room(*state, IN_PAYLOAD, 300, 4);
+    assert_bursts_leave_room(b, IN_PAYLOAD, 300, 4);
 }
 
 /* Each of these rows takes a whole page. */
-static void test_bursts_of_half_page_rows_leave_room(void **state)
+CASE(test_bursts_of_half_page_rows_leave_room)
 {
-    assert_bursts_leave_room(*state, IN_PAYLOAD, 2100, 2);
+    assert_bursts_leave_room(b, IN_PAYLOAD, 2100, 2);
 }
 
-static void test_bursts_of_large_rows_leave_room(void **state)
+CASE(test_bursts_of_large_rows_leave_room)
 {
-    assert_bursts_leave_room(*state, IN_PAYLOAD, 60000, 5);
+    assert_bursts_leave_room(b, IN_PAYLOAD, 60000, 5);
 }
 
-static void test_bursts_of_small_headers_leave_room(void **state)
+CASE(test_bursts_of_small_headers_leave_room)
 {
-    assert_bursts_leave_room(*state, IN_HEADERS, 300, 4);
+    assert_bursts_leave_room(b, IN_HEADERS, 300, 4);
 }
 
-static void test_bursts_of_large_headers_leave_room(void **state)
+CASE(test_bursts_of_large_headers_leave_room)
 {
-    assert_bursts_leave_room(*state, IN_HEADERS, 60000, 5);
+    assert_bursts_leave_room(b, IN_HEADERS, 60000, 5);
 }
 
 static struct bench *with_pages_of(struct bench *b, int bytes)
@@ -146,21 +145,18 @@ static struct bench *with_pages_of(struct bench *b, int bytes)
     return b;
 }
 
-static void test_bursts_leave_room_with_small_pages(void **state)
+CASE(test_bursts_leave_room_with_small_pages)
 {
-    assert_bursts_leave_room(with_pages_of(*state, 1024), IN_PAYLOAD, 60000, 5);
+    assert_bursts_leave_room(with_pages_of(b, 1024), IN_PAYLOAD, 60000, 5);
 }
 
-static void test_half_page_rows_leave_room_with_large_pages(void **state)
+CASE(test_half_page_rows_leave_room_with_large_pages)
 {
-    assert_bursts_leave_room(
-        with_pages_of(*state, 32768), IN_PAYLOAD, 16500, 1);
+    assert_bursts_leave_room(with_pages_of(b, 32768), IN_PAYLOAD, 16500, 1);
 }
 
-static void test_spare_file_goes_when_the_disk_has_grown(void **state)
+CASE(test_spare_file_goes_when_the_disk_has_grown)
 {
-    struct bench *b = *state;
-
     relay_run_ms(start_on_disk(b, 64 * MIB), 100);
     assert_true(disk.spare_bytes > 0);
     b->w.sim.room.size_bytes = 1024 * MIB;
@@ -168,10 +164,8 @@ static void test_spare_file_goes_when_the_disk_has_grown(void **state)
     assert_int_equal(disk.spare_bytes, 0);
 }
 
-static void test_guard_follows_a_large_minimum(void **state)
+CASE(test_guard_follows_a_large_minimum)
 {
-    struct bench *b = *state;
-
     b->r.options.min_free_bytes = 400 * MIB;
     relay_run_ms(start_on_disk(b, 399 * MIB), 100);
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
@@ -195,10 +189,8 @@ static int write_within_quota(
                                      : write_wal(file, buf, len, at);
 }
 
-static void test_refused_writes_of_others_are_reported(void **state)
+CASE(test_refused_writes_of_others_are_reported)
 {
-    struct bench *b = *state;
-
     relay_run_ms(start_on_disk(b, 1024 * MIB), 20000);
     is_over_quota = 1;
     assert_int_equal(plain_put(b), SQLITE_FULL);
@@ -209,9 +201,8 @@ static void test_refused_writes_of_others_are_reported(void **state)
     assert_string_equal(stall(b), "");
 }
 
-static void test_large_rollback_costs_one_commit(void **state)
+CASE(test_large_rollback_costs_one_commit)
 {
-    struct bench *b = *state;
     int64_t commits;
 
     relay_run_ms(start_on_disk(b, 1024 * MIB), 20000);
@@ -226,10 +217,8 @@ static void test_large_rollback_costs_one_commit(void **state)
 
 /* ---- the allowance ---- */
 
-static void test_clean_stop_lifts_the_allowance(void **state)
+CASE(test_clean_stop_lifts_the_allowance)
 {
-    struct bench *b = *state;
-
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
     disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
@@ -241,9 +230,8 @@ static void test_clean_stop_lifts_the_allowance(void **state)
         "INSERT INTO outbox(topic, payload) SELECT topic, payload FROM outbox");
 }
 
-static void test_large_rows_leave_an_allowance_for_small_ones(void **state)
+CASE(test_large_rows_leave_an_allowance_for_small_ones)
 {
-    struct bench *b = *state;
     struct relay *r = start_on_disk(b, 4 * MIB);
 
     for (int i = 0; i < 30; i++) {
@@ -283,10 +271,8 @@ static int put(struct bench *b, size_t bytes)
     return err;
 }
 
-static void test_no_put_is_refused_while_the_broker_answers(void **state)
+CASE(test_no_put_is_refused_while_the_broker_answers)
 {
-    struct bench *b = *state;
-
     start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
     for (int i = 0; i < 3 * 4 * MIB / 60000; i++)
         assert_ok(put(b, 60000));
@@ -317,41 +303,33 @@ static void assert_outages_end(struct bench *b, size_t bytes)
     assert_intact(b);
 }
 
-static void test_room_comes_back_after_outages(void **state)
+CASE(test_room_comes_back_after_outages)
 {
-    assert_outages_end(*state, 60000);
+    assert_outages_end(b, 60000);
 }
 
-static void test_room_comes_back_with_copy_on_write(void **state)
+CASE(test_room_comes_back_with_copy_on_write)
 {
-    struct bench *b = *state;
-
     b->w.sim.is_copy_on_write = 1;
     assert_outages_end(b, 60000);
 }
 
-static void test_room_comes_back_despite_keep_s(void **state)
+CASE(test_room_comes_back_despite_keep_s)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_s = 86400;
     assert_outages_end(b, 60000);
 }
 
 /* A put lacks room before min_free_bytes is reached. */
-static void test_kept_rows_yield_above_a_tiny_minimum(void **state)
+CASE(test_kept_rows_yield_above_a_tiny_minimum)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_s = 86400;
     b->r.options.min_free_bytes = 1;
     assert_outages_end(b, 60000);
 }
 
-static void test_kept_rows_yield_to_large_messages(void **state)
+CASE(test_kept_rows_yield_to_large_messages)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_rows = 1000;
     b->r.options.max_payload = LARGE_BYTES;
     start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
@@ -361,28 +339,22 @@ static void test_kept_rows_yield_to_large_messages(void **state)
     }
 }
 
-static void test_room_comes_back_for_large_messages(void **state)
+CASE(test_room_comes_back_for_large_messages)
 {
-    struct bench *b = *state;
-
     b->r.options.max_payload = LARGE_BYTES;
     assert_outages_end(b, LARGE_BYTES);
 }
 
-static void test_room_for_large_messages_returns_with_copy_on_write(
-    void **state)
+CASE(test_room_for_large_messages_returns_with_copy_on_write)
 {
-    struct bench *b = *state;
-
     b->w.sim.is_copy_on_write = 1;
     b->r.options.max_payload = LARGE_BYTES;
     assert_outages_end(b, LARGE_BYTES);
 }
 
 /* The file never shrinks, so smaller messages must leave the WAL its space. */
-static void test_largest_message_fits_after_smaller_ones(void **state)
+CASE(test_largest_message_fits_after_smaller_ones)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_payload = LARGE_BYTES;
@@ -398,10 +370,8 @@ static void test_largest_message_fits_after_smaller_ones(void **state)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-static void test_room_does_not_wait_for_ack_delay_ms(void **state)
+CASE(test_room_does_not_wait_for_ack_delay_ms)
 {
-    struct bench *b = *state;
-
     b->r.options.ack_delay_ms = 60000;
     b->r.options.max_payload = LARGE_BYTES;
     start_on_disk(b, 4 * MIB)->out->auto_settle = 1;
@@ -432,9 +402,8 @@ static void fill_the_rest(struct bench *b)
 }
 
 /* A refused message is copied to outbox_held. */
-static void test_full_disk_has_room_to_hold_a_message(void **state)
+CASE(test_full_disk_has_room_to_hold_a_message)
 {
-    struct bench *b = *state;
     struct relay *r = fill_with_large_messages(b);
 
     (void)fake_settle_all(r->out, 0x87);
@@ -447,9 +416,8 @@ static void test_full_disk_has_room_to_hold_a_message(void **state)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-static void test_copy_without_room_is_not_written(void **state)
+CASE(test_copy_without_room_is_not_written)
 {
-    struct bench *b = *state;
     struct relay *r = fill_with_large_messages(b);
 
     fill_the_rest(b);
@@ -465,9 +433,8 @@ static void use_full_auto_vacuum(struct bench *b)
                         "PRAGMA wal_checkpoint(TRUNCATE)");
 }
 
-static void test_room_comes_back_with_full_auto_vacuum(void **state)
+CASE(test_room_comes_back_with_full_auto_vacuum)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     use_full_auto_vacuum(b);
@@ -478,9 +445,8 @@ static void test_room_comes_back_with_full_auto_vacuum(void **state)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-static void test_purge_without_room_backs_off(void **state)
+CASE(test_purge_without_room_backs_off)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     use_full_auto_vacuum(b);
@@ -529,18 +495,15 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
     assert_int_equal(sqlite3_close(reader), SQLITE_OK);
 }
 
-static void test_purge_resumes_soon_after_a_full_wal(void **state)
+CASE(test_purge_resumes_soon_after_a_full_wal)
 {
-    struct bench *b = *state;
-
     fail_purge_for_ms(b, 10);
     relay_run_ms(&b->r, 200);
     assert_int_equal(log_rows(b), 1);
 }
 
-static void test_purge_regains_its_size_after_a_full_wal(void **state)
+CASE(test_purge_regains_its_size_after_a_full_wal)
 {
-    struct bench *b = *state;
     int64_t commits;
 
     fail_purge_for_ms(b, 5000);
@@ -552,41 +515,7 @@ static void test_purge_regains_its_size_after_a_full_wal(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_checkpoint_finishes_after_the_wal_filled_the_disk),
-        TEST_IN(test_file_grows_little_ahead_with_copy_on_write),
-        TEST_IN(test_bursts_of_small_rows_leave_room),
-        TEST_IN(test_bursts_of_half_page_rows_leave_room),
-        TEST_IN(test_bursts_of_large_rows_leave_room),
-        TEST_IN(test_bursts_of_small_headers_leave_room),
-        TEST_IN(test_bursts_of_large_headers_leave_room),
-        TEST_IN(test_bursts_leave_room_with_small_pages),
-        TEST_IN(test_half_page_rows_leave_room_with_large_pages),
-        TEST_IN(test_spare_file_goes_when_the_disk_has_grown),
-        TEST_IN(test_guard_follows_a_large_minimum),
-        TEST_IN(test_refused_writes_of_others_are_reported),
-        TEST_IN(test_large_rollback_costs_one_commit),
-        TEST_IN(test_clean_stop_lifts_the_allowance),
-        TEST_IN(test_large_rows_leave_an_allowance_for_small_ones),
-        TEST_IN(test_no_put_is_refused_while_the_broker_answers),
-        TEST_IN(test_room_comes_back_after_outages),
-        TEST_IN(test_room_comes_back_with_copy_on_write),
-        TEST_IN(test_room_comes_back_despite_keep_s),
-        TEST_IN(test_kept_rows_yield_above_a_tiny_minimum),
-        TEST_IN(test_kept_rows_yield_to_large_messages),
-        TEST_IN(test_room_comes_back_for_large_messages),
-        TEST_IN(test_room_for_large_messages_returns_with_copy_on_write),
-        TEST_IN(test_largest_message_fits_after_smaller_ones),
-        TEST_IN(test_room_does_not_wait_for_ack_delay_ms),
-        TEST_IN(test_full_disk_has_room_to_hold_a_message),
-        TEST_IN(test_copy_without_room_is_not_written),
-        TEST_IN(test_room_comes_back_with_full_auto_vacuum),
-        TEST_IN(test_purge_without_room_backs_off),
-        TEST_IN(test_purge_resumes_soon_after_a_full_wal),
-        TEST_IN(test_purge_regains_its_size_after_a_full_wal),
-    };
-
     install_limited_disk();
     hooked_wal.hooks.xWrite = write_within_quota;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

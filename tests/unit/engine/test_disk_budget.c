@@ -3,9 +3,10 @@
  * data keeps its space. */
 #include "device.h"
 
+#define CASE(name) CASE_WITH(NULL, remove_device, name)
+
 #define BULK_SQL(bytes) \
     "INSERT INTO outbox(topic, payload) VALUES ('data', zeroblob(" #bytes "))"
-#define TEST_DEVICE(name) cmocka_unit_test_teardown(name, remove_device)
 
 static void start_on(int mib)
 {
@@ -131,9 +132,8 @@ static int64_t file_after_a_drain(void)
     return disk_file_bytes("");
 }
 
-static void test_alarms_and_commands_work_with_a_full_backlog(void **state)
+CASE(test_alarms_and_commands_work_with_a_full_backlog)
 {
-    (void)state;
     start_on(8);
     sql_run(dev.t.app, "UPDATE outbox_dest SET paused = 1");
     fill(8000);
@@ -144,9 +144,8 @@ static void test_alarms_and_commands_work_with_a_full_backlog(void **state)
     assert_int_equal(lost("*"), 0);
 }
 
-static void test_plain_sql_leaves_the_reserve(void **state)
+CASE(test_plain_sql_leaves_the_reserve)
 {
-    (void)state;
     start_on(8);
     sql_run(dev.t.app, "UPDATE outbox_dest SET paused = 1");
     for (int i = 0; i < 40; i++) {
@@ -156,9 +155,8 @@ static void test_plain_sql_leaves_the_reserve(void **state)
     assert_reserve();
 }
 
-static void test_rows_with_a_client_boot_stamp_are_limited_too(void **state)
+CASE(test_rows_with_a_client_boot_stamp_are_limited_too)
 {
-    (void)state;
     start_on(8);
     go_offline();
     fill(30000);
@@ -167,9 +165,8 @@ static void test_rows_with_a_client_boot_stamp_are_limited_too(void **state)
         "x'010203040506070800', 1)");
 }
 
-static void test_dead_commands_are_dropped_to_free_space(void **state)
+CASE(test_dead_commands_are_dropped_to_free_space)
 {
-    (void)state;
     start_on(8);
     for (int i = 0; i < 600; i++) {
         assert_ok(deliver("cmd", 0, 30000));
@@ -185,9 +182,8 @@ static void test_dead_commands_are_dropped_to_free_space(void **state)
         600);
 }
 
-static void test_dead_messages_are_deleted_after_delivered_ones(void **state)
+CASE(test_dead_messages_are_deleted_after_delivered_ones)
 {
-    (void)state;
     make_device(8, 0);
     dev.options.keep_s = DAY_S;
     start_relay();
@@ -204,12 +200,11 @@ static void test_dead_messages_are_deleted_after_delivered_ones(void **state)
     assert_in_range(lost("dead_overflow"), 60, 85);
 }
 
-static void test_one_refusal_loses_no_backlog_of_its_key(void **state)
+CASE(test_one_refusal_loses_no_backlog_of_its_key)
 {
     struct postbag_message m = {
         .topic = "bad", .key = "k", .payload_len = 3000};
 
-    (void)state;
     start_on(8);
     go_offline();
     for (; put(m) == POSTBAG_OK; m.topic = "data")
@@ -223,9 +218,8 @@ static void test_one_refusal_loses_no_backlog_of_its_key(void **state)
     assert_int_equal(lost("*"), 0);
 }
 
-static void test_stored_replies_are_deleted_but_ids_stay(void **state)
+CASE(test_stored_replies_are_deleted_but_ids_stay)
 {
-    (void)state;
     start_on(8);
     dev.reply_bytes = 50000;
     for (int i = 0; i < 400; i++) {
@@ -239,9 +233,8 @@ static void test_stored_replies_are_deleted_but_ids_stay(void **state)
     assert_int_equal(dev.replies, dev.commands);
 }
 
-static void test_unsent_replies_leave_the_reserve(void **state)
+CASE(test_unsent_replies_leave_the_reserve)
 {
-    (void)state;
     start_on(8);
     dev.reply_bytes = 50000;
     for (int i = 0; i < 400; i++) {
@@ -260,9 +253,8 @@ static void test_unsent_replies_leave_the_reserve(void **state)
     assert_int_equal(dev.replies, dev.commands);
 }
 
-static void test_absent_consumer_leaves_room_for_the_outbox(void **state)
+CASE(test_absent_consumer_leaves_room_for_the_outbox)
 {
-    (void)state;
     start_on(8);
     while (send_command("pull", 20000) == POSTBAG_OK)
         run_ms(10);
@@ -272,9 +264,8 @@ static void test_absent_consumer_leaves_room_for_the_outbox(void **state)
     assert_recovers();
 }
 
-static void test_done_backlog_frees_its_pages(void **state)
+CASE(test_done_backlog_frees_its_pages)
 {
-    (void)state;
     start_on(64);
     for (int i = 0; i < 300; i++)
         assert_ok(send_command("cmd", 2100));
@@ -284,9 +275,8 @@ static void test_done_backlog_frees_its_pages(void **state)
         300 * 600);
 }
 
-static void test_forwarded_messages_leave_room_for_commands(void **state)
+CASE(test_forwarded_messages_leave_room_for_commands)
 {
-    (void)state;
     make_device(64, 0);
     dev.options.inbox_max_rows = 80;
     start_relay();
@@ -302,24 +292,21 @@ static void test_forwarded_messages_leave_room_for_commands(void **state)
     assert_ok(send_command("cmd", 100));
 }
 
-static void test_expired_rows_are_dropped_at_max_bytes(void **state)
+CASE(test_expired_rows_are_dropped_at_max_bytes)
 {
-    (void)state;
     make_device(1000, 0);
     dev.options.max_bytes = 100 * KIB;
     assert_expired_rows_yield(200);
 }
 
-static void test_expired_rows_are_dropped_on_a_full_disk(void **state)
+CASE(test_expired_rows_are_dropped_on_a_full_disk)
 {
-    (void)state;
     make_device(8, 0);
     assert_expired_rows_yield(12000);
 }
 
-static void test_drop_oldest_applies_when_the_disk_is_full(void **state)
+CASE(test_drop_oldest_applies_when_the_disk_is_full)
 {
-    (void)state;
     make_device(8, 0);
     dev.options.max_bytes = 7 * MIB;
     dev.options.overflow = "drop_oldest";
@@ -336,9 +323,8 @@ static void test_drop_oldest_applies_when_the_disk_is_full(void **state)
     assert_true(dev.has[1] && !dev.has[2] && dev.has[2501]);
 }
 
-static void test_disk_filled_by_other_files_drops_no_backlog(void **state)
+CASE(test_disk_filled_by_other_files_drops_no_backlog)
 {
-    (void)state;
     make_device(64, 0);
     dev.options.overflow = "drop_oldest";
     dev.options.min_free_bytes = 20 * MIB;
@@ -354,27 +340,24 @@ static void test_disk_filled_by_other_files_drops_no_backlog(void **state)
 }
 
 /* Earlier releases asked every writer to switch its checkpoints off. */
-static void test_wal_of_small_puts_recovers(void **state)
+CASE(test_wal_of_small_puts_recovers)
 {
-    (void)state;
     assert_full_wal_recovers(32, 0, BULK_SQL(65));
 }
 
-static void test_wal_of_large_puts_recovers(void **state)
+CASE(test_wal_of_large_puts_recovers)
 {
-    (void)state;
     assert_full_wal_recovers(8, 0, BULK_SQL(60000));
 }
 
-static void test_wal_of_default_length_recovers(void **state)
+CASE(test_wal_of_default_length_recovers)
 {
-    (void)state;
     assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
 }
 
 /* The WAL can grow larger than the space that the spare file can free for the
  * checkpoint. */
-static void test_stop_on_a_nearly_full_disk_recovers(void **state)
+CASE(test_stop_on_a_nearly_full_disk_recovers)
 {
     static const struct {
         int mib, backlog_kib;
@@ -400,9 +383,8 @@ static void test_stop_on_a_nearly_full_disk_recovers(void **state)
 }
 
 /* A large max_payload keeps the spare file small, although space is free. */
-static void test_stopped_relay_lets_puts_use_half_of_the_disk(void **state)
+CASE(test_stopped_relay_lets_puts_use_half_of_the_disk)
 {
-    (void)state;
     make_device(14, 0);
     dev.options.max_payload = 2 * MIB;
     start_relay();
@@ -413,18 +395,16 @@ static void test_stopped_relay_lets_puts_use_half_of_the_disk(void **state)
     assert_int_equal(lost("*"), 0);
 }
 
-static void test_stop_with_enough_spare_leaves_no_trigger(void **state)
+CASE(test_stop_with_enough_spare_leaves_no_trigger)
 {
-    (void)state;
     start_on(16);
     assert_true(has_guard());
     stop_cleanly();
     assert_false(has_guard());
 }
 
-static void test_put_without_a_relay_can_use_the_disk(void **state)
+CASE(test_put_without_a_relay_can_use_the_disk)
 {
-    (void)state;
     make_device(8, 0);
     sql_run(dev.t.app, "PRAGMA wal_autocheckpoint = 100");
     assert_in_range(fill(30000), 5 * MIB, 8 * MIB);
@@ -433,18 +413,16 @@ static void test_put_without_a_relay_can_use_the_disk(void **state)
     assert_recovers();
 }
 
-static void test_own_table_can_be_emptied_again(void **state)
+CASE(test_own_table_can_be_emptied_again)
 {
-    (void)state;
     start_on(16);
     fill_own_table(10);
     empty_own_table();
 }
 
 /* The application has gone on inserting for hours. */
-static void test_purge_recovers_a_disk_that_was_full_for_hours(void **state)
+CASE(test_purge_recovers_a_disk_that_was_full_for_hours)
 {
-    (void)state;
     start_on(8);
     for (int i = 0; i < 12; i++) {
         fill_own_table(3);
@@ -454,16 +432,14 @@ static void test_purge_recovers_a_disk_that_was_full_for_hours(void **state)
     empty_own_table();
 }
 
-static void test_file_shrinks_after_a_drain(void **state)
+CASE(test_file_shrinks_after_a_drain)
 {
-    (void)state;
     make_device(64, 1);
     assert_in_range(file_after_a_drain(), 1, MIB);
 }
 
-static void test_prepared_file_keeps_its_size(void **state)
+CASE(test_prepared_file_keeps_its_size)
 {
-    (void)state;
     make_device(64, 1);
     sql_run(dev.t.app,
         "INSERT INTO outbox_meta VALUES ('wal_prepared_bytes', 4194304)");
@@ -472,37 +448,8 @@ static void test_prepared_file_keeps_its_size(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_DEVICE(test_alarms_and_commands_work_with_a_full_backlog),
-        TEST_DEVICE(test_plain_sql_leaves_the_reserve),
-        TEST_DEVICE(test_rows_with_a_client_boot_stamp_are_limited_too),
-        TEST_DEVICE(test_dead_commands_are_dropped_to_free_space),
-        TEST_DEVICE(test_dead_messages_are_deleted_after_delivered_ones),
-        TEST_DEVICE(test_one_refusal_loses_no_backlog_of_its_key),
-        TEST_DEVICE(test_stored_replies_are_deleted_but_ids_stay),
-        TEST_DEVICE(test_unsent_replies_leave_the_reserve),
-        TEST_DEVICE(test_absent_consumer_leaves_room_for_the_outbox),
-        TEST_DEVICE(test_done_backlog_frees_its_pages),
-        TEST_DEVICE(test_forwarded_messages_leave_room_for_commands),
-        TEST_DEVICE(test_expired_rows_are_dropped_at_max_bytes),
-        TEST_DEVICE(test_expired_rows_are_dropped_on_a_full_disk),
-        TEST_DEVICE(test_drop_oldest_applies_when_the_disk_is_full),
-        TEST_DEVICE(test_disk_filled_by_other_files_drops_no_backlog),
-        TEST_DEVICE(test_wal_of_small_puts_recovers),
-        TEST_DEVICE(test_wal_of_large_puts_recovers),
-        TEST_DEVICE(test_wal_of_default_length_recovers),
-        TEST_DEVICE(test_stop_on_a_nearly_full_disk_recovers),
-        TEST_DEVICE(test_stopped_relay_lets_puts_use_half_of_the_disk),
-        TEST_DEVICE(test_stop_with_enough_spare_leaves_no_trigger),
-        TEST_DEVICE(test_put_without_a_relay_can_use_the_disk),
-        TEST_DEVICE(test_own_table_can_be_emptied_again),
-        TEST_DEVICE(test_purge_recovers_a_disk_that_was_full_for_hours),
-        TEST_DEVICE(test_file_shrinks_after_a_drain),
-        TEST_DEVICE(test_prepared_file_keeps_its_size),
-    };
-
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     install_limited_disk();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

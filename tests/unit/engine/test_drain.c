@@ -2,9 +2,10 @@
 /* postbag_drain, with a mock transport. */
 #include "desk.h"
 
-static void test_waits_until_all_lanes_are_delivered(void **state)
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
+CASE(test_waits_until_all_lanes_are_delivered)
 {
-    struct desk *d = *state;
     int64_t begun_us = d->sim.mono_us;
 
     open_it(d);
@@ -21,9 +22,8 @@ static void test_waits_until_all_lanes_are_delivered(void **state)
     assert_int_equal(postbag_drain(d->p, 5000), POSTBAG_ESTATE);
 }
 
-static void test_gives_up_at_the_timeout(void **state)
+CASE(test_gives_up_at_the_timeout)
 {
-    struct desk *d = *state;
     int64_t begun_us = d->sim.mono_us;
 
     d->out->auto_settle = 0;
@@ -35,10 +35,8 @@ static void test_gives_up_at_the_timeout(void **state)
     assert_ok(postbag_drain(d->p, 700));
 }
 
-static void test_waits_for_a_retry(void **state)
+CASE(test_waits_for_a_retry)
 {
-    struct desk *d = *state;
-
     d->out->reason = 0x87;
     open_it(d);
     put(d);
@@ -47,10 +45,8 @@ static void test_waits_for_a_retry(void **state)
     assert_ok(postbag_drain(d->p, 20000));
 }
 
-static void test_reports_a_dead_letter_once(void **state)
+CASE(test_reports_a_dead_letter_once)
 {
-    struct desk *d = *state;
-
     d->c.max_attempts = 1;
     d->out->reason = 0x87;
     open_it(d);
@@ -60,10 +56,8 @@ static void test_reports_a_dead_letter_once(void **state)
     assert_ok(postbag_drain(d->p, 500));
 }
 
-static void test_reports_an_expired_message(void **state)
+CASE(test_reports_an_expired_message)
 {
-    struct desk *d = *state;
-
     d->out->auto_up = 0;
     open_it(d);
     sql_run(d->t.app,
@@ -71,10 +65,8 @@ static void test_reports_an_expired_message(void **state)
     assert_int_equal(postbag_drain(d->p, 5000), POSTBAG_EREFUSED);
 }
 
-static void test_waits_for_a_receipt(void **state)
+CASE(test_waits_for_a_receipt)
 {
-    struct desk *d = *state;
-
     d->c.receipt_topic = "r";
     open_it(d);
     put(d);
@@ -82,10 +74,8 @@ static void test_waits_for_a_receipt(void **state)
     assert_has(fake_topics(d->out, 0), "t r/ask");
 }
 
-static void test_waits_for_the_thread(void **state)
+CASE(test_waits_for_the_thread)
 {
-    struct desk *d = *state;
-
     d->c.port = &d->port;
     open_it(d);
     assert_ok(postbag_start(d->p));
@@ -98,15 +88,5 @@ static void test_waits_for_the_thread(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_waits_until_all_lanes_are_delivered),
-        TEST_IN(test_gives_up_at_the_timeout),
-        TEST_IN(test_waits_for_a_retry),
-        TEST_IN(test_reports_a_dead_letter_once),
-        TEST_IN(test_reports_an_expired_message),
-        TEST_IN(test_waits_for_a_receipt),
-        TEST_IN(test_waits_for_the_thread),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -12,6 +12,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static int64_t cursor(struct bench *b)
 {
     return sql_get(
@@ -20,9 +22,8 @@ static int64_t cursor(struct bench *b)
 
 /* ---- steps ---- */
 
-static void test_engine_delivers_a_row_without_a_wake_up(void **state)
+CASE(test_engine_delivers_a_row_without_a_wake_up)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -33,9 +34,8 @@ static void test_engine_delivers_a_row_without_a_wake_up(void **state)
     assert_int_equal(cursor(b), 3);
 }
 
-static void test_engine_idle_wakes_seldom_and_writes_nothing(void **state)
+CASE(test_engine_idle_wakes_seldom_and_writes_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int64_t before;
 
@@ -49,9 +49,8 @@ static void test_engine_idle_wakes_seldom_and_writes_nothing(void **state)
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), before);
 }
 
-static void test_engine_idle_with_a_live_state_wakes_seldom(void **state)
+CASE(test_engine_idle_with_a_live_state_wakes_seldom)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.run_dir = b->w.t.folder;
@@ -64,9 +63,8 @@ static void test_engine_idle_with_a_live_state_wakes_seldom(void **state)
     assert_true(r->steps < 3600 / 4);
 }
 
-static void test_engine_offline_with_a_backlog_wakes_seldom(void **state)
+CASE(test_engine_offline_with_a_backlog_wakes_seldom)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 100);
@@ -78,9 +76,8 @@ static void test_engine_offline_with_a_backlog_wakes_seldom(void **state)
     assert_true(r->steps < 3600);
 }
 
-static void test_engine_without_a_watch_polls_once_a_second(void **state)
+CASE(test_engine_without_a_watch_polls_once_a_second)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.fails[SIM_WAKE_WATCH] = POSTBAG_EIO;
@@ -91,9 +88,8 @@ static void test_engine_without_a_watch_polls_once_a_second(void **state)
     assert_int_equal(r->out->count, 1);
 }
 
-static void test_engine_watches_the_wal(void **state)
+CASE(test_engine_watches_the_wal)
 {
-    struct bench *b = *state;
     char path[200];
 
     (void)bench_up(b);
@@ -101,9 +97,8 @@ static void test_engine_watches_the_wal(void **state)
     assert_string_equal(b->w.sim.watched, path);
 }
 
-static void test_engine_draining_takes_no_new_rows(void **state)
+CASE(test_engine_draining_takes_no_new_rows)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -121,9 +116,8 @@ static void test_engine_draining_takes_no_new_rows(void **state)
 
 /* A draining engine does not retry due rows, and must not spin because of
  * them. */
-static void test_engine_draining_beside_a_due_row_does_not_spin(void **state)
+CASE(test_engine_draining_beside_a_due_row_does_not_spin)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     b->w.sim.random_byte = 0;
@@ -136,9 +130,8 @@ static void test_engine_draining_beside_a_due_row_does_not_spin(void **state)
     assert_int_equal(r->out->count, 2);
 }
 
-static void test_engine_shut_saves_and_disconnects_cleanly(void **state)
+CASE(test_engine_shut_saves_and_disconnects_cleanly)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -162,9 +155,8 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-static void test_engine_live_state_reports_role_and_link(void **state)
+CASE(test_engine_live_state_reports_role_and_link)
 {
-    struct bench *b = *state;
     struct relay *r;
     const char *text;
 
@@ -181,10 +173,8 @@ static void test_engine_live_state_reports_role_and_link(void **state)
 
 /* ---- failing storage ---- */
 
-static void test_engine_behind_a_foreign_writer_becomes_owner_later(
-    void **state)
+CASE(test_engine_behind_a_foreign_writer_becomes_owner_later)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_open(r);
@@ -204,10 +194,9 @@ static unsigned draw(unsigned *random, unsigned below)
 
 /* Another connection repeatedly holds the write lock for up to 400 ms.
  * Meanwhile messages are refused, throttled and delivered. */
-static void test_engine_beside_a_greedy_writer_loses_nothing(void **state)
+CASE(test_engine_beside_a_greedy_writer_loses_nothing)
 {
     static const int reasons[] = {0, 0, 0, 0x87, 0x97};
-    struct bench *b = *state;
     struct sqlite3 *greedy = tempdb_connect(&b->w.t);
     struct relay *r;
     unsigned random = 11;
@@ -251,9 +240,8 @@ static void set_page_limit(struct relay *r, int64_t pages)
 
 /* If a send result cannot be stored, the row waits. The cursor does not move,
  * and the row is not sent again. */
-static void test_engine_on_a_full_file_keeps_the_row(void **state)
+CASE(test_engine_on_a_full_file_keeps_the_row)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload)"
@@ -280,9 +268,8 @@ static int interrupt(void *ctx)
     return *(const int *)ctx;
 }
 
-static void test_engine_retries_a_failed_refresh(void **state)
+CASE(test_engine_retries_a_failed_refresh)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int broken = 1;
 
@@ -297,9 +284,8 @@ static void test_engine_retries_a_failed_refresh(void **state)
     sqlite3_progress_handler(r->e.db.handle, 0, NULL, NULL);
 }
 
-static void test_engine_rate_limits_the_log_of_a_lasting_error(void **state)
+CASE(test_engine_rate_limits_the_log_of_a_lasting_error)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int broken = 1;
 
@@ -317,9 +303,8 @@ static void test_engine_rate_limits_the_log_of_a_lasting_error(void **state)
     sqlite3_progress_handler(r->e.db.handle, 0, NULL, NULL);
 }
 
-static void test_engine_logs_that_its_file_was_replaced(void **state)
+CASE(test_engine_logs_that_its_file_was_replaced)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     char aside[256];
     size_t sent;
@@ -348,9 +333,8 @@ static void test_engine_logs_that_its_file_was_replaced(void **state)
     assert_int_equal(cursor(b), 4);
 }
 
-static void test_engine_reports_a_stall_behind_a_lasting_lock(void **state)
+CASE(test_engine_reports_a_stall_behind_a_lasting_lock)
 {
-    struct bench *b = *state;
     struct sqlite3 *other = tempdb_connect(&b->w.t);
     struct relay *r;
 
@@ -375,9 +359,8 @@ static void test_engine_reports_a_stall_behind_a_lasting_lock(void **state)
     assert_has(live_state(r), "stalled=\n");
 }
 
-static void test_engine_backs_off_while_the_write_lock_stays_busy(void **state)
+CASE(test_engine_backs_off_while_the_write_lock_stays_busy)
 {
-    struct bench *b = *state;
     struct sqlite3 *other = tempdb_connect(&b->w.t);
     struct relay *r = bench_up(b);
 
@@ -395,9 +378,9 @@ static void test_engine_backs_off_while_the_write_lock_stays_busy(void **state)
 }
 
 /* The engine's thread may sleep during a burst only if it keeps up. */
-static void test_engine_keeps_up_while_no_message_waits(void **state)
+CASE(test_engine_keeps_up_while_no_message_waits)
 {
-    struct relay *r = bench_up(*state);
+    struct relay *r = bench_up(b);
 
     for (int i = 0; i < 2; i++) {
         relay_put_key(r, "t", "k");
@@ -408,9 +391,8 @@ static void test_engine_keeps_up_while_no_message_waits(void **state)
 
 /* ---- a failing port ---- */
 
-static void test_engine_waits_while_the_gate_is_busy(void **state)
+CASE(test_engine_waits_while_the_gate_is_busy)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -423,9 +405,8 @@ static void test_engine_waits_while_the_gate_is_busy(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_engine_without_randomness_goes_on(void **state)
+CASE(test_engine_without_randomness_goes_on)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     b->w.sim.fails[SIM_RANDOM] = POSTBAG_EIO;
@@ -440,9 +421,8 @@ static void test_engine_without_randomness_goes_on(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_engine_that_cannot_write_its_live_state_relays(void **state)
+CASE(test_engine_that_cannot_write_its_live_state_relays)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.run_dir = b->w.t.folder;
@@ -457,30 +437,5 @@ static void test_engine_that_cannot_write_its_live_state_relays(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_engine_delivers_a_row_without_a_wake_up),
-        BENCH(test_engine_idle_wakes_seldom_and_writes_nothing),
-        BENCH(test_engine_idle_with_a_live_state_wakes_seldom),
-        BENCH(test_engine_offline_with_a_backlog_wakes_seldom),
-        BENCH(test_engine_without_a_watch_polls_once_a_second),
-        BENCH(test_engine_watches_the_wal),
-        BENCH(test_engine_draining_takes_no_new_rows),
-        BENCH(test_engine_draining_beside_a_due_row_does_not_spin),
-        BENCH(test_engine_shut_saves_and_disconnects_cleanly),
-        BENCH(test_engine_live_state_reports_role_and_link),
-        BENCH(test_engine_behind_a_foreign_writer_becomes_owner_later),
-        BENCH(test_engine_beside_a_greedy_writer_loses_nothing),
-        BENCH(test_engine_on_a_full_file_keeps_the_row),
-        BENCH(test_engine_retries_a_failed_refresh),
-        BENCH(test_engine_rate_limits_the_log_of_a_lasting_error),
-        BENCH(test_engine_logs_that_its_file_was_replaced),
-        BENCH(test_engine_reports_a_stall_behind_a_lasting_lock),
-        BENCH(test_engine_keeps_up_while_no_message_waits),
-        BENCH(test_engine_backs_off_while_the_write_lock_stays_busy),
-        BENCH(test_engine_waits_while_the_gate_is_busy),
-        BENCH(test_engine_without_randomness_goes_on),
-        BENCH(test_engine_that_cannot_write_its_live_state_relays),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static const char put[] =
     "INSERT INTO outbox(topic, payload, priority) VALUES ('t', '12345', 1)";
 
@@ -35,10 +37,8 @@ static const char *stored(struct bench *b)
         " ORDER BY key)");
 }
 
-static void test_engine_limits_from_the_options_are_enforced(void **state)
+CASE(test_engine_limits_from_the_options_are_enforced)
 {
-    struct bench *b = *state;
-
     b->r.options.max_rows = 2;
     b->r.options.max_bytes = 7;
     open_once(b);
@@ -56,10 +56,8 @@ static void test_engine_limits_from_the_options_are_enforced(void **state)
 
 /* This happens when another relay opens, or the same relay with fewer
  * options. */
-static void test_engine_limits_stay_when_the_options_are_omitted(void **state)
+CASE(test_engine_limits_stay_when_the_options_are_omitted)
 {
-    struct bench *b = *state;
-
     open_once(b);
     assert_string_equal(stored(b), "0 0 262144 reject");
     b->r.options.max_rows = 2;
@@ -84,10 +82,8 @@ static void test_engine_limits_stay_when_the_options_are_omitted(void **state)
     sql_fails(b->w.t.app, "max_rows (2)", put);
 }
 
-static void test_engine_limits_changes_are_logged(void **state)
+CASE(test_engine_limits_changes_are_logged)
 {
-    struct bench *b = *state;
-
     b->r.options.max_rows = 2;
     b->r.options.overflow = "drop_oldest";
     b->r.options.min_free_bytes = 5;
@@ -105,12 +101,10 @@ static void test_engine_limits_changes_are_logged(void **state)
     assert_null(strstr(b->r.log, "overflow"));
 }
 
-static void test_engine_limits_of_the_inbox_stay_till_others_are_given(
-    void **state)
+CASE(test_engine_limits_of_the_inbox_stay_till_others_are_given)
 {
     static const char sql[] =
         "SELECT max_rows || ' ' || max_bytes FROM inbox_sum";
-    struct bench *b = *state;
 
     open_once(b);
     assert_string_equal(sql_text(b->w.t.app, sql), "100000 67108864");
@@ -128,23 +122,13 @@ static void test_engine_limits_of_the_inbox_stay_till_others_are_given(
     assert_null(strstr(b->r.log, "of the database"));
 }
 
-static void test_limits_database_in_ram_is_warned_of(void **state)
+CASE(test_limits_database_in_ram_is_warned_of)
 {
-    struct bench *b = *state;
-
     b->w.sim.room.is_in_ram = 1;
     assert_has(bench_up(b)->log, "is in RAM");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_limits_database_in_ram_is_warned_of),
-        BENCH(test_engine_limits_from_the_options_are_enforced),
-        BENCH(test_engine_limits_stay_when_the_options_are_omitted),
-        BENCH(test_engine_limits_changes_are_logged),
-        BENCH(test_engine_limits_of_the_inbox_stay_till_others_are_given),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

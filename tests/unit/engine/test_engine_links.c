@@ -9,6 +9,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static int64_t cursor(struct bench *b)
 {
     return sql_get(
@@ -36,9 +38,8 @@ static struct relay *away(struct bench *b)
     return r;
 }
 
-static void test_engine_goes_back_to_the_first_server(void **state)
+CASE(test_engine_goes_back_to_the_first_server)
 {
-    struct bench *b = *state;
     struct relay *r = away(b);
 
     relay_idle_ms(r, 200);
@@ -51,9 +52,8 @@ static void test_engine_goes_back_to_the_first_server(void **state)
     assert_int_equal(r->out->count, 1);
 }
 
-static void test_engine_waits_for_pubacks_before_it_leaves(void **state)
+CASE(test_engine_waits_for_pubacks_before_it_leaves)
 {
-    struct bench *b = *state;
     struct relay *r = away(b);
 
     relay_put(r, "t", 2);
@@ -72,9 +72,8 @@ static void test_engine_waits_for_pubacks_before_it_leaves(void **state)
     assert_int_equal(cursor(b), 2); /* Settled rows are not sent again. */
 }
 
-static void test_engine_does_not_wait_for_ever_before_it_leaves(void **state)
+CASE(test_engine_does_not_wait_for_ever_before_it_leaves)
 {
-    struct bench *b = *state;
     struct relay *r = away(b);
 
     relay_put(r, "t", 2);
@@ -88,10 +87,8 @@ static void test_engine_does_not_wait_for_ever_before_it_leaves(void **state)
     assert_string_equal(r->out->sent[2].id, r->out->sent[0].id);
 }
 
-static void test_engine_logs_that_a_message_may_have_ended_the_link(
-    void **state)
+CASE(test_engine_logs_that_a_message_may_have_ended_the_link)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -123,9 +120,8 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-static void test_engine_live_state_keeps_certificate_expiry_times(void **state)
+CASE(test_engine_live_state_keeps_certificate_expiry_times)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     r->options.run_dir = b->w.t.folder;
@@ -154,9 +150,8 @@ static void bury_one(struct relay *r)
     relay_run_ms(r, 1);
 }
 
-static void test_engine_logs_a_dead_message_at_once(void **state)
+CASE(test_engine_logs_a_dead_message_at_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     bury_one(r);
@@ -166,9 +161,8 @@ static void test_engine_logs_a_dead_message_at_once(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_engine_logs_a_held_message_that_becomes_dead(void **state)
+CASE(test_engine_logs_a_held_message_that_becomes_dead)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 2;
@@ -184,9 +178,8 @@ static void test_engine_logs_a_held_message_that_becomes_dead(void **state)
     assert_has(r->log, "1 message is dead: refused: not authorized (0x87)");
 }
 
-static void test_engine_logs_many_dead_messages_in_one_line(void **state)
+CASE(test_engine_logs_many_dead_messages_in_one_line)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.poll_ms = 60000;
@@ -205,9 +198,8 @@ static void test_engine_logs_many_dead_messages_in_one_line(void **state)
     assert_null(strstr(r->log, "dead"));
 }
 
-static void test_engine_logs_dead_messages_at_shutdown(void **state)
+CASE(test_engine_logs_dead_messages_at_shutdown)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     for (int i = 0; i < 3; i++)
@@ -220,9 +212,8 @@ static void test_engine_logs_dead_messages_at_shutdown(void **state)
 
 /* The hold starts when the hint arrives. It does not start when the relay
  * acquires the lease, which may be much later. */
-static void test_engine_standby_times_a_hint_from_its_arrival(void **state)
+CASE(test_engine_standby_times_a_hint_from_its_arrival)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
     int64_t told_us;
     int64_t cap_us;
@@ -242,9 +233,8 @@ static void test_engine_standby_times_a_hint_from_its_arrival(void **state)
     assert_true(r->link->hold_us <= told_us + cap_us + 1000 * 1000);
 }
 
-static void test_engine_connects_at_once_when_the_clock_is_set(void **state)
+CASE(test_engine_connects_at_once_when_the_clock_is_set)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     b->w.sim.random_byte = 0xff;
@@ -259,10 +249,9 @@ static void test_engine_connects_at_once_when_the_clock_is_set(void **state)
     assert_int_equal(r->link->state, LINK_UP);
 }
 
-static void test_engine_logs_an_unsolicited_message(void **state)
+CASE(test_engine_logs_an_unsolicited_message)
 {
     const struct postbag_frame f = {.topic = "x", .payload = ""};
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     const struct postbag_transport_events *up = r->out->up;
 
@@ -272,20 +261,5 @@ static void test_engine_logs_an_unsolicited_message(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_engine_goes_back_to_the_first_server),
-        BENCH(test_engine_waits_for_pubacks_before_it_leaves),
-        BENCH(test_engine_does_not_wait_for_ever_before_it_leaves),
-        BENCH(test_engine_logs_that_a_message_may_have_ended_the_link),
-        BENCH(test_engine_live_state_keeps_certificate_expiry_times),
-        BENCH(test_engine_logs_a_dead_message_at_once),
-        BENCH(test_engine_logs_a_held_message_that_becomes_dead),
-        BENCH(test_engine_logs_many_dead_messages_in_one_line),
-        BENCH(test_engine_logs_dead_messages_at_shutdown),
-        BENCH(test_engine_standby_times_a_hint_from_its_arrival),
-        BENCH(test_engine_connects_at_once_when_the_clock_is_set),
-        BENCH(test_engine_logs_an_unsolicited_message),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

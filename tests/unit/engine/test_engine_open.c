@@ -7,9 +7,11 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* ---- opening ---- */
 
-static void test_engine_open_with_a_failing_port_fails_and_frees(void **state)
+CASE(test_engine_open_with_a_failing_port_fails_and_frees)
 {
     static const struct {
         enum sim_call call;
@@ -22,7 +24,6 @@ static void test_engine_open_with_a_failing_port_fails_and_frees(void **state)
         {SIM_BOOT_ID, POSTBAG_EIO},
         {SIM_RANDOM, POSTBAG_EIO},
     };
-    struct bench *b = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         struct postbag_fault why = {0};
@@ -35,9 +36,8 @@ static void test_engine_open_with_a_failing_port_fails_and_frees(void **state)
     (void)bench_up(b);
 }
 
-static void test_engine_open_names_the_option_that_is_wrong(void **state)
+CASE(test_engine_open_names_the_option_that_is_wrong)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
 
     b->r.options.envelope = "xml";
@@ -67,11 +67,8 @@ static void test_engine_open_names_the_option_that_is_wrong(void **state)
 
 /* If the inbox forgets a command before the broker does, a redelivery is
  * handled twice. */
-static void test_engine_open_warns_if_inbox_keep_is_below_the_session(
-    void **state)
+CASE(test_engine_open_warns_if_inbox_keep_is_below_the_session)
 {
-    struct bench *b = *state;
-
     b->r.options.inbox_keep_s = 604799;
     relay_open(&b->r);
     /* There is no inbound transport, so there is no warning. */
@@ -92,7 +89,7 @@ static void test_engine_open_warns_if_inbox_keep_is_below_the_session(
         "inbox_keep_s (604799) is less than session_expiry_s (604800)");
 }
 
-static void test_engine_open_of_an_unfit_database_is_refused(void **state)
+CASE(test_engine_open_of_an_unfit_database_is_refused)
 {
     static const struct {
         const char *sql;
@@ -101,7 +98,6 @@ static void test_engine_open_of_an_unfit_database_is_refused(void **state)
         {"PRAGMA encoding='UTF-16le'; CREATE TABLE app(v)", POSTBAG_ESTORAGE},
         {"CREATE TABLE outbox(a)", POSTBAG_ESCHEMA},
     };
-    struct bench *b = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         struct tempdb other;
@@ -116,9 +112,8 @@ static void test_engine_open_of_an_unfit_database_is_refused(void **state)
     }
 }
 
-static void test_engine_open_creates_the_file_and_its_tables(void **state)
+CASE(test_engine_open_creates_the_file_and_its_tables)
 {
-    struct bench *b = *state;
     struct tempdb fresh;
 
     tempdb_make(&fresh);
@@ -140,9 +135,8 @@ static void open_once(struct bench *b)
     relay_init(&b->r, &b->w);
 }
 
-static void test_engine_open_again_writes_nothing(void **state)
+CASE(test_engine_open_again_writes_nothing)
 {
-    struct bench *b = *state;
     int64_t before;
 
     open_once(b);
@@ -154,11 +148,8 @@ static void test_engine_open_again_writes_nothing(void **state)
 
 /* A normal open takes no write lock, so a long transaction does not block
  * it. */
-static void test_engine_open_beside_a_long_transaction_does_not_wait(
-    void **state)
+CASE(test_engine_open_beside_a_long_transaction_does_not_wait)
 {
-    struct bench *b = *state;
-
     open_once(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
     relay_open(&b->r);
@@ -166,9 +157,8 @@ static void test_engine_open_beside_a_long_transaction_does_not_wait(
     sql_run(b->w.t.app, "COMMIT");
 }
 
-static void test_engine_open_of_an_unknown_destination_is_refused(void **state)
+CASE(test_engine_open_of_an_unknown_destination_is_refused)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
 
     b->r.options.dest = "cluod";
@@ -201,21 +191,20 @@ static void assert_sends(struct bench *b, const char *from, const char *topics)
     assert_has(r->log, "destination cloud is new");
 }
 
-static void test_engine_open_adds_a_destination_from_oldest(void **state)
+CASE(test_engine_open_adds_a_destination_from_oldest)
 {
-    assert_sends(*state, "oldest", "t1 t2 u1");
+    assert_sends(b, "oldest", "t1 t2 u1");
 }
 
-static void test_engine_open_adds_a_destination_from_now(void **state)
+CASE(test_engine_open_adds_a_destination_from_now)
 {
-    assert_sends(*state, "now", "u1");
+    assert_sends(b, "now", "u1");
 }
 
 /* ---- events ---- */
 
-static void test_engine_events_wake_the_thread(void **state)
+CASE(test_engine_events_wake_the_thread)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     unsigned before;
 
@@ -228,9 +217,8 @@ static void test_engine_events_wake_the_thread(void **state)
     assert_int_equal(b->w.sim.calls[SIM_WAKE], before + 2);
 }
 
-static void test_engine_logs_more_send_results_than_sends(void **state)
+CASE(test_engine_logs_more_send_results_than_sends)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 2;
@@ -242,10 +230,9 @@ static void test_engine_logs_more_send_results_than_sends(void **state)
     assert_int_equal(postbag__sender_status(r->sender).delivered, 0);
 }
 
-static void test_engine_counts_a_message_on_the_outbound_link(void **state)
+CASE(test_engine_counts_a_message_on_the_outbound_link)
 {
     const struct postbag_frame f = {.topic = "t"};
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     assert_ok(r->out->up->arrived(r->out->up->ctx, 1, &f));
@@ -254,21 +241,5 @@ static void test_engine_counts_a_message_on_the_outbound_link(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_engine_open_with_a_failing_port_fails_and_frees),
-        BENCH(test_engine_open_names_the_option_that_is_wrong),
-        BENCH(test_engine_open_warns_if_inbox_keep_is_below_the_session),
-        BENCH(test_engine_open_of_an_unfit_database_is_refused),
-        BENCH(test_engine_open_creates_the_file_and_its_tables),
-        BENCH(test_engine_open_again_writes_nothing),
-        BENCH(test_engine_open_beside_a_long_transaction_does_not_wait),
-        BENCH(test_engine_open_of_an_unknown_destination_is_refused),
-        BENCH(test_engine_open_adds_a_destination_from_oldest),
-        BENCH(test_engine_open_adds_a_destination_from_now),
-        BENCH(test_engine_events_wake_the_thread),
-        BENCH(test_engine_logs_more_send_results_than_sends),
-        BENCH(test_engine_counts_a_message_on_the_outbound_link),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -12,6 +12,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
 
 /* ---- the network ---- */
@@ -83,9 +85,8 @@ static unsigned attempts_in(const struct relay *r, int64_t ms)
 
 /* ---- outages ---- */
 
-static void test_outage_of_a_day_reconnects_at_the_backoff_rate(void **state)
+CASE(test_outage_of_a_day_reconnects_at_the_backoff_rate)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
     unsigned attempts;
 
@@ -106,9 +107,8 @@ static void test_outage_of_a_day_reconnects_at_the_backoff_rate(void **state)
 
 /* More than 60 messages are in flight when the outage begins. Connection
  * attempts then fail in all three ways. */
-static void test_outage_of_a_day_during_sending_loses_nothing(void **state)
+CASE(test_outage_of_a_day_during_sending_loses_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 200);
@@ -146,10 +146,8 @@ static void boot_anew(struct bench *b, int is_orderly)
     relay_open(r);
 }
 
-static void test_outage_of_a_month_with_boots_at_1970_loses_nothing(
-    void **state)
+CASE(test_outage_of_a_month_with_boots_at_1970_loses_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
     unsigned connects = 0;
     int64_t put = 200;
@@ -178,10 +176,8 @@ static void test_outage_of_a_month_with_boots_at_1970_loses_nothing(
 
 /* Each day the link is up too briefly for a PUBACK, and later the power fails.
  * The link was lost before the power cut, so no attempt is counted. */
-static void test_outage_of_a_month_with_brief_links_counts_no_attempt(
-    void **state)
+CASE(test_outage_of_a_month_with_brief_links_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     r->options.poll_ms = 60000;
@@ -205,12 +201,5 @@ static void test_outage_of_a_month_with_brief_links_counts_no_attempt(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_outage_of_a_day_reconnects_at_the_backoff_rate),
-        BENCH(test_outage_of_a_day_during_sending_loses_nothing),
-        BENCH(test_outage_of_a_month_with_boots_at_1970_loses_nothing),
-        BENCH(test_outage_of_a_month_with_brief_links_counts_no_attempt),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* Closes the relay and creates a new transport, because the engine destroys the
  * old one. */
 static void close_for_another(struct bench *b)
@@ -21,9 +23,8 @@ static int64_t tables(struct bench *b)
     return sql_get(b->w.t.app, "SELECT count(*) FROM sqlite_schema");
 }
 
-static void test_engine_profile_unknown_name_lists_the_known_ones(void **state)
+CASE(test_engine_profile_unknown_name_lists_the_known_ones)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
     int64_t before = tables(b);
 
@@ -36,10 +37,8 @@ static void test_engine_profile_unknown_name_lists_the_known_ones(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_dest"), 1);
 }
 
-static void test_engine_profile_window_above_the_profile_is_refused(
-    void **state)
+CASE(test_engine_profile_window_above_the_profile_is_refused)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
 
     b->r.options.profile = "aws";
@@ -51,11 +50,10 @@ static void test_engine_profile_window_above_the_profile_is_refused(
 }
 
 /* The default options must be valid for every profile. */
-static void test_engine_profile_defaults_suit_every_profile(void **state)
+CASE(test_engine_profile_defaults_suit_every_profile)
 {
     static const char *const names[] = {
         "aws", "iothub", "eventgrid", "thingsboard", "any"};
-    struct bench *b = *state;
 
     for (size_t i = 0; i < COUNT(names); i++) {
         b->r.options.profile = names[i];
@@ -68,10 +66,8 @@ static void test_engine_profile_defaults_suit_every_profile(void **state)
     }
 }
 
-static void test_engine_profile_with_one_connection_leaves_inbound_unused(
-    void **state)
+CASE(test_engine_profile_with_one_connection_leaves_inbound_unused)
 {
-    struct bench *b = *state;
     struct fake_transport *inbound = fake_transport_new();
     unsigned destroyed = 0;
 
@@ -85,9 +81,8 @@ static void test_engine_profile_with_one_connection_leaves_inbound_unused(
     assert_int_equal(destroyed, 1);
 }
 
-static void test_engine_profile_is_checked_by_each_transport(void **state)
+CASE(test_engine_profile_is_checked_by_each_transport)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
     struct fake_transport *inbound = fake_transport_new();
 
@@ -106,10 +101,8 @@ static void test_engine_profile_is_checked_by_each_transport(void **state)
         0);
 }
 
-static void test_engine_profile_refuses_two_links_with_one_client_id(
-    void **state)
+CASE(test_engine_profile_refuses_two_links_with_one_client_id)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
     struct fake_transport *inbound = fake_transport_new();
 
@@ -124,10 +117,8 @@ static void test_engine_profile_refuses_two_links_with_one_client_id(
 }
 
 /* The transport is from a program that was built before ops.check existed. */
-static void test_engine_profile_skips_the_check_of_an_older_transport(
-    void **state)
+CASE(test_engine_profile_skips_the_check_of_an_older_transport)
 {
-    struct bench *b = *state;
     struct postbag_transport_ops older = *b->r.out->base.ops;
 
     older.struct_size = offsetof(struct postbag_transport_ops, check);
@@ -138,10 +129,8 @@ static void test_engine_profile_skips_the_check_of_an_older_transport(
     relay_close(&b->r);
 }
 
-static void test_engine_profile_without_a_profile_obeys_the_stored_one(
-    void **state)
+CASE(test_engine_profile_without_a_profile_obeys_the_stored_one)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
 
     b->r.options.profile = "aws";
@@ -165,16 +154,5 @@ static void test_engine_profile_without_a_profile_obeys_the_stored_one(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_engine_profile_unknown_name_lists_the_known_ones),
-        BENCH(test_engine_profile_window_above_the_profile_is_refused),
-        BENCH(test_engine_profile_defaults_suit_every_profile),
-        BENCH(test_engine_profile_with_one_connection_leaves_inbound_unused),
-        BENCH(test_engine_profile_is_checked_by_each_transport),
-        BENCH(test_engine_profile_refuses_two_links_with_one_client_id),
-        BENCH(test_engine_profile_skips_the_check_of_an_older_transport),
-        BENCH(test_engine_profile_without_a_profile_obeys_the_stored_one),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 #include "desk.h"
 #include "postbag/stats.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 static struct postbag_stats stats(struct desk *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -12,10 +14,8 @@ static struct postbag_stats stats(struct desk *d)
     return s;
 }
 
-static void test_report_lost_links_are_counted_by_reason(void **state)
+CASE(test_report_lost_links_are_counted_by_reason)
 {
-    struct desk *d = *state;
-
     d->c.reconnect_cap_ms = 1000;
     open_it(d);
     for (int i = 0; i < 5; i++) {
@@ -33,10 +33,8 @@ static void test_report_lost_links_are_counted_by_reason(void **state)
     assert_int_equal(stats(d).takeovers, 0);
 }
 
-static void test_report_lease_of_a_dead_owner_is_a_takeover(void **state)
+CASE(test_report_lease_of_a_dead_owner_is_a_takeover)
 {
-    struct desk *d = *state;
-
     sql_run(d->t.app, "UPDATE outbox_dest SET owner = randomblob(16),"
                       " boot = randomblob(16), lease_until = 1");
     open_it(d);
@@ -59,9 +57,8 @@ static void command(struct desk *d, const char *id, const char *sent)
     assert_ok(postbag_work(d->p, &did));
 }
 
-static void test_report_command_latency_ignores_implausible_times(void **state)
+CASE(test_report_command_latency_ignores_implausible_times)
 {
-    struct desk *d = *state;
     char sent[RFC3339_SIZE];
     struct postbag_stats s;
 
@@ -83,9 +80,8 @@ static void test_report_command_latency_ignores_implausible_times(void **state)
     assert_int_equal(s.command_sent_to_done.buckets[0], 0);
 }
 
-static void test_report_respects_an_older_callers_struct_size(void **state)
+CASE(test_report_respects_an_older_callers_struct_size)
 {
-    struct desk *d = *state;
     struct postbag_stats s = {.sent = 7, .nacks = 7};
 
     open_it(d);
@@ -100,12 +96,5 @@ static void test_report_respects_an_older_callers_struct_size(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_report_lost_links_are_counted_by_reason),
-        TEST_IN(test_report_lease_of_a_dead_owner_is_a_takeover),
-        TEST_IN(test_report_command_latency_ignores_implausible_times),
-        TEST_IN(test_report_respects_an_older_callers_struct_size),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

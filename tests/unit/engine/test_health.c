@@ -4,6 +4,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
+
 static struct relay *up(void **state, int auto_settle)
 {
     struct bench *b = *state;
@@ -15,7 +17,7 @@ static struct relay *up(void **state, int auto_settle)
     return &b->r;
 }
 
-static void test_health_is_off_unless_it_has_a_topic(void **state)
+CASE(test_health_is_off_unless_it_has_a_topic)
 {
     struct relay *r = bench_up(*state);
 
@@ -24,7 +26,7 @@ static void test_health_is_off_unless_it_has_a_topic(void **state)
     assert_null(r->out->connect.will_topic);
 }
 
-static void test_health_is_sent_at_its_interval_without_a_commit(void **state)
+CASE(test_health_is_sent_at_its_interval_without_a_commit)
 {
     struct relay *r = up(state, 1);
     uint32_t commits = r->e.db.commits;
@@ -36,7 +38,7 @@ static void test_health_is_sent_at_its_interval_without_a_commit(void **state)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-static void test_health_changes_are_sent_early_but_rate_limited(void **state)
+CASE(test_health_changes_are_sent_early_but_rate_limited)
 {
     struct relay *r = up(state, 1);
 
@@ -49,7 +51,7 @@ static void test_health_changes_are_sent_early_but_rate_limited(void **state)
     assert_int_equal(fake_count(r->out, "h"), 3);
 }
 
-static void test_health_is_sent_on_each_new_connection(void **state)
+CASE(test_health_is_sent_on_each_new_connection)
 {
     struct relay *r = up(state, 1);
 
@@ -58,7 +60,7 @@ static void test_health_is_sent_on_each_new_connection(void **state)
     assert_string_equal(fake_topics(r->out, 0), "h h");
 }
 
-static void test_health_uses_only_the_next_free_window_slot(void **state)
+CASE(test_health_uses_only_the_next_free_window_slot)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -76,7 +78,7 @@ static void test_health_uses_only_the_next_free_window_slot(void **state)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-static void test_health_waits_behind_a_large_row_on_a_slow_link(void **state)
+CASE(test_health_waits_behind_a_large_row_on_a_slow_link)
 {
     struct relay *r = up(state, 1);
 
@@ -91,7 +93,7 @@ static void test_health_waits_behind_a_large_row_on_a_slow_link(void **state)
     assert_int_equal(r->out->disconnects, 0);
 }
 
-static void test_health_that_ends_a_connection_blames_no_row(void **state)
+CASE(test_health_that_ends_a_connection_blames_no_row)
 {
     struct relay *r = up(state, 0);
 
@@ -106,7 +108,7 @@ static void test_health_that_ends_a_connection_blames_no_row(void **state)
     assert_has(r->log, "the reason may be one of");
 }
 
-static void test_health_once_accepted_leaves_rows_under_suspicion(void **state)
+CASE(test_health_once_accepted_leaves_rows_under_suspicion)
 {
     struct relay *r = up(state, 1);
 
@@ -120,7 +122,7 @@ static void test_health_once_accepted_leaves_rows_under_suspicion(void **state)
     assert_has(r->log, "the reason may be one of");
 }
 
-static void test_health_that_is_refused_is_tried_less_often(void **state)
+CASE(test_health_that_is_refused_is_tried_less_often)
 {
     struct bench *b = *state;
 
@@ -131,7 +133,7 @@ static void test_health_that_is_refused_is_tried_less_often(void **state)
     assert_has(b->r.log, "not accepted: not authorized; again in 2560 s");
 }
 
-static void test_health_that_is_never_answered_lets_rows_pass(void **state)
+CASE(test_health_that_is_never_answered_lets_rows_pass)
 {
     struct relay *r = up(state, 0);
 
@@ -144,7 +146,7 @@ static void test_health_that_is_never_answered_lets_rows_pass(void **state)
     assert_string_equal(fake_topics(r->out, 0), "h t1 t2");
 }
 
-static void test_health_that_is_too_large_lets_rows_pass(void **state)
+CASE(test_health_that_is_too_large_lets_rows_pass)
 {
     struct bench *b = *state;
 
@@ -154,7 +156,7 @@ static void test_health_that_is_too_large_lets_rows_pass(void **state)
     assert_string_equal(fake_topics(up(state, 1)->out, 0), "t1");
 }
 
-static void test_health_clean_stop_triggers_the_will(void **state)
+CASE(test_health_clean_stop_triggers_the_will)
 {
     struct relay *r = up(state, 1);
 
@@ -163,7 +165,7 @@ static void test_health_clean_stop_triggers_the_will(void **state)
     assert_int_equal(r->out->aborts, 1);
 }
 
-static void test_health_replaced_relay_does_not_trigger_the_will(void **state)
+CASE(test_health_replaced_relay_does_not_trigger_the_will)
 {
     struct relay *r = up(state, 1);
 
@@ -174,7 +176,7 @@ static void test_health_replaced_relay_does_not_trigger_the_will(void **state)
     assert_int_equal(r->out->aborts, 0);
 }
 
-static void test_health_topic_that_breaks_the_profile_is_refused(void **state)
+CASE(test_health_topic_that_breaks_the_profile_is_refused)
 {
     struct relay *r = &((struct bench *)*state)->r;
     struct postbag_fault why;
@@ -185,9 +187,9 @@ static void test_health_topic_that_breaks_the_profile_is_refused(void **state)
     assert_has(why.text, "option health_topic: ");
 }
 
-static void test_health_reports_when_bulk_starts_to_wait(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_health_reports_when_bulk_starts_to_wait)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.bulk_hours = "07:00-08:01"; /* it is 08:00 */
@@ -202,23 +204,5 @@ static void test_health_reports_when_bulk_starts_to_wait(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_health_is_off_unless_it_has_a_topic),
-        BENCH(test_health_is_sent_at_its_interval_without_a_commit),
-        BENCH(test_health_changes_are_sent_early_but_rate_limited),
-        BENCH(test_health_is_sent_on_each_new_connection),
-        BENCH(test_health_uses_only_the_next_free_window_slot),
-        BENCH(test_health_waits_behind_a_large_row_on_a_slow_link),
-        BENCH(test_health_that_ends_a_connection_blames_no_row),
-        BENCH(test_health_once_accepted_leaves_rows_under_suspicion),
-        BENCH(test_health_that_is_refused_is_tried_less_often),
-        BENCH(test_health_that_is_never_answered_lets_rows_pass),
-        BENCH(test_health_that_is_too_large_lets_rows_pass),
-        BENCH(test_health_clean_stop_triggers_the_will),
-        BENCH(test_health_replaced_relay_does_not_trigger_the_will),
-        BENCH(test_health_topic_that_breaks_the_profile_is_refused),
-        BENCH(test_health_reports_when_bulk_starts_to_wait),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

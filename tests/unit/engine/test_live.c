@@ -9,6 +9,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t; /* Only its folder is used. */
     struct sim_port sim;
@@ -77,10 +79,8 @@ static const char *content(const struct world *w)
 
 /* ---- contents ---- */
 
-static void test_live_file_contains_every_field(void **state)
+CASE(test_live_file_contains_every_field)
 {
-    struct world *w = *state;
-
     w->facts = (struct live_facts){
         .is_owner = 1,
         .link = "down",
@@ -122,19 +122,16 @@ static void test_live_file_contains_every_field(void **state)
                            "put_to_puback=16 0 2 0 0 0 0 0 0 0 0 0 0\n");
 }
 
-static void test_live_role_without_the_lease_is_standby(void **state)
+CASE(test_live_role_without_the_lease_is_standby)
 {
-    struct world *w = *state;
-
     w->facts.is_owner = 0;
     step(w);
     assert_has(content(w), "\nrole=standby\n");
 }
 
-static void test_live_largest_values_fit(void **state)
+CASE(test_live_largest_values_fit)
 {
     char error[280]; /* as long as a link's error text */
-    struct world *w = *state;
 
     memset(error, 'e', sizeof(error) - 1);
     error[sizeof(error) - 1] = '\0';
@@ -168,10 +165,8 @@ static void test_live_largest_values_fit(void **state)
 }
 
 /* 50 messages in 10 s are 5 per second, even if the counter wraps. */
-static void test_live_rate_is_that_of_the_last_ten_seconds(void **state)
+CASE(test_live_rate_is_that_of_the_last_ten_seconds)
 {
-    struct world *w = *state;
-
     w->facts.stats.delivered = UINT32_MAX - 10;
     step(w);
     sim_pass_ms(&w->sim, 10000);
@@ -180,10 +175,8 @@ static void test_live_rate_is_that_of_the_last_ten_seconds(void **state)
     assert_has(content(w), "\nrate_delivered_milli=5000\n");
 }
 
-static void test_live_rate_of_a_silent_relay_falls_to_zero(void **state)
+CASE(test_live_rate_of_a_silent_relay_falls_to_zero)
 {
-    struct world *w = *state;
-
     step(w);
     w->facts.stats.delivered = 50;
     sim_pass_ms(&w->sim, 10000);
@@ -195,10 +188,8 @@ static void test_live_rate_of_a_silent_relay_falls_to_zero(void **state)
 
 /* ---- write frequency ---- */
 
-static void test_live_unchanged_facts_are_not_written_again(void **state)
+CASE(test_live_unchanged_facts_are_not_written_again)
 {
-    struct world *w = *state;
-
     step(w);
     sim_pass_ms(&w->sim, 10000);
     step(w); /* the rate is known now */
@@ -210,10 +201,8 @@ static void test_live_unchanged_facts_are_not_written_again(void **state)
     assert_int_equal(writes(w), 0);
 }
 
-static void test_live_facts_that_change_are_written_once_a_second(void **state)
+CASE(test_live_facts_that_change_are_written_once_a_second)
 {
-    struct world *w = *state;
-
     for (int i = 0; i < 1000; i++) {
         w->facts.stats.delivered++;
         step(w);
@@ -223,9 +212,8 @@ static void test_live_facts_that_change_are_written_once_a_second(void **state)
 }
 
 /* Without a deadline, the next step might come much later. */
-static void test_live_change_within_a_second_sets_a_deadline(void **state)
+CASE(test_live_change_within_a_second_sets_a_deadline)
 {
-    struct world *w = *state;
     int64_t deadline;
 
     step(w);
@@ -239,10 +227,8 @@ static void test_live_change_within_a_second_sets_a_deadline(void **state)
     assert_has(content(w), "\nlink=down\n");
 }
 
-static void test_live_has_no_deadline_when_the_file_is_current(void **state)
+CASE(test_live_has_no_deadline_when_the_file_is_current)
 {
-    struct world *w = *state;
-
     step(w);
     sim_pass_ms(&w->sim, 1000);
     step(w);
@@ -252,10 +238,8 @@ static void test_live_has_no_deadline_when_the_file_is_current(void **state)
 
 /* ---- write errors ---- */
 
-static void test_live_error_is_logged_once_and_pauses_for_a_minute(void **state)
+CASE(test_live_error_is_logged_once_and_pauses_for_a_minute)
 {
-    struct world *w = *state;
-
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     for (int i = 0; i < 60; i++) {
         w->facts.stats.delivered++;
@@ -266,10 +250,8 @@ static void test_live_error_is_logged_once_and_pauses_for_a_minute(void **state)
     assert_int_equal(w->warnings, 1);
 }
 
-static void test_live_write_is_retried_after_a_minute(void **state)
+CASE(test_live_write_is_retried_after_a_minute)
 {
-    struct world *w = *state;
-
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     step(w);
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_OK;
@@ -283,10 +265,8 @@ static void test_live_write_is_retried_after_a_minute(void **state)
 
 /* ---- open ---- */
 
-static void test_live_run_dir_none_writes_nothing(void **state)
+CASE(test_live_run_dir_none_writes_nothing)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__live_open(
         &w->live, &w->sim.port, "none", "/data/gw.db", "main"));
     step(w);
@@ -295,9 +275,8 @@ static void test_live_run_dir_none_writes_nothing(void **state)
         postbag__live_deadline(&w->live, w->sim.mono_us), INT64_MAX);
 }
 
-static void test_live_path_that_is_too_long_is_refused(void **state)
+CASE(test_live_path_that_is_too_long_is_refused)
 {
-    struct world *w = *state;
     char run_dir[400];
 
     memset(run_dir, 'd', sizeof(run_dir) - 1);
@@ -307,10 +286,8 @@ static void test_live_path_that_is_too_long_is_refused(void **state)
         POSTBAG_ETOOBIG);
 }
 
-static void test_live_boot_id_that_cannot_be_read_is_an_error(void **state)
+CASE(test_live_boot_id_that_cannot_be_read_is_an_error)
 {
-    struct world *w = *state;
-
     w->sim.fails[SIM_BOOT_ID] = POSTBAG_EIO;
     assert_int_equal(postbag__live_open(
                          &w->live, &w->sim.port, w->t.folder, "/gw.db", "main"),
@@ -319,22 +296,5 @@ static void test_live_boot_id_that_cannot_be_read_is_an_error(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_live_file_contains_every_field),
-        TEST_IN(test_live_role_without_the_lease_is_standby),
-        TEST_IN(test_live_largest_values_fit),
-        TEST_IN(test_live_rate_is_that_of_the_last_ten_seconds),
-        TEST_IN(test_live_rate_of_a_silent_relay_falls_to_zero),
-        TEST_IN(test_live_unchanged_facts_are_not_written_again),
-        TEST_IN(test_live_facts_that_change_are_written_once_a_second),
-        TEST_IN(test_live_change_within_a_second_sets_a_deadline),
-        TEST_IN(test_live_has_no_deadline_when_the_file_is_current),
-        TEST_IN(test_live_error_is_logged_once_and_pauses_for_a_minute),
-        TEST_IN(test_live_write_is_retried_after_a_minute),
-        TEST_IN(test_live_run_dir_none_writes_nothing),
-        TEST_IN(test_live_path_that_is_too_long_is_refused),
-        TEST_IN(test_live_boot_id_that_cannot_be_read_is_an_error),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

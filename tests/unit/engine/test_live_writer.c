@@ -24,9 +24,9 @@ static int hang(void *ctx, const char *path, const void *buf, size_t len)
     return postbag_linux_port()->replace_file(ctx, path, buf, len);
 }
 
-static void test_hanging_live_state_stops_no_delivery(void **state)
+CASE_OF(set_up, tear_down, struct desk *d,
+    test_hanging_live_state_stops_no_delivery)
 {
-    struct desk *d = *state;
     int64_t sent;
 
     d->c.port = &d->port;
@@ -48,10 +48,5 @@ static void test_hanging_live_state_stops_no_delivery(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_hanging_live_state_stops_no_delivery, set_up, tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

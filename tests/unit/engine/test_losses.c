@@ -3,6 +3,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 #define ALARM "\"forward_lost\":\"CRITICAL\""
 
 enum { MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
@@ -45,9 +47,8 @@ static void pass(struct relay *r, int64_t ms)
     relay_run_ms(r, 6000);
 }
 
-static void test_the_alarm_survives_a_reboot_and_ends_after_a_day(void **state)
+CASE(test_the_alarm_survives_a_reboot_and_ends_after_a_day)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
     uint32_t commits;
 
@@ -68,9 +69,8 @@ static void test_the_alarm_survives_a_reboot_and_ends_after_a_day(void **state)
     assert_null(strstr(health(r), ALARM));
 }
 
-static void test_the_alarm_ends_despite_power_cuts_without_a_clock(void **state)
+CASE(test_the_alarm_ends_despite_power_cuts_without_a_clock)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
     int hours = 0;
 
@@ -84,9 +84,8 @@ static void test_the_alarm_ends_despite_power_cuts_without_a_clock(void **state)
     assert_in_range(hours, 24, 48);
 }
 
-static void test_losses_are_saved_in_batches_and_at_a_stop(void **state)
+CASE(test_losses_are_saved_in_batches_and_at_a_stop)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
     uint32_t commits = r->e.db.commits;
 
@@ -100,9 +99,8 @@ static void test_losses_are_saved_in_batches_and_at_a_stop(void **state)
     assert_has(health(up(b)), "\"losses\":{\"forward_lost\":600}");
 }
 
-static void test_a_malformed_record_is_replaced(void **state)
+CASE(test_a_malformed_record_is_replaced)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     sql_run(
@@ -112,9 +110,8 @@ static void test_a_malformed_record_is_replaced(void **state)
     assert_has(health(r), "\"losses\":{\"forward_lost\":1}");
 }
 
-static void test_a_new_finding_does_not_wait_for_the_interval(void **state)
+CASE(test_a_new_finding_does_not_wait_for_the_interval)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     b->w.sim.room.free_bytes = 1000;
@@ -123,9 +120,8 @@ static void test_a_new_finding_does_not_wait_for_the_interval(void **state)
     assert_has(health(r), "\"pressure\":\"CRITICAL\"");
 }
 
-static void test_heartbeat_is_written_only_to_a_run_dir_in_ram(void **state)
+CASE(test_heartbeat_is_written_only_to_a_run_dir_in_ram)
 {
-    struct bench *b = *state;
     unsigned *writes = &b->w.sim.calls[SIM_REPLACE_FILE];
 
     for (int is_in_ram = 0; is_in_ram < 2; is_in_ram++) {
@@ -144,14 +140,5 @@ static void test_heartbeat_is_written_only_to_a_run_dir_in_ram(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_the_alarm_survives_a_reboot_and_ends_after_a_day),
-        BENCH(test_the_alarm_ends_despite_power_cuts_without_a_clock),
-        BENCH(test_losses_are_saved_in_batches_and_at_a_stop),
-        BENCH(test_a_malformed_record_is_replaced),
-        BENCH(test_a_new_finding_does_not_wait_for_the_interval),
-        BENCH(test_heartbeat_is_written_only_to_a_run_dir_in_ram),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct pair *p, name)
+
 enum { LEASE_MS = 30000 };
 
 /* The first relay owns the destination. The second is open, but has not run a
@@ -56,9 +58,8 @@ static void read_file(const char *path, char *out, size_t size)
     (void)fclose(f);
 }
 
-static void test_standby_leaves_the_live_state_to_the_owner(void **state)
+CASE(test_standby_leaves_the_live_state_to_the_owner)
 {
-    struct pair *p = *state;
     char before[2000];
     char after[2000];
 
@@ -75,10 +76,8 @@ static void test_standby_leaves_the_live_state_to_the_owner(void **state)
 
 /* The owner's reservation would let it send without a write. So after its
  * deadline it checks before each send that it still holds the lease. */
-static void test_overdue_owner_with_a_reservation_sends_nothing(void **state)
+CASE(test_overdue_owner_with_a_reservation_sends_nothing)
 {
-    struct pair *p = *state;
-
     relay_put(&p->owner, "t", 1);
     relay_run_ms(&p->owner, 100);
     assert_int_equal(p->owner.out->count, 1);
@@ -96,10 +95,5 @@ static void test_overdue_owner_with_a_reservation_sends_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_standby_leaves_the_live_state_to_the_owner),
-        TEST_IN(test_overdue_owner_with_a_reservation_sends_nothing),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

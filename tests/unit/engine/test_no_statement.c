@@ -230,9 +230,8 @@ static void live_once(uint64_t seed)
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
-static void test_no_statement_relay_delivers_once_sqlite_works(void **state)
+PLAIN_CASE(test_no_statement_relay_delivers_once_sqlite_works)
 {
-    (void)state;
     run_lives("F16_statements", 15, live_once);
 }
 
@@ -290,18 +289,12 @@ static void live_refused(uint64_t seed)
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
-static void test_no_statement_refused_backlog_arrives(void **state)
+PLAIN_CASE(test_no_statement_refused_backlog_arrives)
 {
-    (void)state;
     run_lives("F16_statements", 15, live_refused);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_statement_relay_delivers_once_sqlite_works),
-        cmocka_unit_test(test_no_statement_refused_backlog_arrives),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

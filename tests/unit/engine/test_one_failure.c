@@ -9,13 +9,15 @@
 #include "postbag/prepare.h"
 #include "relay.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 enum { DENIED = 0x87 };
 
 /* ---- the sweep of expired held rows ---- */
 
-static void test_sweep_that_fails_ends_its_transaction(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_sweep_that_fails_ends_its_transaction)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.retry_base_ms = 300000;
@@ -52,8 +54,7 @@ static int64_t stored(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-static void test_command_is_refused_if_releasing_its_successor_fails(
-    void **state)
+CASE(test_command_is_refused_if_releasing_its_successor_fails)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -64,7 +65,6 @@ static void test_command_is_refused_if_releasing_its_successor_fails(
         .payload_len = 2,
         .properties = version_2,
         .property_count = COUNT(version_2)};
-    struct inbox_world *w = *state;
 
     set_rules(w, &defer);
     send_all(w, "13");
@@ -114,9 +114,8 @@ static int purge_once(struct inbox_world *w, int64_t *deleted_out)
     return postbag__inbox_purge(&w->t.db, &sweep, &p, deleted_out, &more);
 }
 
-static void test_purge_of_the_inbox_is_atomic(void **state)
+CASE(test_purge_of_the_inbox_is_atomic)
 {
-    struct inbox_world *w = *state;
     int64_t deleted;
 
     put_done(w);
@@ -145,14 +144,13 @@ static void test_purge_of_the_inbox_is_atomic(void **state)
 /* ---- preallocating files ---- */
 
 /* The cleanup fails too, because the filler table does not exist. */
-static void test_prepare_returns_the_first_of_two_errors(void **state)
+PLAIN_CASE(test_prepare_returns_the_first_of_two_errors)
 {
     struct tempdb t;
     struct sim_port sim;
     const struct postbag_admin_config c = {
         .struct_size = sizeof(c), .db_path = t.path, .port = &sim.port};
 
-    (void)state;
     tempdb_make(&t);
     sim_port_init(&sim);
     fail_with = POSTBAG_ENOMEM;
@@ -163,15 +161,5 @@ static void test_prepare_returns_the_first_of_two_errors(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_prepare_returns_the_first_of_two_errors),
-        BENCH(test_sweep_that_fails_ends_its_transaction),
-        cmocka_unit_test_setup_teardown(
-            test_command_is_refused_if_releasing_its_successor_fails, set_up,
-            tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_purge_of_the_inbox_is_atomic, set_up, tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

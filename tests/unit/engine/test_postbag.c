@@ -5,11 +5,12 @@
 #include "desk.h"
 #include "postbag/slow.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 /* ---- opening ---- */
 
-static void test_postbag_open_that_fails_destroys_the_transports(void **state)
+CASE(test_postbag_open_that_fails_destroys_the_transports)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     add_inbound(d);
@@ -20,10 +21,8 @@ static void test_postbag_open_that_fails_destroys_the_transports(void **state)
     assert_int_equal(d->destroyed, 2);
 }
 
-static void test_postbag_open_that_fails_late_destroys_the_transports(
-    void **state)
+CASE(test_postbag_open_that_fails_late_destroys_the_transports)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     add_inbound(d);
@@ -33,10 +32,8 @@ static void test_postbag_open_that_fails_late_destroys_the_transports(
     assert_int_equal(d->destroyed, 2);
 }
 
-static void test_postbag_open_without_arguments_is_refused(void **state)
+CASE(test_postbag_open_without_arguments_is_refused)
 {
-    struct desk *d = *state;
-
     assert_int_equal(postbag_open(&d->p, NULL, NULL), POSTBAG_EINVAL);
     assert_null(d->p);
     assert_int_equal(postbag_open(NULL, &d->c, NULL), POSTBAG_EINVAL);
@@ -55,10 +52,8 @@ static void test_postbag_open_without_arguments_is_refused(void **state)
 
 /* ---- stepping ---- */
 
-static void test_postbag_step_relays_without_a_thread(void **state)
+CASE(test_postbag_step_relays_without_a_thread)
 {
-    struct desk *d = *state;
-
     open_it(d);
     put(d);
     assert_int_equal(d->out->connects, 0); /* nothing before the first step */
@@ -68,9 +63,8 @@ static void test_postbag_step_relays_without_a_thread(void **state)
     assert_int_equal(postbag_start(d->p), POSTBAG_ESTATE); /* no threads */
 }
 
-static void test_postbag_step_and_work_require_an_output_pointer(void **state)
+CASE(test_postbag_step_and_work_require_an_output_pointer)
 {
-    struct desk *d = *state;
     int did = 1;
 
     open_it(d);
@@ -84,9 +78,8 @@ static void test_postbag_step_and_work_require_an_output_pointer(void **state)
 }
 
 /* If next_us were not set, the caller would retry in a busy loop. */
-static void test_postbag_step_sets_a_retry_time_after_an_io_error(void **state)
+CASE(test_postbag_step_sets_a_retry_time_after_an_io_error)
 {
-    struct desk *d = *state;
     int64_t next_us = 0;
 
     add_inbound(d);
@@ -99,9 +92,8 @@ static void test_postbag_step_sets_a_retry_time_after_an_io_error(void **state)
     assert_ok(postbag_step(d->p, &next_us));
 }
 
-static void test_postbag_stop_waits_for_pubacks_and_gives_up(void **state)
+CASE(test_postbag_stop_waits_for_pubacks_and_gives_up)
 {
-    struct desk *d = *state;
     int64_t before;
 
     open_it(d);
@@ -118,9 +110,8 @@ static void test_postbag_stop_waits_for_pubacks_and_gives_up(void **state)
     assert_int_equal(d->out->aborts, 0);
 }
 
-static void test_postbag_stop_with_all_settled_saves_at_once(void **state)
+CASE(test_postbag_stop_with_all_settled_saves_at_once)
 {
-    struct desk *d = *state;
     int64_t before;
 
     open_it(d);
@@ -133,10 +124,8 @@ static void test_postbag_stop_with_all_settled_saves_at_once(void **state)
     assert_true(d->sim.mono_us - before < 200 * 1000);
 }
 
-static void test_postbag_close_without_a_stop_loses_nothing(void **state)
+CASE(test_postbag_close_without_a_stop_loses_nothing)
 {
-    struct desk *d = *state;
-
     open_it(d);
     put(d);
     step_ms(d, 100);
@@ -152,10 +141,8 @@ static void test_postbag_close_without_a_stop_loses_nothing(void **state)
     assert_int_equal(cursor(d), 1);
 }
 
-static void test_postbag_wake_signals_the_port(void **state)
+CASE(test_postbag_wake_signals_the_port)
 {
-    struct desk *d = *state;
-
     open_it(d);
     postbag_wake(d->p);
     assert_int_equal(d->sim.calls[SIM_WAKE], 1);
@@ -163,17 +150,14 @@ static void test_postbag_wake_signals_the_port(void **state)
 
 /* ---- commands ---- */
 
-static void test_postbag_on_needs_an_inbound_transport(void **state)
+CASE(test_postbag_on_needs_an_inbound_transport)
 {
-    struct desk *d = *state;
-
     open_it(d);
     assert_int_equal(postbag_on(d->p, "a", "cmd/#", handle, d), POSTBAG_ESTATE);
 }
 
-static void test_postbag_on_is_refused_after_the_first_step(void **state)
+CASE(test_postbag_on_is_refused_after_the_first_step)
 {
-    struct desk *d = *state;
     int64_t next_us;
 
     add_inbound(d);
@@ -185,7 +169,7 @@ static void test_postbag_on_is_refused_after_the_first_step(void **state)
     assert_int_equal(postbag_on(d->p, "b", "cmd/#", handle, d), POSTBAG_ESTATE);
 }
 
-static void test_postbag_command_is_stored_then_handled_once(void **state)
+CASE(test_postbag_command_is_stored_then_handled_once)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {.topic = "cmd/a",
@@ -193,7 +177,6 @@ static void test_postbag_command_is_stored_then_handled_once(void **state)
         .payload_len = 2,
         .properties = &id,
         .property_count = 1};
-    struct desk *d = *state;
     int did = 0;
 
     add_inbound(d);
@@ -212,9 +195,8 @@ static void test_postbag_command_is_stored_then_handled_once(void **state)
     assert_int_equal(d->handled, 1);
 }
 
-static void test_postbag_step_sets_a_retry_time_when_out_of_memory(void **state)
+CASE(test_postbag_step_sets_a_retry_time_when_out_of_memory)
 {
-    struct desk *d = *state;
     int64_t next_us = -1;
 
     add_inbound(d);
@@ -237,10 +219,9 @@ static enum postbag_outcome note_slow(
     return POSTBAG_DONE;
 }
 
-static void test_postbag_slow_part_runs_before_its_handler(void **state)
+CASE(test_postbag_slow_part_runs_before_its_handler)
 {
     const struct postbag_frame f = {.topic = "cmd/a"};
-    struct desk *d = *state;
     int did = 0;
 
     add_inbound(d);
@@ -271,9 +252,8 @@ static void wait_for_cursor(struct desk *d, int64_t seq)
     assert_int_equal(cursor(d), seq);
 }
 
-static void test_postbag_thread_relays_what_a_writer_commits(void **state)
+CASE(test_postbag_thread_relays_what_a_writer_commits)
 {
-    struct desk *d = *state;
     struct postbag_writer_config wc = {
         .struct_size = sizeof(wc), .db = d->t.app, .port = &d->port};
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
@@ -300,10 +280,8 @@ static void test_postbag_thread_relays_what_a_writer_commits(void **state)
     postbag_writer_close(w);
 }
 
-static void test_postbag_starts_again_after_a_stop(void **state)
+CASE(test_postbag_starts_again_after_a_stop)
 {
-    struct desk *d = *state;
-
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
     open_it(d);
@@ -327,10 +305,8 @@ static int no_thread(void *ctx, struct postbag_thread **out, const char *name,
     return POSTBAG_EIO;
 }
 
-static void test_postbag_start_without_a_thread_can_be_repeated(void **state)
+CASE(test_postbag_start_without_a_thread_can_be_repeated)
 {
-    struct desk *d = *state;
-
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
     d->port.thread_start = no_thread;
@@ -342,10 +318,8 @@ static void test_postbag_start_without_a_thread_can_be_repeated(void **state)
     wait_for_cursor(d, 1);
 }
 
-static void test_postbag_close_ends_a_running_thread(void **state)
+CASE(test_postbag_close_ends_a_running_thread)
 {
-    struct desk *d = *state;
-
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
     open_it(d);
@@ -359,27 +333,5 @@ static void test_postbag_close_ends_a_running_thread(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_postbag_open_that_fails_destroys_the_transports),
-        TEST_IN(test_postbag_open_that_fails_late_destroys_the_transports),
-        TEST_IN(test_postbag_open_without_arguments_is_refused),
-        TEST_IN(test_postbag_step_relays_without_a_thread),
-        TEST_IN(test_postbag_step_and_work_require_an_output_pointer),
-        TEST_IN(test_postbag_step_sets_a_retry_time_after_an_io_error),
-        TEST_IN(test_postbag_stop_waits_for_pubacks_and_gives_up),
-        TEST_IN(test_postbag_stop_with_all_settled_saves_at_once),
-        TEST_IN(test_postbag_close_without_a_stop_loses_nothing),
-        TEST_IN(test_postbag_wake_signals_the_port),
-        TEST_IN(test_postbag_on_needs_an_inbound_transport),
-        TEST_IN(test_postbag_on_is_refused_after_the_first_step),
-        TEST_IN(test_postbag_command_is_stored_then_handled_once),
-        TEST_IN(test_postbag_step_sets_a_retry_time_when_out_of_memory),
-        TEST_IN(test_postbag_slow_part_runs_before_its_handler),
-        TEST_IN(test_postbag_thread_relays_what_a_writer_commits),
-        TEST_IN(test_postbag_starts_again_after_a_stop),
-        TEST_IN(test_postbag_start_without_a_thread_can_be_repeated),
-        TEST_IN(test_postbag_close_ends_a_running_thread),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,12 +7,12 @@
 
 #include "base/live_path.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 /* ---- inbound ---- */
 
-static void test_postbag_failed_subscription_is_tried_again(void **state)
+CASE(test_postbag_failed_subscription_is_tried_again)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->in->subscribe_err = POSTBAG_ELINK;
     open_with_commands(d);
@@ -24,10 +24,8 @@ static void test_postbag_failed_subscription_is_tried_again(void **state)
 }
 
 /* Without a SUBACK the link would stay up, but never receive a command. */
-static void test_postbag_missing_suback_causes_a_reconnect(void **state)
+CASE(test_postbag_missing_suback_causes_a_reconnect)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->in->is_suback_kept_back = 1;
     d->c.ack_timeout_ms = 5000;
@@ -44,10 +42,8 @@ static void test_postbag_missing_suback_causes_a_reconnect(void **state)
 }
 
 /* If the session has many queued commands, they arrive before the SUBACK. */
-static void test_postbag_suback_wait_is_extended_while_commands_arrive(
-    void **state)
+CASE(test_postbag_suback_wait_is_extended_while_commands_arrive)
 {
-    struct desk *d = *state;
     char payload[] = "x";
 
     add_inbound(d);
@@ -85,11 +81,8 @@ static const char *live_state(const struct desk *d)
     return text;
 }
 
-static void test_postbag_live_state_shows_a_link_that_is_subscribing(
-    void **state)
+CASE(test_postbag_live_state_shows_a_link_that_is_subscribing)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->c.run_dir = d->t.folder;
     d->in->is_suback_kept_back = 1;
@@ -104,10 +97,8 @@ static void test_postbag_live_state_shows_a_link_that_is_subscribing(
 
 /* A connection without a SUBACK never counts as stable, however long it
  * lasts. */
-static void test_postbag_missing_subacks_increase_the_backoff(void **state)
+CASE(test_postbag_missing_subacks_increase_the_backoff)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->in->is_suback_kept_back = 1;
     d->c.stable_ms = 2000;
@@ -120,10 +111,8 @@ static void test_postbag_missing_subacks_increase_the_backoff(void **state)
 
 /* Otherwise an inbound link that breaks once a day would wait longer each
  * day. */
-static void test_postbag_inbound_backoff_restarts_without_commands(void **state)
+CASE(test_postbag_inbound_backoff_restarts_without_commands)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     open_with_commands(d);
     for (unsigned day = 1; day <= 20; day++) {
@@ -150,11 +139,8 @@ static void lose_both(struct desk *d)
     d->out->connect_err = d->in->connect_err = 0;
 }
 
-static void test_postbag_hint_that_the_network_is_back_connects_both(
-    void **state)
+CASE(test_postbag_hint_that_the_network_is_back_connects_both)
 {
-    struct desk *d = *state;
-
     lose_both(d);
     postbag_link_hint(d->p, 1);
     assert_int_equal(d->sim.is_woken, 1);
@@ -162,10 +148,8 @@ static void test_postbag_hint_that_the_network_is_back_connects_both(
     assert_true(d->out->is_up && d->in->is_up);
 }
 
-static void test_postbag_hint_that_the_network_is_gone_holds_both(void **state)
+CASE(test_postbag_hint_that_the_network_is_gone_holds_both)
 {
-    struct desk *d = *state;
-
     lose_both(d);
     postbag_link_hint(d->p, 0);
     step_ms(d, 299 * 1000); /* Their backoffs have ended by now. */
@@ -174,10 +158,8 @@ static void test_postbag_hint_that_the_network_is_gone_holds_both(void **state)
     assert_true(d->out->is_up && d->in->is_up);
 }
 
-static void test_postbag_reconnect_replaces_both_connections(void **state)
+CASE(test_postbag_reconnect_replaces_both_connections)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     open_with_commands(d);
     step_ms(d, 1000);
@@ -203,11 +185,8 @@ static void test_postbag_reconnect_replaces_both_connections(void **state)
     assert_int_equal(cursor(d), 2);
 }
 
-static void test_postbag_inbound_link_goes_back_to_the_first_server(
-    void **state)
+CASE(test_postbag_inbound_link_goes_back_to_the_first_server)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->in->servers = 2;
     d->in->connect_err = POSTBAG_ELINK;
@@ -223,9 +202,8 @@ static void test_postbag_inbound_link_goes_back_to_the_first_server(
     assert_int_equal(d->in->subscribes, 2);
 }
 
-static void test_postbag_allow_bulk_overrides_bulk_hours(void **state)
+CASE(test_postbag_allow_bulk_overrides_bulk_hours)
 {
-    struct desk *d = *state;
     struct postbag_stats s = {.struct_size = sizeof(s)};
 
     add_inbound(d);
@@ -242,19 +220,5 @@ static void test_postbag_allow_bulk_overrides_bulk_hours(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_postbag_allow_bulk_overrides_bulk_hours),
-        TEST_IN(test_postbag_failed_subscription_is_tried_again),
-        TEST_IN(test_postbag_live_state_shows_a_link_that_is_subscribing),
-        TEST_IN(test_postbag_missing_suback_causes_a_reconnect),
-        TEST_IN(test_postbag_suback_wait_is_extended_while_commands_arrive),
-        TEST_IN(test_postbag_missing_subacks_increase_the_backoff),
-        TEST_IN(test_postbag_inbound_backoff_restarts_without_commands),
-        TEST_IN(test_postbag_hint_that_the_network_is_back_connects_both),
-        TEST_IN(test_postbag_hint_that_the_network_is_gone_holds_both),
-        TEST_IN(test_postbag_reconnect_replaces_both_connections),
-        TEST_IN(test_postbag_inbound_link_goes_back_to_the_first_server),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

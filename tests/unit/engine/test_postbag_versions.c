@@ -5,6 +5,8 @@
 
 #include "desk.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 /* Opens with two consumers, a and b, of the same commands. */
 static void open_two(struct desk *d)
 {
@@ -49,10 +51,8 @@ static void expect_states(
         states);
 }
 
-static void test_postbag_versions_apply_to_one_consumer(void **state)
+CASE(test_postbag_versions_apply_to_one_consumer)
 {
-    struct desk *d = *state;
-
     open_two(d);
     assert_ok(set_rules(d, "b",
         (struct postbag_version_rules){
@@ -63,9 +63,8 @@ static void test_postbag_versions_apply_to_one_consumer(void **state)
 }
 
 /* When b's deferred commands time out, the worker also applies b's rules. */
-static void test_postbag_versions_also_apply_after_a_deferral(void **state)
+CASE(test_postbag_versions_also_apply_after_a_deferral)
 {
-    struct desk *d = *state;
     int did = 1;
 
     open_two(d);
@@ -80,10 +79,8 @@ static void test_postbag_versions_also_apply_after_a_deferral(void **state)
     expect_states(d, "b", "done done dead");
 }
 
-static void test_postbag_versions_omitted_rules_use_the_options(void **state)
+CASE(test_postbag_versions_omitted_rules_use_the_options)
 {
-    struct desk *d = *state;
-
     d->c.version_repeat = "refuse";
     d->c.version_back = "refuse";
     open_two(d);
@@ -94,10 +91,8 @@ static void test_postbag_versions_omitted_rules_use_the_options(void **state)
     expect_states(d, "b", "due dead due due");
 }
 
-static void test_postbag_versions_the_last_call_counts(void **state)
+CASE(test_postbag_versions_the_last_call_counts)
 {
-    struct desk *d = *state;
-
     open_two(d);
     assert_ok(
         set_rules(d, "b", (struct postbag_version_rules){.repeat = "refuse"}));
@@ -107,9 +102,8 @@ static void test_postbag_versions_the_last_call_counts(void **state)
     expect_states(d, "b", "due due dead");
 }
 
-static void test_postbag_versions_refuses_invalid_arguments(void **state)
+CASE(test_postbag_versions_refuses_invalid_arguments)
 {
-    struct desk *d = *state;
     const struct postbag_version_rules none = {.struct_size = 0};
     struct postbag_version_rules good = {.struct_size = sizeof(good)};
 
@@ -133,13 +127,5 @@ static void test_postbag_versions_refuses_invalid_arguments(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_postbag_versions_apply_to_one_consumer),
-        TEST_IN(test_postbag_versions_also_apply_after_a_deferral),
-        TEST_IN(test_postbag_versions_omitted_rules_use_the_options),
-        TEST_IN(test_postbag_versions_the_last_call_counts),
-        TEST_IN(test_postbag_versions_refuses_invalid_arguments),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

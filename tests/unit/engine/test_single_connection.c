@@ -4,6 +4,8 @@
  * makes a message a suspect. */
 #include "desk.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 enum { DRAINED = 300 };
 
 static struct postbag_transport_ops ops;
@@ -84,10 +86,8 @@ static void assert_full_window(struct desk *d)
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_single_full_inbox_does_not_block_sending(void **state)
+CASE(test_single_full_inbox_does_not_block_sending)
 {
-    struct desk *d = *state;
-
     let_withhold(d);
     fill_inbox(d, 4);
     assert_ok(deliver(d, "{\"id\":\"late\"}"));
@@ -105,10 +105,8 @@ static void test_single_full_inbox_does_not_block_sending(void **state)
     assert_int_equal(withheld, 2);
 }
 
-static void test_single_nearly_full_inbox_waits_for_more_room(void **state)
+CASE(test_single_nearly_full_inbox_waits_for_more_room)
 {
-    struct desk *d = *state;
-
     let_withhold(d);
     fill_inbox(d, 4);
     assert_ok(deliver(d, "{\"id\":\"late\"}"));
@@ -154,10 +152,8 @@ static void drain_during_redelivery(struct desk *d)
     assert_int_equal(log_rows(d), DRAINED);
 }
 
-static void test_single_purge_waits_for_a_pending_redelivery(void **state)
+CASE(test_single_purge_waits_for_a_pending_redelivery)
 {
-    struct desk *d = *state;
-
     drain_during_redelivery(d);
     assert_ok(deliver(d, large_command()));
     assert_int_equal(withheld, 1);
@@ -165,19 +161,15 @@ static void test_single_purge_waits_for_a_pending_redelivery(void **state)
     assert_true(log_rows(d) < DRAINED);
 }
 
-static void test_single_purge_resumes_if_no_command_comes(void **state)
+CASE(test_single_purge_resumes_if_no_command_comes)
 {
-    struct desk *d = *state;
-
     drain_during_redelivery(d);
     step_ms(d, 30 * 1000);
     assert_true(log_rows(d) < DRAINED);
 }
 
-static void test_single_refusing_by_disconnect_blames_no_message(void **state)
+CASE(test_single_refusing_by_disconnect_blames_no_message)
 {
-    struct desk *d = *state;
-
     d->out->auto_settle = 0;
     fill_inbox(d, 1);
     put(d);
@@ -189,10 +181,8 @@ static void test_single_refusing_by_disconnect_blames_no_message(void **state)
     }
 }
 
-static void test_single_disconnect_over_a_filter_blames_no_message(void **state)
+CASE(test_single_disconnect_over_a_filter_blames_no_message)
 {
-    struct desk *d = *state;
-
     d->out->auto_settle = 0;
     d->out->is_suback_kept_back = 1;
     put(d);
@@ -209,10 +199,8 @@ static void test_single_disconnect_over_a_filter_blames_no_message(void **state)
 
 /* This is the control for the two tests above: here a message does become a
  * suspect. */
-static void test_single_suspects_a_message_while_a_command_waits(void **state)
+CASE(test_single_suspects_a_message_while_a_command_waits)
 {
-    struct desk *d = *state;
-
     let_withhold(d);
     d->out->auto_settle = 0;
     fill_inbox(d, 1);
@@ -227,10 +215,8 @@ static void test_single_suspects_a_message_while_a_command_waits(void **state)
     assert_int_equal(d->out->in_flight, 1);
 }
 
-static void test_single_profile_keeps_inbound_of_another_device(void **state)
+CASE(test_single_profile_keeps_inbound_of_another_device)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     let_withhold(d);
     ops.is_other_device = is_other;
@@ -244,16 +230,5 @@ static void test_single_profile_keeps_inbound_of_another_device(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_single_full_inbox_does_not_block_sending),
-        TEST_IN(test_single_nearly_full_inbox_waits_for_more_room),
-        TEST_IN(test_single_purge_waits_for_a_pending_redelivery),
-        TEST_IN(test_single_purge_resumes_if_no_command_comes),
-        TEST_IN(test_single_refusing_by_disconnect_blames_no_message),
-        TEST_IN(test_single_disconnect_over_a_filter_blames_no_message),
-        TEST_IN(test_single_suspects_a_message_while_a_command_waits),
-        TEST_IN(test_single_profile_keeps_inbound_of_another_device),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,13 +6,11 @@
 
 enum { SECOND = 1000 * 1000 };
 
-static void test_write_stall_lock_is_reported_once_after_five_seconds(
-    void **state)
+PLAIN_CASE(test_write_stall_lock_is_reported_once_after_five_seconds)
 {
     struct write_stall s = {0};
     int64_t t = 100 * SECOND;
 
-    (void)state;
     for (int i = 0; i < 50; i++)
         assert_int_equal(postbag__write_stall_note(
                              &s, t + i * SECOND / 10, POSTBAG_EBUSY, 0),
@@ -27,11 +25,10 @@ static void test_write_stall_lock_is_reported_once_after_five_seconds(
         WRITE_STALL_SAME);
 }
 
-static void test_write_stall_ignores_locks_between_commits(void **state)
+PLAIN_CASE(test_write_stall_ignores_locks_between_commits)
 {
     struct write_stall s = {0};
 
-    (void)state;
     for (int i = 0; i < 100; i++) {
         assert_int_equal(
             postbag__write_stall_note(&s, i * SECOND, POSTBAG_EBUSY, 0),
@@ -43,11 +40,10 @@ static void test_write_stall_ignores_locks_between_commits(void **state)
 }
 
 /* A step that had nothing to write does not end the stall. */
-static void test_write_stall_is_over_with_a_commit(void **state)
+PLAIN_CASE(test_write_stall_is_over_with_a_commit)
 {
     struct write_stall s = {0};
 
-    (void)state;
     assert_int_equal(
         postbag__write_stall_note(&s, 1, POSTBAG_ENOSPC, 0), WRITE_STALL_SAME);
     assert_int_equal(postbag__write_stall_note(&s, SECOND, POSTBAG_ENOSPC, 0),
@@ -71,13 +67,11 @@ static void test_write_stall_is_over_with_a_commit(void **state)
         postbag__write_stall_note(&s, SECOND, POSTBAG_OK, 1), WRITE_STALL_SAME);
 }
 
-static void test_write_stall_reports_are_rate_limited_when_it_recurs(
-    void **state)
+PLAIN_CASE(test_write_stall_reports_are_rate_limited_when_it_recurs)
 {
     struct write_stall s = {0};
     int told = 0;
 
-    (void)state;
     for (int i = 0; i < 60; i++) {
         int64_t t = (int64_t)i * 2 * SECOND;
 
@@ -93,14 +87,5 @@ static void test_write_stall_reports_are_rate_limited_when_it_recurs(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(
-            test_write_stall_lock_is_reported_once_after_five_seconds),
-        cmocka_unit_test(test_write_stall_ignores_locks_between_commits),
-        cmocka_unit_test(test_write_stall_is_over_with_a_commit),
-        cmocka_unit_test(
-            test_write_stall_reports_are_rate_limited_when_it_recurs),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -130,9 +130,8 @@ static void live_through(unsigned faults, int days)
         start_relay();
 }
 
-static void test_year_of_faults_loses_no_required_message(void **state)
+CASE_WITH(NULL, remove_device, test_year_of_faults_loses_no_required_message)
 {
-    (void)state;
     generator = seed;
     make_device(mib, seed % 5 == 0);
     dev.options.keep_s = seed % 3 == 0 ? 30 * DAY_S : 0;
@@ -164,13 +163,10 @@ static void test_year_of_faults_loses_no_required_message(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_teardown(
-        test_year_of_faults_loses_no_required_message, remove_device)};
-
     if (argc > 1)
         seed = strtoul(argv[1], NULL, 10);
     if (argc > 2)
         mib = (int)strtol(argv[2], NULL, 10);
     install_limited_disk();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 #include "inbox/inbox_repair.h"
 #include "inbox_world.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static struct inbox_world *w;
 static struct bookmark bookmark;
 static const uint8_t boot[16] = {1};
@@ -79,9 +81,8 @@ static void repair_a_recent_one(void)
                        : postbag__inbox_discard(&w->t.db, &which, &at, &count));
 }
 
-static void test_bookmark_changes_no_result(void **state)
+CASE(test_bookmark_changes_no_result)
 {
-    (void)state;
     block_a_key();
     for (int i = 0; i < 2000; i++) {
         int64_t arrival = next(&bookmark);
@@ -102,9 +103,8 @@ static void test_bookmark_changes_no_result(void **state)
     }
 }
 
-static void test_bookmark_notices_other_sql_within_a_minute(void **state)
+CASE(test_bookmark_notices_other_sql_within_a_minute)
 {
-    (void)state;
     block_a_key();
     sql_run(w->t.db.handle, "DELETE FROM inbox WHERE arrival = 1");
     world_pass_ms(w, 60000);
@@ -113,10 +113,5 @@ static void test_bookmark_notices_other_sql_within_a_minute(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_bookmark_changes_no_result),
-        TEST_IN(test_bookmark_notices_other_sql_within_a_minute),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 
 #include "claim_desk.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 static int set_up(void **state)
 {
     wal_syncs_fail = 0;
@@ -30,10 +32,8 @@ static void expect_result(struct desk *d, const char *text)
 
 /* ---- claim results ----------------------------------------------------- */
 
-static void test_claim_again_gives_the_result_and_no_effect(void **state)
+CASE(test_claim_again_gives_the_result_and_no_effect)
 {
-    struct desk *d = *state;
-
     assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_NEW);
     assert_true(d->claim.claimed_ms > 0);
     assert_ok(postbag_commit(d->w));
@@ -46,10 +46,8 @@ static void test_claim_again_gives_the_result_and_no_effect(void **state)
     assert_int_equal(sql_get(d->db, "SELECT seen FROM inbox"), 4);
 }
 
-static void test_claim_result_survives_a_restart(void **state)
+CASE(test_claim_result_survives_a_restart)
 {
-    struct desk *d = *state;
-
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
     desk_leave(d);
@@ -58,10 +56,8 @@ static void test_claim_result_survives_a_restart(void **state)
     expect_result(d, "201");
 }
 
-static void test_claim_of_other_content_is_a_conflict(void **state)
+CASE(test_claim_of_other_content_is_a_conflict)
 {
-    struct desk *d = *state;
-
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
     assert_int_equal(desk_look(d, "a", "shut"), POSTBAG_CLAIM_CONFLICT);
@@ -72,7 +68,7 @@ static void test_claim_of_other_content_is_a_conflict(void **state)
         sql_text(d->db, "SELECT state, seen FROM inbox"), "done|2");
 }
 
-static void test_claim_of_another_scope_is_another_request(void **state)
+CASE(test_claim_of_another_scope_is_another_request)
 {
     static const struct postbag_request all[] = {{.struct_size = sizeof(all[0]),
                                                      .consumer = "http",
@@ -95,7 +91,6 @@ static void test_claim_of_another_scope_is_another_request(void **state)
             .consumer = "http",
             .id = "\xff",
             .id_len = 1}};
-    struct desk *d = *state;
 
     assert_ok(postbag_begin(d->w));
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -109,10 +104,8 @@ static void test_claim_of_another_scope_is_another_request(void **state)
         "text text text blob blob");
 }
 
-static void test_claim_distinguishes_no_result_from_an_empty_one(void **state)
+CASE(test_claim_distinguishes_no_result_from_an_empty_one)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     assert_ok(desk_claim(d, "a", ""));
     assert_ok(postbag_inbox_finish(d->w, d->claim.arrival, NULL, 0));
@@ -126,10 +119,8 @@ static void test_claim_distinguishes_no_result_from_an_empty_one(void **state)
     assert_int_equal(d->claim.result_len, 0);
 }
 
-static void test_claim_a_done_row_holds_key_hash_and_result(void **state)
+CASE(test_claim_a_done_row_holds_key_hash_and_result)
 {
-    struct desk *d = *state;
-
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
     assert_string_equal(
@@ -146,16 +137,14 @@ static void test_claim_a_done_row_holds_key_hash_and_result(void **state)
 
 /* ---- invalid calls ----------------------------------------------------- */
 
-static void test_claim_needs_a_transaction(void **state)
+CASE(test_claim_needs_a_transaction)
 {
-    struct desk *d = *state;
-
     assert_int_equal(desk_claim(d, "a", ""), POSTBAG_ENOTXN);
     assert_int_equal(postbag_inbox_finish(d->w, 1, NULL, 0), POSTBAG_ENOTXN);
     assert_int_equal(sql_get(d->db, "SELECT count(*) FROM inbox"), 0);
 }
 
-static void test_claim_refuses_invalid_request_fields(void **state)
+CASE(test_claim_refuses_invalid_request_fields)
 {
     static const char long_text[] = /* 65 bytes */
         "01234567890123456789012345678901234567890123456789012345678901234";
@@ -172,7 +161,6 @@ static void test_claim_refuses_invalid_request_fields(void **state)
         {{.consumer = "c", .id = "a"}, "id"},
         {{.consumer = "c", .id = "a", .id_len = 1, .content_len = 1},
             "content"}};
-    struct desk *d = *state;
 
     memset(longer, 'x', 256);
     assert_ok(postbag_begin(d->w));
@@ -188,9 +176,8 @@ static void test_claim_refuses_invalid_request_fields(void **state)
     postbag_rollback(d->w);
 }
 
-static void test_claim_refuses_null_and_unknown_struct_sizes(void **state)
+CASE(test_claim_refuses_null_and_unknown_struct_sizes)
 {
-    struct desk *d = *state;
     struct postbag_request r = {.consumer = "c", .id = "a", .id_len = 1};
 
     assert_ok(postbag_begin(d->w));
@@ -208,10 +195,9 @@ static void test_claim_refuses_null_and_unknown_struct_sizes(void **state)
     postbag_rollback(d->w);
 }
 
-static void test_finish_refuses_a_result_that_is_too_long(void **state)
+CASE(test_finish_refuses_a_result_that_is_too_long)
 {
     static const char longest[POSTBAG_RESULT_MAX + 1];
-    struct desk *d = *state;
 
     assert_ok(postbag_begin(d->w));
     assert_ok(desk_claim(d, "a", ""));
@@ -228,10 +214,8 @@ static void test_finish_refuses_a_result_that_is_too_long(void **state)
 }
 
 /* If two callers reconcile the same request, only one may write its effect. */
-static void test_finish_succeeds_only_once(void **state)
+CASE(test_finish_succeeds_only_once)
 {
-    struct desk *d = *state;
-
     (void)desk_serve(d, "a");
     assert_int_equal(postbag_inbox_finish(d->w, d->claim.arrival, "500", 3),
         POSTBAG_ENOTFOUND);
@@ -285,10 +269,9 @@ static void crash(
     desk_connect(d);
 }
 
-static void test_claim_crash_before_the_commit_leaves_nothing(void **state)
+CASE(test_claim_crash_before_the_commit_leaves_nothing)
 {
     static const enum point all[] = {CLAIMED, ACTED, FINISHED};
-    struct desk *d = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         crash(d, serve_until, all[i]);
@@ -300,10 +283,8 @@ static void test_claim_crash_before_the_commit_leaves_nothing(void **state)
     assert_int_equal(desk_effects(d), 1);
 }
 
-static void test_claim_crash_after_the_commit_is_done(void **state)
+CASE(test_claim_crash_after_the_commit_is_done)
 {
-    struct desk *d = *state;
-
     crash(d, serve_until, COMMITTED);
     assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
     expect_result(d, "201");
@@ -340,10 +321,8 @@ static void serve_marking_alone(struct desk *d, enum point end)
     _exit(0);
 }
 
-static void test_claim_marker_in_its_own_transaction_is_caught(void **state)
+CASE(test_claim_marker_in_its_own_transaction_is_caught)
 {
-    struct desk *d = *state;
-
     for (enum point end = CLAIMED; end <= COMMITTED; end++)
         assert_int_equal(effects_after(d, serve_until, end), 1);
     assert_int_equal(effects_after(d, serve_marking_alone, CLAIMED), 0);
@@ -364,11 +343,9 @@ static void claim_alone(struct desk *d, enum point end)
     _exit(0);
 }
 
-static void test_claim_crash_between_claim_and_finish_is_in_progress(
-    void **state)
+CASE(test_claim_crash_between_claim_and_finish_is_in_progress)
 {
     static const enum point all[] = {COMMITTED, FINISHED};
-    struct desk *d = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         crash(d, claim_alone, all[i]);
@@ -387,11 +364,8 @@ static void test_claim_crash_between_claim_and_finish_is_in_progress(
 /* ---- a COMMIT whose outcome is unknown --------------------------------- */
 
 /* The process survives, so its next commit overwrites the failed one in the WAL. */
-static void test_claim_after_an_unknown_commit_without_a_crash_is_new(
-    void **state)
+CASE(test_claim_after_an_unknown_commit_without_a_crash_is_new)
 {
-    struct desk *d = *state;
-
     sql_run(d->db, "PRAGMA synchronous=FULL");
     (void)desk_serve(d, "a");
     wal_syncs_fail = 1;
@@ -405,10 +379,8 @@ static void test_claim_after_an_unknown_commit_without_a_crash_is_new(
 }
 
 /* The process exits too, so recovery finds the commit in the WAL. */
-static void test_claim_after_an_unknown_commit_and_a_crash_is_done(void **state)
+CASE(test_claim_after_an_unknown_commit_and_a_crash_is_done)
 {
-    struct desk *d = *state;
-
     crash(d, serve_until, COMMIT_UNKNOWN);
     assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
     expect_result(d, "201");
@@ -420,10 +392,8 @@ static void test_claim_after_an_unknown_commit_and_a_crash_is_done(void **state)
  * The COMMIT of a repeated claim syncs the WAL. So the reported state is on disk,
  * even if the first claim's commit was not synced.
  */
-static void test_claim_repetition_is_synced(void **state)
+CASE(test_claim_repetition_is_synced)
 {
-    struct desk *d = *state;
-
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
     sql_run(d->db, "PRAGMA synchronous=FULL");
@@ -436,27 +406,6 @@ static void test_claim_repetition_is_synced(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_claim_again_gives_the_result_and_no_effect),
-        TEST_IN(test_claim_result_survives_a_restart),
-        TEST_IN(test_claim_of_other_content_is_a_conflict),
-        TEST_IN(test_claim_of_another_scope_is_another_request),
-        TEST_IN(test_claim_distinguishes_no_result_from_an_empty_one),
-        TEST_IN(test_claim_a_done_row_holds_key_hash_and_result),
-        TEST_IN(test_claim_needs_a_transaction),
-        TEST_IN(test_claim_refuses_invalid_request_fields),
-        TEST_IN(test_claim_refuses_null_and_unknown_struct_sizes),
-        TEST_IN(test_finish_refuses_a_result_that_is_too_long),
-        TEST_IN(test_finish_succeeds_only_once),
-        TEST_IN(test_claim_crash_before_the_commit_leaves_nothing),
-        TEST_IN(test_claim_crash_after_the_commit_is_done),
-        TEST_IN(test_claim_marker_in_its_own_transaction_is_caught),
-        TEST_IN(test_claim_crash_between_claim_and_finish_is_in_progress),
-        TEST_IN(test_claim_after_an_unknown_commit_without_a_crash_is_new),
-        TEST_IN(test_claim_after_an_unknown_commit_and_a_crash_is_done),
-        TEST_IN(test_claim_repetition_is_synced),
-    };
-
     wal_syncs_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

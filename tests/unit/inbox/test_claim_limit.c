@@ -2,10 +2,10 @@
 /* The limit on the number of unfinished claims. */
 #include "claim_desk.h"
 
-static void test_claim_limit_refuses_new_claims_but_not_repeats(void **state)
-{
-    struct desk *d = *state;
+#define CASE(name) CASE_OF(desk_set_up, desk_tear_down, struct desk *d, name)
 
+CASE(test_claim_limit_refuses_new_claims_but_not_repeats)
+{
     sql_run(d->db, "UPDATE inbox_sum SET max_rows = 2");
     assert_int_equal(desk_look(d, "a", "open"), POSTBAG_CLAIM_NEW);
     assert_int_equal(desk_look(d, "b", "open"), POSTBAG_CLAIM_NEW);
@@ -23,20 +23,16 @@ static void test_claim_limit_refuses_new_claims_but_not_repeats(void **state)
     assert_int_equal(sql_get(d->db, "SELECT open_rows FROM inbox_sum"), 2);
 }
 
-static void test_claim_without_a_limit_is_never_refused(void **state)
+CASE(test_claim_without_a_limit_is_never_refused)
 {
-    struct desk *d = *state;
-
     sql_run(d->db, "UPDATE inbox_sum SET max_rows = 0");
     assert_int_equal(desk_look(d, "a", "open"), POSTBAG_CLAIM_NEW);
     assert_int_equal(desk_look(d, "b", "open"), POSTBAG_CLAIM_NEW);
 }
 
 /* A plain SQL client that never finishes its claims must not fill the disk. */
-static void test_claim_limit_also_applies_to_plain_sql(void **state)
+CASE(test_claim_limit_also_applies_to_plain_sql)
 {
-    struct desk *d = *state;
-
     sql_run(d->db, "UPDATE inbox_sum SET max_rows = 1");
     assert_int_equal(desk_look(d, "a", "open"), POSTBAG_CLAIM_NEW);
     sql_fails(d->db, "postbag: inbox is full: ",
@@ -46,11 +42,5 @@ static void test_claim_limit_also_applies_to_plain_sql(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        DESK(test_claim_limit_refuses_new_claims_but_not_repeats),
-        DESK(test_claim_without_a_limit_is_never_refused),
-        DESK(test_claim_limit_also_applies_to_plain_sql),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -12,6 +12,8 @@
 
 #include "racers.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 enum { PROCESSES = 4, THREADS = 2, RACERS = PROCESSES * THREADS, ROUNDS = 50 };
 
 /*
@@ -198,25 +200,20 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void test_claim_race_has_one_effect_and_no_error(void **state)
+CASE(test_claim_race_has_one_effect_and_no_error)
 {
-    struct desk *d = *state;
-
     race(d, serve_by_claim, ROUNDS);
     assert_int_equal(right_rounds(d, ROUNDS), ROUNDS);
 }
 
-static void test_claim_race_in_plain_transactions_has_one_effect(void **state)
+CASE(test_claim_race_in_plain_transactions_has_one_effect)
 {
-    struct desk *d = *state;
-
     race(d, serve_by_plain_begin, ROUNDS);
     assert_int_equal(right_rounds(d, ROUNDS), ROUNDS);
 }
 
-static void test_claim_race_catches_a_check_before_the_insert(void **state)
+CASE(test_claim_race_catches_a_check_before_the_insert)
 {
-    struct desk *d = *state;
     struct desk own = *d;
 
     desk_connect(&own);
@@ -228,11 +225,5 @@ static void test_claim_race_catches_a_check_before_the_insert(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_claim_race_has_one_effect_and_no_error),
-        TEST_IN(test_claim_race_in_plain_transactions_has_one_effect),
-        TEST_IN(test_claim_race_catches_a_check_before_the_insert),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "claim_desk.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct office *o, name)
+
 /* A desk, and the clocks that its writer sees. */
 struct office {
     struct desk desk;
@@ -99,10 +101,8 @@ static void expect_moment(struct office *o, const char *moment)
 }
 
 /* Otherwise the retention period would start at the claim instead of the finish. */
-static void test_claim_row_age_counts_from_the_finish(void **state)
+CASE(test_claim_row_age_counts_from_the_finish)
 {
-    struct office *o = *state;
-
     o->wall_ms = 60000; /* 1970 */
     begin_request(o);
     expect_moment(o, "01|1000|NULL");
@@ -111,10 +111,8 @@ static void test_claim_row_age_counts_from_the_finish(void **state)
     expect_moment(o, "01|86400000|60000");
 }
 
-static void test_claim_row_records_the_boot_of_its_finish(void **state)
+CASE(test_claim_row_records_the_boot_of_its_finish)
 {
-    struct office *o = *state;
-
     begin_request(o);
     boot(o);
     o->mono_ms = 500;
@@ -124,9 +122,9 @@ static void test_claim_row_records_the_boot_of_its_finish(void **state)
 
 /* ---- ids ---------------------------------------------------------------- */
 
-static void test_claim_row_of_a_long_id_has_its_hash(void **state)
+CASE(test_claim_row_of_a_long_id_has_its_hash)
 {
-    struct desk *d = &((struct office *)*state)->desk;
+    struct desk *d = &((struct office *)o)->desk;
     char id[301];
 
     memset(id, 'x', sizeof(id));
@@ -154,11 +152,5 @@ static void test_claim_row_of_a_long_id_has_its_hash(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_claim_row_age_counts_from_the_finish),
-        TEST_IN(test_claim_row_records_the_boot_of_its_finish),
-        TEST_IN(test_claim_row_of_a_long_id_has_its_hash),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "inbox/consumers.h"
 
 static enum postbag_outcome ignore(
@@ -26,13 +23,12 @@ static int add(struct consumers *c, const char *name, const char *filter)
     return postbag__consumers_add(c, &one, NULL);
 }
 
-static void test_consumers_added_are_copied_in_order(void **state)
+PLAIN_CASE(test_consumers_added_are_copied_in_order)
 {
     struct consumers c = {0};
     char name[] = "valve";
     const char **filters;
 
-    (void)state;
     assert_int_equal(add(&c, name, "cmd/valve/#"), POSTBAG_OK);
     assert_int_equal(add(&c, "lamp", "cmd/lamp"), POSTBAG_OK);
     memset(name, 'x', 5);
@@ -55,7 +51,7 @@ static enum postbag_outcome take_long(
     return POSTBAG_DONE;
 }
 
-static void test_consumers_slow_ones_are_listed_last_in_order(void **state)
+PLAIN_CASE(test_consumers_slow_ones_are_listed_last_in_order)
 {
     const char *const wanted[] = {"q1", "q2", "q3", "s1", "s2"};
     const struct consumer slow[] = {
@@ -63,7 +59,6 @@ static void test_consumers_slow_ones_are_listed_last_in_order(void **state)
         {.name = "s2", .filter = "s", .handler = ignore, .slow = take_long}};
     struct consumers c = {0};
 
-    (void)state;
     assert_int_equal(postbag__consumers_quick(&c), 0);
     assert_int_equal(add(&c, "q1", "q"), POSTBAG_OK);
     assert_int_equal(postbag__consumers_add(&c, &slow[0], NULL), POSTBAG_OK);
@@ -77,14 +72,13 @@ static void test_consumers_slow_ones_are_listed_last_in_order(void **state)
     postbag__consumers_free(&c);
 }
 
-static void test_consumers_bad_one_is_refused_and_named(void **state)
+PLAIN_CASE(test_consumers_bad_one_is_refused_and_named)
 {
     const struct consumer bad = {.name = "bad", .filter = "a#"};
     struct postbag_fault why;
     struct consumers c = {0};
     char longest[66];
 
-    (void)state;
     memset(longest, 'n', sizeof(longest));
     longest[65] = '\0';
     assert_int_equal(add(&c, longest, "a"), POSTBAG_EINVAL);
@@ -102,11 +96,5 @@ static void test_consumers_bad_one_is_refused_and_named(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_consumers_added_are_copied_in_order),
-        cmocka_unit_test(test_consumers_slow_ones_are_listed_last_in_order),
-        cmocka_unit_test(test_consumers_bad_one_is_refused_and_named),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 
 #include "inbox_versions.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 enum { WAIT_MS = 1000, ROWS = 3 };
 
 static const struct order_rules defer = {
@@ -23,7 +25,7 @@ static int64_t waiting(struct inbox_world *w)
         &w->t, "SELECT count(*) FROM inbox WHERE state = 'deferred'");
 }
 
-static void test_deferral_resumes_in_order_when_the_gap_is_filled(void **state)
+CASE(test_deferral_resumes_in_order_when_the_gap_is_filled)
 {
     struct inbox_world *w = begin(state);
 
@@ -38,7 +40,7 @@ static void test_deferral_resumes_in_order_when_the_gap_is_filled(void **state)
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-static void test_deferral_does_not_block_other_keys(void **state)
+CASE(test_deferral_does_not_block_other_keys)
 {
     struct inbox_world *w = begin(state);
 
@@ -50,7 +52,7 @@ static void test_deferral_does_not_block_other_keys(void **state)
     assert_int_equal(waiting(w), 1);
 }
 
-static void test_deferral_ends_as_a_gap_after_its_timeout(void **state)
+CASE(test_deferral_ends_as_a_gap_after_its_timeout)
 {
     struct inbox_world *w = begin(state);
 
@@ -70,7 +72,7 @@ static void test_deferral_ends_as_a_gap_after_its_timeout(void **state)
  * When version 7 times out, the lower version 4 runs first. Version 9 does not
  * follow 7 directly, so it waits for its own timeout.
  */
-static void test_deferral_timeout_runs_lower_versions_first(void **state)
+CASE(test_deferral_timeout_runs_lower_versions_first)
 {
     struct inbox_world *w = begin(state);
 
@@ -86,7 +88,7 @@ static void test_deferral_timeout_runs_lower_versions_first(void **state)
     assert_int_equal(waiting(w), 1);
 }
 
-static void test_deferral_worker_wakes_when_it_ends(void **state)
+CASE(test_deferral_worker_wakes_when_it_ends)
 {
     struct inbox_world *w = begin(state);
     int64_t next_us;
@@ -98,7 +100,7 @@ static void test_deferral_worker_wakes_when_it_ends(void **state)
     assert_int_equal(next_us, w->mono_us + WAIT_MS * 1000);
 }
 
-static void test_deferral_ends_at_a_reboot(void **state)
+CASE(test_deferral_ends_at_a_reboot)
 {
     struct inbox_world *w = begin(state);
 
@@ -110,7 +112,7 @@ static void test_deferral_ends_at_a_reboot(void **state)
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-static void test_deferral_ends_when_the_monotonic_clock_restarts(void **state)
+CASE(test_deferral_ends_when_the_monotonic_clock_restarts)
 {
     struct inbox_world *w = begin(state);
 
@@ -123,7 +125,7 @@ static void test_deferral_ends_when_the_monotonic_clock_restarts(void **state)
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-static void test_deferral_survives_a_restart_of_the_process(void **state)
+CASE(test_deferral_survives_a_restart_of_the_process)
 {
     struct inbox_world *w = begin(state);
 
@@ -136,7 +138,7 @@ static void test_deferral_survives_a_restart_of_the_process(void **state)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-static void test_deferral_ends_when_too_many_commands_wait(void **state)
+CASE(test_deferral_ends_when_too_many_commands_wait)
 {
     struct inbox_world *w = begin(state);
 
@@ -153,7 +155,7 @@ static void test_deferral_ends_when_too_many_commands_wait(void **state)
 }
 
 /* Otherwise the inbox would have no space for the missing version. */
-static void test_deferral_ends_at_the_inbox_row_limit(void **state)
+CASE(test_deferral_ends_at_the_inbox_row_limit)
 {
     struct inbox_world *w = begin(state);
 
@@ -172,7 +174,7 @@ static void test_deferral_ends_at_the_inbox_row_limit(void **state)
     expect_told(4, 2, 7, POSTBAG_ORDER_BACK);
 }
 
-static void test_deferral_ends_at_the_inbox_byte_limit(void **state)
+CASE(test_deferral_ends_at_the_inbox_byte_limit)
 {
     struct inbox_world *w = begin(state);
 
@@ -183,7 +185,7 @@ static void test_deferral_ends_at_the_inbox_byte_limit(void **state)
     assert_int_equal(waiting(w), 0);
 }
 
-static void test_deferral_of_one_key_is_not_ended_by_another(void **state)
+CASE(test_deferral_of_one_key_is_not_ended_by_another)
 {
     struct inbox_world *w = begin(state);
 
@@ -195,8 +197,7 @@ static void test_deferral_of_one_key_is_not_ended_by_another(void **state)
     expect_told(2, 5, 1, POSTBAG_ORDER_GAP);
 }
 
-static void test_deferral_redelivery_of_one_that_waits_is_a_duplicate(
-    void **state)
+CASE(test_deferral_redelivery_of_one_that_waits_is_a_duplicate)
 {
     struct inbox_world *w = begin(state);
 
@@ -210,10 +211,9 @@ static void test_deferral_redelivery_of_one_that_waits_is_a_duplicate(
 }
 
 /* Two commands with version 3 wait. The rule for repeats applies to the second. */
-static void test_deferral_applies_the_repeat_rule_on_release(void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_deferral_applies_the_repeat_rule_on_release)
 {
-    struct inbox_world *w = *state;
-
     set_rules(w, &defer);
     w->consumers.list[0].versions.repeat = ORDER_REFUSE;
     send_all(w, "1332");
@@ -226,7 +226,7 @@ static void test_deferral_applies_the_repeat_rule_on_release(void **state)
         1);
 }
 
-static void test_deferral_resumes_in_order_after_a_rule_change(void **state)
+CASE(test_deferral_resumes_in_order_after_a_rule_change)
 {
     static const struct order_rules accept = {
         .back = ORDER_REFUSE, .defer_ms = WAIT_MS, .defer_rows = ROWS};
@@ -242,8 +242,7 @@ static void test_deferral_resumes_in_order_after_a_rule_change(void **state)
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-static void test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then(
-    void **state)
+CASE(test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then)
 {
     static const struct order_rules refuse = {.gap = ORDER_REFUSE};
     struct inbox_world *w = begin(state);
@@ -260,8 +259,7 @@ static void test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then(
  * An accepted gap waits no longer than the lower versions do, so the new rule soon
  * takes effect.
  */
-static void test_deferral_accepted_gap_waits_behind_lower_ones_only(
-    void **state)
+CASE(test_deferral_accepted_gap_waits_behind_lower_ones_only)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);
@@ -284,25 +282,5 @@ static void test_deferral_accepted_gap_waits_behind_lower_ones_only(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_deferral_resumes_in_order_when_the_gap_is_filled),
-        TEST_IN(test_deferral_does_not_block_other_keys),
-        TEST_IN(test_deferral_ends_as_a_gap_after_its_timeout),
-        TEST_IN(test_deferral_timeout_runs_lower_versions_first),
-        TEST_IN(test_deferral_worker_wakes_when_it_ends),
-        TEST_IN(test_deferral_ends_at_a_reboot),
-        TEST_IN(test_deferral_ends_when_the_monotonic_clock_restarts),
-        TEST_IN(test_deferral_survives_a_restart_of_the_process),
-        TEST_IN(test_deferral_ends_when_too_many_commands_wait),
-        TEST_IN(test_deferral_ends_at_the_inbox_row_limit),
-        TEST_IN(test_deferral_ends_at_the_inbox_byte_limit),
-        TEST_IN(test_deferral_of_one_key_is_not_ended_by_another),
-        TEST_IN(test_deferral_redelivery_of_one_that_waits_is_a_duplicate),
-        TEST_IN(test_deferral_applies_the_repeat_rule_on_release),
-        TEST_IN(test_deferral_resumes_in_order_after_a_rule_change),
-        TEST_IN(test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then),
-        TEST_IN(test_deferral_accepted_gap_waits_behind_lower_ones_only),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

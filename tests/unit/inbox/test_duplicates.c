@@ -8,6 +8,8 @@
 #include "inbox/inbox_retention.h"
 #include "inbox/retained.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *f, name)
+
 struct fixture {
     struct inbox_world *w;
     int runs;
@@ -85,10 +87,8 @@ static int64_t number(struct fixture *f, const char *query)
 #define EXPIRED EVENT("\"expirytime\":\"2026-01-01T00:00:00Z\"")
 
 /* The hash is the one that release 0.1.0 stores for this topic and payload. */
-static void test_event_hashed_by_the_first_release_is_a_duplicate(void **state)
+CASE(test_event_hashed_by_the_first_release_is_a_duplicate)
 {
-    struct fixture *f = *state;
-
     sql(f, "INSERT INTO inbox(consumer, source, id, state, topic, received_ms,"
            " content_hash) VALUES ('app', '/s', 'a', 'done', 'rpc/request/1',"
            " 1, x'E54A94334667439B0D916B9E0CCBDEF1"
@@ -99,10 +99,8 @@ static void test_event_hashed_by_the_first_release_is_a_duplicate(void **state)
     assert_int_equal(number(f, "SELECT seen FROM inbox"), 3);
 }
 
-static void test_waiting_rpc_takes_its_new_number(void **state)
+CASE(test_waiting_rpc_takes_its_new_number)
 {
-    struct fixture *f = *state;
-
     deliver(f, "rpc/request/9", "{\"id\":1}", 0);
     deliver(f, "rpc/request/10", "{\"id\":1}", 0);
     assert_int_equal(runs(f), 1);
@@ -117,18 +115,15 @@ static void test_waiting_rpc_takes_its_new_number(void **state)
         number(f, "SELECT count(*) FROM inbox WHERE state = 'dead'"), 2);
 }
 
-static void test_expirytime_needs_a_clock_that_is_set(void **state)
+CASE(test_expirytime_needs_a_clock_that_is_set)
 {
-    struct fixture *f = *state;
-
     f->w->wall_ms = 1000;
     deliver(f, "cmd", EVENT("\"expirytime\":\"1970-01-01T00:00:00Z\""), 0);
     assert_int_equal(runs(f), 1);
 }
 
-static void test_expirytime_counts_once_the_clock_is_set(void **state)
+CASE(test_expirytime_counts_once_the_clock_is_set)
 {
-    struct fixture *f = *state;
     int64_t wall_ms = f->w->wall_ms;
 
     f->w->wall_ms = 1000;
@@ -137,10 +132,8 @@ static void test_expirytime_counts_once_the_clock_is_set(void **state)
     assert_int_equal(runs(f), 0);
 }
 
-static void test_expired_command_stays_expired_without_a_clock(void **state)
+CASE(test_expired_command_stays_expired_without_a_clock)
 {
-    struct fixture *f = *state;
-
     deliver(f, "cmd", EXPIRED, 0);
     f->w->wall_ms = 1000;
     f->w->boot++;
@@ -148,10 +141,8 @@ static void test_expired_command_stays_expired_without_a_clock(void **state)
     assert_int_equal(runs(f), 0);
 }
 
-static void test_members_that_mqtt_cannot_carry_are_left_out(void **state)
+CASE(test_members_that_mqtt_cannot_carry_are_left_out)
 {
-    struct fixture *f = *state;
-
     deliver(f, "cmd",
         EVENT("\"partitionkey\":\"a\\u0000b\",\"responsetopic\":\"re/#\","
               "\"correlationdatahex\":\"6x\",\"traceparent\":\"\\n\","
@@ -164,10 +155,8 @@ static void test_members_that_mqtt_cannot_carry_are_left_out(void **state)
         1);
 }
 
-static void test_retained_is_known_under_other_identity_options(void **state)
+CASE(test_retained_is_known_under_other_identity_options)
 {
-    struct fixture *f = *state;
-
     deliver(f, "cmd", "{\"id\":1,\"n\":2}", 1);
     assert_int_equal(runs(f), 1);
     f->w->identity = "json:$.n";
@@ -176,10 +165,8 @@ static void test_retained_is_known_under_other_identity_options(void **state)
     assert_int_equal(runs(f), 1);
 }
 
-static void test_retained_topics_are_bounded(void **state)
+CASE(test_retained_topics_are_bounded)
 {
-    struct fixture *f = *state;
-
     sql(f, "INSERT INTO outbox_meta WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL"
            " SELECT i + 1 FROM n WHERE i < 4096) SELECT 'retained:' || i, '0'"
            " FROM n");
@@ -213,10 +200,8 @@ static void purge_all_before(struct fixture *f, int64_t arrival)
     assert_int_equal(deleted, 1);
 }
 
-static void test_purged_commands_are_known_and_bounded(void **state)
+CASE(test_purged_commands_are_known_and_bounded)
 {
-    struct fixture *f = *state;
-
     deliver(f, "cmd", "{\"id\":1}", 0);
     assert_int_equal(runs(f), 1);
     purge_all_before(f, 2 * RETAINED_PURGED_MAX);
@@ -230,21 +215,7 @@ static void test_purged_commands_are_known_and_bounded(void **state)
         1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_event_hashed_by_the_first_release_is_a_duplicate),
-        TEST(test_waiting_rpc_takes_its_new_number),
-        TEST(test_expirytime_needs_a_clock_that_is_set),
-        TEST(test_expirytime_counts_once_the_clock_is_set),
-        TEST(test_expired_command_stays_expired_without_a_clock),
-        TEST(test_members_that_mqtt_cannot_carry_are_left_out),
-        TEST(test_retained_is_known_under_other_identity_options),
-        TEST(test_retained_topics_are_bounded),
-        TEST(test_purged_commands_are_known_and_bounded),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "outbox/writer.h"
 #include "postbag/claim.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 /* ---- the external system ----------------------------------------------- */
 
 /* A mock provider or device, which records its effects. */
@@ -121,11 +123,9 @@ static int effects_of_noted(
     return outside.effects;
 }
 
-static void test_external_effects_happen_once_with_an_idempotency_key(
-    void **state)
+CASE(test_external_effects_happen_once_with_an_idempotency_key)
 {
     static const char *const ids[ENDS] = {"0", "1", "2"};
-    struct inbox_world *w = *state;
 
     open_world(w, note, NULL);
     for (enum end end = BEFORE_CALL; end < ENDS; end++)
@@ -159,10 +159,8 @@ static enum postbag_outcome tell(
     return cmd->attempt == 1 ? POSTBAG_RETRY : POSTBAG_DONE;
 }
 
-static void test_external_effects_happen_once_via_a_second_destination(
-    void **state)
+CASE(test_external_effects_happen_once_via_a_second_destination)
 {
-    struct inbox_world *w = *state;
     struct plan p = {0};
 
     assert_ok(postbag__schema_add_dest(&w->t.db, "valves"));
@@ -258,10 +256,9 @@ static int effects_of_claimed(
     return outside.effects;
 }
 
-static void test_external_effects_reconciled_after_a_crash(void **state)
+CASE(test_external_effects_reconciled_after_a_crash)
 {
     static const char *const ids[ENDS] = {"0", "1", "2"};
-    struct inbox_world *w = *state;
 
     for (enum end end = BEFORE_CALL; end < ENDS; end++)
         assert_int_equal(effects_of_claimed(w, ids[end], end, WAITS), 1);
@@ -271,15 +268,7 @@ static void test_external_effects_reconciled_after_a_crash(void **state)
         effects_of_claimed(w, "4", BEFORE_CALL, TAKES_IT_FOR_DONE), 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_external_effects_happen_once_with_an_idempotency_key),
-        TEST(test_external_effects_happen_once_via_a_second_destination),
-        TEST(test_external_effects_reconciled_after_a_crash),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,6 +3,8 @@
  * each one back. */
 #include "command_desk.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 static struct {
     int puts;                   /* messages put by each run of the handler */
     int is_counting;            /* each run uses a different payload */
@@ -74,10 +76,8 @@ static int64_t dead_in_a_loop(struct desk *d)
 }
 
 /* The first run is no step of the loop, and the last one exceeds the limit. */
-static void test_a_loop_ends_at_the_limit(void **state)
+CASE(test_a_loop_ends_at_the_limit)
 {
-    struct desk *d = *state;
-
     open_loop(d, publish, 1, 1);
     assert_int_equal(run_loop(d), 1 + 16 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
@@ -85,19 +85,15 @@ static void test_a_loop_ends_at_the_limit(void **state)
     assert_int_equal(times_logged("gets our own output as a command"), 1);
 }
 
-static void test_a_repeated_message_counts_as_eight_steps(void **state)
+CASE(test_a_repeated_message_counts_as_eight_steps)
 {
-    struct desk *d = *state;
-
     open_loop(d, publish, 1, 0);
     assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-static void test_a_loop_without_ids_ends(void **state)
+CASE(test_a_loop_without_ids_ends)
 {
-    struct desk *d = *state;
-
     d->c.envelope = "raw";
     d->c.no_identity = "unprotected";
     open_loop(d, publish, 1, 1);
@@ -106,19 +102,15 @@ static void test_a_loop_without_ids_ends(void **state)
 }
 
 /* The branches share one limit. A limit for each would allow 2^16 runs. */
-static void test_a_loop_that_doubles_ends(void **state)
+CASE(test_a_loop_that_doubles_ends)
 {
-    struct desk *d = *state;
-
     open_loop(d, publish, 2, 1);
     assert_in_range(run_loop(d), 16, 100);
     assert_true(dead_in_a_loop(d) > 1);
 }
 
-static void test_other_commands_with_the_same_payload_are_no_loop(void **state)
+CASE(test_other_commands_with_the_same_payload_are_no_loop)
 {
-    struct desk *d = *state;
-
     open_loop(d, publish, 1, 0);
     for (int i = 0; i < 10; i++) {
         const char text[] = {(char)('a' + i), '\0'};
@@ -136,9 +128,8 @@ static void test_other_commands_with_the_same_payload_are_no_loop(void **state)
     assert_int_equal(times_logged("our own output"), 0);
 }
 
-static void test_a_pulled_loop_ends(void **state)
+CASE(test_a_pulled_loop_ends)
 {
-    struct desk *d = *state;
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     struct postbag_writer *w = open_writer(d, NULL);
 
@@ -159,10 +150,8 @@ static void test_a_pulled_loop_ends(void **state)
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-static void test_health_goes_only_to_its_exact_filter(void **state)
+CASE(test_health_goes_only_to_its_exact_filter)
 {
-    struct desk *d = *state;
-
     d->c.health_topic = "gw/health";
     d->c.no_identity = "unprotected";
     open_logged(d);
@@ -175,10 +164,8 @@ static void test_health_goes_only_to_its_exact_filter(void **state)
         inbox(d, "consumer, topic"), "exact|gw/health all|gw/other");
 }
 
-static void test_health_that_comes_back_is_logged_once(void **state)
+CASE(test_health_that_comes_back_is_logged_once)
 {
-    struct desk *d = *state;
-
     d->c.health_topic = "gw/health";
     open_for(d, "gw/#", NULL);
     assert_ok(deliver(d, "gw/health", "{}"));
@@ -187,10 +174,8 @@ static void test_health_that_comes_back_is_logged_once(void **state)
     assert_int_equal(times_logged("our own health message comes back"), 1);
 }
 
-static void test_a_loop_gets_no_reply_that_could_restart_it(void **state)
+CASE(test_a_loop_gets_no_reply_that_could_restart_it)
 {
-    struct desk *d = *state;
-
     d->c.reply_dead = 1;
     d->c.reply_topics = "#";
     open_loop(d, publish, 1, 0);
@@ -209,9 +194,8 @@ static enum postbag_outcome reply(
     return POSTBAG_DONE;
 }
 
-static void test_a_repeat_is_not_answered_on_its_own_topic(void **state)
+CASE(test_a_repeat_is_not_answered_on_its_own_topic)
 {
-    struct desk *d = *state;
     struct postbag_frame f = {.topic = "cmd/a",
         .payload = "{\"id\":1}",
         .payload_len = 8,
@@ -242,10 +226,8 @@ static void arrive_with_sequence(struct desk *d, const char *stream, int count)
 }
 
 /* Nothing can end a loop through another program, so it is reported. */
-static void test_many_of_our_own_messages_are_logged(void **state)
+CASE(test_many_of_our_own_messages_are_logged)
 {
-    struct desk *d = *state;
-
     open_for(d, "cmd/#", NULL);
     arrive_with_sequence(d, "of another device", 256);
     assert_int_equal(times_logged("feedback loop"), 0);
@@ -258,19 +240,5 @@ static void test_many_of_our_own_messages_are_logged(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_a_loop_ends_at_the_limit),
-        TEST_IN(test_a_repeated_message_counts_as_eight_steps),
-        TEST_IN(test_a_loop_without_ids_ends),
-        TEST_IN(test_a_loop_that_doubles_ends),
-        TEST_IN(test_other_commands_with_the_same_payload_are_no_loop),
-        TEST_IN(test_a_pulled_loop_ends),
-        TEST_IN(test_health_goes_only_to_its_exact_filter),
-        TEST_IN(test_health_that_comes_back_is_logged_once),
-        TEST_IN(test_a_loop_gets_no_reply_that_could_restart_it),
-        TEST_IN(test_a_repeat_is_not_answered_on_its_own_topic),
-        TEST_IN(test_many_of_our_own_messages_are_logged),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,12 +8,12 @@
 #include "file_limit.h"
 #include "inbox_script.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 /* ---- outcomes --------------------------------------------------------- */
 
-static void test_handling_done_commits_effect_mark_and_message(void **state)
+CASE(test_handling_done_commits_effect_mark_and_message)
 {
-    struct inbox_world *w = *state;
-
     script.put = 1;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -25,10 +25,8 @@ static void test_handling_done_commits_effect_mark_and_message(void **state)
 }
 
 /* An open statement would keep its snapshot, and hide all later commands. */
-static void test_handling_resets_a_statement_left_open(void **state)
+CASE(test_handling_resets_a_statement_left_open)
 {
-    struct inbox_world *w = *state;
-
     script.open_sql = "SELECT n FROM app";
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -42,10 +40,8 @@ static void test_handling_resets_a_statement_left_open(void **state)
 }
 
 /* json_object in a trigger is refused under trusted_schema=OFF. */
-static void test_handling_runs_the_applications_own_triggers(void **state)
+CASE(test_handling_runs_the_applications_own_triggers)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "CREATE TABLE told(json);"
                        "CREATE TRIGGER tell AFTER UPDATE ON app BEGIN"
                        " INSERT INTO told VALUES (json_object('a', 1)); END");
@@ -56,9 +52,8 @@ static void test_handling_runs_the_applications_own_triggers(void **state)
 }
 
 /* The relay need not sync the WAL for rows committed with synchronous=FULL. */
-static void test_handling_done_wakes_the_relay_with_durable_rows(void **state)
+CASE(test_handling_done_wakes_the_relay_with_durable_rows)
 {
-    struct inbox_world *w = *state;
     const struct postbag_port *port = postbag_linux_port();
 
     script.put = 1;
@@ -69,9 +64,8 @@ static void test_handling_done_wakes_the_relay_with_durable_rows(void **state)
     assert_int_equal(port->wait(port->ctx, w->shared.wake, 0), POSTBAG_WOKEN);
 }
 
-static void test_handling_retry_rolls_back_and_runs_again_later(void **state)
+CASE(test_handling_retry_rolls_back_and_runs_again_later)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
 
@@ -99,10 +93,8 @@ static void test_handling_retry_rolls_back_and_runs_again_later(void **state)
         2);
 }
 
-static void test_handling_retry_is_dead_after_max_attempts(void **state)
+CASE(test_handling_retry_is_dead_after_max_attempts)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
     for (int i = 0; i < WORLD_MAX_ATTEMPTS; i++) {
@@ -119,10 +111,8 @@ static void test_handling_retry_is_dead_after_max_attempts(void **state)
         temp_db_get(&w->t, "SELECT payload = x'676f' FROM inbox"), 1);
 }
 
-static void test_handling_reject_rolls_back_and_is_dead(void **state)
+CASE(test_handling_reject_rolls_back_and_is_dead)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -134,11 +124,10 @@ static void test_handling_reject_rolls_back_and_is_dead(void **state)
 
 /* ---- misbehaving handlers ---------------------------------------------- */
 
-static void test_handling_handler_cannot_end_the_transaction(void **state)
+CASE(test_handling_handler_cannot_end_the_transaction)
 {
     static const char *const all[] = {"COMMIT", "ROLLBACK", "BEGIN",
         "SAVEPOINT s", "ATTACH ':memory:' AS m", "END"};
-    struct inbox_world *w = *state;
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         char id[2] = {(char)('1' + (int)i), '\0'};
@@ -166,10 +155,8 @@ static enum postbag_outcome write_then_end(
     return POSTBAG_RETRY;
 }
 
-static void test_handling_postbag_end_is_refused(void **state)
+CASE(test_handling_postbag_end_is_refused)
 {
-    struct inbox_world *w = *state;
-
     w->consumers.list[0].handler = write_then_end;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -181,10 +168,8 @@ static void test_handling_postbag_end_is_refused(void **state)
  * OR ROLLBACK ends the transaction, and the authorizer cannot deny it. Without a
  * guard, the handler's later writes would commit on their own.
  */
-static void test_handling_lost_transaction_leaves_no_effect(void **state)
+CASE(test_handling_lost_transaction_leaves_no_effect)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "CREATE UNIQUE INDEX one ON app(n)");
     script.sql = "INSERT OR ROLLBACK INTO app VALUES (0)";
     script.put = 0;
@@ -214,10 +199,8 @@ static enum postbag_outcome lose_then_write(
     return POSTBAG_DONE;
 }
 
-static void test_handling_write_after_lost_transaction_is_refused(void **state)
+CASE(test_handling_write_after_lost_transaction_is_refused)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "CREATE UNIQUE INDEX one ON app(n)");
     w->consumers.list[0].handler = lose_then_write;
     world_deliver(w, "1", NULL);
@@ -228,10 +211,8 @@ static void test_handling_write_after_lost_transaction_is_refused(void **state)
 }
 
 /* The handler's own write makes the commit fail, so the attempt is counted. */
-static void test_handling_effect_that_cannot_commit_is_a_retry(void **state)
+CASE(test_handling_effect_that_cannot_commit_is_a_retry)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "CREATE TABLE parent(id INTEGER PRIMARY KEY);"
                        "CREATE TABLE child(id INTEGER REFERENCES parent"
                        " DEFERRABLE INITIALLY DEFERRED)");
@@ -254,9 +235,8 @@ static void test_handling_effect_that_cannot_commit_is_a_retry(void **state)
 
 /* ---- storage errors ---------------------------------------------------- */
 
-static void test_handling_busy_database_pauses_and_uses_no_attempt(void **state)
+CASE(test_handling_busy_database_pauses_and_uses_no_attempt)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
 
@@ -282,10 +262,8 @@ static void lift_limit(void *ctx, const char *point)
         limit_files(RLIM_INFINITY);
 }
 
-static void test_handling_failed_commit_is_retried_and_uses_no_attempt(
-    void **state)
+CASE(test_handling_failed_commit_is_retried_and_uses_no_attempt)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
     int err;
@@ -369,23 +347,21 @@ static void expect_nothing_happened(struct inbox_world *w)
     assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_killed_in_handler_has_no_effect(void **state)
+CASE(test_handling_killed_in_handler_has_no_effect)
 {
     script.kill = 1;
-    handle_and_die(*state, "");
-    expect_nothing_happened(*state);
+    handle_and_die(w, "");
+    expect_nothing_happened(w);
 }
 
-static void test_handling_killed_before_commit_has_no_effect(void **state)
+CASE(test_handling_killed_before_commit_has_no_effect)
 {
-    handle_and_die(*state, "handle.marked");
-    expect_nothing_happened(*state);
+    handle_and_die(w, "handle.marked");
+    expect_nothing_happened(w);
 }
 
-static void test_handling_killed_after_commit_has_one_effect(void **state)
+CASE(test_handling_killed_after_commit_has_one_effect)
 {
-    struct inbox_world *w = *state;
-
     handle_and_die(w, "handle.committed");
     assert_int_equal(effects(w), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM outbox"), 1);
@@ -396,25 +372,5 @@ static void test_handling_killed_after_commit_has_one_effect(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_handling_done_commits_effect_mark_and_message),
-        TEST(test_handling_done_wakes_the_relay_with_durable_rows),
-        TEST(test_handling_runs_the_applications_own_triggers),
-        TEST(test_handling_resets_a_statement_left_open),
-        TEST(test_handling_retry_rolls_back_and_runs_again_later),
-        TEST(test_handling_retry_is_dead_after_max_attempts),
-        TEST(test_handling_reject_rolls_back_and_is_dead),
-        TEST(test_handling_handler_cannot_end_the_transaction),
-        TEST(test_handling_postbag_end_is_refused),
-        TEST(test_handling_lost_transaction_leaves_no_effect),
-        TEST(test_handling_write_after_lost_transaction_is_refused),
-        TEST(test_handling_effect_that_cannot_commit_is_a_retry),
-        TEST(test_handling_busy_database_pauses_and_uses_no_attempt),
-        TEST(test_handling_failed_commit_is_retried_and_uses_no_attempt),
-        TEST(test_handling_killed_in_handler_has_no_effect),
-        TEST(test_handling_killed_before_commit_has_no_effect),
-        TEST(test_handling_killed_after_commit_has_one_effect),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "file_limit.h"
 #include "inbox_life.h"
 
+#define CASE(name) CASE_OF(set_up_lives, tear_down, struct inbox_world *w, name)
+
 /* ---- crashes ----------------------------------------------------------- */
 
 /* The handler crashes on the command with this id. */
@@ -45,11 +47,8 @@ static int count_deaths(struct inbox_world *w)
     return deaths;
 }
 
-static void test_handling_crashing_command_is_dead_after_max_attempts(
-    void **state)
+CASE(test_handling_crashing_command_is_dead_after_max_attempts)
 {
-    struct inbox_world *w = *state;
-
     world_deliver(w, "x", "k");
     world_deliver(w, "1", "k");
     assert_int_equal(count_deaths(w), WORLD_MAX_ATTEMPTS);
@@ -67,10 +66,8 @@ static void test_handling_crashing_command_is_dead_after_max_attempts(
  * After a crash the command backs off like any other retry, so the next process
  * handles other commands first.
  */
-static void test_handling_crashing_command_blocks_no_others(void **state)
+CASE(test_handling_crashing_command_blocks_no_others)
 {
-    struct inbox_world *w = *state;
-
     world_deliver(w, "x", "k");
     world_deliver(w, "1", "other");
     assert_int_equal(world_deliver_on(w, "cmd/b", "2", "k", "go"), POSTBAG_OK);
@@ -87,10 +84,8 @@ static void test_handling_crashing_command_blocks_no_others(void **state)
  * New commands and a command that keeps retrying run before the crashing one. Its
  * attempts are still counted, apart from the first.
  */
-static void test_handling_crashing_command_behind_others_is_found(void **state)
+CASE(test_handling_crashing_command_behind_others_is_found)
 {
-    struct inbox_world *w = *state;
-
     script.refuse = "0";
     world_deliver(w, "0", "a");
     world_deliver(w, "1", "b");
@@ -134,10 +129,9 @@ static void expect_charged_ahead(struct inbox_world *w, int64_t attempts)
     assert_int_equal(attempts_seen, attempts);
 }
 
-static void test_handling_counts_only_suspect_attempts_in_advance(void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_handling_counts_only_suspect_attempts_in_advance)
 {
-    struct inbox_world *w = *state;
-
     for (size_t i = 0; i < w->consumers.count; i++) {
         w->consumers.list[i].handler = look_at_attempts;
         w->consumers.list[i].ctx = w;
@@ -172,9 +166,9 @@ static void fill_disk(void *ctx, const char *point)
         limit_files(RLIM_INFINITY);
 }
 
-static void test_handling_failed_commit_undoes_the_counted_attempt(void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_handling_failed_commit_undoes_the_counted_attempt)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
 
@@ -193,10 +187,9 @@ static void test_handling_failed_commit_undoes_the_counted_attempt(void **state)
 }
 
 /* If the commit that counts the attempt fails, the handler must not run. */
-static void test_handling_runs_no_handler_if_counting_the_attempt_fails(
-    void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_handling_runs_no_handler_if_counting_the_attempt_fails)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
     int err;
@@ -213,19 +206,7 @@ static void test_handling_runs_no_handler_if_counting_the_attempt_fails(
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
 }
 
-#define LIVES(name) \
-    cmocka_unit_test_setup_teardown(name, set_up_lives, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        LIVES(test_handling_crashing_command_is_dead_after_max_attempts),
-        LIVES(test_handling_crashing_command_blocks_no_others),
-        LIVES(test_handling_crashing_command_behind_others_is_found),
-        TEST(test_handling_counts_only_suspect_attempts_in_advance),
-        TEST(test_handling_failed_commit_undoes_the_counted_attempt),
-        TEST(test_handling_runs_no_handler_if_counting_the_attempt_fails),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

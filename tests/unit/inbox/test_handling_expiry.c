@@ -2,6 +2,8 @@
 /* A command that expires while it waits becomes dead, and no handler runs. */
 #include "inbox_script.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 static void deliver_for(struct inbox_world *w, const char *id, uint32_t s)
 {
     const struct postbag_property p = {"id", id};
@@ -23,10 +25,8 @@ static void reboot(struct inbox_world *w)
     world_restart(w);
 }
 
-static void test_handling_expiry_in_time_is_handled(void **state)
+CASE(test_handling_expiry_in_time_is_handled)
 {
-    struct inbox_world *w = *state;
-
     deliver_for(w, "1", 10);
     world_pass_ms(w, 9999);
     assert_int_equal(world_run_one(w), 1);
@@ -37,10 +37,8 @@ static void test_handling_expiry_in_time_is_handled(void **state)
     assert_int_equal(effects(w), 2);
 }
 
-static void test_handling_expiry_too_late_is_dead_without_a_run(void **state)
+CASE(test_handling_expiry_too_late_is_dead_without_a_run)
 {
-    struct inbox_world *w = *state;
-
     deliver_for(w, "1", 10);
     deliver_for(w, "2", 20);
     world_pass_ms(w, 10000);
@@ -56,10 +54,8 @@ static void test_handling_expiry_too_late_is_dead_without_a_run(void **state)
 }
 
 /* Expiry is checked before a retry, as before the first attempt. */
-static void test_handling_expiry_counts_between_two_tries(void **state)
+CASE(test_handling_expiry_counts_between_two_tries)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     deliver_for(w, "1", 1);
     assert_int_equal(world_run_one(w), 1);
@@ -69,11 +65,8 @@ static void test_handling_expiry_counts_between_two_tries(void **state)
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
-static void test_handling_expiry_does_not_follow_a_clock_that_jumps(
-    void **state)
+CASE(test_handling_expiry_does_not_follow_a_clock_that_jumps)
 {
-    struct inbox_world *w = *state;
-
     w->wall_ms = 60000; /* 1970 */
     deliver_for(w, "1", 10);
     w->wall_ms = INT64_C(1800000000000);
@@ -81,10 +74,8 @@ static void test_handling_expiry_does_not_follow_a_clock_that_jumps(
     assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_expiry_over_a_reboot(void **state)
+CASE(test_handling_expiry_over_a_reboot)
 {
-    struct inbox_world *w = *state;
-
     deliver_for(w, "1", 3600);
     w->wall_ms += 3600000;
     reboot(w);
@@ -94,10 +85,8 @@ static void test_handling_expiry_over_a_reboot(void **state)
 }
 
 /* Without a wall clock, a command of an earlier boot is as old as the uptime. */
-static void test_handling_expiry_over_a_reboot_without_a_clock(void **state)
+CASE(test_handling_expiry_over_a_reboot_without_a_clock)
 {
-    struct inbox_world *w = *state;
-
     deliver_for(w, "1", 10);
     deliver_for(w, "2", 20);
     w->wall_ms = 60000;
@@ -111,14 +100,5 @@ static void test_handling_expiry_over_a_reboot_without_a_clock(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_handling_expiry_in_time_is_handled),
-        TEST(test_handling_expiry_too_late_is_dead_without_a_run),
-        TEST(test_handling_expiry_counts_between_two_tries),
-        TEST(test_handling_expiry_does_not_follow_a_clock_that_jumps),
-        TEST(test_handling_expiry_over_a_reboot),
-        TEST(test_handling_expiry_over_a_reboot_without_a_clock),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "outbox/limit_store.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 static enum postbag_outcome put_or_retry(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -55,10 +57,8 @@ static void expect_it_waits_for_room(struct inbox_world *w)
     assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_full_outbox_uses_no_attempt(void **state)
+CASE(test_handling_full_outbox_uses_no_attempt)
 {
-    struct inbox_world *w = *state;
-
     fill_outbox(w);
     w->consumers.list[0].handler = put_or_retry;
     world_deliver(w, "1", NULL);
@@ -78,10 +78,8 @@ static enum postbag_outcome write_or_retry(
 }
 
 /* The application's own statement fails, since its trigger puts a message. */
-static void test_handling_full_outbox_in_a_trigger_uses_no_attempt(void **state)
+CASE(test_handling_full_outbox_in_a_trigger_uses_no_attempt)
 {
-    struct inbox_world *w = *state;
-
     fill_outbox(w);
     temp_db_run(&w->t, "CREATE TRIGGER tells AFTER UPDATE ON app BEGIN"
                        " INSERT INTO outbox(topic, payload)"
@@ -91,10 +89,8 @@ static void test_handling_full_outbox_in_a_trigger_uses_no_attempt(void **state)
     expect_it_waits_for_room(w);
 }
 
-static void test_handling_reject_for_a_full_outbox_is_dead(void **state)
+CASE(test_handling_reject_for_a_full_outbox_is_dead)
 {
-    struct inbox_world *w = *state;
-
     fill_outbox(w);
     script.sql = "INSERT INTO outbox(topic, payload) VALUES ('evt', '')";
     script.outcome = POSTBAG_REJECT;
@@ -114,9 +110,8 @@ static enum postbag_outcome exhaust_memory(
 }
 
 /* The first rollback of a worker must not need memory either. */
-static void test_handling_without_memory_frees_the_write_lock(void **state)
+CASE(test_handling_without_memory_frees_the_write_lock)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
     int err;
@@ -131,12 +126,5 @@ static void test_handling_without_memory_frees_the_write_lock(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_handling_full_outbox_uses_no_attempt),
-        TEST(test_handling_full_outbox_in_a_trigger_uses_no_attempt),
-        TEST(test_handling_reject_for_a_full_outbox_is_dead),
-        TEST(test_handling_without_memory_frees_the_write_lock),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

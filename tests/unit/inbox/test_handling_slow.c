@@ -8,6 +8,8 @@
 #include "failing_mem.h"
 #include "inbox_life.h"
 
+#define CASE(name) CASE_OF(set_up_slow, tear_down, struct inbox_world *w, name)
+
 /* ---- what the slow part does ------------------------------------------- */
 
 /* The slow part of consumer a. It shares its ctx, the script, with the handler. */
@@ -121,23 +123,22 @@ static void run_with_a_late_result(struct inbox_world *w)
     assert_int_equal(attempts(w), 1);
 }
 
-static void test_handling_slow_outside_success_is_recorded_later(void **state)
+CASE(test_handling_slow_outside_success_is_recorded_later)
 {
-    run_with_a_late_result(*state);
-    assert_int_equal(in_state(*state, "done"), 1);
-    assert_int_equal(effects(*state), 1);
+    run_with_a_late_result(w);
+    assert_int_equal(in_state(w, "done"), 1);
+    assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_slow_outside_failure_is_recorded_later(void **state)
+CASE(test_handling_slow_outside_failure_is_recorded_later)
 {
     slow.outcome = POSTBAG_RETRY;
-    run_with_a_late_result(*state);
-    assert_int_equal(in_state(*state, "dead"), 1);
+    run_with_a_late_result(w);
+    assert_int_equal(in_state(w, "dead"), 1);
 }
 
-static void test_handling_slow_refuses_inconsistent_options(void **state)
+CASE(test_handling_slow_refuses_inconsistent_options)
 {
-    struct inbox_world *w = *state;
     const struct postbag_consumer_options wrong[] = {
         {.try_lock = try_lock}, {.has_outside_effect = 1}, {.max_attempts = 1}};
 
@@ -160,10 +161,8 @@ static void write_and_checkpoint(struct inbox_world *w)
     assert_int_equal(postbag__wal_truncate(&w->t.db), POSTBAG_OK);
 }
 
-static void test_handling_slow_holds_no_lock_and_no_snapshot(void **state)
+CASE(test_handling_slow_holds_no_lock_and_no_snapshot)
 {
-    struct inbox_world *w = *state;
-
     slow.meanwhile = write_and_checkpoint;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -181,10 +180,8 @@ static void pass_the_gate(struct inbox_world *w)
 }
 
 /* The slow part can enter the gate only if the worker has left it. */
-static void test_handling_slow_releases_the_gate_while_it_runs(void **state)
+CASE(test_handling_slow_releases_the_gate_while_it_runs)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);
     slow.meanwhile = pass_the_gate;
@@ -232,7 +229,7 @@ static enum postbag_outcome compare_all(
     return POSTBAG_DONE;
 }
 
-static void test_handling_slow_is_given_the_whole_command(void **state)
+CASE(test_handling_slow_is_given_the_whole_command)
 {
     const struct postbag_property p[] = {{"id", "1"}, {"source", "/scada"},
         {"partitionkey", "k"}, {"keyversion", "7"}, {"traceparent", "00-1"},
@@ -246,7 +243,6 @@ static void test_handling_slow_is_given_the_whole_command(void **state)
         .correlation_len = 2,
         .properties = p,
         .property_count = sizeof(p) / sizeof(p[0])};
-    struct inbox_world *w = *state;
 
     w->consumers.list[0].slow = compare_all;
     assert_int_equal(
@@ -271,12 +267,11 @@ static enum postbag_outcome compare_none(
     return POSTBAG_DONE;
 }
 
-static void test_handling_slow_is_given_null_for_absent_fields(void **state)
+CASE(test_handling_slow_is_given_null_for_absent_fields)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {
         .topic = "cmd/a", .properties = &id, .property_count = 1};
-    struct inbox_world *w = *state;
 
     w->consumers.list[0].slow = compare_none;
     assert_int_equal(
@@ -286,10 +281,8 @@ static void test_handling_slow_is_given_null_for_absent_fields(void **state)
     assert_int_equal(effects(w), 1);
 }
 
-static void test_handling_slow_out_of_memory_uses_no_attempt(void **state)
+CASE(test_handling_slow_out_of_memory_uses_no_attempt)
 {
-    struct inbox_world *w = *state;
-
     world_deliver(w, "1", NULL);
     mem_is_out = 1;
     assert_int_equal(run_and_fail(w), POSTBAG_ENOMEM);
@@ -305,10 +298,8 @@ static void test_handling_slow_out_of_memory_uses_no_attempt(void **state)
 
 /* ---- outcomes ---------------------------------------------------------- */
 
-static void test_handling_slow_retry_uses_an_attempt_and_backs_off(void **state)
+CASE(test_handling_slow_retry_uses_an_attempt_and_backs_off)
 {
-    struct inbox_world *w = *state;
-
     slow.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
     for (int i = 1; i <= WORLD_MAX_ATTEMPTS; i++) {
@@ -324,10 +315,8 @@ static void test_handling_slow_retry_uses_an_attempt_and_backs_off(void **state)
     assert_int_equal(script.ran, 0);
 }
 
-static void test_handling_slow_reject_is_dead(void **state)
+CASE(test_handling_slow_reject_is_dead)
 {
-    struct inbox_world *w = *state;
-
     slow.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -337,10 +326,8 @@ static void test_handling_slow_reject_is_dead(void **state)
     assert_int_equal(script.ran, 0);
 }
 
-static void test_handling_slow_runs_again_when_its_handler_retries(void **state)
+CASE(test_handling_slow_runs_again_when_its_handler_retries)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -360,15 +347,13 @@ static void pass_a_minute(struct inbox_world *w)
     world_pass_ms(w, 60000);
 }
 
-static void test_handling_slow_completes_if_the_command_expires_meanwhile(
-    void **state)
+CASE(test_handling_slow_completes_if_the_command_expires_meanwhile)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {.topic = "cmd/a",
         .properties = &id,
         .property_count = 1,
         .expiry_s = 10};
-    struct inbox_world *w = *state;
 
     slow.meanwhile = pass_a_minute;
     assert_int_equal(
@@ -386,11 +371,8 @@ static void discard(struct inbox_world *w)
                        " payload = NULL, due_ms = NULL, due_boot = NULL");
 }
 
-static void test_handling_slow_skips_the_handler_of_a_discarded_command(
-    void **state)
+CASE(test_handling_slow_skips_the_handler_of_a_discarded_command)
 {
-    struct inbox_world *w = *state;
-
     slow.meanwhile = discard;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -402,11 +384,8 @@ static void test_handling_slow_skips_the_handler_of_a_discarded_command(
     assert_string_equal(script.ids, "2 ");
 }
 
-static void test_handling_slow_reject_leaves_a_discarded_command_done(
-    void **state)
+CASE(test_handling_slow_reject_leaves_a_discarded_command_done)
 {
-    struct inbox_world *w = *state;
-
     slow.meanwhile = discard;
     slow.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
@@ -422,10 +401,8 @@ static void reject_elsewhere(struct inbox_world *w)
         "UPDATE inbox SET state = 'dead', error = 'no', processed_ms = 1");
 }
 
-static void test_handling_slow_skips_the_handler_of_a_dead_command(void **state)
+CASE(test_handling_slow_skips_the_handler_of_a_dead_command)
 {
-    struct inbox_world *w = *state;
-
     slow.meanwhile = reject_elsewhere;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -444,10 +421,8 @@ static void handle_in_another_worker(struct inbox_world *w)
     w->worker = mine;
 }
 
-static void test_handling_slow_in_two_workers_has_one_effect(void **state)
+CASE(test_handling_slow_in_two_workers_has_one_effect)
 {
-    struct inbox_world *w = *state;
-
     slow.meanwhile = handle_in_another_worker;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -464,11 +439,8 @@ static void requeue_the_elder(struct inbox_world *w)
                        " processed_ms = NULL WHERE id = '0'");
 }
 
-static void test_handling_slow_lets_an_older_requeued_command_go_first(
-    void **state)
+CASE(test_handling_slow_lets_an_older_requeued_command_go_first)
 {
-    struct inbox_world *w = *state;
-
     world_deliver(w, "0", "k");
     temp_db_run(&w->t, "UPDATE inbox SET state = 'dead'");
     world_deliver(w, "1", "k");
@@ -485,9 +457,8 @@ static void test_handling_slow_lets_an_older_requeued_command_go_first(
 
 /* ---- crashes ----------------------------------------------------------- */
 
-static void test_handling_slow_crash_is_dead_after_max_attempts(void **state)
+CASE(test_handling_slow_crash_is_dead_after_max_attempts)
 {
-    struct inbox_world *w = *state;
     int deaths = 0;
 
     slow.kill = 1;
@@ -523,10 +494,8 @@ static void lock_for_long(struct inbox_world *w)
     assert_int_equal(pthread_create(&owner, NULL, let_go, w), 0);
 }
 
-static void test_handling_slow_waits_for_a_lock_longer_than_others(void **state)
+CASE(test_handling_slow_waits_for_a_lock_longer_than_others)
 {
-    struct inbox_world *w = *state;
-
     slow.meanwhile = lock_for_long;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -535,31 +504,7 @@ static void test_handling_slow_waits_for_a_lock_longer_than_others(void **state)
     assert_int_equal(effects(w), 1);
 }
 
-#define SLOW(name) cmocka_unit_test_setup_teardown(name, set_up_slow, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        SLOW(test_handling_slow_holds_no_lock_and_no_snapshot),
-        SLOW(test_handling_slow_outside_success_is_recorded_later),
-        SLOW(test_handling_slow_outside_failure_is_recorded_later),
-        SLOW(test_handling_slow_refuses_inconsistent_options),
-        SLOW(test_handling_slow_releases_the_gate_while_it_runs),
-        SLOW(test_handling_slow_is_given_the_whole_command),
-        SLOW(test_handling_slow_is_given_null_for_absent_fields),
-        SLOW(test_handling_slow_out_of_memory_uses_no_attempt),
-        SLOW(test_handling_slow_retry_uses_an_attempt_and_backs_off),
-        SLOW(test_handling_slow_reject_is_dead),
-        SLOW(test_handling_slow_runs_again_when_its_handler_retries),
-        SLOW(test_handling_slow_completes_if_the_command_expires_meanwhile),
-        SLOW(test_handling_slow_skips_the_handler_of_a_discarded_command),
-        SLOW(test_handling_slow_reject_leaves_a_discarded_command_done),
-        SLOW(test_handling_slow_skips_the_handler_of_a_dead_command),
-        SLOW(test_handling_slow_in_two_workers_has_one_effect),
-        SLOW(test_handling_slow_lets_an_older_requeued_command_go_first),
-        SLOW(test_handling_slow_crash_is_dead_after_max_attempts),
-        SLOW(test_handling_slow_waits_for_a_lock_longer_than_others),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

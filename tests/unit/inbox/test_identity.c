@@ -7,6 +7,8 @@
 #include "inbox/identity/identity.h"
 #include "postbag/linux.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 struct world {
     struct temp_db t;
     struct identifier *identifier;
@@ -66,7 +68,7 @@ static void expect_text(const struct identity *i, const char *id)
     assert_memory_equal(i->id, id, i->id_len);
 }
 
-static void test_identity_property_has_the_highest_precedence(void **state)
+CASE(test_identity_property_has_the_highest_precedence)
 {
     const struct postbag_property p[] = {
         {"source", "/scada"}, {"id", "p-1"}, {"id", "p-2"}};
@@ -82,7 +84,7 @@ static void test_identity_property_has_the_highest_precedence(void **state)
     assert_string_equal(i.source, "/scada");
 }
 
-static void test_identity_correlation_has_precedence_over_payload(void **state)
+CASE(test_identity_correlation_has_precedence_over_payload)
 {
     struct postbag_frame f = frame("{\"id\":\"j-1\",\"source\":\"/x\"}");
     struct identity i;
@@ -97,7 +99,7 @@ static void test_identity_correlation_has_precedence_over_payload(void **state)
     assert_string_equal(i.source, "");
 }
 
-static void test_identity_empty_property_is_ignored(void **state)
+CASE(test_identity_empty_property_is_ignored)
 {
     const struct postbag_property p[] = {{"id", ""}};
     struct postbag_frame f = frame("{\"id\":\"j-1\"}");
@@ -109,7 +111,7 @@ static void test_identity_empty_property_is_ignored(void **state)
     expect_text(&i, "j-1");
 }
 
-static void test_identity_is_read_from_a_json_payload(void **state)
+CASE(test_identity_is_read_from_a_json_payload)
 {
     static const struct {
         const char *payload, *id, *source;
@@ -135,7 +137,7 @@ static void test_identity_is_read_from_a_json_payload(void **state)
     }
 }
 
-static void test_identity_is_not_found_in_other_payloads(void **state)
+CASE(test_identity_is_not_found_in_other_payloads)
 {
     static const char *const all[] = {"", "open", "{", "{\"id\":}",
         "[{\"id\":1}]", "{\"id\":true}", "{\"id\":null}", "{\"id\":1.5}",
@@ -153,7 +155,7 @@ static void test_identity_is_not_found_in_other_payloads(void **state)
     }
 }
 
-static void test_identity_json_ends_at_a_nul(void **state)
+CASE(test_identity_json_ends_at_a_nul)
 {
     struct postbag_frame f = frame("");
     struct identity i;
@@ -167,8 +169,7 @@ static void test_identity_json_ends_at_a_nul(void **state)
     assert_int_equal(identify(state, &f).found, 0);
 }
 
-static void test_identity_frames_without_id_differ_by_topic_and_payload(
-    void **state)
+CASE(test_identity_frames_without_id_differ_by_topic_and_payload)
 {
     struct postbag_frame f = frame("open");
     struct postbag_frame other_payload = frame("close");
@@ -185,7 +186,7 @@ static void test_identity_frames_without_id_differ_by_topic_and_payload(
     assert_memory_equal(a.id, b.id, SHA256_BYTES);
 }
 
-static void test_identity_over_255_bytes_is_hashed(void **state)
+CASE(test_identity_over_255_bytes_is_hashed)
 {
     char text[400];
     struct postbag_property p[] = {{"id", text}, {"source", text}};
@@ -208,7 +209,7 @@ static void test_identity_over_255_bytes_is_hashed(void **state)
     assert_int_equal(strlen(i.source), 64);
 }
 
-static void test_identity_content_covers_topic_payload_and_type(void **state)
+CASE(test_identity_content_covers_topic_payload_and_type)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame all[4] = {
@@ -240,7 +241,7 @@ static void test_identity_content_covers_topic_payload_and_type(void **state)
  * A CloudEvent is identified by both id and source. If either is missing, the next
  * configured location is used.
  */
-static void test_identity_event_needs_id_and_source(void **state)
+CASE(test_identity_event_needs_id_and_source)
 {
     const struct postbag_property p[] = {{"source", "/scada"}, {"id", "p-1"}};
     struct postbag_frame f = frame("{\"id\":\"j-1\",\"source\":\"/j\"}");
@@ -267,8 +268,7 @@ static void test_identity_event_needs_id_and_source(void **state)
     expect_text(&i, "t");
 }
 
-static void test_identity_locations_are_tried_in_the_configured_order(
-    void **state)
+CASE(test_identity_locations_are_tried_in_the_configured_order)
 {
     const struct postbag_property p[] = {{"id", "p-1"}};
     static const struct {
@@ -291,7 +291,7 @@ static void test_identity_locations_are_tried_in_the_configured_order(
     }
 }
 
-static void test_identity_unconfigured_locations_are_ignored(void **state)
+CASE(test_identity_unconfigured_locations_are_ignored)
 {
     const struct postbag_property p[] = {{"id", "p-1"}, {"source", "/s"},
         {"correlationid", "9"}, {"traceparent", "00-1-2-00"}};
@@ -306,7 +306,7 @@ static void test_identity_unconfigured_locations_are_ignored(void **state)
 }
 
 /* A trace spans many commands, so it cannot identify one. */
-static void test_identity_is_not_taken_from_trace_properties(void **state)
+CASE(test_identity_is_not_taken_from_trace_properties)
 {
     const struct postbag_property p[] = {{"correlationid", "9"},
         {"traceparent", "00-1-2-00"}, {"tracestate", "a=b"}};
@@ -323,7 +323,7 @@ static void test_identity_is_not_taken_from_trace_properties(void **state)
  * SQLite must accept every path that the option allows, with any payload. An error
  * would refuse the command at each redelivery.
  */
-static void test_identity_json_path_causes_no_error_on_any_payload(void **state)
+CASE(test_identity_json_path_causes_no_error_on_any_payload)
 {
     static const char *const paths[] = {"json:$[0]", "json:$.a[0].b",
         "json:$.a.b[1]", "json:$.\"a\".b", "json:$.\"a[\"", "json:$.#",
@@ -341,7 +341,7 @@ static void test_identity_json_path_causes_no_error_on_any_payload(void **state)
     }
 }
 
-static void test_identity_is_the_content_hash_if_configured(void **state)
+CASE(test_identity_is_the_content_hash_if_configured)
 {
     struct postbag_frame f = frame("open");
     struct postbag_frame other = frame("close");
@@ -358,7 +358,7 @@ static void test_identity_is_the_content_hash_if_configured(void **state)
     assert_memory_not_equal(a.id, b.id, SHA256_BYTES);
 }
 
-static void test_identity_unprotected_is_never_the_same(void **state)
+CASE(test_identity_unprotected_is_never_the_same)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -380,9 +380,9 @@ static int no_random(void *ctx, void *buf, size_t len)
     return POSTBAG_EIO;
 }
 
-static void test_identity_without_random_bytes_is_an_error(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_identity_without_random_bytes_is_an_error)
 {
-    struct world *w = *state;
     struct postbag_port port = *postbag_linux_port();
     struct postbag_frame f = frame("open");
     struct identity i;
@@ -399,7 +399,7 @@ static void test_identity_without_random_bytes_is_an_error(void **state)
  * Two requesters may both start their Correlation Data at 1. Their commands are not
  * duplicates of each other.
  */
-static void test_identity_by_correlation_hashes_the_response_topic(void **state)
+CASE(test_identity_by_correlation_hashes_the_response_topic)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -414,7 +414,7 @@ static void test_identity_by_correlation_hashes_the_response_topic(void **state)
     assert_memory_not_equal(a.content, b.content, SHA256_BYTES);
 }
 
-static void test_identity_derived_differs_by_content(void **state)
+CASE(test_identity_derived_differs_by_content)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame f = frame("a");
@@ -432,9 +432,7 @@ static void test_identity_derived_differs_by_content(void **state)
     assert_memory_not_equal(a.id, b.id, SHA256_BYTES);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
-static void test_identity_payload_that_begins_with_nul_is_no_json(void **state)
+CASE(test_identity_payload_that_begins_with_nul_is_no_json)
 {
     static const char *const all[] = {"\0{\"id\":1}", " \0{\"id\":1}"};
 
@@ -449,28 +447,5 @@ static void test_identity_payload_that_begins_with_nul_is_no_json(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_identity_property_has_the_highest_precedence),
-        TEST(test_identity_correlation_has_precedence_over_payload),
-        TEST(test_identity_empty_property_is_ignored),
-        TEST(test_identity_is_read_from_a_json_payload),
-        TEST(test_identity_is_not_found_in_other_payloads),
-        TEST(test_identity_json_ends_at_a_nul),
-        TEST(test_identity_frames_without_id_differ_by_topic_and_payload),
-        TEST(test_identity_over_255_bytes_is_hashed),
-        TEST(test_identity_content_covers_topic_payload_and_type),
-        TEST(test_identity_by_correlation_hashes_the_response_topic),
-        TEST(test_identity_derived_differs_by_content),
-        TEST(test_identity_event_needs_id_and_source),
-        TEST(test_identity_locations_are_tried_in_the_configured_order),
-        TEST(test_identity_unconfigured_locations_are_ignored),
-        TEST(test_identity_is_not_taken_from_trace_properties),
-        TEST(test_identity_json_path_causes_no_error_on_any_payload),
-        TEST(test_identity_is_the_content_hash_if_configured),
-        TEST(test_identity_unprotected_is_never_the_same),
-        TEST(test_identity_without_random_bytes_is_an_error),
-        TEST(test_identity_payload_that_begins_with_nul_is_no_json),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,11 +3,10 @@
 
 #include "inbox/identity/identity_options.h"
 
-static void test_locations_keep_the_order_of_the_option(void **state)
+PLAIN_CASE(test_locations_keep_the_order_of_the_option)
 {
     struct id_locations p;
 
-    (void)state;
     assert_int_equal(
         postbag__id_locations_parse(
             &p, "topic:12,json:$.a.b,correlation,id,cloudevents", NULL),
@@ -24,7 +23,7 @@ static void test_locations_keep_the_order_of_the_option(void **state)
 }
 
 /* In particular, trace properties are refused: they do not identify a command. */
-static void test_locations_invalid_entries_are_refused_and_named(void **state)
+PLAIN_CASE(test_locations_invalid_entries_are_refused_and_named)
 {
     static const char *const all[] = {"", "id,", ",id", "ID", "ids",
         "traceparent", "tracestate", "correlationid", "hash", "json",
@@ -37,7 +36,6 @@ static void test_locations_invalid_entries_are_refused_and_named(void **state)
     struct postbag_fault why;
     struct id_locations p;
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__id_locations_parse(&p, all[i], &why) != POSTBAG_EINVAL)
             fail_msg("took %s", all[i]);
@@ -46,11 +44,10 @@ static void test_locations_invalid_entries_are_refused_and_named(void **state)
     assert_non_null(strstr(why.text, "'traceparent'"));
 }
 
-static void test_no_identity_accepts_only_its_three_values(void **state)
+PLAIN_CASE(test_no_identity_accepts_only_its_three_values)
 {
     enum no_id_policy n;
 
-    (void)state;
     assert_int_equal(postbag__no_id_parse(&n, "dead", NULL), POSTBAG_OK);
     assert_int_equal(n, NO_ID_DEAD);
     assert_int_equal(postbag__no_id_parse(&n, "hash", NULL), POSTBAG_OK);
@@ -61,7 +58,7 @@ static void test_no_identity_accepts_only_its_three_values(void **state)
     assert_int_equal(postbag__no_id_parse(&n, "deadly", NULL), POSTBAG_EINVAL);
 }
 
-static void test_locations_topic_segment_is_found_or_empty(void **state)
+PLAIN_CASE(test_locations_topic_segment_is_found_or_empty)
 {
     static const struct {
         const char *topic;
@@ -72,7 +69,6 @@ static void test_locations_topic_segment_is_found_or_empty(void **state)
         {"a/bc/d", 999, ""}, {"/a", 1, ""}, {"/a", 2, "a"}, {"a//b", 2, ""},
         {"a//b", 3, "b"}, {"a/", 2, ""}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         size_t len;
         const char *part = postbag__topic_segment(all[i].topic, all[i].n, &len);
@@ -84,12 +80,5 @@ static void test_locations_topic_segment_is_found_or_empty(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_locations_keep_the_order_of_the_option),
-        cmocka_unit_test(test_locations_invalid_entries_are_refused_and_named),
-        cmocka_unit_test(test_no_identity_accepts_only_its_three_values),
-        cmocka_unit_test(test_locations_topic_segment_is_found_or_empty),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

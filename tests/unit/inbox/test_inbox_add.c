@@ -2,6 +2,8 @@
 /* postbag_inbox_add, and a consumer that pulls what it has stored. */
 #include "pullers.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct pullers *p, name)
+
 static const struct postbag_command plain = {.struct_size = sizeof(plain),
     .consumer = "p",
     .topic = "cmd/a",
@@ -33,9 +35,8 @@ static void expect_refusal(struct pullers *p, const struct postbag_command *c,
     assert_int_equal(rows(p), before);
 }
 
-static void test_add_keeps_the_fields(void **state)
+CASE(test_add_keeps_the_fields)
 {
-    struct pullers *p = *state;
     struct postbag_command c = plain;
 
     c.content_type = "x/y";
@@ -55,9 +56,8 @@ static void test_add_keeps_the_fields(void **state)
     assert_string_equal(p->cmd.headers, c.headers);
 }
 
-static void test_add_does_not_deduplicate(void **state)
+CASE(test_add_does_not_deduplicate)
 {
-    struct pullers *p = *state;
     struct postbag_command c = plain;
 
     c.id = "1";
@@ -69,10 +69,8 @@ static void test_add_does_not_deduplicate(void **state)
     assert_int_equal(rows(p), 2);
 }
 
-static void test_add_is_part_of_the_transaction(void **state)
+CASE(test_add_is_part_of_the_transaction)
 {
-    struct pullers *p = *state;
-
     assert_int_equal(postbag_inbox_add(p->w[0], &plain, 0), POSTBAG_ENOTXN);
     assert_ok(postbag_begin(p->w[0]));
     assert_ok(postbag_inbox_add(p->w[0], &plain, 0));
@@ -80,19 +78,16 @@ static void test_add_is_part_of_the_transaction(void **state)
     assert_int_equal(rows(p), 0);
 }
 
-static void test_add_with_a_ttl_expires(void **state)
+CASE(test_add_with_a_ttl_expires)
 {
-    struct pullers *p = *state;
-
     add(p, &plain, 1000);
     world_pass_ms(p->world, 1001);
     assert_int_equal(next(p), POSTBAG_ENOTFOUND);
     assert_string_equal(row_is(p, "state"), "dead");
 }
 
-static void test_add_refuses_bad_arguments(void **state)
+CASE(test_add_refuses_bad_arguments)
 {
-    struct pullers *p = *state;
     struct postbag_command c[] = {plain, plain, plain, plain, plain};
 
     c[0].consumer = "";
@@ -110,9 +105,8 @@ static void test_add_refuses_bad_arguments(void **state)
     assert_int_equal(postbag_inbox_add(p->w[0], NULL, 0), POSTBAG_EINVAL);
 }
 
-static void test_add_obeys_the_limits(void **state)
+CASE(test_add_obeys_the_limits)
 {
-    struct pullers *p = *state;
     struct postbag_command large = plain;
 
     large.payload_len = (size_t)sql_get(p->db[0],
@@ -130,14 +124,5 @@ static void test_add_obeys_the_limits(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_add_keeps_the_fields),
-        TEST_IN(test_add_does_not_deduplicate),
-        TEST_IN(test_add_is_part_of_the_transaction),
-        TEST_IN(test_add_with_a_ttl_expires),
-        TEST_IN(test_add_refuses_bad_arguments),
-        TEST_IN(test_add_obeys_the_limits),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

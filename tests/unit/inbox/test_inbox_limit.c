@@ -5,6 +5,8 @@
 #include "outbox/limit_store.h"
 #include "temp_db.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct temp_db *t, name)
+
 static int set_up(void **state)
 {
     struct temp_db *t = calloc(1, sizeof(*t));
@@ -46,10 +48,8 @@ static void run(struct temp_db *t, const char *sql, int64_t rows, int64_t bytes,
     " VALUES ('c', " id ", '" state "', 'xé', '{}', 1)"
 #define SET(id, set) "UPDATE inbox SET " set " WHERE id = " id
 
-static void test_inbox_limit_counters_follow_each_state_change(void **state)
+CASE(test_inbox_limit_counters_follow_each_state_change)
 {
-    struct temp_db *t = *state;
-
     run(t, PUT("1", "due"), 1, 5, 0);
     run(t, PUT("2", "deferred"), 2, 10, 0);
     run(t, PUT("3", "claimed"), 3, 15, 0);
@@ -66,10 +66,8 @@ static void test_inbox_limit_counters_follow_each_state_change(void **state)
     run(t, "DELETE FROM inbox", 0, 0, 0);
 }
 
-static void test_inbox_limit_duplicate_is_counted_once(void **state)
+CASE(test_inbox_limit_duplicate_is_counted_once)
 {
-    struct temp_db *t = *state;
-
     run(t, PUT("1", "due"), 1, 5, 0);
     run(t, PUT("1", "due") " ON CONFLICT DO UPDATE SET seen = seen + 1", 1, 5,
         0);
@@ -87,10 +85,8 @@ static void take(struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
         postbag__inbox_limits_take(&t->db, max_rows, max_bytes, &was, &now));
 }
 
-static void test_inbox_limit_that_is_not_given_keeps_its_value(void **state)
+CASE(test_inbox_limit_that_is_not_given_keeps_its_value)
 {
-    struct temp_db *t = *state;
-
     take(t, 5, 0);
     assert_int_equal(fill(t).max_rows, 5);
     assert_int_equal(fill(t).max_bytes, 67108864);
@@ -102,9 +98,8 @@ static void test_inbox_limit_that_is_not_given_keeps_its_value(void **state)
     assert_int_equal(fill(t).max_bytes, 0);
 }
 
-static void test_inbox_limit_that_is_unchanged_writes_nothing(void **state)
+CASE(test_inbox_limit_that_is_unchanged_writes_nothing)
 {
-    struct temp_db *t = *state;
     uint32_t commits = t->db.commits;
 
     take(t, 100000, 67108864);
@@ -112,9 +107,8 @@ static void test_inbox_limit_that_is_unchanged_writes_nothing(void **state)
     assert_int_equal(t->db.commits, commits);
 }
 
-static void test_inbox_limit_without_its_row_reports_corruption(void **state)
+CASE(test_inbox_limit_without_its_row_reports_corruption)
 {
-    struct temp_db *t = *state;
     struct inbox_fill was;
     struct inbox_fill now;
 
@@ -123,17 +117,7 @@ static void test_inbox_limit_without_its_row_reports_corruption(void **state)
         postbag__inbox_limits_take(&t->db, 1, 1, &was, &now), POSTBAG_ECORRUPT);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_inbox_limit_counters_follow_each_state_change),
-        TEST(test_inbox_limit_duplicate_is_counted_once),
-        TEST(test_inbox_limit_that_is_not_given_keeps_its_value),
-        TEST(test_inbox_limit_that_is_unchanged_writes_nothing),
-        TEST(test_inbox_limit_without_its_row_reports_corruption),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "inbox_script.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 static int64_t repair(struct inbox_world *w,
     const struct postbag_inbox_choice *which, int discard)
 {
@@ -52,9 +54,8 @@ static void run_all(struct inbox_world *w)
         ;
 }
 
-static void test_inbox_repair_requeued_is_handled_in_its_old_place(void **state)
+CASE(test_inbox_repair_requeued_is_handled_in_its_old_place)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = by_id("2");
 
     reject(w, 3);
@@ -73,9 +74,8 @@ static void test_inbox_repair_requeued_is_handled_in_its_old_place(void **state)
     assert_int_equal(effects(w), 2);
 }
 
-static void test_inbox_repair_requeue_all_takes_only_dead_commands(void **state)
+CASE(test_inbox_repair_requeue_all_takes_only_dead_commands)
 {
-    struct inbox_world *w = *state;
     struct postbag_inbox_choice of_b = {.consumer = "b"};
 
     reject(w, 2);
@@ -90,9 +90,8 @@ static void test_inbox_repair_requeue_all_takes_only_dead_commands(void **state)
         1);
 }
 
-static void test_inbox_repair_requeue_by_id_makes_a_retry_due_now(void **state)
+CASE(test_inbox_repair_requeue_by_id_makes_a_retry_due_now)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = by_id("1");
 
     script.outcome = POSTBAG_RETRY;
@@ -103,9 +102,8 @@ static void test_inbox_repair_requeue_by_id_makes_a_retry_due_now(void **state)
     assert_int_equal(script.attempt, 2);
 }
 
-static void test_inbox_repair_without_payload_stays_dead(void **state)
+CASE(test_inbox_repair_without_payload_stays_dead)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = {.arrival = 1};
 
     reject(w, 1);
@@ -114,9 +112,8 @@ static void test_inbox_repair_without_payload_stays_dead(void **state)
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
-static void test_inbox_repair_done_is_never_handled_again(void **state)
+CASE(test_inbox_repair_done_is_never_handled_again)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = {.arrival = 1};
 
     world_deliver(w, "1", NULL);
@@ -128,10 +125,8 @@ static void test_inbox_repair_done_is_never_handled_again(void **state)
         temp_db_get(&w->t, "SELECT processed_ms FROM inbox"), w->wall_ms);
 }
 
-static void test_inbox_repair_discarded_is_still_a_duplicate(void **state)
+CASE(test_inbox_repair_discarded_is_still_a_duplicate)
 {
-    struct inbox_world *w = *state;
-
     reject(w, 2);
     assert_int_equal(repair(w, &all, 1), 2);
     assert_int_equal(
@@ -146,9 +141,8 @@ static void test_inbox_repair_discarded_is_still_a_duplicate(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 2);
 }
 
-static void test_inbox_repair_discard_unblocks_its_key(void **state)
+CASE(test_inbox_repair_discard_unblocks_its_key)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = by_id("1");
 
     script.refuse = "1";
@@ -162,9 +156,8 @@ static void test_inbox_repair_discard_unblocks_its_key(void **state)
 }
 
 /* Only the application that claimed a request may finish it. */
-static void test_inbox_repair_leaves_claims_alone(void **state)
+CASE(test_inbox_repair_leaves_claims_alone)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice one = by_id("1");
 
     temp_db_run(&w->t, "INSERT INTO inbox(consumer, id, state, received_ms)"
@@ -176,16 +169,5 @@ static void test_inbox_repair_leaves_claims_alone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_inbox_repair_requeued_is_handled_in_its_old_place),
-        TEST(test_inbox_repair_requeue_all_takes_only_dead_commands),
-        TEST(test_inbox_repair_requeue_by_id_makes_a_retry_due_now),
-        TEST(test_inbox_repair_without_payload_stays_dead),
-        TEST(test_inbox_repair_done_is_never_handled_again),
-        TEST(test_inbox_repair_discarded_is_still_a_duplicate),
-        TEST(test_inbox_repair_discard_unblocks_its_key),
-        TEST(test_inbox_repair_leaves_claims_alone),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "inbox/inbox_repair.h"
 #include "inbox_versions.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static const struct order_rules refuse = {
     .gap = ORDER_REFUSE, .repeat = ORDER_REFUSE, .back = ORDER_REFUSE};
 static const struct order_rules defer = {.gap = ORDER_DEFER,
@@ -60,7 +62,7 @@ static int64_t last_version(struct inbox_world *w)
 }
 
 /* A redelivery would be a duplicate of the dead command, so it cannot help. */
-static void test_inbox_repair_requeued_gap_ends_the_refusals(void **state)
+CASE(test_inbox_repair_requeued_gap_ends_the_refusals)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -73,8 +75,7 @@ static void test_inbox_repair_requeued_gap_ends_the_refusals(void **state)
     assert_int_equal(told_count, 4);
 }
 
-static void test_inbox_repair_requeue_all_records_the_highest_version(
-    void **state)
+CASE(test_inbox_repair_requeue_all_records_the_highest_version)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -90,8 +91,7 @@ static void test_inbox_repair_requeue_all_records_the_highest_version(
     expect_told(5, 7, 6, POSTBAG_ORDER_NEXT);
 }
 
-static void test_inbox_repair_requeue_never_lowers_the_last_version(
-    void **state)
+CASE(test_inbox_repair_requeue_never_lowers_the_last_version)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -104,11 +104,9 @@ static void test_inbox_repair_requeue_never_lowers_the_last_version(
  * Version 9 was accepted before its command died. The sender has since restarted at
  * version 1.
  */
-static void test_inbox_repair_requeue_does_not_record_a_version_twice(
-    void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_inbox_repair_requeue_does_not_record_a_version_twice)
 {
-    struct inbox_world *w = *state;
-
     send_all(w, "9");
     temp_db_run(&w->t, "UPDATE inbox SET state = 'dead', processed_ms = 1");
     send(w, "cmd/a", "k", "1", "anew");
@@ -116,7 +114,7 @@ static void test_inbox_repair_requeue_does_not_record_a_version_twice(
     assert_int_equal(last_version(w), 1);
 }
 
-static void test_inbox_repair_discarded_gap_ends_the_refusals(void **state)
+CASE(test_inbox_repair_discarded_gap_ends_the_refusals)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -129,7 +127,7 @@ static void test_inbox_repair_discarded_gap_ends_the_refusals(void **state)
     expect_told(2, 5, 4, POSTBAG_ORDER_NEXT);
 }
 
-static void test_inbox_repair_discarded_deferred_version_is_no_gap(void **state)
+CASE(test_inbox_repair_discarded_deferred_version_is_no_gap)
 {
     struct inbox_world *w = begin(state, &defer);
 
@@ -148,7 +146,7 @@ static void test_inbox_repair_discarded_deferred_version_is_no_gap(void **state)
  * A discarded version closes the gap for later versions. It is not recorded as
  * accepted, so the same version can still arrive under another id.
  */
-static void test_inbox_repair_discarded_version_can_be_sent_again(void **state)
+CASE(test_inbox_repair_discarded_version_can_be_sent_again)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -164,15 +162,5 @@ static void test_inbox_repair_discarded_version_can_be_sent_again(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_inbox_repair_requeued_gap_ends_the_refusals),
-        TEST_IN(test_inbox_repair_requeue_all_records_the_highest_version),
-        TEST_IN(test_inbox_repair_requeue_never_lowers_the_last_version),
-        TEST_IN(test_inbox_repair_requeue_does_not_record_a_version_twice),
-        TEST_IN(test_inbox_repair_discarded_gap_ends_the_refusals),
-        TEST_IN(test_inbox_repair_discarded_deferred_version_is_no_gap),
-        TEST_IN(test_inbox_repair_discarded_version_can_be_sent_again),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

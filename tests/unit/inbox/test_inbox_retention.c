@@ -5,6 +5,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static int64_t in_state(struct bench *b, const char *name)
 {
     return sql_get(
@@ -32,9 +34,8 @@ static void put_dead(struct bench *b)
         " SELECT 'c', randomblob(8), 'dead', '', 1 FROM n");
 }
 
-static void test_inbox_keep_caps_dead_commands(void **state)
+CASE(test_inbox_keep_caps_dead_commands)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.inbox_dead_max_rows = 3;
@@ -44,10 +45,8 @@ static void test_inbox_keep_caps_dead_commands(void **state)
     assert_int_equal(in_state(b, "dead"), 3);
 }
 
-static void test_inbox_keep_logs_discarded_dead_commands_once_a_minute(
-    void **state)
+CASE(test_inbox_keep_logs_discarded_dead_commands_once_a_minute)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.inbox_dead_max_rows = 3;
@@ -81,9 +80,8 @@ static void put_done(struct bench *b)
 }
 
 /* The wall clock is not set. The time since boot is enough. */
-static void test_inbox_keep_forgets_done_commands(void **state)
+CASE(test_inbox_keep_forgets_done_commands)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.wall_ms = 5000;
@@ -112,36 +110,27 @@ static void assert_kept_for_days(struct bench *b, int days)
     assert_int_equal(in_state(b, "done"), 1000);
 }
 
-static void test_inbox_keep_unset_follows_a_long_session(void **state)
+CASE(test_inbox_keep_unset_follows_a_long_session)
 {
-    struct bench *b = *state;
-
     b->r.options.session_expiry_s = 30 * 86400;
     assert_kept_for_days(b, 30);
 }
 
-static void test_inbox_keep_unset_is_at_least_a_week(void **state)
+CASE(test_inbox_keep_unset_is_at_least_a_week)
 {
-    struct bench *b = *state;
-
     b->r.options.session_expiry_s = 3600;
     assert_kept_for_days(b, 7);
 }
 
-static void test_inbox_keep_that_is_set_ignores_the_session(void **state)
+CASE(test_inbox_keep_that_is_set_ignores_the_session)
 {
-    struct bench *b = *state;
-
     b->r.options.session_expiry_s = 30 * 86400;
     b->r.options.inbox_keep_s = 7 * 86400;
     assert_kept_for_days(b, 7);
 }
 
-static void test_inbox_keep_of_an_endless_session_is_limited_by_rows(
-    void **state)
+CASE(test_inbox_keep_of_an_endless_session_is_limited_by_rows)
 {
-    struct bench *b = *state;
-
     b->r.options.session_expiry_s = INT32_MAX;
     b->r.options.inbox_done_max_rows = 1050;
     (void)bench_up(b);
@@ -151,9 +140,8 @@ static void test_inbox_keep_of_an_endless_session_is_limited_by_rows(
 }
 
 /* A command that became done in this boot does not age with the wall clock. */
-static void test_inbox_keep_is_not_misled_by_a_clock_that_leaps(void **state)
+CASE(test_inbox_keep_is_not_misled_by_a_clock_that_leaps)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.inbox_keep_s = 3600;
@@ -166,10 +154,8 @@ static void test_inbox_keep_is_not_misled_by_a_clock_that_leaps(void **state)
     assert_int_equal(in_state(b, "done"), 1100);
 }
 
-static void test_inbox_keep_purges_excess_done_commands_and_logs_once(
-    void **state)
+CASE(test_inbox_keep_purges_excess_done_commands_and_logs_once)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.inbox_done_max_rows = 1050;
@@ -195,9 +181,8 @@ static struct relay *bench_up_narrow(struct bench *b)
 }
 
 /* The housekeeper continues without further changes, and also after a restart. */
-static void test_inbox_keep_enforces_the_limits_while_idle(void **state)
+CASE(test_inbox_keep_enforces_the_limits_while_idle)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     r = bench_up_narrow(b);
@@ -222,9 +207,8 @@ static void test_inbox_keep_enforces_the_limits_while_idle(void **state)
 }
 
 /* Each second adds more done commands than the housekeeper deletes in one batch. */
-static void test_inbox_keep_keeps_the_bound_under_load(void **state)
+CASE(test_inbox_keep_keeps_the_bound_under_load)
 {
-    struct bench *b = *state;
     struct relay *r;
     int64_t most = 0;
 
@@ -244,19 +228,5 @@ static void test_inbox_keep_keeps_the_bound_under_load(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_inbox_keep_caps_dead_commands),
-        BENCH(test_inbox_keep_logs_discarded_dead_commands_once_a_minute),
-        BENCH(test_inbox_keep_forgets_done_commands),
-        BENCH(test_inbox_keep_unset_follows_a_long_session),
-        BENCH(test_inbox_keep_unset_is_at_least_a_week),
-        BENCH(test_inbox_keep_that_is_set_ignores_the_session),
-        BENCH(test_inbox_keep_of_an_endless_session_is_limited_by_rows),
-        BENCH(test_inbox_keep_is_not_misled_by_a_clock_that_leaps),
-        BENCH(test_inbox_keep_purges_excess_done_commands_and_logs_once),
-        BENCH(test_inbox_keep_enforces_the_limits_while_idle),
-        BENCH(test_inbox_keep_keeps_the_bound_under_load),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

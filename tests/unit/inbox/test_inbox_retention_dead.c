@@ -4,6 +4,8 @@
 
 #include "inbox_script.h"
 
+#define CASE(name) CASE_OF(set_up_dead, tear_down, struct inbox_world *w, name)
+
 /* Creates the dead commands 1 to 5, and one command that is due. */
 static int set_up_dead(void **state)
 {
@@ -35,10 +37,8 @@ static int64_t cap(struct inbox_world *w, int64_t most, int64_t rows)
     return dropped;
 }
 
-static void test_inbox_cap_drops_the_oldest_in_batches(void **state)
+CASE(test_inbox_cap_drops_the_oldest_in_batches)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(cap(w, 2, 2), 2);
     assert_int_equal(temp_db_get(&w->t, "SELECT min(arrival) FROM inbox"
                                         " WHERE state = 'dead'"),
@@ -51,10 +51,8 @@ static void test_inbox_cap_drops_the_oldest_in_batches(void **state)
     assert_int_equal(in_state(w, "due"), 1);
 }
 
-static void test_inbox_cap_dropped_command_is_still_a_duplicate(void **state)
+CASE(test_inbox_cap_dropped_command_is_still_a_duplicate)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(cap(w, 4, 100), 1);
     assert_int_equal(temp_db_get(&w->t,
                          "SELECT count(*) FROM inbox WHERE id = '1'"
@@ -67,9 +65,8 @@ static void test_inbox_cap_dropped_command_is_still_a_duplicate(void **state)
     assert_int_equal(in_state(w, "dead"), 4);
 }
 
-static void test_inbox_cap_at_the_limit_writes_nothing(void **state)
+CASE(test_inbox_cap_at_the_limit_writes_nothing)
 {
-    struct inbox_world *w = *state;
     int64_t commits = w->t.db.commits;
 
     assert_int_equal(cap(w, 5, 100), 0);
@@ -77,10 +74,9 @@ static void test_inbox_cap_at_the_limit_writes_nothing(void **state)
     assert_int_equal(in_state(w, "dead"), 5);
 }
 
-static void test_inbox_cap_reports_a_busy_database(void **state)
+CASE(test_inbox_cap_reports_a_busy_database)
 {
     const struct inbox_purge p = {.dead_max_rows = 1, .rows = 10};
-    struct inbox_world *w = *state;
     struct db second;
     int64_t dropped = -1;
 
@@ -96,16 +92,7 @@ static void test_inbox_cap_reports_a_busy_database(void **state)
     postbag__db_close(&second);
 }
 
-#define DEAD(name) cmocka_unit_test_setup_teardown(name, set_up_dead, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        DEAD(test_inbox_cap_drops_the_oldest_in_batches),
-        DEAD(test_inbox_cap_dropped_command_is_still_a_duplicate),
-        DEAD(test_inbox_cap_at_the_limit_writes_nothing),
-        DEAD(test_inbox_cap_reports_a_busy_database),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

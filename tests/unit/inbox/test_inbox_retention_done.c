@@ -4,6 +4,8 @@
 
 #include "inbox/inbox_retention.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 #define NOW INT64_C(1800000000000)
 #define HOUR INT64_C(3600000)
 
@@ -74,10 +76,8 @@ static int64_t purge(struct world *w, int64_t now, int64_t rows)
     return purge_at(w, at, rows);
 }
 
-static void test_inbox_purge_deletes_old_done_rows(void **state)
+CASE(test_inbox_purge_deletes_old_done_rows)
 {
-    struct world *w = *state;
-
     put(w, 30, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW - HOUR / 2);
     put(w, INBOX_KEEP_NEWEST, "due", NOW);
@@ -87,10 +87,8 @@ static void test_inbox_purge_deletes_old_done_rows(void **state)
     assert_int_equal(purge(w, NOW + HOUR, 7), 10);
 }
 
-static void test_inbox_purge_unfinished_and_dead_rows_stay(void **state)
+CASE(test_inbox_purge_unfinished_and_dead_rows_stay)
 {
-    struct world *w = *state;
-
     put(w, 5, "due", NOW - 2 * HOUR);
     put(w, 5, "deferred", NOW - 2 * HOUR);
     put(w, 5, "dead", NOW - 2 * HOUR);
@@ -100,19 +98,15 @@ static void test_inbox_purge_unfinished_and_dead_rows_stay(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1015);
 }
 
-static void test_inbox_purge_newest_thousand_stay(void **state)
+CASE(test_inbox_purge_newest_thousand_stay)
 {
-    struct world *w = *state;
-
     put(w, INBOX_KEEP_NEWEST + 1, "done", NOW - 2 * HOUR);
     assert_int_equal(purge(w, NOW, 100), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT min(arrival) FROM inbox"), 2);
 }
 
-static void test_inbox_purge_unset_clock_deletes_nothing(void **state)
+CASE(test_inbox_purge_unset_clock_deletes_nothing)
 {
-    struct world *w = *state;
-
     put(w, 10, "done", 1000);
     put(w, INBOX_KEEP_NEWEST, "due", 1000);
     assert_int_equal(purge(w, 10 * HOUR, 100), 0);
@@ -126,10 +120,8 @@ static void test_inbox_purge_unset_clock_deletes_nothing(void **state)
  * The rows became done while the clock said 1970, so their age is unknown. They age
  * from the first purge that has a valid clock.
  */
-static void test_inbox_purge_rows_of_unset_clock_age_from_now(void **state)
+CASE(test_inbox_purge_rows_of_unset_clock_age_from_now)
 {
-    struct world *w = *state;
-
     put(w, 10, "done", 1000);
     put(w, INBOX_KEEP_NEWEST, "due", NOW);
     assert_int_equal(purge(w, NOW, 100), 0);
@@ -157,10 +149,8 @@ static struct moment at(uint8_t boot, int64_t mono_ms, int64_t wall_ms)
     return now;
 }
 
-static void test_inbox_purge_ignores_clock_jumps_within_a_boot(void **state)
+CASE(test_inbox_purge_ignores_clock_jumps_within_a_boot)
 {
-    struct world *w = *state;
-
     put_of_boot(w, NOW);
     assert_int_equal(purge_at(w, at(1, 6, NOW + 1000 * HOUR), 100), 0);
     /* Within a boot only monotonic time counts, even if the wall clock is unset. */
@@ -168,10 +158,8 @@ static void test_inbox_purge_ignores_clock_jumps_within_a_boot(void **state)
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, 1000), 100), 10);
 }
 
-static void test_inbox_purge_later_boot_counts_by_the_wall_clock(void **state)
+CASE(test_inbox_purge_later_boot_counts_by_the_wall_clock)
 {
-    struct world *w = *state;
-
     put_of_boot(w, NOW);
     assert_int_equal(purge_at(w, at(2, 7, NOW + HOUR), 100), 0);
     assert_int_equal(purge_at(w, at(2, 7, NOW - 9 * HOUR), 100), 0);
@@ -179,21 +167,16 @@ static void test_inbox_purge_later_boot_counts_by_the_wall_clock(void **state)
 }
 
 /* Without a wall clock, rows of an earlier boot are as old as the uptime. */
-static void test_inbox_purge_later_boot_without_a_clock_uses_the_uptime(
-    void **state)
+CASE(test_inbox_purge_later_boot_without_a_clock_uses_the_uptime)
 {
-    struct world *w = *state;
-
     put_of_boot(w, 1000);
     assert_int_equal(purge_at(w, at(2, HOUR, 1000), 100), 0);
     assert_int_equal(purge_at(w, at(2, HOUR + 1, 1000), 100), 10);
 }
 
 /* Once the clock is set, a row stamped 1970 is redated by its monotonic age. */
-static void test_inbox_purge_redates_rows_once_the_clock_is_set(void **state)
+CASE(test_inbox_purge_redates_rows_once_the_clock_is_set)
 {
-    struct world *w = *state;
-
     put_of_boot(w, 1000);
     assert_int_equal(purge_at(w, at(1, 5 + HOUR, NOW), 100), 0);
     assert_int_equal(temp_db_get(&w->t, "SELECT max(processed_ms) FROM inbox"
@@ -202,9 +185,8 @@ static void test_inbox_purge_redates_rows_once_the_clock_is_set(void **state)
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, NOW), 100), 10);
 }
 
-static void test_inbox_purge_without_work_writes_nothing(void **state)
+CASE(test_inbox_purge_without_work_writes_nothing)
 {
-    struct world *w = *state;
     struct db other;
     int64_t before = 0;
     int64_t after = 0;
@@ -223,9 +205,8 @@ static void test_inbox_purge_without_work_writes_nothing(void **state)
     postbag__db_close(&other);
 }
 
-static void test_inbox_purge_reports_a_busy_database_and_resumes(void **state)
+CASE(test_inbox_purge_reports_a_busy_database_and_resumes)
 {
-    struct world *w = *state;
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
         .done_max_rows = w->done_max_rows,
@@ -260,10 +241,8 @@ static int64_t forgotten(struct world *w)
     return temp_db_get(&w->t, "SELECT forgotten FROM inbox_sum");
 }
 
-static void test_inbox_purge_deletes_the_oldest_above_the_limit(void **state)
+CASE(test_inbox_purge_deletes_the_oldest_above_the_limit)
 {
-    struct world *w = *state;
-
     put(w, 5, "dead", NOW);
     put(w, 30, "done", NOW - HOUR / 2);
     put(w, 10, "done", NOW);
@@ -281,14 +260,12 @@ static void test_inbox_purge_deletes_the_oldest_above_the_limit(void **state)
 }
 
 /* The limit drops in the middle of a sweep that has passed the oldest rows. */
-static void test_inbox_purge_restarts_its_sweep_when_over_the_limit(
-    void **state)
+CASE(test_inbox_purge_restarts_its_sweep_when_over_the_limit)
 {
     struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
         .done_max_rows = 30,
         .rows = 10};
-    struct world *w = *state;
     int64_t deleted;
     int more;
 
@@ -307,10 +284,8 @@ static void test_inbox_purge_restarts_its_sweep_when_over_the_limit(
     assert_int_equal(forgotten(w), 15);
 }
 
-static void test_inbox_purge_does_not_count_expired_rows_as_excess(void **state)
+CASE(test_inbox_purge_does_not_count_expired_rows_as_excess)
 {
-    struct world *w = *state;
-
     put(w, 10, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW);
     put(w, INBOX_KEEP_NEWEST, "due", NOW);
@@ -319,14 +294,12 @@ static void test_inbox_purge_does_not_count_expired_rows_as_excess(void **state)
     assert_int_equal(forgotten(w), 2);
 }
 
-static void test_inbox_purge_reports_the_age_of_the_youngest_excess_row(
-    void **state)
+CASE(test_inbox_purge_reports_the_age_of_the_youngest_excess_row)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
         .done_max_rows = 1,
         .rows = 100};
-    struct world *w = *state;
     int64_t deleted;
     int more;
 
@@ -342,38 +315,14 @@ static void test_inbox_purge_reports_the_age_of_the_youngest_excess_row(
     assert_int_equal(w->sweep.forgotten, 0);
 }
 
-static void test_inbox_purge_keeps_the_newest_thousand_above_the_limit(
-    void **state)
+CASE(test_inbox_purge_keeps_the_newest_thousand_above_the_limit)
 {
-    struct world *w = *state;
-
     put(w, INBOX_KEEP_NEWEST + 3, "done", NOW);
     w->done_max_rows = 1;
     assert_int_equal(purge(w, NOW, 100), 3);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_inbox_purge_deletes_old_done_rows),
-        TEST(test_inbox_purge_unfinished_and_dead_rows_stay),
-        TEST(test_inbox_purge_newest_thousand_stay),
-        TEST(test_inbox_purge_unset_clock_deletes_nothing),
-        TEST(test_inbox_purge_rows_of_unset_clock_age_from_now),
-        TEST(test_inbox_purge_ignores_clock_jumps_within_a_boot),
-        TEST(test_inbox_purge_later_boot_counts_by_the_wall_clock),
-        TEST(test_inbox_purge_later_boot_without_a_clock_uses_the_uptime),
-        TEST(test_inbox_purge_redates_rows_once_the_clock_is_set),
-        TEST(test_inbox_purge_without_work_writes_nothing),
-        TEST(test_inbox_purge_reports_a_busy_database_and_resumes),
-        TEST(test_inbox_purge_deletes_the_oldest_above_the_limit),
-        TEST(test_inbox_purge_restarts_its_sweep_when_over_the_limit),
-        TEST(test_inbox_purge_does_not_count_expired_rows_as_excess),
-        TEST(test_inbox_purge_reports_the_age_of_the_youngest_excess_row),
-        TEST(test_inbox_purge_keeps_the_newest_thousand_above_the_limit),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "inbox/duplicates.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static const uint8_t this_boot[16] = {1};
 static const uint8_t other_boot[16] = {2};
 static const uint8_t content_a[32] = {0xa};
@@ -95,9 +97,8 @@ static int64_t next(struct world *w, const char *consumer)
     return number;
 }
 
-static void test_inbox_store_first_arrival_is_due(void **state)
+CASE(test_inbox_store_first_arrival_is_due)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     assert_int_equal(put(w, &a), INBOX_NEW);
@@ -105,9 +106,8 @@ static void test_inbox_store_first_arrival_is_due(void **state)
     assert_int_equal(next(w, "other"), 0);
 }
 
-static void test_inbox_store_trace_is_handed_over(void **state)
+CASE(test_inbox_store_trace_is_handed_over)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
     struct inbox_row row;
 
@@ -125,9 +125,8 @@ static void test_inbox_store_trace_is_handed_over(void **state)
     postbag__finish(&w->selected);
 }
 
-static void test_inbox_store_same_content_is_counted_in_its_row(void **state)
+CASE(test_inbox_store_same_content_is_counted_in_its_row)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     assert_int_equal(put(w, &a), INBOX_NEW);
@@ -137,9 +136,8 @@ static void test_inbox_store_same_content_is_counted_in_its_row(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT seen FROM inbox"), 3);
 }
 
-static void test_inbox_store_other_content_changes_nothing(void **state)
+CASE(test_inbox_store_other_content_changes_nothing)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     assert_int_equal(put(w, &a), INBOX_NEW);
@@ -148,9 +146,8 @@ static void test_inbox_store_other_content_changes_nothing(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT sum(seen) FROM inbox"), 1);
 }
 
-static void test_inbox_store_other_identity_gets_its_own_row(void **state)
+CASE(test_inbox_store_other_identity_gets_its_own_row)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     assert_int_equal(put(w, &a), INBOX_NEW);
@@ -165,9 +162,8 @@ static void test_inbox_store_other_identity_gets_its_own_row(void **state)
 }
 
 /* The bindings of one insert must not leak into the next row. */
-static void test_inbox_store_absent_fields_are_null(void **state)
+CASE(test_inbox_store_absent_fields_are_null)
 {
-    struct world *w = *state;
     struct inbox_arrival full = arrival(w, "1");
     struct inbox_arrival bare = arrival(w, "2");
 
@@ -201,9 +197,8 @@ static void test_inbox_store_absent_fields_are_null(void **state)
         1);
 }
 
-static void test_inbox_store_row_comes_back_as_a_command(void **state)
+CASE(test_inbox_store_row_comes_back_as_a_command)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
     struct inbox_row row;
 
@@ -234,9 +229,8 @@ static void test_inbox_store_row_comes_back_as_a_command(void **state)
     postbag__finish(&w->selected);
 }
 
-static void test_inbox_store_done_forgets_payload_not_identity(void **state)
+CASE(test_inbox_store_done_forgets_payload_not_identity)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     assert_int_equal(put(w, &a), INBOX_NEW);
@@ -256,10 +250,8 @@ static void test_inbox_store_done_forgets_payload_not_identity(void **state)
     assert_int_equal(put(w, &a), INBOX_CONFLICT);
 }
 
-static void test_inbox_store_outcome_of_finished_row_is_refused(void **state)
+CASE(test_inbox_store_outcome_of_finished_row_is_refused)
 {
-    struct world *w = *state;
-
     put_keyed(w, "1", NULL);
     assert_int_equal(postbag__inbox_done(&w->t.db, 1, &w->now, 1), POSTBAG_OK);
     assert_int_equal(
@@ -275,9 +267,8 @@ static void test_inbox_store_outcome_of_finished_row_is_refused(void **state)
         1);
 }
 
-static void test_inbox_store_retry_waits_for_its_time(void **state)
+CASE(test_inbox_store_retry_waits_for_its_time)
 {
-    struct world *w = *state;
     int64_t at = 0;
 
     put_keyed(w, "1", NULL);
@@ -296,9 +287,8 @@ static void test_inbox_store_retry_waits_for_its_time(void **state)
 }
 
 /* The retry's deadline refers to the monotonic clock of an earlier boot. */
-static void test_inbox_store_retry_of_other_boot_is_due(void **state)
+CASE(test_inbox_store_retry_of_other_boot_is_due)
 {
-    struct world *w = *state;
     int64_t at;
 
     put_keyed(w, "1", NULL);
@@ -311,11 +301,8 @@ static void test_inbox_store_retry_of_other_boot_is_due(void **state)
         POSTBAG_ENOTFOUND);
 }
 
-static void test_inbox_store_row_waits_only_for_older_rows_of_its_key(
-    void **state)
+CASE(test_inbox_store_row_waits_only_for_older_rows_of_its_key)
 {
-    struct world *w = *state;
-
     put_keyed(w, "1", "k");
     put_keyed(w, "2", "k");
     put_keyed(w, "3", "other");
@@ -332,10 +319,8 @@ static void test_inbox_store_row_waits_only_for_older_rows_of_its_key(
     assert_int_equal(next(w, "c"), 2);
 }
 
-static void test_inbox_store_key_of_another_consumer_does_not_block(
-    void **state)
+CASE(test_inbox_store_key_of_another_consumer_does_not_block)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     a.key = "k";
@@ -363,10 +348,8 @@ static int64_t steps_of_next(struct world *w, int64_t expected)
  * Each key has a row that waits for a retry, and another row behind it. The search
  * must cost only a constant amount per row.
  */
-static void test_inbox_store_next_behind_many_retries_is_found_soon(
-    void **state)
+CASE(test_inbox_store_next_behind_many_retries_is_found_soon)
 {
-    struct world *w = *state;
     enum { KEYS = 1000 };
 
     temp_db_run(&w->t,
@@ -380,9 +363,8 @@ static void test_inbox_store_next_behind_many_retries_is_found_soon(
     assert_int_equal(steps_of_next(w, 2 * KEYS + 1) < 2 * KEYS * 50, 1);
 }
 
-static void test_inbox_store_command_dead_on_arrival_is_not_due(void **state)
+CASE(test_inbox_store_command_dead_on_arrival_is_not_due)
 {
-    struct world *w = *state;
     struct inbox_arrival a = arrival(w, "1");
 
     a.dead = "no id";
@@ -394,27 +376,7 @@ static void test_inbox_store_command_dead_on_arrival_is_not_due(void **state)
         1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_inbox_store_first_arrival_is_due),
-        TEST(test_inbox_store_trace_is_handed_over),
-        TEST(test_inbox_store_same_content_is_counted_in_its_row),
-        TEST(test_inbox_store_other_content_changes_nothing),
-        TEST(test_inbox_store_other_identity_gets_its_own_row),
-        TEST(test_inbox_store_absent_fields_are_null),
-        TEST(test_inbox_store_row_comes_back_as_a_command),
-        TEST(test_inbox_store_done_forgets_payload_not_identity),
-        TEST(test_inbox_store_outcome_of_finished_row_is_refused),
-        TEST(test_inbox_store_retry_waits_for_its_time),
-        TEST(test_inbox_store_retry_of_other_boot_is_due),
-        TEST(test_inbox_store_row_waits_only_for_older_rows_of_its_key),
-        TEST(test_inbox_store_key_of_another_consumer_does_not_block),
-        TEST(test_inbox_store_next_behind_many_retries_is_found_soon),
-        TEST(test_inbox_store_command_dead_on_arrival_is_not_due),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* A copy of a command does not refer to the original's memory. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
-
+#include "cases.h"
 #include "inbox/inbox_store.h"
 
 #define ASSERT_COPY(is, was) \
@@ -42,12 +39,11 @@ static const struct postbag_command whole = {
     .order = POSTBAG_ORDER_BACK,
 };
 
-static void test_command_copy_copies_every_field(void **state)
+PLAIN_CASE(test_command_copy_copies_every_field)
 {
     struct postbag_command c = whole;
     struct arena a = {0};
 
-    (void)state;
     assert_int_equal(postbag__command_copy(&a, &c), POSTBAG_OK);
     ASSERT_COPY(c.consumer, whole.consumer);
     ASSERT_COPY(c.source, whole.source);
@@ -72,14 +68,13 @@ static void test_command_copy_copies_every_field(void **state)
 }
 
 /* The payload exceeds the arena's initial size, so the arena moves as it grows. */
-static void test_command_copy_of_a_large_one_is_whole(void **state)
+PLAIN_CASE(test_command_copy_of_a_large_one_is_whole)
 {
     enum { SIZE = 100000 };
     struct postbag_command c = whole;
     struct arena a = {0};
     char *large = calloc(1, SIZE);
 
-    (void)state;
     assert_non_null(large);
     large[SIZE - 1] = 'x';
     c.payload = large;
@@ -92,12 +87,11 @@ static void test_command_copy_of_a_large_one_is_whole(void **state)
     postbag__arena_free(&a);
 }
 
-static void test_command_copy_keeps_absent_fields_null(void **state)
+PLAIN_CASE(test_command_copy_keeps_absent_fields_null)
 {
     struct postbag_command c = {.consumer = "c", .source = "", .topic = "t"};
     struct arena a = {0};
 
-    (void)state;
     assert_int_equal(postbag__command_copy(&a, &c), POSTBAG_OK);
     assert_string_equal(c.source, "");
     assert_null(c.key);
@@ -108,11 +102,5 @@ static void test_command_copy_keeps_absent_fields_null(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_command_copy_copies_every_field),
-        cmocka_unit_test(test_command_copy_of_a_large_one_is_whole),
-        cmocka_unit_test(test_command_copy_keeps_absent_fields_null),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

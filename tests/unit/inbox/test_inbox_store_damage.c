@@ -110,15 +110,14 @@ static void check_one(const char *set, const char *column)
     (void)tear_down(&state);
 }
 
-static void test_inbox_damage_is_dead_unhandled_and_blocks_nothing(void **state)
+PLAIN_CASE(test_inbox_damage_is_dead_unhandled_and_blocks_nothing)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof(spoilt) / sizeof(spoilt[0]); i++)
         check_one(spoilt[i][0], spoilt[i][1]);
 }
 
 /* The next attempt overwrites due_ms and error, so damage there is harmless. */
-static void test_inbox_damage_of_a_retry_time_makes_it_due_now(void **state)
+CASE_WITH(NULL, NULL, test_inbox_damage_of_a_retry_time_makes_it_due_now)
 {
     struct inbox_world *w;
 
@@ -134,7 +133,7 @@ static void test_inbox_damage_of_a_retry_time_makes_it_due_now(void **state)
     (void)tear_down(state);
 }
 
-static void test_inbox_damage_is_not_requeued(void **state)
+CASE_WITH(NULL, NULL, test_inbox_damage_is_not_requeued)
 {
     struct inbox_world *w;
     const struct postbag_inbox_choice one = {.arrival = 1};
@@ -154,7 +153,7 @@ static void test_inbox_damage_is_not_requeued(void **state)
     (void)tear_down(state);
 }
 
-static void test_inbox_damage_is_not_pulled(void **state)
+CASE_WITH(NULL, NULL, test_inbox_damage_is_not_pulled)
 {
     struct inbox_world *w;
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
@@ -186,7 +185,7 @@ static void test_inbox_damage_is_not_pulled(void **state)
  * A deferred row is not selected for a handler, so its damage must be detected when
  * the deferral ends.
  */
-static void test_inbox_damage_of_a_deferred_command_makes_it_dead(void **state)
+CASE_WITH(NULL, NULL, test_inbox_damage_of_a_deferred_command_makes_it_dead)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 10};
@@ -226,7 +225,7 @@ static int look(void *ctx, const struct postbag_inbox_row *row)
     return 0;
 }
 
-static void test_inbox_damage_is_listed(void **state)
+CASE_WITH(NULL, NULL, test_inbox_damage_is_listed)
 {
     const struct postbag_inbox_filter all = {.struct_size = sizeof(all)};
     struct inbox_world *w;
@@ -245,15 +244,5 @@ static void test_inbox_damage_is_listed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(
-            test_inbox_damage_is_dead_unhandled_and_blocks_nothing),
-        cmocka_unit_test(test_inbox_damage_of_a_retry_time_makes_it_due_now),
-        cmocka_unit_test(test_inbox_damage_is_not_requeued),
-        cmocka_unit_test(test_inbox_damage_is_not_pulled),
-        cmocka_unit_test(test_inbox_damage_of_a_deferred_command_makes_it_dead),
-        cmocka_unit_test(test_inbox_damage_is_listed),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

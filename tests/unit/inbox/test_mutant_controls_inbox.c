@@ -7,6 +7,8 @@
 
 #include "inbox_script.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 static int deliver(struct inbox_world *w, const char *id)
 {
     wal_syncs = 0;
@@ -18,10 +20,8 @@ static int64_t commands(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-static void test_inbox_sync_precedes_every_puback(void **state)
+CASE(test_inbox_sync_precedes_every_puback)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(
         deliver(w, "0"), POSTBAG_OK); /* this also starts the WAL */
     assert_int_equal(deliver(w, "1"), POSTBAG_OK);
@@ -36,9 +36,8 @@ static void test_inbox_sync_precedes_every_puback(void **state)
     assert_int_equal(commands(w), 2);
 }
 
-static void test_inbox_commit_that_fails_is_not_acknowledged(void **state)
+CASE(test_inbox_commit_that_fails_is_not_acknowledged)
 {
-    struct inbox_world *w = *state;
     struct receiver_counts counts;
 
     wal_syncs_fail = 1;
@@ -49,10 +48,8 @@ static void test_inbox_commit_that_fails_is_not_acknowledged(void **state)
     assert_int_equal(counts.accepted, 0);
 }
 
-static void test_inbox_done_is_synced_with_its_effect(void **state)
+CASE(test_inbox_done_is_synced_with_its_effect)
 {
-    struct inbox_world *w = *state;
-
     prove_handler(w);
     world_deliver(w, "1", NULL);
     wal_syncs = 0;
@@ -61,10 +58,8 @@ static void test_inbox_done_is_synced_with_its_effect(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_inbox_death_is_synced(void **state)
+CASE(test_inbox_death_is_synced)
 {
-    struct inbox_world *w = *state;
-
     prove_handler(w);
     script.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
@@ -74,10 +69,8 @@ static void test_inbox_death_is_synced(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_inbox_retry_time_needs_no_sync(void **state)
+CASE(test_inbox_retry_time_needs_no_sync)
 {
-    struct inbox_world *w = *state;
-
     prove_handler(w);
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -89,14 +82,6 @@ static void test_inbox_retry_time_needs_no_sync(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_inbox_sync_precedes_every_puback),
-        TEST(test_inbox_commit_that_fails_is_not_acknowledged),
-        TEST(test_inbox_done_is_synced_with_its_effect),
-        TEST(test_inbox_death_is_synced),
-        TEST(test_inbox_retry_time_needs_no_sync),
-    };
-
     wal_syncs_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

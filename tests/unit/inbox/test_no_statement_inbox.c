@@ -108,17 +108,12 @@ static void live_once(uint64_t seed)
     world_free(w);
 }
 
-static void test_no_statement_commands_have_one_effect(void **state)
+PLAIN_CASE(test_no_statement_commands_have_one_effect)
 {
-    (void)state;
     run_lives("F16_statements_inbox", 15, live_once);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_statement_commands_have_one_effect),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

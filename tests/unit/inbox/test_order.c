@@ -2,7 +2,7 @@
 #include "inbox/versions/order.h"
 #include "unit.h"
 
-static void test_order_follows_from_the_two_versions(void **state)
+PLAIN_CASE(test_order_follows_from_the_two_versions)
 {
     static const struct {
         int64_t version, previous;
@@ -14,7 +14,6 @@ static void test_order_follows_from_the_two_versions(void **state)
         {INT64_MAX, INT64_MIN, POSTBAG_ORDER_GAP},
         {INT64_MIN, INT64_MAX, POSTBAG_ORDER_BACK}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_int_equal(
             postbag__order_of(&all[i].version, &all[i].previous), all[i].order);
@@ -25,7 +24,7 @@ static void test_order_follows_from_the_two_versions(void **state)
         postbag__order_of(NULL, &all[0].previous), POSTBAG_ORDER_NONE);
 }
 
-static void test_order_is_refused_only_where_an_option_says_so(void **state)
+PLAIN_CASE(test_order_is_refused_only_where_an_option_says_so)
 {
     static const struct {
         struct order_rules rules;
@@ -35,7 +34,6 @@ static void test_order_is_refused_only_where_an_option_says_so(void **state)
         {{.repeat = ORDER_REFUSE}, POSTBAG_ORDER_REPEAT, "version repeat"},
         {{.back = ORDER_REFUSE}, POSTBAG_ORDER_BACK, "version back"}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         for (int o = POSTBAG_ORDER_NONE; o <= POSTBAG_ORDER_BACK; o++) {
             const char *why =
@@ -48,12 +46,11 @@ static void test_order_is_refused_only_where_an_option_says_so(void **state)
         }
 }
 
-static void test_order_rules_are_parsed_and_validated(void **state)
+PLAIN_CASE(test_order_rules_are_parsed_and_validated)
 {
     struct order_rules r;
     struct postbag_fault why;
 
-    (void)state;
     assert_ok(
         postbag__order_rules_read(&r, "refuse", "accept", "refuse", NULL));
     assert_int_equal(r.gap, ORDER_REFUSE);
@@ -80,11 +77,5 @@ static void test_order_rules_are_parsed_and_validated(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_order_follows_from_the_two_versions),
-        cmocka_unit_test(test_order_is_refused_only_where_an_option_says_so),
-        cmocka_unit_test(test_order_rules_are_parsed_and_validated),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

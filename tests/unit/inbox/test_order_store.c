@@ -4,11 +4,10 @@
 
 #include "inbox_versions.h"
 
-static void test_order_store_handler_receives_the_order_of_each_version(
-    void **state)
-{
-    struct inbox_world *w = *state;
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 
+CASE(test_order_store_handler_receives_the_order_of_each_version)
+{
     send_all(w, "12553");
     work(w);
     assert_int_equal(told_count, 5);
@@ -23,21 +22,16 @@ static void test_order_store_handler_receives_the_order_of_each_version(
  * A sender that restarts its versions steps back only once. It need not catch up
  * with its old version.
  */
-static void test_order_store_continues_from_a_version_that_went_back(
-    void **state)
+CASE(test_order_store_continues_from_a_version_that_went_back)
 {
-    struct inbox_world *w = *state;
-
     send_all(w, "912");
     work(w);
     expect_told(1, 1, 9, POSTBAG_ORDER_BACK);
     expect_told(2, 2, 1, POSTBAG_ORDER_NEXT);
 }
 
-static void test_order_store_duplicate_does_not_change_the_version(void **state)
+CASE(test_order_store_duplicate_does_not_change_the_version)
 {
-    struct inbox_world *w = *state;
-
     send(w, "cmd/a", "k", "1", "x");
     send(w, "cmd/a", "k", "2", "y");
     send(w, "cmd/a", "k", "1", "x");
@@ -47,10 +41,8 @@ static void test_order_store_duplicate_does_not_change_the_version(void **state)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-static void test_order_store_keys_and_consumers_count_apart(void **state)
+CASE(test_order_store_keys_and_consumers_count_apart)
 {
-    struct inbox_world *w = *state;
-
     world_add(w, "b", "cmd/b", note, NULL);
     send(w, "cmd/a", "k", "1", "1");
     send(w, "cmd/a", "other", "7", "2");
@@ -65,10 +57,8 @@ static void test_order_store_keys_and_consumers_count_apart(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 3);
 }
 
-static void test_order_store_without_key_or_version_has_no_order(void **state)
+CASE(test_order_store_without_key_or_version_has_no_order)
 {
-    struct inbox_world *w = *state;
-
     send(w, "cmd/a", "k", "", "1");
     send(w, "cmd/a", NULL, "5", "2");
     work(w);
@@ -79,10 +69,9 @@ static void test_order_store_without_key_or_version_has_no_order(void **state)
 }
 
 /* Later versions are refused until the missing version has arrived. */
-static void test_order_store_gap_is_refused_until_it_is_filled(void **state)
+CASE(test_order_store_gap_is_refused_until_it_is_filled)
 {
     static const struct order_rules rules = {.gap = ORDER_REFUSE};
-    struct inbox_world *w = *state;
 
     set_rules(w, &rules);
     send_all(w, "1342");
@@ -95,11 +84,10 @@ static void test_order_store_gap_is_refused_until_it_is_filled(void **state)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-static void test_order_store_repeat_and_back_are_refused(void **state)
+CASE(test_order_store_repeat_and_back_are_refused)
 {
     static const struct order_rules rules = {
         .repeat = ORDER_REFUSE, .back = ORDER_REFUSE};
-    struct inbox_world *w = *state;
 
     set_rules(w, &rules);
     send_all(w, "55346");
@@ -111,10 +99,8 @@ static void test_order_store_repeat_and_back_are_refused(void **state)
 }
 
 /* No handler runs for version 2, so version 3 follows a gap. */
-static void test_order_store_ignores_a_version_that_is_dead_on_arrival(
-    void **state)
+CASE(test_order_store_ignores_a_version_that_is_dead_on_arrival)
 {
-    struct inbox_world *w = *state;
     const struct postbag_property p[] = {
         {"keyversion", "2"}, {"partitionkey", "k"}};
     const struct postbag_frame nameless = {.topic = "cmd/a",
@@ -130,10 +116,8 @@ static void test_order_store_ignores_a_version_that_is_dead_on_arrival(
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-static void test_order_store_is_remembered_across_a_restart(void **state)
+CASE(test_order_store_is_remembered_across_a_restart)
 {
-    struct inbox_world *w = *state;
-
     send(w, "cmd/a", "k", "1", "1");
     world_restart(w);
     send(w, "cmd/a", "k", "3", "2");
@@ -142,11 +126,8 @@ static void test_order_store_is_remembered_across_a_restart(void **state)
 }
 
 /* This ensures that there are never more keys than commands. */
-static void test_order_store_key_is_forgotten_with_its_last_command(
-    void **state)
+CASE(test_order_store_key_is_forgotten_with_its_last_command)
 {
-    struct inbox_world *w = *state;
-
     send_all(w, "12");
     temp_db_run(&w->t, "DELETE FROM inbox WHERE key_version = 1");
     assert_int_equal(
@@ -156,12 +137,10 @@ static void test_order_store_key_is_forgotten_with_its_last_command(
 }
 
 /* Otherwise the missing version would be treated as the key's first. */
-static void test_order_store_key_is_kept_while_a_command_is_deferred(
-    void **state)
+CASE(test_order_store_key_is_kept_while_a_command_is_deferred)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
-    struct inbox_world *w = *state;
 
     set_rules(w, &defer);
     send_all(w, "13");
@@ -175,14 +154,13 @@ static void test_order_store_key_is_kept_while_a_command_is_deferred(
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-static void test_order_store_key_is_forgotten_once_none_waits(void **state)
+CASE(test_order_store_key_is_forgotten_once_none_waits)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
     static const char *const ends[] = {
         "DELETE FROM inbox WHERE state = 'deferred'",
         "UPDATE inbox SET state = 'done' WHERE state = 'deferred'"};
-    struct inbox_world *w = *state;
 
     set_rules(w, &defer);
     for (int i = 0; i < 2; i++) {
@@ -198,20 +176,5 @@ static void test_order_store_key_is_forgotten_once_none_waits(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_order_store_handler_receives_the_order_of_each_version),
-        TEST_IN(test_order_store_continues_from_a_version_that_went_back),
-        TEST_IN(test_order_store_duplicate_does_not_change_the_version),
-        TEST_IN(test_order_store_keys_and_consumers_count_apart),
-        TEST_IN(test_order_store_without_key_or_version_has_no_order),
-        TEST_IN(test_order_store_gap_is_refused_until_it_is_filled),
-        TEST_IN(test_order_store_repeat_and_back_are_refused),
-        TEST_IN(test_order_store_ignores_a_version_that_is_dead_on_arrival),
-        TEST_IN(test_order_store_is_remembered_across_a_restart),
-        TEST_IN(test_order_store_key_is_forgotten_with_its_last_command),
-        TEST_IN(test_order_store_key_is_kept_while_a_command_is_deferred),
-        TEST_IN(test_order_store_key_is_forgotten_once_none_waits),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

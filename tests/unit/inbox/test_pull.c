@@ -5,12 +5,12 @@
  */
 #include "pullers.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct pullers *p, name)
+
 /* ---- next and done ----------------------------------------------------- */
 
-static void test_pull_effect_and_mark_commit_together(void **state)
+CASE(test_pull_effect_and_mark_commit_together)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", NULL);
     assert_ok(postbag_begin(p->w[0]));
     expect_next(p, "1");
@@ -71,9 +71,8 @@ static void expect_all_parts(const struct postbag_command *c)
     assert_true(c->received_ms == INT64_C(1800000000000));
 }
 
-static void test_pull_command_stays_valid_until_the_next_pull(void **state)
+CASE(test_pull_command_stays_valid_until_the_next_pull)
 {
-    struct pullers *p = *state;
     char consumer[] = "p";
 
     deliver_all_parts(p);
@@ -91,10 +90,8 @@ static void test_pull_command_stays_valid_until_the_next_pull(void **state)
     assert_null(p->cmd.response_topic);
 }
 
-static void test_pull_keeps_the_order_of_a_key(void **state)
+CASE(test_pull_keeps_the_order_of_a_key)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", "k");
     world_deliver(p->world, "2", "k");
     world_deliver(p->world, "3", NULL);
@@ -108,10 +105,8 @@ static void test_pull_keeps_the_order_of_a_key(void **state)
     assert_string_equal(effects(p), "3 1 2");
 }
 
-static void test_pull_next_leaves_no_transaction_open(void **state)
+CASE(test_pull_next_leaves_no_transaction_open)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", NULL);
     expect_next(p, "1");
     assert_int_equal(sqlite3_txn_state(p->db[0], NULL), SQLITE_TXN_NONE);
@@ -119,9 +114,8 @@ static void test_pull_next_leaves_no_transaction_open(void **state)
 }
 
 /* Both writers fetch the command before either begins a transaction. */
-static void test_pull_only_one_of_two_writers_can_mark_it_done(void **state)
+CASE(test_pull_only_one_of_two_writers_can_mark_it_done)
 {
-    struct pullers *p = *state;
     int64_t arrival;
 
     world_deliver(p->world, "1", NULL);
@@ -140,10 +134,8 @@ static void test_pull_only_one_of_two_writers_can_mark_it_done(void **state)
     assert_string_equal(row_is(p, "state, attempts"), "done|1");
 }
 
-static void test_pull_done_needs_the_transaction_of_its_effect(void **state)
+CASE(test_pull_done_needs_the_transaction_of_its_effect)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", NULL);
     expect_next(p, "1");
     assert_int_equal(
@@ -164,10 +156,8 @@ static int reply(struct pullers *p)
     return postbag_reply(p->w[0], &p->cmd, &m, NULL);
 }
 
-static void test_pull_reply_commits_and_is_repeated(void **state)
+CASE(test_pull_reply_commits_and_is_repeated)
 {
-    struct pullers *p = *state;
-
     deliver_all_parts(p);
     for (int is_good = 0; is_good < 2; is_good++) {
         assert_ok(postbag_begin(p->w[0]));
@@ -187,10 +177,8 @@ static void test_pull_reply_commits_and_is_repeated(void **state)
         "re/1|ok|2|1");
 }
 
-static void test_pull_reply_to_a_forbidden_topic_is_refused(void **state)
+CASE(test_pull_reply_to_a_forbidden_topic_is_refused)
 {
-    struct pullers *p = *state;
-
     deliver_all_parts(p);
     assert_ok(postbag_begin(p->w[0]));
     expect_next(p, "1");
@@ -199,9 +187,8 @@ static void test_pull_reply_to_a_forbidden_topic_is_refused(void **state)
     postbag_rollback(p->w[0]);
 }
 
-static void test_pull_writer_without_topics_gives_no_reply(void **state)
+CASE(test_pull_writer_without_topics_gives_no_reply)
 {
-    struct pullers *p = *state;
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .db = p->db[0],
         .port = &p->world->port,
@@ -222,10 +209,8 @@ static void test_pull_writer_without_topics_gives_no_reply(void **state)
 
 /* ---- pulling alongside the worker -------------------------------------- */
 
-static void test_pull_worker_skips_pulled_consumers(void **state)
+CASE(test_pull_worker_skips_pulled_consumers)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", NULL);
     assert_int_equal(world_run_one(p->world), 0);
     assert_ok(world_deliver_on(p->world, "cmd/b", "2", NULL, "go"));
@@ -246,10 +231,8 @@ static void deliver_version(
         postbag__receiver_accept(p->world->receiver, p->world->generation, &f));
 }
 
-static void test_pull_worker_ends_a_deferral_that_timed_out(void **state)
+CASE(test_pull_worker_ends_a_deferral_that_timed_out)
 {
-    struct pullers *p = *state;
-
     p->world->consumers.list[0].versions = (struct order_rules){
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 10};
     deliver_version(p, "1", "1");
@@ -265,9 +248,8 @@ static void test_pull_worker_ends_a_deferral_that_timed_out(void **state)
 
 /* ---- invalid calls ----------------------------------------------------- */
 
-static void test_pull_refuses_null_and_unknown_struct_sizes(void **state)
+CASE(test_pull_refuses_null_and_unknown_struct_sizes)
 {
-    struct pullers *p = *state;
     const struct postbag_put_off how = {0};
     struct {
         struct postbag_command c;
@@ -289,10 +271,8 @@ static void test_pull_refuses_null_and_unknown_struct_sizes(void **state)
 }
 
 /* An older program passes a smaller struct. Nothing beyond it may be written. */
-static void test_pull_fills_an_older_struct(void **state)
+CASE(test_pull_fills_an_older_struct)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", NULL);
     memset(&p->cmd, 0, sizeof(p->cmd));
     p->cmd.struct_size = offsetof(struct postbag_command, traceparent);
@@ -304,21 +284,5 @@ static void test_pull_fills_an_older_struct(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_pull_effect_and_mark_commit_together),
-        TEST_IN(test_pull_command_stays_valid_until_the_next_pull),
-        TEST_IN(test_pull_keeps_the_order_of_a_key),
-        TEST_IN(test_pull_next_leaves_no_transaction_open),
-        TEST_IN(test_pull_only_one_of_two_writers_can_mark_it_done),
-        TEST_IN(test_pull_done_needs_the_transaction_of_its_effect),
-        TEST_IN(test_pull_reply_commits_and_is_repeated),
-        TEST_IN(test_pull_reply_to_a_forbidden_topic_is_refused),
-        TEST_IN(test_pull_writer_without_topics_gives_no_reply),
-        TEST_IN(test_pull_worker_skips_pulled_consumers),
-        TEST_IN(test_pull_worker_ends_a_deferral_that_timed_out),
-        TEST_IN(test_pull_refuses_null_and_unknown_struct_sizes),
-        TEST_IN(test_pull_fills_an_older_struct),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,9 +5,10 @@
  */
 #include "pullers.h"
 
-static void test_pull_put_off_uses_an_attempt_and_backs_off(void **state)
+#define CASE(name) CASE_OF(set_up, tear_down, struct pullers *p, name)
+
+CASE(test_pull_put_off_uses_an_attempt_and_backs_off)
 {
-    struct pullers *p = *state;
     const struct postbag_put_off how = {.struct_size = sizeof(how),
         .why = "jammed\n",
         .retry_base_ms = 50,
@@ -36,7 +37,7 @@ static void test_pull_put_off_uses_an_attempt_and_backs_off(void **state)
     expect_next(p, "1");
 }
 
-static void test_pull_put_off_beyond_an_options_range_is_refused(void **state)
+CASE(test_pull_put_off_beyond_an_options_range_is_refused)
 {
     static const struct {
         struct postbag_put_off how;
@@ -46,7 +47,6 @@ static void test_pull_put_off_beyond_an_options_range_is_refused(void **state)
         {{.retry_cap_ms = 9}, "retry_cap_ms is 9"},
         {{.max_attempts = 1000001}, "max_attempts is 1000001"},
     };
-    struct pullers *p = *state;
 
     world_deliver(p->world, "1", NULL);
     expect_next(p, "1");
@@ -62,9 +62,8 @@ static void test_pull_put_off_beyond_an_options_range_is_refused(void **state)
     assert_string_equal(row_is(p, "state, attempts"), "due|0");
 }
 
-static void test_pull_last_attempt_is_dead(void **state)
+CASE(test_pull_last_attempt_is_dead)
 {
-    struct pullers *p = *state;
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 2};
     int is_dead = -1;
@@ -83,9 +82,8 @@ static void test_pull_last_attempt_is_dead(void **state)
         POSTBAG_ENOTFOUND);
 }
 
-static void test_pull_for_good_is_dead_at_once(void **state)
+CASE(test_pull_for_good_is_dead_at_once)
 {
-    struct pullers *p = *state;
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .for_good = 1, .why = "no such valve"};
     int is_dead = 0;
@@ -101,10 +99,8 @@ static void test_pull_for_good_is_dead_at_once(void **state)
     serve(p, "2");
 }
 
-static void test_pull_put_off_is_refused_inside_a_transaction(void **state)
+CASE(test_pull_put_off_is_refused_inside_a_transaction)
 {
-    struct pullers *p = *state;
-
     world_deliver(p->world, "1", NULL);
     assert_ok(postbag_begin(p->w[0]));
     expect_next(p, "1");
@@ -137,10 +133,9 @@ static void live_until(struct pullers *p, enum point end)
     connect_one(p, 1);
 }
 
-static void test_pull_crash_at_each_point_leaves_one_effect(void **state)
+CASE(test_pull_crash_at_each_point_leaves_one_effect)
 {
     static const char *const ids[POINTS] = {"0", "1", "2", "3"};
-    struct pullers *p = *state;
 
     for (enum point end = LOOKED; end < POINTS; end++) {
         world_deliver(p->world, ids[end], NULL);
@@ -156,9 +151,8 @@ static void test_pull_crash_at_each_point_leaves_one_effect(void **state)
  * The application postpones the command before slow work. That counts an attempt
  * and hides the command from other writers, but it can still be marked done.
  */
-static void test_pull_postponed_command_can_still_be_marked_done(void **state)
+CASE(test_pull_postponed_command_can_still_be_marked_done)
 {
-    struct pullers *p = *state;
     struct postbag_command none = {.struct_size = sizeof(none)};
 
     world_deliver(p->world, "1", NULL);
@@ -172,9 +166,8 @@ static void test_pull_postponed_command_can_still_be_marked_done(void **state)
     assert_string_equal(row_is(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
-static void test_pull_crash_loop_makes_the_command_dead(void **state)
+CASE(test_pull_crash_loop_makes_the_command_dead)
 {
-    struct pullers *p = *state;
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 3};
     int begun = 0;
@@ -212,10 +205,8 @@ static void deliver_for(struct pullers *p, const char *id, uint32_t s)
     "SELECT count(*) FROM inbox WHERE state = 'dead' AND attempts = 0" \
     " AND error LIKE 'expired%%'"
 
-static void test_pull_expired_is_dead_in_the_open_transaction(void **state)
+CASE(test_pull_expired_is_dead_in_the_open_transaction)
 {
-    struct pullers *p = *state;
-
     deliver_for(p, "1", 10);
     deliver_for(p, "2", 20);
     world_pass_ms(p->world, 9999);
@@ -230,10 +221,8 @@ static void test_pull_expired_is_dead_in_the_open_transaction(void **state)
     assert_int_equal(sql_get(p->db[0], DEAD_ROWS), 1);
 }
 
-static void test_pull_expired_is_dead_also_without_a_transaction(void **state)
+CASE(test_pull_expired_is_dead_also_without_a_transaction)
 {
-    struct pullers *p = *state;
-
     deliver_for(p, "1", 10);
     deliver_for(p, "2", 10);
     deliver_for(p, "3", 0);
@@ -265,39 +254,31 @@ static void finish_first(struct postbag_writer *w)
     assert_ok(postbag_commit(w));
 }
 
-static void test_pull_returns_to_a_retry_that_is_due(void **state)
+CASE(test_pull_returns_to_a_retry_that_is_due)
 {
-    struct pullers *p = *state;
-
     block_a_key(p);
     world_pass_ms(p->world, 1000);
     serve(p, "1");
     serve(p, "2");
 }
 
-static void test_pull_follows_a_retry_by_another_writer(void **state)
+CASE(test_pull_follows_a_retry_by_another_writer)
 {
-    struct pullers *p = *state;
-
     block_a_key(p);
     world_pass_ms(p->world, 1000);
     finish_first(p->w[1]);
     serve(p, "2");
 }
 
-static void test_pull_follows_a_command_that_is_done_early(void **state)
+CASE(test_pull_follows_a_command_that_is_done_early)
 {
-    struct pullers *p = *state;
-
     block_a_key(p);
     finish_first(p->w[0]);
     serve(p, "2");
 }
 
-static void test_pull_returns_a_command_again_after_a_rollback(void **state)
+CASE(test_pull_returns_a_command_again_after_a_rollback)
 {
-    struct pullers *p = *state;
-
     block_a_key(p);
     world_deliver(p->world, "a", NULL);
     expect_next(p, "a");
@@ -311,22 +292,5 @@ static void test_pull_returns_a_command_again_after_a_rollback(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_pull_put_off_uses_an_attempt_and_backs_off),
-        TEST_IN(test_pull_put_off_beyond_an_options_range_is_refused),
-        TEST_IN(test_pull_last_attempt_is_dead),
-        TEST_IN(test_pull_for_good_is_dead_at_once),
-        TEST_IN(test_pull_put_off_is_refused_inside_a_transaction),
-        TEST_IN(test_pull_crash_at_each_point_leaves_one_effect),
-        TEST_IN(test_pull_postponed_command_can_still_be_marked_done),
-        TEST_IN(test_pull_crash_loop_makes_the_command_dead),
-        TEST_IN(test_pull_expired_is_dead_in_the_open_transaction),
-        TEST_IN(test_pull_expired_is_dead_also_without_a_transaction),
-        TEST_IN(test_pull_returns_to_a_retry_that_is_due),
-        TEST_IN(test_pull_follows_a_retry_by_another_writer),
-        TEST_IN(test_pull_follows_a_command_that_is_done_early),
-        TEST_IN(test_pull_returns_a_command_again_after_a_rollback),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

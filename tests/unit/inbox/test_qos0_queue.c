@@ -2,6 +2,8 @@
 /* QoS 0 commands that cannot be stored at once, because the inbox is full. */
 #include "command_desk.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static unsigned qos;
 
 static unsigned arrived_qos(struct postbag_transport *t)
@@ -31,7 +33,7 @@ static void drain(struct desk *d)
     }
 }
 
-static void test_queued_commands_keep_their_order_and_content(void **state)
+CASE(test_queued_commands_keep_their_order_and_content)
 {
     struct desk *d = open_full(state);
     char text[] = "second";
@@ -63,7 +65,7 @@ static void test_queued_commands_keep_their_order_and_content(void **state)
     assert_int_equal(stats(d).qos0_lost.count, 0);
 }
 
-static void test_qos_1_does_not_overtake_queued_commands(void **state)
+CASE(test_qos_1_does_not_overtake_queued_commands)
 {
     struct desk *d = open_full(state);
 
@@ -93,7 +95,7 @@ static int deliver_id(
     return arrive(d, &f);
 }
 
-static void test_commands_beyond_a_mebibyte_are_lost_and_counted(void **state)
+CASE(test_commands_beyond_a_mebibyte_are_lost_and_counted)
 {
     struct desk *d = *state;
 
@@ -110,7 +112,7 @@ static void test_commands_beyond_a_mebibyte_are_lost_and_counted(void **state)
     assert_int_equal(times_logged("a QoS 0 command on cmd/a is lost"), 1);
 }
 
-static void test_the_wait_counts_against_the_expiry(void **state)
+CASE(test_the_wait_counts_against_the_expiry)
 {
     struct desk *d = open_full(state);
 
@@ -127,7 +129,7 @@ static void test_the_wait_counts_against_the_expiry(void **state)
     assert_has(lines, "it expired before it could be stored");
 }
 
-static void test_a_close_stores_what_fits_and_logs_the_rest(void **state)
+CASE(test_a_close_stores_what_fits_and_logs_the_rest)
 {
     struct desk *d = open_full(state);
 
@@ -143,13 +145,5 @@ static void test_a_close_stores_what_fits_and_logs_the_rest(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_queued_commands_keep_their_order_and_content),
-        TEST_IN(test_qos_1_does_not_overtake_queued_commands),
-        TEST_IN(test_commands_beyond_a_mebibyte_are_lost_and_counted),
-        TEST_IN(test_the_wait_counts_against_the_expiry),
-        TEST_IN(test_a_close_stores_what_fits_and_logs_the_rest),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 
 #include <time.h>
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 static enum postbag_outcome never(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -54,9 +56,8 @@ static int64_t rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-static void test_receiver_accepted_command_is_stored_whole(void **state)
+CASE(test_receiver_accepted_command_is_stored_whole)
 {
-    struct inbox_world *w = *state;
     const struct postbag_property p[] = {{"id", "7"}, {"source", "/scada"},
         {"partitionkey", "valve"}, {"keyversion", "12"},
         {"traceparent", "00-\"x\""}};
@@ -89,9 +90,8 @@ static void test_receiver_accepted_command_is_stored_whole(void **state)
         1);
 }
 
-static void test_receiver_payload_is_text_only_if_marked_and_valid(void **state)
+CASE(test_receiver_payload_is_text_only_if_marked_and_valid)
 {
-    struct inbox_world *w = *state;
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame f = {.topic = "cmd/x",
         .payload = "\xff",
@@ -107,10 +107,9 @@ static void test_receiver_payload_is_text_only_if_marked_and_valid(void **state)
         2);
 }
 
-static void test_receiver_invalid_keyversion_is_ignored(void **state)
+CASE(test_receiver_invalid_keyversion_is_ignored)
 {
     static const char *const odd[] = {"", "x", "1x", "99999999999999999999"};
-    struct inbox_world *w = *state;
 
     for (size_t i = 0; i < 4; i++) {
         char id[2] = {(char)('a' + (int)i), '\0'};
@@ -127,10 +126,8 @@ static void test_receiver_invalid_keyversion_is_ignored(void **state)
         4);
 }
 
-static void test_receiver_duplicate_is_one_row_seen_twice(void **state)
+CASE(test_receiver_duplicate_is_one_row_seen_twice)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
     assert_int_equal(rows(w), 1);
@@ -140,9 +137,8 @@ static void test_receiver_duplicate_is_one_row_seen_twice(void **state)
 }
 
 /* If a duplicate wrote nothing, SQLite would commit without a sync. */
-static void test_receiver_duplicate_is_a_write(void **state)
+CASE(test_receiver_duplicate_is_a_write)
 {
-    struct inbox_world *w = *state;
     int64_t before;
 
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
@@ -151,10 +147,8 @@ static void test_receiver_duplicate_is_a_write(void **state)
     assert_true(temp_db_get(&w->t, "PRAGMA data_version") != before);
 }
 
-static void test_receiver_conflict_is_stored_as_dead(void **state)
+CASE(test_receiver_conflict_is_stored_as_dead)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1", "close"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1", "close"), POSTBAG_OK);
@@ -175,9 +169,8 @@ static void test_receiver_conflict_is_stored_as_dead(void **state)
     assert_int_equal(counts(w).duplicates, 1);
 }
 
-static void test_receiver_without_id_is_one_dead_row(void **state)
+CASE(test_receiver_without_id_is_one_dead_row)
 {
-    struct inbox_world *w = *state;
     const struct postbag_frame f = {
         .topic = "cmd/x", .payload = "open", .payload_len = 4};
 
@@ -203,9 +196,8 @@ static void reopen(
     world_open_receiver(w, 100);
 }
 
-static void test_receiver_without_id_is_handled_as_configured(void **state)
+CASE(test_receiver_without_id_is_handled_as_configured)
 {
-    struct inbox_world *w = *state;
     const struct postbag_frame f = {
         .topic = "cmd/x", .payload = "open", .payload_len = 4};
 
@@ -230,11 +222,8 @@ static void test_receiver_without_id_is_handled_as_configured(void **state)
 }
 
 /* A configured location may give different commands the same id. */
-static void test_receiver_same_topic_segment_with_other_content_is_a_conflict(
-    void **state)
+CASE(test_receiver_same_topic_segment_with_other_content_is_a_conflict)
 {
-    struct inbox_world *w = *state;
-
     reopen(w, "topic:2", "dead");
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
     assert_int_equal(deliver(w, "2", "open"), POSTBAG_OK);
@@ -247,10 +236,8 @@ static void test_receiver_same_topic_segment_with_other_content_is_a_conflict(
         1);
 }
 
-static void test_receiver_oversized_command_is_dead_without_its_payload(
-    void **state)
+CASE(test_receiver_oversized_command_is_dead_without_its_payload)
 {
-    struct inbox_world *w = *state;
     char payload[1002];
 
     memset(payload, 'x', sizeof(payload));
@@ -267,10 +254,8 @@ static void test_receiver_oversized_command_is_dead_without_its_payload(
         1000);
 }
 
-static void test_receiver_each_matching_consumer_has_a_row(void **state)
+CASE(test_receiver_each_matching_consumer_has_a_row)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(world_deliver_on(w, "cmd/a", "1", NULL, "go"), POSTBAG_OK);
     assert_int_equal(
         world_deliver_on(w, "cmd/a/deep", "2", NULL, "go"), POSTBAG_OK);
@@ -282,10 +267,8 @@ static void test_receiver_each_matching_consumer_has_a_row(void **state)
     assert_int_equal(counts(w).accepted, 3);
 }
 
-static void test_receiver_unmatched_is_counted_not_stored(void **state)
+CASE(test_receiver_unmatched_is_counted_not_stored)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(world_deliver_on(w, "other", "1", NULL, "go"), POSTBAG_OK);
     assert_int_equal(rows(w), 0);
     assert_int_equal(counts(w).unmatched, 1);
@@ -300,9 +283,8 @@ static int64_t real_ms(void)
 }
 
 /* The limit applies only to the wait for the lock, so allow for a busy machine. */
-static void test_receiver_busy_database_is_nack_in_time(void **state)
+CASE(test_receiver_busy_database_is_nack_in_time)
 {
-    struct inbox_world *w = *state;
     int64_t began;
 
     temp_db_run(&w->t, "BEGIN IMMEDIATE");
@@ -316,10 +298,8 @@ static void test_receiver_busy_database_is_nack_in_time(void **state)
 }
 
 /* Later commands on the same connection must not overtake the refused one. */
-static void test_receiver_after_nack_refuses_the_rest_of_the_connection(
-    void **state)
+CASE(test_receiver_after_nack_refuses_the_rest_of_the_connection)
 {
-    struct inbox_world *w = *state;
     const struct postbag_property p[] = {{"id", "1"}};
     const struct postbag_frame f = {
         .topic = "cmd/x", .properties = p, .property_count = 1};
@@ -335,10 +315,8 @@ static void test_receiver_after_nack_refuses_the_rest_of_the_connection(
     assert_int_equal(rows(w), 1);
 }
 
-static void test_receiver_broken_table_is_nack(void **state)
+CASE(test_receiver_broken_table_is_nack)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "CREATE TRIGGER no BEFORE INSERT ON inbox BEGIN"
                        " SELECT RAISE(ABORT, 'no'); END");
     assert_true(deliver(w, "1", "open") < 0);
@@ -354,9 +332,8 @@ static void expect_woken(struct postbag_wake *const wakes[2], unsigned reason)
         assert_int_equal(port->wait(port->ctx, wakes[i], 0), reason);
 }
 
-static void test_receiver_new_command_wakes_the_workers(void **state)
+CASE(test_receiver_new_command_wakes_the_workers)
 {
-    struct inbox_world *w = *state;
     struct postbag_wake *wakes[2];
     struct inbox_config c = {.db_path = w->t.path,
         .port = &w->port,
@@ -379,9 +356,8 @@ static void test_receiver_new_command_wakes_the_workers(void **state)
         w->port.wake_free(w->port.ctx, wakes[i]);
 }
 
-static void test_receiver_reports_a_missing_database(void **state)
+CASE(test_receiver_reports_a_missing_database)
 {
-    struct inbox_world *w = *state;
     const struct inbox_config c = {.db_path = "/nowhere/gw.db",
         .port = &w->port,
         .consumers = &w->consumers};
@@ -397,10 +373,8 @@ static void test_receiver_reports_a_missing_database(void **state)
  * The worker commits back to back. On a busy machine, a receiver that did not queue
  * at the gate would never find the write lock free.
  */
-static void test_receiver_waits_for_its_turn_at_the_gate(void **state)
+CASE(test_receiver_waits_for_its_turn_at_the_gate)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);
     assert_int_equal(postbag__gate_enter(&w->shared, 0), POSTBAG_OK);
@@ -412,11 +386,8 @@ static void test_receiver_waits_for_its_turn_at_the_gate(void **state)
     w->shared.gate = NULL;
 }
 
-static void test_receiver_leaves_the_gate_after_success_and_failure(
-    void **state)
+CASE(test_receiver_leaves_the_gate_after_success_and_failure)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
@@ -438,31 +409,7 @@ static void test_receiver_leaves_the_gate_after_success_and_failure(
     w->shared.gate = NULL;
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_receiver_accepted_command_is_stored_whole),
-        TEST(test_receiver_waits_for_its_turn_at_the_gate),
-        TEST(test_receiver_leaves_the_gate_after_success_and_failure),
-        TEST(test_receiver_payload_is_text_only_if_marked_and_valid),
-        TEST(test_receiver_invalid_keyversion_is_ignored),
-        TEST(test_receiver_duplicate_is_one_row_seen_twice),
-        TEST(test_receiver_duplicate_is_a_write),
-        TEST(test_receiver_conflict_is_stored_as_dead),
-        TEST(test_receiver_without_id_is_one_dead_row),
-        TEST(test_receiver_without_id_is_handled_as_configured),
-        TEST(test_receiver_same_topic_segment_with_other_content_is_a_conflict),
-        TEST(test_receiver_oversized_command_is_dead_without_its_payload),
-        TEST(test_receiver_each_matching_consumer_has_a_row),
-        TEST(test_receiver_unmatched_is_counted_not_stored),
-        TEST(test_receiver_busy_database_is_nack_in_time),
-        TEST(test_receiver_after_nack_refuses_the_rest_of_the_connection),
-        TEST(test_receiver_broken_table_is_nack),
-        TEST(test_receiver_new_command_wakes_the_workers),
-        TEST(test_receiver_reports_a_missing_database),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include <signal.h>
 #include <sys/wait.h>
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static enum postbag_outcome never(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
 {
@@ -82,7 +84,7 @@ static int accept_and_die(struct inbox_world *w, const char *point)
     return status;
 }
 
-static void test_receiver_killed_before_commit_has_stored_nothing(void **state)
+CASE(test_receiver_killed_before_commit_has_stored_nothing)
 {
     int status = accept_and_die(*state, "accept.stored");
 
@@ -90,7 +92,7 @@ static void test_receiver_killed_before_commit_has_stored_nothing(void **state)
     assert_int_equal(rows(*state), 0);
 }
 
-static void test_receiver_killed_after_commit_has_stored_all(void **state)
+CASE(test_receiver_killed_after_commit_has_stored_all)
 {
     int status = accept_and_die(*state, "accept.committed");
 
@@ -98,8 +100,7 @@ static void test_receiver_killed_after_commit_has_stored_all(void **state)
     assert_int_equal(rows(*state), 1);
 }
 
-static void test_receiver_acknowledged_command_outlives_its_process(
-    void **state)
+CASE(test_receiver_acknowledged_command_outlives_its_process)
 {
     int status = accept_and_die(*state, "nowhere");
 
@@ -137,9 +138,9 @@ static void *race(void *arg)
     return NULL;
 }
 
-static void test_receiver_two_at_once_make_one_row_of_an_id(void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_receiver_two_at_once_make_one_row_of_an_id)
 {
-    struct inbox_world *w = *state;
     pthread_barrier_t line;
     struct racer racers[2];
     pthread_t threads[2];
@@ -169,16 +170,7 @@ static void test_receiver_two_at_once_make_one_row_of_an_id(void **state)
         temp_db_get(&w->t, "SELECT count(*) FROM inbox WHERE seen = 2"), RACES);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_receiver_killed_before_commit_has_stored_nothing),
-        TEST(test_receiver_killed_after_commit_has_stored_all),
-        TEST(test_receiver_acknowledged_command_outlives_its_process),
-        TEST(test_receiver_two_at_once_make_one_row_of_an_id),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

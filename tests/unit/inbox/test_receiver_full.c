@@ -2,6 +2,8 @@
 /* A full inbox neither stores nor acknowledges a new command. */
 #include "inbox_script.h"
 
+#define CASE(name) CASE_OF(set_up_full, tear_down, struct inbox_world *w, name)
+
 /* The topic cmd/x matches only consumer c. The topic cmd/a matches a and c. */
 static int set_up_full(void **state)
 {
@@ -21,9 +23,8 @@ static int64_t rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-static void test_receiver_full_inbox_is_nack_until_there_is_room(void **state)
+CASE(test_receiver_full_inbox_is_nack_until_there_is_room)
 {
-    struct inbox_world *w = *state;
     const struct postbag_property p[] = {{"id", "4"}};
     const struct postbag_frame f = {
         .topic = "cmd/x", .properties = p, .property_count = 1};
@@ -46,11 +47,8 @@ static void test_receiver_full_inbox_is_nack_until_there_is_room(void **state)
  * A frame for two consumers is stored even if only one row fits. Otherwise a frame
  * for more consumers than inbox_max_rows would be redelivered for ever.
  */
-static void test_receiver_stores_a_frame_for_all_consumers_if_one_fits(
-    void **state)
+CASE(test_receiver_stores_a_frame_for_all_consumers_if_one_fits)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "UPDATE inbox_sum SET max_rows = 3");
     assert_int_equal(world_deliver_on(w, "cmd/a", "1", NULL, "go"), POSTBAG_OK);
     assert_int_equal(world_deliver_on(w, "cmd/a", "2", NULL, "go"), POSTBAG_OK);
@@ -61,9 +59,8 @@ static void test_receiver_stores_a_frame_for_all_consumers_if_one_fits(
 }
 
 /* Done and dead commands, even if dead on arrival, do not count for the limit. */
-static void test_receiver_finished_commands_take_no_room(void **state)
+CASE(test_receiver_finished_commands_take_no_room)
 {
-    struct inbox_world *w = *state;
     const struct postbag_frame nameless = {.topic = "cmd/x"};
 
     temp_db_run(&w->t, "UPDATE inbox_sum SET max_rows = 1");
@@ -82,10 +79,8 @@ static void test_receiver_finished_commands_take_no_room(void **state)
  * The last command may exceed the limit. Otherwise a command larger than the limit
  * would be redelivered for ever.
  */
-static void test_receiver_bytes_are_bounded(void **state)
+CASE(test_receiver_bytes_are_bounded)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "UPDATE inbox_sum SET max_bytes = 5");
     assert_int_equal(deliver(w, "1", "123456789"), POSTBAG_OK);
     /* a duplicate needs no room */
@@ -97,16 +92,7 @@ static void test_receiver_bytes_are_bounded(void **state)
     assert_int_equal(world_deliver_on(w, "cmd/x", "2", NULL, "1"), POSTBAG_OK);
 }
 
-#define FULL(name) cmocka_unit_test_setup_teardown(name, set_up_full, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        FULL(test_receiver_full_inbox_is_nack_until_there_is_room),
-        FULL(test_receiver_stores_a_frame_for_all_consumers_if_one_fits),
-        FULL(test_receiver_finished_commands_take_no_room),
-        FULL(test_receiver_bytes_are_bounded),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

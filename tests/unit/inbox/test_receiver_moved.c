@@ -4,10 +4,9 @@
 
 #include "inbox_script.h"
 
-static void test_command_for_a_deleted_file_is_not_acknowledged(void **state)
+CASE_OF(set_up, tear_down, struct inbox_world *w,
+    test_command_for_a_deleted_file_is_not_acknowledged)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(world_deliver_on(w, "cmd/a", "1", NULL, "x"), POSTBAG_OK);
     assert_int_equal(remove(w->t.path), 0);
     assert_int_equal(
@@ -16,11 +15,5 @@ static void test_command_for_a_deleted_file_is_not_acknowledged(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_command_for_a_deleted_file_is_not_acknowledged, set_up,
-            tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

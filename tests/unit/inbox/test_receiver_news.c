@@ -21,7 +21,7 @@ static void keep_lines(void *ctx, const struct postbag_log_line *line)
 }
 
 /* Each line counts the commands since the last one. Closing logs the remainder. */
-static void test_receiver_logs_dead_commands_once_a_minute(void **state)
+PLAIN_CASE(test_receiver_logs_dead_commands_once_a_minute)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };
     static const char dead[] =
@@ -32,7 +32,6 @@ static void test_receiver_logs_dead_commands_once_a_minute(void **state)
     struct postbag_frame f = {.topic = "cmd/x", .payload_len = 1};
     struct inbox_world *w = world_new();
 
-    (void)state;
     world_add(w, "b", "cmd/+", never, NULL);
     w->log = (struct log){.write = keep_lines, .ctx = lines};
     world_open_receiver(w, 100);
@@ -61,9 +60,5 @@ static void test_receiver_logs_dead_commands_once_a_minute(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_receiver_logs_dead_commands_once_a_minute),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -186,14 +186,13 @@ static void end_track(struct track *track)
     (void)munmap(track, sizeof(*track));
 }
 
-static void test_receiver_eight_at_once_make_one_effect_of_an_id(void **state)
+PLAIN_CASE(test_receiver_eight_at_once_make_one_effect_of_an_id)
 {
     struct inbox_world *w = world_new();
     struct track *track = new_track();
     int effects = 0;
     int did = 1;
 
-    (void)state;
     world_add(w, "b", "cmd/+", add_effect, &effects);
     race(w, track, accept_all);
     assert_int_equal(track->accepted, IDS);
@@ -211,12 +210,11 @@ static void test_receiver_eight_at_once_make_one_effect_of_an_id(void **state)
     world_free(w);
 }
 
-static void test_receiver_race_shows_a_select_before_the_insert(void **state)
+PLAIN_CASE(test_receiver_race_shows_a_select_before_the_insert)
 {
     struct inbox_world *w = world_new();
     struct track *track = new_track();
 
-    (void)state;
     temp_db_run(&w->t, "CREATE TABLE naive(id INTEGER NOT NULL)");
     race(w, track, accept_all_naively);
     assert_true(temp_db_get(&w->t, "SELECT count(*) FROM naive") > IDS);
@@ -226,10 +224,5 @@ static void test_receiver_race_shows_a_select_before_the_insert(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_receiver_eight_at_once_make_one_effect_of_an_id),
-        cmocka_unit_test(test_receiver_race_shows_a_select_before_the_insert),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "outbox/writer.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 /* The handler's reply and outcome, and the result of postbag_reply. */
 struct answer {
     struct postbag_message m;
@@ -84,11 +86,8 @@ static void expect_header(
         fail_msg("%s is not %s", name, value == NULL ? "absent" : value);
 }
 
-static void test_reply_goes_to_response_topic_with_correlation_headers(
-    void **state)
+CASE(test_reply_goes_to_response_topic_with_correlation_headers)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(ask(w, "re/1", "c-1", 3), POSTBAG_OK);
     assert_int_equal(
         temp_db_get(&w->t, "SELECT count(*) FROM outbox"
@@ -107,25 +106,21 @@ static void test_reply_goes_to_response_topic_with_correlation_headers(
     expect_header(w, "id", NULL);
 }
 
-static void test_reply_is_undone_with_its_transaction(void **state)
+CASE(test_reply_is_undone_with_its_transaction)
 {
-    struct inbox_world *w = *state;
-
     reply.outcome = POSTBAG_RETRY;
     assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_OK);
     assert_int_equal(outbox_rows(w), 0);
 }
 
-static void test_reply_without_correlation_has_none(void **state)
+CASE(test_reply_without_correlation_has_none)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_OK);
     expect_header(w, "correlation_data", NULL);
     expect_header(w, "correlation_data_hex", NULL);
 }
 
-static void test_reply_unprintable_correlation_is_hex(void **state)
+CASE(test_reply_unprintable_correlation_is_hex)
 {
     static const struct {
         const char *bytes;
@@ -134,7 +129,6 @@ static void test_reply_unprintable_correlation_is_hex(void **state)
     } all[] = {{"\0\xff", 2, "00ff"}, {"a\n", 2, "610a"}, {"\x7f", 1, "7f"},
         {"a\0", 2, "6100"}, {"\xc3", 1, "c3"}, {"\xc2\x85", 2, "c285"},
         {"\xef\xbf\xbe", 3, "efbfbe"}};
-    struct inbox_world *w = *state;
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         char sql[400];
@@ -165,10 +159,8 @@ static void test_reply_unprintable_correlation_is_hex(void **state)
     }
 }
 
-static void test_reply_own_headers_win(void **state)
+CASE(test_reply_own_headers_win)
 {
-    struct inbox_world *w = *state;
-
     reply.m.headers = "{\"traceparent\":\"mine\",\"subject\":\"valve\"}";
     assert_int_equal(ask(w, "answers/x/res", "c-1", 3), POSTBAG_OK);
     expect_header(w, "traceparent", "mine");
@@ -177,10 +169,9 @@ static void test_reply_own_headers_win(void **state)
     expect_header(w, "correlation_data", "c-1");
 }
 
-static void test_reply_headers_must_be_an_object(void **state)
+CASE(test_reply_headers_must_be_an_object)
 {
     static const char *const all[] = {"{", "[1]", "text", "1"};
-    struct inbox_world *w = *state;
 
     reply.outcome = POSTBAG_RETRY;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
@@ -191,11 +182,10 @@ static void test_reply_headers_must_be_an_object(void **state)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-static void test_reply_to_other_topics_is_refused(void **state)
+CASE(test_reply_to_other_topics_is_refused)
 {
     static const char *const all[] = {
         "other", "answers/x", "answers/x/y/res", "re/+", "re/#", "$SYS/re"};
-    struct inbox_world *w = *state;
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         temp_db_run(&w->t, "DELETE FROM inbox");
@@ -205,27 +195,21 @@ static void test_reply_to_other_topics_is_refused(void **state)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-static void test_reply_is_refused_where_nothing_is_allowed(void **state)
+CASE(test_reply_is_refused_where_nothing_is_allowed)
 {
-    struct inbox_world *w = *state;
-
     postbag__worker_close(w->worker);
     world_open_worker(w, NULL);
     assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_EREFUSED);
     assert_int_equal(outbox_rows(w), 0);
 }
 
-static void test_reply_without_response_topic_is_not_found(void **state)
+CASE(test_reply_without_response_topic_is_not_found)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(ask(w, NULL, NULL, 0), POSTBAG_ENOTFOUND);
 }
 
-static void test_reply_refuses_invalid_arguments(void **state)
+CASE(test_reply_refuses_invalid_arguments)
 {
-    struct inbox_world *w = *state;
-
     assert_int_equal(postbag_reply(NULL, NULL, &reply.m, NULL), POSTBAG_EINVAL);
     reply.m.topic = "mine";
     assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_EINVAL);
@@ -237,9 +221,8 @@ static void test_reply_refuses_invalid_arguments(void **state)
 }
 
 /* This writer was opened without reply_topics. */
-static void test_reply_outside_a_handler_is_refused(void **state)
+CASE(test_reply_outside_a_handler_is_refused)
 {
-    struct inbox_world *w = *state;
     const struct postbag_command cmd = {
         .struct_size = sizeof(cmd), .response_topic = "re/1"};
     struct postbag_writer *writer;
@@ -252,23 +235,7 @@ static void test_reply_outside_a_handler_is_refused(void **state)
     postbag_writer_close(writer);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_reply_goes_to_response_topic_with_correlation_headers),
-        TEST(test_reply_is_undone_with_its_transaction),
-        TEST(test_reply_without_correlation_has_none),
-        TEST(test_reply_unprintable_correlation_is_hex),
-        TEST(test_reply_own_headers_win),
-        TEST(test_reply_headers_must_be_an_object),
-        TEST(test_reply_to_other_topics_is_refused),
-        TEST(test_reply_is_refused_where_nothing_is_allowed),
-        TEST(test_reply_without_response_topic_is_not_found),
-        TEST(test_reply_refuses_invalid_arguments),
-        TEST(test_reply_outside_a_handler_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

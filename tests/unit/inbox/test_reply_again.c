@@ -8,6 +8,8 @@
 #include "outbox/writer.h"
 #include "postbag/claim.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 struct answer {
     struct postbag_message m;
     enum postbag_outcome outcome;
@@ -80,10 +82,8 @@ static int64_t outbox_rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM outbox");
 }
 
-static void test_reply_store_done_command_is_answered_again(void **state)
+CASE(test_reply_store_done_command_is_answered_again)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     for (int i = 0; i < 3; i++) {
         ask(w, "1", "re/1", "c-1");
@@ -99,9 +99,8 @@ static void test_reply_store_done_command_is_answered_again(void **state)
 }
 
 /* The relay need not sync the WAL for rows committed with synchronous=FULL. */
-static void test_reply_store_wakes_the_relay_with_durable_rows(void **state)
+CASE(test_reply_store_wakes_the_relay_with_durable_rows)
 {
-    struct inbox_world *w = *state;
     const struct postbag_port *port = postbag_linux_port();
 
     serve(w);
@@ -111,10 +110,8 @@ static void test_reply_store_wakes_the_relay_with_durable_rows(void **state)
     assert_int_equal(postbag__is_durable(&w->shared, 2), 1);
 }
 
-static void test_reply_store_survives_a_restart(void **state)
+CASE(test_reply_store_survives_a_restart)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     w->boot++;
     world_restart(w);
@@ -125,10 +122,8 @@ static void test_reply_store_survives_a_restart(void **state)
 }
 
 /* The requester may have restarted, and now listens on another topic. */
-static void test_reply_store_answers_on_the_new_response_topic(void **state)
+CASE(test_reply_store_answers_on_the_new_response_topic)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     ask(w, "1", "re/2", "c-2");
     assert_int_equal(
@@ -140,10 +135,8 @@ static void test_reply_store_answers_on_the_new_response_topic(void **state)
         1);
 }
 
-static void test_reply_store_keeps_all_of_a_message(void **state)
+CASE(test_reply_store_keeps_all_of_a_message)
 {
-    struct inbox_world *w = *state;
-
     reply.m.payload = "{\"open\":1}";
     reply.m.payload_len = 10;
     reply.m.is_text = 1;
@@ -171,10 +164,8 @@ static void test_reply_store_keeps_all_of_a_message(void **state)
         1);
 }
 
-static void test_reply_store_keeps_coalesce(void **state)
+CASE(test_reply_store_keeps_coalesce)
 {
-    struct inbox_world *w = *state;
-
     reply.m.coalesce = "answer";
     serve(w);
     assert_int_equal(
@@ -182,9 +173,8 @@ static void test_reply_store_keeps_coalesce(void **state)
         1);
 }
 
-static void test_reply_store_the_last_of_several_is_kept(void **state)
+CASE(test_reply_store_the_last_of_several_is_kept)
 {
-    struct inbox_world *w = *state;
     const struct postbag_message first = {
         .struct_size = sizeof(first), .payload = "wait", .payload_len = 4};
     const struct postbag_message last = {.struct_size = sizeof(last)};
@@ -204,10 +194,9 @@ static void test_reply_store_the_last_of_several_is_kept(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT result = x'' FROM inbox"), 1);
 }
 
-static void test_reply_store_too_long_a_reply_is_sent_once(void **state)
+CASE(test_reply_store_too_long_a_reply_is_sent_once)
 {
     static const char longest[POSTBAG_RESULT_MAX + 1];
-    struct inbox_world *w = *state;
 
     assert_ok(postbag__schema_ensure(&w->t.db, 2 * POSTBAG_RESULT_MAX));
     reply.m.payload = longest;
@@ -221,10 +210,8 @@ static void test_reply_store_too_long_a_reply_is_sent_once(void **state)
         1);
 }
 
-static void test_reply_store_of_a_retry_is_not_kept(void **state)
+CASE(test_reply_store_of_a_retry_is_not_kept)
 {
-    struct inbox_world *w = *state;
-
     reply.outcome = POSTBAG_RETRY;
     serve(w);
     ask(w, "1", "re/1", "c-1");
@@ -235,11 +222,8 @@ static void test_reply_store_of_a_retry_is_not_kept(void **state)
 }
 
 /* A duplicate of a pending command gets no reply. The handler will send one. */
-static void test_reply_store_sends_nothing_before_the_command_is_done(
-    void **state)
+CASE(test_reply_store_sends_nothing_before_the_command_is_done)
 {
-    struct inbox_world *w = *state;
-
     ask(w, "1", "re/1", "c-1");
     ask(w, "1", "re/1", "c-1");
     assert_int_equal(outbox_rows(w), 0);
@@ -247,10 +231,8 @@ static void test_reply_store_sends_nothing_before_the_command_is_done(
     assert_int_equal(outbox_rows(w), 1);
 }
 
-static void test_reply_store_other_topics_are_refused_again(void **state)
+CASE(test_reply_store_other_topics_are_refused_again)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     ask(w, "1", "elsewhere", "c-1");
     ask(w, "1", NULL, "c-1");
@@ -259,10 +241,8 @@ static void test_reply_store_other_topics_are_refused_again(void **state)
     assert_int_equal(w->shared.meter.replies_dropped.count, 0);
 }
 
-static void test_reply_store_counts_a_reply_that_cannot_be_stored(void **state)
+CASE(test_reply_store_counts_a_reply_that_cannot_be_stored)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     temp_db_run(&w->t, "CREATE TRIGGER broken BEFORE INSERT ON outbox BEGIN"
                        " SELECT RAISE(ABORT, 'broken'); END");
@@ -271,10 +251,8 @@ static void test_reply_store_counts_a_reply_that_cannot_be_stored(void **state)
     assert_int_equal(w->shared.meter.replies_dropped.count, 1);
 }
 
-static void test_reply_store_sends_nothing_without_reply_topics(void **state)
+CASE(test_reply_store_sends_nothing_without_reply_topics)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     w->again_topics = "";
     world_restart(w);
@@ -286,11 +264,8 @@ static void test_reply_store_sends_nothing_without_reply_topics(void **state)
  * A duplicate is acknowledged even if the outbox has no space for its reply.
  * Otherwise the broker would redeliver it for ever.
  */
-static void test_reply_store_full_outbox_accepts_and_keeps_the_reply(
-    void **state)
+CASE(test_reply_store_full_outbox_accepts_and_keeps_the_reply)
 {
-    struct inbox_world *w = *state;
-
     serve(w);
     temp_db_run(&w->t, "CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN"
                        " SELECT RAISE(ABORT, 'postbag: outbox is full'); END");
@@ -304,9 +279,8 @@ static void test_reply_store_full_outbox_accepts_and_keeps_the_reply(
  * If storing the reply makes SQLite roll back, the acceptance is undone too. Any
  * later write, here for consumer b, would commit on its own.
  */
-static void test_reply_store_lost_transaction_is_not_acknowledged(void **state)
+CASE(test_reply_store_lost_transaction_is_not_acknowledged)
 {
-    struct inbox_world *w = *state;
     const struct postbag_property p[] = {{"id", "1"}};
     const struct postbag_frame f = {.topic = "cmd/a",
         .response_topic = "re/1",
@@ -323,27 +297,7 @@ static void test_reply_store_lost_transaction_is_not_acknowledged(void **state)
     assert_int_equal(temp_db_get(&w->t, "SELECT sum(seen) FROM inbox"), 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_reply_store_done_command_is_answered_again),
-        TEST(test_reply_store_wakes_the_relay_with_durable_rows),
-        TEST(test_reply_store_survives_a_restart),
-        TEST(test_reply_store_answers_on_the_new_response_topic),
-        TEST(test_reply_store_keeps_all_of_a_message),
-        TEST(test_reply_store_keeps_coalesce),
-        TEST(test_reply_store_the_last_of_several_is_kept),
-        TEST(test_reply_store_too_long_a_reply_is_sent_once),
-        TEST(test_reply_store_of_a_retry_is_not_kept),
-        TEST(test_reply_store_sends_nothing_before_the_command_is_done),
-        TEST(test_reply_store_other_topics_are_refused_again),
-        TEST(test_reply_store_counts_a_reply_that_cannot_be_stored),
-        TEST(test_reply_store_sends_nothing_without_reply_topics),
-        TEST(test_reply_store_full_outbox_accepts_and_keeps_the_reply),
-        TEST(test_reply_store_lost_transaction_is_not_acknowledged),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "outbox/limit_store.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up_asked, tear_down, struct inbox_world *w, name)
+
 static int set_up_asked(void **state)
 {
     int err = set_up(state);
@@ -71,9 +73,8 @@ static void expect_told(struct inbox_world *w, const char *status)
         1);
 }
 
-static void test_reply_dead_reports_a_rejection(void **state)
+CASE(test_reply_dead_reports_a_rejection)
 {
-    struct inbox_world *w = *state;
     const struct postbag_port *port = postbag_linux_port();
 
     /* The handler's own message is rolled back, but the reply is committed. */
@@ -88,10 +89,8 @@ static void test_reply_dead_reports_a_rejection(void **state)
     assert_int_equal(postbag__is_durable(&w->shared, 1), 1);
 }
 
-static void test_reply_dead_reports_only_the_last_attempt(void **state)
+CASE(test_reply_dead_reports_only_the_last_attempt)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     ask(w, "1", "re/1", 0);
     for (int i = 0; i < WORLD_MAX_ATTEMPTS; i++) {
@@ -102,10 +101,8 @@ static void test_reply_dead_reports_only_the_last_attempt(void **state)
     expect_told(w, "failed");
 }
 
-static void test_reply_dead_reports_a_command_that_crashed_the_process(
-    void **state)
+CASE(test_reply_dead_reports_a_command_that_crashed_the_process)
 {
-    struct inbox_world *w = *state;
     char sql[100];
 
     ask(w, "1", "re/1", 0);
@@ -117,20 +114,16 @@ static void test_reply_dead_reports_a_command_that_crashed_the_process(
     expect_told(w, "failed");
 }
 
-static void test_reply_dead_reports_an_expired_command(void **state)
+CASE(test_reply_dead_reports_an_expired_command)
 {
-    struct inbox_world *w = *state;
-
     ask(w, "1", "re/1", 10);
     world_pass_ms(w, 10000);
     assert_int_equal(world_run_one(w), 1);
     expect_told(w, "expired");
 }
 
-static void test_reply_dead_is_silent_unless_asked_for(void **state)
+CASE(test_reply_dead_is_silent_unless_asked_for)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_REJECT;
     ask(w, "1", NULL, 0);
     assert_int_equal(world_run_one(w), 1);
@@ -146,10 +139,8 @@ static void test_reply_dead_is_silent_unless_asked_for(void **state)
 
 /* ---- after the command is dead ------------------------------------------ */
 
-static void test_reply_dead_is_not_repeated(void **state)
+CASE(test_reply_dead_is_not_repeated)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_REJECT;
     w->again_topics = "re/#";
     world_restart(w);
@@ -171,9 +162,8 @@ static enum postbag_outcome answer(
     return POSTBAG_DONE;
 }
 
-static void test_reply_dead_is_followed_by_the_reply_once_requeued(void **state)
+CASE(test_reply_dead_is_followed_by_the_reply_once_requeued)
 {
-    struct inbox_world *w = *state;
     const struct postbag_inbox_choice all = {
         .struct_size = sizeof(all), .consumer = "a"};
     int64_t count;
@@ -195,9 +185,8 @@ static void test_reply_dead_is_followed_by_the_reply_once_requeued(void **state)
 
 /* ---- replies that cannot be put ----------------------------------------- */
 
-static void test_reply_dead_in_a_full_outbox_is_kept(void **state)
+CASE(test_reply_dead_in_a_full_outbox_is_kept)
 {
-    struct inbox_world *w = *state;
     const struct limits limits = {.max_rows = 1};
 
     temp_db_run(&w->t, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
@@ -214,10 +203,8 @@ static void test_reply_dead_in_a_full_outbox_is_kept(void **state)
  * If storing the reply makes SQLite roll back, the state dead is undone too. The
  * worker then writes that state again, without the reply.
  */
-static void test_reply_dead_that_ends_the_transaction_is_left_out(void **state)
+CASE(test_reply_dead_that_ends_the_transaction_is_left_out)
 {
-    struct inbox_world *w = *state;
-
     temp_db_run(&w->t, "CREATE TRIGGER gone BEFORE INSERT ON outbox BEGIN"
                        " SELECT RAISE(ROLLBACK, 'gone'); END");
     script.outcome = POSTBAG_REJECT;
@@ -232,10 +219,8 @@ static void test_reply_dead_that_ends_the_transaction_is_left_out(void **state)
 }
 
 /* Any sender could name such a topic, so it is no reason for a warning. */
-static void test_reply_dead_to_a_forbidden_topic_is_not_counted(void **state)
+CASE(test_reply_dead_to_a_forbidden_topic_is_not_counted)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_REJECT;
     ask(w, "1", "elsewhere", 0);
     assert_int_equal(world_run_one(w), 1);
@@ -245,23 +230,8 @@ static void test_reply_dead_to_a_forbidden_topic_is_not_counted(void **state)
 }
 
 #undef TEST
-#define TEST(name) \
-    cmocka_unit_test_setup_teardown(name, set_up_asked, tear_down)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_reply_dead_reports_a_rejection),
-        TEST(test_reply_dead_reports_only_the_last_attempt),
-        TEST(test_reply_dead_reports_a_command_that_crashed_the_process),
-        TEST(test_reply_dead_reports_an_expired_command),
-        TEST(test_reply_dead_is_silent_unless_asked_for),
-        TEST(test_reply_dead_is_not_repeated),
-        TEST(test_reply_dead_is_followed_by_the_reply_once_requeued),
-        TEST(test_reply_dead_in_a_full_outbox_is_kept),
-        TEST(test_reply_dead_that_ends_the_transaction_is_left_out),
-        TEST(test_reply_dead_to_a_forbidden_topic_is_not_counted),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

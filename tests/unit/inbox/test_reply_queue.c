@@ -3,6 +3,8 @@
  * queues them later. */
 #include "command_desk.h"
 
+#define CASE(name) CASE_OF(set_up, close_all, struct desk *d, name)
+
 static struct postbag_writer *puller;
 
 /* The outbox is full, and nothing leaves until postbag_allow_bulk(). */
@@ -61,10 +63,8 @@ static const char *send_all(struct desk *d)
     return fake_topics(d->out, 8);
 }
 
-static void test_an_engine_without_consumers_queues_kept_replies(void **state)
+CASE(test_an_engine_without_consumers_queues_kept_replies)
 {
-    struct desk *d = *state;
-
     fill_outbox(d);
     open_it(d);
     assert_ok(postbag_queue_kept_replies(d->p));
@@ -88,10 +88,8 @@ static void keep_unchecked(struct desk *d)
     sql_run(d->t.app, "UPDATE inbox_reply SET is_allowed = 0");
 }
 
-static void test_a_forbidden_reply_is_dropped_and_logged(void **state)
+CASE(test_a_forbidden_reply_is_dropped_and_logged)
 {
-    struct desk *d = *state;
-
     fill_outbox(d);
     d->c.reply_topics = "re/#";
     open_for(d, "cmd/#", NULL);
@@ -102,10 +100,8 @@ static void test_a_forbidden_reply_is_dropped_and_logged(void **state)
 }
 
 /* Another engine, which has the replies' consumer, may allow their topics. */
-static void test_an_engine_without_consumers_drops_none(void **state)
+CASE(test_an_engine_without_consumers_drops_none)
 {
-    struct desk *d = *state;
-
     fill_outbox(d);
     open_it(d);
     assert_ok(postbag_queue_kept_replies(d->p));
@@ -114,11 +110,10 @@ static void test_an_engine_without_consumers_drops_none(void **state)
     assert_int_equal(kept(d), 2);
 }
 
-static void test_a_reply_that_can_never_be_put_blocks_no_other(void **state)
+CASE(test_a_reply_that_can_never_be_put_blocks_no_other)
 {
     const struct postbag_message unknown_dest = {
         .struct_size = sizeof(unknown_dest), .dest = "nowhere"};
-    struct desk *d = *state;
 
     fill_outbox(d);
     d->c.max_payload = 1000;
@@ -135,10 +130,9 @@ static void test_a_reply_that_can_never_be_put_blocks_no_other(void **state)
     assert_int_equal(stats(d).replies_dropped.count, 2);
 }
 
-static void test_a_bad_reply_is_refused_also_in_a_full_outbox(void **state)
+CASE(test_a_bad_reply_is_refused_also_in_a_full_outbox)
 {
     static const char zeros[1001];
-    struct desk *d = *state;
     struct postbag_message m = {.struct_size = sizeof(m)};
 
     fill_outbox(d);
@@ -156,9 +150,8 @@ static void test_a_bad_reply_is_refused_also_in_a_full_outbox(void **state)
     assert_int_equal(kept(d), 1);
 }
 
-static void test_keeping_needs_a_transaction(void **state)
+CASE(test_keeping_needs_a_transaction)
 {
-    struct desk *d = *state;
     const struct postbag_message m = {.struct_size = sizeof(m)};
     const struct postbag_command cmd = {
         .struct_size = sizeof(cmd), .response_topic = "re/2"};
@@ -175,10 +168,8 @@ static void test_keeping_needs_a_transaction(void **state)
 /*
  * A service reply is urgent, although its priority is set only when it is queued.
  */
-static void test_a_reply_to_a_service_passes_kept_bulk(void **state)
+CASE(test_a_reply_to_a_service_passes_kept_bulk)
 {
-    struct desk *d = *state;
-
     fill_outbox(d);
     d->c.max_rows = 9; /* full for bulk only */
     open_for(d, "cmd/#", NULL);
@@ -189,9 +180,8 @@ static void test_a_reply_to_a_service_passes_kept_bulk(void **state)
     assert_int_equal(kept(d), 1);
 }
 
-static void test_many_kept_replies_keep_their_order(void **state)
+CASE(test_many_kept_replies_keep_their_order)
 {
-    struct desk *d = *state;
     const struct postbag_message m = {.struct_size = sizeof(m)};
     char topic[24];
 
@@ -210,10 +200,9 @@ static void test_many_kept_replies_keep_their_order(void **state)
         assert_int_equal(strtol(d->out->sent[8 + i].topic + 3, NULL, 10), i);
 }
 
-static void test_repeats_fill_at_most_half_of_the_inbox_s_bytes(void **state)
+CASE(test_repeats_fill_at_most_half_of_the_inbox_s_bytes)
 {
     static const char zeros[300];
-    struct desk *d = *state;
     const struct postbag_message m = {
         .struct_size = sizeof(m), .payload = zeros, .payload_len = 300};
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
@@ -239,21 +228,7 @@ static void test_repeats_fill_at_most_half_of_the_inbox_s_bytes(void **state)
     assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, close_all)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_an_engine_without_consumers_queues_kept_replies),
-        TEST(test_a_forbidden_reply_is_dropped_and_logged),
-        TEST(test_an_engine_without_consumers_drops_none),
-        TEST(test_a_reply_that_can_never_be_put_blocks_no_other),
-        TEST(test_a_bad_reply_is_refused_also_in_a_full_outbox),
-        TEST(test_keeping_needs_a_transaction),
-        TEST(test_a_reply_to_a_service_passes_kept_bulk),
-        TEST(test_many_kept_replies_keep_their_order),
-        TEST(test_repeats_fill_at_most_half_of_the_inbox_s_bytes),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

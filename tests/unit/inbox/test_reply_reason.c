@@ -2,6 +2,8 @@
 /* A command's name, postbag_reply_text, and the reason for a rejection. */
 #include "command_desk.h"
 
+#define CASE(name) CASE_OF(set_up_replies, tear_down, struct desk *d, name)
+
 static const char *text; /* of the reply or the reason */
 static char name[64];
 
@@ -85,13 +87,12 @@ static void expect_last_reply(
         reason);
 }
 
-static void test_name_follows_cmd_or_is_the_last_level(void **state)
+CASE(test_name_follows_cmd_or_is_the_last_level)
 {
     static const char *const cases[][2] = {{"gw/gw1/cmd/dose", "dose"},
         {"gw/gw1/cmd/valve/open", "valve/open"}, {"gw/cmd/cmd/open", "open"},
         {"gw/gw1/cmd/a/cmd/b", "a/cmd/b"}, {"site/7/gw1/cmd/a/b", "a/b"},
         {"a/b/c", "c"}, {"alone", "alone"}, {"gw/gw1/cmd/", ""}};
-    struct desk *d = *state;
 
     text = "";
     open_for(d, "#", replies);
@@ -101,10 +102,8 @@ static void test_name_follows_cmd_or_is_the_last_level(void **state)
     }
 }
 
-static void test_reply_text_returns_the_outcome(void **state)
+CASE(test_reply_text_returns_the_outcome)
 {
-    struct desk *d = *state;
-
     d->c.max_payload = 4;
     d->c.max_rows = 1;
     open_for(d, "cmd/#", replies);
@@ -123,13 +122,12 @@ static void test_reply_text_returns_the_outcome(void **state)
         sql_text(d->t.app, "SELECT payload FROM outbox WHERE seq = 2"), "pong");
 }
 
-static void test_reason_reaches_the_sender_as_valid_short_text(void **state)
+CASE(test_reason_reaches_the_sender_as_valid_short_text)
 {
     static const char *const cases[][2] = {
         {"litres must be 0.1 to 100", "litres must be 0.1 to 100"},
         {"\"\\'} %s \xc3\xbc", "\"\\'} %s \xc3\xbc"},
         {"a\nb\x1b\xff\xef\xbf\xbf", "a?b?????"}, {"", "none"}, {NULL, "none"}};
-    struct desk *d = *state;
     char reason[1000] = {0};
     char cut[POSTBAG_REASON_MAX] = {0};
 
@@ -152,10 +150,8 @@ static void test_reason_reaches_the_sender_as_valid_short_text(void **state)
     expect_last_reply(d, "rejected", cut);
 }
 
-static void test_no_other_error_leaves_the_device(void **state)
+CASE(test_no_other_error_leaves_the_device)
 {
-    struct desk *d = *state;
-
     open_for(d, "cmd/#", fails_in_sql);
     ask(d, "cmd/reject", "res/1");
     expect_last_reply(d, "rejected", "none");
@@ -163,10 +159,8 @@ static void test_no_other_error_leaves_the_device(void **state)
     expect_last_reply(d, "failed", "none");
 }
 
-static void test_slow_part_can_give_a_reason(void **state)
+CASE(test_slow_part_can_give_a_reason)
 {
-    struct desk *d = *state;
-
     open_logged(d);
     assert_ok(postbag_on_slow(d->p, "a", "cmd/#", rejects_slowly, replies, d));
     step_ms(d, 2000);
@@ -177,10 +171,8 @@ static void test_slow_part_can_give_a_reason(void **state)
     assert_string_equal(inbox(d, "error"), text);
 }
 
-static void test_reason_is_kept_while_the_outbox_is_full(void **state)
+CASE(test_reason_is_kept_while_the_outbox_is_full)
 {
-    struct desk *d = *state;
-
     d->c.max_rows = 1;
     open_for(d, "cmd/#", rejects);
     put(d);
@@ -207,9 +199,8 @@ static void put_off(
     step_ms(d, 10000);
 }
 
-static void test_pulled_command_is_answered_if_dead_with_a_reason(void **state)
+CASE(test_pulled_command_is_answered_if_dead_with_a_reason)
 {
-    struct desk *d = *state;
     const struct postbag_put_off reject = {
         .why = "private", .for_good = 1, .reason = "too\nmuch"};
 
@@ -229,20 +220,7 @@ static void test_pulled_command_is_answered_if_dead_with_a_reason(void **state)
         "a,private,private,private,stuck,later");
 }
 
-#define TEST(name) \
-    cmocka_unit_test_setup_teardown(name, set_up_replies, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_name_follows_cmd_or_is_the_last_level),
-        TEST(test_reply_text_returns_the_outcome),
-        TEST(test_reason_reaches_the_sender_as_valid_short_text),
-        TEST(test_no_other_error_leaves_the_device),
-        TEST(test_slow_part_can_give_a_reason),
-        TEST(test_reason_is_kept_while_the_outbox_is_full),
-        TEST(test_pulled_command_is_answered_if_dead_with_a_reason),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

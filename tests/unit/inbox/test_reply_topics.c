@@ -6,6 +6,8 @@
 #include "base/config.h"
 #include "db/query.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct fixture *f, name)
+
 struct fixture {
     struct inbox_world *w;
     int runs, reply_err;
@@ -96,10 +98,8 @@ static void expect(struct fixture *f, const char *query, const char *values)
 #define STATES "SELECT state || seen AS x FROM inbox ORDER BY arrival"
 #define TOPICS "SELECT topic AS x FROM outbox ORDER BY seq"
 
-static void test_each_consumer_has_its_own_id_and_reply_topic(void **state)
+CASE(test_each_consumer_has_its_own_id_and_reply_topic)
 {
-    struct fixture *f = *state;
-
     world_add(f->w, "own", "#", handle, f);
     assert_int_equal(SET(f, .identity = "{topic:2}-{query:a b}",
                          .reply_topic = "res/{topic:2}/?n={json:$.n}"),
@@ -112,10 +112,8 @@ static void test_each_consumer_has_its_own_id_and_reply_topic(void **state)
         "res/B\xc3\xbcro/?n=5 res/sender");
 }
 
-static void test_query_ids_are_decoded(void **state)
+CASE(test_query_ids_are_decoded)
 {
-    struct fixture *f = *state;
-
     start(f, "any", "#");
     assert_int_equal(SET(f, .identity = "query:$.mid"), POSTBAG_OK);
     deliver(f, "c/%24.mid=a%2Fb%26", "");
@@ -128,12 +126,11 @@ static void test_query_ids_are_decoded(void **state)
     assert_int_equal(f->runs, 3);
 }
 
-static void test_values_cannot_change_the_topic(void **state)
+CASE(test_values_cannot_change_the_topic)
 {
     static const char *const values[] = {"\"a/b\"", "\"+\"", "\"#\"", "\"\"",
         "\"a?b\"", "\"a&b\"", "\"a=b\"", "\"a%2Fb\"", "\"$SYS\"", "\"a\\nb\"",
         "\"a\\u0000b\"", "\"\xff\"", "null", "{}"};
-    struct fixture *f = *state;
     char payload[400];
 
     start(f, "any", "#");
@@ -155,10 +152,8 @@ static void test_values_cannot_change_the_topic(void **state)
     expect(f, TOPICS, "res/{topic:1}/{topic:1}");
 }
 
-static void test_reply_topics_still_applies(void **state)
+CASE(test_reply_topics_still_applies)
 {
-    struct fixture *f = *state;
-
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "{topic:2}/x"), POSTBAG_OK);
     deliver(f, "cmd/admin", "{\"id\":1}");
@@ -166,12 +161,11 @@ static void test_reply_topics_still_applies(void **state)
     expect(f, TOPICS, "");
 }
 
-static void test_bad_options_change_nothing(void **state)
+CASE(test_bad_options_change_nothing)
 {
     static const char *const bad[] = {"", "res/+", "res/#", "res/{topic:2",
         "res/}", "res/{}", "res/{topic:0}", "res/{query:}", "res/{json:a}",
         "res/{{topic:1}}", "res/\n"};
-    struct fixture *f = *state;
 
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "res/kept"), POSTBAG_OK);
@@ -183,10 +177,8 @@ static void test_bad_options_change_nothing(void **state)
     expect(f, TOPICS, "res/kept");
 }
 
-static void test_method_has_a_status_and_a_short_life(void **state)
+CASE(test_method_has_a_status_and_a_short_life)
 {
-    struct fixture *f = *state;
-
     f->w->reply_dead = 1;
     start(f, "iothub", "$iothub/methods/POST/#");
     f->headers = "{\"status\":\"404\"}";
@@ -208,10 +200,8 @@ static void test_method_has_a_status_and_a_short_life(void **state)
     "{\"timestamp\":" time ",\"execution\":{\"jobId\":\"" id "\"," \
     "\"executionNumber\":1}}"
 
-static void test_job_is_known_by_its_id_alone(void **state)
+CASE(test_job_is_known_by_its_id_alone)
 {
-    struct fixture *f = *state;
-
     start(f, "aws", NEXT);
     deliver(f, NEXT, JOB("j", "1"));
     deliver(f, NEXT, JOB("j", "2"));
@@ -223,10 +213,8 @@ static void test_job_is_known_by_its_id_alone(void **state)
         "{\"status\":\"SUCCEEDED\",\"executionNumber\":1}");
 }
 
-static void test_an_old_notification_does_not_cancel_the_next_job(void **state)
+CASE(test_an_old_notification_does_not_cancel_the_next_job)
 {
-    struct fixture *f = *state;
-
     start(f, "aws", NEXT);
     receive(f, NEXT, JOB("j", "2"));
     receive(f, NEXT, "{\"timestamp\":1}");
@@ -236,10 +224,8 @@ static void test_an_old_notification_does_not_cancel_the_next_job(void **state)
     expect(f, STATES, "done2");
 }
 
-static void test_an_own_id_gives_no_execution_number(void **state)
+CASE(test_an_own_id_gives_no_execution_number)
 {
-    struct fixture *f = *state;
-
     start(f, "aws", NEXT);
     assert_int_equal(
         SET(f, .identity = "{json:$.execution.jobId}-{json:$.timestamp}"),
@@ -249,10 +235,8 @@ static void test_an_own_id_gives_no_execution_number(void **state)
 }
 
 /* Programs written before the profile had a rule for the service keep their ids. */
-static void test_option_identity_comes_before_the_rule(void **state)
+CASE(test_option_identity_comes_before_the_rule)
 {
-    struct fixture *f = *state;
-
     f->w->identity = "json:$.mine";
     start(f, "aws", "$aws/commands/#");
     deliver(f, "$aws/commands/things/t/executions/e1/request", "{\"mine\":7}");
@@ -260,22 +244,7 @@ static void test_option_identity_comes_before_the_rule(void **state)
     expect(f, IDS, "7 e2");
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_each_consumer_has_its_own_id_and_reply_topic),
-        TEST(test_query_ids_are_decoded),
-        TEST(test_values_cannot_change_the_topic),
-        TEST(test_reply_topics_still_applies),
-        TEST(test_bad_options_change_nothing),
-        TEST(test_method_has_a_status_and_a_short_life),
-        TEST(test_job_is_known_by_its_id_alone),
-        TEST(test_an_old_notification_does_not_cancel_the_next_job),
-        TEST(test_an_own_id_gives_no_execution_number),
-        TEST(test_option_identity_comes_before_the_rule),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
  */
 #include "command_desk.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 #define JOBS "$aws/things/t/jobs/"
 
 static size_t polls_after_s(struct desk *d, int64_t seconds)
@@ -14,10 +16,8 @@ static size_t polls_after_s(struct desk *d, int64_t seconds)
     return fake_count(d->out, JOBS "start-next");
 }
 
-static void test_start_next_is_repeated_until_it_is_accepted(void **state)
+CASE(test_start_next_is_repeated_until_it_is_accepted)
 {
-    struct desk *d = *state;
-
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
     open_for(d, JOBS "notify-next", NULL);
@@ -34,10 +34,8 @@ static void test_start_next_is_repeated_until_it_is_accepted(void **state)
     assert_int_equal(polls_after_s(d, 600), 4);
 }
 
-static void test_a_filter_for_any_thing_runs_announced_jobs(void **state)
+CASE(test_a_filter_for_any_thing_runs_announced_jobs)
 {
-    struct desk *d = *state;
-
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
     open_for(d, "$aws/things/+/jobs/notify-next", NULL);
@@ -47,10 +45,8 @@ static void test_a_filter_for_any_thing_runs_announced_jobs(void **state)
     assert_non_null(strstr(lines, "can be cancelled"));
 }
 
-static void test_a_forbidden_rpc_reply_is_logged(void **state)
+CASE(test_a_forbidden_rpc_reply_is_logged)
 {
-    struct desk *d = *state;
-
     d->c.reply_topics = "a/#";
     open_for(d, "#", NULL);
     assert_ok(deliver(d, "a/rpc/request/1", "{\"id\":1}"));
@@ -68,9 +64,8 @@ static enum postbag_outcome reply_blindly(
     return POSTBAG_DONE;
 }
 
-static void test_a_handler_s_forbidden_reply_is_logged(void **state)
+CASE(test_a_handler_s_forbidden_reply_is_logged)
 {
-    struct desk *d = *state;
     int err = POSTBAG_OK;
 
     d->c.log = keep_line;
@@ -109,10 +104,8 @@ static uint32_t overtaken(struct desk *d)
     return s.commands_overtaken.count;
 }
 
-static void test_a_command_before_the_refused_one_is_reported(void **state)
+CASE(test_a_command_before_the_refused_one_is_reported)
 {
-    struct desk *d = *state;
-
     refuse_and_reconnect(d);
     assert_ok(deliver(d, "cmd/a", "{\"id\":3}"));
     assert_non_null(strstr(lines, "before the refused one on cmd/a"));
@@ -121,10 +114,8 @@ static void test_a_command_before_the_refused_one_is_reported(void **state)
     assert_int_equal(overtaken(d), 1);
 }
 
-static void test_a_redelivery_in_order_is_not_reported(void **state)
+CASE(test_a_redelivery_in_order_is_not_reported)
 {
-    struct desk *d = *state;
-
     refuse_and_reconnect(d);
     assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
     assert_ok(deliver(d, "cmd/a", "{\"id\":3}"));
@@ -159,10 +150,8 @@ static enum postbag_outcome reply_with_status(
     return POSTBAG_DONE;
 }
 
-static void test_a_method_s_status_goes_into_the_topic(void **state)
+CASE(test_a_method_s_status_goes_into_the_topic)
 {
-    struct desk *d = *state;
-
     d->c.profile = "iothub";
     d->c.reply_topics = "$iothub/#";
     d->c.reply_dead = d->c.max_attempts = 1;
@@ -180,14 +169,13 @@ static void test_a_method_s_status_goes_into_the_topic(void **state)
         " 500/?$rid=4|3|30000");
 }
 
-static void test_another_request_number_is_the_same_call(void **state)
+CASE(test_another_request_number_is_the_same_call)
 {
     static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
         {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
         /* The remaining pairs are conflicts. */
         {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
-    struct desk *d = *state;
     char payload[24];
 
     open_for(d, "#", NULL);
@@ -207,14 +195,13 @@ static void test_another_request_number_is_the_same_call(void **state)
 
 /* ---- structured events ---- */
 
-static void test_members_of_an_event_count_as_properties(void **state)
+CASE(test_members_of_an_event_count_as_properties)
 {
     static const char *const members[] = {
         "\"responsetopic\":\"r\",\"correlationdata\":\"ab\"",
         "\"responsetopic\":\"\",\"correlationdatahex\":\"00fF\"",
         "\"responsetopic\":\"r/#\",\"correlationdatahex\":\"abc\"",
         "\"bad\\u0000name\":1,\"correlationdatahex\":\"00zz\""};
-    struct desk *d = *state;
     char event[160];
 
     open_for(d, "#", NULL);
@@ -229,10 +216,8 @@ static void test_members_of_an_event_count_as_properties(void **state)
         "due|r|6162 due|-|00FF due|-| due|-|");
 }
 
-static void test_json_within_quotes_is_named_as_the_cause(void **state)
+CASE(test_json_within_quotes_is_named_as_the_cause)
 {
-    struct desk *d = *state;
-
     open_for(d, "#", NULL);
     assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));
     assert_ok(deliver(d, "cmd/a", "\"{\\\"id\\\":1}\""));
@@ -243,9 +228,8 @@ static void test_json_within_quotes_is_named_as_the_cause(void **state)
 
 /* ---- retained commands ---- */
 
-static void test_clearing_a_retained_command_is_no_command(void **state)
+CASE(test_clearing_a_retained_command_is_no_command)
 {
-    struct desk *d = *state;
     const struct postbag_frame f = {.topic = "cmd/state",
         .payload = "{\"id\":1}",
         .payload_len = 8,
@@ -261,10 +245,9 @@ static void test_clearing_a_retained_command_is_no_command(void **state)
 
 /* ---- options of a consumer ---- */
 
-static void test_each_consumer_follows_its_own_options(void **state)
+CASE(test_each_consumer_follows_its_own_options)
 {
     static const char *const names[] = {"plain", "hash", "reply", "last"};
-    struct desk *d = *state;
     const struct postbag_consumer_options hash = {
         .struct_size = sizeof(hash), .no_identity = "hash"};
     const struct postbag_consumer_options reply = {
@@ -288,9 +271,8 @@ static void test_each_consumer_follows_its_own_options(void **state)
 }
 
 /* A server that is no longer waiting for the first call asks again. */
-static void test_a_waiting_call_is_answered_to_its_newest_request(void **state)
+CASE(test_a_waiting_call_is_answered_to_its_newest_request)
 {
-    struct desk *d = *state;
     struct postbag_frame f = {.topic = "a/request/1",
         .payload = "{\"id\":1}",
         .payload_len = 8,
@@ -309,10 +291,8 @@ static void test_a_waiting_call_is_answered_to_its_newest_request(void **state)
         inbox(d, "seen, response_topic, correlation_data"), "2|re/2|two");
 }
 
-static void test_an_event_s_id_is_found_whatever_the_path(void **state)
+CASE(test_an_event_s_id_is_found_whatever_the_path)
 {
-    struct desk *d = *state;
-
     d->c.identity = "id";
     open_for(d, "#", NULL);
     assert_ok(deliver(
@@ -320,10 +300,8 @@ static void test_an_event_s_id_is_found_whatever_the_path(void **state)
     assert_string_equal(inbox(d, "state, source, id"), "due|s|7");
 }
 
-static void test_two_consumers_of_the_jobs_ask_once(void **state)
+CASE(test_two_consumers_of_the_jobs_ask_once)
 {
-    struct desk *d = *state;
-
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
     open_logged(d);
@@ -337,10 +315,8 @@ static void test_two_consumers_of_the_jobs_ask_once(void **state)
     assert_string_equal(inbox(d, "consumer, id"), "a|j/1 b|j/1");
 }
 
-static void test_a_rejection_after_an_old_acceptance_is_retried(void **state)
+CASE(test_a_rejection_after_an_old_acceptance_is_retried)
 {
-    struct desk *d = *state;
-
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
     open_for(d, JOBS "notify-next", NULL);
@@ -349,28 +325,7 @@ static void test_a_rejection_after_an_old_acceptance_is_retried(void **state)
     assert_int_equal(polls_after_s(d, 30), 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_start_next_is_repeated_until_it_is_accepted),
-        TEST(test_a_filter_for_any_thing_runs_announced_jobs),
-        TEST(test_a_forbidden_rpc_reply_is_logged),
-        TEST(test_a_handler_s_forbidden_reply_is_logged),
-        TEST(test_a_command_before_the_refused_one_is_reported),
-        TEST(test_a_redelivery_in_order_is_not_reported),
-        TEST(test_a_method_s_status_goes_into_the_topic),
-        TEST(test_another_request_number_is_the_same_call),
-        TEST(test_members_of_an_event_count_as_properties),
-        TEST(test_json_within_quotes_is_named_as_the_cause),
-        TEST(test_clearing_a_retained_command_is_no_command),
-        TEST(test_each_consumer_follows_its_own_options),
-        TEST(test_a_waiting_call_is_answered_to_its_newest_request),
-        TEST(test_an_event_s_id_is_found_whatever_the_path),
-        TEST(test_two_consumers_of_the_jobs_ask_once),
-        TEST(test_a_rejection_after_an_old_acceptance_is_retried),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* The inbound session over a mock transport and a simulated clock. */
 #include "command_desk.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static int deliver_inbound(struct desk *d)
 {
     const struct postbag_property id = {"id", "1"};
@@ -14,12 +16,12 @@ static int deliver_inbound(struct desk *d)
 /*
  * The table of release 0.1.0 ends at cork. The bytes after it must not be called.
  */
-static void test_session_works_with_a_released_transport(void **state)
+CASE_OF(set_up, tear_down, struct desk *d,
+    test_session_works_with_a_released_transport)
 {
     static struct postbag_transport_ops old;
     const size_t size =
         offsetof(struct postbag_transport_ops, cork) + sizeof(old.cork);
-    struct desk *d = *state;
 
     add_inbound(d);
     memset(&old, 0xff, sizeof(old));
@@ -34,10 +36,9 @@ static void test_session_works_with_a_released_transport(void **state)
     assert_int_equal(stats(d).accepted, 1);
 }
 
-static void test_session_is_not_written_again_at_a_reconnect(void **state)
+CASE_OF(set_up, tear_down, struct desk *d,
+    test_session_is_not_written_again_at_a_reconnect)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->in->link.session_present = 1;
     open_with_commands(d);
@@ -50,10 +51,9 @@ static void test_session_is_not_written_again_at_a_reconnect(void **state)
     assert_int_equal(stats(d).sessions_lost.count, 0);
 }
 
-static void test_session_forgets_a_refusal_that_is_not_redelivered(void **state)
+CASE_OF(set_up, tear_down, struct desk *d,
+    test_session_forgets_a_refusal_that_is_not_redelivered)
 {
-    struct desk *d = *state;
-
     add_inbound(d);
     d->c.inbox_accept_ms = 1;
     open_with_commands(d);
@@ -97,13 +97,12 @@ static unsigned meet_locks(struct desk *d, int stores_first)
     return connects;
 }
 
-static void test_session_backs_off_while_the_database_stays_locked(void **state)
+CASE(test_session_backs_off_while_the_database_stays_locked)
 {
     assert_in_range(meet_locks(*state, 0), 2, 12);
 }
 
-static void test_session_reconnects_soon_while_commands_get_through(
-    void **state)
+CASE(test_session_reconnects_soon_while_commands_get_through)
 {
     assert_in_range(meet_locks(*state, 1), 20, 100);
 }
@@ -166,7 +165,7 @@ static void reconnect(struct desk *d)
     step_ms(d, 3000);
 }
 
-static void test_session_does_not_blame_the_broker_for_our_refusal(void **state)
+CASE(test_session_does_not_blame_the_broker_for_our_refusal)
 {
     struct desk *d = attach_broker(state);
 
@@ -181,7 +180,7 @@ static void test_session_does_not_blame_the_broker_for_our_refusal(void **state)
     assert_int_equal(stats(d).filters_refused.count, 0);
 }
 
-static void test_session_reports_a_filter_at_qos_0_while_it_lasts(void **state)
+CASE(test_session_reports_a_filter_at_qos_0_while_it_lasts)
 {
     struct desk *d = attach_broker(state);
 
@@ -195,7 +194,7 @@ static void test_session_reports_a_filter_at_qos_0_while_it_lasts(void **state)
     assert_int_equal(stats(d).filters_qos0.count, 0);
 }
 
-static void test_session_reports_each_shorter_expiry_once(void **state)
+CASE(test_session_reports_each_shorter_expiry_once)
 {
     struct desk *d = attach_broker(state);
 
@@ -226,8 +225,7 @@ static int64_t has_old_filter(struct desk *d)
 }
 
 /* The next start tries again, so the filter must stay on record. */
-static void test_session_remembers_a_filter_that_it_cannot_unsubscribe(
-    void **state)
+CASE(test_session_remembers_a_filter_that_it_cannot_unsubscribe)
 {
     struct desk *d = attach_broker(state);
 
@@ -241,7 +239,7 @@ static void test_session_remembers_a_filter_that_it_cannot_unsubscribe(
     assert_true(has_old_filter(d));
 }
 
-static void test_session_outlasts_a_disconnect_at_unsubscribe(void **state)
+CASE(test_session_outlasts_a_disconnect_at_unsubscribe)
 {
     struct desk *d = attach_broker(state);
 
@@ -255,7 +253,7 @@ static void test_session_outlasts_a_disconnect_at_unsubscribe(void **state)
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
 }
 
-static void test_session_that_is_lost_has_no_old_filters(void **state)
+CASE(test_session_that_is_lost_has_no_old_filters)
 {
     struct desk *d = attach_broker(state);
 
@@ -277,8 +275,7 @@ static int withhold_puback(struct postbag_transport *t)
     return 1;
 }
 
-static void test_session_reconnects_once_the_inbox_is_below_max_bytes(
-    void **state)
+CASE(test_session_reconnects_once_the_inbox_is_below_max_bytes)
 {
     struct desk *d = attach_broker(state);
 
@@ -312,7 +309,7 @@ static int deliver_large(struct desk *d)
     return arrive(d, &f);
 }
 
-static void test_session_reconnects_only_when_the_disk_has_room(void **state)
+CASE(test_session_reconnects_only_when_the_disk_has_room)
 {
     struct desk *d = attach_broker(state);
     unsigned connects;
@@ -338,21 +335,5 @@ static void test_session_reconnects_only_when_the_disk_has_room(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_session_works_with_a_released_transport),
-        TEST_IN(test_session_is_not_written_again_at_a_reconnect),
-        TEST_IN(test_session_forgets_a_refusal_that_is_not_redelivered),
-        TEST_IN(test_session_backs_off_while_the_database_stays_locked),
-        TEST_IN(test_session_reconnects_soon_while_commands_get_through),
-        TEST_IN(test_session_does_not_blame_the_broker_for_our_refusal),
-        TEST_IN(test_session_reports_a_filter_at_qos_0_while_it_lasts),
-        TEST_IN(test_session_reports_each_shorter_expiry_once),
-        TEST_IN(test_session_remembers_a_filter_that_it_cannot_unsubscribe),
-        TEST_IN(test_session_outlasts_a_disconnect_at_unsubscribe),
-        TEST_IN(test_session_that_is_lost_has_no_old_filters),
-        TEST_IN(test_session_reconnects_once_the_inbox_is_below_max_bytes),
-        TEST_IN(test_session_reconnects_only_when_the_disk_has_room),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,12 +4,12 @@
 
 #include <pthread.h>
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 /* ---- retry times ------------------------------------------------------ */
 
-static void test_worker_duplicate_of_done_is_not_handled_again(void **state)
+CASE(test_worker_duplicate_of_done_is_not_handled_again)
 {
-    struct inbox_world *w = *state;
-
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
     world_deliver(w, "1", NULL);
@@ -17,10 +17,8 @@ static void test_worker_duplicate_of_done_is_not_handled_again(void **state)
     assert_int_equal(effects(w), 1);
 }
 
-static void test_worker_retry_waits_twice_as_long_each_time(void **state)
+CASE(test_worker_retry_waits_twice_as_long_each_time)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -32,10 +30,8 @@ static void test_worker_retry_waits_twice_as_long_each_time(void **state)
     assert_int_equal(world_run_one(w), 1);
 }
 
-static void test_worker_retry_is_due_after_a_reboot(void **state)
+CASE(test_worker_retry_is_due_after_a_reboot)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -48,11 +44,8 @@ static void test_worker_retry_is_due_after_a_reboot(void **state)
 }
 
 /* This happens in a container whose time namespace is recreated. */
-static void test_worker_retry_is_due_when_the_monotonic_clock_restarts(
-    void **state)
+CASE(test_worker_retry_is_due_when_the_monotonic_clock_restarts)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     w->mono_us = INT64_C(10000000000);
     world_deliver(w, "1", NULL);
@@ -66,10 +59,8 @@ static void test_worker_retry_is_due_when_the_monotonic_clock_restarts(
 
 /* ---- order ------------------------------------------------------------- */
 
-static void test_worker_key_is_handled_in_order_of_arrival(void **state)
+CASE(test_worker_key_is_handled_in_order_of_arrival)
 {
-    struct inbox_world *w = *state;
-
     script.refuse = "1";
     world_deliver(w, "1", "k");
     world_deliver(w, "2", "k");
@@ -85,10 +76,8 @@ static void test_worker_key_is_handled_in_order_of_arrival(void **state)
     assert_string_equal(script.ids, "1 3 4 1 2 ");
 }
 
-static void test_worker_dead_command_unblocks_its_key(void **state)
+CASE(test_worker_dead_command_unblocks_its_key)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", "k");
     world_deliver(w, "2", "k");
@@ -98,10 +87,8 @@ static void test_worker_dead_command_unblocks_its_key(void **state)
     assert_string_equal(script.ids, "1 2 ");
 }
 
-static void test_worker_retry_of_one_consumer_blocks_no_other(void **state)
+CASE(test_worker_retry_of_one_consumer_blocks_no_other)
 {
-    struct inbox_world *w = *state;
-
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", "k");
     assert_int_equal(world_deliver_on(w, "cmd/b", "2", "k", "go"), POSTBAG_OK);
@@ -110,10 +97,8 @@ static void test_worker_retry_of_one_consumer_blocks_no_other(void **state)
     assert_string_equal(other.ids, "2 ");
 }
 
-static void test_worker_consumers_take_turns(void **state)
+CASE(test_worker_consumers_take_turns)
 {
-    struct inbox_world *w = *state;
-
     for (int i = 0; i < 4; i++) {
         char id[2] = {(char)('1' + i), '\0'};
 
@@ -131,9 +116,8 @@ static void test_worker_consumers_take_turns(void **state)
  * A row that is due, but waits behind an older row of its key, must not wake the
  * worker early.
  */
-static void test_worker_blocked_row_does_not_keep_it_awake(void **state)
+CASE(test_worker_blocked_row_does_not_keep_it_awake)
 {
-    struct inbox_world *w = *state;
     int64_t next_us;
     int did;
 
@@ -171,10 +155,8 @@ static void run_loop_until_done(struct inbox_world *w, int64_t wanted)
     port->thread_join(port->ctx, thread);
 }
 
-static void test_worker_loop_handles_stops_and_starts_again(void **state)
+CASE(test_worker_loop_handles_stops_and_starts_again)
 {
-    struct inbox_world *w = *state;
-
     world_deliver(w, "1", NULL);
     world_deliver(w, "2", NULL);
     run_loop_until_done(w, 2);
@@ -183,10 +165,8 @@ static void test_worker_loop_handles_stops_and_starts_again(void **state)
     assert_string_equal(script.ids, "1 2 3 ");
 }
 
-static void test_worker_idle_loop_ends_at_once_when_stopped(void **state)
+CASE(test_worker_idle_loop_ends_at_once_when_stopped)
 {
-    struct inbox_world *w = *state;
-
     postbag__worker_stop(w->worker);
     postbag__worker_loop(w->worker);
     assert_int_equal(script.ran, 0);
@@ -224,10 +204,9 @@ static void *work_to_the_end(void *arg)
 }
 
 /* Two processes may run workers on one database. */
-static void test_worker_two_handle_each_command_once(void **state)
+CASE(test_worker_two_handle_each_command_once)
 {
     enum { COMMANDS = 60 };
-    struct inbox_world *w = *state;
     struct rival rivals[2];
     pthread_t threads[2];
 
@@ -258,20 +237,5 @@ static void test_worker_two_handle_each_command_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_worker_duplicate_of_done_is_not_handled_again),
-        TEST(test_worker_retry_waits_twice_as_long_each_time),
-        TEST(test_worker_retry_is_due_after_a_reboot),
-        TEST(test_worker_retry_is_due_when_the_monotonic_clock_restarts),
-        TEST(test_worker_key_is_handled_in_order_of_arrival),
-        TEST(test_worker_dead_command_unblocks_its_key),
-        TEST(test_worker_retry_of_one_consumer_blocks_no_other),
-        TEST(test_worker_consumers_take_turns),
-        TEST(test_worker_blocked_row_does_not_keep_it_awake),
-        TEST(test_worker_loop_handles_stops_and_starts_again),
-        TEST(test_worker_idle_loop_ends_at_once_when_stopped),
-        TEST(test_worker_two_handle_each_command_once),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include <sqlite3.h>
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
+
 /* ---- slow parts that wait for the test --------------------------------- */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -131,10 +133,8 @@ static int64_t effects(struct inbox_world *w)
 
 /* ---- threads ----------------------------------------------------------- */
 
-static void test_pool_slow_part_holds_up_no_other_consumer(void **state)
+CASE(test_pool_slow_part_holds_up_no_other_consumer)
 {
-    struct inbox_world *w = *state;
-
     add(w, "a", "cmd/a", 1);
     add(w, "b", "cmd/b", 0);
     add(w, "c", "cmd/c", 1);
@@ -163,9 +163,8 @@ static void *let_end_later(void *arg)
     return NULL;
 }
 
-static void test_pool_stop_waits_for_a_slow_part_and_its_effect(void **state)
+CASE(test_pool_stop_waits_for_a_slow_part_and_its_effect)
 {
-    struct inbox_world *w = *state;
     pthread_t other;
 
     add(w, "a", "cmd/a", 1);
@@ -189,10 +188,8 @@ static int start_some(void *ctx, struct postbag_thread **out, const char *name,
                              : POSTBAG_EIO;
 }
 
-static void test_pool_that_lacks_a_thread_can_start_again(void **state)
+CASE(test_pool_that_lacks_a_thread_can_start_again)
 {
-    struct inbox_world *w = *state;
-
     add(w, "a", "cmd/a", 1);
     add(w, "b", "cmd/b", 0);
     w->port.thread_start = start_some;
@@ -210,9 +207,8 @@ static void test_pool_that_lacks_a_thread_can_start_again(void **state)
 
 /* ---- without threads --------------------------------------------------- */
 
-static void test_pool_without_threads_runs_the_workers_in_turn(void **state)
+CASE(test_pool_without_threads_runs_the_workers_in_turn)
 {
-    struct inbox_world *w = *state;
     int did = 1;
 
     add(w, "a", "cmd/a", 1);
@@ -235,10 +231,8 @@ static void test_pool_without_threads_runs_the_workers_in_turn(void **state)
     assert_int_equal(did, 0);
 }
 
-static void test_pool_has_one_shared_worker_and_one_per_slow_consumer(
-    void **state)
+CASE(test_pool_has_one_shared_worker_and_one_per_slow_consumer)
 {
-    struct inbox_world *w = *state;
     size_t count;
 
     add(w, "a", "cmd/a", 1);
@@ -250,9 +244,8 @@ static void test_pool_has_one_shared_worker_and_one_per_slow_consumer(
     assert_int_equal(count, 3);
 }
 
-static void test_pool_fails_to_open_without_a_database(void **state)
+CASE(test_pool_fails_to_open_without_a_database)
 {
-    struct inbox_world *w = *state;
     struct postbag_fault why;
     const struct inbox_config c = {.db_path = "/nowhere/at/all.db",
         .port = &w->port,
@@ -267,18 +260,7 @@ static void test_pool_fails_to_open_without_a_database(void **state)
     postbag__worker_pool_close(NULL);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_pool_has_one_shared_worker_and_one_per_slow_consumer),
-        TEST(test_pool_slow_part_holds_up_no_other_consumer),
-        TEST(test_pool_stop_waits_for_a_slow_part_and_its_effect),
-        TEST(test_pool_that_lacks_a_thread_can_start_again),
-        TEST(test_pool_without_threads_runs_the_workers_in_turn),
-        TEST(test_pool_fails_to_open_without_a_database),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

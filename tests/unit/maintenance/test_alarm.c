@@ -6,6 +6,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 struct told {
     int levels[16];
     int count;
@@ -42,9 +44,8 @@ static void put(struct relay *r, int count)
     relay_run_ms(r, 200);
 }
 
-static void test_alarm_reports_each_level_once(void **state)
+CASE(test_alarm_reports_each_level_once)
 {
-    struct bench *b = *state;
     struct told t;
     struct relay *r;
 
@@ -66,9 +67,8 @@ static void test_alarm_reports_each_level_once(void **state)
     assert_int_equal(t.last.rows, 0);
 }
 
-static void test_alarm_checks_a_burst_ten_times_a_second(void **state)
+CASE(test_alarm_checks_a_burst_ten_times_a_second)
 {
-    struct bench *b = *state;
     struct told t;
     struct relay *r;
 
@@ -92,9 +92,8 @@ static void test_alarm_checks_a_burst_ten_times_a_second(void **state)
     expect(&t, 1, 50);
 }
 
-static void test_alarm_detects_a_disk_filled_by_other_programs(void **state)
+CASE(test_alarm_detects_a_disk_filled_by_other_programs)
 {
-    struct bench *b = *state;
     struct told t;
     struct relay *r;
 
@@ -114,9 +113,8 @@ static void test_alarm_detects_a_disk_filled_by_other_programs(void **state)
     expect(&t, 3, 0);
 }
 
-static void test_alarm_without_a_callback_costs_nothing(void **state)
+CASE(test_alarm_without_a_callback_costs_nothing)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_rows = 22; /* 20 for bulk */
@@ -129,12 +127,5 @@ static void test_alarm_without_a_callback_costs_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_alarm_reports_each_level_once),
-        BENCH(test_alarm_checks_a_burst_ten_times_a_second),
-        BENCH(test_alarm_detects_a_disk_filled_by_other_programs),
-        BENCH(test_alarm_without_a_callback_costs_nothing),
-    };
-
-    return cmocka_run_group_tests_name("alarm", tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,7 +4,7 @@
 
 #include "unit.h"
 
-static void test_level_rises_at_each_mark(void **state)
+PLAIN_CASE(test_level_rises_at_each_mark)
 {
     static const struct {
         int64_t fill;
@@ -12,12 +12,11 @@ static void test_level_rises_at_each_mark(void **state)
     } all[] = {{0, 0}, {499, 0}, {500, 50}, {799, 50}, {800, 80}, {949, 80},
         {950, 95}, {999, 95}, {1000, 100}, {5000, 100}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_int_equal(postbag__alarm_level(0, all[i].fill), all[i].level);
 }
 
-static void test_level_falls_only_well_below_a_mark(void **state)
+PLAIN_CASE(test_level_falls_only_well_below_a_mark)
 {
     static const struct {
         int before;
@@ -27,18 +26,16 @@ static void test_level_falls_only_well_below_a_mark(void **state)
         {95, 899, 80}, {80, 750, 80}, {80, 749, 50}, {50, 450, 50},
         {50, 449, 0}, {100, 0, 0}, {100, 760, 80}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         assert_int_equal(
             postbag__alarm_level(all[i].before, all[i].fill), all[i].level);
 }
 
-static void test_level_does_not_flap_around_a_threshold(void **state)
+PLAIN_CASE(test_level_does_not_flap_around_a_threshold)
 {
     int level = 0;
     int changes = 0;
 
-    (void)state;
     for (int i = 0; i < 1000; i++) {
         int now = postbag__alarm_level(level, 780 + i * 7 % 41);
 
@@ -51,11 +48,5 @@ static void test_level_does_not_flap_around_a_threshold(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_level_rises_at_each_mark),
-        cmocka_unit_test(test_level_falls_only_well_below_a_mark),
-        cmocka_unit_test(test_level_does_not_flap_around_a_threshold),
-    };
-
-    return cmocka_run_group_tests_name("level", tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* The relay beside a writer that almost always holds the write lock. */
 #include "upkeep.h"
 
+#define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
+
 enum { MESSAGES = 3000 };
 
 static sqlite3 *app;
@@ -45,7 +47,7 @@ static void step_beside_transaction(struct relay *r, int puts)
         sql_run(app, "COMMIT");
 }
 
-static void test_relay_keeps_up_with_a_writer_that_never_pauses(void **state)
+CASE(test_relay_keeps_up_with_a_writer_that_never_pauses)
 {
     struct relay *r = start_and_count_sleeps(*state);
 
@@ -62,7 +64,7 @@ static void test_relay_keeps_up_with_a_writer_that_never_pauses(void **state)
     assert_true(log_rows(*state) < 6 * PURGE_ROWS);
 }
 
-static void test_relay_does_not_wait_for_one_long_transaction(void **state)
+CASE(test_relay_does_not_wait_for_one_long_transaction)
 {
     struct relay *r = start_and_count_sleeps(*state);
 
@@ -76,10 +78,5 @@ static void test_relay_does_not_wait_for_one_long_transaction(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_relay_keeps_up_with_a_writer_that_never_pauses),
-        BENCH(test_relay_does_not_wait_for_one_long_transaction),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

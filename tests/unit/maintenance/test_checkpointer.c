@@ -4,6 +4,8 @@
 #include "reset_bug.h"
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static struct relay *start_on(struct bench *b, int version)
 {
     sqlite_version = version;
@@ -27,28 +29,22 @@ static int foreign_checkpoint_finishes(struct bench *b)
     return sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0] == '0';
 }
 
-static void test_wal_stays_short_and_pinned_with_the_bug(void **state)
+CASE(test_wal_stays_short_and_pinned_with_the_bug)
 {
-    struct bench *b = *state;
-
     (void)start_on(b, WITH_RESET_BUG);
     assert_wal_stays_short(b);
     assert_false(foreign_checkpoint_finishes(b));
 }
 
-static void test_wal_stays_short_and_unpinned_without_the_bug(void **state)
+CASE(test_wal_stays_short_and_unpinned_without_the_bug)
 {
-    struct bench *b = *state;
-
     (void)start_on(b, WITHOUT_RESET_BUG);
     assert_wal_stays_short(b);
     assert_true(foreign_checkpoint_finishes(b));
 }
 
-static void test_pin_lasts_from_the_start_to_the_stop(void **state)
+CASE(test_pin_lasts_from_the_start_to_the_stop)
 {
-    struct bench *b = *state;
-
     sqlite_version = WITH_RESET_BUG;
     (void)start(b);
     assert_false(foreign_checkpoint_finishes(b));
@@ -57,9 +53,8 @@ static void test_pin_lasts_from_the_start_to_the_stop(void **state)
 }
 
 /* Its pin would never move, so the WAL would grow without end. */
-static void test_second_relay_does_not_pin(void **state)
+CASE(test_second_relay_does_not_pin)
 {
-    struct bench *b = *state;
     struct relay other;
 
     (void)start_on(b, WITHOUT_RESET_BUG);
@@ -77,9 +72,8 @@ static void commit_once(void *app)
 }
 
 /* A second checkpoint would cost three syncs and restart the WAL again. */
-static void test_no_checkpoint_if_the_wal_restarts_during_the_wait(void **state)
+CASE(test_no_checkpoint_if_the_wal_restarts_during_the_wait)
 {
-    struct bench *b = *state;
     struct housekeeper *h = &start_on(b, WITH_RESET_BUG)->e.housekeeper;
     const struct housekeeper_news news = {.has_changed = 1};
 
@@ -93,9 +87,8 @@ static void test_no_checkpoint_if_the_wal_restarts_during_the_wait(void **state)
     assert_int_equal(wal_frames(b), 2);
 }
 
-static void test_wal_is_reused_after_a_long_reader(void **state)
+CASE(test_wal_is_reused_after_a_long_reader)
 {
-    struct bench *b = *state;
     sqlite3 *reader;
     int64_t grown;
 
@@ -112,9 +105,8 @@ static void test_wal_is_reused_after_a_long_reader(void **state)
     assert_true(wal_frames(b) < 2 * FRAMES);
 }
 
-static void test_checkpoint_follows_a_long_write_transaction(void **state)
+CASE(test_checkpoint_follows_a_long_write_transaction)
 {
-    struct bench *b = *state;
     struct relay *r = start_on(b, WITH_RESET_BUG);
 
     for (int i = 0; i < 2 * FRAMES; i++)
@@ -130,9 +122,8 @@ static void test_checkpoint_follows_a_long_write_transaction(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_failed_write_causes_one_early_checkpoint(void **state)
+CASE(test_failed_write_causes_one_early_checkpoint)
 {
-    struct bench *b = *state;
     int64_t before;
 
     (void)start_on(b, WITH_RESET_BUG);
@@ -148,9 +139,8 @@ static void test_failed_write_causes_one_early_checkpoint(void **state)
 
 /* A writer's commit fails if the WAL must grow, and the relay sees only a write
  * to the file.  The next commit must be able to restart the WAL. */
-static void test_idle_relay_checkpoints_on_a_full_disk(void **state)
+CASE(test_idle_relay_checkpoints_on_a_full_disk)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     sqlite_version = WITH_RESET_BUG;
@@ -200,10 +190,8 @@ static void commit_beside_rival(struct bench *b, int commits)
     rival = NULL;
 }
 
-static void test_wal_restarts_despite_commits_during_checkpoints(void **state)
+CASE(test_wal_restarts_despite_commits_during_checkpoints)
 {
-    struct bench *b = *state;
-
     (void)start_on(b, WITHOUT_RESET_BUG);
     commit_beside_rival(b, 10 * FRAMES);
     assert_in_range(checkpoints, 9, 12);
@@ -218,36 +206,21 @@ static void copy_long_wal(struct bench *b, int version)
     assert_true(wal_frames(b) < 10);
 }
 
-static void test_long_wal_is_copied_beside_commits_without_the_bug(void **state)
+CASE(test_long_wal_is_copied_beside_commits_without_the_bug)
 {
-    copy_long_wal(*state, WITHOUT_RESET_BUG);
+    copy_long_wal(b, WITHOUT_RESET_BUG);
     assert_int_equal(rival_commits, 1);
 }
 
-static void test_long_wal_is_copied_under_the_lock_with_the_bug(void **state)
+CASE(test_long_wal_is_copied_under_the_lock_with_the_bug)
 {
-    copy_long_wal(*state, WITH_RESET_BUG);
+    copy_long_wal(b, WITH_RESET_BUG);
     assert_int_equal(rival_commits, 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_wal_stays_short_and_pinned_with_the_bug),
-        BENCH(test_wal_stays_short_and_unpinned_without_the_bug),
-        BENCH(test_pin_lasts_from_the_start_to_the_stop),
-        BENCH(test_second_relay_does_not_pin),
-        BENCH(test_no_checkpoint_if_the_wal_restarts_during_the_wait),
-        BENCH(test_wal_is_reused_after_a_long_reader),
-        BENCH(test_checkpoint_follows_a_long_write_transaction),
-        BENCH(test_failed_write_causes_one_early_checkpoint),
-        BENCH(test_idle_relay_checkpoints_on_a_full_disk),
-        BENCH(test_wal_restarts_despite_commits_during_checkpoints),
-        BENCH(test_long_wal_is_copied_beside_commits_without_the_bug),
-        BENCH(test_long_wal_is_copied_under_the_lock_with_the_bug),
-    };
-
     hooked_db.hooks.xSync = sync_database;
     install_hooked_vfs();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -15,6 +15,8 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct pair *p, name)
+
 enum { MINUTE_MS = 60 * 1000, HOUR_S = 3600 };
 
 /* Relay a serves main, and its messages are acknowledged at once.  A test may
@@ -121,10 +123,8 @@ static void assert_detached(struct pair *p, int is_detached)
 
 /* ---- when a destination is detached ---- */
 
-static void test_detach_is_off_by_default(void **state)
+CASE(test_detach_is_off_by_default)
 {
-    struct pair *p = *state;
-
     put(p, 300, 0, "");
     open_a(p, 0, 0);
     relay_run_ms(&p->a, 1000 * MINUTE_MS);
@@ -132,10 +132,8 @@ static void test_detach_is_off_by_default(void **state)
     assert_int_equal(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 300);
 }
 
-static void test_detach_by_bytes_at_the_limit(void **state)
+CASE(test_detach_by_bytes_at_the_limit)
 {
-    struct pair *p = *state;
-
     open_a(p, 0, 100);
     put(p, 9, 0, "");
     look(p);
@@ -149,10 +147,8 @@ static void test_detach_by_bytes_at_the_limit(void **state)
     assert_has(p->a.log, "10 messages (100 bytes)");
 }
 
-static void test_detach_by_age_of_a_plain_row(void **state)
+CASE(test_detach_by_age_of_a_plain_row)
 {
-    struct pair *p = *state;
-
     open_a(p, HOUR_S, 0);
     put(p, 1, 0, "");
     relay_run_ms(&p->a, 59 * MINUTE_MS);
@@ -164,10 +160,8 @@ static void test_detach_by_age_of_a_plain_row(void **state)
     assert_string_equal(lost(p), "cloud|1|2|2|20|detached");
 }
 
-static void test_detach_by_age_of_an_urgent_row(void **state)
+CASE(test_detach_by_age_of_an_urgent_row)
 {
-    struct pair *p = *state;
-
     open_a(p, HOUR_S, 0);
     put(p, 1, 3, "");
     relay_run_ms(&p->a, 61 * MINUTE_MS);
@@ -176,10 +170,8 @@ static void test_detach_by_age_of_an_urgent_row(void **state)
 
 /* The row was put before the wall clock was set, so its age comes from the boot
  * clock. */
-static void test_detach_by_age_of_a_stamped_row(void **state)
+CASE(test_detach_by_age_of_a_stamped_row)
 {
-    struct pair *p = *state;
-
     open_a(p, HOUR_S, 0);
     sql_run(p->w.t.app,
         "INSERT INTO outbox(topic, payload, created_ms, boot, mono_ms) SELECT"
@@ -192,10 +184,8 @@ static void test_detach_by_age_of_a_stamped_row(void **state)
 }
 
 /* A row of unknown age never causes a detach. */
-static void test_detach_ignores_rows_of_unknown_age(void **state)
+CASE(test_detach_ignores_rows_of_unknown_age)
 {
-    struct pair *p = *state;
-
     open_a(p, HOUR_S, 0);
     sql_run(p->w.t.app,
         "INSERT INTO outbox(topic, payload, created_ms, boot, mono_ms) VALUES"
@@ -206,10 +196,8 @@ static void test_detach_ignores_rows_of_unknown_age(void **state)
 }
 
 /* Just after a start, the other destinations' relays may still be starting. */
-static void test_detach_waits_a_minute_after_the_start(void **state)
+CASE(test_detach_waits_a_minute_after_the_start)
 {
-    struct pair *p = *state;
-
     put(p, 20, 0, "");
     p->a.options.detach_after_bytes = 100;
     relay_open(&p->a);
@@ -221,10 +209,8 @@ static void test_detach_waits_a_minute_after_the_start(void **state)
 }
 
 /* If relay a gets no PUBACKs either, cloud is not what holds the log back. */
-static void test_detach_is_not_done_by_an_offline_relay(void **state)
+CASE(test_detach_is_not_done_by_an_offline_relay)
 {
-    struct pair *p = *state;
-
     p->a.out->auto_settle = 0;
     open_a(p, HOUR_S, 100);
     put(p, 50, 0, "");
@@ -232,9 +218,8 @@ static void test_detach_is_not_done_by_an_offline_relay(void **state)
     assert_detached(p, 0);
 }
 
-static void test_detach_is_not_done_by_a_standby(void **state)
+CASE(test_detach_is_not_done_by_a_standby)
 {
-    struct pair *p = *state;
     struct relay owner;
 
     relay_init(&owner, &p->w);
@@ -253,10 +238,8 @@ static void test_detach_is_not_done_by_a_standby(void **state)
 /* ---- which rows are dropped ---- */
 
 /* Rows that are pending for main too must stay in the log anyway. */
-static void test_detach_keeps_rows_that_main_has_not_settled(void **state)
+CASE(test_detach_keeps_rows_that_main_has_not_settled)
 {
-    struct pair *p = *state;
-
     open_a(p, 0, 100);
     put(p, 15, 0, "");
     relay_run_ms(&p->a, 2000);
@@ -274,10 +257,8 @@ static void test_detach_keeps_rows_that_main_has_not_settled(void **state)
 
 /* The ranges cover only dropped rows, not held rows or rows for other
  * destinations. */
-static void test_detach_records_exact_ranges_of_each_lane(void **state)
+CASE(test_detach_records_exact_ranges_of_each_lane)
 {
-    struct pair *p = *state;
-
     put(p, 2, 0, "");      /* 1 2 */
     put(p, 1, 0, "main");  /* 3 */
     put(p, 2, 0, "cloud"); /* 4 5 */
@@ -306,10 +287,8 @@ static void test_detach_records_exact_ranges_of_each_lane(void **state)
         "dropped dropped passed dropped dropped dropped dropped retry passed");
 }
 
-static void test_detach_passes_rows_of_others_without_a_loss(void **state)
+CASE(test_detach_passes_rows_of_others_without_a_loss)
 {
-    struct pair *p = *state;
-
     open_a(p, 0, 100);
     put(p, 300, 0, "main");
     relay_run_ms(&p->a, 30000);
@@ -320,9 +299,8 @@ static void test_detach_passes_rows_of_others_without_a_loss(void **state)
 
 /* The detach takes three transactions that each fence the owner, but it is
  * logged once. */
-static void test_detach_of_many_rows_is_recorded_and_logged_once(void **state)
+CASE(test_detach_of_many_rows_is_recorded_and_logged_once)
 {
-    struct pair *p = *state;
     const char *first;
 
     open_a(p, 0, 20480);
@@ -338,10 +316,8 @@ static void test_detach_of_many_rows_is_recorded_and_logged_once(void **state)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 256);
 }
 
-static void test_detach_lets_the_purge_with_keep_s_go_on(void **state)
+CASE(test_detach_lets_the_purge_with_keep_s_go_on)
 {
-    struct pair *p = *state;
-
     p->a.options.keep_s = 60;
     open_a(p, 0, 100);
     put(p, 600, 0, "");
@@ -353,10 +329,8 @@ static void test_detach_lets_the_purge_with_keep_s_go_on(void **state)
 }
 
 /* After the detach, a destination without a relay no longer blocks puts. */
-static void test_detach_makes_room_below_the_limit(void **state)
+CASE(test_detach_makes_room_below_the_limit)
 {
-    struct pair *p = *state;
-
     p->a.options.max_rows = 22; /* 20 for bulk */
     open_a(p, 0, 150);
     put(p, 20, 0, "");
@@ -368,10 +342,8 @@ static void test_detach_makes_room_below_the_limit(void **state)
     assert_detached(p, 1);
 }
 
-static void test_detach_with_a_failing_table_changes_nothing(void **state)
+CASE(test_detach_with_a_failing_table_changes_nothing)
 {
-    struct pair *p = *state;
-
     sql_run(p->w.t.app, "CREATE TRIGGER no BEFORE INSERT ON outbox_lost BEGIN"
                         " SELECT RAISE(ABORT, 'no'); END");
     open_a(p, 0, 100);
@@ -387,9 +359,8 @@ static void test_detach_with_a_failing_table_changes_nothing(void **state)
     assert_has(p->a.log, "20 messages (200 bytes)");
 }
 
-static void test_detach_ends_if_the_destination_is_removed(void **state)
+CASE(test_detach_ends_if_the_destination_is_removed)
 {
-    struct pair *p = *state;
     struct db db;
 
     open_a(p, 0, 20480);
@@ -443,21 +414,20 @@ static void assert_only_cloud_loses(struct pair *p)
         0);
 }
 
-static void test_drop_oldest_by_rows_spares_the_online_dest(void **state)
+CASE(test_drop_oldest_by_rows_spares_the_online_dest)
 {
-    open_dropping(*state, 400, 0);
-    assert_only_cloud_loses(*state);
+    open_dropping(p, 400, 0);
+    assert_only_cloud_loses(p);
 }
 
-static void test_drop_oldest_by_bytes_spares_the_online_dest(void **state)
+CASE(test_drop_oldest_by_bytes_spares_the_online_dest)
 {
-    open_dropping(*state, 100000, 4000);
-    assert_only_cloud_loses(*state);
+    open_dropping(p, 100000, 4000);
+    assert_only_cloud_loses(p);
 }
 
-static void test_drop_oldest_lets_the_offline_relay_go_on(void **state)
+CASE(test_drop_oldest_lets_the_offline_relay_go_on)
 {
-    struct pair *p = *state;
     int64_t dropped;
 
     relay_open(&p->b);
@@ -473,10 +443,8 @@ static void test_drop_oldest_lets_the_offline_relay_go_on(void **state)
     assert_int_equal(status(p, "main").delivered, 510);
 }
 
-static void test_drop_oldest_keeps_an_urgent_backlog(void **state)
+CASE(test_drop_oldest_keeps_an_urgent_backlog)
 {
-    struct pair *p = *state;
-
     open_dropping(p, 400, 0);
     put_steadily(p, 390, 1);
     look(p);
@@ -486,10 +454,8 @@ static void test_drop_oldest_keeps_an_urgent_backlog(void **state)
         0);
 }
 
-static void test_reject_drops_nothing_for_the_offline_dest(void **state)
+CASE(test_reject_drops_nothing_for_the_offline_dest)
 {
-    struct pair *p = *state;
-
     p->a.options.max_rows = 400;
     relay_open(&p->a);
     put_steadily(p, 350, 0);
@@ -501,9 +467,8 @@ static void test_reject_drops_nothing_for_the_offline_dest(void **state)
 
 /* Relay b runs, but its broker does not answer.  Its messages in flight count
  * as dropped even if they are acknowledged later.  Later puts are sent. */
-static void test_detach_fences_an_owner_with_rows_in_flight(void **state)
+CASE(test_detach_fences_an_owner_with_rows_in_flight)
 {
-    struct pair *p = *state;
     size_t sent;
 
     relay_open(&p->b);
@@ -526,9 +491,8 @@ static void test_detach_fences_an_owner_with_rows_in_flight(void **state)
     assert_int_equal(status(p, "cloud").dropped, 12);
 }
 
-static void test_detach_owner_that_keeps_up_is_left_alone(void **state)
+CASE(test_detach_owner_that_keeps_up_is_left_alone)
 {
-    struct pair *p = *state;
     int64_t epoch;
 
     p->b.out->auto_settle = 1;
@@ -548,9 +512,8 @@ static void test_detach_owner_that_keeps_up_is_left_alone(void **state)
     assert_int_equal(status(p, "cloud").delivered, 100);
 }
 
-static void test_detach_keeps_unconfirmed_rows_as_dead_letters(void **state)
+CASE(test_detach_keeps_unconfirmed_rows_as_dead_letters)
 {
-    struct pair *p = *state;
     struct db db;
 
     put(p, 1000, 0, "");
@@ -594,20 +557,16 @@ static void assert_waits_then_arrives(struct pair *p, int wait_s, int more_s)
     assert_int_equal(status(p, "cloud").delivered, 1);
 }
 
-static void test_detach_by_age_spares_a_batch(void **state)
+CASE(test_detach_by_age_spares_a_batch)
 {
-    struct pair *p = *state;
-
     open_a(p, 120, 0);
     open_waiting_b(p);
     put(p, 1, 0, "");
     assert_waits_then_arrives(p, 50, 100);
 }
 
-static void test_detach_that_starts_later_spares_a_batch(void **state)
+CASE(test_detach_that_starts_later_spares_a_batch)
 {
-    struct pair *p = *state;
-
     open_waiting_b(p);
     put(p, 1, 0, "");
     relay_run_ms(&p->b, 10 * MINUTE_MS);
@@ -617,10 +576,8 @@ static void test_detach_that_starts_later_spares_a_batch(void **state)
 }
 
 /* The cursor stays behind the waiting row, so main's rows count as lag. */
-static void test_detach_by_bytes_spares_a_batch(void **state)
+CASE(test_detach_by_bytes_spares_a_batch)
 {
-    struct pair *p = *state;
-
     open_a(p, 0, 1000);
     p->b.options.detach_after_bytes = 1000;
     open_waiting_b(p);
@@ -633,10 +590,8 @@ static void test_detach_by_bytes_spares_a_batch(void **state)
     assert_detached(p, 0);
 }
 
-static void test_detach_that_is_turned_off_shortens_no_wait(void **state)
+CASE(test_detach_that_is_turned_off_shortens_no_wait)
 {
-    struct pair *p = *state;
-
     open_a(p, 60, 0);
     relay_close(&p->a);
     relay_init(&p->a, &p->w);
@@ -649,37 +604,5 @@ static void test_detach_that_is_turned_off_shortens_no_wait(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_detach_is_off_by_default),
-        TEST_IN(test_detach_by_bytes_at_the_limit),
-        TEST_IN(test_detach_by_age_of_a_plain_row),
-        TEST_IN(test_detach_by_age_of_an_urgent_row),
-        TEST_IN(test_detach_by_age_of_a_stamped_row),
-        TEST_IN(test_detach_ignores_rows_of_unknown_age),
-        TEST_IN(test_detach_waits_a_minute_after_the_start),
-        TEST_IN(test_detach_is_not_done_by_an_offline_relay),
-        TEST_IN(test_detach_is_not_done_by_a_standby),
-        TEST_IN(test_detach_keeps_rows_that_main_has_not_settled),
-        TEST_IN(test_detach_records_exact_ranges_of_each_lane),
-        TEST_IN(test_detach_passes_rows_of_others_without_a_loss),
-        TEST_IN(test_detach_of_many_rows_is_recorded_and_logged_once),
-        TEST_IN(test_detach_lets_the_purge_with_keep_s_go_on),
-        TEST_IN(test_detach_keeps_unconfirmed_rows_as_dead_letters),
-        TEST_IN(test_detach_makes_room_below_the_limit),
-        TEST_IN(test_detach_with_a_failing_table_changes_nothing),
-        TEST_IN(test_detach_ends_if_the_destination_is_removed),
-        TEST_IN(test_drop_oldest_by_rows_spares_the_online_dest),
-        TEST_IN(test_drop_oldest_by_bytes_spares_the_online_dest),
-        TEST_IN(test_drop_oldest_lets_the_offline_relay_go_on),
-        TEST_IN(test_drop_oldest_keeps_an_urgent_backlog),
-        TEST_IN(test_reject_drops_nothing_for_the_offline_dest),
-        TEST_IN(test_detach_fences_an_owner_with_rows_in_flight),
-        TEST_IN(test_detach_owner_that_keeps_up_is_left_alone),
-        TEST_IN(test_detach_by_age_spares_a_batch),
-        TEST_IN(test_detach_that_starts_later_spares_a_batch),
-        TEST_IN(test_detach_by_bytes_spares_a_batch),
-        TEST_IN(test_detach_that_is_turned_off_shortens_no_wait),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* Exactly one relay per database does the housekeeping. */
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* Leaves work that only a housekeeper does. */
 static void write_long_wal(struct bench *b)
 {
@@ -22,9 +24,8 @@ static int is_failing(struct relay *r)
     return (int)stats.housekeeping_failing.count;
 }
 
-static void test_second_relay_takes_over_when_the_first_dies(void **state)
+CASE(test_second_relay_takes_over_when_the_first_dies)
 {
-    struct bench *b = *state;
     struct relay *first = start(b);
     struct relay second;
 
@@ -40,9 +41,8 @@ static void test_second_relay_takes_over_when_the_first_dies(void **state)
     relay_close(&second);
 }
 
-static void test_failed_lock_file_is_reported_and_retried(void **state)
+CASE(test_failed_lock_file_is_reported_and_retried)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     b->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_ENOSPC;
@@ -59,21 +59,13 @@ static void test_failed_lock_file_is_reported_and_retried(void **state)
     assert_false(is_failing(r));
 }
 
-static void test_idle_housekeeper_plans_no_wake_up(void **state)
+CASE(test_idle_housekeeper_plans_no_wake_up)
 {
-    struct bench *b = *state;
-
     relay_run_ms(start(b), 11 * 1000);
     assert_no_wake_up_planned(b);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_second_relay_takes_over_when_the_first_dies),
-        BENCH(test_failed_lock_file_is_reported_and_retried),
-        BENCH(test_idle_housekeeper_plans_no_wake_up),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* A drained backlog is purged slowly while the application commits. */
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { BACKLOG = 3000 };
 
 static void commit_for_ms(struct relay *r, int ms, int puts_each_50_ms)
@@ -25,10 +27,8 @@ static struct relay *start_drain(struct bench *b)
     return r;
 }
 
-static void test_purge_is_paced_until_the_writer_stops(void **state)
+CASE(test_purge_is_paced_until_the_writer_stops)
 {
-    struct bench *b = *state;
-
     commit_for_ms(start_drain(b), 2000, 1);
     assert_true(
         sql_get(b->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0") >=
@@ -39,17 +39,14 @@ static void test_purge_is_paced_until_the_writer_stops(void **state)
     assert_true(log_rows(b) <= PURGE_ROWS);
 }
 
-static void test_paced_purge_gains_on_a_fast_writer(void **state)
+CASE(test_paced_purge_gains_on_a_fast_writer)
 {
-    struct bench *b = *state;
-
     commit_for_ms(start_drain(b), 2500, 100);
     assert_true(log_rows(b) < 3 * PURGE_ROWS);
 }
 
-static void test_purge_is_not_paced_when_space_is_short(void **state)
+CASE(test_purge_is_not_paced_when_space_is_short)
 {
-    struct bench *b = *state;
     struct relay *r = start_drain(b);
 
     b->w.sim.room.free_bytes = 4000000;
@@ -58,9 +55,8 @@ static void test_purge_is_not_paced_when_space_is_short(void **state)
 }
 
 /* Otherwise the log would grow from one short run to the next. */
-static void test_purge_is_not_paced_for_the_last_relays_rows(void **state)
+CASE(test_purge_is_not_paced_for_the_last_relays_rows)
 {
-    struct bench *b = *state;
     struct relay *r = start_drain(b);
 
     commit_for_ms(r, 2000, 1);
@@ -73,12 +69,5 @@ static void test_purge_is_not_paced_for_the_last_relays_rows(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_purge_is_paced_until_the_writer_stops),
-        BENCH(test_paced_purge_gains_on_a_fast_writer),
-        BENCH(test_purge_is_not_paced_when_space_is_short),
-        BENCH(test_purge_is_not_paced_for_the_last_relays_rows),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

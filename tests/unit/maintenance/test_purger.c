@@ -3,6 +3,8 @@
 #include "schema/schema.h"
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 #define EARLY_PURGE_WARNING "purged before keep_s or keep_rows allows it"
 
 static struct relay *start_delivering(struct bench *b)
@@ -16,9 +18,8 @@ static int64_t newest_seq(struct bench *b)
     return sql_get(b->w.t.app, "SELECT max(seq) FROM outbox");
 }
 
-static void test_log_stays_short_under_steady_load(void **state)
+CASE(test_log_stays_short_under_steady_load)
 {
-    struct bench *b = *state;
     struct relay *r = start_delivering(b);
 
     for (int i = 0; i < 80; i++) {
@@ -32,9 +33,8 @@ static void test_log_stays_short_under_steady_load(void **state)
     assert_true(log_rows(b) < 2 * PURGE_ROWS);
 }
 
-static void test_unsettled_rows_stay(void **state)
+CASE(test_unsettled_rows_stay)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     relay_put(r, "t", 600);
@@ -49,9 +49,8 @@ static void test_unsettled_rows_stay(void **state)
     assert_int_equal(newest_seq(b), 600);
 }
 
-static void test_rows_that_another_process_settles_are_purged(void **state)
+CASE(test_rows_that_another_process_settles_are_purged)
 {
-    struct bench *b = *state;
     struct relay *r = start_delivering(b);
 
     assert_ok(postbag__schema_add_dest(&r->e.db, "cloud"));
@@ -67,10 +66,8 @@ static void test_rows_that_another_process_settles_are_purged(void **state)
     assert_true(log_rows(b) <= 600 - 2 * PURGE_ROWS);
 }
 
-static void test_rows_settled_before_the_start_are_purged(void **state)
+CASE(test_rows_settled_before_the_start_are_purged)
 {
-    struct bench *b = *state;
-
     relay_put(&b->r, "t", 300);
     sql_run(b->w.t.app,
         "UPDATE outbox_cursor SET acked = 300, sent_hi = 300;"
@@ -82,10 +79,8 @@ static void test_rows_settled_before_the_start_are_purged(void **state)
 
 /* ---- keep_s and keep_rows ---- */
 
-static void test_keep_s_delays_the_purge(void **state)
+CASE(test_keep_s_delays_the_purge)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_s = 100;
     relay_put(start_delivering(b), "t", 2000);
     relay_run_ms(&b->r, 90 * 1000);
@@ -95,9 +90,8 @@ static void test_keep_s_delays_the_purge(void **state)
 }
 
 /* The wall clock goes from 1970 to 2027 and back. */
-static void test_keep_s_ignores_clock_jumps(void **state)
+CASE(test_keep_s_ignores_clock_jumps)
 {
-    struct bench *b = *state;
     int64_t set_ms = b->w.sim.wall_ms;
 
     b->w.sim.wall_ms = 5000;
@@ -113,10 +107,8 @@ static void test_keep_s_ignores_clock_jumps(void **state)
     assert_int_equal(log_rows(b), 2000 % PURGE_ROWS);
 }
 
-static void test_keep_rows_retains_the_newest_rows(void **state)
+CASE(test_keep_rows_retains_the_newest_rows)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_rows = 1000;
     relay_put(start_delivering(b), "t", 3000);
     relay_run_ms(&b->r, 10 * 1000);
@@ -154,26 +146,24 @@ static void assert_all_purged_at(
     assert_int_equal(b->r.errors, 0);
 }
 
-static void test_few_large_rows_are_purged_when_space_is_short(void **state)
+CASE(test_few_large_rows_are_purged_when_space_is_short)
 {
-    assert_all_purged_at(*state, 4 * MIB, 20, 60000);
+    assert_all_purged_at(b, 4 * MIB, 20, 60000);
 }
 
 /* Small rows have a running total only at every 256th seq. */
-static void test_rows_after_the_last_total_are_purged_too(void **state)
+CASE(test_rows_after_the_last_total_are_purged_too)
 {
-    assert_all_purged_at(*state, 4 * MIB, 172, 4000);
+    assert_all_purged_at(b, 4 * MIB, 172, 4000);
 }
 
-static void test_tiny_rows_are_purged_when_space_is_low(void **state)
+CASE(test_tiny_rows_are_purged_when_space_is_low)
 {
-    assert_all_purged_at(*state, 300 * KIB, 5, 10);
+    assert_all_purged_at(b, 300 * KIB, 5, 10);
 }
 
-static void test_wal_is_cut_when_space_is_low(void **state)
+CASE(test_wal_is_cut_when_space_is_low)
 {
-    struct bench *b = *state;
-
     (void)start_delivering(b);
     put_rows(b, 40, 60000);
     assert_true(wal_bytes(b) > 2 * MIB);
@@ -183,10 +173,8 @@ static void test_wal_is_cut_when_space_is_low(void **state)
     assert_int_equal(plain_put(b), SQLITE_OK);
 }
 
-static void test_unsettled_rows_stay_on_a_full_disk(void **state)
+CASE(test_unsettled_rows_stay_on_a_full_disk)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_rows = 10;
     (void)start(b);
     put_rows(b, 100, 4000);
@@ -215,40 +203,19 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-static void test_keep_s_yields_to_a_full_disk(void **state)
+CASE(test_keep_s_yields_to_a_full_disk)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_s = 86400;
     assert_kept_rows_yield_only_to_a_full_disk(b);
 }
 
-static void test_keep_rows_yields_to_a_full_disk(void **state)
+CASE(test_keep_rows_yields_to_a_full_disk)
 {
-    struct bench *b = *state;
-
     b->r.options.keep_rows = 10000;
     assert_kept_rows_yield_only_to_a_full_disk(b);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_log_stays_short_under_steady_load),
-        BENCH(test_unsettled_rows_stay),
-        BENCH(test_rows_that_another_process_settles_are_purged),
-        BENCH(test_rows_settled_before_the_start_are_purged),
-        BENCH(test_keep_s_delays_the_purge),
-        BENCH(test_keep_s_ignores_clock_jumps),
-        BENCH(test_keep_rows_retains_the_newest_rows),
-        BENCH(test_few_large_rows_are_purged_when_space_is_short),
-        BENCH(test_rows_after_the_last_total_are_purged_too),
-        BENCH(test_tiny_rows_are_purged_when_space_is_low),
-        BENCH(test_wal_is_cut_when_space_is_low),
-        BENCH(test_unsettled_rows_stay_on_a_full_disk),
-        BENCH(test_keep_s_yields_to_a_full_disk),
-        BENCH(test_keep_rows_yields_to_a_full_disk),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "reset_bug.h"
 #include "upkeep.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 static int set_up(void **state)
 {
     sqlite_version = WITH_RESET_BUG;
@@ -20,10 +22,8 @@ static int tear_down(void **state)
 /* ---- growing ---- */
 
 /* Otherwise a WAL that has filled the disk could not be copied. */
-static void test_database_file_grows_ahead_of_the_wal(void **state)
+CASE(test_database_file_grows_ahead_of_the_wal)
 {
-    struct bench *b = *state;
-
     (void)start(b);
     sql_run(b->w.t.app, "CREATE TABLE big(a)");
     for (int i = 1; i <= 3; i++) {
@@ -38,10 +38,8 @@ static void test_database_file_grows_ahead_of_the_wal(void **state)
 }
 
 /* Otherwise that space is free for a moment, and the WAL can take it. */
-static void test_checkpoint_keeps_the_space_ahead(void **state)
+CASE(test_checkpoint_keeps_the_space_ahead)
 {
-    struct bench *b = *state;
-
     (void)start_with_short_wal(b);
     sql_run(b->w.t.app, "CREATE TABLE big(a)");
     for (int i = 0; i < 100; i++) {
@@ -52,10 +50,8 @@ static void test_checkpoint_keeps_the_space_ahead(void **state)
     assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
 }
 
-static void test_checkpoint_shrinks_a_vacuumed_file(void **state)
+CASE(test_checkpoint_shrinks_a_vacuumed_file)
 {
-    struct bench *b = *state;
-
     (void)start_with_short_wal(b);
     sql_run(b->w.t.app, "CREATE TABLE big AS SELECT zeroblob(2000000)");
     relay_step(&b->r);
@@ -67,10 +63,8 @@ static void test_checkpoint_shrinks_a_vacuumed_file(void **state)
 
 /* The application closed last, with nothing to copy.  SQLite then counts the
  * space ahead as pages, and calls a shorter file corrupt. */
-static void test_file_that_was_left_large_is_not_cut(void **state)
+CASE(test_file_that_was_left_large_is_not_cut)
 {
-    struct bench *b = *state;
-
     assert_ok(sqlite3_close(b->w.t.app));
     assert_ok(truncate(b->w.t.path, 4096 * KIB));
     b->w.t.app = tempdb_connect(&b->w.t);
@@ -90,10 +84,8 @@ static void start_and_truncate_file(struct bench *b)
     assert_int_equal(bytes_ahead(b), 0);
 }
 
-static void test_truncated_file_grows_again(void **state)
+CASE(test_truncated_file_grows_again)
 {
-    struct bench *b = *state;
-
     start_and_truncate_file(b);
     commit_and_step(b, 1);
     assert_true(bytes_ahead(b) >= AHEAD_BYTES);
@@ -111,9 +103,8 @@ static void checkpoint_lock(struct bench *b, int action)
 }
 
 /* Without fallocate, growing writes zeros, which could hit a copied page. */
-static void test_file_does_not_grow_during_a_checkpoint(void **state)
+CASE(test_file_does_not_grow_during_a_checkpoint)
 {
-    struct bench *b = *state;
     int64_t before;
 
     start_and_truncate_file(b);
@@ -126,9 +117,8 @@ static void test_file_does_not_grow_during_a_checkpoint(void **state)
     assert_true(file_bytes(b) >= before + AHEAD_BYTES);
 }
 
-static void test_shm_file_grows_ahead_of_a_long_wal(void **state)
+CASE(test_shm_file_grows_ahead_of_a_long_wal)
 {
-    struct bench *b = *state;
     unsigned at_open;
 
     relay_step(start_with_short_wal(b));
@@ -160,28 +150,23 @@ static void assert_cut_and_idle(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-static void test_peak_before_the_start_is_cut(void **state)
+CASE(test_peak_before_the_start_is_cut)
 {
-    struct bench *b = *state;
-
     write_peak(b);
     (void)start(b);
     assert_cut_and_idle(b);
 }
 
-static void test_peak_is_cut_without_the_reset_bug(void **state)
+CASE(test_peak_is_cut_without_the_reset_bug)
 {
-    struct bench *b = *state;
-
     sqlite_version = WITHOUT_RESET_BUG;
     (void)start(b);
     write_peak(b);
     assert_cut_and_idle(b);
 }
 
-static void test_cut_waits_for_a_reader_without_writing(void **state)
+CASE(test_cut_waits_for_a_reader_without_writing)
 {
-    struct bench *b = *state;
     sqlite3 *reader;
     int64_t commits;
 
@@ -219,14 +204,14 @@ static void assert_cut_after_failed_write(
     assert_int_equal(b->r.errors, 0);
 }
 
-static void test_failed_write_cuts_the_wal_when_the_reader_ends(void **state)
+CASE(test_failed_write_cuts_the_wal_when_the_reader_ends)
 {
-    assert_cut_after_failed_write(*state, 1024 * MIB, 0);
+    assert_cut_after_failed_write(b, 1024 * MIB, 0);
 }
 
-static void test_low_space_cuts_the_wal_after_a_long_reader(void **state)
+CASE(test_low_space_cuts_the_wal_after_a_long_reader)
 {
-    assert_cut_after_failed_write(*state, 400 * KIB, 10000);
+    assert_cut_after_failed_write(b, 400 * KIB, 10000);
 }
 
 /* Returns the size of the prepared WAL. */
@@ -242,9 +227,8 @@ static int64_t prepare(struct bench *b, int64_t bytes)
     return wal_bytes(b);
 }
 
-static void test_large_prepared_wal_keeps_its_size(void **state)
+CASE(test_large_prepared_wal_keeps_its_size)
 {
-    struct bench *b = *state;
     int64_t prepared = prepare(b, 7 * MIB);
 
     relay_run_ms(start(b), 20000);
@@ -254,9 +238,8 @@ static void test_large_prepared_wal_keeps_its_size(void **state)
     assert_in_range(wal_bytes(b), prepared, 8 * MIB);
 }
 
-static void test_prepared_wal_survives_a_full_disk(void **state)
+CASE(test_prepared_wal_survives_a_full_disk)
 {
-    struct bench *b = *state;
     int64_t prepared = prepare(b, 0);
 
     (void)start(b);
@@ -268,22 +251,5 @@ static void test_prepared_wal_survives_a_full_disk(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_database_file_grows_ahead_of_the_wal),
-        TEST_IN(test_checkpoint_keeps_the_space_ahead),
-        TEST_IN(test_checkpoint_shrinks_a_vacuumed_file),
-        TEST_IN(test_file_that_was_left_large_is_not_cut),
-        TEST_IN(test_truncated_file_grows_again),
-        TEST_IN(test_file_does_not_grow_during_a_checkpoint),
-        TEST_IN(test_shm_file_grows_ahead_of_a_long_wal),
-        TEST_IN(test_peak_before_the_start_is_cut),
-        TEST_IN(test_peak_is_cut_without_the_reset_bug),
-        TEST_IN(test_cut_waits_for_a_reader_without_writing),
-        TEST_IN(test_failed_write_cuts_the_wal_when_the_reader_ends),
-        TEST_IN(test_low_space_cuts_the_wal_after_a_long_reader),
-        TEST_IN(test_large_prepared_wal_keeps_its_size),
-        TEST_IN(test_prepared_wal_survives_a_full_disk),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

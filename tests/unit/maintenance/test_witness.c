@@ -10,6 +10,8 @@
 #include "unit.h"
 #include "wal_syncs.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static const char *stream(struct bench *b)
 {
     static char out[40];
@@ -113,10 +115,8 @@ static void assert_seen(struct bench *b, const char *text, const char *sends)
 
 /* ---- the same database ---- */
 
-static void test_witness_same_database_keeps_its_stream(void **state)
+CASE(test_witness_same_database_keeps_its_stream)
 {
-    struct bench *b = *state;
-
     live(b);
     assert_int_equal(noted(b), 3);
     assert_same(b);
@@ -130,10 +130,8 @@ static void test_witness_same_database_keeps_its_stream(void **state)
 
 /* The database may come from an image for many devices that already has the
  * tables. */
-static void test_witness_first_relay_begins_a_stream_of_its_own(void **state)
+CASE(test_witness_first_relay_begins_a_stream_of_its_own)
 {
-    struct bench *b = *state;
-
     remember(b);
     assert_null(strstr(again(b)->log, "stream"));
     assert_string_not_equal(stream(b), was);
@@ -170,9 +168,8 @@ static int start_rival(unsigned event, void *bench, void *stmt, void *sql)
     return 0;
 }
 
-static void test_witness_relays_that_start_together_agree(void **state)
+CASE(test_witness_relays_that_start_together_agree)
 {
-    struct bench *b = *state;
     const struct log quiet = {0};
 
     for (int n = 1; rival.countdown <= 0; n++) {
@@ -197,10 +194,8 @@ static void test_witness_relays_that_start_together_agree(void **state)
 
 /* ---- a different database ---- */
 
-static void test_witness_detects_an_older_copy_and_skips_nothing(void **state)
+CASE(test_witness_detects_an_older_copy_and_skips_nothing)
 {
-    struct bench *b = *state;
-
     live(b);
     /* Simulate a copy from before row 3 was put and row 2 was delivered. */
     sql_run(b->w.t.app, "DROP TRIGGER outbox_newest;"
@@ -211,10 +206,8 @@ static void test_witness_detects_an_older_copy_and_skips_nothing(void **state)
     assert_int_equal(noted(b), 2);
 }
 
-static void test_witness_detects_a_copied_file(void **state)
+CASE(test_witness_detects_a_copied_file)
 {
-    struct bench *b = *state;
-
     live(b);
     b->w.sim.file = 77;
     assert_same(b); /* the witness shows that no row is missing */
@@ -223,10 +216,8 @@ static void test_witness_detects_a_copied_file(void **state)
     assert_seen(b, "is a copy of another file", "");
 }
 
-static void test_witness_detects_another_machine(void **state)
+CASE(test_witness_detects_another_machine)
 {
-    struct bench *b = *state;
-
     live(b);
     b->w.sim.machine = 2;
     assert_seen(b, "comes from another machine", "");
@@ -234,10 +225,8 @@ static void test_witness_detects_another_machine(void **state)
 
 /* If the power fails after the new stream id is stored but before the witness
  * is written, the next relay starts one more stream. */
-static void test_witness_power_cut_before_its_write_is_harmless(void **state)
+CASE(test_witness_power_cut_before_its_write_is_harmless)
 {
-    struct bench *b = *state;
-
     live(b);
     b->w.sim.machine = 2;
     b->w.sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
@@ -249,9 +238,8 @@ static void test_witness_power_cut_before_its_write_is_harmless(void **state)
 
 /* ---- the witness file ---- */
 
-static void test_witness_is_written_seldom_and_never_when_idle(void **state)
+CASE(test_witness_is_written_seldom_and_never_when_idle)
 {
-    struct bench *b = *state;
     struct relay *r = again(b);
     unsigned before;
 
@@ -272,9 +260,8 @@ static void test_witness_is_written_seldom_and_never_when_idle(void **state)
     assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before);
 }
 
-static void test_witness_write_failure_is_logged_once(void **state)
+CASE(test_witness_write_failure_is_logged_once)
 {
-    struct bench *b = *state;
     const char *told;
     struct relay *r;
 
@@ -291,10 +278,8 @@ static void test_witness_write_failure_is_logged_once(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-static void test_witness_that_cannot_be_read_is_ignored(void **state)
+CASE(test_witness_that_cannot_be_read_is_ignored)
 {
-    struct bench *b = *state;
-
     live(b);
     b->w.sim.fails[SIM_READ_FILE] = POSTBAG_EIO;
     assert_same(b);
@@ -304,9 +289,8 @@ static void test_witness_that_cannot_be_read_is_ignored(void **state)
 }
 
 /* A power cut must not make the database older than its witness. */
-static void test_witness_records_only_synced_rows(void **state)
+CASE(test_witness_records_only_synced_rows)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     live(b);
@@ -324,10 +308,8 @@ static void test_witness_records_only_synced_rows(void **state)
     assert_int_equal(noted(b), 3);
 }
 
-static void test_witness_is_off_if_the_port_lacks_file_id(void **state)
+CASE(test_witness_is_off_if_the_port_lacks_file_id)
 {
-    struct bench *b = *state;
-
     live(b);
     b->w.sim.machine = 2;
     b->w.sim.port.file_id = NULL;
@@ -341,21 +323,6 @@ static void test_witness_is_off_if_the_port_lacks_file_id(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_witness_same_database_keeps_its_stream),
-        BENCH(test_witness_first_relay_begins_a_stream_of_its_own),
-        BENCH(test_witness_relays_that_start_together_agree),
-        BENCH(test_witness_detects_an_older_copy_and_skips_nothing),
-        BENCH(test_witness_detects_a_copied_file),
-        BENCH(test_witness_detects_another_machine),
-        BENCH(test_witness_power_cut_before_its_write_is_harmless),
-        BENCH(test_witness_is_written_seldom_and_never_when_idle),
-        BENCH(test_witness_write_failure_is_logged_once),
-        BENCH(test_witness_that_cannot_be_read_is_ignored),
-        BENCH(test_witness_records_only_synced_rows),
-        BENCH(test_witness_is_off_if_the_port_lacks_file_id),
-    };
-
     wal_syncs_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

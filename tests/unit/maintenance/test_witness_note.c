@@ -17,7 +17,7 @@ static struct witness_note note(
 
 /* ---- text ---- */
 
-static void test_witness_note_round_trips(void **state)
+PLAIN_CASE(test_witness_note_round_trips)
 {
     const struct witness_note was = note(0xa0, 0x0f, UINT64_MAX,
         UINT64_C(0x0123456789abcdef), INT64_C(4000000000001));
@@ -25,7 +25,6 @@ static void test_witness_note_round_trips(void **state)
     char text[WITNESS_NOTE_BYTES];
     size_t len = postbag__witness_format(&was, text);
 
-    (void)state;
     assert_int_equal(len, strlen(text));
     assert_ok(postbag__witness_parse(text, &is));
     assert_memory_equal(is.stream, was.stream, 16);
@@ -35,14 +34,13 @@ static void test_witness_note_round_trips(void **state)
 }
 
 /* A power cut can leave a truncated or garbled note. */
-static void test_witness_note_truncated_or_garbled_is_refused(void **state)
+PLAIN_CASE(test_witness_note_truncated_or_garbled_is_refused)
 {
     const struct witness_note was = note(1, 2, 3, 4, 5);
     struct witness_note is;
     char text[WITNESS_NOTE_BYTES];
     size_t len = postbag__witness_format(&was, text);
 
-    (void)state;
     for (size_t i = 0; i < len; i++) {
         char kept = text[i];
 
@@ -57,7 +55,7 @@ static void test_witness_note_truncated_or_garbled_is_refused(void **state)
 
 /* ---- verdicts ---- */
 
-static void test_witness_note_gives_the_verdict_for_each_case(void **state)
+PLAIN_CASE(test_witness_note_gives_the_verdict_for_each_case)
 {
     static const struct {
         const char *what;
@@ -103,7 +101,6 @@ static void test_witness_note_gives_the_verdict_for_each_case(void **state)
             {2, 1, 1, 1, 0}, WITNESS_NEW},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         const int64_t *h = all[i].here;
         const int64_t *r = all[i].record;
@@ -123,11 +120,5 @@ static void test_witness_note_gives_the_verdict_for_each_case(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_witness_note_round_trips),
-        cmocka_unit_test(test_witness_note_truncated_or_garbled_is_refused),
-        cmocka_unit_test(test_witness_note_gives_the_verdict_for_each_case),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

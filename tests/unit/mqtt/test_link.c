@@ -2,12 +2,12 @@
 /* Tests when and how often a link reconnects, and how events affect it. */
 #include "link_wire.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
+
 /* ---- connecting ---- */
 
-static void test_link_comes_up_with_the_connack_values(void **state)
+CASE(test_link_comes_up_with_the_connack_values)
 {
-    struct wire *w = *state;
-
     w->t->link.receive_max = 7;
     w->t->link.session_present = 1;
     come_up(w);
@@ -17,10 +17,8 @@ static void test_link_comes_up_with_the_connack_values(void **state)
     assert_int_equal(postbag__link_deadline(&w->l), INT64_MAX);
 }
 
-static void test_link_hands_its_options_to_connect(void **state)
+CASE(test_link_hands_its_options_to_connect)
 {
-    struct wire *w = *state;
-
     w->options.session_expiry_s = 60;
     w->options.receive_max = 16;
     w->options.max_packet = 999;
@@ -32,10 +30,8 @@ static void test_link_hands_its_options_to_connect(void **state)
     assert_int_equal(w->t->connect.timeout_ms, 10000);
 }
 
-static void test_link_without_a_transport_stays_off(void **state)
+CASE(test_link_without_a_transport_stays_off)
 {
-    struct wire *w = *state;
-
     w->l.transport = NULL;
     postbag__link_start(&w->l, w->sim.mono_us);
     assert_int_equal(step(w), LINK_SAME);
@@ -46,9 +42,8 @@ static void test_link_without_a_transport_stays_off(void **state)
     assert_string_equal(w->log, "");
 }
 
-static void test_link_first_try_waits_a_random_part_of_the_jitter(void **state)
+CASE(test_link_first_try_waits_a_random_part_of_the_jitter)
 {
-    struct wire *w = *state;
     int64_t least = INT64_MAX;
     int64_t most = 0;
 
@@ -66,10 +61,8 @@ static void test_link_first_try_waits_a_random_part_of_the_jitter(void **state)
     assert_in_range(most, 58000, 59999);
 }
 
-static void test_link_attempt_without_an_answer_is_given_up(void **state)
+CASE(test_link_attempt_without_an_answer_is_given_up)
 {
-    struct wire *w = *state;
-
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -84,10 +77,8 @@ static void test_link_attempt_without_an_answer_is_given_up(void **state)
         w->l.error, "no connection within 10000 ms (connect_timeout_ms)");
 }
 
-static void test_link_connect_that_fails_at_once_is_retried(void **state)
+CASE(test_link_connect_that_fails_at_once_is_retried)
 {
-    struct wire *w = *state;
-
     w->t->connect_err = POSTBAG_ENOMEM;
     postbag__link_start(&w->l, w->sim.mono_us);
     assert_int_equal(step(w), LINK_SAME);
@@ -109,10 +100,8 @@ static int64_t ceiling_ms(int failures)
     return ms < CAP_MS ? ms : CAP_MS;
 }
 
-static void test_link_backoff_stays_within_its_bounds(void **state)
+CASE(test_link_backoff_stays_within_its_bounds)
 {
-    struct wire *w = *state;
-
     w->t->connect_err = POSTBAG_ELINK;
     for (int round = 0; round < 50; round++) {
         init(w);
@@ -127,13 +116,12 @@ static void test_link_backoff_stays_within_its_bounds(void **state)
     }
 }
 
-static void test_link_backoff_uses_its_whole_range(void **state)
+CASE(test_link_backoff_uses_its_whole_range)
 {
     static const struct {
         int byte, err;
         int64_t part; /* in tenths of the ceiling */
     } all[] = {{0x00, 0, 1}, {0xff, 0, 10}, {0, POSTBAG_EIO, 5}};
-    struct wire *w = *state;
 
     w->t->connect_err = POSTBAG_ELINK;
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -173,31 +161,24 @@ static uint32_t failures_after(
     return w->l.failures;
 }
 
-static void test_link_backoff_restarts_only_after_a_stable_proved_link(
-    void **state)
+CASE(test_link_backoff_restarts_only_after_a_stable_proved_link)
 {
-    struct wire *w = *state;
-
     assert_int_equal(failures_after(w, STABLE_MS, 1, 1), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 1, 1), 4);
     assert_int_equal(failures_after(w, STABLE_MS, 1, 0), 4);
 }
 
 /* There may be nothing to send for weeks. */
-static void test_link_backoff_restarts_after_a_stable_quiet_link(void **state)
+CASE(test_link_backoff_restarts_after_a_stable_quiet_link)
 {
-    struct wire *w = *state;
-
     assert_int_equal(failures_after(w, STABLE_MS, 0, 0), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 0, 0), 4);
 }
 
 /* ---- lost connections ---- */
 
-static void test_link_ease_shortens_the_backoff(void **state)
+CASE(test_link_ease_shortens_the_backoff)
 {
-    struct wire *w = *state;
-
     for (int i = 0; i < 5; i++)
         (void)wait_after(w, 1000, POSTBAG_ELINK, 0);
     postbag__link_ease(&w->l, w->sim.mono_us, 2, "eased");
@@ -209,20 +190,16 @@ static void test_link_ease_shortens_the_backoff(void **state)
     assert_int_equal(w->l.next_us - w->sim.mono_us, 4 * BASE_MS * 1000);
 }
 
-static void test_link_ease_keeps_the_slow_backoff_after_a_quota_error(
-    void **state)
+CASE(test_link_ease_keeps_the_slow_backoff_after_a_quota_error)
 {
-    struct wire *w = *state;
-
     for (int i = 0; i < 3; i++)
         (void)wait_after(w, 1000, POSTBAG_EREFUSED, 0x97);
     postbag__link_ease(&w->l, w->sim.mono_us, 1, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, SLOW_MS * 1000);
 }
 
-static void test_link_ease_has_no_effect_unless_it_is_waiting(void **state)
+CASE(test_link_ease_has_no_effect_unless_it_is_waiting)
 {
-    struct wire *w = *state;
     int64_t next_us;
 
     (void)wait_after(w, 1000, POSTBAG_ELINK, 0);
@@ -235,10 +212,8 @@ static void test_link_ease_has_no_effect_unless_it_is_waiting(void **state)
     assert_int_equal(w->l.failures, 2);
 }
 
-static void test_link_lost_aborts_and_names_the_reason(void **state)
+CASE(test_link_lost_aborts_and_names_the_reason)
 {
-    struct wire *w = *state;
-
     come_up(w);
     fake_lose(w->t, POSTBAG_EREFUSED, 0x8b);
     assert_int_equal(step(w), LINK_WENT_DOWN);
@@ -248,10 +223,8 @@ static void test_link_lost_aborts_and_names_the_reason(void **state)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-static void test_link_refused_while_connecting_waits(void **state)
+CASE(test_link_refused_while_connecting_waits)
 {
-    struct wire *w = *state;
-
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -260,10 +233,8 @@ static void test_link_refused_while_connecting_waits(void **state)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-static void test_link_lost_right_after_up_is_lost(void **state)
+CASE(test_link_lost_right_after_up_is_lost)
 {
-    struct wire *w = *state;
-
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
     fake_lose(w->t, POSTBAG_ELINK, 0);
@@ -271,9 +242,8 @@ static void test_link_lost_right_after_up_is_lost(void **state)
     assert_int_equal(w->t->disconnects, 1);
 }
 
-static void test_link_events_of_an_older_connection_are_ignored(void **state)
+CASE(test_link_events_of_an_older_connection_are_ignored)
 {
-    struct wire *w = *state;
     const struct postbag_link info = {.mqtt_version = 5};
     uint32_t old;
 
@@ -290,19 +260,15 @@ static void test_link_events_of_an_older_connection_are_ignored(void **state)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-static void test_link_generation_is_never_zero_in_a_token(void **state)
+CASE(test_link_generation_is_never_zero_in_a_token)
 {
-    struct wire *w = *state;
-
     w->l.generation = 0xffff;
     come_up(w);
     assert_int_equal(w->t->connect.generation, 0x10001);
 }
 
-static void test_link_fail_aborts_only_an_open_connection(void **state)
+CASE(test_link_fail_aborts_only_an_open_connection)
 {
-    struct wire *w = *state;
-
     postbag__link_fail(&w->l, w->sim.mono_us, "x");
     assert_int_equal(w->l.state, LINK_OFF);
     come_up(w);
@@ -313,11 +279,8 @@ static void test_link_fail_aborts_only_an_open_connection(void **state)
     assert_int_equal(w->t->disconnects, 1);
 }
 
-static void test_link_stop_disconnects_cleanly_and_allows_a_restart(
-    void **state)
+CASE(test_link_stop_disconnects_cleanly_and_allows_a_restart)
 {
-    struct wire *w = *state;
-
     come_up(w);
     postbag__link_stop(&w->l);
     assert_int_equal(w->t->disconnects, 1);
@@ -331,28 +294,5 @@ static void test_link_stop_disconnects_cleanly_and_allows_a_restart(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_comes_up_with_the_connack_values),
-        TEST_IN(test_link_hands_its_options_to_connect),
-        TEST_IN(test_link_without_a_transport_stays_off),
-        TEST_IN(test_link_first_try_waits_a_random_part_of_the_jitter),
-        TEST_IN(test_link_attempt_without_an_answer_is_given_up),
-        TEST_IN(test_link_connect_that_fails_at_once_is_retried),
-        TEST_IN(test_link_backoff_stays_within_its_bounds),
-        TEST_IN(test_link_backoff_uses_its_whole_range),
-        TEST_IN(test_link_backoff_restarts_only_after_a_stable_proved_link),
-        TEST_IN(test_link_backoff_restarts_after_a_stable_quiet_link),
-        TEST_IN(test_link_ease_shortens_the_backoff),
-        TEST_IN(test_link_ease_keeps_the_slow_backoff_after_a_quota_error),
-        TEST_IN(test_link_ease_has_no_effect_unless_it_is_waiting),
-        TEST_IN(test_link_lost_aborts_and_names_the_reason),
-        TEST_IN(test_link_refused_while_connecting_waits),
-        TEST_IN(test_link_lost_right_after_up_is_lost),
-        TEST_IN(test_link_events_of_an_older_connection_are_ignored),
-        TEST_IN(test_link_generation_is_never_zero_in_a_token),
-        TEST_IN(test_link_fail_aborts_only_an_open_connection),
-        TEST_IN(test_link_stop_disconnects_cleanly_and_allows_a_restart),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,7 +2,7 @@
 /* Tests the certificate warnings that are logged when a link comes up. */
 #include "link_wire.h"
 
-static void test_link_logs_certificate_expiry(void **state)
+CASE_OF(set_up, tear_down, struct wire *w, test_link_logs_certificate_expiry)
 {
     static const struct {
         int64_t left_s;
@@ -14,7 +14,6 @@ static void test_link_logs_certificate_expiry(void **state)
         {0, "<3>outbound link: our certificate has expired"},
         {-86400, "<3>outbound link: our certificate has expired"},
     };
-    struct wire *w = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         w->t->link.own_certificate_end_s =
@@ -31,9 +30,5 @@ static void test_link_logs_certificate_expiry(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_logs_certificate_expiry),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 #include "mqtt/link.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, NULL, name)
+
 static struct link l;
 
 static int set_up(void **state)
@@ -15,9 +17,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static void test_link_note_lost_keeps_reason_and_text(void **state)
+CASE(test_link_note_lost_keeps_reason_and_text)
 {
-    (void)state;
     postbag__link_note_lost(&l, 7, POSTBAG_EREFUSED, 0x8e, "thrown out");
     assert_int_equal(atomic_load(&l.lost_generation), 7);
     assert_int_equal(l.lost.err, POSTBAG_EREFUSED);
@@ -25,18 +26,16 @@ static void test_link_note_lost_keeps_reason_and_text(void **state)
     assert_string_equal(l.lost.text, "thrown out");
 }
 
-static void test_link_note_lost_without_a_text_uses_the_error_text(void **state)
+CASE(test_link_note_lost_without_a_text_uses_the_error_text)
 {
-    (void)state;
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, NULL);
     assert_string_equal(l.lost.text, postbag_error_text(POSTBAG_ELINK));
 }
 
-static void test_link_note_lost_cuts_a_long_text(void **state)
+CASE(test_link_note_lost_cuts_a_long_text)
 {
     char text[1000];
 
-    (void)state;
     memset(text, 'x', sizeof(text));
     text[sizeof(text) - 1] = '\0';
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, text);
@@ -44,19 +43,17 @@ static void test_link_note_lost_cuts_a_long_text(void **state)
 }
 
 /* The text goes into the log, and becomes one line of the live state. */
-static void test_link_note_lost_keeps_a_hostile_text_to_one_line(void **state)
+CASE(test_link_note_lost_keeps_a_hostile_text_to_one_line)
 {
-    (void)state;
     postbag__link_note_lost(
         &l, 7, POSTBAG_EREFUSED, 0x87, "no\nrole=standby\x1b[2J");
     assert_string_equal(l.lost.text, "no?role=standby?[2J");
 }
 
-static void test_link_note_up_copies_the_connection_info(void **state)
+CASE(test_link_note_up_copies_the_connection_info)
 {
     struct postbag_link info = {.mqtt_version = 4, .server = 3};
 
-    (void)state;
     postbag__link_note_up(&l, 9, &info);
     info.server = 0;
     assert_int_equal(atomic_load(&l.up_generation), 9);
@@ -64,17 +61,15 @@ static void test_link_note_up_copies_the_connection_info(void **state)
     assert_int_equal(atomic_load(&l.lost_generation), 0);
 }
 
-static void test_link_note_subscribed_records_the_generation(void **state)
+CASE(test_link_note_subscribed_records_the_generation)
 {
-    (void)state;
     postbag__link_note_subscribed(&l, 9);
     assert_int_equal(atomic_load(&l.subscribed_generation), 9);
     assert_int_equal(atomic_load(&l.up_generation), 0);
 }
 
-static void test_link_note_the_last_hint_counts(void **state)
+CASE(test_link_note_the_last_hint_counts)
 {
-    (void)state;
     postbag__link_note_hint(&l, 0);
     assert_int_equal(atomic_load(&l.hint), HINT_GONE);
     postbag__link_note_hint(&l, 1);
@@ -84,18 +79,7 @@ static void test_link_note_the_last_hint_counts(void **state)
     assert_int_equal(atomic_load(&l.renew), 1);
 }
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup(name, set_up)
-    TEST(test_link_note_lost_keeps_reason_and_text),
-    TEST(test_link_note_lost_without_a_text_uses_the_error_text),
-    TEST(test_link_note_lost_cuts_a_long_text),
-    TEST(test_link_note_lost_keeps_a_hostile_text_to_one_line),
-    TEST(test_link_note_up_copies_the_connection_info),
-    TEST(test_link_note_subscribed_records_the_generation),
-    TEST(test_link_note_the_last_hint_counts),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,6 +3,8 @@
  * credentials. */
 #include "link_wire.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
+
 /* ---- hints and clocks ---- */
 
 /* Loses the connection, so that the link waits for the full first backoff. */
@@ -31,10 +33,8 @@ static void hint(struct wire *w, int is_up)
     assert_int_equal(step(w), LINK_SAME);
 }
 
-static void test_link_network_back_retries_at_once(void **state)
+CASE(test_link_network_back_retries_at_once)
 {
-    struct wire *w = *state;
-
     w->t->connect_err = POSTBAG_ELINK;
     wait_long_failing(w, 5);
     hint(w, 1);
@@ -49,10 +49,8 @@ static void test_link_network_back_retries_at_once(void **state)
     assert_int_equal(step(w), LINK_CAME_UP);
 }
 
-static void test_link_network_back_leaves_an_off_or_up_link_alone(void **state)
+CASE(test_link_network_back_leaves_an_off_or_up_link_alone)
 {
-    struct wire *w = *state;
-
     postbag__link_note_hint(&w->l, 1);
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->l.state, LINK_OFF);
@@ -62,10 +60,8 @@ static void test_link_network_back_leaves_an_off_or_up_link_alone(void **state)
     assert_int_equal(w->t->connects, 1);
 }
 
-static void test_link_network_gone_suspends_attempts(void **state)
+CASE(test_link_network_gone_suspends_attempts)
 {
-    struct wire *w = *state;
-
     wait_long(w);
     hint(w, 0);
     assert_int_equal(
@@ -77,10 +73,8 @@ static void test_link_network_gone_suspends_attempts(void **state)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-static void test_link_network_gone_still_retries_after_the_cap(void **state)
+CASE(test_link_network_gone_still_retries_after_the_cap)
 {
-    struct wire *w = *state;
-
     wait_long(w);
     hint(w, 0);
     sim_pass_ms(&w->sim, CAP_MS);
@@ -88,10 +82,8 @@ static void test_link_network_gone_still_retries_after_the_cap(void **state)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-static void test_link_network_gone_keeps_an_open_connection(void **state)
+CASE(test_link_network_gone_keeps_an_open_connection)
 {
-    struct wire *w = *state;
-
     come_up(w);
     hint(w, 0);
     assert_int_equal(w->l.state, LINK_UP);
@@ -103,10 +95,8 @@ static void test_link_network_gone_keeps_an_open_connection(void **state)
 
 /* The link is lost some time after the hint. The hold counts from the hint, and
  * the log does not announce an earlier try. */
-static void test_link_network_gone_holds_when_it_is_lost_later(void **state)
+CASE(test_link_network_gone_holds_when_it_is_lost_later)
 {
-    struct wire *w = *state;
-
     come_up(w);
     hint(w, 0);
     sim_pass_ms(&w->sim, 1000);
@@ -121,10 +111,8 @@ static void test_link_network_gone_holds_when_it_is_lost_later(void **state)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-static void test_link_network_gone_twice_holds_for_longer(void **state)
+CASE(test_link_network_gone_twice_holds_for_longer)
 {
-    struct wire *w = *state;
-
     wait_long(w);
     hint(w, 0);
     assert_string_equal(w->log, "<5>outbound link: notified that the network is"
@@ -145,10 +133,8 @@ static void test_link_network_gone_twice_holds_for_longer(void **state)
 }
 
 /* The link could not reconnect if it left its server now. */
-static void test_link_network_gone_delays_the_return_to_server_one(void **state)
+CASE(test_link_network_gone_delays_the_return_to_server_one)
 {
-    struct wire *w = *state;
-
     w->t->servers = 2;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
     sim_pass_ms(&w->sim, BASE_MS);
@@ -173,10 +159,8 @@ static void renew(struct wire *w)
     assert_int_equal(step(w), LINK_SAME);
 }
 
-static void test_link_renewal_connects_anew_to_the_same_server(void **state)
+CASE(test_link_renewal_connects_anew_to_the_same_server)
 {
-    struct wire *w = *state;
-
     w->t->servers = 2;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
     sim_pass_ms(&w->sim, BASE_MS);
@@ -199,10 +183,8 @@ static void test_link_renewal_connects_anew_to_the_same_server(void **state)
     assert_int_equal(w->l.is_leaving, 0);
 }
 
-static void test_link_renewal_ends_a_wait(void **state)
+CASE(test_link_renewal_ends_a_wait)
 {
-    struct wire *w = *state;
-
     wait_long(w);
     hint(w, 0);
     renew(w);
@@ -211,10 +193,8 @@ static void test_link_renewal_ends_a_wait(void **state)
     assert_int_equal(w->l.failures, 1);
 }
 
-static void test_link_renewal_leaves_an_attempt_alone(void **state)
+CASE(test_link_renewal_leaves_an_attempt_alone)
 {
-    struct wire *w = *state;
-
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -229,10 +209,8 @@ static void test_link_renewal_leaves_an_attempt_alone(void **state)
 }
 
 /* The attempt may have read the old password. */
-static void test_link_renewal_retries_once_after_a_failed_attempt(void **state)
+CASE(test_link_renewal_retries_once_after_a_failed_attempt)
 {
-    struct wire *w = *state;
-
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -248,10 +226,8 @@ static void test_link_renewal_retries_once_after_a_failed_attempt(void **state)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-static void test_link_renewal_before_the_start_is_ignored(void **state)
+CASE(test_link_renewal_before_the_start_is_ignored)
 {
-    struct wire *w = *state;
-
     renew(w);
     come_up(w);
     assert_has(w->log, "connected");
@@ -259,10 +235,8 @@ static void test_link_renewal_before_the_start_is_ignored(void **state)
     assert_int_equal(w->l.is_leaving, 0);
 }
 
-static void test_link_that_comes_up_clears_the_network_gone_hint(void **state)
+CASE(test_link_that_comes_up_clears_the_network_gone_hint)
 {
-    struct wire *w = *state;
-
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -278,9 +252,8 @@ static void test_link_that_comes_up_clears_the_network_gone_hint(void **state)
 
 /* After a power cut, a whole fleet gets its network and its time at once.
  * Neither event may shorten the start jitter. */
-static void test_link_start_jitter_ignores_hints_and_clock_changes(void **state)
+CASE(test_link_start_jitter_ignores_hints_and_clock_changes)
 {
-    struct wire *w = *state;
     int64_t first_us;
 
     w->options.start_jitter_ms = 60000;
@@ -295,11 +268,10 @@ static void test_link_start_jitter_ignores_hints_and_clock_changes(void **state)
     assert_int_equal(w->t->connects, 0);
 }
 
-static void test_link_tries_now_when_the_clock_is_set(void **state)
+CASE(test_link_tries_now_when_the_clock_is_set)
 {
     static const int64_t jumps_ms[] = {
         INT64_C(400000000000), -INT64_C(400000000000), 60001, -60001};
-    struct wire *w = *state;
 
     w->t->connect_err = POSTBAG_ELINK;
     wait_long_failing(w, 4);
@@ -316,10 +288,8 @@ static void test_link_tries_now_when_the_clock_is_set(void **state)
     assert_int_equal(w->t->connects, 8);
 }
 
-static void test_link_clock_set_while_the_network_is_gone_waits(void **state)
+CASE(test_link_clock_set_while_the_network_is_gone_waits)
 {
-    struct wire *w = *state;
-
     wait_long(w);
     hint(w, 0);
     w->sim.wall_ms += INT64_C(400000000000);
@@ -333,25 +303,5 @@ static void test_link_clock_set_while_the_network_is_gone_waits(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_network_back_retries_at_once),
-        TEST_IN(test_link_network_back_leaves_an_off_or_up_link_alone),
-        TEST_IN(test_link_network_gone_suspends_attempts),
-        TEST_IN(test_link_network_gone_still_retries_after_the_cap),
-        TEST_IN(test_link_network_gone_keeps_an_open_connection),
-        TEST_IN(test_link_network_gone_holds_when_it_is_lost_later),
-        TEST_IN(test_link_network_gone_twice_holds_for_longer),
-        TEST_IN(test_link_network_gone_delays_the_return_to_server_one),
-        TEST_IN(test_link_renewal_connects_anew_to_the_same_server),
-        TEST_IN(test_link_renewal_ends_a_wait),
-        TEST_IN(test_link_renewal_leaves_an_attempt_alone),
-        TEST_IN(test_link_renewal_retries_once_after_a_failed_attempt),
-        TEST_IN(test_link_renewal_before_the_start_is_ignored),
-        TEST_IN(test_link_that_comes_up_clears_the_network_gone_hint),
-        TEST_IN(test_link_start_jitter_ignores_hints_and_clock_changes),
-        TEST_IN(test_link_tries_now_when_the_clock_is_set),
-        TEST_IN(test_link_clock_set_while_the_network_is_gone_waits),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

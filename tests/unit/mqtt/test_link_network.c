@@ -2,6 +2,8 @@
 /* Tests slow handshakes and network changes, on simulated time. */
 #include "link_wire.h"
 
+#define CASE(name) CASE_OF(set_up_network, tear_down, struct wire *w, name)
+
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
 /* The mock transport reports this state. */
@@ -91,10 +93,8 @@ static void be_offline(struct wire *w)
     w->t->connects = 0;
 }
 
-static void test_silent_address_times_out_and_is_named(void **state)
+CASE(test_silent_address_times_out_and_is_named)
 {
-    struct wire *w = *state;
-
     pass(w, 15 * SECOND_MS);
     assert_int_equal(w->t->connects, 2);
     assert_has(w->l.error, "(connect_timeout_ms), at broker (192.0.2.1:8883)");
@@ -103,20 +103,16 @@ static void test_silent_address_times_out_and_is_named(void **state)
     assert_int_equal(w->l.ends, 1);
 }
 
-static void test_server_that_accepts_but_never_answers_times_out(void **state)
+CASE(test_server_that_accepts_but_never_answers_times_out)
 {
-    struct wire *w = *state;
-
     answer_after(w, 200, 200);
     pass(w, 14 * SECOND_MS);
     assert_int_equal(w->l.timeouts, 1);
 }
 
 /* Each packet is lost once, and waits behind 4 kB. */
-static void test_handshake_that_progresses_never_times_out(void **state)
+CASE(test_handshake_that_progresses_never_times_out)
 {
-    struct wire *w = *state;
-
     for (uint32_t kbit = 2; kbit < 1000; kbit *= 2) {
         for (uint32_t delay_ms = 0; delay_ms <= 10000; delay_ms += 500) {
             uint32_t trip_ms = delay_ms + 120 * 8 / kbit;
@@ -131,19 +127,15 @@ static void test_handshake_that_progresses_never_times_out(void **state)
     }
 }
 
-static void test_endless_handshake_times_out(void **state)
+CASE(test_endless_handshake_times_out)
 {
-    struct wire *w = *state;
-
     for (int i = 0; i < 601; i++)
         answer_after(w, SECOND_MS, 1);
     assert_int_equal(w->l.timeouts, 1);
 }
 
-static void test_configured_timeout_ignores_progress(void **state)
+CASE(test_configured_timeout_ignores_progress)
 {
-    struct wire *w = *state;
-
     w->l.options.connect_timeout_ms = 10000;
     answer_after(w, 9999, 5000);
     assert_int_equal(w->l.timeouts, 0);
@@ -151,22 +143,19 @@ static void test_configured_timeout_ignores_progress(void **state)
     assert_has(w->l.error, "no connection within 10000 ms");
 }
 
-static void test_attempt_allows_for_the_other_links_round_trip(void **state)
+CASE(test_attempt_allows_for_the_other_links_round_trip)
 {
     static const struct link other = {
         .state = LINK_UP, .path.round_trip_ms = 25000};
-    struct wire *w = *state;
 
     w->l.sibling = &other;
     pass(w, 50 * SECOND_MS);
     assert_int_equal(w->l.ends, 0);
 }
 
-static void test_suback_wait_is_extended_by_a_command_but_not_pings(
-    void **state)
+CASE(test_suback_wait_is_extended_by_a_command_but_not_pings)
 {
     static const char *const filter = "cmd/#";
-    struct wire *w = *state;
 
     connect_up(w);
     w->t->is_suback_kept_back = 1;
@@ -183,10 +172,8 @@ static void test_suback_wait_is_extended_by_a_command_but_not_pings(
     assert_has(w->l.error, "no SUBACK");
 }
 
-static void test_new_route_is_tried_three_times(void **state)
+CASE(test_new_route_is_tried_three_times)
 {
-    struct wire *w = *state;
-
     be_offline(w);
     tell(w, POSTBAG_ADDRESS_REMOVED);
     pass(w, 10 * SECOND_MS);
@@ -198,10 +185,8 @@ static void test_new_route_is_tried_three_times(void **state)
     assert_int_equal(w->t->connects, 3);
 }
 
-static void test_flapping_route_bounds_the_attempts(void **state)
+CASE(test_flapping_route_bounds_the_attempts)
 {
-    struct wire *w = *state;
-
     be_offline(w);
     for (int64_t gap_ms = 100; gap_ms <= 10000; gap_ms *= 10) {
         for (int is_silent = 0; is_silent < 2; is_silent++) {
@@ -216,10 +201,8 @@ static void test_flapping_route_bounds_the_attempts(void **state)
     }
 }
 
-static void test_new_route_keeps_the_start_jitter(void **state)
+CASE(test_new_route_keeps_the_start_jitter)
 {
-    struct wire *w = *state;
-
     w->l.options.start_jitter_ms = 30000;
     pass(w, 0);
     tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_RESUMED);
@@ -227,10 +210,8 @@ static void test_new_route_keeps_the_start_jitter(void **state)
     assert_int_equal(w->t->connects, 0);
 }
 
-static void test_new_route_restarts_only_an_unanswered_attempt(void **state)
+CASE(test_new_route_restarts_only_an_unanswered_attempt)
 {
-    struct wire *w = *state;
-
     pass(w, SECOND_MS);
     tell(w, POSTBAG_ROUTE_ADDED);
     answer_after(w, 1500, 2000);
@@ -241,10 +222,8 @@ static void test_new_route_restarts_only_an_unanswered_attempt(void **state)
     assert_int_equal(w->l.ends, 1);
 }
 
-static void test_network_change_ends_only_a_stranded_connection(void **state)
+CASE(test_network_change_ends_only_a_stranded_connection)
 {
-    struct wire *w = *state;
-
     connect_up(w);
     tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
     pass(w, HOUR_MS);
@@ -257,10 +236,8 @@ static void test_network_change_ends_only_a_stranded_connection(void **state)
 }
 
 /* Otherwise a fleet reconnects together when the broker restarts. */
-static void test_new_route_while_up_keeps_a_later_backoff(void **state)
+CASE(test_new_route_while_up_keeps_a_later_backoff)
 {
-    struct wire *w = *state;
-
     connect_up(w);
     tell(w, POSTBAG_ROUTE_ADDED);
     pass(w, HOUR_MS);
@@ -271,10 +248,8 @@ static void test_new_route_while_up_keeps_a_later_backoff(void **state)
     assert_int_equal(w->t->connects, 2);
 }
 
-static void test_new_route_that_strands_the_link_is_tried_at_once(void **state)
+CASE(test_new_route_that_strands_the_link_is_tried_at_once)
 {
-    struct wire *w = *state;
-
     w->l.options.reconnect_base_ms = CAP_MS;
     connect_up(w);
     net.is_stranded = 1;
@@ -283,10 +258,8 @@ static void test_new_route_that_strands_the_link_is_tried_at_once(void **state)
     assert_int_equal(w->t->connects, 2);
 }
 
-static void test_suspend_ends_the_connection(void **state)
+CASE(test_suspend_ends_the_connection)
 {
-    struct wire *w = *state;
-
     connect_up(w);
     tell(w, POSTBAG_RESUMED);
     pass(w, 1500);
@@ -295,10 +268,8 @@ static void test_suspend_ends_the_connection(void **state)
 }
 
 /* A rejected certificate costs a whole handshake each time. */
-static void test_only_unanswered_attempts_are_repeated_early(void **state)
+CASE(test_only_unanswered_attempts_are_repeated_early)
 {
-    struct wire *w = *state;
-
     w->l.options.outage_retry_ms = 10000;
     pass(w, HOUR_MS);
     assert_in_range(w->t->connects, 150, 165);
@@ -312,29 +283,7 @@ static void test_only_unanswered_attempts_are_repeated_early(void **state)
     assert_int_equal(w->t->connects, 0);
 }
 
-#define CASE(name) \
-    cmocka_unit_test_setup_teardown(name, set_up_network, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(test_silent_address_times_out_and_is_named),
-        CASE(test_server_that_accepts_but_never_answers_times_out),
-        CASE(test_handshake_that_progresses_never_times_out),
-        CASE(test_endless_handshake_times_out),
-        CASE(test_configured_timeout_ignores_progress),
-        CASE(test_attempt_allows_for_the_other_links_round_trip),
-        CASE(test_suback_wait_is_extended_by_a_command_but_not_pings),
-        CASE(test_new_route_is_tried_three_times),
-        CASE(test_flapping_route_bounds_the_attempts),
-        CASE(test_new_route_keeps_the_start_jitter),
-        CASE(test_new_route_restarts_only_an_unanswered_attempt),
-        CASE(test_network_change_ends_only_a_stranded_connection),
-        CASE(test_new_route_while_up_keeps_a_later_backoff),
-        CASE(test_new_route_that_strands_the_link_is_tried_at_once),
-        CASE(test_suspend_ends_the_connection),
-        CASE(test_only_unanswered_attempts_are_repeated_early),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

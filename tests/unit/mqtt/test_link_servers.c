@@ -3,12 +3,12 @@
  * server. */
 #include "link_wire.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
+
 /* ---- reason codes ---- */
 
-static void test_link_bad_credentials_are_not_tried_every_second(void **state)
+CASE(test_link_bad_credentials_are_not_tried_every_second)
 {
-    struct wire *w = *state;
-
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x86), SLOW_MS);
     assert_string_equal(
         w->l.error, "lost by the script: bad user name or password (0x86)");
@@ -18,30 +18,24 @@ static void test_link_bad_credentials_are_not_tried_every_second(void **state)
     assert_int_equal(wait_refused(w, POSTBAG_ELINK, 0), 4 * BASE_MS);
 }
 
-static void test_link_slow_reasons_obey_the_cap(void **state)
+CASE(test_link_slow_reasons_obey_the_cap)
 {
-    struct wire *w = *state;
-
     w->options.reconnect_cap_ms = 5000;
     init(w);
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x8a), 5000);
 }
 
 /* A reason code is read as a CONNACK code until the link has come up. */
-static void test_link_distinguishes_connack_from_disconnect(void **state)
+CASE(test_link_distinguishes_connack_from_disconnect)
 {
-    struct wire *w = *state;
-
     assert_int_equal(wait_after(w, 1000, POSTBAG_EREFUSED, 0x87), BASE_MS);
     assert_int_equal(w->l.verdict, LINK_BLAMES_ROWS);
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x87), 2 * SLOW_MS);
     assert_int_equal(w->l.verdict, LINK_SLOW);
 }
 
-static void test_link_lost_right_after_up_counts_as_a_disconnect(void **state)
+CASE(test_link_lost_right_after_up_counts_as_a_disconnect)
 {
-    struct wire *w = *state;
-
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
     fake_lose(w->t, POSTBAG_EREFUSED, 0x87);
@@ -49,11 +43,8 @@ static void test_link_lost_right_after_up_counts_as_a_disconnect(void **state)
     assert_int_equal(w->l.verdict, LINK_BLAMES_ROWS);
 }
 
-static void test_link_taken_over_backs_off_even_after_a_stable_link(
-    void **state)
+CASE(test_link_taken_over_backs_off_even_after_a_stable_link)
 {
-    struct wire *w = *state;
-
     for (int n = 0; n < 5; n++) {
         static const int64_t waits[] = {60000, 120000, 240000, 300000, 300000};
         int64_t ms = wait_after(w, STABLE_MS * 2, POSTBAG_EREFUSED, 0x8e);
@@ -66,11 +57,8 @@ static void test_link_taken_over_backs_off_even_after_a_stable_link(
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_ELINK, 0), BASE_MS);
 }
 
-static void test_link_taken_over_error_includes_the_transports_text(
-    void **state)
+CASE(test_link_taken_over_error_includes_the_transports_text)
 {
-    struct wire *w = *state;
-
     come_up(w);
     postbag__link_note_lost(&w->l, w->l.generation, POSTBAG_EREFUSED, 0x8e,
         "the broker disconnected us: 0x8e");
@@ -79,10 +67,8 @@ static void test_link_taken_over_error_includes_the_transports_text(
         "another client uses this client id: the broker disconnected us: 0x8e");
 }
 
-static void test_link_attempt_ending_in_eagain_is_retried_at_once(void **state)
+CASE(test_link_attempt_ending_in_eagain_is_retried_at_once)
 {
-    struct wire *w = *state;
-
     w->t->servers = 3;
     assert_int_equal(wait_refused(w, POSTBAG_EAGAIN, 0), 0);
     assert_int_equal(w->l.failures, 0);
@@ -94,20 +80,16 @@ static void test_link_attempt_ending_in_eagain_is_retried_at_once(void **state)
     assert_int_equal(w->l.error_code, POSTBAG_ELINK);
 }
 
-static void test_link_eagain_after_it_was_up_is_a_normal_failure(void **state)
+CASE(test_link_eagain_after_it_was_up_is_a_normal_failure)
 {
-    struct wire *w = *state;
-
     assert_int_equal(wait_after(w, 1, POSTBAG_EAGAIN, 0), BASE_MS);
     assert_int_equal(w->l.failures, 1);
 }
 
 /* ---- servers ---- */
 
-static void test_link_rotates_through_the_servers(void **state)
+CASE(test_link_rotates_through_the_servers)
 {
-    struct wire *w = *state;
-
     w->t->servers = 3;
     w->t->connect_err = POSTBAG_ELINK;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -124,10 +106,8 @@ static void test_link_rotates_through_the_servers(void **state)
     assert_int_equal(w->l.server, 0);
 }
 
-static void test_link_stays_at_a_server_that_was_stable(void **state)
+CASE(test_link_stays_at_a_server_that_was_stable)
 {
-    struct wire *w = *state;
-
     w->t->servers = 3;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
     (void)wait_after(w, STABLE_MS, POSTBAG_ELINK, 0);
@@ -136,10 +116,8 @@ static void test_link_stays_at_a_server_that_was_stable(void **state)
     assert_has(w->log, "next try in");
 }
 
-static void test_link_without_an_answer_goes_to_the_next_server(void **state)
+CASE(test_link_without_an_answer_goes_to_the_next_server)
 {
-    struct wire *w = *state;
-
     w->t->servers = 2;
     come_up(w);
     w->l.was_used = 1;
@@ -149,10 +127,8 @@ static void test_link_without_an_answer_goes_to_the_next_server(void **state)
     assert_int_equal(w->t->connect.server, 1);
 }
 
-static void test_link_redirect_tries_the_next_server_at_once(void **state)
+CASE(test_link_redirect_tries_the_next_server_at_once)
 {
-    struct wire *w = *state;
-
     w->t->servers = 3;
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_EREFUSED, 0x9c), 0);
     assert_int_equal(w->l.server, 1);
@@ -176,10 +152,8 @@ static void away(struct wire *w)
     assert_int_equal(w->l.info.server, 1);
 }
 
-static void test_link_leaves_for_the_first_server_after_a_while(void **state)
+CASE(test_link_leaves_for_the_first_server_after_a_while)
 {
-    struct wire *w = *state;
-
     away(w);
     assert_int_equal(postbag__link_deadline(&w->l) - w->sim.mono_us,
         INT64_C(1000000) * AWAY_S);
@@ -200,10 +174,8 @@ static void test_link_leaves_for_the_first_server_after_a_while(void **state)
     assert_int_equal(postbag__link_deadline(&w->l), INT64_MAX);
 }
 
-static void test_link_resumes_rotation_if_the_first_server_is_down(void **state)
+CASE(test_link_resumes_rotation_if_the_first_server_is_down)
 {
-    struct wire *w = *state;
-
     away(w);
     w->l.proved = 1;
     sim_pass_ms(&w->sim, AWAY_S * 1000);
@@ -216,22 +188,5 @@ static void test_link_resumes_rotation_if_the_first_server_is_down(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_link_bad_credentials_are_not_tried_every_second),
-        TEST_IN(test_link_slow_reasons_obey_the_cap),
-        TEST_IN(test_link_distinguishes_connack_from_disconnect),
-        TEST_IN(test_link_lost_right_after_up_counts_as_a_disconnect),
-        TEST_IN(test_link_taken_over_backs_off_even_after_a_stable_link),
-        TEST_IN(test_link_taken_over_error_includes_the_transports_text),
-        TEST_IN(test_link_attempt_ending_in_eagain_is_retried_at_once),
-        TEST_IN(test_link_eagain_after_it_was_up_is_a_normal_failure),
-        TEST_IN(test_link_rotates_through_the_servers),
-        TEST_IN(test_link_stays_at_a_server_that_was_stable),
-        TEST_IN(test_link_without_an_answer_goes_to_the_next_server),
-        TEST_IN(test_link_redirect_tries_the_next_server_at_once),
-        TEST_IN(test_link_leaves_for_the_first_server_after_a_while),
-        TEST_IN(test_link_resumes_rotation_if_the_first_server_is_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -16,12 +16,11 @@ static int post(struct mailbox *m, uint32_t token)
     return postbag__mailbox_post(m, &letter);
 }
 
-static void test_mailbox_keeps_the_order_of_one_poster(void **state)
+PLAIN_CASE(test_mailbox_keeps_the_order_of_one_poster)
 {
     struct mailbox m;
     struct settled letter = {0};
 
-    (void)state;
     assert_ok(postbag__mailbox_init(&m, 5));
     for (uint32_t round = 0; round < 100; round++) {
         for (uint32_t i = 0; i < 5; i++)
@@ -37,13 +36,12 @@ static void test_mailbox_keeps_the_order_of_one_poster(void **state)
     postbag__mailbox_free(&m);
 }
 
-static void test_mailbox_that_is_full_refuses_and_loses_nothing(void **state)
+PLAIN_CASE(test_mailbox_that_is_full_refuses_and_loses_nothing)
 {
     struct mailbox m;
     struct settled letter;
     uint32_t room = 0;
 
-    (void)state;
     assert_ok(postbag__mailbox_init(&m, 3));
     while (post(&m, room) == POSTBAG_OK)
         room++;
@@ -57,12 +55,11 @@ static void test_mailbox_that_is_full_refuses_and_loses_nothing(void **state)
     postbag__mailbox_free(&m);
 }
 
-static void test_mailbox_counters_may_wrap(void **state)
+PLAIN_CASE(test_mailbox_counters_may_wrap)
 {
     struct mailbox m;
     struct settled letter;
 
-    (void)state;
     assert_ok(postbag__mailbox_init(&m, 4));
     m.head = 0xfffffffcu;
     atomic_init(&m.tail, 0xfffffffcu);
@@ -117,13 +114,12 @@ static void take_all(struct mailbox *m)
     }
 }
 
-static void test_mailbox_four_threads_post_and_none_is_lost(void **state)
+PLAIN_CASE(test_mailbox_four_threads_post_and_none_is_lost)
 {
     struct mailbox m;
     struct settled letter;
     struct poster all[THREADS];
 
-    (void)state;
     assert_ok(postbag__mailbox_init(&m, ROOM));
     for (uint32_t i = 0; i < THREADS; i++) {
         all[i] = (struct poster){.m = &m, .number = i};
@@ -138,12 +134,5 @@ static void test_mailbox_four_threads_post_and_none_is_lost(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_mailbox_keeps_the_order_of_one_poster),
-        cmocka_unit_test(test_mailbox_that_is_full_refuses_and_loses_nothing),
-        cmocka_unit_test(test_mailbox_counters_may_wrap),
-        cmocka_unit_test(test_mailbox_four_threads_post_and_none_is_lost),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

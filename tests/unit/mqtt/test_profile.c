@@ -48,13 +48,12 @@ static void check(const struct postbag_profile *p, const char *topic,
 
 /* ---- the table ---- */
 
-static void test_profile_find_knows_every_name_and_no_other(void **state)
+PLAIN_CASE(test_profile_find_knows_every_name_and_no_other)
 {
     static const char *const names[] = {
         "any", "aws", "iothub", "eventgrid", "thingsboard"};
     char listed[100] = "";
 
-    (void)state;
     for (size_t i = 0; i < COUNT(names); i++) {
         assert_string_equal(profile(names[i])->name, names[i]);
         (void)strcat(listed, i == 0 ? "" : ", ");
@@ -69,14 +68,13 @@ static void test_profile_find_knows_every_name_and_no_other(void **state)
 
 /* These limits are from the services' documentation. Change them only when a
  * service does. */
-static void test_profile_numbers_are_the_published_ones(void **state)
+PLAIN_CASE(test_profile_numbers_are_the_published_ones)
 {
     const struct postbag_profile *aws = profile("aws");
     const struct postbag_profile *iothub = profile("iothub");
     const struct postbag_profile *grid = profile("eventgrid");
     const struct postbag_profile *board = profile("thingsboard");
 
-    (void)state;
     assert_int_equal(aws->max_topic, 256);
     assert_int_equal(aws->max_slashes, 7);
     assert_int_equal(aws->max_packet, 131072);
@@ -100,16 +98,15 @@ static void test_profile_numbers_are_the_published_ones(void **state)
 
 /* ---- a message ---- */
 
-static void test_profile_any_accepts_the_mqtt_maximums(void **state)
+PLAIN_CASE(test_profile_any_accepts_the_mqtt_maximums)
 {
     char *topic = topic_of("", 65535, 200);
 
-    (void)state;
     check(profile("any"), topic, 268435455, 1, NULL);
     free(topic);
 }
 
-static void test_profile_topic_is_bounded_in_bytes_and_slashes(void **state)
+PLAIN_CASE(test_profile_topic_is_bounded_in_bytes_and_slashes)
 {
     static const struct {
         const char *profile, *prefix;
@@ -131,7 +128,6 @@ static void test_profile_topic_is_bounded_in_bytes_and_slashes(void **state)
         {"aws", "$aws/rules/", 256 + 12, 0, "more than 256 bytes"},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         char *topic = topic_of(all[i].prefix, all[i].bytes, all[i].slashes);
 
@@ -140,7 +136,7 @@ static void test_profile_topic_is_bounded_in_bytes_and_slashes(void **state)
     }
 }
 
-static void test_profile_topic_begins_with_one_of_the_prefixes(void **state)
+PLAIN_CASE(test_profile_topic_begins_with_one_of_the_prefixes)
 {
     static const struct {
         const char *profile, *topic;
@@ -159,15 +155,13 @@ static void test_profile_topic_begins_with_one_of_the_prefixes(void **state)
         {"thingsboard", ",", 0},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++)
         check(profile(all[i].profile), all[i].topic, 400, 0,
             all[i].is_fine ? NULL : "topic must begin with one of");
 }
 
-static void test_profile_limits_packet_size_and_retained_size(void **state)
+PLAIN_CASE(test_profile_limits_packet_size_and_retained_size)
 {
-    (void)state;
     check(profile("aws"), "t", 131072, 1, NULL);
     check(profile("aws"), "t", 131073, 0, "max_packet is 131072");
     check(profile("eventgrid"), "t", 524288, 0, NULL);
@@ -178,14 +172,5 @@ static void test_profile_limits_packet_size_and_retained_size(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_profile_find_knows_every_name_and_no_other),
-        cmocka_unit_test(test_profile_numbers_are_the_published_ones),
-        cmocka_unit_test(test_profile_any_accepts_the_mqtt_maximums),
-        cmocka_unit_test(test_profile_topic_is_bounded_in_bytes_and_slashes),
-        cmocka_unit_test(test_profile_topic_begins_with_one_of_the_prefixes),
-        cmocka_unit_test(test_profile_limits_packet_size_and_retained_size),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -84,7 +84,7 @@ static size_t find(int code)
     return i;
 }
 
-static void test_verdict_of_every_puback(void **state)
+PLAIN_CASE(test_verdict_of_every_puback)
 {
     static const char letters[] = {
         [VERDICT_DEAD] = 'd',
@@ -93,7 +93,6 @@ static void test_verdict_of_every_puback(void **state)
         [VERDICT_RECONNECT] = 'c',
     };
 
-    (void)state;
     for (int code = 0x80; code <= 0xff; code++) {
         size_t i = find(code);
 
@@ -111,9 +110,8 @@ static const char link_letters[] = {
     [LINK_QUOTA] = 'q',
 };
 
-static void test_verdict_of_every_connack(void **state)
+PLAIN_CASE(test_verdict_of_every_connack)
 {
-    (void)state;
     for (int code = 0; code <= 0xff; code++) {
         size_t i = find(code);
         int wanted = i == COUNT(codes) ? 'a' : codes[i].connack;
@@ -124,9 +122,8 @@ static void test_verdict_of_every_connack(void **state)
     }
 }
 
-static void test_verdict_of_every_disconnect(void **state)
+PLAIN_CASE(test_verdict_of_every_disconnect)
 {
-    (void)state;
     for (int code = 0; code <= 0xff; code++) {
         size_t i = find(code);
 
@@ -135,9 +132,8 @@ static void test_verdict_of_every_disconnect(void **state)
     }
 }
 
-static void test_verdict_every_reason_has_its_name(void **state)
+PLAIN_CASE(test_verdict_every_reason_has_its_name)
 {
-    (void)state;
     assert_int_equal(COUNT(codes), 43); /* as many as the standard has */
     for (int code = -1; code <= 0x100; code++) {
         size_t i = find(code);
@@ -153,12 +149,5 @@ static void test_verdict_every_reason_has_its_name(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_verdict_of_every_puback),
-        cmocka_unit_test(test_verdict_of_every_connack),
-        cmocka_unit_test(test_verdict_of_every_disconnect),
-        cmocka_unit_test(test_verdict_every_reason_has_its_name),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { SOON_MS = 10000 };
 
 static struct relay *start(struct bench *b)
@@ -56,9 +58,8 @@ static const char *losses(struct bench *b)
     return sql_text(b->w.t.app, "SELECT n, reason FROM outbox_lost");
 }
 
-static void test_purge_starts_over_after_a_restore(void **state)
+CASE(test_purge_starts_over_after_a_restore)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
     sqlite3 *backup = back_up(b);
 
@@ -69,9 +70,8 @@ static void test_purge_starts_over_after_a_restore(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_restored_newer_backup_sends_its_pending_rows(void **state)
+CASE(test_restored_newer_backup_sends_its_pending_rows)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
     sqlite3 *older = back_up(b);
     sqlite3 *newer;
@@ -90,9 +90,8 @@ static void test_restored_newer_backup_sends_its_pending_rows(void **state)
 
 /* After the restore, the relay's next access saves its cursor, with no refresh
  * before it. */
-static void test_stale_cursor_is_not_saved_into_a_backup(void **state)
+CASE(test_stale_cursor_is_not_saved_into_a_backup)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
     sqlite3 *backup = back_up(b);
 
@@ -105,9 +104,8 @@ static void test_stale_cursor_is_not_saved_into_a_backup(void **state)
         sql_get(b->w.t.app, "SELECT max(acked) FROM outbox_cursor"), 0);
 }
 
-static void test_limits_are_applied_to_a_backup(void **state)
+CASE(test_limits_are_applied_to_a_backup)
 {
-    struct bench *b = *state;
     sqlite3 *backup = back_up(b);
     struct relay *r;
 
@@ -122,9 +120,8 @@ static void test_limits_are_applied_to_a_backup(void **state)
         500);
 }
 
-static void test_cursor_moved_back_sends_again(void **state)
+CASE(test_cursor_moved_back_sends_again)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     deliver(r, "a", 10);
@@ -134,9 +131,8 @@ static void test_cursor_moved_back_sends_again(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_cursor_moved_ahead_is_recorded(void **state)
+CASE(test_cursor_moved_ahead_is_recorded)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     relay_put(r, "a", 10);
@@ -147,9 +143,8 @@ static void test_cursor_moved_ahead_is_recorded(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_cursor_beyond_the_log_skips_no_later_row(void **state)
+CASE(test_cursor_beyond_the_log_skips_no_later_row)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     sql_run(b->w.t.app, "UPDATE outbox_cursor SET acked = 1000");
@@ -160,9 +155,8 @@ static void test_cursor_beyond_the_log_skips_no_later_row(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_deleted_rows_are_recorded(void **state)
+CASE(test_deleted_rows_are_recorded)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     relay_put(r, "a", 10);
@@ -176,9 +170,8 @@ static void test_deleted_rows_are_recorded(void **state)
 
 /* The commit looks like a plain put, after which the relay does not normally
  * read the stream id. */
-static void test_new_stream_beside_a_put_is_seen_before_sending(void **state)
+CASE(test_new_stream_beside_a_put_is_seen_before_sending)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     deliver(r, "a", 3);
@@ -192,9 +185,8 @@ static void test_new_stream_beside_a_put_is_seen_before_sending(void **state)
     assert_int_equal(fake_count(r->out, "b1"), 1);
 }
 
-static void test_cursor_moved_beside_a_put_is_seen(void **state)
+CASE(test_cursor_moved_beside_a_put_is_seen)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     deliver(r, "a", 10);
@@ -205,9 +197,8 @@ static void test_cursor_moved_beside_a_put_is_seen(void **state)
     assert_sound(&b->w.t);
 }
 
-static void test_vacuum_and_new_tables_cause_no_reconnect(void **state)
+CASE(test_vacuum_and_new_tables_cause_no_reconnect)
 {
-    struct bench *b = *state;
     struct relay *r = start(b);
 
     deliver(r, "a", 300);
@@ -218,10 +209,9 @@ static void test_vacuum_and_new_tables_cause_no_reconnect(void **state)
 
 /* Each relay sees the other's new stream id, and must not react by creating yet
  * another. */
-static void test_two_relays_agree_on_the_new_stream(void **state)
+CASE(test_two_relays_agree_on_the_new_stream)
 {
     static struct relay other;
-    struct bench *b = *state;
     struct relay *r = start(b);
     sqlite3 *backup;
 
@@ -244,9 +234,8 @@ static void test_two_relays_agree_on_the_new_stream(void **state)
     relay_close(&other);
 }
 
-static void test_put_into_a_replaced_file_is_refused(void **state)
+CASE(test_put_into_a_replaced_file_is_refused)
 {
-    struct bench *b = *state;
     const struct postbag_writer_config config = {.struct_size = sizeof(config),
         .db = b->w.t.app,
         .port = &b->w.sim.port};
@@ -267,21 +256,5 @@ static void test_put_into_a_replaced_file_is_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_purge_starts_over_after_a_restore),
-        BENCH(test_restored_newer_backup_sends_its_pending_rows),
-        BENCH(test_stale_cursor_is_not_saved_into_a_backup),
-        BENCH(test_limits_are_applied_to_a_backup),
-        BENCH(test_cursor_moved_back_sends_again),
-        BENCH(test_cursor_moved_ahead_is_recorded),
-        BENCH(test_cursor_beyond_the_log_skips_no_later_row),
-        BENCH(test_deleted_rows_are_recorded),
-        BENCH(test_two_relays_agree_on_the_new_stream),
-        BENCH(test_put_into_a_replaced_file_is_refused),
-        BENCH(test_new_stream_beside_a_put_is_seen_before_sending),
-        BENCH(test_cursor_moved_beside_a_put_is_seen),
-        BENCH(test_vacuum_and_new_tables_cause_no_reconnect),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

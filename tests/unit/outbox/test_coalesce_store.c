@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static struct tempdb t;
 static struct db db;
 static struct dest store;
@@ -84,9 +86,8 @@ static void expect_balance(void)
         0);
 }
 
-static void test_coalesce_newest_of_a_thousand_stays(void **state)
+CASE(test_coalesce_newest_of_a_thousand_stays)
 {
-    (void)state;
     (void)sql_repeat(t.app, 1000,
         "INSERT INTO outbox(topic, payload, coalesce) VALUES ('t', 'xyz', "
         "'temp')");
@@ -100,9 +101,8 @@ static void test_coalesce_newest_of_a_thousand_stays(void **state)
     expect_balance();
 }
 
-static void test_coalesce_keeps_rows_without_a_matching_value(void **state)
+CASE(test_coalesce_keeps_rows_without_a_matching_value)
 {
-    (void)state;
     put("NULL, NULL, 0, NULL");
     put("NULL, NULL, 0, NULL");
     put("'temp', NULL, 0, NULL");
@@ -111,12 +111,11 @@ static void test_coalesce_keeps_rows_without_a_matching_value(void **state)
     assert_string_equal(books("main", 0), "0|0|0|0|");
 }
 
-static void test_coalesce_only_rows_addressed_alike_are_replaced(void **state)
+CASE(test_coalesce_only_rows_addressed_alike_are_replaced)
 {
     static const char *const others[] = {"'c', 'k', 0, NULL",
         "'c', NULL, 1, NULL", "'c', NULL, 0, NULL", "'c', NULL, 0, 'cloud'"};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(others); i++)
         put(others[i]);
     put("'c', NULL, 0, 'main'");
@@ -133,9 +132,8 @@ static void test_coalesce_only_rows_addressed_alike_are_replaced(void **state)
     expect_balance();
 }
 
-static void test_coalesce_reserved_rows_stay(void **state)
+CASE(test_coalesce_reserved_rows_stay)
 {
-    (void)state;
     put("'c', NULL, 0, NULL");
     put("'c', NULL, 1, NULL");
     sql_run(t.app, "UPDATE outbox_cursor SET sent_hi = 1"
@@ -148,9 +146,8 @@ static void test_coalesce_reserved_rows_stay(void **state)
     expect_balance();
 }
 
-static void test_coalesce_rollback_undoes_it(void **state)
+CASE(test_coalesce_rollback_undoes_it)
 {
-    (void)state;
     put("'c', NULL, 0, NULL");
     sql_run(t.app, "BEGIN IMMEDIATE");
     put("'c', NULL, 0, NULL");
@@ -161,10 +158,8 @@ static void test_coalesce_rollback_undoes_it(void **state)
 }
 
 /* A statement's own conflict clause would override one in the trigger. */
-static void test_coalesce_conflict_clause_of_the_statement_is_harmless(
-    void **state)
+CASE(test_coalesce_conflict_clause_of_the_statement_is_harmless)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         sql_run(t.app, "INSERT OR IGNORE INTO outbox(topic, payload, coalesce)"
                        " VALUES ('t', 'xyz', 'c')");
@@ -175,9 +170,8 @@ static void test_coalesce_conflict_clause_of_the_statement_is_harmless(
     expect_balance();
 }
 
-static void test_coalesce_works_within_a_multi_row_insert(void **state)
+CASE(test_coalesce_works_within_a_multi_row_insert)
 {
-    (void)state;
     sql_run(t.app,
         "INSERT INTO outbox(topic, payload, coalesce)"
         " WITH RECURSIVE n(i) AS"
@@ -189,9 +183,8 @@ static void test_coalesce_works_within_a_multi_row_insert(void **state)
 
 /* ---- the relay's queries ---- */
 
-static void test_coalesce_newer_row_of_the_log_is_found(void **state)
+CASE(test_coalesce_newer_row_of_the_log_is_found)
 {
-    (void)state;
     put("'c', NULL, 0, NULL");
     put("NULL, NULL, 0, NULL");
     assert_int_equal(postbag__coalesce_newer(&store, 1), 0);
@@ -218,11 +211,10 @@ static void hold(int seq, const char *state)
         state, seq);
 }
 
-static void test_coalesce_held_row_and_a_newer_one_find_each_other(void **state)
+CASE(test_coalesce_held_row_and_a_newer_one_find_each_other)
 {
     int64_t seq = 0;
 
-    (void)state;
     sql_run(t.app, "UPDATE outbox_cursor SET sent_hi = 9");
     put("'c', NULL, 0, NULL");
     put("'d', NULL, 0, NULL");
@@ -249,21 +241,7 @@ static void test_coalesce_held_row_and_a_newer_one_find_each_other(void **state)
     assert_int_equal(postbag__coalesce_newer_than_held(&store, 1), 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_coalesce_newest_of_a_thousand_stays),
-        TEST(test_coalesce_keeps_rows_without_a_matching_value),
-        TEST(test_coalesce_only_rows_addressed_alike_are_replaced),
-        TEST(test_coalesce_reserved_rows_stay),
-        TEST(test_coalesce_rollback_undoes_it),
-        TEST(test_coalesce_conflict_clause_of_the_statement_is_harmless),
-        TEST(test_coalesce_works_within_a_multi_row_insert),
-        TEST(test_coalesce_newer_row_of_the_log_is_found),
-        TEST(test_coalesce_held_row_and_a_newer_one_find_each_other),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "sound.h"
 #include "store_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static int set_up(void **state)
 {
     (void)world_open(state);
@@ -70,9 +72,8 @@ static struct postbag_pressure pressure(struct world *w)
 
 /* ---- adding ---- */
 
-static void test_dest_from_now_skips_existing_rows(void **state)
+CASE(test_dest_from_now_skips_existing_rows)
 {
-    struct world *w = *state;
     struct postbag_status s;
 
     put(w, 300, 0);
@@ -94,9 +95,8 @@ static void test_dest_from_now_skips_existing_rows(void **state)
 
 /* The next running total includes rows that the new destination has already
  * settled. */
-static void test_dest_from_now_stays_exact_over_the_next_total(void **state)
+CASE(test_dest_from_now_stays_exact_over_the_next_total)
 {
-    struct world *w = *state;
     struct postbag_status s;
 
     put(w, 100, 0);
@@ -107,10 +107,8 @@ static void test_dest_from_now_stays_exact_over_the_next_total(void **state)
     assert_int_equal(s.pending_bytes, 5000);
 }
 
-static void test_dest_from_now_in_an_empty_log_gets_the_first_row(void **state)
+CASE(test_dest_from_now_in_an_empty_log_gets_the_first_row)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
     put(w, 1, 0);
     assert_int_equal(status(w, "cloud").pending, 1);
@@ -118,10 +116,9 @@ static void test_dest_from_now_in_an_empty_log_gets_the_first_row(void **state)
 
 /* Rows that keep_s retains are already delivered. They are pending again only
  * for a destination that is added "from oldest". */
-static void test_dest_gets_retained_rows_only_from_oldest(void **state)
+CASE(test_dest_gets_retained_rows_only_from_oldest)
 {
     struct limits l = {.max_rows = 57}; /* 50 for bulk */
-    struct world *w = *state;
 
     assert_ok(postbag__limits_set(&w->db, &l));
     put(w, 40, 0);
@@ -151,9 +148,8 @@ static int64_t purge(struct world *w, int64_t keep_ms)
 }
 
 /* Urgent rows may be purged before older bulk ones, which leaves a hole. */
-static void test_dest_from_oldest_counts_what_is_stored(void **state)
+CASE(test_dest_from_oldest_counts_what_is_stored)
 {
-    struct world *w = *state;
     struct postbag_status s;
 
     put(w, 100, 0);
@@ -174,31 +170,26 @@ static void test_dest_from_oldest_counts_what_is_stored(void **state)
     assert_int_equal(status(w, "main").pending, 190);
 }
 
-static void test_dest_from_now_lets_older_rows_be_purged(void **state)
+CASE(test_dest_from_now_lets_older_rows_be_purged)
 {
-    struct world *w = *state;
-
     put(w, 600, 0);
     deliver_all(w);
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
     assert_int_equal(purge(w, 1000), 512);
 }
 
-static void test_dest_added_twice_is_unchanged(void **state)
+CASE(test_dest_added_twice_is_unchanged)
 {
-    struct world *w = *state;
-
     put(w, 3, 0);
     assert_ok(postbag__dest_add(&w->db, "main", POSTBAG_FROM_NOW));
     assert_ok(postbag__dest_add(&w->db, "main", POSTBAG_FROM_OLDEST));
     assert_int_equal(status(w, "main").pending, 3);
 }
 
-static void test_dest_invalid_name_is_refused(void **state)
+CASE(test_dest_invalid_name_is_refused)
 {
     static const char *const bad[] = {"", "a b", "a/b", "a'b", "\xc3\xa4",
         "12345678901234567890123456789012345678901234567890123456789012345"};
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(bad); i++) {
         assert_int_equal(postbag__dest_add(&w->db, bad[i], POSTBAG_FROM_NOW),
@@ -209,11 +200,10 @@ static void test_dest_invalid_name_is_refused(void **state)
     assert_ok(postbag__dest_add(&w->db, "A-z_0.9", POSTBAG_FROM_NOW));
 }
 
-static void test_dest_from_accepts_only_now_and_oldest(void **state)
+CASE(test_dest_from_accepts_only_now_and_oldest)
 {
     enum postbag_from from;
 
-    (void)state;
     assert_ok(postbag__dest_from("now", &from));
     assert_int_equal(from, POSTBAG_FROM_NOW);
     assert_ok(postbag__dest_from("oldest", &from));
@@ -224,10 +214,8 @@ static void test_dest_from_accepts_only_now_and_oldest(void **state)
 
 /* ---- removing ---- */
 
-static void test_dest_removed_leaves_nothing_behind(void **state)
+CASE(test_dest_removed_leaves_nothing_behind)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
     assert_ok(
         postbag__profile_set(&w->db, "cloud", postbag_profile_find("aws")));
@@ -268,10 +256,9 @@ static void test_dest_removed_leaves_nothing_behind(void **state)
     assert_int_equal(postbag__dest_remove(&w->db, "cloud"), POSTBAG_ENOTFOUND);
 }
 
-static void test_dest_removal_frees_space_under_the_limit(void **state)
+CASE(test_dest_removal_frees_space_under_the_limit)
 {
     struct limits l = {.max_rows = 6}; /* 5 for bulk */
-    struct world *w = *state;
 
     assert_ok(postbag__limits_set(&w->db, &l));
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
@@ -283,10 +270,8 @@ static void test_dest_removal_frees_space_under_the_limit(void **state)
     assert_int_equal(status(w, "main").pending, 5);
 }
 
-static void test_dest_removed_and_added_again_starts_over(void **state)
+CASE(test_dest_removed_and_added_again_starts_over)
 {
-    struct world *w = *state;
-
     put(w, 4, 0);
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_OLDEST));
     assert_ok(postbag__dest_remove(&w->db, "main"));
@@ -294,10 +279,8 @@ static void test_dest_removed_and_added_again_starts_over(void **state)
     assert_int_equal(status(w, "main").pending, 4);
 }
 
-static void test_dest_last_destination_cannot_be_removed(void **state)
+CASE(test_dest_last_destination_cannot_be_removed)
 {
-    struct world *w = *state;
-
     assert_int_equal(postbag__dest_remove(&w->db, "main"), POSTBAG_ESTATE);
     assert_has(w->db.fault.text, "last destination");
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
@@ -307,10 +290,8 @@ static void test_dest_last_destination_cannot_be_removed(void **state)
     assert_int_equal(status(w, "cloud").pending, 1);
 }
 
-static void test_dest_failed_add_or_remove_changes_nothing(void **state)
+CASE(test_dest_failed_add_or_remove_changes_nothing)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "CREATE TRIGGER a BEFORE INSERT ON outbox_cursor BEGIN"
                       " SELECT RAISE(ABORT, 'no'); END;"
                       "CREATE TRIGGER b BEFORE DELETE ON outbox_held BEGIN"
@@ -336,22 +317,5 @@ static void test_dest_failed_add_or_remove_changes_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_dest_from_now_skips_existing_rows),
-        TEST_IN(test_dest_from_now_stays_exact_over_the_next_total),
-        TEST_IN(test_dest_from_now_in_an_empty_log_gets_the_first_row),
-        TEST_IN(test_dest_gets_retained_rows_only_from_oldest),
-        TEST_IN(test_dest_from_oldest_counts_what_is_stored),
-        TEST_IN(test_dest_from_now_lets_older_rows_be_purged),
-        TEST_IN(test_dest_added_twice_is_unchanged),
-        TEST_IN(test_dest_invalid_name_is_refused),
-        TEST_IN(test_dest_from_accepts_only_now_and_oldest),
-        TEST_IN(test_dest_removed_leaves_nothing_behind),
-        TEST_IN(test_dest_removal_frees_space_under_the_limit),
-        TEST_IN(test_dest_removed_and_added_again_starts_over),
-        TEST_IN(test_dest_last_destination_cannot_be_removed),
-        TEST_IN(test_dest_failed_add_or_remove_changes_nothing),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "schema/schema.h"
 #include "store_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static struct gauge gauge;
 
 static int set_up(void **state)
@@ -49,10 +51,8 @@ static void settle(struct world *w, const char *dest, int lane, int upto)
         upto, dest, lane);
 }
 
-static void test_gauge_reports_the_oldest_row_of_all_lanes(void **state)
+CASE(test_gauge_reports_the_oldest_row_of_all_lanes)
 {
-    struct world *w = *state;
-
     assert_int_equal(oldest_s(w), 0);
     put(w, 90, 0, ""); /* 1 */
     put(w, 80, 3, ""); /* 2 */
@@ -69,10 +69,8 @@ static void test_gauge_reports_the_oldest_row_of_all_lanes(void **state)
     assert_int_equal(oldest_s(w), 0);
 }
 
-static void test_gauge_slowest_destination_counts(void **state)
+CASE(test_gauge_slowest_destination_counts)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__schema_add_dest(&w->db, "cloud"));
     put(w, 90, 0, "main"); /* 1 */
     put(w, 80, 0, "");     /* 2 */
@@ -83,9 +81,8 @@ static void test_gauge_slowest_destination_counts(void **state)
     assert_int_equal(oldest_s(w), 70);
 }
 
-static void test_gauge_age_goes_by_the_time_since_boot(void **state)
+CASE(test_gauge_age_goes_by_the_time_since_boot)
 {
-    struct world *w = *state;
     long long mono_ms = (long long)(w->sim.mono_us / 1000);
 
     sql_run(w->t.app,
@@ -100,10 +97,8 @@ static void test_gauge_age_goes_by_the_time_since_boot(void **state)
 
 /* The search stops after 1000 rows of other lanes, so that it never scans the
  * whole backlog. */
-static void test_gauge_scans_at_most_1000_rows_per_lane(void **state)
+CASE(test_gauge_scans_at_most_1000_rows_per_lane)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "INSERT INTO outbox(topic, payload, priority)"
                       " WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL"
                       "  SELECT i + 1 FROM n WHERE i < 1000)"
@@ -117,12 +112,5 @@ static void test_gauge_scans_at_most_1000_rows_per_lane(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_gauge_reports_the_oldest_row_of_all_lanes),
-        TEST_IN(test_gauge_slowest_destination_counts),
-        TEST_IN(test_gauge_age_goes_by_the_time_since_boot),
-        TEST_IN(test_gauge_scans_at_most_1000_rows_per_lane),
-    };
-
-    return cmocka_run_group_tests_name("gauge", tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "held_shelf.h"
 #include "last_plan.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+
 static const uint8_t other_boot[16] = {2};
 
 /* Returns the seqs of the due rows, ordered by due time. */
@@ -26,10 +28,8 @@ static const char *due_at(struct shelf *s, const struct due *now)
     return out;
 }
 
-static void test_held_copy_outlives_the_log(void **state)
+CASE(test_held_copy_outlives_the_log)
 {
-    struct shelf *s = *state;
-
     hold(s, 1, "retry", 500);
     sql_run(s->t.app, "DELETE FROM outbox WHERE seq = 1");
     assert_int_equal(postbag__held_fetch(&s->h, 1, &s->arena, &s->row), 1);
@@ -41,10 +41,8 @@ static void test_held_copy_outlives_the_log(void **state)
     assert_int_equal(postbag__held_fetch(&s->h, 9, &s->arena, &s->row), 0);
 }
 
-static void test_held_twice_is_held_once(void **state)
+CASE(test_held_twice_is_held_once)
 {
-    struct shelf *s = *state;
-
     hold(s, 1, "retry", 500);
     hold(s, 1, "dead", 0);
     assert_string_equal(states(s), "1|retry|1");
@@ -52,9 +50,8 @@ static void test_held_twice_is_held_once(void **state)
     assert_int_equal(postbag__held_exists(&s->h, 2), 0);
 }
 
-static void test_held_stats_count_live_and_dead_rows(void **state)
+CASE(test_held_stats_count_live_and_dead_rows)
 {
-    struct shelf *s = *state;
     struct held_stats stats;
 
     assert_ok(postbag__held_stats(&s->h, &stats));
@@ -76,10 +73,8 @@ static int before(struct shelf *s, int64_t seq)
     return postbag__held_before(&s->h, seq, 2);
 }
 
-static void test_held_key_holds_back_later_rows_of_its_lane_only(void **state)
+CASE(test_held_key_holds_back_later_rows_of_its_lane_only)
 {
-    struct shelf *s = *state;
-
     hold(s, 2, "retry", 500);
     assert_int_equal(before(s, 6), 1);
     assert_int_equal(before(s, 1), 0); /* older */
@@ -90,10 +85,8 @@ static void test_held_key_holds_back_later_rows_of_its_lane_only(void **state)
     assert_int_equal(before(s, 6), 0); /* dead */
 }
 
-static void test_held_older_rows_are_counted_up_to_a_bound(void **state)
+CASE(test_held_older_rows_are_counted_up_to_a_bound)
 {
-    struct shelf *s = *state;
-
     sql_run(s->t.app,
         "INSERT INTO outbox(topic, payload, key) VALUES ('7', 'p7', 'a')");
     hold(s, 1, "retry", 500);
@@ -104,9 +97,8 @@ static void test_held_older_rows_are_counted_up_to_a_bound(void **state)
     assert_int_equal(before(s, 7), 2);
 }
 
-static void test_held_rows_come_due_by_boot_and_time(void **state)
+CASE(test_held_rows_come_due_by_boot_and_time)
 {
-    struct shelf *s = *state;
     struct due now = at(500);
     const struct due rebooted = {.boot = other_boot, .ms = 1};
 
@@ -120,9 +112,8 @@ static void test_held_rows_come_due_by_boot_and_time(void **state)
     assert_string_equal(due_at(s, &rebooted), "5 1 3");
 }
 
-static void test_held_next_due_is_the_earliest(void **state)
+CASE(test_held_next_due_is_the_earliest)
 {
-    struct shelf *s = *state;
     struct due now = at(100);
     const struct due rebooted = {.boot = other_boot, .ms = 1};
     int64_t ms;
@@ -138,9 +129,8 @@ static void test_held_next_due_is_the_earliest(void **state)
     assert_int_equal(ms, 0); /* now */
 }
 
-static void test_held_due_time_too_far_ahead_counts_as_due(void **state)
+CASE(test_held_due_time_too_far_ahead_counts_as_due)
 {
-    struct shelf *s = *state;
     struct due now = at(100);
     int64_t ms;
 
@@ -163,9 +153,8 @@ static void assert_seeks_due_times(const char *plan)
     assert_null(strstr(plan, "(dest=? AND priority=?)"));
 }
 
-static void test_held_queries_for_due_rows_use_index_seeks(void **state)
+CASE(test_held_queries_for_due_rows_use_index_seeks)
 {
-    struct shelf *s = *state;
     const struct due now = at(100);
     int64_t ms;
 
@@ -177,10 +166,8 @@ static void test_held_queries_for_due_rows_use_index_seeks(void **state)
     assert_null(strstr(last_plan(&s->db), "TEMP B-TREE"));
 }
 
-static void test_held_reschedule_counts_an_attempt_and_sets_the_time(
-    void **state)
+CASE(test_held_reschedule_counts_an_attempt_and_sets_the_time)
 {
-    struct shelf *s = *state;
     const struct due now = at(600);
     const struct due later = at(900);
     int64_t ms;
@@ -212,7 +199,7 @@ static int drop(struct shelf *s, int64_t seq)
     return postbag__held_remove(&s->h, seq, "ttl", 88);
 }
 
-static void test_held_finished_row_makes_the_next_of_its_key_due(void **state)
+CASE(test_held_finished_row_makes_the_next_of_its_key_due)
 {
     static const struct {
         int (*end)(struct shelf *s, int64_t seq);
@@ -222,7 +209,6 @@ static void test_held_finished_row_makes_the_next_of_its_key_due(void **state)
         {deliver, "2|retry|1 6|behind|1"},
         {drop, "2|retry|1 6|behind|1"},
     };
-    struct shelf *s = *state;
     const struct due now = at(1);
 
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -237,10 +223,9 @@ static void test_held_finished_row_makes_the_next_of_its_key_due(void **state)
 }
 
 /* Row 2 waits behind row 1, so dropping any other row does not release it. */
-static void test_held_dropping_an_unrelated_row_releases_no_row(void **state)
+CASE(test_held_dropping_an_unrelated_row_releases_no_row)
 {
     static const int64_t others[] = {3, 4, 5, 6, 9};
-    struct shelf *s = *state;
 
     for (size_t i = 0; i < COUNT(others); i++) {
         sql_run(s->t.app, "DELETE FROM outbox_held");
@@ -252,9 +237,8 @@ static void test_held_dropping_an_unrelated_row_releases_no_row(void **state)
     }
 }
 
-static void test_held_deliver_removes_and_counts_once(void **state)
+CASE(test_held_deliver_removes_and_counts_once)
 {
-    struct shelf *s = *state;
     static const char counted[] =
         "SELECT delivered FROM outbox_cursor WHERE lane = 1";
 
@@ -266,10 +250,8 @@ static void test_held_deliver_removes_and_counts_once(void **state)
     assert_int_equal(sql_get(s->t.app, counted), 1);
 }
 
-static void test_held_drop_removes_counts_and_records_once(void **state)
+CASE(test_held_drop_removes_counts_and_records_once)
 {
-    struct shelf *s = *state;
-
     hold(s, 4, "dead", 0);
     for (int i = 0; i < 2; i++) {
         assert_ok(postbag__held_remove(&s->h, 4, "ttl", 90 + i));
@@ -283,9 +265,8 @@ static void test_held_drop_removes_counts_and_records_once(void **state)
     }
 }
 
-static void test_held_rows_of_other_destinations_are_not_seen(void **state)
+CASE(test_held_rows_of_other_destinations_are_not_seen)
 {
-    struct shelf *s = *state;
     struct dest cloud;
     struct held_stats stats;
     const struct due now = at(900);
@@ -301,23 +282,5 @@ static void test_held_rows_of_other_destinations_are_not_seen(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_held_copy_outlives_the_log),
-        TEST_IN(test_held_twice_is_held_once),
-        TEST_IN(test_held_stats_count_live_and_dead_rows),
-        TEST_IN(test_held_key_holds_back_later_rows_of_its_lane_only),
-        TEST_IN(test_held_older_rows_are_counted_up_to_a_bound),
-        TEST_IN(test_held_rows_come_due_by_boot_and_time),
-        TEST_IN(test_held_due_time_too_far_ahead_counts_as_due),
-        TEST_IN(test_held_queries_for_due_rows_use_index_seeks),
-        TEST_IN(test_held_next_due_is_the_earliest),
-        TEST_IN(test_held_reschedule_counts_an_attempt_and_sets_the_time),
-        TEST_IN(test_held_finished_row_makes_the_next_of_its_key_due),
-        TEST_IN(test_held_dropping_an_unrelated_row_releases_no_row),
-        TEST_IN(test_held_deliver_removes_and_counts_once),
-        TEST_IN(test_held_drop_removes_counts_and_records_once),
-        TEST_IN(test_held_rows_of_other_destinations_are_not_seen),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,10 +2,10 @@
 /* Tests dead rows: the stored reason, and how many are kept. */
 #include "held_shelf.h"
 
-static void test_held_dead_row_records_time_and_reason(void **state)
-{
-    struct shelf *s = *state;
+#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
 
+CASE(test_held_dead_row_records_time_and_reason)
+{
     hold(s, 1, "retry", 500);
     hold(s, 3, "dead", 0);
     assert_ok(postbag__held_bury(&s->h, 1, "no", 88, NULL));
@@ -26,7 +26,7 @@ static void hold_dead(struct shelf *s)
     hold(s, 6, "retry", 0);
 }
 
-static void test_held_dead_oldest_rows_over_the_limit_are_dropped(void **state)
+CASE(test_held_dead_oldest_rows_over_the_limit_are_dropped)
 {
     static const struct {
         uint32_t rows, bytes;
@@ -39,7 +39,6 @@ static void test_held_dead_oldest_rows_over_the_limit_are_dropped(void **state)
         {2, 99, 2, "3 5", "1|2|2|6|dead_overflow|90"},
         {1, 99, 3, "5", "1|3|3|9|dead_overflow|90"},
     };
-    struct shelf *s = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         hold_dead(s);
@@ -59,10 +58,8 @@ static void test_held_dead_oldest_rows_over_the_limit_are_dropped(void **state)
         sql_get(s->t.app, "SELECT sum(dropped) FROM outbox_cursor"), 7);
 }
 
-static void test_held_dead_row_ahead_of_the_cursor_is_kept(void **state)
+CASE(test_held_dead_row_ahead_of_the_cursor_is_kept)
 {
-    struct shelf *s = *state;
-
     hold_dead(s);
     sql_run(s->t.app, "UPDATE outbox_cursor SET acked = 1");
     assert_int_equal(postbag__held_trim_dead(&s->h, 1, 99, 90), 1);
@@ -70,10 +67,8 @@ static void test_held_dead_row_ahead_of_the_cursor_is_kept(void **state)
 }
 
 /* A transaction drops at most 256 rows, even after the limit was lowered. */
-static void test_held_dead_are_dropped_in_short_transactions(void **state)
+CASE(test_held_dead_are_dropped_in_short_transactions)
 {
-    struct shelf *s = *state;
-
     sql_run(s->t.app,
         "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS (VALUES(1)"
         " UNION ALL SELECT i + 1 FROM n WHERE i < 394) SELECT 't', '' FROM n");
@@ -87,14 +82,13 @@ static void test_held_dead_are_dropped_in_short_transactions(void **state)
 }
 
 /* Every function that stores an error text truncates and sanitizes it. */
-static void test_held_error_is_short_and_printable(void **state)
+CASE(test_held_error_is_short_and_printable)
 {
     static const char is_sound[] =
         "SELECT count(*) FROM outbox_held WHERE error = 'no: ?[31m?? \"it''s\" "
         "'"
         " || printf('%%.*c', 181, 'x') AND length(CAST(error AS BLOB)) = 200";
     static const char start[] = "no: \x1b[31m\n\xff \"it's\" ";
-    struct shelf *s = *state;
     char *hostile = malloc(65536);
     const struct due due = at(1);
 
@@ -123,13 +117,5 @@ static void test_held_error_is_short_and_printable(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_held_dead_row_records_time_and_reason),
-        TEST_IN(test_held_dead_oldest_rows_over_the_limit_are_dropped),
-        TEST_IN(test_held_dead_row_ahead_of_the_cursor_is_kept),
-        TEST_IN(test_held_dead_are_dropped_in_short_transactions),
-        TEST_IN(test_held_error_is_short_and_printable),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+
 struct shelf {
     struct tempdb t;
     struct db db;
@@ -55,10 +57,8 @@ static const char *late(struct shelf *s)
     return sql_text(s->t.app, "SELECT * FROM outbox_late");
 }
 
-static void test_late_records_time_and_attempts_of_a_held_row(void **state)
+CASE(test_late_records_time_and_attempts_of_a_held_row)
 {
-    struct shelf *s = *state;
-
     hold(s, 1);
     assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
     assert_string_equal(late(s), "main|1|1|70|4");
@@ -67,10 +67,8 @@ static void test_late_records_time_and_attempts_of_a_held_row(void **state)
         "1|70|4 2|50|1 3|NULL|1");
 }
 
-static void test_late_omits_dead_and_dropped_rows(void **state)
+CASE(test_late_omits_dead_and_dropped_rows)
 {
-    struct shelf *s = *state;
-
     hold(s, 1);
     hold(s, 2);
     assert_ok(postbag__held_bury(&s->h, 1, "no", 70, NULL));
@@ -79,29 +77,23 @@ static void test_late_omits_dead_and_dropped_rows(void **state)
 }
 
 /* Without keep_s no delivery times are kept, so nothing is written. */
-static void test_late_is_empty_where_no_times_are_kept(void **state)
+CASE(test_late_is_empty_where_no_times_are_kept)
 {
-    struct shelf *s = *state;
-
     hold(s, 3);
     assert_ok(postbag__held_remove(&s->h, 3, NULL, 70));
     assert_string_equal(late(s), "");
 }
 
-static void test_late_is_empty_where_the_row_is_purged(void **state)
+CASE(test_late_is_empty_where_the_row_is_purged)
 {
-    struct shelf *s = *state;
-
     hold(s, 1);
     sql_run(s->t.app, "DELETE FROM outbox WHERE seq = 1");
     assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
     assert_string_equal(late(s), "");
 }
 
-static void test_late_keeps_the_first_delivery_after_a_replay(void **state)
+CASE(test_late_keeps_the_first_delivery_after_a_replay)
 {
-    struct shelf *s = *state;
-
     hold(s, 1);
     assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
     hold(s, 1);
@@ -112,17 +104,7 @@ static void test_late_keeps_the_first_delivery_after_a_replay(void **state)
     assert_string_equal(late(s), "main|1|1|70|4");
 }
 
-#define TEST_IN(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_late_records_time_and_attempts_of_a_held_row),
-        TEST_IN(test_late_omits_dead_and_dropped_rows),
-        TEST_IN(test_late_is_empty_where_no_times_are_kept),
-        TEST_IN(test_late_is_empty_where_the_row_is_purged),
-        TEST_IN(test_late_keeps_the_first_delivery_after_a_replay),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -12,6 +12,8 @@
 #include "seed.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct lane *l, name)
+
 enum { SIZE = 7 }; /* not a power of two */
 
 static int set_up(void **state)
@@ -36,10 +38,8 @@ static void settle(struct lane *l, int64_t seq)
     postbag__lane_settle(l, postbag__lane_find(l, seq), OUTCOME_DELIVERED);
 }
 
-static void test_lane_starts_at_the_saved_cursor(void **state)
+CASE(test_lane_starts_at_the_saved_cursor)
 {
-    const struct lane *l = *state;
-
     assert_int_equal(l->acked, 100);
     assert_int_equal(l->saved, 100);
     assert_int_equal(l->scanned, 100);
@@ -47,10 +47,8 @@ static void test_lane_starts_at_the_saved_cursor(void **state)
     assert_int_equal(l->count, 0);
 }
 
-static void test_lane_cursor_waits_for_the_oldest_unsettled_row(void **state)
+CASE(test_lane_cursor_waits_for_the_oldest_unsettled_row)
 {
-    struct lane *l = *state;
-
     for (int64_t seq = 101; seq <= 103; seq++)
         (void)postbag__lane_push(l, seq, 10, 0);
     settle(l, 103);
@@ -61,10 +59,8 @@ static void test_lane_cursor_waits_for_the_oldest_unsettled_row(void **state)
     assert_int_equal(l->count, 0);
 }
 
-static void test_lane_cursor_skips_other_lanes_rows_when_empty(void **state)
+CASE(test_lane_cursor_skips_other_lanes_rows_when_empty)
 {
-    struct lane *l = *state;
-
     postbag__lane_scanned_to(l, 150);
     assert_int_equal(l->acked, 150);
     (void)postbag__lane_push(l, 151, 10, 0);
@@ -74,21 +70,18 @@ static void test_lane_cursor_skips_other_lanes_rows_when_empty(void **state)
     assert_int_equal(l->acked, 180);
 }
 
-static void test_lane_scan_never_goes_back(void **state)
+CASE(test_lane_scan_never_goes_back)
 {
-    struct lane *l = *state;
-
     postbag__lane_scanned_to(l, 150);
     postbag__lane_scanned_to(l, 140);
     assert_int_equal(l->scanned, 150);
     assert_int_equal(l->acked, 150);
 }
 
-static void test_lane_gain_counts_each_outcome(void **state)
+CASE(test_lane_gain_counts_each_outcome)
 {
     static const enum outcome outcomes[] = {
         OUTCOME_DELIVERED, OUTCOME_PASSED, OUTCOME_HELD, OUTCOME_DELIVERED};
-    struct lane *l = *state;
 
     for (size_t i = 0; i < COUNT(outcomes); i++)
         postbag__lane_settle(
@@ -101,10 +94,9 @@ static void test_lane_gain_counts_each_outcome(void **state)
 
 /* Each run of replaced rows gets its own range. When the ranges are used up,
  * the last one takes all further rows. */
-static void test_lane_gain_keeps_ranges_of_replaced_rows_separate(void **state)
+CASE(test_lane_gain_keeps_ranges_of_replaced_rows_separate)
 {
     enum { LAST = POSTBAG__LANE_RANGES - 1 };
-    struct lane *l = *state;
     const struct lost *ranges = l->gain.replaced;
 
     for (int64_t seq = 101; seq <= 100 + 3 * (LAST + 4); seq++)
@@ -122,20 +114,16 @@ static void test_lane_gain_keeps_ranges_of_replaced_rows_separate(void **state)
     assert_int_equal(l->gain.dropped, 2 * (LAST + 4));
 }
 
-static void test_lane_gain_counts_only_rows_that_the_cursor_passed(void **state)
+CASE(test_lane_gain_counts_only_rows_that_the_cursor_passed)
 {
-    struct lane *l = *state;
-
     (void)postbag__lane_push(l, 101, 10, 0);
     (void)postbag__lane_push(l, 102, 10, 0);
     settle(l, 102);
     assert_int_equal(l->gain.rows, 0);
 }
 
-static void test_lane_release_makes_only_in_flight_rows_ready(void **state)
+CASE(test_lane_release_makes_only_in_flight_rows_ready)
 {
-    struct lane *l = *state;
-
     for (int64_t seq = 101; seq <= 103; seq++)
         postbag__lane_push(l, seq, 10, 0)->state = ENTRY_FLYING;
     (void)postbag__lane_push(l, 104, 10, 0);
@@ -147,10 +135,8 @@ static void test_lane_release_makes_only_in_flight_rows_ready(void **state)
     assert_int_equal(postbag__lane_find(l, 104)->state, ENTRY_READY);
 }
 
-static void test_lane_restart_forgets_rows_and_gain(void **state)
+CASE(test_lane_restart_forgets_rows_and_gain)
 {
-    struct lane *l = *state;
-
     (void)postbag__lane_push(l, 101, 10, 0);
     settle(l, 101);
     (void)postbag__lane_push(l, 102, 10, 0);
@@ -161,11 +147,10 @@ static void test_lane_restart_forgets_rows_and_gain(void **state)
     assert_null(postbag__lane_find(l, 102));
 }
 
-static void test_lane_init_reports_out_of_memory(void **state)
+CASE_WITH(set_up, tear_down, test_lane_init_reports_out_of_memory)
 {
     struct lane l;
 
-    (void)state;
     mem_is_out = 1;
     assert_int_equal(postbag__lane_init(&l, SIZE), POSTBAG_ENOMEM);
     postbag__lane_free(&l);
@@ -311,10 +296,9 @@ static void operate(struct lane *l, struct model *m)
     }
 }
 
-static void test_lane_matches_an_array_model_in_random_operations(void **state)
+CASE(test_lane_matches_an_array_model_in_random_operations)
 {
     static struct model m;
-    struct lane *l = *state;
 
     random_state = test_seed();
     for (int round = 0; round < SIZED(10, 100); round++) {
@@ -329,10 +313,8 @@ static void test_lane_matches_an_array_model_in_random_operations(void **state)
     }
 }
 
-static void test_lane_head_is_overtaken_by_a_later_delivery(void **state)
+CASE(test_lane_head_is_overtaken_by_a_later_delivery)
 {
-    struct lane *l = *state;
-
     postbag__lane_restart(l, 0, 0);
     assert_null(postbag__lane_overtaken(l));
     for (int64_t seq = 1; seq <= 3; seq++)
@@ -346,11 +328,8 @@ static void test_lane_head_is_overtaken_by_a_later_delivery(void **state)
     assert_null(postbag__lane_overtaken(l));
 }
 
-static void test_lane_has_follower_finds_later_unsettled_rows_of_a_key(
-    void **state)
+CASE(test_lane_has_follower_finds_later_unsettled_rows_of_a_key)
 {
-    struct lane *l = *state;
-
     postbag__lane_restart(l, 0, 0);
     for (int64_t seq = 1; seq <= 5; seq++)
         (void)postbag__lane_push(l, seq, 1, seq == 3 || seq == 5 ? 0 : 7);
@@ -363,11 +342,8 @@ static void test_lane_has_follower_finds_later_unsettled_rows_of_a_key(
         postbag__lane_has_follower(l, postbag__lane_find(l, 2)), 0);
 }
 
-static void test_lane_has_older_finds_older_unsettled_rows_of_a_key(
-    void **state)
+CASE(test_lane_has_older_finds_older_unsettled_rows_of_a_key)
 {
-    struct lane *l = *state;
-
     postbag__lane_restart(l, 100, 0);
     (void)postbag__lane_push(l, 101, 10, 5);
     (void)postbag__lane_push(l, 102, 10, 7);
@@ -380,11 +356,8 @@ static void test_lane_has_older_finds_older_unsettled_rows_of_a_key(
 }
 
 /* A range in outbox_lost has only one reason. */
-static void test_lane_damaged_and_expired_rows_need_separate_ranges(
-    void **state)
+CASE(test_lane_damaged_and_expired_rows_need_separate_ranges)
 {
-    struct lane *l = *state;
-
     for (int64_t seq = 101; seq <= 103; seq++)
         (void)postbag__lane_push(l, seq, 10, 0);
     assert_int_equal(
@@ -404,23 +377,5 @@ static void test_lane_damaged_and_expired_rows_need_separate_ranges(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_lane_starts_at_the_saved_cursor),
-        TEST_IN(test_lane_damaged_and_expired_rows_need_separate_ranges),
-        TEST_IN(test_lane_cursor_waits_for_the_oldest_unsettled_row),
-        TEST_IN(test_lane_cursor_skips_other_lanes_rows_when_empty),
-        TEST_IN(test_lane_head_is_overtaken_by_a_later_delivery),
-        TEST_IN(test_lane_has_follower_finds_later_unsettled_rows_of_a_key),
-        TEST_IN(test_lane_has_older_finds_older_unsettled_rows_of_a_key),
-        TEST_IN(test_lane_scan_never_goes_back),
-        TEST_IN(test_lane_gain_counts_each_outcome),
-        TEST_IN(test_lane_gain_keeps_ranges_of_replaced_rows_separate),
-        TEST_IN(test_lane_gain_counts_only_rows_that_the_cursor_passed),
-        TEST_IN(test_lane_release_makes_only_in_flight_rows_ready),
-        TEST_IN(test_lane_restart_forgets_rows_and_gain),
-        TEST_IN(test_lane_init_reports_out_of_memory),
-        TEST_IN(test_lane_matches_an_array_model_in_random_operations),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

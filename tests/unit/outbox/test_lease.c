@@ -9,6 +9,8 @@
 
 #include "lease_probes.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct pair *p, name)
+
 struct pair {
     struct world w;
     struct relay a, b;
@@ -69,10 +71,8 @@ static void assert_replacement_noticed(const struct relay *r)
 
 /* ---- acquiring ---- */
 
-static void test_first_relay_acquires_at_once(void **state)
+CASE(test_first_relay_acquires_at_once)
 {
-    struct pair *p = *state;
-
     assert_int_equal(stored_epoch(&p->w), 1);
     assert_string_equal(
         sql_text(p->w.t.app,
@@ -83,10 +83,8 @@ static void test_first_relay_acquires_at_once(void **state)
     assert_false(is_locked(&p->w, LEASE_STANDBY));
 }
 
-static void test_second_relay_stands_by_and_logs_it_once(void **state)
+CASE(test_second_relay_stands_by_and_logs_it_once)
 {
-    struct pair *p = *state;
-
     run_both(p, 5000);
     assert_int_equal(times_acquired(&p->b), 0);
     assert_int_equal(p->b.out->connects, 0);
@@ -96,10 +94,8 @@ static void test_second_relay_stands_by_and_logs_it_once(void **state)
     assert_true(is_locked(&p->w, LEASE_STANDBY));
 }
 
-static void test_dead_owner_is_replaced_at_the_next_check(void **state)
+CASE(test_dead_owner_is_replaced_at_the_next_check)
 {
-    struct pair *p = *state;
-
     run_both(p, 2000);
     relay_kill(&p->a);
     run_alone(&p->b, NEXT_CHECK_MS);
@@ -116,11 +112,8 @@ static void store_lease_of_another_boot(struct pair *p)
 }
 
 /* No process survives a reboot, whatever its deadline says. */
-static void test_owner_of_another_boot_is_replaced_without_lock_files(
-    void **state)
+CASE(test_owner_of_another_boot_is_replaced_without_lock_files)
 {
-    struct pair *p = *state;
-
     relay_kill(&p->a);
     store_lease_of_another_boot(p);
     p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
@@ -131,10 +124,8 @@ static void test_owner_of_another_boot_is_replaced_without_lock_files(
 
 /* The holder of the lock is about to take over.  If b did too, both would send
  * until the earlier owner's next write. */
-static void test_lease_of_another_boot_is_left_to_the_lock_holder(void **state)
+CASE(test_lease_of_another_boot_is_left_to_the_lock_holder)
 {
-    struct pair *p = *state;
-
     store_lease_of_another_boot(p);
     run_alone(&p->b, 2000);
     assert_int_equal(times_acquired(&p->b), 0);
@@ -143,11 +134,8 @@ static void test_lease_of_another_boot_is_left_to_the_lock_holder(void **state)
     assert_true(is_owner(&p->b));
 }
 
-static void test_hung_owner_is_replaced_after_messages_waited_a_lease(
-    void **state)
+CASE(test_hung_owner_is_replaced_after_messages_waited_a_lease)
 {
-    struct pair *p = *state;
-
     run_both(p, 1000);
     relay_put(&p->a, "t", 1);
     run_alone(&p->b, LEASE_MS - 1000);
@@ -158,10 +146,8 @@ static void test_hung_owner_is_replaced_after_messages_waited_a_lease(
 }
 
 /* A writer settles the rows that it replaces.  That is not the owner's work. */
-static void test_hung_owner_is_replaced_while_a_writer_coalesces(void **state)
+CASE(test_hung_owner_is_replaced_while_a_writer_coalesces)
 {
-    struct pair *p = *state;
-
     run_both(p, 1000);
     for (int at = 0; at < 2 * LEASE_MS; at += 1000) {
         sql_run(p->w.t.app, "INSERT INTO outbox(topic, payload, coalesce)"
@@ -171,29 +157,23 @@ static void test_hung_owner_is_replaced_while_a_writer_coalesces(void **state)
     assert_true(is_owner(&p->b));
 }
 
-static void test_idle_owner_is_not_replaced(void **state)
+CASE(test_idle_owner_is_not_replaced)
 {
-    struct pair *p = *state;
-
     run_both(p, 1000);
     run_alone(&p->b, (int64_t)10 * LEASE_MS);
     assert_int_equal(times_acquired(&p->b), 0);
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-static void test_deadline_beyond_one_lease_counts_as_expired(void **state)
+CASE(test_deadline_beyond_one_lease_counts_as_expired)
 {
-    struct pair *p = *state;
-
     relay_put(&p->a, "t", 1);
     sql_run(p->w.t.app, "UPDATE outbox_dest SET lease_until = 1 << 50");
     replace_hung_owner(p);
 }
 
-static void test_only_one_of_two_standbys_takes_over(void **state)
+CASE(test_only_one_of_two_standbys_takes_over)
 {
-    struct pair *p = *state;
-
     relay_kill(&p->a);
     start_relay(&p->a, &p->w);
     run_both(p, 3000);
@@ -201,11 +181,8 @@ static void test_only_one_of_two_standbys_takes_over(void **state)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-static void test_takeover_follows_soon_after_the_write_lock_is_free(
-    void **state)
+CASE(test_takeover_follows_soon_after_the_write_lock_is_free)
 {
-    struct pair *p = *state;
-
     run_both(p, 2000);
     relay_kill(&p->a);
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
@@ -238,26 +215,20 @@ static void race_with_takeover(struct pair *p, void (*change)(void *db))
     assert_false(is_locked(&p->w, LEASE_SECOND));
 }
 
-static void test_takeover_yields_to_a_faster_takeover(void **state)
+CASE(test_takeover_yields_to_a_faster_takeover)
 {
-    struct pair *p = *state;
-
     race_with_takeover(p, raise_epoch);
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-static void test_takeover_yields_to_a_renewal(void **state)
+CASE(test_takeover_yields_to_a_renewal)
 {
-    struct pair *p = *state;
-
     race_with_takeover(p, extend_deadline);
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-static void test_standby_waits_while_lock_files_fail(void **state)
+CASE(test_standby_waits_while_lock_files_fail)
 {
-    struct pair *p = *state;
-
     relay_kill(&p->a);
     p->w.sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
     run_alone(&p->b, 3000);
@@ -268,10 +239,8 @@ static void test_standby_waits_while_lock_files_fail(void **state)
     assert_true(is_owner(&p->b));
 }
 
-static void test_removed_destination_is_an_error(void **state)
+CASE(test_removed_destination_is_an_error)
 {
-    struct pair *p = *state;
-
     relay_kill(&p->a);
     sql_run(p->w.t.app, "DELETE FROM outbox_dest");
     run_alone(&p->b, NEXT_CHECK_MS);
@@ -281,10 +250,8 @@ static void test_removed_destination_is_an_error(void **state)
 
 /* ---- a replaced owner ---- */
 
-static void test_replaced_owner_saves_nothing_and_stands_by(void **state)
+CASE(test_replaced_owner_saves_nothing_and_stands_by)
 {
-    struct pair *p = *state;
-
     p->a.out->auto_settle = 1;
     relay_put(&p->a, "t", 3);
     relay_run_ms(&p->a, 10); /* acknowledged, but not yet saved */
@@ -301,10 +268,8 @@ static void test_replaced_owner_saves_nothing_and_stands_by(void **state)
 
 /* Reserved rows are sent without a transaction, so only the check after the
  * deadline can stop them. */
-static void test_replaced_owner_sends_no_reserved_rows(void **state)
+CASE(test_replaced_owner_sends_no_reserved_rows)
 {
-    struct pair *p = *state;
-
     p->a.out->auto_settle = 1;
     relay_put(&p->a, "s", 1);
     relay_run_ms(&p->a, 3000);
@@ -318,10 +283,8 @@ static void test_replaced_owner_sends_no_reserved_rows(void **state)
     assert_replacement_noticed(&p->a);
 }
 
-static void test_replaced_owner_can_take_over_again(void **state)
+CASE(test_replaced_owner_can_take_over_again)
 {
-    struct pair *p = *state;
-
     relay_put(&p->a, "t", 1);
     replace_hung_owner(p);
     run_both(p, 2000);
@@ -334,11 +297,8 @@ static void test_replaced_owner_can_take_over_again(void **state)
     assert_int_equal(saved_cursor(p), 1);
 }
 
-static void test_idle_new_owner_locks_the_first_file_once_it_is_free(
-    void **state)
+CASE(test_idle_new_owner_locks_the_first_file_once_it_is_free)
 {
-    struct pair *p = *state;
-
     p->b.out->auto_settle = 1;
     relay_put(&p->a, "t", 1);
     replace_hung_owner(p);
@@ -355,10 +315,8 @@ static void test_idle_new_owner_locks_the_first_file_once_it_is_free(
 
 /* ---- renewal ---- */
 
-static void test_owner_renews_while_messages_wait_beside_a_standby(void **state)
+CASE(test_owner_renews_while_messages_wait_beside_a_standby)
 {
-    struct pair *p = *state;
-
     relay_put(&p->a, "t", 1);
     run_both(p, (int64_t)4 * LEASE_MS);
     assert_int_equal(times_acquired(&p->b), 0);
@@ -367,9 +325,8 @@ static void test_owner_renews_while_messages_wait_beside_a_standby(void **state)
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-static void test_owner_without_a_standby_writes_nothing(void **state)
+CASE(test_owner_without_a_standby_writes_nothing)
 {
-    struct pair *p = *state;
     int64_t version;
 
     relay_kill(&p->b);
@@ -392,9 +349,8 @@ static void assert_nothing_held(struct pair *p)
     assert_int_equal(p->w.sim.open_gates, 0);
 }
 
-static void test_transaction_holds_the_gate_until_it_ends(void **state)
+CASE(test_transaction_holds_the_gate_until_it_ends)
 {
-    struct pair *p = *state;
     struct lease *l = &p->a.e.lease;
 
     assert_ok(postbag__lease_begin(l, DB_NORMAL));
@@ -407,9 +363,8 @@ static void test_transaction_holds_the_gate_until_it_ends(void **state)
     assert_nothing_held(p);
 }
 
-static void test_refused_transaction_holds_nothing(void **state)
+CASE(test_refused_transaction_holds_nothing)
 {
-    struct pair *p = *state;
     struct lease *l = &p->a.e.lease;
 
     raise_epoch(p->w.t.app);
@@ -427,9 +382,8 @@ static int commit_other_writer(void *db, int earlier_calls)
     return earlier_calls == 0;
 }
 
-static void test_transaction_sees_a_takeover_during_its_lock_wait(void **state)
+CASE(test_transaction_sees_a_takeover_during_its_lock_wait)
 {
-    struct pair *p = *state;
     struct sqlite3 *engine = p->a.e.db.handle;
 
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
@@ -481,10 +435,8 @@ static int64_t crash_marks(struct pair *p)
     return sql_get(p->w.t.app, "SELECT sum(tried > 0) FROM outbox_cursor");
 }
 
-static void test_failed_start_after_a_clean_stop_is_no_crash(void **state)
+CASE(test_failed_start_after_a_clean_stop_is_no_crash)
 {
-    struct pair *p = *state;
-
     relay_put(&p->a, "t", 1);
     relay_run_ms(&p->a, 10);
     relay_close(&p->a);
@@ -493,10 +445,8 @@ static void test_failed_start_after_a_clean_stop_is_no_crash(void **state)
     assert_int_equal(p->a.e.shared.meter.takeovers, 0);
 }
 
-static void test_failed_start_does_not_hide_an_earlier_crash(void **state)
+CASE(test_failed_start_does_not_hide_an_earlier_crash)
 {
-    struct pair *p = *state;
-
     relay_put(&p->a, "t", 1);
     relay_run_ms(&p->a, 10);
     relay_kill(&p->a);
@@ -512,10 +462,8 @@ static int64_t owners(struct pair *p)
     return sql_get(p->w.t.app, "SELECT count(owner) FROM outbox_dest");
 }
 
-static void test_stop_after_a_failed_start_frees_the_lease(void **state)
+CASE(test_stop_after_a_failed_start_frees_the_lease)
 {
-    struct pair *p = *state;
-
     relay_close(&p->a);
     prepare_a_failed_start(p);
     relay_run_ms(&p->a, 100);
@@ -533,10 +481,8 @@ static int commit_at_the_fourth_try(void *ctx, enum sim_call call)
     return 0;
 }
 
-static void test_stop_waits_for_another_writer(void **state)
+CASE(test_stop_waits_for_another_writer)
 {
-    struct pair *p = *state;
-
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
     p->w.sim.decide = commit_at_the_fourth_try;
     p->w.sim.decide_ctx = p->w.t.app;
@@ -544,10 +490,8 @@ static void test_stop_waits_for_another_writer(void **state)
     assert_int_equal(owners(p), 0);
 }
 
-static void test_stop_behind_a_lasting_lock_warns(void **state)
+CASE(test_stop_behind_a_lasting_lock_warns)
 {
-    struct pair *p = *state;
-
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
     relay_close(&p->a);
     sql_run(p->w.t.app, "COMMIT");
@@ -556,37 +500,5 @@ static void test_stop_behind_a_lasting_lock_warns(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_first_relay_acquires_at_once),
-        TEST_IN(test_second_relay_stands_by_and_logs_it_once),
-        TEST_IN(test_dead_owner_is_replaced_at_the_next_check),
-        TEST_IN(test_owner_of_another_boot_is_replaced_without_lock_files),
-        TEST_IN(test_lease_of_another_boot_is_left_to_the_lock_holder),
-        TEST_IN(test_hung_owner_is_replaced_after_messages_waited_a_lease),
-        TEST_IN(test_hung_owner_is_replaced_while_a_writer_coalesces),
-        TEST_IN(test_idle_owner_is_not_replaced),
-        TEST_IN(test_deadline_beyond_one_lease_counts_as_expired),
-        TEST_IN(test_only_one_of_two_standbys_takes_over),
-        TEST_IN(test_takeover_follows_soon_after_the_write_lock_is_free),
-        TEST_IN(test_takeover_yields_to_a_faster_takeover),
-        TEST_IN(test_takeover_yields_to_a_renewal),
-        TEST_IN(test_standby_waits_while_lock_files_fail),
-        TEST_IN(test_removed_destination_is_an_error),
-        TEST_IN(test_replaced_owner_saves_nothing_and_stands_by),
-        TEST_IN(test_replaced_owner_sends_no_reserved_rows),
-        TEST_IN(test_replaced_owner_can_take_over_again),
-        TEST_IN(test_idle_new_owner_locks_the_first_file_once_it_is_free),
-        TEST_IN(test_owner_renews_while_messages_wait_beside_a_standby),
-        TEST_IN(test_owner_without_a_standby_writes_nothing),
-        TEST_IN(test_transaction_holds_the_gate_until_it_ends),
-        TEST_IN(test_refused_transaction_holds_nothing),
-        TEST_IN(test_transaction_sees_a_takeover_during_its_lock_wait),
-        TEST_IN(test_failed_start_after_a_clean_stop_is_no_crash),
-        TEST_IN(test_failed_start_does_not_hide_an_earlier_crash),
-        TEST_IN(test_stop_after_a_failed_start_frees_the_lease),
-        TEST_IN(test_stop_waits_for_another_writer),
-        TEST_IN(test_stop_behind_a_lasting_lock_warns),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

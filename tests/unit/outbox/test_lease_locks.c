@@ -8,6 +8,8 @@
 
 #include "lease_probes.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct trio *t, name)
+
 struct trio {
     struct world w;
     struct relay hung, owner, standby;
@@ -60,10 +62,8 @@ static void assert_takeover(struct trio *t, int64_t ms)
     assert_true(is_owner(&t->standby));
 }
 
-static void test_owner_keeps_the_lease_when_the_hung_relay_dies(void **state)
+CASE(test_owner_keeps_the_lease_when_the_hung_relay_dies)
 {
-    struct trio *t = *state;
-
     relay_kill(&t->hung);
     assert_locked(t, 0, 1);
     assert_no_takeover(t, 3000);
@@ -72,29 +72,23 @@ static void test_owner_keeps_the_lease_when_the_hung_relay_dies(void **state)
     assert_no_takeover(t, 3000);
 }
 
-static void test_standby_takes_over_at_once_when_both_have_died(void **state)
+CASE(test_standby_takes_over_at_once_when_both_have_died)
 {
-    struct trio *t = *state;
-
     relay_kill(&t->hung);
     relay_kill(&t->owner);
     assert_takeover(t, NEXT_CHECK_MS);
 }
 
-static void test_standby_waits_a_lease_while_the_hung_relay_lives(void **state)
+CASE(test_standby_waits_a_lease_while_the_hung_relay_lives)
 {
-    struct trio *t = *state;
-
     relay_kill(&t->owner);
     assert_no_takeover(t, 3000);
     assert_takeover(t, LEASE_MS);
 }
 
 /* Otherwise a relay that takes over meanwhile would find no file to lock. */
-static void test_standby_holds_no_owner_file_between_attempts(void **state)
+CASE(test_standby_holds_no_owner_file_between_attempts)
 {
-    struct trio *t = *state;
-
     relay_kill(&t->hung);
     relay_kill(&t->owner);
     sql_run(t->w.t.app, "BEGIN IMMEDIATE");
@@ -120,10 +114,8 @@ static void replace_owner_without_a_lock(struct trio *t)
     assert_locked(t, 0, 0);
 }
 
-static void test_new_owner_has_until_the_next_check_to_lock_a_file(void **state)
+CASE(test_new_owner_has_until_the_next_check_to_lock_a_file)
 {
-    struct trio *t = *state;
-
     assert_no_takeover(t, NEXT_CHECK_MS);
     replace_owner_without_a_lock(t);
     assert_no_takeover(t, STEP_MS);
@@ -136,13 +128,5 @@ static void test_new_owner_has_until_the_next_check_to_lock_a_file(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_owner_keeps_the_lease_when_the_hung_relay_dies),
-        TEST_IN(test_standby_takes_over_at_once_when_both_have_died),
-        TEST_IN(test_standby_waits_a_lease_while_the_hung_relay_lives),
-        TEST_IN(test_standby_holds_no_owner_file_between_attempts),
-        TEST_IN(test_new_owner_has_until_the_next_check_to_lock_a_file),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

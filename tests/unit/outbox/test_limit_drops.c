@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static struct tempdb t;
 static struct db db;
 
@@ -101,9 +103,8 @@ static void expect_balance(void)
         "0|0|0");
 }
 
-static void test_drops_remove_the_oldest_rows(void **state)
+CASE(test_drops_remove_the_oldest_rows)
 {
-    (void)state;
     set(5, 0);
     put_bulk(1000);
     assert_string_equal(rows(), "996,997,998,999,1000");
@@ -111,9 +112,8 @@ static void test_drops_remove_the_oldest_rows(void **state)
     expect_balance();
 }
 
-static void test_drops_free_as_many_bytes_as_a_put_needs(void **state)
+CASE(test_drops_free_as_many_bytes_as_a_put_needs)
 {
-    (void)state;
     set(0, 100);
     put_bulk(10);
     put(25, "", "");
@@ -126,9 +126,8 @@ static void test_drops_free_as_many_bytes_as_a_put_needs(void **state)
 
 /* More rows must be dropped than the first scan covers. The bytes of blob
  * payloads count too. */
-static void test_drops_many_small_rows_for_a_large_one(void **state)
+CASE(test_drops_many_small_rows_for_a_large_one)
 {
-    (void)state;
     set(0, 1000);
     put_bulk(100);
     put(500, "", "");
@@ -144,18 +143,16 @@ static void test_drops_many_small_rows_for_a_large_one(void **state)
     expect_balance();
 }
 
-static void test_drops_keep_only_the_newest_row_at_a_limit_of_one(void **state)
+CASE(test_drops_keep_only_the_newest_row_at_a_limit_of_one)
 {
-    (void)state;
     set(1, 0);
     put_bulk(3);
     assert_string_equal(rows(), "3");
     expect_balance();
 }
 
-static void test_drops_spare_urgent_and_reserved_rows(void **state)
+CASE(test_drops_spare_urgent_and_reserved_rows)
 {
-    (void)state;
     set(4, 0);
     put_bulk(1);
     put_urgent(1);
@@ -178,9 +175,8 @@ static void test_drops_spare_urgent_and_reserved_rows(void **state)
 }
 
 /* An urgent row between two dropped rows is not reported as dropped. */
-static void test_drops_between_urgent_rows_are_one_entry(void **state)
+CASE(test_drops_between_urgent_rows_are_one_entry)
 {
-    (void)state;
     set(6, 0);
     for (int i = 0; i < 3; i++) {
         put_bulk(1);
@@ -201,9 +197,8 @@ static void test_drops_between_urgent_rows_are_one_entry(void **state)
 
 /* Rows between the two drops were sent, so the first entry cannot be
  * extended. */
-static void test_drops_after_a_drain_start_a_new_entry(void **state)
+CASE(test_drops_after_a_drain_start_a_new_entry)
 {
-    (void)state;
     set(2, 0);
     put_bulk(3);
     reserve(3);
@@ -217,9 +212,8 @@ static void test_drops_after_a_drain_start_a_new_entry(void **state)
 }
 
 /* A summary entry (exact = 0) also spans rows that were sent. */
-static void test_drops_do_not_extend_a_summary_entry(void **state)
+CASE(test_drops_do_not_extend_a_summary_entry)
 {
-    (void)state;
     set(2, 0);
     put_bulk(3);
     sql_run(t.app, "UPDATE outbox_lost SET exact = 0");
@@ -231,9 +225,8 @@ static void test_drops_do_not_extend_a_summary_entry(void **state)
     expect_balance();
 }
 
-static void test_drops_below_an_earlier_drop_are_recorded(void **state)
+CASE(test_drops_below_an_earlier_drop_are_recorded)
 {
-    (void)state;
     set(4, 0);
     put_bulk(4);
     reserve(2);
@@ -245,9 +238,8 @@ static void test_drops_below_an_earlier_drop_are_recorded(void **state)
     expect_balance();
 }
 
-static void test_drops_count_for_each_destination(void **state)
+CASE(test_drops_count_for_each_destination)
 {
-    (void)state;
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     set(3, 0);
     put(10, ", dest", ", 'main'");
@@ -262,9 +254,8 @@ static void test_drops_count_for_each_destination(void **state)
     expect_balance();
 }
 
-static void test_drops_are_undone_by_a_rollback(void **state)
+CASE(test_drops_are_undone_by_a_rollback)
 {
-    (void)state;
     set(2, 0);
     put_bulk(2);
     sql_run(t.app, "BEGIN IMMEDIATE");
@@ -277,11 +268,10 @@ static void test_drops_are_undone_by_a_rollback(void **state)
 }
 
 /* A row that replaces another needs no extra space. */
-static void test_drops_nothing_for_a_row_that_replaces_one(void **state)
+CASE(test_drops_nothing_for_a_row_that_replaces_one)
 {
     const struct limits reject = {.max_rows = 4, .max_bytes = 34};
 
-    (void)state;
     set(3, 30);
     put_bulk(2);
     for (int i = 0; i < 5; i++)
@@ -310,9 +300,8 @@ static void put_many(int count, const char *values)
         count, values);
 }
 
-static void test_drops_behind_any_number_of_urgent_rows(void **state)
+CASE(test_drops_behind_any_number_of_urgent_rows)
 {
-    (void)state;
     put_many(10010, "i <= 10001, NULL, NULL");
     set(10010, 0);
     put(1, "", "");
@@ -322,9 +311,8 @@ static void test_drops_behind_any_number_of_urgent_rows(void **state)
     expect_balance();
 }
 
-static void test_drops_any_number_of_small_rows(void **state)
+CASE(test_drops_any_number_of_small_rows)
 {
-    (void)state;
     put_many(10010, "0, NULL, NULL");
     set(0, 10010);
     put(10005, "", "");
@@ -332,9 +320,8 @@ static void test_drops_any_number_of_small_rows(void **state)
     expect_balance();
 }
 
-static void test_drops_apply_to_coalescing_rows_of_other_keys(void **state)
+CASE(test_drops_apply_to_coalescing_rows_of_other_keys)
 {
-    (void)state;
     set(3, 0);
     put_many(5, "0, i, 'c'");
     assert_string_equal(rows(), "3,4,5");
@@ -344,9 +331,8 @@ static void test_drops_apply_to_coalescing_rows_of_other_keys(void **state)
     expect_balance();
 }
 
-static void test_drops_include_rows_whose_reservation_ended(void **state)
+CASE(test_drops_include_rows_whose_reservation_ended)
 {
-    (void)state;
     set(105, 0);
     reserve(1);
     put_many(106, "i BETWEEN 2 AND 100, NULL, NULL");
@@ -357,12 +343,11 @@ static void test_drops_include_rows_whose_reservation_ended(void **state)
     expect_balance();
 }
 
-static void test_drops_stop_when_the_policy_becomes_reject(void **state)
+CASE(test_drops_stop_when_the_policy_becomes_reject)
 {
     const struct limits reject = {.max_rows = 2};
     struct limits l;
 
-    (void)state;
     assert_int_equal(postbag__overflow_parse("drop", &l), POSTBAG_EINVAL);
     assert_ok(postbag__overflow_parse("reject", &l));
     assert_int_equal(l.drop_oldest, 0);
@@ -376,29 +361,7 @@ static void test_drops_stop_when_the_policy_becomes_reject(void **state)
         "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_drops_remove_the_oldest_rows),
-        TEST(test_drops_free_as_many_bytes_as_a_put_needs),
-        TEST(test_drops_many_small_rows_for_a_large_one),
-        TEST(test_drops_keep_only_the_newest_row_at_a_limit_of_one),
-        TEST(test_drops_spare_urgent_and_reserved_rows),
-        TEST(test_drops_between_urgent_rows_are_one_entry),
-        TEST(test_drops_after_a_drain_start_a_new_entry),
-        TEST(test_drops_do_not_extend_a_summary_entry),
-        TEST(test_drops_below_an_earlier_drop_are_recorded),
-        TEST(test_drops_count_for_each_destination),
-        TEST(test_drops_are_undone_by_a_rollback),
-        TEST(test_drops_nothing_for_a_row_that_replaces_one),
-        TEST(test_drops_behind_any_number_of_urgent_rows),
-        TEST(test_drops_any_number_of_small_rows),
-        TEST(test_drops_apply_to_coalescing_rows_of_other_keys),
-        TEST(test_drops_include_rows_whose_reservation_ended),
-        TEST(test_drops_stop_when_the_policy_becomes_reject),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

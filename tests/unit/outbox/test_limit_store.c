@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct tempdb *t, name)
+
 static int set_up(void **state)
 {
     static struct tempdb t;
@@ -66,11 +68,10 @@ static void settle(struct tempdb *t, const char *dest, int lane, int count)
         count, 10 * count, dest, lane);
 }
 
-static void test_limit_store_rows_that_wait_are_counted(void **state)
+CASE(test_limit_store_rows_that_wait_are_counted)
 {
     static const char full[] =
         "postbag: outbox is full: max_rows (300) messages wait";
-    struct tempdb *t = *state;
 
     set(t, 300, 0);
     put(t, 300);
@@ -92,11 +93,10 @@ static void test_limit_store_rows_that_wait_are_counted(void **state)
     put(t, 5);
 }
 
-static void test_limit_store_bytes_that_wait_are_counted(void **state)
+CASE(test_limit_store_bytes_that_wait_are_counted)
 {
     static const char full[] =
         "postbag: outbox is full: max_bytes (2991) bytes wait";
-    struct tempdb *t = *state;
 
     /* 300 rows cover one running total and some rows after it. */
     set(t, 0, 2991);
@@ -112,10 +112,8 @@ static void test_limit_store_bytes_that_wait_are_counted(void **state)
     expect_full(t, "INSERT", full);
 }
 
-static void test_limit_store_both_limits_hold(void **state)
+CASE(test_limit_store_both_limits_hold)
 {
-    struct tempdb *t = *state;
-
     set(t, 3, 20);
     put(t, 2);
     expect_full(t, "INSERT", "max_bytes (20)");
@@ -133,12 +131,11 @@ static void expect_bulk_full(struct tempdb *t, const char *text)
 
 /* The reserve is an eighth, rounded down. It is at least one row, unless the
  * limit is 1. */
-static void test_limit_store_bulk_leaves_an_eighth_to_urgent_rows(void **state)
+CASE(test_limit_store_bulk_leaves_an_eighth_to_urgent_rows)
 {
     static const struct {
         int limit, bulk;
     } all[] = {{1, 1}, {2, 1}, {5, 4}, {8, 7}, {15, 14}, {16, 14}, {300, 263}};
-    struct tempdb *t = *state;
     char full[80];
 
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -156,10 +153,8 @@ static void test_limit_store_bulk_leaves_an_eighth_to_urgent_rows(void **state)
     }
 }
 
-static void test_limit_store_bulk_leaves_an_eighth_of_the_bytes(void **state)
+CASE(test_limit_store_bulk_leaves_an_eighth_of_the_bytes)
 {
-    struct tempdb *t = *state;
-
     set(t, 0, 80);
     put_some(t, 0, 7);
     expect_bulk_full(t, "max_bytes (80) bytes wait, less an eighth");
@@ -167,9 +162,8 @@ static void test_limit_store_bulk_leaves_an_eighth_of_the_bytes(void **state)
     expect_full(t, "INSERT", "max_bytes (80) bytes wait");
 }
 
-static void test_limit_store_slowest_destination_counts(void **state)
+CASE(test_limit_store_slowest_destination_counts)
 {
-    struct tempdb *t = *state;
     struct db db;
 
     assert_ok(postbag__db_borrow(&db, t->app));
@@ -188,10 +182,8 @@ static void test_limit_store_slowest_destination_counts(void **state)
 
 /* Rows that were deleted before a destination was added must not count as
  * pending for it. Otherwise the outbox would stay full for ever. */
-static void test_limit_store_new_destination_counts_only_stored_rows(
-    void **state)
+CASE(test_limit_store_new_destination_counts_only_stored_rows)
 {
-    struct tempdb *t = *state;
     struct db db;
 
     put(t, 600);
@@ -212,10 +204,8 @@ static void test_limit_store_new_destination_counts_only_stored_rows(
     expect_full(t, "INSERT", "max_bytes");
 }
 
-static void test_limit_store_held_and_dead_messages_do_not_count(void **state)
+CASE(test_limit_store_held_and_dead_messages_do_not_count)
 {
-    struct tempdb *t = *state;
-
     set(t, 2, 0);
     put(t, 2);
     sql_run(t->app,
@@ -228,11 +218,8 @@ static void test_limit_store_held_and_dead_messages_do_not_count(void **state)
     expect_full(t, "INSERT", "max_rows");
 }
 
-static void test_limit_store_refusal_keeps_the_callers_other_changes(
-    void **state)
+CASE(test_limit_store_refusal_keeps_the_callers_other_changes)
 {
-    struct tempdb *t = *state;
-
     set(t, 1, 0);
     put(t, 1);
     sql_run(t->app, "CREATE TABLE mine(x); BEGIN IMMEDIATE;"
@@ -243,11 +230,8 @@ static void test_limit_store_refusal_keeps_the_callers_other_changes(
     assert_int_equal(sql_get(t->app, "SELECT count(*) FROM outbox"), 1);
 }
 
-static void test_limit_store_full_outbox_allows_deletes_and_updates(
-    void **state)
+CASE(test_limit_store_full_outbox_allows_deletes_and_updates)
 {
-    struct tempdb *t = *state;
-
     set(t, 2, 1);
     put(t, 1);
     expect_full(t, "INSERT", "max_bytes");
@@ -259,9 +243,8 @@ static void test_limit_store_full_outbox_allows_deletes_and_updates(
     expect_full(t, "INSERT", "max_rows");
 }
 
-static void test_limit_store_set_again_writes_nothing(void **state)
+CASE(test_limit_store_set_again_writes_nothing)
 {
-    struct tempdb *t = *state;
     int64_t before;
 
     set(t, 5, 50);
@@ -281,10 +264,8 @@ static void test_limit_store_set_again_writes_nothing(void **state)
 }
 
 /* An older library may have left a different trigger of the same name. */
-static void test_limit_store_outdated_trigger_is_replaced(void **state)
+CASE(test_limit_store_outdated_trigger_is_replaced)
 {
-    struct tempdb *t = *state;
-
     set(t, 1, 0);
     sql_run(t->app, "DROP TRIGGER outbox_limit_rows;"
                     "CREATE TRIGGER outbox_limit_rows BEFORE INSERT ON outbox"
@@ -296,20 +277,5 @@ static void test_limit_store_outdated_trigger_is_replaced(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_limit_store_rows_that_wait_are_counted),
-        TEST_IN(test_limit_store_bytes_that_wait_are_counted),
-        TEST_IN(test_limit_store_both_limits_hold),
-        TEST_IN(test_limit_store_bulk_leaves_an_eighth_to_urgent_rows),
-        TEST_IN(test_limit_store_bulk_leaves_an_eighth_of_the_bytes),
-        TEST_IN(test_limit_store_slowest_destination_counts),
-        TEST_IN(test_limit_store_new_destination_counts_only_stored_rows),
-        TEST_IN(test_limit_store_held_and_dead_messages_do_not_count),
-        TEST_IN(test_limit_store_refusal_keeps_the_callers_other_changes),
-        TEST_IN(test_limit_store_full_outbox_allows_deletes_and_updates),
-        TEST_IN(test_limit_store_set_again_writes_nothing),
-        TEST_IN(test_limit_store_outdated_trigger_is_replaced),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

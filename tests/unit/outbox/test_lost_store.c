@@ -5,6 +5,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct db db;
@@ -47,29 +49,24 @@ static const char *entries(struct world *w)
                               " FROM outbox_lost ORDER BY dest, lo");
 }
 
-static void test_lost_consecutive_rows_share_one_entry(void **state)
+CASE(test_lost_consecutive_rows_share_one_entry)
 {
-    struct world *w = *state;
-
     note(w, 3, 3, "ttl");
     note(w, 4, 6, "ttl");
     note(w, 7, 7, "ttl");
     assert_string_equal(entries(w), "main|3|7|5|50|ttl|7");
 }
 
-static void test_lost_entry_grows_after_a_later_entry_was_added(void **state)
+CASE(test_lost_entry_grows_after_a_later_entry_was_added)
 {
-    struct world *w = *state;
-
     note(w, 3, 3, "ttl");
     note(w, 9, 9, "ttl");
     note(w, 4, 4, "ttl");
     assert_string_equal(entries(w), "main|3|4|2|20|ttl|4 main|9|9|1|10|ttl|9");
 }
 
-static void test_lost_gap_reason_or_destination_starts_a_new_entry(void **state)
+CASE(test_lost_gap_reason_or_destination_starts_a_new_entry)
 {
-    struct world *w = *state;
     struct dest cloud;
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
 
@@ -84,10 +81,8 @@ static void test_lost_gap_reason_or_destination_starts_a_new_entry(void **state)
 }
 
 /* This happens when two lanes skip the same range of the log. */
-static void test_lost_repeated_range_adds_to_its_entry(void **state)
+CASE(test_lost_repeated_range_adds_to_its_entry)
 {
-    struct world *w = *state;
-
     note(w, 3, 6, "detached");
     note(w, 3, 6, "detached");
     assert_string_equal(entries(w), "main|3|6|8|80|detached|6");
@@ -95,9 +90,8 @@ static void test_lost_repeated_range_adds_to_its_entry(void **state)
 
 /* Other rows in the range were delivered, and must not be reported as
  * dropped. */
-static void test_lost_range_with_gaps_becomes_a_summary_entry(void **state)
+CASE(test_lost_range_with_gaps_becomes_a_summary_entry)
 {
-    struct world *w = *state;
     const struct lost apart = {.lo = 2, .hi = 6, .n = 3, .bytes = 30};
 
     note(w, 1, 1, "coalesced");
@@ -127,10 +121,8 @@ static const char *sums(struct world *w)
                               " FROM outbox_lost WHERE NOT exact ORDER BY lo");
 }
 
-static void test_lost_oldest_entries_over_the_limit_are_summarized(void **state)
+CASE(test_lost_oldest_entries_over_the_limit_are_summarized)
 {
-    struct world *w = *state;
-
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST; i++)
         note(w, 2 * i, 2 * i, i % 10 == 0 ? "ttl" : "dead_overflow");
     assert_string_equal(exact(w), "1000|2|2000|1000|1000");
@@ -147,11 +139,8 @@ static void test_lost_oldest_entries_over_the_limit_are_summarized(void **state)
 
 /* Entries are summarized in seq order, not in the order of recording, because
  * the seq decides whether a row is still stored. */
-static void test_lost_entry_with_the_lowest_seq_is_summarized_first(
-    void **state)
+CASE(test_lost_entry_with_the_lowest_seq_is_summarized_first)
 {
-    struct world *w = *state;
-
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST; i++)
         note(w, 100 + 2 * i, 100 + 2 * i, "ttl");
     note(w, 7, 7, "discarded");
@@ -159,9 +148,8 @@ static void test_lost_entry_with_the_lowest_seq_is_summarized_first(
     assert_string_equal(sums(w), "7|7|1|10|discarded|7");
 }
 
-static void test_lost_entry_limit_is_per_destination(void **state)
+CASE(test_lost_entry_limit_is_per_destination)
 {
-    struct world *w = *state;
     struct dest cloud;
     const struct lost lost = {.lo = 1, .hi = 1, .n = 1, .bytes = 1};
 
@@ -184,10 +172,9 @@ static void test_lost_entry_limit_is_per_destination(void **state)
 
 /* An application's INSERT OR ... may fire a limit trigger that records a drop.
  * Its conflict policy then applies to all nested statements. */
-static void test_lost_is_bounded_under_any_conflict_policy(void **state)
+CASE(test_lost_is_bounded_under_any_conflict_policy)
 {
     static const char *const policies[] = {"IGNORE", "REPLACE", "FAIL"};
-    struct world *w = *state;
 
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST; i++)
         note(w, 2 * i, 2 * i, "limit");
@@ -201,10 +188,8 @@ static void test_lost_is_bounded_under_any_conflict_policy(void **state)
     assert_string_equal(sums(w), "2|12|6|60|limit|12");
 }
 
-static void test_lost_entry_deleted_is_not_counted(void **state)
+CASE(test_lost_entry_deleted_is_not_counted)
 {
-    struct world *w = *state;
-
     note(w, 1, 1, "ttl");
     note(w, 3, 3, "ttl");
     sql_run(w->t.app, "DELETE FROM outbox_lost WHERE lo = 1");
@@ -212,10 +197,8 @@ static void test_lost_entry_deleted_is_not_counted(void **state)
 }
 
 /* Neither extending an entry nor reading the status view scans the table. */
-static void test_lost_is_found_by_a_seek(void **state)
+CASE(test_lost_is_found_by_a_seek)
 {
-    struct world *w = *state;
-
     assert_has(
         sql_text(w->t.app, "EXPLAIN QUERY PLAN SELECT state, published_at"
                            " FROM outbox_status WHERE seq = 5"),
@@ -231,9 +214,8 @@ static void test_lost_is_found_by_a_seek(void **state)
         "TEMP B-TREE"));
 }
 
-static void test_lost_without_the_table_is_an_error(void **state)
+CASE(test_lost_without_the_table_is_an_error)
 {
-    struct world *w = *state;
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
 
     sql_run(w->t.app, "ALTER TABLE outbox_lost RENAME TO gone");
@@ -243,20 +225,5 @@ static void test_lost_without_the_table_is_an_error(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_lost_consecutive_rows_share_one_entry),
-        TEST_IN(test_lost_entry_grows_after_a_later_entry_was_added),
-        TEST_IN(test_lost_gap_reason_or_destination_starts_a_new_entry),
-        TEST_IN(test_lost_repeated_range_adds_to_its_entry),
-        TEST_IN(test_lost_range_with_gaps_becomes_a_summary_entry),
-        TEST_IN(test_lost_oldest_entries_over_the_limit_are_summarized),
-        TEST_IN(test_lost_entry_with_the_lowest_seq_is_summarized_first),
-        TEST_IN(test_lost_entry_limit_is_per_destination),
-        TEST_IN(test_lost_is_bounded_under_any_conflict_policy),
-        TEST_IN(test_lost_entry_deleted_is_not_counted),
-        TEST_IN(test_lost_is_found_by_a_seek),
-        TEST_IN(test_lost_without_the_table_is_an_error),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

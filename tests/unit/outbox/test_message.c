@@ -44,15 +44,14 @@ static void accept(const struct postbag_message *m)
         fail_msg("%s", why.text);
 }
 
-static void test_message_with_a_topic_alone_is_good(void **state)
+PLAIN_CASE(test_message_with_a_topic_alone_is_good)
 {
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
 
-    (void)state;
     accept(&m);
 }
 
-static void test_message_bad_topic_is_named(void **state)
+PLAIN_CASE(test_message_bad_topic_is_named)
 {
     static const struct {
         const char *topic, *part;
@@ -66,7 +65,6 @@ static void test_message_bad_topic_is_named(void **state)
         {"gw/\n", "topic has a control character"},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         struct postbag_message m = good();
 
@@ -101,9 +99,8 @@ static struct postbag_message with_text(size_t i, const char *text)
     return m;
 }
 
-static void test_message_text_that_is_not_utf8_is_named(void **state)
+PLAIN_CASE(test_message_text_that_is_not_utf8_is_named)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_message m = with_text(i, "a\xc0\x80");
 
@@ -111,9 +108,8 @@ static void test_message_text_that_is_not_utf8_is_named(void **state)
     }
 }
 
-static void test_message_text_over_65535_bytes_is_named(void **state)
+PLAIN_CASE(test_message_text_over_65535_bytes_is_named)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_message m = with_text(i, longest);
 
@@ -124,13 +120,12 @@ static void test_message_text_over_65535_bytes_is_named(void **state)
     }
 }
 
-static void test_message_bad_number_is_named(void **state)
+PLAIN_CASE(test_message_bad_number_is_named)
 {
     struct postbag_message priority = good();
     struct postbag_message ttl = good();
     struct postbag_message version = good();
 
-    (void)state;
     priority.priority = 4;
     ttl.ttl_ms = -1;
     version.key_version = -1;
@@ -139,11 +134,10 @@ static void test_message_bad_number_is_named(void **state)
     refuse(&version, "key_version");
 }
 
-static void test_message_highest_numbers_are_good(void **state)
+PLAIN_CASE(test_message_highest_numbers_are_good)
 {
     struct postbag_message m = good();
 
-    (void)state;
     m.priority = 3;
     m.ttl_ms = INT64_MAX;
     m.key_version = INT64_MAX;
@@ -151,11 +145,10 @@ static void test_message_highest_numbers_are_good(void **state)
     accept(&m);
 }
 
-static void test_message_payload_that_is_missing_is_named(void **state)
+PLAIN_CASE(test_message_payload_that_is_missing_is_named)
 {
     struct postbag_message m = good();
 
-    (void)state;
     m.payload = NULL;
     refuse(&m, "payload");
     m.payload_len = 0;
@@ -163,11 +156,10 @@ static void test_message_payload_that_is_missing_is_named(void **state)
     accept(&m);
 }
 
-static void test_message_payload_must_be_utf8_only_as_text(void **state)
+PLAIN_CASE(test_message_payload_must_be_utf8_only_as_text)
 {
     struct postbag_message m = good();
 
-    (void)state;
     m.payload = "\xff";
     accept(&m);
     m.is_text = 1;
@@ -179,28 +171,15 @@ static void test_message_payload_must_be_utf8_only_as_text(void **state)
     refuse(&m, "payload");
 }
 
-static void test_message_check_accepts_a_null_fault_pointer(void **state)
+PLAIN_CASE(test_message_check_accepts_a_null_fault_pointer)
 {
     struct postbag_message m = good();
 
-    (void)state;
     m.priority = 4;
     assert_int_equal(postbag__message_check(&m, NULL), POSTBAG_EINVAL);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_message_with_a_topic_alone_is_good),
-        cmocka_unit_test(test_message_bad_topic_is_named),
-        cmocka_unit_test(test_message_text_that_is_not_utf8_is_named),
-        cmocka_unit_test(test_message_text_over_65535_bytes_is_named),
-        cmocka_unit_test(test_message_bad_number_is_named),
-        cmocka_unit_test(test_message_highest_numbers_are_good),
-        cmocka_unit_test(test_message_payload_that_is_missing_is_named),
-        cmocka_unit_test(test_message_payload_must_be_utf8_only_as_text),
-        cmocka_unit_test(test_message_check_accepts_a_null_fault_pointer),
-    };
-
-    return cmocka_run_group_tests(tests, set_up_texts, NULL);
+    return run_case_group("tests", set_up_texts, NULL);
 }

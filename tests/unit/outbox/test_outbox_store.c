@@ -9,6 +9,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+
 struct shelf {
     struct tempdb t;
     struct db db;
@@ -74,10 +76,8 @@ static void put(struct shelf *s)
         " ('5', '', 0, 'main', ''), ('6', '', 1, 'cloud', NULL)");
 }
 
-static void test_outbox_scan_sees_one_lane_in_order(void **state)
+CASE(test_outbox_scan_sees_one_lane_in_order)
 {
-    struct shelf *s = *state;
-
     put(s);
     assert_string_equal(scan(s, 0, 0, 10), "1 3- 5");
     assert_string_equal(scan(s, 1, 0, 10), "2 6-");
@@ -88,9 +88,8 @@ static void test_outbox_scan_sees_one_lane_in_order(void **state)
     assert_string_equal(scan(s, 0, 5, 10), "");
 }
 
-static void test_outbox_scan_returns_sizes_and_key_hashes(void **state)
+CASE(test_outbox_scan_returns_sizes_and_key_hashes)
 {
-    struct shelf *s = *state;
     struct scan rows;
     struct scanned a, b;
 
@@ -119,9 +118,8 @@ static void assert_seeks(struct shelf *s, const char *seek)
 }
 
 /* The cost of a scan must not grow with the backlog. */
-static void test_outbox_scans_are_seeks(void **state)
+CASE(test_outbox_scans_are_seeks)
 {
-    struct shelf *s = *state;
     struct row row;
 
     put(s);
@@ -133,9 +131,8 @@ static void test_outbox_scans_are_seeks(void **state)
     assert_seeks(s, "USING INTEGER PRIMARY KEY (rowid=?)");
 }
 
-static void test_outbox_fetch_returns_the_row_or_not_found(void **state)
+CASE(test_outbox_fetch_returns_the_row_or_not_found)
 {
-    struct shelf *s = *state;
     struct row row;
 
     put(s);
@@ -147,10 +144,8 @@ static void test_outbox_fetch_returns_the_row_or_not_found(void **state)
     assert_has(s->db.fault.text, "row 7");
 }
 
-static void test_outbox_load_starts_the_lanes_at_their_cursors(void **state)
+CASE(test_outbox_load_starts_the_lanes_at_their_cursors)
 {
-    struct shelf *s = *state;
-
     sql_run(s->t.app,
         "UPDATE outbox_cursor SET acked = 10 + lane, sent_hi = 20 + lane");
     assert_ok(postbag__outbox_load(&s->o, s->lanes));
@@ -160,18 +155,15 @@ static void test_outbox_load_starts_the_lanes_at_their_cursors(void **state)
     }
 }
 
-static void test_outbox_load_without_all_cursors_is_corrupt(void **state)
+CASE(test_outbox_load_without_all_cursors_is_corrupt)
 {
-    struct shelf *s = *state;
-
     sql_run(s->t.app, "DELETE FROM outbox_cursor WHERE lane = 2");
     assert_int_equal(postbag__outbox_load(&s->o, s->lanes), POSTBAG_ECORRUPT);
     assert_has(s->db.fault.text, "3 cursors");
 }
 
-static void test_outbox_save_adds_the_gains_and_moves_forward_only(void **state)
+CASE(test_outbox_save_adds_the_gains_and_moves_forward_only)
 {
-    struct shelf *s = *state;
     struct lane l = {.acked = 8,
         .gain = {.rows = 5, .bytes = 50, .delivered = 3, .passed = 1}};
 
@@ -192,9 +184,8 @@ static void test_outbox_save_adds_the_gains_and_moves_forward_only(void **state)
         "9|40");
 }
 
-static void test_outbox_note_ack_twice_is_one_entry(void **state)
+CASE(test_outbox_note_ack_twice_is_one_entry)
 {
-    struct shelf *s = *state;
     struct moment at = {
         .wall_ms = 100, .mono_ms = 7, .boot = "0123456789abcde"};
 
@@ -212,16 +203,5 @@ static void test_outbox_note_ack_twice_is_one_entry(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_outbox_scan_sees_one_lane_in_order),
-        TEST_IN(test_outbox_scan_returns_sizes_and_key_hashes),
-        TEST_IN(test_outbox_scans_are_seeks),
-        TEST_IN(test_outbox_fetch_returns_the_row_or_not_found),
-        TEST_IN(test_outbox_load_starts_the_lanes_at_their_cursors),
-        TEST_IN(test_outbox_load_without_all_cursors_is_corrupt),
-        TEST_IN(test_outbox_save_adds_the_gains_and_moves_forward_only),
-        TEST_IN(test_outbox_note_ack_twice_is_one_entry),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct tempdb *t, name)
+
 static int set_up(void **state)
 {
     static struct tempdb t;
@@ -139,24 +141,20 @@ static void put_all(struct tempdb *t, const char *verb)
     }
 }
 
-static void test_profile_store_rules_hold_to_the_byte(void **state)
+CASE(test_profile_store_rules_hold_to_the_byte)
 {
-    put_all(*state, "INSERT");
+    put_all(t, "INSERT");
 }
 
-static void test_profile_store_rules_raise_under_insert_or_ignore(void **state)
+CASE(test_profile_store_rules_raise_under_insert_or_ignore)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "PRAGMA trusted_schema=OFF");
     put_all(t, "INSERT OR IGNORE");
 }
 
 /* The trigger and the check before a send must enforce the same rules. */
-static void test_profile_store_topic_rules_match_the_send_check(void **state)
+CASE(test_profile_store_topic_rules_match_the_send_check)
 {
-    struct tempdb *t = *state;
-
     for (size_t i = 0; i < COUNT(rows); i++) {
         const struct postbag_profile *p = postbag_profile_find(rows[i].profile);
         const struct profile_subject m = {
@@ -173,14 +171,13 @@ static void test_profile_store_topic_rules_match_the_send_check(void **state)
 }
 
 /* Every column that is sent counts towards the size, not only the payload. */
-static void test_profile_store_size_counts_all_columns(void **state)
+CASE(test_profile_store_size_counts_all_columns)
 {
     static const char *const columns[] = {
         "key", "type", "content_type", "headers"};
     static const char put[] =
         "INSERT INTO outbox(topic, payload, %s)"
         " VALUES ('v1/', zeroblob(65536 - 1024 - 3 - %d), '{\"a\":\"%s\"}')";
-    struct tempdb *t = *state;
 
     assert_ok(set(t, "main", "thingsboard", NULL));
     for (size_t i = 0; i < COUNT(columns); i++) {
@@ -190,13 +187,11 @@ static void test_profile_store_size_counts_all_columns(void **state)
     }
 }
 
-static void test_profile_store_rules_apply_only_to_their_destination(
-    void **state)
+CASE(test_profile_store_rules_apply_only_to_their_destination)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload, dest) VALUES ('1/2/3/4/5/6/7/8/9',"
         " '', %s)";
-    struct tempdb *t = *state;
 
     sql_run(t->app, "INSERT INTO outbox_dest(name) VALUES ('local')");
     assert_ok(set(t, "main", "aws", NULL));
@@ -212,12 +207,10 @@ static void test_profile_store_rules_apply_only_to_their_destination(
 }
 
 /* SQLite compares trigger names case-insensitively. */
-static void test_profile_store_names_differing_in_case_keep_own_rules(
-    void **state)
+CASE(test_profile_store_names_differing_in_case_keep_own_rules)
 {
     static const char put[] = "INSERT INTO outbox(topic, payload, dest)"
                               " VALUES ('1/2/3/4/5/6/7/8/9', '', '%s')";
-    struct tempdb *t = *state;
 
     sql_run(t->app, "INSERT INTO outbox_dest(name) VALUES ('Main')");
     assert_ok(set(t, "main", "aws", NULL));
@@ -232,9 +225,8 @@ static void test_profile_store_names_differing_in_case_keep_own_rules(
 
 /* ---- setting and reading ---- */
 
-static void test_profile_store_profile_is_stored_and_removed(void **state)
+CASE(test_profile_store_profile_is_stored_and_removed)
 {
-    struct tempdb *t = *state;
     char name[32];
 
     assert_ok(read_name(t, "main", name));
@@ -249,9 +241,8 @@ static void test_profile_store_profile_is_stored_and_removed(void **state)
     assert_int_equal(triggers(t), 0);
 }
 
-static void test_profile_store_set_again_writes_nothing(void **state)
+CASE(test_profile_store_set_again_writes_nothing)
 {
-    struct tempdb *t = *state;
     int64_t before;
 
     assert_ok(set(t, "main", "eventgrid", NULL));
@@ -261,10 +252,8 @@ static void test_profile_store_set_again_writes_nothing(void **state)
 }
 
 /* The stale trigger stands for one from a library with other limits. */
-static void test_profile_store_stale_trigger_is_replaced(void **state)
+CASE(test_profile_store_stale_trigger_is_replaced)
 {
-    struct tempdb *t = *state;
-
     assert_ok(set(t, "main", "aws", NULL));
     sql_run(t->app, "DROP TRIGGER outbox_profile_6D61696E;"
                     "CREATE TRIGGER outbox_profile_6D61696E BEFORE INSERT ON"
@@ -273,9 +262,8 @@ static void test_profile_store_stale_trigger_is_replaced(void **state)
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-static void test_profile_store_unknown_names_are_refused(void **state)
+CASE(test_profile_store_unknown_names_are_refused)
 {
-    struct tempdb *t = *state;
     char text[200];
     char name[32];
 
@@ -290,12 +278,10 @@ static void test_profile_store_unknown_names_are_refused(void **state)
 }
 
 /* A destination's name has letters, digits, _ - and . */
-static void test_profile_store_accepts_the_longest_destination_name(
-    void **state)
+CASE(test_profile_store_accepts_the_longest_destination_name)
 {
     static const char longest[] =
         "a-b.c_d-0123456789-0123456789-0123456789-0123456789-0123456789-0";
-    struct tempdb *t = *state;
 
     assert_int_equal(sizeof(longest) - 1, 64);
     sql_run(t->app, "INSERT INTO outbox_dest(name) VALUES ('%s')", longest);
@@ -307,19 +293,5 @@ static void test_profile_store_accepts_the_longest_destination_name(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_profile_store_rules_hold_to_the_byte),
-        TEST_IN(test_profile_store_rules_raise_under_insert_or_ignore),
-        TEST_IN(test_profile_store_topic_rules_match_the_send_check),
-        TEST_IN(test_profile_store_size_counts_all_columns),
-        TEST_IN(test_profile_store_rules_apply_only_to_their_destination),
-        TEST_IN(test_profile_store_names_differing_in_case_keep_own_rules),
-        TEST_IN(test_profile_store_profile_is_stored_and_removed),
-        TEST_IN(test_profile_store_set_again_writes_nothing),
-        TEST_IN(test_profile_store_stale_trigger_is_replaced),
-        TEST_IN(test_profile_store_unknown_names_are_refused),
-        TEST_IN(test_profile_store_accepts_the_longest_destination_name),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

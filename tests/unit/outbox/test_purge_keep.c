@@ -20,9 +20,8 @@ static void add_ack(struct temp_db *t, int64_t upto, int64_t at_ms)
     add_ack_of_boot(t, upto, at_ms, 1, 500);
 }
 
-static void test_purge_keep_rows_until_their_ack_is_old(void **state)
+PLAIN_CASE(test_purge_keep_rows_until_their_ack_is_old)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -39,9 +38,8 @@ static void test_purge_keep_rows_until_their_ack_is_old(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_keep_handles_more_acks_than_one_step_reads(void **state)
+PLAIN_CASE(test_purge_keep_handles_more_acks_than_one_step_reads)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -75,11 +73,10 @@ static int64_t expired(int64_t at_ms, int boot, int64_t mono_ms,
 }
 
 /* Within one boot the wall clock is ignored, however it jumps. */
-static void test_purge_keep_within_a_boot_goes_by_boottime(void **state)
+PLAIN_CASE(test_purge_keep_within_a_boot_goes_by_boottime)
 {
     static const int64_t walls[] = {1000, 1, 1800000000000, 4000000000000};
 
-    (void)state;
     for (size_t i = 0; i < 4; i++)
         for (size_t k = 0; k < 4; k++) {
             assert_int_equal(
@@ -91,9 +88,8 @@ static void test_purge_keep_within_a_boot_goes_by_boottime(void **state)
 
 /* The wall clock is trusted if it was set both at the ack and now, and has not
  * gone backwards. */
-static void test_purge_keep_across_boots_goes_by_a_trusted_clock(void **state)
+PLAIN_CASE(test_purge_keep_across_boots_goes_by_a_trusted_clock)
 {
-    (void)state;
     assert_int_equal(expired(now_ms - hour_ms, 1, 1, now_ms, 0), 300);
     assert_int_equal(expired(now_ms - hour_ms + 1, 1, 1, now_ms, 0), 0);
     /* The clock was unset at the ack, is unset now, or was ahead at the ack. */
@@ -104,18 +100,16 @@ static void test_purge_keep_across_boots_goes_by_a_trusted_clock(void **state)
 
 /* An entry from another boot is at least as old as the current uptime. So no
  * row is kept for ever, whatever the clocks showed. */
-static void test_purge_keep_across_boots_falls_back_to_uptime(void **state)
+PLAIN_CASE(test_purge_keep_across_boots_falls_back_to_uptime)
 {
-    (void)state;
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms - 1), 0);
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms), 300);
     assert_int_equal(expired(now_ms + hour_ms, 1, 1, now_ms, hour_ms), 300);
 }
 
 /* An entry that precedes an expired entry is older, so it has expired too. */
-static void test_purge_keep_untrusted_ack_expires_with_a_later_ack(void **state)
+PLAIN_CASE(test_purge_keep_untrusted_ack_expires_with_a_later_ack)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -128,9 +122,8 @@ static void test_purge_keep_untrusted_ack_expires_with_a_later_ack(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_keep_rows_of_each_lane_by_number(void **state)
+PLAIN_CASE(test_purge_keep_rows_of_each_lane_by_number)
 {
-    (void)state;
     struct temp_db t;
     struct moment at = now();
 
@@ -152,9 +145,8 @@ static void test_purge_keep_rows_of_each_lane_by_number(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_keeps_rows_that_keep_s_or_keep_rows_retains(void **state)
+PLAIN_CASE(test_purge_keeps_rows_that_keep_s_or_keep_rows_retains)
 {
-    (void)state;
     struct temp_db t;
     struct moment at = now();
 
@@ -172,10 +164,8 @@ static void test_purge_keeps_rows_that_keep_s_or_keep_rows_retains(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_deletes_the_acks_of_purged_rows_without_keep(
-    void **state)
+PLAIN_CASE(test_purge_deletes_the_acks_of_purged_rows_without_keep)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -193,20 +183,5 @@ static void test_purge_deletes_the_acks_of_purged_rows_without_keep(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_purge_keep_rows_until_their_ack_is_old),
-        cmocka_unit_test(test_purge_keep_handles_more_acks_than_one_step_reads),
-        cmocka_unit_test(test_purge_keep_within_a_boot_goes_by_boottime),
-        cmocka_unit_test(test_purge_keep_across_boots_goes_by_a_trusted_clock),
-        cmocka_unit_test(test_purge_keep_across_boots_falls_back_to_uptime),
-        cmocka_unit_test(
-            test_purge_keep_untrusted_ack_expires_with_a_later_ack),
-        cmocka_unit_test(test_purge_keep_rows_of_each_lane_by_number),
-        cmocka_unit_test(
-            test_purge_keeps_rows_that_keep_s_or_keep_rows_retains),
-        cmocka_unit_test(
-            test_purge_deletes_the_acks_of_purged_rows_without_keep),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -13,6 +13,8 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* The purge never deletes the rows after the newest running total. */
 enum { TAIL = 256 };
 
@@ -65,10 +67,8 @@ static void drain_bulk(struct bench *b, int64_t seq)
     assert_in_range(b->r.sender->cursor.lanes[0].saved, seq, seq + 1);
 }
 
-static void test_purge_skips_an_unsettled_urgent_row(void **state)
+CASE(test_purge_skips_an_unsettled_urgent_row)
 {
-    struct bench *b = *state;
-
     relay_put(&b->r, "a", 499);
     put_one(b, "urgent", 1);
     relay_put(&b->r, "b", 499);
@@ -88,10 +88,8 @@ static void test_purge_skips_an_unsettled_urgent_row(void **state)
 }
 
 /* Each of the three urgent lanes is unused or has one old, settled row. */
-static void test_purge_is_not_held_up_by_idle_lanes(void **state)
+CASE(test_purge_is_not_held_up_by_idle_lanes)
 {
-    struct bench *b = *state;
-
     put_one(b, "u", 2);
     relay_put(&b->r, "a", 999);
     b->r.out->auto_settle = 1;
@@ -136,9 +134,8 @@ static void run_at_random(struct bench *b, struct relay *other, unsigned seed)
     }
 }
 
-static void test_purge_keeps_unsettled_rows_under_random_traffic(void **state)
+CASE(test_purge_keeps_unsettled_rows_under_random_traffic)
 {
-    struct bench *b = *state;
     unsigned seed = 20261130;
     struct relay other;
     struct db db;
@@ -167,11 +164,5 @@ static void test_purge_keeps_unsettled_rows_under_random_traffic(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_purge_skips_an_unsettled_urgent_row),
-        BENCH(test_purge_is_not_held_up_by_idle_lanes),
-        BENCH(test_purge_keeps_unsettled_rows_under_random_traffic),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,9 +3,8 @@
 
 #include "purge_steps.h"
 
-static void test_purge_nothing_settled_keeps_all(void **state)
+PLAIN_CASE(test_purge_nothing_settled_keeps_all)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -15,9 +14,8 @@ static void test_purge_nothing_settled_keeps_all(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_empty_log_does_nothing(void **state)
+PLAIN_CASE(test_purge_empty_log_does_nothing)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -26,9 +24,8 @@ static void test_purge_empty_log_does_nothing(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_deletes_settled_rows_up_to_the_cursor(void **state)
+PLAIN_CASE(test_purge_deletes_settled_rows_up_to_the_cursor)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -39,10 +36,8 @@ static void test_purge_deletes_settled_rows_up_to_the_cursor(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_rows_above_the_last_sum_stay_and_are_counted(
-    void **state)
+PLAIN_CASE(test_purge_rows_above_the_last_sum_stay_and_are_counted)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -58,9 +53,8 @@ static void test_purge_rows_above_the_last_sum_stay_and_are_counted(
     temp_db_close(&t);
 }
 
-static void test_purge_newest_row_on_a_sum_boundary_stays(void **state)
+PLAIN_CASE(test_purge_newest_row_on_a_sum_boundary_stays)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -75,9 +69,8 @@ static void test_purge_newest_row_on_a_sum_boundary_stays(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_slowest_destination_decides(void **state)
+PLAIN_CASE(test_purge_slowest_destination_decides)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -94,9 +87,8 @@ static void test_purge_slowest_destination_decides(void **state)
 
 /* A damaged database may lack a cursor. The destination then counts as having
  * settled nothing. */
-static void test_purge_destination_without_a_cursor_keeps_all(void **state)
+PLAIN_CASE(test_purge_destination_without_a_cursor_keeps_all)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -109,9 +101,8 @@ static void test_purge_destination_without_a_cursor_keeps_all(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_later_destination_does_not_need_older_rows(void **state)
+PLAIN_CASE(test_purge_later_destination_does_not_need_older_rows)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -124,9 +115,8 @@ static void test_purge_later_destination_does_not_need_older_rows(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_without_destination_keeps_all(void **state)
+PLAIN_CASE(test_purge_without_destination_keeps_all)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -136,9 +126,8 @@ static void test_purge_without_destination_keeps_all(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_each_lane_has_its_own_limit(void **state)
+PLAIN_CASE(test_purge_each_lane_has_its_own_limit)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -157,9 +146,8 @@ static void test_purge_each_lane_has_its_own_limit(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_step_is_bounded_and_reports_remaining_work(void **state)
+PLAIN_CASE(test_purge_step_is_bounded_and_reports_remaining_work)
 {
-    (void)state;
     struct temp_db t;
     struct purge p = {.max_rows = 64};
 
@@ -178,9 +166,8 @@ static void test_purge_step_is_bounded_and_reports_remaining_work(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_budget_is_shared_by_the_lanes(void **state)
+PLAIN_CASE(test_purge_budget_is_shared_by_the_lanes)
 {
-    (void)state;
     struct temp_db t;
     struct purge p = {.max_rows = 64};
 
@@ -200,9 +187,8 @@ static void test_purge_budget_is_shared_by_the_lanes(void **state)
 
 /* 1000 pending urgent rows are at the start of the log. The purge scans past
  * them once, and later steps resume after them. */
-static void test_purge_scans_past_old_pending_rows_only_once(void **state)
+PLAIN_CASE(test_purge_scans_past_old_pending_rows_only_once)
 {
-    (void)state;
     struct temp_db t;
     struct purge p = {.max_rows = 100};
     int steps = 0;
@@ -225,9 +211,8 @@ static void test_purge_scans_past_old_pending_rows_only_once(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_held_copies_stay(void **state)
+PLAIN_CASE(test_purge_held_copies_stay)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -243,10 +228,8 @@ static void test_purge_held_copies_stay(void **state)
     temp_db_close(&t);
 }
 
-static void test_purge_keeps_one_running_total_below_the_oldest_row(
-    void **state)
+PLAIN_CASE(test_purge_keeps_one_running_total_below_the_oldest_row)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -268,9 +251,8 @@ static int open_nothing(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
     return SQLITE_CANTOPEN;
 }
 
-static void test_purge_of_many_pages_needs_no_other_file(void **state)
+PLAIN_CASE(test_purge_of_many_pages_needs_no_other_file)
 {
-    (void)state;
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     const sqlite3_vfs before = *vfs;
     struct temp_db t;
@@ -291,26 +273,5 @@ static void test_purge_of_many_pages_needs_no_other_file(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_purge_nothing_settled_keeps_all),
-        cmocka_unit_test(test_purge_empty_log_does_nothing),
-        cmocka_unit_test(test_purge_deletes_settled_rows_up_to_the_cursor),
-        cmocka_unit_test(
-            test_purge_rows_above_the_last_sum_stay_and_are_counted),
-        cmocka_unit_test(test_purge_newest_row_on_a_sum_boundary_stays),
-        cmocka_unit_test(test_purge_slowest_destination_decides),
-        cmocka_unit_test(test_purge_destination_without_a_cursor_keeps_all),
-        cmocka_unit_test(test_purge_later_destination_does_not_need_older_rows),
-        cmocka_unit_test(test_purge_without_destination_keeps_all),
-        cmocka_unit_test(test_purge_each_lane_has_its_own_limit),
-        cmocka_unit_test(test_purge_step_is_bounded_and_reports_remaining_work),
-        cmocka_unit_test(test_purge_budget_is_shared_by_the_lanes),
-        cmocka_unit_test(test_purge_scans_past_old_pending_rows_only_once),
-        cmocka_unit_test(test_purge_held_copies_stay),
-        cmocka_unit_test(
-            test_purge_keeps_one_running_total_below_the_oldest_row),
-        cmocka_unit_test(test_purge_of_many_pages_needs_no_other_file),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "receipt_steps.h"
 #include "sound.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct temp_db *t, name)
+
 static int set_up(void **state)
 {
     struct temp_db *t = calloc(1, sizeof(*t));
@@ -73,13 +75,12 @@ static void hold(struct temp_db *t, int64_t seq)
                    " SET delivered = delivered - 1 WHERE lane = 0");
 }
 
-static void test_off_restores_schema_1_exactly(void **state)
+CASE(test_off_restores_schema_1_exactly)
 {
     static const char all[] =
         "SELECT (SELECT sum(length(sql)) || ' ' || group_concat(name)"
         " FROM sqlite_schema), group_concat(key || quote(value))"
         " FROM outbox_meta";
-    struct temp_db *t = *state;
     char *before = sqlite3_mprintf("%s", sql_text(t->db.handle, all));
 
     assert_int_equal(postbag__receipt_is_on(DEST(&t->db, "main")), 0);
@@ -94,10 +95,8 @@ static void test_off_restores_schema_1_exactly(void **state)
     sqlite3_free(before);
 }
 
-static void test_on_starts_at_acked_only_once(void **state)
+CASE(test_on_starts_at_acked_only_once)
 {
-    struct temp_db *t = *state;
-
     temp_db_put(t, 30, 0);
     deliver(&t->db, "main", 0, 10);
     assert_int_equal(receipts_on(&t->db, "main"), 10);
@@ -107,9 +106,8 @@ static void test_on_starts_at_acked_only_once(void **state)
     assert_int_equal(receipts_on(&t->db, "main"), 20);
 }
 
-static void test_purge_stops_at_each_lanes_confirmed_seq(void **state)
+CASE(test_purge_stops_at_each_lanes_confirmed_seq)
 {
-    struct temp_db *t = *state;
     struct purge p = {.max_rows = 256};
 
     receipts_on(&t->db, "main");
@@ -131,10 +129,8 @@ static void test_purge_stops_at_each_lanes_confirmed_seq(void **state)
     assert_false(p.awaits_receipts);
 }
 
-static void test_old_purge_skips_rows_until_they_are_confirmed(void **state)
+CASE(test_old_purge_skips_rows_until_they_are_confirmed)
 {
-    struct temp_db *t = *state;
-
     assert_ok(postbag__dest_add(&t->db, "cloud", POSTBAG_FROM_OLDEST));
     receipts_on(&t->db, "main");
     receipts_on(&t->db, "cloud");
@@ -152,11 +148,10 @@ static void test_old_purge_skips_rows_until_they_are_confirmed(void **state)
     assert_int_equal(lowest(t), 401);
 }
 
-static void test_old_relay_is_paused_at_the_limits(void **state)
+CASE(test_old_relay_is_paused_at_the_limits)
 {
     static const struct limits limits[] = {
         {.max_rows = 100}, {.max_bytes = 1400}};
-    struct temp_db *t = *state;
     int64_t seq = 0;
 
     temp_db_put(t, 999, 0);
@@ -175,10 +170,8 @@ static void test_old_relay_is_paused_at_the_limits(void **state)
     assert_false(status(t).paused);
 }
 
-static void test_an_operators_pause_stays(void **state)
+CASE(test_an_operators_pause_stays)
 {
-    struct temp_db *t = *state;
-
     receipts_on(&t->db, "main");
     assert_ok(postbag__dest_pause(&t->db, "main", 1));
     receipts_on(&t->db, "main");
@@ -186,10 +179,9 @@ static void test_an_operators_pause_stays(void **state)
     assert_true(status(t).paused);
 }
 
-static void test_writers_still_drop_and_coalesce_pending_rows(void **state)
+CASE(test_writers_still_drop_and_coalesce_pending_rows)
 {
     const struct limits limits = {.max_rows = 80, .drop_oldest = 1};
-    struct temp_db *t = *state;
 
     assert_ok(postbag__limits_set(&t->db, &limits));
     receipts_on(&t->db, "main");
@@ -204,10 +196,8 @@ static void test_writers_still_drop_and_coalesce_pending_rows(void **state)
     assert_int_equal(rows(t), 120);
 }
 
-static void test_held_row_is_owed_after_its_puback(void **state)
+CASE(test_held_row_is_owed_after_its_puback)
 {
-    struct temp_db *t = *state;
-
     receipts_on(&t->db, "main");
     temp_db_put(t, 300, 0);
     deliver(&t->db, "main", 0, 10);
@@ -232,10 +222,8 @@ static void test_held_row_is_owed_after_its_puback(void **state)
     assert_int_equal(status(t).unconfirmed, 0);
 }
 
-static void test_off_sends_all_unconfirmed_once_more(void **state)
+CASE(test_off_sends_all_unconfirmed_once_more)
 {
-    struct temp_db *t = *state;
-
     receipts_on(&t->db, "main");
     temp_db_put(t, 300, 0);
     temp_db_run(t, "INSERT INTO outbox(topic, payload, priority, retain)"
@@ -254,10 +242,8 @@ static void test_off_sends_all_unconfirmed_once_more(void **state)
     assert_false(status(t).receipts);
 }
 
-static void test_tables_stay_while_a_destination_uses_them(void **state)
+CASE(test_tables_stay_while_a_destination_uses_them)
 {
-    struct temp_db *t = *state;
-
     assert_ok(postbag__dest_add(&t->db, "cloud", POSTBAG_FROM_OLDEST));
     receipts_on(&t->db, "cloud");
     temp_db_put(t, 5, 0);
@@ -285,9 +271,8 @@ static int count_finding(
     return 0;
 }
 
-static void test_verify_finds_a_wrong_or_missing_cursor(void **state)
+CASE(test_verify_finds_a_wrong_or_missing_cursor)
 {
-    struct temp_db *t = *state;
     int findings = 0;
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = count_finding, .ctx = &findings};
@@ -300,23 +285,7 @@ static void test_verify_finds_a_wrong_or_missing_cursor(void **state)
     assert_int_equal(receipts_on(&t->db, "main"), 0);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_off_restores_schema_1_exactly),
-        TEST(test_on_starts_at_acked_only_once),
-        TEST(test_purge_stops_at_each_lanes_confirmed_seq),
-        TEST(test_old_purge_skips_rows_until_they_are_confirmed),
-        TEST(test_old_relay_is_paused_at_the_limits),
-        TEST(test_an_operators_pause_stays),
-        TEST(test_writers_still_drop_and_coalesce_pending_rows),
-        TEST(test_held_row_is_owed_after_its_puback),
-        TEST(test_off_sends_all_unconfirmed_once_more),
-        TEST(test_tables_stay_while_a_destination_uses_them),
-        TEST(test_verify_finds_a_wrong_or_missing_cursor),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "failing_mem.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct db db;
     struct stmt s;
@@ -50,9 +52,8 @@ static int read(struct world *w, const char *values)
     return postbag__row_read(&w->s, 1, &w->arena, &w->row);
 }
 
-static void test_row_all_columns_reach_their_fields(void **state)
+CASE(test_row_all_columns_reach_their_fields)
 {
-    struct world *w = *state;
     const struct row *r = &w->row;
     uint8_t boot[BOOT_MARK];
 
@@ -80,10 +81,9 @@ static void test_row_all_columns_reach_their_fields(void **state)
     assert_int_equal(postbag__row_bytes(r), 6);
 }
 
-static void test_row_null_columns_are_null_or_zero(void **state)
+CASE(test_row_null_columns_are_null_or_zero)
 {
     static const uint8_t zeros[BOOT_MARK];
-    struct world *w = *state;
 
     assert_ok(read(w, ID ", 't', 'p', " NOTHING));
     assert_null(w->row.key);
@@ -96,11 +96,10 @@ static void test_row_null_columns_are_null_or_zero(void **state)
     assert_memory_equal(w->row.boot, zeros, sizeof(zeros));
 }
 
-static void test_row_empty_payload_is_not_missing(void **state)
+CASE(test_row_empty_payload_is_not_missing)
 {
     static const char *const values[] = {
         ID ", 't', '', " NOTHING, ID ", 't', x'', " NOTHING};
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(values); i++) {
         assert_ok(read(w, values[i]));
@@ -109,27 +108,23 @@ static void test_row_empty_payload_is_not_missing(void **state)
     }
 }
 
-static void test_row_distinguishes_text_from_blob(void **state)
+CASE(test_row_distinguishes_text_from_blob)
 {
-    struct world *w = *state;
-
     assert_ok(read(w, ID ", 't', 'text', " NOTHING));
     assert_true(w->row.is_text);
     assert_ok(read(w, ID ", 't', x'74', " NOTHING));
     assert_false(w->row.is_text);
 }
 
-static void test_row_outlives_its_statement(void **state)
+CASE(test_row_outlives_its_statement)
 {
-    struct world *w = *state;
-
     assert_ok(read(w, ID ", 'topic', 'payload', " NOTHING));
     postbag__finish(&w->s);
     assert_string_equal(w->row.topic, "topic");
     assert_string_equal(w->row.payload, "payload");
 }
 
-static void test_row_id_of_a_wrong_size_is_corrupt(void **state)
+CASE(test_row_id_of_a_wrong_size_is_corrupt)
 {
     static const char *const values[] = {
         "NULL, 't', 'p', " NOTHING,
@@ -137,14 +132,13 @@ static void test_row_id_of_a_wrong_size_is_corrupt(void **state)
         "x'000102030405060708090a0b0c0d0e', 't', 'p', " NOTHING,
         "x'000102030405060708090a0b0c0d0e0f10', 't', 'p', " NOTHING,
     };
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(values); i++)
         assert_int_equal(read(w, values[i]), POSTBAG_ECORRUPT);
 }
 
 /* Such values appear if cells of another table are read as an outbox row. */
-static void test_row_with_impossible_column_values_is_damaged(void **state)
+CASE(test_row_with_impossible_column_values_is_damaged)
 {
     static const struct {
         const char *values, *column;
@@ -173,7 +167,6 @@ static void test_row_with_impossible_column_values_is_damaged(void **state)
             " NULL, NULL",
             "its created_ms "},
     };
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         assert_int_equal(read(w, all[i].values), POSTBAG_ECORRUPT);
@@ -184,20 +177,17 @@ static void test_row_with_impossible_column_values_is_damaged(void **state)
     assert_false(w->row.is_damaged);
 }
 
-static void test_row_boot_of_a_wrong_size_is_unknown(void **state)
+CASE(test_row_boot_of_a_wrong_size_is_unknown)
 {
     static const uint8_t zeros[BOOT_MARK];
-    struct world *w = *state;
 
     assert_ok(read(w, ID ", 't', 'p', NULL, NULL, NULL, NULL, NULL, 0, 0,"
                          " NULL, 0, x'1111', 5"));
     assert_memory_equal(w->row.boot, zeros, sizeof(zeros));
 }
 
-static void test_row_read_reports_out_of_memory(void **state)
+CASE(test_row_read_reports_out_of_memory)
 {
-    struct world *w = *state;
-
     mem_is_out = 1;
     assert_int_equal(read(w, ID ", 't', 'p', " NOTHING), POSTBAG_ENOMEM);
     mem_is_out = 0;
@@ -208,14 +198,13 @@ static void test_row_read_reports_out_of_memory(void **state)
 
 #define PUT_MS INT64_C(1800000000000)
 
-static void test_row_ttl_uses_the_boot_clock_within_a_boot(void **state)
+PLAIN_CASE(test_row_ttl_uses_the_boot_clock_within_a_boot)
 {
     const struct row row = {
         .ttl_ms = 10000, .created_ms = PUT_MS, .boot = {1}, .mono_ms = 60000};
     /* The wall clock has jumped by a year, which must have no effect. */
     struct moment now = {.wall_ms = PUT_MS + INT64_C(31536000000), .boot = {1}};
 
-    (void)state;
     now.mono_ms = 60000;
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), 10000);
     now.mono_ms = 69999;
@@ -226,7 +215,7 @@ static void test_row_ttl_uses_the_boot_clock_within_a_boot(void **state)
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), 0);
 }
 
-static void test_row_ttl_uses_the_wall_clock_across_boots(void **state)
+PLAIN_CASE(test_row_ttl_uses_the_wall_clock_across_boots)
 {
     const struct row rows[] = {
         {.ttl_ms = 10000, .created_ms = PUT_MS, .boot = {2}, .mono_ms = 60000},
@@ -234,7 +223,6 @@ static void test_row_ttl_uses_the_wall_clock_across_boots(void **state)
     };
     struct moment now = {.mono_ms = 61000, .boot = {1}};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
         now.wall_ms = PUT_MS + 4000;
         assert_int_equal(postbag__row_ttl_left_ms(&rows[i], &now), 6000);
@@ -243,7 +231,7 @@ static void test_row_ttl_uses_the_wall_clock_across_boots(void **state)
     }
 }
 
-static void test_row_ttl_is_undiminished_if_the_age_is_unknown(void **state)
+PLAIN_CASE(test_row_ttl_is_undiminished_if_the_age_is_unknown)
 {
     const struct {
         int64_t created_ms, wall_ms;
@@ -255,7 +243,6 @@ static void test_row_ttl_is_undiminished_if_the_age_is_unknown(void **state)
         {POSTBAG_CLOCK_IS_SET_MS - 1, PUT_MS},
     };
 
-    (void)state;
     for (size_t i = 0; i < COUNT(all); i++) {
         const struct row row = {
             .ttl_ms = 10000, .created_ms = all[i].created_ms};
@@ -267,17 +254,16 @@ static void test_row_ttl_is_undiminished_if_the_age_is_unknown(void **state)
 }
 
 /* Plain SQL may set boot without mono_ms. */
-static void test_row_ttl_ignores_a_boot_id_without_mono_ms(void **state)
+PLAIN_CASE(test_row_ttl_ignores_a_boot_id_without_mono_ms)
 {
     const struct row row = {.ttl_ms = 10000, .created_ms = PUT_MS, .boot = {1}};
     const struct moment now = {
         .wall_ms = PUT_MS + 1000, .mono_ms = 70000, .boot = {1}};
 
-    (void)state;
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), 9000);
 }
 
-static void test_row_expiry_uses_only_trusted_timestamps(void **state)
+PLAIN_CASE(test_row_expiry_uses_only_trusted_timestamps)
 {
     static const struct {
         int64_t created_ms, mono_ms, seen_ms, over_in_ms;
@@ -295,7 +281,6 @@ static void test_row_expiry_uses_only_trusted_timestamps(void **state)
     const struct moment now = {
         .wall_ms = PUT_MS + 4000, .mono_ms = 63000, .boot = {1}};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         const struct row row = {.ttl_ms = 10000,
             .created_ms = all[i].created_ms,
@@ -307,35 +292,16 @@ static void test_row_expiry_uses_only_trusted_timestamps(void **state)
     }
 }
 
-static void test_row_without_a_ttl_never_ends(void **state)
+PLAIN_CASE(test_row_without_a_ttl_never_ends)
 {
     const struct row row = {.created_ms = PUT_MS};
     const struct moment now = {.wall_ms = PUT_MS + 1000};
 
-    (void)state;
     assert_int_equal(postbag__row_ttl_left_ms(&row, &now), INT64_MAX);
     assert_int_equal(postbag__row_over_in_ms(&row, &now, 9), INT64_MAX);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_row_all_columns_reach_their_fields),
-        TEST_IN(test_row_null_columns_are_null_or_zero),
-        TEST_IN(test_row_empty_payload_is_not_missing),
-        TEST_IN(test_row_distinguishes_text_from_blob),
-        TEST_IN(test_row_outlives_its_statement),
-        TEST_IN(test_row_id_of_a_wrong_size_is_corrupt),
-        TEST_IN(test_row_with_impossible_column_values_is_damaged),
-        TEST_IN(test_row_boot_of_a_wrong_size_is_unknown),
-        TEST_IN(test_row_read_reports_out_of_memory),
-        cmocka_unit_test(test_row_ttl_uses_the_boot_clock_within_a_boot),
-        cmocka_unit_test(test_row_ttl_uses_the_wall_clock_across_boots),
-        cmocka_unit_test(test_row_ttl_is_undiminished_if_the_age_is_unknown),
-        cmocka_unit_test(test_row_ttl_ignores_a_boot_id_without_mono_ms),
-        cmocka_unit_test(test_row_expiry_uses_only_trusted_timestamps),
-        cmocka_unit_test(test_row_without_a_ttl_never_ends),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -14,6 +14,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 struct desk {
     struct tempdb t;
     struct sim_port sim;
@@ -78,10 +80,8 @@ static int64_t app_value(struct desk *d)
 
 /* ---- one transaction ---- */
 
-static void test_writer_commit_keeps_state_and_message(void **state)
+CASE(test_writer_commit_keeps_state_and_message)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
     assert_ok(put(d, "a"));
@@ -91,10 +91,8 @@ static void test_writer_commit_keeps_state_and_message(void **state)
     assert_true(sqlite3_get_autocommit(d->t.app));
 }
 
-static void test_writer_rollback_discards_state_and_message(void **state)
+CASE(test_writer_rollback_discards_state_and_message)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
     assert_ok(put(d, "a"));
@@ -104,11 +102,8 @@ static void test_writer_rollback_discards_state_and_message(void **state)
     postbag_rollback(d->w); /* fine without a transaction */
 }
 
-static void test_writer_closed_connection_discards_state_and_message(
-    void **state)
+CASE(test_writer_closed_connection_discards_state_and_message)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
     assert_ok(put(d, "a"));
@@ -120,10 +115,8 @@ static void test_writer_closed_connection_discards_state_and_message(
     assert_int_equal(rows(d), 0);
 }
 
-static void test_writer_rollback_to_a_savepoint_undoes_later_puts(void **state)
+CASE(test_writer_rollback_to_a_savepoint_undoes_later_puts)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "keep"));
     sql_run(d->t.app, "SAVEPOINT s");
@@ -135,10 +128,8 @@ static void test_writer_rollback_to_a_savepoint_undoes_later_puts(void **state)
         sql_text(d->t.app, "SELECT seq, topic FROM outbox"), "1|keep 2|after");
 }
 
-static void test_writer_in_the_callers_own_transaction_works(void **state)
+CASE(test_writer_in_the_callers_own_transaction_works)
 {
-    struct desk *d = *state;
-
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     assert_ok(put(d, "a"));
     sql_run(d->t.app, "COMMIT; BEGIN");
@@ -150,20 +141,16 @@ static void test_writer_in_the_callers_own_transaction_works(void **state)
     assert_string_equal(sql_text(d->t.app, "SELECT topic FROM outbox"), "a b");
 }
 
-static void test_writer_without_a_transaction_queues_nothing(void **state)
+CASE(test_writer_without_a_transaction_queues_nothing)
 {
-    struct desk *d = *state;
-
     assert_int_equal(put(d, "a"), POSTBAG_ENOTXN);
     assert_has(postbag_writer_fault(d->w)->text, "open transaction");
     assert_int_equal(postbag_commit(d->w), POSTBAG_ENOTXN);
     assert_int_equal(rows(d), 0);
 }
 
-static void test_writer_begin_inside_a_transaction_is_refused(void **state)
+CASE(test_writer_begin_inside_a_transaction_is_refused)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "a"));
     assert_int_equal(postbag_begin(d->w), POSTBAG_ESTATE);
@@ -171,9 +158,8 @@ static void test_writer_begin_inside_a_transaction_is_refused(void **state)
     assert_int_equal(rows(d), 1);
 }
 
-static void test_writer_changes_nothing_on_the_connection(void **state)
+CASE(test_writer_changes_nothing_on_the_connection)
 {
-    struct desk *d = *state;
     static const char *const pragmas[] = {"busy_timeout", "synchronous",
         "wal_autocheckpoint", "trusted_schema", "foreign_keys", "cache_size"};
     struct sqlite3 *plain = tempdb_connect(&d->t);
@@ -193,9 +179,8 @@ static void test_writer_changes_nothing_on_the_connection(void **state)
 
 /* ---- put ---- */
 
-static void test_writer_every_field_is_stored(void **state)
+CASE(test_writer_every_field_is_stored)
 {
-    struct desk *d = *state;
     const struct postbag_message m = {
         .struct_size = sizeof(m),
         .topic = "plant/1",
@@ -225,9 +210,8 @@ static void test_writer_every_field_is_stored(void **state)
         "|temp|900|2|1|1800000000000|0101010101010101|60000");
 }
 
-static void test_writer_minimal_message_stores_nulls(void **state)
+CASE(test_writer_minimal_message_stores_nulls)
 {
-    struct desk *d = *state;
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
 
     assert_ok(postbag_begin(d->w));
@@ -241,9 +225,8 @@ static void test_writer_minimal_message_stores_nulls(void **state)
         "blob|0|NULL|NULL|NULL|NULL|NULL|NULL|NULL|NULL|0|0");
 }
 
-static void test_writer_text_payload_stays_text(void **state)
+CASE(test_writer_text_payload_stays_text)
 {
-    struct desk *d = *state;
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "t",
         .payload = "007",
@@ -258,9 +241,8 @@ static void test_writer_text_payload_stays_text(void **state)
         "text|007");
 }
 
-static void test_writer_id_of_the_caller_is_kept(void **state)
+CASE(test_writer_id_of_the_caller_is_kept)
 {
-    struct desk *d = *state;
     struct postbag_id mine, out;
     struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .id = &mine};
@@ -282,9 +264,8 @@ static void test_writer_id_of_the_caller_is_kept(void **state)
     assert_int_equal(stored, 1);
 }
 
-static void test_writer_finds_a_held_message_whose_row_is_gone(void **state)
+CASE(test_writer_finds_a_held_message_whose_row_is_gone)
 {
-    struct desk *d = *state;
     struct postbag_id id;
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
     int stored;
@@ -322,8 +303,7 @@ static void expect_refusal(
     assert_int_equal(app_value(d), 1);
 }
 
-static void test_writer_bad_messages_are_named_and_the_rest_commits(
-    void **state)
+CASE(test_writer_bad_messages_are_named_and_the_rest_commits)
 {
     static char large[65537];
     const struct {
@@ -356,7 +336,7 @@ static void test_writer_bad_messages_are_named_and_the_rest_commits(
         struct postbag_message m = all[i].m;
 
         m.struct_size = sizeof(m);
-        expect_refusal(*state, &m, all[i].err, all[i].part);
+        expect_refusal(d, &m, all[i].err, all[i].part);
     }
 }
 
@@ -370,7 +350,7 @@ static void set_profile(struct desk *d, const char *name)
     postbag__db_close(&db);
 }
 
-static void test_writer_messages_that_the_broker_refuses_are_named(void **state)
+CASE(test_writer_messages_that_the_broker_refuses_are_named)
 {
     static char large[65536 - 1024 - 3 + 1];
     static char long_topic[257 + 1];
@@ -394,7 +374,6 @@ static void test_writer_messages_that_the_broker_refuses_are_named(void **state)
                 .retain = 1,
                 .key = "key"}},
     };
-    struct desk *d = *state;
 
     memset(long_topic, 'x', sizeof(long_topic) - 1);
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -414,9 +393,8 @@ static void test_writer_messages_that_the_broker_refuses_are_named(void **state)
     assert_ok(postbag_commit(d->w));
 }
 
-static void test_writer_handles_older_and_newer_message_structs(void **state)
+CASE(test_writer_handles_older_and_newer_message_structs)
 {
-    struct desk *d = *state;
     struct {
         struct postbag_message m;
         int added;
@@ -439,10 +417,8 @@ static void test_writer_handles_older_and_newer_message_structs(void **state)
         sql_text(d->t.app, "SELECT topic, key FROM outbox"), "old|NULL t|NULL");
 }
 
-static void test_writer_queues_nothing_if_id_generation_fails(void **state)
+CASE(test_writer_queues_nothing_if_id_generation_fails)
 {
-    struct desk *d = *state;
-
     d->sim.fails[SIM_UUID] = POSTBAG_EIO;
     assert_ok(postbag_begin(d->w));
     assert_int_equal(put(d, "t"), POSTBAG_EIO);
@@ -452,9 +428,8 @@ static void test_writer_queues_nothing_if_id_generation_fails(void **state)
     assert_int_equal(rows(d), 1);
 }
 
-static void test_writer_reports_a_full_file_and_recovers(void **state)
+CASE(test_writer_reports_a_full_file_and_recovers)
 {
-    struct desk *d = *state;
     static char large[60000];
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "t",
@@ -493,10 +468,9 @@ static void assert_ended(struct desk *d, int err, int code, const char *text)
     assert_true(sqlite3_get_autocommit(d->t.app));
 }
 
-static void test_writer_end_names_each_cause_and_goes_on(void **state)
+CASE(test_writer_end_names_each_cause_and_goes_on)
 {
     static const char add[] = "UPDATE app SET v = v + 1";
-    struct desk *d = *state;
 
     for (int i = 1; i <= 2; i++) {
         assert_ended(d, store(d, add, "a/#"), POSTBAG_EINVAL, "topic");
@@ -517,9 +491,8 @@ static void test_writer_end_names_each_cause_and_goes_on(void **state)
     }
 }
 
-static void test_writer_end_follows_a_failed_begin(void **state)
+CASE(test_writer_end_follows_a_failed_begin)
 {
-    struct desk *d = *state;
     sqlite3 *other = tempdb_connect(&d->t);
 
     sqlite3_busy_timeout(d->t.app, 1);
@@ -534,10 +507,8 @@ static void test_writer_end_follows_a_failed_begin(void **state)
     assert_int_equal(rows(d), 1);
 }
 
-static void test_writer_end_leaves_the_callers_transaction_open(void **state)
+CASE(test_writer_end_leaves_the_callers_transaction_open)
 {
-    struct desk *d = *state;
-
     sql_run(d->t.app, "BEGIN; UPDATE app SET v = 1");
     assert_int_equal(store(d, "", "a"), POSTBAG_ESTATE);
     assert_non_null(strstr(postbag_writer_fault(d->w)->text, "already"));
@@ -551,10 +522,8 @@ static void test_writer_end_leaves_the_callers_transaction_open(void **state)
     assert_int_equal(rows(d), 1);
 }
 
-static void test_writer_outer_end_still_ends_after_a_nested_begin(void **state)
+CASE(test_writer_outer_end_still_ends_after_a_nested_begin)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "outer"));
     assert_ended(d, postbag_end(d->w, store(d, "", "a")), POSTBAG_EINVAL,
@@ -572,10 +541,8 @@ static void test_writer_outer_end_still_ends_after_a_nested_begin(void **state)
     }
 }
 
-static void test_writer_end_reports_a_failed_commit(void **state)
+CASE(test_writer_end_reports_a_failed_commit)
 {
-    struct desk *d = *state;
-
     sql_run(d->t.app, "PRAGMA foreign_keys = ON; CREATE TABLE a(k PRIMARY KEY);"
                       "CREATE TABLE b(k REFERENCES a DEFERRABLE INITIALLY"
                       " DEFERRED)");
@@ -584,9 +551,8 @@ static void test_writer_end_reports_a_failed_commit(void **state)
     assert_int_equal(rows(d), 0);
 }
 
-static void test_writer_end_prefers_an_sql_error_to_not_found(void **state)
+CASE(test_writer_end_prefers_an_sql_error_to_not_found)
 {
-    struct desk *d = *state;
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
     assert_ok(postbag_begin(d->w));
@@ -599,10 +565,8 @@ static void test_writer_end_prefers_an_sql_error_to_not_found(void **state)
         POSTBAG_ENOTFOUND, "unknown consumer");
 }
 
-static void test_writer_fault_outlasts_the_next_transaction(void **state)
+CASE(test_writer_fault_outlasts_the_next_transaction)
 {
-    struct desk *d = *state;
-
     assert_int_equal(store(d, "", "#"), POSTBAG_EINVAL);
     assert_ok(store(d, "", "a"));
     assert_ended(d, POSTBAG_EINVAL, POSTBAG_EINVAL, "topic");
@@ -610,33 +574,5 @@ static void test_writer_fault_outlasts_the_next_transaction(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_writer_commit_keeps_state_and_message),
-        TEST_IN(test_writer_rollback_discards_state_and_message),
-        TEST_IN(test_writer_closed_connection_discards_state_and_message),
-        TEST_IN(test_writer_rollback_to_a_savepoint_undoes_later_puts),
-        TEST_IN(test_writer_in_the_callers_own_transaction_works),
-        TEST_IN(test_writer_without_a_transaction_queues_nothing),
-        TEST_IN(test_writer_begin_inside_a_transaction_is_refused),
-        TEST_IN(test_writer_changes_nothing_on_the_connection),
-        TEST_IN(test_writer_every_field_is_stored),
-        TEST_IN(test_writer_minimal_message_stores_nulls),
-        TEST_IN(test_writer_text_payload_stays_text),
-        TEST_IN(test_writer_id_of_the_caller_is_kept),
-        TEST_IN(test_writer_finds_a_held_message_whose_row_is_gone),
-        TEST_IN(test_writer_bad_messages_are_named_and_the_rest_commits),
-        TEST_IN(test_writer_messages_that_the_broker_refuses_are_named),
-        TEST_IN(test_writer_handles_older_and_newer_message_structs),
-        TEST_IN(test_writer_queues_nothing_if_id_generation_fails),
-        TEST_IN(test_writer_reports_a_full_file_and_recovers),
-        TEST_IN(test_writer_end_names_each_cause_and_goes_on),
-        TEST_IN(test_writer_end_follows_a_failed_begin),
-        TEST_IN(test_writer_end_leaves_the_callers_transaction_open),
-        TEST_IN(test_writer_outer_end_still_ends_after_a_nested_begin),
-        TEST_IN(test_writer_end_reports_a_failed_commit),
-        TEST_IN(test_writer_end_prefers_an_sql_error_to_not_found),
-        TEST_IN(test_writer_fault_outlasts_the_next_transaction),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -17,6 +17,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static const struct postbag_message message = {
     .struct_size = sizeof(message), .topic = "t"};
 static struct tempdb t;
@@ -122,11 +124,10 @@ static void assert_in_child(int (*holds)(void))
     assert_int_equal(status, 0);
 }
 
-static void test_commits_persist_after_the_files_were_read(void **state)
+CASE(test_commits_persist_after_the_files_were_read)
 {
     struct postbag_writer *second;
 
-    (void)state;
     assert_ok(open_writer(&w));
     assert_ok(open_writer(&second));
     postbag_writer_close(second);
@@ -138,9 +139,8 @@ static void test_commits_persist_after_the_files_were_read(void **state)
     }
 }
 
-static void test_an_engine_protects_plain_sql(void **state)
+CASE(test_an_engine_protects_plain_sql)
 {
-    (void)state;
     open_engine();
     drop_locks("");
     assert_int_equal(visit(), 0);
@@ -148,9 +148,8 @@ static void test_an_engine_protects_plain_sql(void **state)
     assert_int_equal(visit(), 1);
 }
 
-static void test_closing_leaves_the_locks_as_they_were(void **state)
+CASE(test_closing_leaves_the_locks_as_they_were)
 {
-    (void)state;
     assert_ok(open_writer(&w));
     postbag_writer_close(w);
     w = NULL;
@@ -162,13 +161,12 @@ static void test_closing_leaves_the_locks_as_they_were(void **state)
 
 /* Each guard picks one of 510 lock bytes, so freeing one of these guards also
  * releases the writer's locks. */
-static void test_locks_return_after_other_guards_were_freed(void **state)
+CASE(test_locks_return_after_other_guards_were_freed)
 {
     struct flock in_use = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = 128, .l_len = 1};
     int shm;
 
-    (void)state;
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     for (int i = 0; i < 510; i++) {
@@ -184,18 +182,16 @@ static void test_locks_return_after_other_guards_were_freed(void **state)
     assert_ok(close(shm));
 }
 
-static void test_connection_that_has_lost_its_wal_is_refused(void **state)
+CASE(test_connection_that_has_lost_its_wal_is_refused)
 {
-    (void)state;
     drop_locks("");
     assert_int_equal(visit(), 0);
     assert_int_equal(open_writer(&w), POSTBAG_ESTORAGE);
     assert_has(why.text, "locks");
 }
 
-static void test_older_port_notices_the_lost_wal(void **state)
+CASE(test_older_port_notices_the_lost_wal)
 {
-    (void)state;
     port = postbag_linux_port_v3();
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
@@ -204,9 +200,8 @@ static void test_older_port_notices_the_lost_wal(void **state)
     assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
 }
 
-static void test_write_lock_is_taken_again(void **state)
+CASE(test_write_lock_is_taken_again)
 {
-    (void)state;
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     assert_ok(postbag_begin(w));
@@ -217,11 +212,10 @@ static void test_write_lock_is_taken_again(void **state)
     assert_int_equal(visit(), 2);
 }
 
-static void test_commit_fails_without_the_write_lock(void **state)
+CASE(test_commit_fails_without_the_write_lock)
 {
     char line[256];
 
-    (void)state;
     (void)snprintf(line, sizeof(line),
         "sqlite3 %s 'INSERT INTO state VALUES (1)'", t.path);
     assert_ok(open_writer(&w));
@@ -238,9 +232,8 @@ static void test_commit_fails_without_the_write_lock(void **state)
     }
 }
 
-static void test_commit_fails_without_the_exclusive_lock(void **state)
+CASE(test_commit_fails_without_the_exclusive_lock)
 {
-    (void)state;
     assert_ok(sqlite3_close(t.app));
     assert_ok(
         sqlite3_open_v2(t.path, &t.app, SQLITE_OPEN_READWRITE, "unix-excl"));
@@ -251,16 +244,15 @@ static void test_commit_fails_without_the_exclusive_lock(void **state)
     assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
 }
 
-static void test_exclusive_locking_mode_still_works(void **state)
+CASE(test_exclusive_locking_mode_still_works)
 {
-    (void)state;
     sql_run(t.app, "PRAGMA locking_mode=EXCLUSIVE");
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     assert_ok(commit_one());
 }
 
-static void test_commit_fails_after_a_file_was_deleted(void **state)
+CASE(test_commit_fails_after_a_file_was_deleted)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
 
@@ -280,7 +272,7 @@ static void test_commit_fails_after_a_file_was_deleted(void **state)
     }
 }
 
-static void test_an_admin_handle_protects_the_wal(void **state)
+CASE(test_an_admin_handle_protects_the_wal)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = t.path,
@@ -288,7 +280,6 @@ static void test_an_admin_handle_protects_the_wal(void **state)
         .writable = 1};
     struct postbag_admin *a;
 
-    (void)state;
     assert_ok(postbag_admin_open(&a, &c, &why));
     drop_locks("");
     assert_int_equal(visit(), 0);
@@ -309,9 +300,8 @@ static int reuses_descriptors(void)
            lseek(other, 0, SEEK_END) == 0;
 }
 
-static void test_commit_fails_after_descriptors_were_closed(void **state)
+CASE(test_commit_fails_after_descriptors_were_closed)
 {
-    (void)state;
     assert_ok(sqlite3_close(t.app));
     t.app = NULL;
     assert_in_child(reuses_descriptors);
@@ -339,9 +329,8 @@ static int refuses_everything(void)
     return holds;
 }
 
-static void test_forked_child_is_refused_and_harms_nothing(void **state)
+CASE(test_forked_child_is_refused_and_harms_nothing)
 {
-    (void)state;
     open_engine();
     assert_ok(open_writer(&w));
     assert_in_child(refuses_everything);
@@ -354,12 +343,11 @@ static void test_forked_child_is_refused_and_harms_nothing(void **state)
     assert_int_equal(visit(), 1);
 }
 
-static void test_last_insert_rowid_stays(void **state)
+CASE(test_last_insert_rowid_stays)
 {
     const struct postbag_command command = {
         .struct_size = sizeof(command), .consumer = "c", .topic = "t"};
 
-    (void)state;
     assert_ok(open_writer(&w));
     assert_ok(postbag_begin(w));
     sql_run(t.app, "INSERT INTO state(rowid) VALUES (500)");
@@ -370,13 +358,12 @@ static void test_last_insert_rowid_stays(void **state)
     assert_int_equal(sqlite3_last_insert_rowid(t.app), 500);
 }
 
-static void test_database_in_memory_takes_puts(void **state)
+CASE(test_database_in_memory_takes_puts)
 {
     struct postbag_writer *second;
     sqlite3_backup *copy;
     sqlite3 *memory;
 
-    (void)state;
     assert_ok(sqlite3_open(":memory:", &memory));
     copy = sqlite3_backup_init(memory, "main", t.app, "main");
     assert_int_equal(sqlite3_backup_step(copy, -1), SQLITE_DONE);
@@ -400,13 +387,12 @@ static void *open_database(void *fd)
     return NULL;
 }
 
-static void test_descriptor_of_another_thread_is_no_data_race(void **state)
+CASE(test_descriptor_of_another_thread_is_no_data_race)
 {
     int lowest;
     atomic_int fd = 0;
     pthread_t thread;
 
-    (void)state;
     assert_ok(sqlite3_close(t.app));
     lowest = open("/dev/null", O_RDONLY);
     t.app = tempdb_connect(&t);
@@ -424,25 +410,5 @@ static void test_descriptor_of_another_thread_is_no_data_race(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_commits_persist_after_the_files_were_read),
-        TEST_IN(test_an_engine_protects_plain_sql),
-        TEST_IN(test_closing_leaves_the_locks_as_they_were),
-        TEST_IN(test_locks_return_after_other_guards_were_freed),
-        TEST_IN(test_connection_that_has_lost_its_wal_is_refused),
-        TEST_IN(test_older_port_notices_the_lost_wal),
-        TEST_IN(test_write_lock_is_taken_again),
-        TEST_IN(test_commit_fails_without_the_write_lock),
-        TEST_IN(test_commit_fails_without_the_exclusive_lock),
-        TEST_IN(test_exclusive_locking_mode_still_works),
-        TEST_IN(test_commit_fails_after_a_file_was_deleted),
-        TEST_IN(test_an_admin_handle_protects_the_wal),
-        TEST_IN(test_commit_fails_after_descriptors_were_closed),
-        TEST_IN(test_forked_child_is_refused_and_harms_nothing),
-        TEST_IN(test_last_insert_rowid_stays),
-        TEST_IN(test_database_in_memory_takes_puts),
-        TEST_IN(test_descriptor_of_another_thread_is_no_data_race),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 struct desk {
     struct tempdb t;
     struct sim_port sim;
@@ -56,11 +58,8 @@ static void set_limits(struct desk *d, uint32_t max_rows, uint32_t max_bytes)
 }
 
 /* The caller can still commit the rest of the transaction. */
-static void test_writer_limits_full_outbox_refuses_and_the_rest_commits(
-    void **state)
+CASE(test_writer_limits_full_outbox_refuses_and_the_rest_commits)
 {
-    struct desk *d = *state;
-
     set_limits(d, 2, 0);
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "1"));
@@ -89,9 +88,8 @@ static struct postbag_pressure pressure(struct desk *d)
     return p;
 }
 
-static void test_writer_limits_pressure_reports_the_fill_levels(void **state)
+CASE(test_writer_limits_pressure_reports_the_fill_levels)
 {
-    struct desk *d = *state;
     struct postbag_pressure p = pressure(d);
 
     assert_int_equal(p.rows, 0);
@@ -121,9 +119,8 @@ static void test_writer_limits_pressure_reports_the_fill_levels(void **state)
     assert_int_equal(p.bytes_fill, 148);
 }
 
-static void test_writer_limits_pressure_respects_struct_size(void **state)
+CASE(test_writer_limits_pressure_respects_struct_size)
 {
-    struct desk *d = *state;
     struct postbag_pressure p = {
         .struct_size = offsetof(struct postbag_pressure, bytes), .bytes = 77};
 
@@ -141,11 +138,5 @@ static void test_writer_limits_pressure_respects_struct_size(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_writer_limits_full_outbox_refuses_and_the_rest_commits),
-        TEST_IN(test_writer_limits_pressure_reports_the_fill_levels),
-        TEST_IN(test_writer_limits_pressure_respects_struct_size),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

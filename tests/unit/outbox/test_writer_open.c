@@ -14,6 +14,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
+
 struct desk {
     struct tempdb t;
     struct sim_port sim;
@@ -98,9 +100,8 @@ static int try_open(struct desk *d, struct sqlite3 *db, unsigned allow,
     return err;
 }
 
-static void test_writer_open_requires_db_and_port(void **state)
+CASE(test_writer_open_requires_db_and_port)
 {
-    struct desk *d = *state;
     struct postbag_writer_config c = {.db = d->t.app, .port = &d->sim.port};
     struct postbag_writer *w;
 
@@ -115,9 +116,8 @@ static void test_writer_open_requires_db_and_port(void **state)
     assert_int_equal(postbag_writer_open(&w, &c, NULL), POSTBAG_EINVAL);
 }
 
-static void test_writer_open_without_busy_timeout_is_refused(void **state)
+CASE(test_writer_open_without_busy_timeout_is_refused)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     (void)sqlite3_busy_timeout(d->t.app, 0);
@@ -142,10 +142,8 @@ static void expect_unfit(struct desk *d, const char *sql, int err)
     tempdb_remove(&other);
 }
 
-static void test_writer_open_on_an_unfit_database_is_refused(void **state)
+CASE(test_writer_open_on_an_unfit_database_is_refused)
 {
-    struct desk *d = *state;
-
     expect_unfit(d, "CREATE TABLE app(v)", POSTBAG_ESTORAGE);
     expect_unfit(d, "PRAGMA encoding='UTF-16le'; PRAGMA journal_mode=WAL",
         POSTBAG_ESTORAGE);
@@ -153,9 +151,8 @@ static void test_writer_open_on_an_unfit_database_is_refused(void **state)
 }
 
 /* A transaction over two files would not commit atomically. */
-static void test_writer_open_on_an_attached_outbox_is_refused(void **state)
+CASE(test_writer_open_on_an_attached_outbox_is_refused)
 {
-    struct desk *d = *state;
     struct tempdb other;
     struct postbag_fault why;
 
@@ -168,9 +165,8 @@ static void test_writer_open_on_an_attached_outbox_is_refused(void **state)
     tempdb_remove(&other);
 }
 
-static void test_writer_open_without_the_table_outbox_is_refused(void **state)
+CASE(test_writer_open_without_the_table_outbox_is_refused)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     sql_run(d->t.app, "DROP TABLE outbox");
@@ -185,9 +181,8 @@ static int mock_mounted_alone(void *ctx, const char *path)
     return POSTBAG_ESTATE;
 }
 
-static void test_writer_open_on_a_file_mounted_alone_is_refused(void **state)
+CASE(test_writer_open_on_a_file_mounted_alone_is_refused)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     d->sim.port.storage_check = mock_mounted_alone;
@@ -195,9 +190,8 @@ static void test_writer_open_on_a_file_mounted_alone_is_refused(void **state)
     assert_has(why.text, "mount the folder");
 }
 
-static void test_writer_open_without_boot_id_fails(void **state)
+CASE(test_writer_open_without_boot_id_fails)
 {
-    struct desk *d = *state;
     struct postbag_fault why;
 
     d->sim.fails[SIM_BOOT_ID] = POSTBAG_EIO;
@@ -206,10 +200,8 @@ static void test_writer_open_without_boot_id_fails(void **state)
 
 /* ---- the gate ---- */
 
-static void test_writer_holds_the_gate_from_begin_to_commit(void **state)
+CASE(test_writer_holds_the_gate_from_begin_to_commit)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     assert_int_equal(d->sim.open_gates, 1);
     put(d->w);
@@ -220,9 +212,8 @@ static void test_writer_holds_the_gate_from_begin_to_commit(void **state)
     assert_int_equal(d->sim.open_gates, 0);
 }
 
-static void test_writer_begin_fails_while_another_holds_the_gate(void **state)
+CASE(test_writer_begin_fails_while_another_holds_the_gate)
 {
-    struct desk *d = *state;
     struct sqlite3 *db = tempdb_connect(&d->t);
     struct postbag_writer *other = writer_on(d, db);
 
@@ -237,9 +228,8 @@ static void test_writer_begin_fails_while_another_holds_the_gate(void **state)
     (void)sqlite3_close(db);
 }
 
-static void test_writer_that_cannot_lock_leaves_the_gate(void **state)
+CASE(test_writer_that_cannot_lock_leaves_the_gate)
 {
-    struct desk *d = *state;
     struct sqlite3 *foreign = tempdb_connect(&d->t);
 
     (void)sqlite3_busy_timeout(d->t.app, 1);
@@ -253,11 +243,8 @@ static void test_writer_that_cannot_lock_leaves_the_gate(void **state)
     (void)sqlite3_close(foreign);
 }
 
-static void test_writer_leaves_the_gate_of_a_transaction_ended_by_sql(
-    void **state)
+CASE(test_writer_leaves_the_gate_of_a_transaction_ended_by_sql)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "ROLLBACK");
     assert_int_equal(postbag_commit(d->w), POSTBAG_ENOTXN);
@@ -274,11 +261,8 @@ static void test_writer_leaves_the_gate_of_a_transaction_ended_by_sql(
 
 /* ---- notifying the relay ---- */
 
-static void test_writer_commit_wakes_the_relay_if_something_was_put(
-    void **state)
+CASE(test_writer_commit_wakes_the_relay_if_something_was_put)
 {
-    struct desk *d = *state;
-
     assert_ok(postbag_begin(d->w));
     assert_ok(postbag_commit(d->w));
     assert_ok(postbag_begin(d->w));
@@ -293,10 +277,8 @@ static void test_writer_commit_wakes_the_relay_if_something_was_put(
     assert_int_equal(rows(d), 1);
 }
 
-static void test_writer_commit_is_durable_only_with_synchronous_full(
-    void **state)
+CASE(test_writer_commit_is_durable_only_with_synchronous_full)
 {
-    struct desk *d = *state;
     struct shared *shared = postbag__engine_shared(d->engine);
 
     assert_ok(postbag_begin(d->w));
@@ -320,10 +302,8 @@ static int commit_is_durable(struct desk *d)
     return postbag__is_durable(postbag__engine_shared(d->engine), rows(d));
 }
 
-static void test_writer_never_assumes_full_and_soon_notices_it(void **state)
+CASE(test_writer_never_assumes_full_and_soon_notices_it)
 {
-    struct desk *d = *state;
-
     for (int i = 0; i < 40; i++)
         assert_false(commit_is_durable(d));
     sql_run(d->t.app, "PRAGMA synchronous=FULL");
@@ -342,10 +322,8 @@ static int veto(void *ctx)
 
 /* The seq of a failed commit is reused, perhaps by a commit that is not
  * synced. */
-static void test_writer_failed_commit_is_not_durable_and_wakes_no_relay(
-    void **state)
+CASE(test_writer_failed_commit_is_not_durable_and_wakes_no_relay)
 {
-    struct desk *d = *state;
     struct shared *shared = postbag__engine_shared(d->engine);
 
     sql_run(d->t.app, "PRAGMA synchronous=FULL");
@@ -363,23 +341,5 @@ static void test_writer_failed_commit_is_not_durable_and_wakes_no_relay(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_writer_open_requires_db_and_port),
-        TEST_IN(test_writer_open_without_busy_timeout_is_refused),
-        TEST_IN(test_writer_open_on_an_unfit_database_is_refused),
-        TEST_IN(test_writer_open_on_an_attached_outbox_is_refused),
-        TEST_IN(test_writer_open_without_the_table_outbox_is_refused),
-        TEST_IN(test_writer_open_on_a_file_mounted_alone_is_refused),
-        TEST_IN(test_writer_open_without_boot_id_fails),
-        TEST_IN(test_writer_holds_the_gate_from_begin_to_commit),
-        TEST_IN(test_writer_begin_fails_while_another_holds_the_gate),
-        TEST_IN(test_writer_that_cannot_lock_leaves_the_gate),
-        TEST_IN(test_writer_leaves_the_gate_of_a_transaction_ended_by_sql),
-        TEST_IN(test_writer_commit_wakes_the_relay_if_something_was_put),
-        TEST_IN(test_writer_commit_is_durable_only_with_synchronous_full),
-        TEST_IN(test_writer_never_assumes_full_and_soon_notices_it),
-        TEST_IN(test_writer_failed_commit_is_not_durable_and_wakes_no_relay),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -17,9 +17,8 @@ static int note_command(void *ctx, const struct postbag_inbox_row *row)
     return 0;
 }
 
-static void test_inbox_list_filters_by_consumer_and_state(void **state)
+PLAIN_CASE(test_inbox_list_filters_by_consumer_and_state)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_inbox_filter f = {.limit = 0};
     char out[128] = "";
@@ -81,9 +80,8 @@ static void put_commands(struct temp_db *t)
         "  x'6f', 1)");
 }
 
-static void test_command_is_shown_with_all_its_fields(void **state)
+PLAIN_CASE(test_command_is_shown_with_all_its_fields)
 {
-    (void)state;
     struct temp_db t;
     struct shown out = {0};
 
@@ -106,9 +104,8 @@ static void test_command_is_shown_with_all_its_fields(void **state)
     temp_db_close(&t);
 }
 
-static void test_command_is_found_by_id_of_every_consumer(void **state)
+PLAIN_CASE(test_command_is_found_by_id_of_every_consumer)
 {
-    (void)state;
     struct temp_db t;
     struct shown out = {0};
 
@@ -155,9 +152,8 @@ static void lost(struct temp_db *t, const struct postbag_lost_filter *f,
     assert_string_equal(out, expected);
 }
 
-static void test_lost_ranges_are_ordered_by_their_last_seq(void **state)
+PLAIN_CASE(test_lost_ranges_are_ordered_by_their_last_seq)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_lost_filter f = {.dest = "main"};
 
@@ -179,12 +175,5 @@ static void test_lost_ranges_are_ordered_by_their_last_seq(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_inbox_list_filters_by_consumer_and_state),
-        cmocka_unit_test(test_command_is_shown_with_all_its_fields),
-        cmocka_unit_test(test_command_is_found_by_id_of_every_consumer),
-        cmocka_unit_test(test_lost_ranges_are_ordered_by_their_last_seq),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -63,9 +63,8 @@ static void make_every_state(struct temp_db *t)
                    " WHERE dest = 'main' AND lane = 2");
 }
 
-static void test_list_merges_lanes_and_held_by_seq(void **state)
+PLAIN_CASE(test_list_merges_lanes_and_held_by_seq)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -76,9 +75,8 @@ static void test_list_merges_lanes_and_held_by_seq(void **state)
     temp_db_close(&t);
 }
 
-static void test_list_one_state_shows_no_other(void **state)
+PLAIN_CASE(test_list_one_state_shows_no_other)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -98,9 +96,8 @@ static void test_list_one_state_shows_no_other(void **state)
     temp_db_close(&t);
 }
 
-static void test_list_pages_and_prefix(void **state)
+PLAIN_CASE(test_list_pages_and_prefix)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -113,9 +110,8 @@ static void test_list_pages_and_prefix(void **state)
     temp_db_close(&t);
 }
 
-static void test_list_callback_ends_the_walk(void **state)
+PLAIN_CASE(test_list_callback_ends_the_walk)
 {
-    (void)state;
     struct temp_db t;
     struct listing l = {.stop_after = 2};
     const struct postbag_row_filter filter = {.dest = "main"};
@@ -206,9 +202,8 @@ static void expect_list_is_the_view(
         assert_string_not_equal(view.text, "");
 }
 
-static void test_list_and_view_agree_on_every_state(void **state)
+PLAIN_CASE(test_list_and_view_agree_on_every_state)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -227,7 +222,7 @@ static int keep_reason(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-static void test_show_dropped_row_says_why(void **state)
+PLAIN_CASE(test_show_dropped_row_says_why)
 {
     static const struct {
         const char *dest;
@@ -237,7 +232,6 @@ static void test_show_dropped_row_says_why(void **state)
         {"cloud", 8, "-"}, {"cloud", 12, "-"}, {"cloud", 16, "-"}};
     struct temp_db t;
 
-    (void)state;
     temp_db_open(&t);
     make_two_views(&t);
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
@@ -251,10 +245,9 @@ static void test_show_dropped_row_says_why(void **state)
     temp_db_close(&t);
 }
 
-static void test_show_and_view_agree_on_every_row(void **state)
+PLAIN_CASE(test_show_and_view_agree_on_every_row)
 {
     static const char *const dests[] = {"main", "cloud"};
-    (void)state;
     struct temp_db t;
     struct listing view;
     char where[32];
@@ -275,9 +268,8 @@ static void test_show_and_view_agree_on_every_row(void **state)
     temp_db_close(&t);
 }
 
-static void test_list_dropped_is_not_published(void **state)
+PLAIN_CASE(test_list_dropped_is_not_published)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -302,9 +294,8 @@ static int keep_payload(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-static void test_show_finds_log_held_and_foreign_rows(void **state)
+PLAIN_CASE(test_show_finds_log_held_and_foreign_rows)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_id id = {.b = {1}};
     char out[64];
@@ -334,17 +325,5 @@ static void test_show_finds_log_held_and_foreign_rows(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_list_merges_lanes_and_held_by_seq),
-        cmocka_unit_test(test_list_one_state_shows_no_other),
-        cmocka_unit_test(test_list_pages_and_prefix),
-        cmocka_unit_test(test_list_callback_ends_the_walk),
-        cmocka_unit_test(test_list_and_view_agree_on_every_state),
-        cmocka_unit_test(test_show_and_view_agree_on_every_row),
-        cmocka_unit_test(test_show_dropped_row_says_why),
-        cmocka_unit_test(test_list_dropped_is_not_published),
-        cmocka_unit_test(test_show_finds_log_held_and_foreign_rows),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -33,9 +33,8 @@ static void put_aged(struct temp_db *t, int n, int priority, int64_t age_ms)
     temp_db_run(t, sql);
 }
 
-static void test_status_empty_outbox_is_all_zero(void **state)
+PLAIN_CASE(test_status_empty_outbox_is_all_zero)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_status s;
     struct postbag_status zero = {0};
@@ -46,9 +45,8 @@ static void test_status_empty_outbox_is_all_zero(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_reports_the_profile_that_was_set(void **state)
+PLAIN_CASE(test_status_reports_the_profile_that_was_set)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -58,9 +56,8 @@ static void test_status_reports_the_profile_that_was_set(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_tells_why_messages_were_dropped(void **state)
+PLAIN_CASE(test_status_tells_why_messages_were_dropped)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_status s;
 
@@ -82,9 +79,8 @@ static void test_status_tells_why_messages_were_dropped(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_unknown_destination_is_not_found(void **state)
+PLAIN_CASE(test_status_unknown_destination_is_not_found)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_status s = {0};
 
@@ -95,10 +91,8 @@ static void test_status_unknown_destination_is_not_found(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_pending_is_put_less_settled_in_rows_and_bytes(
-    void **state)
+PLAIN_CASE(test_status_pending_is_put_less_settled_in_rows_and_bytes)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_status s;
 
@@ -118,9 +112,8 @@ static void test_status_pending_is_put_less_settled_in_rows_and_bytes(
     temp_db_close(&t);
 }
 
-static void test_status_counts_held_rows_by_state_and_balances(void **state)
+PLAIN_CASE(test_status_counts_held_rows_by_state_and_balances)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_status s;
 
@@ -149,9 +142,8 @@ static void test_status_counts_held_rows_by_state_and_balances(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_lost_count_shows_as_a_ledger_gap(void **state)
+PLAIN_CASE(test_status_lost_count_shows_as_a_ledger_gap)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -162,9 +154,8 @@ static void test_status_lost_count_shows_as_a_ledger_gap(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_oldest_pending_is_searched_in_all_lanes(void **state)
+PLAIN_CASE(test_status_oldest_pending_is_searched_in_all_lanes)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_status s;
 
@@ -183,10 +174,8 @@ static void test_status_oldest_pending_is_searched_in_all_lanes(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_oldest_of_this_boot_ages_by_the_monotonic_clock(
-    void **state)
+PLAIN_CASE(test_status_oldest_of_this_boot_ages_by_the_monotonic_clock)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -199,10 +188,8 @@ static void test_status_oldest_of_this_boot_ages_by_the_monotonic_clock(
     temp_db_close(&t);
 }
 
-static void test_status_rows_of_another_destination_are_not_the_oldest(
-    void **state)
+PLAIN_CASE(test_status_rows_of_another_destination_are_not_the_oldest)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -217,9 +204,8 @@ static void test_status_rows_of_another_destination_are_not_the_oldest(
     temp_db_close(&t);
 }
 
-static void test_status_sending_counts_reserved_rows_of_the_lane(void **state)
+PLAIN_CASE(test_status_sending_counts_reserved_rows_of_the_lane)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -244,9 +230,8 @@ static void set_lease(struct temp_db *t, const char *boot, int64_t until)
     temp_db_run(t, sql);
 }
 
-static void test_status_lease_is_judged_by_boot_and_time(void **state)
+PLAIN_CASE(test_status_lease_is_judged_by_boot_and_time)
 {
-    (void)state;
     static const char this_boot[] = "01020300000000000000000000000000";
     static const char old_boot[] = "02020300000000000000000000000000";
     struct temp_db t;
@@ -269,9 +254,8 @@ static void test_status_lease_is_judged_by_boot_and_time(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_put_rate_of_a_steady_stream(void **state)
+PLAIN_CASE(test_status_put_rate_of_a_steady_stream)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -281,9 +265,8 @@ static void test_status_put_rate_of_a_steady_stream(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_put_rate_ignores_idle_time_before_a_burst(void **state)
+PLAIN_CASE(test_status_put_rate_ignores_idle_time_before_a_burst)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -295,9 +278,8 @@ static void test_status_put_rate_ignores_idle_time_before_a_burst(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_put_rate_of_a_silent_outbox_is_zero(void **state)
+PLAIN_CASE(test_status_put_rate_of_a_silent_outbox_is_zero)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -306,9 +288,8 @@ static void test_status_put_rate_of_a_silent_outbox_is_zero(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_put_rate_over_a_few_ms_is_unknown(void **state)
+PLAIN_CASE(test_status_put_rate_over_a_few_ms_is_unknown)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -317,9 +298,8 @@ static void test_status_put_rate_over_a_few_ms_is_unknown(void **state)
     temp_db_close(&t);
 }
 
-static void test_database_sizes_and_inbox_are_counted(void **state)
+PLAIN_CASE(test_database_sizes_and_inbox_are_counted)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_database d = {0};
 
@@ -355,9 +335,8 @@ static void test_database_sizes_and_inbox_are_counted(void **state)
     temp_db_close(&t);
 }
 
-static void test_status_counts_rows_suspected_of_a_crash(void **state)
+PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
 {
-    (void)state;
     struct temp_db t;
 
     temp_db_open(&t);
@@ -378,9 +357,8 @@ static void test_status_counts_rows_suspected_of_a_crash(void **state)
     temp_db_close(&t);
 }
 
-static void test_database_fill_is_1000_at_the_bulk_limit(void **state)
+PLAIN_CASE(test_database_fill_is_1000_at_the_bulk_limit)
 {
-    (void)state;
     const struct limits limits = {.max_rows = 8, .max_bytes = 10000};
     struct temp_db t;
     struct postbag_database d = {0};
@@ -398,9 +376,8 @@ static void test_database_fill_is_1000_at_the_bulk_limit(void **state)
 }
 
 /* The limits apply to the largest backlog, whichever destination has it. */
-static void test_database_reports_the_slowest_destinations_backlog(void **state)
+PLAIN_CASE(test_database_reports_the_slowest_destinations_backlog)
 {
-    (void)state;
     struct temp_db t;
     struct postbag_database d = {0};
 
@@ -425,32 +402,5 @@ static void test_database_reports_the_slowest_destinations_backlog(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(
-            test_database_reports_the_slowest_destinations_backlog),
-        cmocka_unit_test(test_status_empty_outbox_is_all_zero),
-        cmocka_unit_test(test_status_reports_the_profile_that_was_set),
-        cmocka_unit_test(test_status_tells_why_messages_were_dropped),
-        cmocka_unit_test(test_status_unknown_destination_is_not_found),
-        cmocka_unit_test(
-            test_status_pending_is_put_less_settled_in_rows_and_bytes),
-        cmocka_unit_test(test_status_counts_held_rows_by_state_and_balances),
-        cmocka_unit_test(test_status_lost_count_shows_as_a_ledger_gap),
-        cmocka_unit_test(test_status_oldest_pending_is_searched_in_all_lanes),
-        cmocka_unit_test(
-            test_status_oldest_of_this_boot_ages_by_the_monotonic_clock),
-        cmocka_unit_test(
-            test_status_rows_of_another_destination_are_not_the_oldest),
-        cmocka_unit_test(test_status_sending_counts_reserved_rows_of_the_lane),
-        cmocka_unit_test(test_status_lease_is_judged_by_boot_and_time),
-        cmocka_unit_test(test_status_put_rate_of_a_steady_stream),
-        cmocka_unit_test(test_status_put_rate_ignores_idle_time_before_a_burst),
-        cmocka_unit_test(test_status_put_rate_of_a_silent_outbox_is_zero),
-        cmocka_unit_test(test_status_put_rate_over_a_few_ms_is_unknown),
-        cmocka_unit_test(test_database_sizes_and_inbox_are_counted),
-        cmocka_unit_test(test_status_counts_rows_suspected_of_a_crash),
-        cmocka_unit_test(test_database_fill_is_1000_at_the_bulk_limit),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,11 +3,12 @@
 #include "bench_admin.h"
 #include "postbag/stats.h"
 
-static void test_stats_backlog_is_split_by_lane(void **state)
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
+CASE(test_stats_backlog_is_split_by_lane)
 {
     static const int64_t rows[] = {2, 0, 1, 2};
     static const int64_t bytes[] = {5, 0, 4, 2};
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct postbag_admin *a = open_admin(b);
     struct postbag_backlog is = {.struct_size = sizeof(is)};
@@ -39,9 +40,8 @@ static int note(void *ctx, const struct postbag_consumer *c)
     return c->name[0] == 'b' ? 7 : 0;
 }
 
-static void test_stats_consumer_has_the_age_of_its_oldest_due(void **state)
+CASE(test_stats_consumer_has_the_age_of_its_oldest_due)
 {
-    struct bench *b = *state;
     struct postbag_admin *a = open_admin(b);
     char text[400] = "";
 
@@ -58,10 +58,5 @@ static void test_stats_consumer_has_the_age_of_its_oldest_due(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_stats_backlog_is_split_by_lane),
-        BENCH(test_stats_consumer_has_the_age_of_its_oldest_due),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

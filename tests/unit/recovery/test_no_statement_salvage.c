@@ -5,6 +5,8 @@
 #include "proof.h"
 #include "salvage_world.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 /* The three cases divide the calls among them, so each call fails in one
  * case. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
@@ -135,17 +137,17 @@ static void fail_and_then_salvage(
     proof_say(row, failures - before, 0, 0);
 }
 
-static void test_no_statement_salvage_without_memory_ends(void **state)
+CASE(test_no_statement_salvage_without_memory_ends)
 {
     fail_and_then_salvage(*state, POSTBAG_ENOMEM, 1, "F16_salvage_memory");
 }
 
-static void test_no_statement_salvage_reports_damage(void **state)
+CASE(test_no_statement_salvage_reports_damage)
 {
     fail_and_then_salvage(*state, POSTBAG_ECORRUPT, 2, "F16_salvage_damage");
 }
 
-static void test_no_statement_salvage_reports_io_errors(void **state)
+CASE(test_no_statement_salvage_reports_io_errors)
 {
     fail_and_then_salvage(*state, POSTBAG_EIO, 3, "F16_salvage_disk");
 }
@@ -157,9 +159,9 @@ static int is_on_spoilt(const char *sql, const void *caller)
 }
 
 /* A lack of memory must not be mistaken for more damage. */
-static void test_no_statement_salvage_search_without_memory(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_no_statement_salvage_search_without_memory)
 {
-    struct world *w = *state;
     unsigned before;
     unsigned n = 0;
 
@@ -190,14 +192,7 @@ static void test_no_statement_salvage_search_without_memory(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_no_statement_salvage_without_memory_ends),
-        TEST_IN(test_no_statement_salvage_reports_damage),
-        TEST_IN(test_no_statement_salvage_reports_io_errors),
-        TEST_IN(test_no_statement_salvage_search_without_memory),
-    };
-
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -14,6 +14,8 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { ROWS = 600, SOON_MS = 20000 };
 
 static void run(struct bench *b)
@@ -54,9 +56,8 @@ static void assert_recovered(struct bench *b)
     assert_sound(&b->w.t);
 }
 
-static void test_damaged_leaves_are_skipped_and_recorded(void **state)
+CASE(test_damaged_leaves_are_skipped_and_recorded)
 {
-    struct bench *b = *state;
     int64_t schema = schema_length(b);
     int64_t second;
     int64_t rows;
@@ -75,9 +76,8 @@ static void test_damaged_leaves_are_skipped_and_recorded(void **state)
 }
 
 /* A rebuild expires the connection's prepared ROLLBACK. */
-static void test_rollback_needs_no_memory_after_a_rebuild(void **state)
+CASE(test_rollback_needs_no_memory_after_a_rebuild)
 {
-    struct bench *b = *state;
     struct db *db;
 
     put(b, ROWS, 100, 0);
@@ -95,9 +95,8 @@ static void test_rollback_needs_no_memory_after_a_rebuild(void **state)
     assert_false(postbag__in_transaction(db));
 }
 
-static void test_damaged_first_leaf_loses_only_its_rows(void **state)
+CASE(test_damaged_first_leaf_loses_only_its_rows)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, ROWS, 100, 0);
@@ -109,9 +108,8 @@ static void test_damaged_first_leaf_loses_only_its_rows(void **state)
 }
 
 /* Until the log is rebuilt, nothing can be put. */
-static void test_damaged_last_leaf_starts_a_new_stream(void **state)
+CASE(test_damaged_last_leaf_starts_a_new_stream)
 {
-    struct bench *b = *state;
     char stream[40];
     int64_t rows;
 
@@ -132,9 +130,8 @@ static void test_damaged_last_leaf_starts_a_new_stream(void **state)
     assert_recovered(b);
 }
 
-static void test_damaged_interior_page_loses_only_its_subtree(void **state)
+CASE(test_damaged_interior_page_loses_only_its_subtree)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, 1300, 2100, 0); /* one row per leaf, three levels */
@@ -146,10 +143,8 @@ static void test_damaged_interior_page_loses_only_its_subtree(void **state)
     assert_recovered(b);
 }
 
-static void test_damaged_overflow_page_loses_one_row(void **state)
+CASE(test_damaged_overflow_page_loses_one_row)
 {
-    struct bench *b = *state;
-
     put(b, 50, 100, 0);
     put(b, 1, 20000, 0);
     put(b, 50, 100, 0);
@@ -163,9 +158,8 @@ static void test_damaged_overflow_page_loses_one_row(void **state)
 }
 
 /* SQLite raises no error for this damage: a scan just jumps ahead. */
-static void test_later_leaf_in_the_wrong_place(void **state)
+CASE(test_later_leaf_in_the_wrong_place)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, ROWS, 100, 0);
@@ -179,10 +173,8 @@ static void test_later_leaf_in_the_wrong_place(void **state)
 }
 
 /* The puts that follow get seqs that other rows already have. */
-static void test_earlier_leaf_in_the_last_place(void **state)
+CASE(test_earlier_leaf_in_the_last_place)
 {
-    struct bench *b = *state;
-
     put(b, ROWS, 1500, 0);
     overwrite(b, find(b, "pageno", "outbox", "leaf", -1),
         find(b, "pageno", "outbox", "leaf", 2));
@@ -193,10 +185,8 @@ static void test_earlier_leaf_in_the_last_place(void **state)
     assert_recovered(b);
 }
 
-static void test_index_page_loses_no_row(void **state)
+CASE(test_index_page_loses_no_row)
 {
-    struct bench *b = *state;
-
     put(b, 1500, 10, 1);
     (void)zero_leaf(b, "outbox_urgent", 1);
     run(b);
@@ -205,10 +195,8 @@ static void test_index_page_loses_no_row(void **state)
     assert_recovered(b);
 }
 
-static void test_purge_passes_damage_among_delivered_rows(void **state)
+CASE(test_purge_passes_damage_among_delivered_rows)
 {
-    struct bench *b = *state;
-
     put(b, ROWS, 100, 0);
     b->r.options.keep_rows = 10000;
     run(b);
@@ -238,9 +226,8 @@ static void assert_lost_and_sound(struct bench *b, int64_t rows)
     assert_sound(&b->w.t);
 }
 
-static void test_lost_unconfirmed_rows_are_counted(void **state)
+CASE(test_lost_unconfirmed_rows_are_counted)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, ROWS, 100, 0);
@@ -271,9 +258,8 @@ static void owe_rows(struct bench *b, int rows)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), rows);
 }
 
-static void test_owed_leaf_damage_loses_only_its_rows(void **state)
+CASE(test_owed_leaf_damage_loses_only_its_rows)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     owe_rows(b, 60);
@@ -284,10 +270,8 @@ static void test_owed_leaf_damage_loses_only_its_rows(void **state)
         sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60 - rows);
 }
 
-static void test_owed_index_loses_no_row(void **state)
+CASE(test_owed_index_loses_no_row)
 {
-    struct bench *b = *state;
-
     owe_rows(b, 60);
     (void)zero_leaf(b, "sqlite_autoindex_outbox_owed_1", 0);
     run_unconfirmed(b);
@@ -295,9 +279,8 @@ static void test_owed_index_loses_no_row(void **state)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60);
 }
 
-static void test_held_leaf_damage_loses_only_its_rows(void **state)
+CASE(test_held_leaf_damage_loses_only_its_rows)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     hold_rows(b, 60);
@@ -308,10 +291,8 @@ static void test_held_leaf_damage_loses_only_its_rows(void **state)
     assert_recovered(b);
 }
 
-static void test_held_index_loses_no_row(void **state)
+CASE(test_held_index_loses_no_row)
 {
-    struct bench *b = *state;
-
     hold_rows(b, 60);
     (void)zero_leaf(b, "sqlite_autoindex_outbox_held_1", 0);
     run(b);
@@ -320,9 +301,8 @@ static void test_held_index_loses_no_row(void **state)
     assert_recovered(b);
 }
 
-static void test_rebuild_waits_for_room(void **state)
+CASE(test_rebuild_waits_for_room)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, ROWS, 1000, 0);
@@ -338,9 +318,8 @@ static void test_rebuild_waits_for_room(void **state)
 }
 
 /* The search for the first readable row must not try every seq from 1. */
-static void test_first_leaf_of_an_old_log(void **state)
+CASE(test_first_leaf_of_an_old_log)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     sql_run(app(b),
@@ -357,9 +336,8 @@ static void test_first_leaf_of_an_old_log(void **state)
     assert_int_equal(lost(b), rows);
 }
 
-static void test_every_destination_records_the_loss(void **state)
+CASE(test_every_destination_records_the_loss)
 {
-    struct bench *b = *state;
     struct relay *other = calloc(1, sizeof(*other));
     int64_t rows;
 
@@ -432,39 +410,31 @@ static void rebuild_beside_objects(struct bench *b, const char *table)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 0);
 }
 
-static void test_objects_on_the_log_survive_a_rebuild(void **state)
+CASE(test_objects_on_the_log_survive_a_rebuild)
 {
-    struct bench *b = *state;
-
     put(b, ROWS, 100, 0);
     rebuild_beside_objects(b, "outbox");
     assert_recovered(b);
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 600);
 }
 
-static void test_objects_on_held_survive_a_rebuild(void **state)
+CASE(test_objects_on_held_survive_a_rebuild)
 {
-    struct bench *b = *state;
-
     hold_rows(b, 60);
     rebuild_beside_objects(b, "outbox_held");
     assert_recovered(b);
 }
 
-static void test_objects_on_owed_survive_a_rebuild(void **state)
+CASE(test_objects_on_owed_survive_a_rebuild)
 {
-    struct bench *b = *state;
-
     owe_rows(b, 60);
     b->r.options.receipt_topic = "r";
     rebuild_beside_objects(b, "outbox_owed");
 }
 
 /* The row that marks a lost end must fit the application's indexes. */
-static void test_unique_index_accepts_the_end_mark(void **state)
+CASE(test_unique_index_accepts_the_end_mark)
 {
-    struct bench *b = *state;
-
     sql_run(app(b), "CREATE UNIQUE INDEX topics ON outbox(topic);"
                     "CREATE UNIQUE INDEX payloads ON outbox(payload);"
                     "INSERT INTO outbox(topic, payload) VALUES ('end', x'')");
@@ -489,9 +459,8 @@ static int compare_lengths(
 }
 
 /* The relay cannot compute such an index, so it must not replace it. */
-static void test_unknown_collation_waits_for_the_drop(void **state)
+CASE(test_unknown_collation_waits_for_the_drop)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, ROWS, 100, 0);
@@ -559,20 +528,20 @@ static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
     assert_sound(&b->w.t);
 }
 
-static void test_full_auto_vacuum(void **state)
+CASE(test_full_auto_vacuum)
 {
-    rebuild_with_auto_vacuum(*state, 1, 10);
+    rebuild_with_auto_vacuum(b, 1, 10);
 }
 
-static void test_incremental_auto_vacuum(void **state)
+CASE(test_incremental_auto_vacuum)
 {
-    rebuild_with_auto_vacuum(*state, 2, 10);
+    rebuild_with_auto_vacuum(b, 2, 10);
 }
 
 /* With auto-vacuum, a new root page displaces the page after the last one. */
-static void test_auto_vacuum_with_damage_next_to_the_roots(void **state)
+CASE(test_auto_vacuum_with_damage_next_to_the_roots)
 {
-    rebuild_with_auto_vacuum(*state, 1, 0);
+    rebuild_with_auto_vacuum(b, 1, 0);
 }
 
 /* Returns the big-endian 32-bit number at this offset of the file, and replaces
@@ -634,20 +603,19 @@ static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
     assert_recovered(b);
 }
 
-static void test_freelist_with_a_page_in_use(void **state)
+CASE(test_freelist_with_a_page_in_use)
 {
-    rebuild_with_bad_freelist(*state, 8, 1);
+    rebuild_with_bad_freelist(b, 8, 1);
 }
 
-static void test_freelist_with_an_impossible_count(void **state)
+CASE(test_freelist_with_an_impossible_count)
 {
-    rebuild_with_bad_freelist(*state, 4, 0);
+    rebuild_with_bad_freelist(b, 4, 0);
 }
 
 /* The free pages may be the only free space, as after postbag_prepare. */
-static void test_sound_freelist_is_used(void **state)
+CASE(test_sound_freelist_is_used)
 {
-    struct bench *b = *state;
     int64_t rows = damage_beside_free_pages(b);
     int64_t pages = sql_get(app(b), "PRAGMA page_count");
 
@@ -692,29 +660,24 @@ static void run_with_read_errors(struct bench *b, int64_t damaged)
     assert_int_equal(lost(b), damaged);
 }
 
-static void test_read_error_is_retried(void **state)
+CASE(test_read_error_is_retried)
 {
-    struct bench *b = *state;
-
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 4) - 1) * PAGE;
     run_with_read_errors(b, 0);
     assert_sound(&b->w.t);
 }
 
-static void test_read_error_beside_damage_loses_no_more(void **state)
+CASE(test_read_error_beside_damage_loses_no_more)
 {
-    struct bench *b = *state;
-
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 12) - 1) * PAGE;
     run_with_read_errors(b, zero_leaf(b, "outbox", 4));
     assert_recovered(b);
 }
 
-static void test_rebuild_runs_if_the_free_space_is_unknown(void **state)
+CASE(test_rebuild_runs_if_the_free_space_is_unknown)
 {
-    struct bench *b = *state;
     int64_t rows;
 
     put(b, 100, 100, 0);
@@ -727,9 +690,8 @@ static void test_rebuild_runs_if_the_free_space_is_unknown(void **state)
 
 /* Only some rows of the lost leaf were pending, so no exact range is
  * recorded. */
-static void test_delivered_urgent_rows_do_not_count_as_lost(void **state)
+CASE(test_delivered_urgent_rows_do_not_count_as_lost)
 {
-    struct bench *b = *state;
     int64_t bulk;
 
     for (int i = 0; i < 50; i++) {
@@ -750,41 +712,5 @@ static void test_delivered_urgent_rows_do_not_count_as_lost(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_damaged_leaves_are_skipped_and_recorded),
-        BENCH(test_rollback_needs_no_memory_after_a_rebuild),
-        BENCH(test_damaged_first_leaf_loses_only_its_rows),
-        BENCH(test_damaged_last_leaf_starts_a_new_stream),
-        BENCH(test_damaged_interior_page_loses_only_its_subtree),
-        BENCH(test_damaged_overflow_page_loses_one_row),
-        BENCH(test_later_leaf_in_the_wrong_place),
-        BENCH(test_earlier_leaf_in_the_last_place),
-        BENCH(test_index_page_loses_no_row),
-        BENCH(test_purge_passes_damage_among_delivered_rows),
-        BENCH(test_lost_unconfirmed_rows_are_counted),
-        BENCH(test_owed_leaf_damage_loses_only_its_rows),
-        BENCH(test_owed_index_loses_no_row),
-        BENCH(test_held_leaf_damage_loses_only_its_rows),
-        BENCH(test_held_index_loses_no_row),
-        BENCH(test_rebuild_waits_for_room),
-        BENCH(test_first_leaf_of_an_old_log),
-        BENCH(test_every_destination_records_the_loss),
-        BENCH(test_objects_on_the_log_survive_a_rebuild),
-        BENCH(test_objects_on_held_survive_a_rebuild),
-        BENCH(test_objects_on_owed_survive_a_rebuild),
-        BENCH(test_unique_index_accepts_the_end_mark),
-        BENCH(test_unknown_collation_waits_for_the_drop),
-        BENCH(test_full_auto_vacuum),
-        BENCH(test_incremental_auto_vacuum),
-        BENCH(test_auto_vacuum_with_damage_next_to_the_roots),
-        BENCH(test_freelist_with_a_page_in_use),
-        BENCH(test_freelist_with_an_impossible_count),
-        BENCH(test_sound_freelist_is_used),
-        BENCH(test_read_error_is_retried),
-        BENCH(test_read_error_beside_damage_loses_no_more),
-        BENCH(test_rebuild_runs_if_the_free_space_is_unknown),
-        BENCH(test_delivered_urgent_rows_do_not_count_as_lost),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

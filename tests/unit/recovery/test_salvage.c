@@ -4,10 +4,10 @@
 
 #include "salvage_world.h"
 
-static void test_salvage_copies_the_applications_objects(void **state)
-{
-    struct world *w = *state;
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
+CASE(test_salvage_copies_the_applications_objects)
+{
     sql_run(w->t.app,
         "CREATE TABLE state(k TEXT PRIMARY KEY, v);"
         "CREATE INDEX state_v ON state(v);"
@@ -28,10 +28,8 @@ static void test_salvage_copies_the_applications_objects(void **state)
 }
 
 /* Running the application's triggers would repeat their effects. */
-static void test_salvage_runs_no_trigger(void **state)
+CASE(test_salvage_runs_no_trigger)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "CREATE TABLE a(x); CREATE TABLE b(x);"
                       "CREATE TRIGGER t AFTER INSERT ON a BEGIN"
                       " INSERT INTO b VALUES (NEW.x); END;"
@@ -41,10 +39,8 @@ static void test_salvage_runs_no_trigger(void **state)
     assert_int_equal(sql_get(w->out, "SELECT count(*) FROM b"), 1);
 }
 
-static void test_salvage_reports_an_object_that_it_leaves_out(void **state)
+CASE(test_salvage_reports_an_object_that_it_leaves_out)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "CREATE TABLE state(v); CREATE INDEX i ON state(v);"
         "PRAGMA writable_schema=ON; UPDATE sqlite_schema"
@@ -55,9 +51,8 @@ static void test_salvage_reports_an_object_that_it_leaves_out(void **state)
     assert_int_equal(w->s.left_out, 1);
 }
 
-static void test_salvage_keeps_ids_seqs_and_keys(void **state)
+CASE(test_salvage_keeps_ids_seqs_and_keys)
 {
-    struct world *w = *state;
     static const char all[] = "SELECT group_concat(seq || hex(id) || key, ' ')"
                               " FROM (SELECT * FROM outbox ORDER BY seq)";
     char before[2000];
@@ -71,10 +66,8 @@ static void test_salvage_keeps_ids_seqs_and_keys(void **state)
     assert_saved_is_sound(w);
 }
 
-static void test_salvage_continues_the_seq_numbering(void **state)
+CASE(test_salvage_continues_the_seq_numbering)
 {
-    struct world *w = *state;
-
     put_messages(w, 20);
     settle_file(w);
     assert_ok(salvage(w));
@@ -85,9 +78,8 @@ static void test_salvage_continues_the_seq_numbering(void **state)
 static const char stream[] =
     "SELECT hex(value) FROM outbox_meta WHERE key = 'stream'";
 
-static void test_salvage_without_loss_keeps_the_stream(void **state)
+CASE(test_salvage_without_loss_keeps_the_stream)
 {
-    struct world *w = *state;
     char before[64];
 
     put_messages(w, 200);
@@ -98,9 +90,8 @@ static void test_salvage_without_loss_keeps_the_stream(void **state)
 }
 
 /* If the end of the log is lost, its seqs are assigned again. */
-static void test_salvage_with_a_lost_end_starts_a_new_stream(void **state)
+CASE(test_salvage_with_a_lost_end_starts_a_new_stream)
 {
-    struct world *w = *state;
     char before[64];
 
     put_messages(w, 200);
@@ -110,9 +101,8 @@ static void test_salvage_with_a_lost_end_starts_a_new_stream(void **state)
     assert_saved_is_sound(w);
 }
 
-static void test_salvage_keeps_limits_and_profiles(void **state)
+CASE(test_salvage_keeps_limits_and_profiles)
 {
-    struct world *w = *state;
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = w->t.path,
         .port = &w->sim.port,
@@ -133,9 +123,8 @@ static void test_salvage_keeps_limits_and_profiles(void **state)
 }
 
 /* Without outbox_meta, the options get their defaults and the stream is new. */
-static void test_salvage_succeeds_without_outbox_meta(void **state)
+CASE(test_salvage_succeeds_without_outbox_meta)
 {
-    struct world *w = *state;
     char before[64];
     uint32_t page;
 
@@ -154,17 +143,5 @@ static void test_salvage_succeeds_without_outbox_meta(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_copies_the_applications_objects),
-        TEST_IN(test_salvage_runs_no_trigger),
-        TEST_IN(test_salvage_reports_an_object_that_it_leaves_out),
-        TEST_IN(test_salvage_keeps_ids_seqs_and_keys),
-        TEST_IN(test_salvage_continues_the_seq_numbering),
-        TEST_IN(test_salvage_without_loss_keeps_the_stream),
-        TEST_IN(test_salvage_with_a_lost_end_starts_a_new_stream),
-        TEST_IN(test_salvage_keeps_limits_and_profiles),
-        TEST_IN(test_salvage_succeeds_without_outbox_meta),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 #include "receipt_steps.h"
 #include "salvage_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static void spoil(struct world *w, const char *sql)
 {
     sql_run(w->t.app,
@@ -34,10 +36,8 @@ static void settle_upto(struct world *w, int seq)
 static const char counted[] =
     "SELECT delivered, passed FROM outbox_cursor WHERE lane = 0";
 
-static void test_salvage_ledger_does_not_resend_delivered_rows(void **state)
+CASE(test_salvage_ledger_does_not_resend_delivered_rows)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w, "SELECT 1");
@@ -47,20 +47,16 @@ static void test_salvage_ledger_does_not_resend_delivered_rows(void **state)
 }
 
 /* The counter is capped at the number of settled rows. */
-static void test_salvage_ledger_damaged_counter_is_capped(void **state)
+CASE(test_salvage_ledger_damaged_counter_is_capped)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w, "UPDATE outbox_cursor SET delivered = 25 + lane * 1000");
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-static void test_salvage_ledger_counts_earlier_drops_as_passed(void **state)
+CASE(test_salvage_ledger_counts_earlier_drops_as_passed)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w, "UPDATE outbox_cursor SET delivered = 15, dropped = 5"
@@ -68,20 +64,16 @@ static void test_salvage_ledger_counts_earlier_drops_as_passed(void **state)
     assert_string_equal(sql_text(w->out, counted), "15|5");
 }
 
-static void test_salvage_ledger_without_a_cursor_sends_all_again(void **state)
+CASE(test_salvage_ledger_without_a_cursor_sends_all_again)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w, "DELETE FROM outbox_cursor WHERE lane = 0");
     assert_int_equal(w->s.messages, 30);
 }
 
-static void test_salvage_ledger_cursor_beyond_the_end_loses_no_put(void **state)
+CASE(test_salvage_ledger_cursor_beyond_the_end_loses_no_put)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 30);
     spoil(w, "DELETE FROM outbox WHERE seq > 25");
@@ -92,10 +84,8 @@ static void test_salvage_ledger_cursor_beyond_the_end_loses_no_put(void **state)
         1);
 }
 
-static void test_salvage_ledger_keeps_held_and_dead_rows(void **state)
+CASE(test_salvage_ledger_keeps_held_and_dead_rows)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w, HOLD("main", "5", "retry", "'k'") HOLD("main", "6", "behind",
@@ -105,10 +95,8 @@ static void test_salvage_ledger_keeps_held_and_dead_rows(void **state)
         "5|retry 6|behind 7|dead");
 }
 
-static void test_salvage_ledger_retries_the_row_behind_a_lost_one(void **state)
+CASE(test_salvage_ledger_retries_the_row_behind_a_lost_one)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w,
@@ -119,10 +107,8 @@ static void test_salvage_ledger_retries_the_row_behind_a_lost_one(void **state)
 
 /* A held row above the cursor is still to be sent, so it is restored to the
  * log. */
-static void test_salvage_ledger_held_row_comes_back_to_the_log(void **state)
+CASE(test_salvage_ledger_held_row_comes_back_to_the_log)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     spoil(w, HOLD("main", "25", "retry", "'k1'") HOLD("main", "30", "retry",
@@ -132,10 +118,8 @@ static void test_salvage_ledger_held_row_comes_back_to_the_log(void **state)
         2);
 }
 
-static void test_salvage_ledger_records_invalid_rows_as_lost(void **state)
+CASE(test_salvage_ledger_records_invalid_rows_as_lost)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 7;"
              "UPDATE outbox SET headers = '{' WHERE seq = 8;"
@@ -147,10 +131,8 @@ static void test_salvage_ledger_records_invalid_rows_as_lost(void **state)
         "7|8|2|damaged 20|20|1|damaged");
 }
 
-static void test_salvage_ledger_records_unreadable_rows_as_lost(void **state)
+CASE(test_salvage_ledger_records_unreadable_rows_as_lost)
 {
-    struct world *w = *state;
-
     put_messages(w, 200);
     spoil_leaf(w, "outbox", 100);
     assert_saved_is_sound(w);
@@ -163,10 +145,8 @@ static void test_salvage_ledger_records_unreadable_rows_as_lost(void **state)
 static const char lost[] = "SELECT lo, hi, n, exact FROM outbox_lost";
 
 /* A damaged page can lose rows without causing a read error. */
-static void test_salvage_ledger_records_missing_rows_as_lost(void **state)
+CASE(test_salvage_ledger_records_missing_rows_as_lost)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 3);
     spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
@@ -178,10 +158,8 @@ static void test_salvage_ledger_records_missing_rows_as_lost(void **state)
 
 /* Rows that were dropped earlier do not count as damaged, even if others
  * are. */
-static void test_salvage_ledger_dropped_rows_are_not_damage(void **state)
+CASE(test_salvage_ledger_dropped_rows_are_not_damage)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
              "DELETE FROM outbox WHERE seq IN (10, 11);"
@@ -190,10 +168,8 @@ static void test_salvage_ledger_dropped_rows_are_not_damage(void **state)
     assert_string_equal(sql_text(w->out, lost), "20|20|1|1");
 }
 
-static void test_salvage_ledger_counts_lost_held_rows(void **state)
+CASE(test_salvage_ledger_counts_lost_held_rows)
 {
-    struct world *w = *state;
-
     put_messages(w, 30);
     settle_upto(w, 20);
     sql_run(w->t.app,
@@ -204,9 +180,8 @@ static void test_salvage_ledger_counts_lost_held_rows(void **state)
     assert_string_equal(sql_text(w->out, counted), "18|0");
 }
 
-static void test_salvage_ledger_restores_a_dest_from_its_cursors(void **state)
+CASE(test_salvage_ledger_restores_a_dest_from_its_cursors)
 {
-    struct world *w = *state;
     uint32_t page;
 
     put_messages(w, 30);
@@ -220,10 +195,8 @@ static void test_salvage_ledger_restores_a_dest_from_its_cursors(void **state)
     assert_int_equal(w->s.messages, 10);
 }
 
-static void test_salvage_ledger_duplicates_of_commands_stay_known(void **state)
+CASE(test_salvage_ledger_duplicates_of_commands_stay_known)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "INSERT INTO inbox(consumer, id, content_hash, state, received_ms,"
         " processed_ms) VALUES ('c', 'a', zeroblob(32), 'done', 1, 2),"
@@ -251,10 +224,8 @@ static void await_receipts(struct world *w)
     postbag__db_close(&db);
 }
 
-static void test_salvage_ledger_sends_unconfirmed_rows_again(void **state)
+CASE(test_salvage_ledger_sends_unconfirmed_rows_again)
 {
-    struct world *w = *state;
-
     await_receipts(w);
     settle_file(w);
     assert_ok(salvage(w));
@@ -269,10 +240,8 @@ static void test_salvage_ledger_sends_unconfirmed_rows_again(void **state)
         0);
 }
 
-static void test_salvage_ledger_without_receipts_sends_all_again(void **state)
+CASE(test_salvage_ledger_without_receipts_sends_all_again)
 {
-    struct world *w = *state;
-
     await_receipts(w);
     spoil_leaf(w, "outbox_receipt", 1);
     assert_saved_is_sound(w);
@@ -283,25 +252,5 @@ static void test_salvage_ledger_without_receipts_sends_all_again(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_ledger_does_not_resend_delivered_rows),
-        TEST_IN(test_salvage_ledger_sends_unconfirmed_rows_again),
-        TEST_IN(test_salvage_ledger_without_receipts_sends_all_again),
-        TEST_IN(test_salvage_ledger_damaged_counter_is_capped),
-        TEST_IN(test_salvage_ledger_counts_earlier_drops_as_passed),
-        TEST_IN(test_salvage_ledger_without_a_cursor_sends_all_again),
-        TEST_IN(test_salvage_ledger_cursor_beyond_the_end_loses_no_put),
-        TEST_IN(test_salvage_ledger_keeps_held_and_dead_rows),
-        TEST_IN(test_salvage_ledger_retries_the_row_behind_a_lost_one),
-        TEST_IN(test_salvage_ledger_held_row_comes_back_to_the_log),
-        TEST_IN(test_salvage_ledger_records_invalid_rows_as_lost),
-        TEST_IN(test_salvage_ledger_records_unreadable_rows_as_lost),
-        TEST_IN(test_salvage_ledger_records_missing_rows_as_lost),
-        TEST_IN(test_salvage_ledger_dropped_rows_are_not_damage),
-        TEST_IN(test_salvage_ledger_counts_lost_held_rows),
-        TEST_IN(test_salvage_ledger_restores_a_dest_from_its_cursors),
-        TEST_IN(test_salvage_ledger_duplicates_of_commands_stay_known),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

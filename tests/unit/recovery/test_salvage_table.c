@@ -4,6 +4,8 @@
 
 #include "salvage_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static void put_rows(struct world *w, int n)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY, v TEXT)");
@@ -30,10 +32,8 @@ static const char *rows_of(struct world *w, uint32_t page)
     return text;
 }
 
-static void test_salvage_table_that_is_whole_is_copied(void **state)
+CASE(test_salvage_table_that_is_whole_is_copied)
 {
-    struct world *w = *state;
-
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(a TEXT, b, PRIMARY KEY(a, b))"
                       " WITHOUT ROWID");
@@ -47,9 +47,8 @@ static void test_salvage_table_that_is_whole_is_copied(void **state)
     assert_int_equal(sql_get(w->out, "SELECT sum(b) FROM y"), 125250);
 }
 
-static void test_salvage_table_loses_the_rows_of_a_bad_page_only(void **state)
+CASE(test_salvage_table_loses_the_rows_of_a_bad_page_only)
 {
-    struct world *w = *state;
     char lost[64];
 
     put_rows(w, 500);
@@ -59,10 +58,8 @@ static void test_salvage_table_loses_the_rows_of_a_bad_page_only(void **state)
     assert_true(sql_get(w->out, "SELECT count(*) FROM x") > 450);
 }
 
-static void test_salvage_table_reports_a_not_null_violation(void **state)
+CASE(test_salvage_table_reports_a_not_null_violation)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "CREATE TABLE y(n INTEGER PRIMARY KEY, v);"
         "INSERT INTO y VALUES (1, 1), (2, NULL), (3, 3);"
@@ -86,9 +83,8 @@ static uint32_t neighbour(struct world *w, int step)
     return other;
 }
 
-static void test_salvage_table_finds_the_page_between_two_bad_ones(void **state)
+CASE(test_salvage_table_finds_the_page_between_two_bad_ones)
 {
-    struct world *w = *state;
     uint32_t before;
     uint32_t behind;
 
@@ -104,10 +100,8 @@ static void test_salvage_table_finds_the_page_between_two_bad_ones(void **state)
         sql_get(w->out, "SELECT count(*) FROM x WHERE n = 250"), 1);
 }
 
-static void test_salvage_table_finds_all_but_the_last_page(void **state)
+CASE(test_salvage_table_finds_all_but_the_last_page)
 {
-    struct world *w = *state;
-
     put_rows(w, 500);
     spoil_leaf(w, "x", 500);
     assert_int_equal(w->s.holes, 1);
@@ -115,10 +109,8 @@ static void test_salvage_table_finds_all_but_the_last_page(void **state)
     assert_int_equal(sql_get(w->out, "SELECT max(n) - count(*) FROM x"), 0);
 }
 
-static void test_salvage_table_finds_all_but_the_first_page(void **state)
+CASE(test_salvage_table_finds_all_but_the_first_page)
 {
-    struct world *w = *state;
-
     put_rows(w, 500);
     spoil_leaf(w, "x", 1);
     assert_int_equal(w->s.holes, 1);
@@ -139,33 +131,27 @@ static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
     assert_int_equal(w->s.holes, 1);
 }
 
-static void test_salvage_table_page_in_a_wrong_place_hides_no_other(
-    void **state)
+CASE(test_salvage_table_page_in_a_wrong_place_hides_no_other)
 {
-    struct world *w = *state;
-
     salvage_and_expect_doubt(w, 100, 300);
     assert_int_equal(
         sql_get(w->out, "SELECT count(*) FROM x WHERE n BETWEEN 200 AND 400"),
         201);
 }
 
-static void test_salvage_table_early_page_in_the_place_of_a_late_one(
-    void **state)
+CASE(test_salvage_table_early_page_in_the_place_of_a_late_one)
 {
-    salvage_and_expect_doubt(*state, 300, 100);
+    salvage_and_expect_doubt(w, 300, 100);
 }
 
-static void test_salvage_table_detects_a_wrong_last_page(void **state)
+CASE(test_salvage_table_detects_a_wrong_last_page)
 {
-    salvage_and_expect_doubt(*state, 500, 1);
+    salvage_and_expect_doubt(w, 500, 1);
 }
 
 /* The key has two columns: one is descending, and the other ignores case. */
-static void test_salvage_table_reports_keys_out_of_order(void **state)
+CASE(test_salvage_table_reports_keys_out_of_order)
 {
-    struct world *w = *state;
-
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, t AS (n + 1),"
                       " PRIMARY KEY(n DESC, v COLLATE NOCASE)) WITHOUT ROWID;"
@@ -177,10 +163,8 @@ static void test_salvage_table_reports_keys_out_of_order(void **state)
 
 /* The table is read from both ends, although the key's order differs from the
  * columns' default order. */
-static void test_salvage_table_finds_keys_behind_a_bad_page(void **state)
+CASE(test_salvage_table_finds_keys_behind_a_bad_page)
 {
-    struct world *w = *state;
-
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, PRIMARY KEY("
                       "v COLLATE NOCASE DESC, n)) WITHOUT ROWID;"
@@ -210,9 +194,8 @@ static void change_key_of_one(struct world *w, uint32_t page, char key)
     assert_int_equal(fclose(f), 0);
 }
 
-static void test_salvage_table_damaged_key_replaces_no_other_row(void **state)
+CASE(test_salvage_table_damaged_key_replaces_no_other_row)
 {
-    struct world *w = *state;
     uint32_t page;
 
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY, v TEXT);"
@@ -227,10 +210,8 @@ static void test_salvage_table_damaged_key_replaces_no_other_row(void **state)
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
 }
 
-static void test_salvage_table_leaves_out_a_row_of_a_wrong_type(void **state)
+CASE(test_salvage_table_leaves_out_a_row_of_a_wrong_type)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY, v INT) STRICT;"
                       "INSERT INTO x VALUES (1, 1), (2, 2)");
     sql_run(w->t.app,
@@ -247,21 +228,5 @@ static void test_salvage_table_leaves_out_a_row_of_a_wrong_type(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_table_that_is_whole_is_copied),
-        TEST_IN(test_salvage_table_loses_the_rows_of_a_bad_page_only),
-        TEST_IN(test_salvage_table_reports_a_not_null_violation),
-        TEST_IN(test_salvage_table_finds_the_page_between_two_bad_ones),
-        TEST_IN(test_salvage_table_finds_all_but_the_last_page),
-        TEST_IN(test_salvage_table_finds_all_but_the_first_page),
-        TEST_IN(test_salvage_table_page_in_a_wrong_place_hides_no_other),
-        TEST_IN(test_salvage_table_early_page_in_the_place_of_a_late_one),
-        TEST_IN(test_salvage_table_detects_a_wrong_last_page),
-        TEST_IN(test_salvage_table_reports_keys_out_of_order),
-        TEST_IN(test_salvage_table_finds_keys_behind_a_bad_page),
-        TEST_IN(test_salvage_table_damaged_key_replaces_no_other_row),
-        TEST_IN(test_salvage_table_leaves_out_a_row_of_a_wrong_type),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* A salvage finds a table's rows even if column names hide the rowid. */
 #include "salvage_world.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 /* Checks that the query gives the same result before and after a salvage. */
 static void salvage_same(struct world *w, const char *sql, const char *query)
 {
@@ -16,7 +18,7 @@ static void salvage_same(struct world *w, const char *sql, const char *query)
     assert_string_equal(w->told, "");
 }
 
-static void test_salvage_table_column_named_as_the_rowid(void **state)
+CASE(test_salvage_table_column_named_as_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_ROWID_, v); INSERT INTO x(rowid, _rowid_, v) VALUES"
@@ -24,7 +26,7 @@ static void test_salvage_table_column_named_as_the_rowid(void **state)
         "SELECT rowid, * FROM x");
 }
 
-static void test_salvage_table_two_columns_named_as_the_rowid(void **state)
+CASE(test_salvage_table_two_columns_named_as_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid); INSERT INTO x(oid, rowid, _rowid_)"
@@ -33,7 +35,7 @@ static void test_salvage_table_two_columns_named_as_the_rowid(void **state)
 }
 
 /* No query can read these rowids, so the salvage may change them. */
-static void test_salvage_table_columns_hide_the_rowid(void **state)
+CASE(test_salvage_table_columns_hide_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, oid); CREATE INDEX i ON x(oid, rowid,"
@@ -41,7 +43,7 @@ static void test_salvage_table_columns_hide_the_rowid(void **state)
         "SELECT * FROM x NOT INDEXED");
 }
 
-static void test_salvage_table_key_is_the_hidden_rowid(void **state)
+CASE(test_salvage_table_key_is_the_hidden_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, \"o\"\"k\" INTEGER PRIMARY KEY, oid);"
@@ -50,7 +52,7 @@ static void test_salvage_table_key_is_the_hidden_rowid(void **state)
 }
 
 /* An INTEGER PRIMARY KEY DESC column is not an alias of the rowid. */
-static void test_salvage_table_key_that_is_no_rowid(void **state)
+CASE(test_salvage_table_key_that_is_no_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, oid, n INTEGER PRIMARY KEY DESC);"
@@ -67,9 +69,9 @@ static void put_hidden(struct world *w)
         " FROM c");
 }
 
-static void test_salvage_table_hidden_rowid_up_to_a_bad_page(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_salvage_table_hidden_rowid_up_to_a_bad_page)
 {
-    struct world *w = *state;
     int64_t count;
 
     put_hidden(w);
@@ -79,10 +81,9 @@ static void test_salvage_table_hidden_rowid_up_to_a_bad_page(void **state)
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
 }
 
-static void test_salvage_table_reports_hidden_rowids_out_of_order(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_salvage_table_reports_hidden_rowids_out_of_order)
 {
-    struct world *w = *state;
-
     put_hidden(w);
     salvage_with_leaf(w, "x", 250, 400);
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
@@ -90,15 +91,5 @@ static void test_salvage_table_reports_hidden_rowids_out_of_order(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_table_column_named_as_the_rowid),
-        TEST_IN(test_salvage_table_two_columns_named_as_the_rowid),
-        TEST_IN(test_salvage_table_columns_hide_the_rowid),
-        TEST_IN(test_salvage_table_key_is_the_hidden_rowid),
-        TEST_IN(test_salvage_table_key_that_is_no_rowid),
-        TEST_IN(test_salvage_table_hidden_rowid_up_to_a_bad_page),
-        TEST_IN(test_salvage_table_reports_hidden_rowids_out_of_order),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,6 +3,8 @@
  * the others. */
 #include "salvage_world.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 static void make_many(struct world *w)
 {
     for (int i = 0; i < 60; i++)
@@ -26,10 +28,8 @@ static int64_t leaves_of_the_schema(struct world *w)
 
 /* Every leaf is readable, but the tables of the overwritten leaf are
  * missing. */
-static void test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place(
-    void **state)
+CASE(test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place)
 {
-    struct world *w = *state;
     int64_t last;
 
     make_many(w);
@@ -41,9 +41,8 @@ static void test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place(
     assert_true(w->s.holes > 0);
 }
 
-static void test_salvage_theirs_leaf_of_the_schema_cannot_be_read(void **state)
+CASE(test_salvage_theirs_leaf_of_the_schema_cannot_be_read)
 {
-    struct world *w = *state;
     int64_t last;
 
     make_many(w);
@@ -56,10 +55,8 @@ static void test_salvage_theirs_leaf_of_the_schema_cannot_be_read(void **state)
 
 /* Such a row appears if a leaf of another table lands in the schema and its
  * rowids happen to be in order. */
-static void test_salvage_theirs_invalid_schema_row_is_left_out(void **state)
+CASE(test_salvage_theirs_invalid_schema_row_is_left_out)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "CREATE TABLE x(a); PRAGMA writable_schema=ON;"
                       "INSERT INTO sqlite_schema VALUES (1, 2, 3, 4, 5)");
     settle_file(w);
@@ -68,11 +65,8 @@ static void test_salvage_theirs_invalid_schema_row_is_left_out(void **state)
     assert_int_equal(w->s.left_out, 1);
 }
 
-static void test_salvage_theirs_autoincrement_values_are_not_reused(
-    void **state)
+CASE(test_salvage_theirs_autoincrement_values_are_not_reused)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
         "CREATE TABLE y(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
@@ -89,10 +83,8 @@ static void test_salvage_theirs_autoincrement_values_are_not_reused(
         "x|99 y|7 z|30");
 }
 
-static void test_salvage_theirs_lost_sqlite_sequence_is_reported(void **state)
+CASE(test_salvage_theirs_lost_sqlite_sequence_is_reported)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
                       "INSERT INTO x VALUES (10, 1)");
     spoil_leaf(w, "sqlite_sequence", 1);
@@ -101,12 +93,11 @@ static void test_salvage_theirs_lost_sqlite_sequence_is_reported(void **state)
 }
 
 /* The application may use any name that the salvage's own statements use. */
-static void test_salvage_theirs_names_do_not_clash_with_ours(void **state)
+CASE(test_salvage_theirs_names_do_not_clash_with_ours)
 {
     static const char *const names[] = {"gone", "ours", "aside", "lanes",
         "known", "merged", "lines", "spoilt", "numbers", "options", "stored",
         "there", "temp", "main"};
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(names); i++)
         sql_run(w->t.app,
@@ -154,10 +145,8 @@ static void make_index(struct world *w)
 
 static const char red[] = "SELECT title FROM notes WHERE notes MATCH 'red'";
 
-static void test_salvage_theirs_virtual_table_works(void **state)
+CASE(test_salvage_theirs_virtual_table_works)
 {
-    struct world *w = *state;
-
     make_index(w);
     settle_file(w);
     assert_ok(salvage(w));
@@ -172,11 +161,8 @@ static void test_salvage_theirs_virtual_table_works(void **state)
 }
 
 /* The readable rows of its shadow tables are kept. */
-static void test_salvage_theirs_damaged_virtual_table_becomes_plain(
-    void **state)
+CASE(test_salvage_theirs_damaged_virtual_table_becomes_plain)
 {
-    struct world *w = *state;
-
     make_index(w);
     sql_run(w->t.app, "CREATE TABLE not_spoilt(x)");
     spoil_leaf(w, "notes_data", 1);
@@ -190,10 +176,8 @@ static void test_salvage_theirs_damaged_virtual_table_becomes_plain(
 }
 
 /* The salvage does not need the table's module. */
-static void test_salvage_theirs_virtual_table_of_another_module(void **state)
+CASE(test_salvage_theirs_virtual_table_of_another_module)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"
         " 'mine', 'mine', 0, 'CREATE VIRTUAL TABLE mine USING my_module(1)')");
@@ -207,10 +191,8 @@ static void test_salvage_theirs_virtual_table_of_another_module(void **state)
     assert_saved_is_sound(w);
 }
 
-static void test_salvage_theirs_damaged_definition_is_left_out(void **state)
+CASE(test_salvage_theirs_damaged_definition_is_left_out)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"
         " 'mine', 'mine', 0, 'CREATE VIRTUAL TABLE mine USJNG my_module(1)'),"
@@ -225,18 +207,5 @@ static void test_salvage_theirs_damaged_definition_is_left_out(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place),
-        TEST_IN(test_salvage_theirs_leaf_of_the_schema_cannot_be_read),
-        TEST_IN(test_salvage_theirs_invalid_schema_row_is_left_out),
-        TEST_IN(test_salvage_theirs_autoincrement_values_are_not_reused),
-        TEST_IN(test_salvage_theirs_lost_sqlite_sequence_is_reported),
-        TEST_IN(test_salvage_theirs_names_do_not_clash_with_ours),
-        TEST_IN(test_salvage_theirs_virtual_table_works),
-        TEST_IN(test_salvage_theirs_damaged_virtual_table_becomes_plain),
-        TEST_IN(test_salvage_theirs_virtual_table_of_another_module),
-        TEST_IN(test_salvage_theirs_damaged_definition_is_left_out),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

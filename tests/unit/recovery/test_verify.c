@@ -4,11 +4,12 @@
 
 #include "verify_world.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 /* ---- valid states ---- */
 
-static void test_verify_new_database_is_sound(void **state)
+CASE_OF(set_up, tear_down, struct world *w, test_verify_new_database_is_sound)
 {
-    struct world *w = *state;
     struct tempdb empty;
 
     tempdb_make_outbox(&empty);
@@ -19,31 +20,29 @@ static void test_verify_new_database_is_sound(void **state)
     tempdb_remove(&empty);
 }
 
-static void test_verify_used_database_is_sound(void **state)
+CASE(test_verify_used_database_is_sound)
 {
     assert_sound(*state);
 }
 
 /* A crash came after a row was held and before the cursor was saved past it. */
-static void test_verify_held_row_above_the_cursor_is_sound(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_held_row_above_the_cursor_is_sound)
 {
-    struct world *w = *state;
-
     run(w, HOLD("350"));
     assert_sound(w);
 }
 
-static void test_verify_destination_that_starts_now_is_sound(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_destination_that_starts_now_is_sound)
 {
-    struct world *w = *state;
-
     assert_ok(postbag__schema_add_dest(&w->db, "late"));
     assert_sound(w);
 }
 
 /* ---- invalid states ---- */
 
-static void test_verify_cursors(void **state)
+CASE(test_verify_cursors)
 {
     static const struct spoiling all[] = {
         {"DELETE FROM outbox_cursor WHERE dest = 'cloud' AND lane = 3",
@@ -73,7 +72,7 @@ static void test_verify_cursors(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_destinations_and_archives(void **state)
+CASE(test_verify_destinations_and_archives)
 {
     static const struct spoiling all[] = {
         {"DELETE FROM outbox_dest", "dest: there is none\n", 13},
@@ -88,7 +87,7 @@ static void test_verify_destinations_and_archives(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_finds_rows_of_an_unknown_dest_or_lane(void **state)
+CASE(test_verify_finds_rows_of_an_unknown_dest_or_lane)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET dest = 'moon'",
@@ -107,13 +106,12 @@ static void test_verify_finds_rows_of_an_unknown_dest_or_lane(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_missing_options(void **state)
+CASE_OF(set_up, tear_down, struct world *w, test_verify_missing_options)
 {
     static const char *const keys[] = {"stream", "machine", "file",
         "max_payload", "max_bytes", "overflow", "min_free_bytes"};
     char sql[100];
     char finding[100];
-    struct world *w = *state;
 
     for (size_t i = 0; i < COUNT(keys); i++) {
         const struct spoiling s = {sql, finding, 1};
@@ -126,7 +124,7 @@ static void test_verify_missing_options(void **state)
     }
 }
 
-static void test_verify_ledger(void **state)
+CASE(test_verify_ledger)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_cursor SET delivered = delivered - 1"
@@ -164,7 +162,7 @@ static void test_verify_ledger(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_lost(void **state)
+CASE(test_verify_lost)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_lost SET hi = 9 WHERE lo = 10",
@@ -190,7 +188,7 @@ static void test_verify_lost(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_totals(void **state)
+CASE(test_verify_totals)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_sum SET bytes = bytes - 8 WHERE seq >= 512",
@@ -211,7 +209,7 @@ static void test_verify_totals(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_held(void **state)
+CASE(test_verify_held)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_held SET priority = 5 WHERE seq = 22",
@@ -247,7 +245,7 @@ static void test_verify_held(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_replays(void **state)
+CASE_OF(set_up, tear_down, struct world *w, test_verify_replays)
 {
     static const struct spoiling all[] = {
         {HOLD("200") "; UPDATE outbox_cursor SET replayed = 2"
@@ -258,7 +256,6 @@ static void test_verify_replays(void **state)
         {HOLD("350") "; UPDATE outbox_held SET replay = 1 WHERE seq = 350",
             "held main: row 350 is replayed, but was never settled\n", 1},
     };
-    struct world *w = *state;
 
     CHECK_ALL(w, all);
     run(w, HOLD("200") "; UPDATE outbox_held SET replay = 1 WHERE seq = 200;"
@@ -267,7 +264,7 @@ static void test_verify_replays(void **state)
     assert_sound(w);
 }
 
-static void test_verify_acks_and_inbox(void **state)
+CASE(test_verify_acks_and_inbox)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET upto = 301",
@@ -307,7 +304,7 @@ static void test_verify_acks_and_inbox(void **state)
     "inbox: version " version " is the last one of key '" key \
     "' and consumer '" consumer "', but command " arrival " does not say so\n"
 
-static void test_verify_last_versions_of_keys(void **state)
+CASE(test_verify_last_versions_of_keys)
 {
     static const struct spoiling all[] = {
         {KEYED("UPDATE inbox_key SET last_version = 6"),
@@ -331,7 +328,7 @@ static void test_verify_last_versions_of_keys(void **state)
     assert_sound(*state);
 }
 
-static void test_verify_page_contents(void **state)
+CASE(test_verify_page_contents)
 {
     static const struct spoiling all[] = {
         {"PRAGMA ignore_check_constraints = 1;"
@@ -351,9 +348,9 @@ static void test_verify_page_contents(void **state)
     " WHERE name = 'outbox_coalesce'; PRAGMA writable_schema = RESET;"
 
 /* Older versions of SQLite also report the index's wrong number of entries. */
-static void test_verify_rows_that_an_index_misses(void **state)
+CASE_OF(
+    set_up, tear_down, struct world *w, test_verify_rows_that_an_index_misses)
 {
-    struct world *w = *state;
     struct spoiling s = {.finding = " missing from index outbox_coalesce\n"};
     int64_t reported = 0;
 
@@ -373,10 +370,9 @@ static void test_verify_rows_that_an_index_misses(void **state)
 }
 
 /* A copy that no engine has opened may be in this journal mode. */
-static void test_verify_other_journal_mode_is_sound(void **state)
+CASE_OF(
+    set_up, tear_down, struct world *w, test_verify_other_journal_mode_is_sound)
 {
-    struct world *w = *state;
-
     postbag__db_close(&w->db);
     run(w, "PRAGMA journal_mode = DELETE");
     assert_ok(postbag__db_open(&w->db, w->t.path, DB_READ, DB_NORMAL, 0));
@@ -385,10 +381,9 @@ static void test_verify_other_journal_mode_is_sound(void **state)
 
 /* ---- reporting ---- */
 
-static void test_verify_reports_at_most_ten_findings_of_a_kind(void **state)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_reports_at_most_ten_findings_of_a_kind)
 {
-    struct world *w = *state;
-
     run(w, "INSERT INTO inbox(consumer, id, received_ms, seen, content_hash)"
            " WITH RECURSIVE n(i) AS (VALUES(9) UNION ALL"
            "  SELECT i + 1 FROM n WHERE i < 30) SELECT 'c', '' || i, 1, 0, "
@@ -397,10 +392,9 @@ static void test_verify_reports_at_most_ten_findings_of_a_kind(void **state)
     assert_int_equal(w->count, VERIFY_MOST);
 }
 
-static void test_verify_is_stopped_by_a_callback(void **state)
+CASE_OF(
+    set_up, tear_down, struct world *w, test_verify_is_stopped_by_a_callback)
 {
-    struct world *w = *state;
-
     run(w, "DROP TRIGGER outbox_newest; DROP TRIGGER outbox_frozen;"
            "DELETE FROM outbox_meta WHERE key = 'stream'");
     w->stop_with = 7;
@@ -410,28 +404,5 @@ static void test_verify_is_stopped_by_a_callback(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_verify_new_database_is_sound),
-        TEST_IN(test_verify_used_database_is_sound),
-        TEST_IN(test_verify_held_row_above_the_cursor_is_sound),
-        TEST_IN(test_verify_destination_that_starts_now_is_sound),
-        TEST_IN(test_verify_cursors),
-        TEST_IN(test_verify_destinations_and_archives),
-        TEST_IN(test_verify_finds_rows_of_an_unknown_dest_or_lane),
-        TEST_IN(test_verify_missing_options),
-        TEST_IN(test_verify_ledger),
-        TEST_IN(test_verify_lost),
-        TEST_IN(test_verify_totals),
-        TEST_IN(test_verify_held),
-        TEST_IN(test_verify_replays),
-        TEST_IN(test_verify_acks_and_inbox),
-        TEST_IN(test_verify_last_versions_of_keys),
-        TEST_IN(test_verify_page_contents),
-        TEST_IN(test_verify_rows_that_an_index_misses),
-        TEST_IN(test_verify_other_journal_mode_is_sound),
-        TEST_IN(test_verify_reports_at_most_ten_findings_of_a_kind),
-        TEST_IN(test_verify_is_stopped_by_a_callback),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

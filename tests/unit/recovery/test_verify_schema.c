@@ -3,7 +3,9 @@
  * from our definitions. */
 #include "verify_world.h"
 
-static void test_verify_schema_definitions(void **state)
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
+CASE(test_verify_schema_definitions)
 {
     static const struct spoiling all[] = {
         {"DROP TRIGGER outbox_newest",
@@ -33,14 +35,12 @@ static void test_verify_schema_definitions(void **state)
             "schema cloud: there is no profile moon", 1},
     };
 
-    CHECK_ALL(*state, all);
+    CHECK_ALL(w, all);
 }
 
 /* The application's own triggers and indexes are not checked. */
-static void test_verify_schema_foreign_triggers_are_left_alone(void **state)
+CASE(test_verify_schema_foreign_triggers_are_left_alone)
 {
-    struct world *w = *state;
-
     run(w, "CREATE TRIGGER mine AFTER INSERT ON outbox BEGIN SELECT 1; END;"
            "CREATE INDEX my_index ON outbox(topic)");
     assert_sound(w);
@@ -48,10 +48,5 @@ static void test_verify_schema_foreign_triggers_are_left_alone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_verify_schema_definitions),
-        TEST_IN(test_verify_schema_foreign_triggers_are_left_alone),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

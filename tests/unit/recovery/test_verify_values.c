@@ -2,6 +2,8 @@
 /* Gives each column an invalid value, which verify must report. */
 #include "verify_world.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 /* The second finding is that the trigger is gone. */
 #define LOG(set) \
     "DROP TRIGGER outbox_frozen; UPDATE outbox SET " set " WHERE seq = 450"
@@ -13,7 +15,7 @@
     "UPDATE outbox_meta SET value = " value " WHERE key = '" key "'"
 #define INBOX(set) "UPDATE inbox SET " set " WHERE arrival = 1"
 
-static void test_verify_values_of_destinations(void **state)
+CASE(test_verify_values_of_destinations)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_dest SET name = 'a/b' WHERE name = 'cloud'",
@@ -43,7 +45,7 @@ static void test_verify_values_of_destinations(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_values_of_the_log(void **state)
+CASE(test_verify_values_of_the_log)
 {
     static const struct spoiling all[] = {
         {LOG("seq = 0"), "log: row 0: seq cannot be 0\n", 6},
@@ -68,7 +70,7 @@ static void test_verify_values_of_the_log(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_values_of_held_rows(void **state)
+CASE(test_verify_values_of_held_rows)
 {
     static const struct spoiling all[] = {
         {HELD("attempts = -1"), "held main: row 20: attempts cannot be -1\n",
@@ -103,7 +105,7 @@ static void test_verify_values_of_held_rows(void **state)
     "'), '" end "', '" new_end "') WHERE name = 'outbox_held';" \
     "PRAGMA writable_schema = RESET;"
 
-static void test_verify_values_of_a_held_row_without_a_seq(void **state)
+CASE(test_verify_values_of_a_held_row_without_a_seq)
 {
     static const struct spoiling all[] = {
         {REDEFINE_HELD("seq INTEGER NOT NULL", "seq)) STRICT", "seq INTEGER",
@@ -116,7 +118,7 @@ static void test_verify_values_of_a_held_row_without_a_seq(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_values_of_acks_late_lost_and_seen(void **state)
+CASE(test_verify_values_of_acks_late_lost_and_seen)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET upto = 0",
@@ -148,7 +150,7 @@ static void test_verify_values_of_acks_late_lost_and_seen(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_values_of_options(void **state)
+CASE(test_verify_values_of_options)
 {
     static const struct spoiling all[] = {
         {META("stream", "zeroblob(15)"), "meta: stream cannot be X'00", 1},
@@ -172,7 +174,7 @@ static void test_verify_values_of_options(void **state)
     CHECK_ALL(*state, all);
 }
 
-static void test_verify_values_of_commands(void **state)
+CASE(test_verify_values_of_commands)
 {
     static const struct spoiling all[] = {
         {INBOX("arrival = 0"), "inbox: command 0: arrival cannot be 0\n", 1},
@@ -224,15 +226,5 @@ static void test_verify_values_of_commands(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_verify_values_of_destinations),
-        TEST_IN(test_verify_values_of_the_log),
-        TEST_IN(test_verify_values_of_held_rows),
-        TEST_IN(test_verify_values_of_a_held_row_without_a_seq),
-        TEST_IN(test_verify_values_of_acks_late_lost_and_seen),
-        TEST_IN(test_verify_values_of_options),
-        TEST_IN(test_verify_values_of_commands),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct tempdb *t, name)
+
 static int set_up(void **state)
 {
     static struct tempdb t;
@@ -55,10 +57,9 @@ static int64_t rows(struct tempdb *t)
 
 /* ---- creation ---- */
 
-static void test_schema_in_an_apps_database_leaves_its_tables_alone(
-    void **state)
+CASE_OF(set_up_empty, tear_down, struct tempdb *t,
+    test_schema_in_an_apps_database_leaves_its_tables_alone)
 {
-    struct tempdb *t = *state;
     char before[2000];
     static const char theirs[] =
         "SELECT name, sql FROM sqlite_schema WHERE name LIKE 'app%%'";
@@ -78,9 +79,8 @@ static void test_schema_in_an_apps_database_leaves_its_tables_alone(
     assert_int_equal(rows(t), 0);
 }
 
-static void test_schema_that_is_ready_is_not_written_to(void **state)
+CASE(test_schema_that_is_ready_is_not_written_to)
 {
-    struct tempdb *t = *state;
     int64_t before = sql_get(t->app, "PRAGMA data_version");
 
     assert_ok(ensure(t, 0, NULL));
@@ -88,9 +88,8 @@ static void test_schema_that_is_ready_is_not_written_to(void **state)
     assert_int_equal(sql_get(t->app, "PRAGMA data_version"), before);
 }
 
-static void test_schema_of_a_newer_version_is_refused(void **state)
+CASE(test_schema_of_a_newer_version_is_refused)
 {
-    struct tempdb *t = *state;
     char text[200];
     struct db db;
 
@@ -110,13 +109,12 @@ static void test_schema_of_a_newer_version_is_refused(void **state)
 
 /* A missing version means a damaged outbox, unless other tables are missing
  * too. */
-static void test_schema_without_its_version_is_corrupt(void **state)
+CASE(test_schema_without_its_version_is_corrupt)
 {
     static const char *const damages[] = {
         "DELETE FROM outbox_meta WHERE key = 'schema_version'",
         "UPDATE outbox_meta SET value = 'zz' WHERE key = 'schema_version'",
     };
-    struct tempdb *t = *state;
     struct db db;
 
     assert_ok(postbag__db_borrow(&db, t->app));
@@ -136,7 +134,8 @@ static void test_schema_without_its_version_is_corrupt(void **state)
 }
 
 /* Foreign names are refused, and nothing of ours is left behind. */
-static void test_schema_beside_foreign_names_is_refused(void **state)
+CASE_OF(set_up_empty, tear_down, struct tempdb *t,
+    test_schema_beside_foreign_names_is_refused)
 {
     static const char *const foreign[] = {
         "CREATE TABLE outbox(a)",
@@ -149,7 +148,6 @@ static void test_schema_beside_foreign_names_is_refused(void **state)
         ("CREATE TABLE app(a); CREATE TRIGGER outbox_frozen"
          " AFTER INSERT ON app BEGIN SELECT 1; END"),
     };
-    struct tempdb *t = *state;
 
     for (size_t i = 0; i < COUNT(foreign); i++) {
         struct tempdb mine;
@@ -168,11 +166,9 @@ static void test_schema_beside_foreign_names_is_refused(void **state)
     assert_ok(ensure(t, 0, NULL));
 }
 
-static void test_schema_while_another_writes_is_busy_and_leaves_nothing(
-    void **state)
+CASE_OF(set_up_empty, tear_down, struct tempdb *t,
+    test_schema_while_another_writes_is_busy_and_leaves_nothing)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "BEGIN IMMEDIATE");
     assert_int_equal(ensure(t, 0, NULL), POSTBAG_EBUSY);
     sql_run(t->app, "ROLLBACK");
@@ -180,10 +176,9 @@ static void test_schema_while_another_writes_is_busy_and_leaves_nothing(
     assert_ok(ensure(t, 0, NULL));
 }
 
-static void test_schema_check_without_outbox_names_the_main_database(
-    void **state)
+CASE_OF(set_up_empty, tear_down, struct tempdb *t,
+    test_schema_check_without_outbox_names_the_main_database)
 {
-    struct tempdb *t = *state;
     struct tempdb other;
     struct db db;
 
@@ -199,10 +194,8 @@ static void test_schema_check_without_outbox_names_the_main_database(
 
 /* ---- row contents ---- */
 
-static void test_schema_two_columns_suffice_for_a_message(void **state)
+CASE(test_schema_two_columns_suffice_for_a_message)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', 'p');"
                     "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
     assert_string_equal(
@@ -219,10 +212,8 @@ static void test_schema_two_columns_suffice_for_a_message(void **state)
         1);
 }
 
-static void test_schema_payload_keeps_its_type_and_bytes(void **state)
+CASE(test_schema_payload_keeps_its_type_and_bytes)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload, key) VALUES"
                     " ('007', '007', '0012'), ('b', x'00610062', NULL),"
                     " ('e', '', NULL), ('z', x'', NULL)");
@@ -233,10 +224,8 @@ static void test_schema_payload_keeps_its_type_and_bytes(void **state)
         " text|e|text||- text|z|blob||-");
 }
 
-static void test_schema_sum_stores_a_byte_total_every_256_rows(void **state)
+CASE(test_schema_sum_stores_a_byte_total_every_256_rows)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL"
                     "  SELECT i + 1 FROM n WHERE i < 600)"
@@ -300,22 +289,20 @@ static void check_guards(struct tempdb *t, const char *verb)
     assert_int_equal(rows(t), 0);
 }
 
-static void test_schema_guards_name_what_is_wrong(void **state)
+CASE(test_schema_guards_name_what_is_wrong)
 {
-    check_guards(*state, "INSERT");
+    check_guards(t, "INSERT");
 }
 
 /* Under OR IGNORE, a CHECK constraint would drop such a row silently. */
-static void test_schema_guards_raise_errors_under_insert_or_ignore(void **state)
+CASE(test_schema_guards_raise_errors_under_insert_or_ignore)
 {
-    check_guards(*state, "INSERT OR IGNORE");
-    check_guards(*state, "INSERT OR REPLACE");
+    check_guards(t, "INSERT OR IGNORE");
+    check_guards(t, "INSERT OR REPLACE");
 }
 
-static void test_schema_guards_work_with_an_untrusted_schema(void **state)
+CASE(test_schema_guards_work_with_an_untrusted_schema)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "PRAGMA trusted_schema=OFF");
     check_guards(t, "INSERT");
     sql_run(t->app, "INSERT INTO outbox(topic, payload, headers)"
@@ -323,10 +310,8 @@ static void test_schema_guards_work_with_an_untrusted_schema(void **state)
     assert_int_equal(rows(t), 1);
 }
 
-static void test_schema_guard_in_an_apps_trigger_stops_its_change(void **state)
+CASE(test_schema_guard_in_an_apps_trigger_stops_its_change)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app,
         "CREATE TABLE app(v); CREATE TRIGGER tell AFTER INSERT ON app BEGIN"
         " INSERT INTO outbox(topic, payload) VALUES (NEW.v, 'p'); END");
@@ -337,10 +322,8 @@ static void test_schema_guard_in_an_apps_trigger_stops_its_change(void **state)
     assert_int_equal(rows(t), 1);
 }
 
-static void test_schema_queued_row_is_not_changed(void **state)
+CASE(test_schema_queued_row_is_not_changed)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
     sql_fails(t->app, "a queued message is not changed",
         "UPDATE outbox SET payload = 'q'");
@@ -350,10 +333,8 @@ static void test_schema_queued_row_is_not_changed(void **state)
         sql_text(t->app, "SELECT seq, payload FROM outbox"), "1|p");
 }
 
-static void test_schema_newest_row_is_not_deleted(void **state)
+CASE(test_schema_newest_row_is_not_deleted)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " VALUES ('1', ''), ('2', ''), ('3', '')");
     sql_fails(t->app, "the newest row marks the end of the log",
@@ -364,11 +345,8 @@ static void test_schema_newest_row_is_not_deleted(void **state)
     assert_string_equal(sql_text(t->app, "SELECT seq FROM outbox"), "3 4");
 }
 
-static void test_schema_guards_survive_recursive_triggers_and_replace(
-    void **state)
+CASE(test_schema_guards_survive_recursive_triggers_and_replace)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "PRAGMA recursive_triggers=ON;"
                     "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
     sql_fails(t->app, "seq is given by the log",
@@ -377,9 +355,8 @@ static void test_schema_guards_survive_recursive_triggers_and_replace(
         sql_text(t->app, "SELECT seq, payload FROM outbox"), "1|p");
 }
 
-static void test_schema_max_payload_moves_the_guard_and_is_kept(void **state)
+CASE(test_schema_max_payload_moves_the_guard_and_is_kept)
 {
-    struct tempdb *t = *state;
     static const char put[] =
         "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(%d))";
 
@@ -408,10 +385,8 @@ static void add_dest(struct tempdb *t, const char *name)
     postbag__db_give_back(&db);
 }
 
-static void test_schema_new_destination_starts_at_the_oldest_row(void **state)
+CASE(test_schema_new_destination_starts_at_the_oldest_row)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " VALUES ('1', ''), ('2', ''), ('3', '');"
                     "DELETE FROM outbox WHERE seq < 3");
@@ -428,20 +403,16 @@ static void test_schema_new_destination_starts_at_the_oldest_row(void **state)
         "3");
 }
 
-static void test_schema_sum_follows_a_large_row_at_once(void **state)
+CASE(test_schema_sum_follows_a_large_row_at_once)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES"
                     " ('t', zeroblob(4096)), ('t', zeroblob(4097)), ('t', '')");
     assert_string_equal(
         sql_text(t->app, "SELECT * FROM outbox_sum"), "0|0 2|8195");
 }
 
-static void test_schema_view_shows_each_rows_state(void **state)
+CASE(test_schema_view_shows_each_rows_state)
 {
-    struct tempdb *t = *state;
-
     add_dest(t, "b");
     sql_run(t->app,
         "INSERT INTO outbox(topic, payload, dest) VALUES ('1', '', NULL),"
@@ -468,37 +439,5 @@ static void test_schema_view_shows_each_rows_state(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(
-            test_schema_in_an_apps_database_leaves_its_tables_alone,
-            set_up_empty, tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_schema_beside_foreign_names_is_refused, set_up_empty,
-            tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_schema_while_another_writes_is_busy_and_leaves_nothing,
-            set_up_empty, tear_down),
-        cmocka_unit_test_setup_teardown(
-            test_schema_check_without_outbox_names_the_main_database,
-            set_up_empty, tear_down),
-        TEST_IN(test_schema_that_is_ready_is_not_written_to),
-        TEST_IN(test_schema_of_a_newer_version_is_refused),
-        TEST_IN(test_schema_without_its_version_is_corrupt),
-        TEST_IN(test_schema_two_columns_suffice_for_a_message),
-        TEST_IN(test_schema_payload_keeps_its_type_and_bytes),
-        TEST_IN(test_schema_sum_stores_a_byte_total_every_256_rows),
-        TEST_IN(test_schema_sum_follows_a_large_row_at_once),
-        TEST_IN(test_schema_guards_name_what_is_wrong),
-        TEST_IN(test_schema_guards_raise_errors_under_insert_or_ignore),
-        TEST_IN(test_schema_guards_work_with_an_untrusted_schema),
-        TEST_IN(test_schema_guard_in_an_apps_trigger_stops_its_change),
-        TEST_IN(test_schema_queued_row_is_not_changed),
-        TEST_IN(test_schema_newest_row_is_not_deleted),
-        TEST_IN(test_schema_guards_survive_recursive_triggers_and_replace),
-        TEST_IN(test_schema_max_payload_moves_the_guard_and_is_kept),
-        TEST_IN(test_schema_new_destination_starts_at_the_oldest_row),
-        TEST_IN(test_schema_view_shows_each_rows_state),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct tempdb *t, name)
+
 static int set_up(void **state)
 {
     static struct tempdb t;
@@ -52,27 +54,24 @@ static void check_guards(struct tempdb *t, const char *verb)
     assert_int_equal(rows(t), 0);
 }
 
-static void test_schema_headers_guards_name_what_is_wrong(void **state)
+CASE(test_schema_headers_guards_name_what_is_wrong)
 {
-    check_guards(*state, "INSERT");
+    check_guards(t, "INSERT");
 }
 
-static void test_schema_headers_guards_raise_errors_in_every_mode(void **state)
+CASE(test_schema_headers_guards_raise_errors_in_every_mode)
 {
-    struct tempdb *t = *state;
-
     check_guards(t, "INSERT OR IGNORE");
     check_guards(t, "INSERT OR REPLACE");
     sql_run(t->app, "PRAGMA trusted_schema=OFF");
     check_guards(t, "INSERT");
 }
 
-static void test_schema_headers_of_reserved_names_are_refused(void **state)
+CASE(test_schema_headers_of_reserved_names_are_refused)
 {
     static const char *const names[] = {"specversion", "id", "source", "type",
         "sequence", "partitionkey", "keyversion", "replay", "datacontenttype",
         "data", "data_base64", "\\u0069d"};
-    struct tempdb *t = *state;
 
     for (size_t i = 0; i < COUNT(names); i++)
         sql_fails(t->app, "no header may be named specversion, id, ",
@@ -83,10 +82,8 @@ static void test_schema_headers_of_reserved_names_are_refused(void **state)
 
 /* Names that only resemble reserved ones pass, and so do unreserved
  * attributes. */
-static void test_schema_headers_with_unreserved_names_pass(void **state)
+CASE(test_schema_headers_with_unreserved_names_pass)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app,
         "INSERT INTO outbox(topic, payload, headers) VALUES ('t', 'p',"
         " json_object('ID', 1, 'ids', 1, 'time', 't', 'dataschema', 's'))");
@@ -95,11 +92,8 @@ static void test_schema_headers_with_unreserved_names_pass(void **state)
 
 /* Line ends between JSON tokens pass, and so does an escaped backslash before
  * u0000. */
-static void test_schema_headers_that_look_like_control_characters_pass(
-    void **state)
+CASE(test_schema_headers_that_look_like_control_characters_pass)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, "INSERT INTO outbox(topic, payload, headers)"
                     " VALUES ('t', 'p', '\r\n\t {\n\"a\":\t\"1\"\n}\n')");
     sql_run(t->app, "INSERT INTO outbox(topic, payload, headers)"
@@ -109,13 +103,5 @@ static void test_schema_headers_that_look_like_control_characters_pass(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_schema_headers_guards_name_what_is_wrong),
-        TEST_IN(test_schema_headers_guards_raise_errors_in_every_mode),
-        TEST_IN(test_schema_headers_of_reserved_names_are_refused),
-        TEST_IN(test_schema_headers_with_unreserved_names_pass),
-        TEST_IN(test_schema_headers_that_look_like_control_characters_pass),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 
 #include "held_shelf.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+
 static const char *counted(struct shelf *s)
 {
     return sql_text(s->t.app,
@@ -13,10 +15,8 @@ static const char *counted(struct shelf *s)
 
 /* Triggers keep the counts in outbox_cursor, whichever program changes the
  * rows. */
-static void test_schema_held_rows_and_bytes_are_counted_by_lane(void **state)
+CASE(test_schema_held_rows_and_bytes_are_counted_by_lane)
 {
-    struct shelf *s = *state;
-
     sql_run(s->t.app, "INSERT INTO outbox(topic, payload, priority)"
                       " VALUES ('\u00e9', '\u00e9\u00e9', 1)");
     hold(s, 1, "retry", 500);
@@ -34,11 +34,10 @@ static void test_schema_held_rows_and_bytes_are_counted_by_lane(void **state)
 
 /* Rows 1, 2 and 6 share a key, and are held in every order.  Row 3 has another
  * key, row 4 is in another lane, and row 5 has no key. */
-static void test_schema_held_only_the_oldest_of_a_key_is_tried(void **state)
+CASE(test_schema_held_only_the_oldest_of_a_key_is_tried)
 {
     static const int64_t orders[][3] = {
         {1, 2, 6}, {1, 6, 2}, {2, 1, 6}, {2, 6, 1}, {6, 1, 2}, {6, 2, 1}};
-    struct shelf *s = *state;
 
     for (size_t i = 0; i < COUNT(orders); i++) {
         sql_run(s->t.app, "DELETE FROM outbox_held");
@@ -54,10 +53,8 @@ static void test_schema_held_only_the_oldest_of_a_key_is_tried(void **state)
     }
 }
 
-static void test_schema_held_dead_row_does_not_block_its_key(void **state)
+CASE(test_schema_held_dead_row_does_not_block_its_key)
 {
-    struct shelf *s = *state;
-
     hold(s, 1, "dead", 0);
     hold(s, 6, "retry", 500);
     hold(s, 2, "dead", 0);
@@ -65,7 +62,7 @@ static void test_schema_held_dead_row_does_not_block_its_key(void **state)
 }
 
 /* These queries use an index, so they stay fast with many held rows. */
-static void test_schema_held_is_found_by_seeks(void **state)
+CASE(test_schema_held_is_found_by_seeks)
 {
     static const struct {
         const char *sql, *plan;
@@ -80,7 +77,6 @@ static void test_schema_held_is_found_by_seeks(void **state)
          " ORDER BY seq",
             "outbox_held_dead (dest=?)"},
     };
-    struct shelf *s = *state;
 
     for (size_t i = 0; i < COUNT(all); i++)
         assert_has(sql_text(s->t.app, "EXPLAIN QUERY PLAN %s", all[i].sql),
@@ -89,9 +85,8 @@ static void test_schema_held_is_found_by_seeks(void **state)
 
 /* EXPLAIN shows no plans for triggers, so the test extracts the trigger's
  * UPDATE. */
-static void test_schema_held_key_order_trigger_uses_an_index(void **state)
+CASE(test_schema_held_key_order_trigger_uses_an_index)
 {
-    struct shelf *s = *state;
     char update[1000];
 
     (void)snprintf(update, sizeof(update), "%s",
@@ -106,23 +101,12 @@ static void test_schema_held_key_order_trigger_uses_an_index(void **state)
         "autoindex_outbox_held_1 (dest=? AND seq=?)");
 }
 
-static void test_schema_held_is_not_made_twice(void **state)
+CASE(test_schema_held_is_not_made_twice)
 {
-    struct shelf *s = *state;
-
     assert_int_not_equal(postbag__schema_create(&s->db), POSTBAG_OK);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_schema_held_rows_and_bytes_are_counted_by_lane),
-        TEST_IN(test_schema_held_only_the_oldest_of_a_key_is_tried),
-        TEST_IN(test_schema_held_dead_row_does_not_block_its_key),
-        TEST_IN(test_schema_held_is_found_by_seeks),
-        TEST_IN(test_schema_held_key_order_trigger_uses_an_index),
-        TEST_IN(test_schema_held_is_not_made_twice),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

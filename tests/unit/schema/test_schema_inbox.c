@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct tempdb *t, name)
+
 #define COMMAND \
     "INSERT INTO inbox(consumer, source, id, state, received_ms) VALUES "
 
@@ -26,11 +28,8 @@ static int tear_down(void **state)
 }
 
 /* The UNIQUE constraint detects duplicates, without a SELECT beforehand. */
-static void test_schema_inbox_has_an_id_once_per_consumer_and_source(
-    void **state)
+CASE(test_schema_inbox_has_an_id_once_per_consumer_and_source)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, COMMAND "('a', 's', 'x', 'due', 1)");
     sql_fails(t->app, "UNIQUE constraint failed",
         COMMAND "('a', 's', 'x', 'due', 2)");
@@ -40,19 +39,15 @@ static void test_schema_inbox_has_an_id_once_per_consumer_and_source(
 }
 
 /* A text and a blob of the same bytes are two ids. */
-static void test_schema_inbox_ids_keep_their_type(void **state)
+CASE(test_schema_inbox_ids_keep_their_type)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app, COMMAND "('a', 's', 'x', 'due', 1)");
     sql_run(t->app, COMMAND "('a', 's', x'78', 'due', 2)");
     assert_int_equal(sql_get(t->app, "SELECT count(*) FROM inbox"), 2);
 }
 
-static void test_schema_inbox_knows_five_states(void **state)
+CASE(test_schema_inbox_knows_five_states)
 {
-    struct tempdb *t = *state;
-
     sql_run(t->app,
         COMMAND "('a', '', 1, 'due', 1), ('a', '', 2, 'deferred', 1),"
                 " ('a', '', 3, 'done', 1), ('a', '', 4, 'dead', 1),"
@@ -61,15 +56,7 @@ static void test_schema_inbox_knows_five_states(void **state)
         t->app, "CHECK constraint failed", COMMAND "('a', '', 5, 'sent', 1)");
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(test_schema_inbox_has_an_id_once_per_consumer_and_source),
-        TEST(test_schema_inbox_ids_keep_their_type),
-        TEST(test_schema_inbox_knows_five_states),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -229,12 +229,11 @@ static void print_page(void)
     tempdb_remove(&t);
 }
 
-static void test_schema_sql_is_exact(void **state)
+PLAIN_CASE(test_schema_sql_is_exact)
 {
     static char committed[MAX_FILE];
     FILE *file;
 
-    (void)state;
     page = sqlite3_str_new(NULL);
     print_page();
     file = fopen(SCHEMA_SQL, must_write ? "w+" : "r");
@@ -252,10 +251,6 @@ static void test_schema_sql_is_exact(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_schema_sql_is_exact),
-    };
-
     must_write = argc > 1 && strcmp(argv[1], "--write") == 0;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

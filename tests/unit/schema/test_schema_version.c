@@ -3,6 +3,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void set_newer(struct bench *b, const char *oldest)
 {
     sql_run(b->w.t.app,
@@ -11,10 +13,8 @@ static void set_newer(struct bench *b, const char *oldest)
         oldest);
 }
 
-static void test_newer_tables_that_allow_it_are_used_as_they_are(void **state)
+CASE(test_newer_tables_that_allow_it_are_used_as_they_are)
 {
-    struct bench *b = *state;
-
     set_newer(b, "1");
     b->r.options.max_payload = 100;
     relay_put(&b->r, "a", 1);
@@ -26,10 +26,9 @@ static void test_newer_tables_that_allow_it_are_used_as_they_are(void **state)
         9);
 }
 
-static void test_newer_tables_that_are_incompatible_are_refused(void **state)
+CASE(test_newer_tables_that_are_incompatible_are_refused)
 {
     static const char *const oldest[] = {"8", "0", "NULL", "'x'"};
-    struct bench *b = *state;
     struct postbag_fault why = {0};
 
     for (size_t i = 0; i < COUNT(oldest); i++) {
@@ -40,10 +39,5 @@ static void test_newer_tables_that_are_incompatible_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_newer_tables_that_allow_it_are_used_as_they_are),
-        BENCH(test_newer_tables_that_are_incompatible_are_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -3,6 +3,8 @@
 #include "sender/ack_timeout.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(begin, NULL, name)
+
 enum { WAIT = 1000 };
 
 static struct ack_timeout p;
@@ -25,33 +27,28 @@ static int is_over_idle(int64_t now_us)
     return postbag__ack_timeout_is_over(&p, now_us, WAIT, NULL);
 }
 
-static void test_ack_timeout_is_checked_at_half_time_and_at_the_end(
-    void **state)
+CASE(test_ack_timeout_is_checked_at_half_time_and_at_the_end)
 {
-    (void)state;
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 600);
     assert_false(is_over_idle(600));
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 1100);
 }
 
-static void test_ack_timeout_expires_when_no_bytes_are_queued(void **state)
+CASE(test_ack_timeout_expires_when_no_bytes_are_queued)
 {
-    (void)state;
     assert_false(is_over_idle(600));
     assert_false(is_over_idle(1099));
     assert_true(is_over_idle(1100));
 }
 
-static void test_ack_timeout_expires_when_the_transfer_stalls(void **state)
+CASE(test_ack_timeout_expires_when_the_transfer_stalls)
 {
-    (void)state;
     assert_false(is_over_at(600, 5000));
     assert_true(is_over_at(1100, 5000));
 }
 
-static void test_ack_timeout_restarts_when_bytes_move(void **state)
+CASE(test_ack_timeout_restarts_when_bytes_move)
 {
-    (void)state;
     assert_false(is_over_at(600, 5000));
     assert_false(is_over_at(1100, 5001));
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 1600);
@@ -60,17 +57,14 @@ static void test_ack_timeout_restarts_when_bytes_move(void **state)
 }
 
 /* Bytes that first move at the deadline are the next message or a PINGREQ. */
-static void test_ack_timeout_bytes_at_the_end_alone_are_no_progress(
-    void **state)
+CASE(test_ack_timeout_bytes_at_the_end_alone_are_no_progress)
 {
-    (void)state;
     assert_false(is_over_idle(600));
     assert_true(is_over_at(1100, 5000));
 }
 
-static void test_ack_timeout_the_last_bytes_are_progress_too(void **state)
+CASE(test_ack_timeout_the_last_bytes_are_progress_too)
 {
-    (void)state;
     assert_false(is_over_at(600, 5000));
     assert_false(is_over_idle(1100));
     assert_false(is_over_idle(1600));
@@ -78,15 +72,13 @@ static void test_ack_timeout_the_last_bytes_are_progress_too(void **state)
 }
 
 /* Without a check at half time, no progress is known at the deadline. */
-static void test_ack_timeout_expires_if_first_checked_late(void **state)
+CASE(test_ack_timeout_expires_if_first_checked_late)
 {
-    (void)state;
     assert_true(is_over_at(5000, 5000));
 }
 
-static void test_ack_timeout_restart_clears_the_half_time_sample(void **state)
+CASE(test_ack_timeout_restart_clears_the_half_time_sample)
 {
-    (void)state;
     assert_false(is_over_at(600, 5000));
     postbag__ack_timeout_restart(&p, 700);
     assert_int_equal(postbag__ack_timeout_deadline(&p, WAIT), 1200);
@@ -104,9 +96,8 @@ static int is_overtaken_at(int64_t now_us, uint64_t oldest, uint64_t answered)
     return postbag__overtaking_check(&o, now_us, WAIT, oldest, answered);
 }
 
-static void test_overtaking_expires_one_timeout_after_it_is_seen(void **state)
+CASE(test_overtaking_expires_one_timeout_after_it_is_seen)
 {
-    (void)state;
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(postbag__overtaking_is_due(&o, 1099));
     assert_false(is_overtaken_at(1100, 1, 9));
@@ -114,9 +105,8 @@ static void test_overtaking_expires_one_timeout_after_it_is_seen(void **state)
     assert_true(is_overtaken_at(2100, 1, 50));
 }
 
-static void test_overtaking_restarts_for_another_message(void **state)
+CASE(test_overtaking_restarts_for_another_message)
 {
-    (void)state;
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(is_overtaken_at(1100, 1, 9));
     assert_false(is_overtaken_at(2100, 12, 20)); /* sent later than 9 */
@@ -125,31 +115,15 @@ static void test_overtaking_restarts_for_another_message(void **state)
     assert_false(is_overtaken_at(5000, 1, 3));
 }
 
-static void test_overtaking_never_expires_with_pubacks_in_order(void **state)
+CASE(test_overtaking_never_expires_with_pubacks_in_order)
 {
-    (void)state;
     postbag__overtaking_restart(&o, 100, WAIT);
     for (int n = 1; n < 100; n++)
         assert_false(is_overtaken_at(
             100 + WAIT * n, (uint64_t)n * 10 + 1, (uint64_t)n * 10));
 }
 
-static const struct CMUnitTest tests[] = {
-#define TEST(name) cmocka_unit_test_setup(name, begin)
-    TEST(test_ack_timeout_is_checked_at_half_time_and_at_the_end),
-    TEST(test_ack_timeout_expires_when_no_bytes_are_queued),
-    TEST(test_ack_timeout_expires_when_the_transfer_stalls),
-    TEST(test_ack_timeout_restarts_when_bytes_move),
-    TEST(test_ack_timeout_bytes_at_the_end_alone_are_no_progress),
-    TEST(test_ack_timeout_the_last_bytes_are_progress_too),
-    TEST(test_ack_timeout_expires_if_first_checked_late),
-    TEST(test_ack_timeout_restart_clears_the_half_time_sample),
-    TEST(test_overtaking_expires_one_timeout_after_it_is_seen),
-    TEST(test_overtaking_restarts_for_another_message),
-    TEST(test_overtaking_never_expires_with_pubacks_in_order),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { DENIED = 0x87 };
 
 static void put_lane(
@@ -32,9 +34,8 @@ static struct relay *paced(struct bench *b, uint32_t rate, uint32_t bytes_rate)
     return bench_up(b);
 }
 
-static void test_send_bulk_keeps_its_pace(void **state)
+CASE(test_send_bulk_keeps_its_pace)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 40, 0);
     size_t before;
     unsigned steps;
@@ -49,9 +50,8 @@ static void test_send_bulk_keeps_its_pace(void **state)
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-static void test_send_burst_after_a_pause_is_an_eighth_of_the_rate(void **state)
+CASE(test_send_burst_after_a_pause_is_an_eighth_of_the_rate)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 40, 0);
 
     relay_run_ms(r, 60000);
@@ -62,9 +62,8 @@ static void test_send_burst_after_a_pause_is_an_eighth_of_the_rate(void **state)
     assert_int_equal(r->out->count, 44);
 }
 
-static void test_send_large_message_is_sent_and_delays_the_next(void **state)
+CASE(test_send_large_message_is_sent_and_delays_the_next)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 0, 1000);
     int64_t sent_us;
 
@@ -79,9 +78,8 @@ static void test_send_large_message_is_sent_and_delays_the_next(void **state)
     assert_in_range(b->w.sim.mono_us - sent_us, 10000000, 10500000);
 }
 
-static void test_send_both_rates_hold(void **state)
+CASE(test_send_both_rates_hold)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 10, 1000000);
 
     put_lane(r, "bulk", 0, 100, 10);
@@ -89,9 +87,8 @@ static void test_send_both_rates_hold(void **state)
     assert_in_range(r->out->count, 49, 52);
 }
 
-static void test_send_urgent_messages_do_not_wait_for_the_pace(void **state)
+CASE(test_send_urgent_messages_do_not_wait_for_the_pace)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 1, 0);
 
     put_lane(r, "bulk", 0, 100, 10);
@@ -105,10 +102,8 @@ static void test_send_urgent_messages_do_not_wait_for_the_pace(void **state)
     assert_in_range(fake_count(r->out, "bulk"), 9, 11);
 }
 
-static void test_send_rate_for_all_lanes_sends_urgent_messages_first(
-    void **state)
+CASE(test_send_rate_for_all_lanes_sends_urgent_messages_first)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.pace_all = 1;
@@ -122,10 +117,8 @@ static void test_send_rate_for_all_lanes_sends_urgent_messages_first(
 }
 
 /* Otherwise small messages would keep the token bucket from ever filling. */
-static void test_send_large_urgent_message_is_paced_before_small_bulk(
-    void **state)
+CASE(test_send_large_urgent_message_is_paced_before_small_bulk)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.pace_all = 1;
@@ -137,9 +130,8 @@ static void test_send_large_urgent_message_is_paced_before_small_bulk(
     assert_int_equal(fake_count(r->out, "urgent"), 1);
 }
 
-static void test_send_held_bulk_keeps_the_pace(void **state)
+CASE(test_send_held_bulk_keeps_the_pace)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.retry_base_ms = 10;
@@ -158,9 +150,8 @@ static void test_send_held_bulk_keeps_the_pace(void **state)
 }
 
 /* A send that the transport rejects uses no tokens. */
-static void test_send_that_failed_uses_no_tokens(void **state)
+CASE(test_send_that_failed_uses_no_tokens)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 1, 0);
 
     relay_run_ms(r, 5000);
@@ -173,9 +164,8 @@ static void test_send_that_failed_uses_no_tokens(void **state)
 }
 
 /* While the link is down, the relay does not wake up for each new token. */
-static void test_send_rate_limit_causes_no_wakeups_while_offline(void **state)
+CASE(test_send_rate_limit_causes_no_wakeups_while_offline)
 {
-    struct bench *b = *state;
     struct relay *r = paced(b, 40, 0);
     unsigned steps;
 
@@ -192,18 +182,5 @@ static void test_send_rate_limit_causes_no_wakeups_while_offline(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_send_bulk_keeps_its_pace),
-        BENCH(test_send_burst_after_a_pause_is_an_eighth_of_the_rate),
-        BENCH(test_send_large_message_is_sent_and_delays_the_next),
-        BENCH(test_send_both_rates_hold),
-        BENCH(test_send_urgent_messages_do_not_wait_for_the_pace),
-        BENCH(test_send_rate_for_all_lanes_sends_urgent_messages_first),
-        BENCH(test_send_large_urgent_message_is_paced_before_small_bulk),
-        BENCH(test_send_held_bulk_keeps_the_pace),
-        BENCH(test_send_that_failed_uses_no_tokens),
-        BENCH(test_send_rate_limit_causes_no_wakeups_while_offline),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

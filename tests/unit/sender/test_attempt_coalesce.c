@@ -14,6 +14,8 @@
 #include "sender/sender.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80 };
 
 static void put(
@@ -57,9 +59,8 @@ static void expect_balance(struct bench *b)
         0);
 }
 
-static void test_coalesce_offline_values_are_one_send(void **state)
+CASE(test_coalesce_offline_values_are_one_send)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     /* The first send extends the reservation over the next rows. */
@@ -81,9 +82,8 @@ static void test_coalesce_offline_values_are_one_send(void **state)
     expect_balance(b);
 }
 
-static void test_coalesce_value_in_flight_is_not_replaced(void **state)
+CASE(test_coalesce_value_in_flight_is_not_replaced)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "1", "c", "");
@@ -105,9 +105,8 @@ static void test_coalesce_value_in_flight_is_not_replaced(void **state)
  * Replaced rows that stay in the log are shown as dropped, even when one save
  * of the cursor records two of them.
  */
-static void test_coalesce_reserved_values_that_stay_are_dropped(void **state)
+CASE(test_coalesce_reserved_values_that_stay_are_dropped)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "1", "c", "");
@@ -129,10 +128,8 @@ static void test_coalesce_reserved_values_that_stay_are_dropped(void **state)
 }
 
 /* The row is in the ring, but not reserved, when a writer deletes it. */
-static void test_coalesce_row_replaced_behind_the_relay_is_counted_once(
-    void **state)
+CASE(test_coalesce_row_replaced_behind_the_relay_is_counted_once)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 2;
@@ -150,9 +147,8 @@ static void test_coalesce_row_replaced_behind_the_relay_is_counted_once(
     expect_balance(b);
 }
 
-static void test_coalesce_refused_value_gives_way_to_a_newer_one(void **state)
+CASE(test_coalesce_refused_value_gives_way_to_a_newer_one)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "1", "c", "");
@@ -193,20 +189,19 @@ static void check_held(struct bench *b, const char *key)
     expect_balance(b);
 }
 
-static void test_coalesce_held_value_gives_way_to_a_newer_one(void **state)
+CASE(test_coalesce_held_value_gives_way_to_a_newer_one)
 {
-    check_held(*state, "");
+    check_held(b, "");
 }
 
-static void test_coalesce_held_value_of_a_key_gives_way_too(void **state)
+CASE(test_coalesce_held_value_of_a_key_gives_way_too)
 {
-    check_held(*state, "k");
+    check_held(b, "k");
 }
 
 /* A message of the same key between the two values keeps its position. */
-static void test_coalesce_keeps_the_order_of_other_rows_of_the_key(void **state)
+CASE(test_coalesce_keeps_the_order_of_other_rows_of_the_key)
 {
-    struct bench *b = *state;
     struct relay *r = up_and_refusing(b);
 
     put(b, "1", "c", "k");
@@ -237,10 +232,8 @@ static struct relay *held_and_newer(struct bench *b)
     return r;
 }
 
-static void test_coalesce_newer_value_waits_for_a_held_one_in_flight(
-    void **state)
+CASE(test_coalesce_newer_value_waits_for_a_held_one_in_flight)
 {
-    struct bench *b = *state;
     struct relay *r = held_and_newer(b);
 
     fake_settle(r->out, 1, 0);
@@ -251,9 +244,8 @@ static void test_coalesce_newer_value_waits_for_a_held_one_in_flight(
     expect_balance(b);
 }
 
-static void test_coalesce_held_value_that_is_due_gives_way(void **state)
+CASE(test_coalesce_held_value_that_is_due_gives_way)
 {
-    struct bench *b = *state;
     struct relay *r = up_and_refusing(b);
 
     put(b, "1", "c", "");
@@ -268,9 +260,8 @@ static void test_coalesce_held_value_that_is_due_gives_way(void **state)
     expect_balance(b);
 }
 
-static void test_coalesce_value_refused_again_gives_way(void **state)
+CASE(test_coalesce_value_refused_again_gives_way)
 {
-    struct bench *b = *state;
     struct relay *r = held_and_newer(b);
 
     fake_settle(r->out, 1, REFUSED);
@@ -285,10 +276,8 @@ static void test_coalesce_value_refused_again_gives_way(void **state)
  * A row for another destination is counted once, even if it is both passed and
  * replaced.
  */
-static void test_coalesce_row_of_another_destination_is_counted_once(
-    void **state)
+CASE(test_coalesce_row_of_another_destination_is_counted_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app, "INSERT INTO outbox_dest(name) VALUES ('cloud')");
@@ -308,9 +297,8 @@ static void test_coalesce_row_of_another_destination_is_counted_once(
         "3|11|1|2|0");
 }
 
-static void test_coalesce_kill_before_the_save_counts_once(void **state)
+CASE(test_coalesce_kill_before_the_save_counts_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct relay other;
 
@@ -471,16 +459,13 @@ static void play(struct bench *b, uint32_t max_rows)
     expect_balance(b);
 }
 
-static void test_coalesce_random_run_delivers_the_last_values(void **state)
+CASE(test_coalesce_random_run_delivers_the_last_values)
 {
-    play(*state, 0);
+    play(b, 0);
 }
 
-static void test_coalesce_random_run_with_a_limit_balances_the_ledger(
-    void **state)
+CASE(test_coalesce_random_run_with_a_limit_balances_the_ledger)
 {
-    struct bench *b = *state;
-
     play(b, 12);
     assert_true(sql_get(b->w.t.app, "SELECT ifnull(sum(n), 0) FROM outbox_lost"
                                     " WHERE reason = 'limit'") > 0);
@@ -488,23 +473,5 @@ static void test_coalesce_random_run_with_a_limit_balances_the_ledger(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_coalesce_offline_values_are_one_send),
-        BENCH(test_coalesce_value_in_flight_is_not_replaced),
-        BENCH(test_coalesce_reserved_values_that_stay_are_dropped),
-        BENCH(test_coalesce_row_replaced_behind_the_relay_is_counted_once),
-        BENCH(test_coalesce_refused_value_gives_way_to_a_newer_one),
-        BENCH(test_coalesce_held_value_gives_way_to_a_newer_one),
-        BENCH(test_coalesce_held_value_of_a_key_gives_way_too),
-        BENCH(test_coalesce_keeps_the_order_of_other_rows_of_the_key),
-        BENCH(test_coalesce_newer_value_waits_for_a_held_one_in_flight),
-        BENCH(test_coalesce_held_value_that_is_due_gives_way),
-        BENCH(test_coalesce_value_refused_again_gives_way),
-        BENCH(test_coalesce_row_of_another_destination_is_counted_once),
-        BENCH(test_coalesce_kill_before_the_save_counts_once),
-        BENCH(test_coalesce_random_run_delivers_the_last_values),
-        BENCH(test_coalesce_random_run_with_a_limit_balances_the_ledger),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* The number of messages in each packet sent, such as "3 1 2". */
 static char packets[400];
 
@@ -79,20 +81,18 @@ static const char *send_all(struct bench *b)
     return packets;
 }
 
-static void test_requests_and_replies_go_alone(void **state)
+CASE(test_requests_and_replies_go_alone)
 {
-    put(*state, ", headers",
+    put(b, ", headers",
         "('t', 'a', '{\"response_topic\":\"r\"}'),"
         " ('t', 'b', '{\"correlation_data\":\"c\"}'),"
         " ('t', 'c', '{\"correlation_data_hex\":\"00\"}'),"
         " ('t', 'd', '{\"unit\":\"V\"}'), ('t', 'e', NULL)");
-    assert_string_equal(send_all(*state), "1 1 1 2");
+    assert_string_equal(send_all(b), "1 1 1 2");
 }
 
-static void test_lifetimes_differ_by_an_eighth_at_most(void **state)
+CASE(test_lifetimes_differ_by_an_eighth_at_most)
 {
-    struct bench *b = *state;
-
     put_with_ttl(b, 80000, 0);
     put_with_ttl(b, 90000, 0);
     put_with_ttl(b, 100000, 0);
@@ -102,10 +102,8 @@ static void test_lifetimes_differ_by_an_eighth_at_most(void **state)
     assert_int_equal(b->r.out->sent[2].expiry_s, 0);
 }
 
-static void test_an_expired_message_is_left_out_of_a_batch(void **state)
+CASE(test_an_expired_message_is_left_out_of_a_batch)
 {
-    struct bench *b = *state;
-
     put_many(b, 2, "'x'");
     put_with_ttl(b, 1000, 2000);
     b->r.out->link.mqtt_version = 4;
@@ -114,10 +112,8 @@ static void test_an_expired_message_is_left_out_of_a_batch(void **state)
         sql_text(b->w.t.app, "SELECT lo, reason FROM outbox_lost"), "3|ttl");
 }
 
-static void test_a_malformed_message_dies_alone(void **state)
+CASE(test_a_malformed_message_dies_alone)
 {
-    struct bench *b = *state;
-
     put(b, ", headers",
         "('t', 'a', NULL), ('t', 'b', NULL),"
         " ('t', 'bad', '{\"correlation_data_hex\":\"AB\"}'), ('t', 'c', NULL)");
@@ -127,10 +123,8 @@ static void test_a_malformed_message_dies_alone(void **state)
         "bad|dead");
 }
 
-static void test_raw_messages_share_their_content_type(void **state)
+CASE(test_raw_messages_share_their_content_type)
 {
-    struct bench *b = *state;
-
     b->r.options.envelope = "raw";
     put(b, ", content_type",
         "('t', 'a', 'x/1'), ('t', 'b', 'x/1'), ('t', 'c', 'x/2'),"
@@ -139,10 +133,8 @@ static void test_raw_messages_share_their_content_type(void **state)
 }
 
 /* It is wrapped only where a consumer would mistake it for a batch. */
-static void test_a_payload_that_looks_like_a_batch_is_wrapped(void **state)
+CASE(test_a_payload_that_looks_like_a_batch_is_wrapped)
 {
-    struct bench *b = *state;
-
     b->r.options.envelope = "raw";
     b->r.options.raw_topics = "bare";
     b->r.out->link.mqtt_version = 4;
@@ -157,10 +149,8 @@ static void test_a_payload_that_looks_like_a_batch_is_wrapped(void **state)
     assert_int_equal(b->r.out->sent[2].payload_len, 4);
 }
 
-static void test_a_batch_fits_the_profile(void **state)
+CASE(test_a_batch_fits_the_profile)
 {
-    struct bench *b = *state;
-
     b->r.options.envelope = "raw";
     b->r.options.profile = "aws";
     b->r.options.window_bytes = 16777216;
@@ -168,19 +158,15 @@ static void test_a_batch_fits_the_profile(void **state)
     assert_string_equal(send_all(b), "2 2");
 }
 
-static void test_a_batch_fits_a_mebibyte(void **state)
+CASE(test_a_batch_fits_a_mebibyte)
 {
-    struct bench *b = *state;
-
     b->r.options.window_bytes = 16777216;
     put_many(b, 14, "x'ff' || zeroblob(60000)"); /* 80 kB as base64 */
     assert_string_equal(send_all(b), "13 1");
 }
 
-static void test_a_batch_does_not_exceed_the_receipt_window(void **state)
+CASE(test_a_batch_does_not_exceed_the_receipt_window)
 {
-    struct bench *b = *state;
-
     b->r.options.receipt_topic = "r";
     b->r.options.receipt_window = 8;
     put_many(b, 16, "'x'");
@@ -196,9 +182,8 @@ static int refuse_batches(void *ctx, enum fake_call call)
     return call == FAKE_SEND && (*left)-- > 0 ? POSTBAG_EINVAL : POSTBAG_OK;
 }
 
-static void test_a_batch_that_the_transport_refuses_is_split(void **state)
+CASE(test_a_batch_that_the_transport_refuses_is_split)
 {
-    struct bench *b = *state;
     int refusals = 1;
 
     b->r.out->decide = refuse_batches;
@@ -209,9 +194,8 @@ static void test_a_batch_that_the_transport_refuses_is_split(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_deflate_needs_a_port_that_has_it(void **state)
+CASE(test_deflate_needs_a_port_that_has_it)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
 
     b->r.options.batch_max = 16;
@@ -240,28 +224,25 @@ static const char *rounds(struct bench *b)
     return out;
 }
 
-static void test_a_pipelined_key_waits_when_its_topic_changes(void **state)
+CASE(test_a_pipelined_key_waits_when_its_topic_changes)
 {
-    put(*state, ", key",
+    put(b, ", key",
         "('a', '', 'k'), ('a', '', 'k'), ('a', '', 'k'), ('b', '', 'k'),"
         " ('b', '', 'k'), ('a', '', 'k')");
-    assert_string_equal(rounds(*state), "3 2 1");
+    assert_string_equal(rounds(b), "3 2 1");
 }
 
-static void test_retained_and_coalescing_messages_are_not_pipelined(
-    void **state)
+CASE(test_retained_and_coalescing_messages_are_not_pipelined)
 {
-    put(*state, ", key, retain, coalesce",
+    put(b, ", key, retain, coalesce",
         "('a', '', 'k', 0, NULL), ('a', 'x', 'k', 1, NULL),"
         " ('a', '', 'k', 0, NULL), ('a', '', 'k', 0, NULL),"
         " ('a', '', 'k', 0, 'c'), ('a', '', 'k', 0, NULL)");
-    assert_string_equal(rounds(*state), "1 1 2 1 1");
+    assert_string_equal(rounds(b), "1 1 2 1 1");
 }
 
-static void test_a_batch_does_not_overtake_its_key(void **state)
+CASE(test_a_batch_does_not_overtake_its_key)
 {
-    struct bench *b = *state;
-
     put(b, ", key",
         "('t', 'a', NULL), ('other', 'b', 'k'), ('t', 'c', 'k'),"
         " ('t', 'd', NULL)");
@@ -270,10 +251,8 @@ static void test_a_batch_does_not_overtake_its_key(void **state)
     assert_int_equal(b->r.out->sent[2].seq, 3);
 }
 
-static void test_a_batch_does_not_overtake_a_held_message(void **state)
+CASE(test_a_batch_does_not_overtake_a_held_message)
 {
-    struct bench *b = *state;
-
     b->r.options.retry_base_ms = 300000;
     b->w.sim.random_byte = 0xff;
     b->r.out->refuse_topic = "denied";
@@ -288,10 +267,8 @@ static void test_a_batch_does_not_overtake_a_held_message(void **state)
         "a|retry c|behind");
 }
 
-static void test_an_oversize_column_kills_only_its_message(void **state)
+CASE(test_an_oversize_column_kills_only_its_message)
 {
-    struct bench *b = *state;
-
     put(b, ", boot",
         "('t', 'a', NULL), ('t', 'bad', zeroblob(8400000)),"
         " ('t', 'b', NULL)");
@@ -302,9 +279,8 @@ static void test_an_oversize_column_kills_only_its_message(void **state)
         "bad|dead|1|malformed: column boot");
 }
 
-static void test_a_payload_above_a_mebibyte_goes_alone(void **state)
+CASE(test_a_payload_above_a_mebibyte_goes_alone)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.envelope = "raw";
@@ -318,25 +294,5 @@ static void test_a_payload_above_a_mebibyte_goes_alone(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_requests_and_replies_go_alone),
-        BENCH(test_lifetimes_differ_by_an_eighth_at_most),
-        BENCH(test_an_expired_message_is_left_out_of_a_batch),
-        BENCH(test_a_malformed_message_dies_alone),
-        BENCH(test_raw_messages_share_their_content_type),
-        BENCH(test_a_payload_that_looks_like_a_batch_is_wrapped),
-        BENCH(test_a_batch_fits_the_profile),
-        BENCH(test_a_batch_fits_a_mebibyte),
-        BENCH(test_a_batch_does_not_exceed_the_receipt_window),
-        BENCH(test_a_batch_that_the_transport_refuses_is_split),
-        BENCH(test_deflate_needs_a_port_that_has_it),
-        BENCH(test_a_pipelined_key_waits_when_its_topic_changes),
-        BENCH(test_retained_and_coalescing_messages_are_not_pipelined),
-        BENCH(test_a_batch_does_not_overtake_its_key),
-        BENCH(test_a_batch_does_not_overtake_a_held_message),
-        BENCH(test_an_oversize_column_kills_only_its_message),
-        BENCH(test_a_payload_above_a_mebibyte_goes_alone),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

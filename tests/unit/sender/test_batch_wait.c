@@ -5,6 +5,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
+
 enum { MINUTE_MS = 60 * 1000, WAIT_MS = 30 * MINUTE_MS };
 
 static void put(struct bench *b, const char *column, const char *value)
@@ -52,8 +54,7 @@ static void assert_leaves_with(struct bench *b, unsigned count)
     assert_int_equal(sent(b), count);
 }
 
-static void test_the_wait_follows_the_oldest_row_not_the_wall_clock(
-    void **state)
+CASE(test_the_wait_follows_the_oldest_row_not_the_wall_clock)
 {
     struct bench *b = start(*state);
 
@@ -67,7 +68,7 @@ static void test_the_wait_follows_the_oldest_row_not_the_wall_clock(
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-static void test_waiting_neither_polls_nor_writes(void **state)
+CASE(test_waiting_neither_polls_nor_writes)
 {
     struct bench *b = start(*state);
     uint32_t commits = b->r.e.db.commits;
@@ -78,7 +79,7 @@ static void test_waiting_neither_polls_nor_writes(void **state)
     assert_in_range(b->r.steps, 1, 20 * 30); /* poll_ms and the lease */
 }
 
-static void test_a_full_batch_leaves(void **state)
+CASE(test_a_full_batch_leaves)
 {
     assert_leaves_with(start(*state), 16);
 }
@@ -91,25 +92,23 @@ static void fail_on_pressure(
     assert_int_equal(level, 0);
 }
 
-static void test_the_wait_ends_before_the_outbox_is_half_full(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_the_wait_ends_before_the_outbox_is_half_full)
 {
-    struct bench *b = *state;
-
     b->r.options.max_rows = 16;
     b->r.options.on_pressure = fail_on_pressure;
     assert_leaves_with(start(b), 6);
 }
 
-static void test_a_filling_disk_ends_the_wait(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_a_filling_disk_ends_the_wait)
 {
-    struct bench *b = *state;
-
     b->r.options.min_free_bytes = 100000000;
     start(b)->w.sim.room.free_bytes = 150000000;
     assert_leaves_with(b, 2);
 }
 
-static void test_urgent_messages_do_not_wait(void **state)
+CASE(test_urgent_messages_do_not_wait)
 {
     struct bench *b = start(*state);
 
@@ -118,7 +117,7 @@ static void test_urgent_messages_do_not_wait(void **state)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-static void test_a_ttl_shortens_the_wait(void **state)
+CASE(test_a_ttl_shortens_the_wait)
 {
     put(start(*state), "ttl_ms", "720000");
     assert_leaves_in(*state, 6 * MINUTE_MS, 2);
@@ -126,15 +125,14 @@ static void test_a_ttl_shortens_the_wait(void **state)
     assert_int_equal(sent(*state), 3);
 }
 
-static void test_the_wait_ends_before_a_detach(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_the_wait_ends_before_a_detach)
 {
-    struct bench *b = *state;
-
     b->r.options.detach_after_s = 600;
     assert_leaves_in(start(b), 5 * MINUTE_MS, 1);
 }
 
-static void test_replies_and_requests_end_the_wait(void **state)
+CASE(test_replies_and_requests_end_the_wait)
 {
     put(start(*state), "headers", "'{\"causationid\":\"c\"}'");
     assert_int_equal(sent(*state), 2);
@@ -142,7 +140,7 @@ static void test_replies_and_requests_end_the_wait(void **state)
     assert_int_equal(sent(*state), 3);
 }
 
-static void test_retained_and_forwarded_messages_end_the_wait(void **state)
+CASE(test_retained_and_forwarded_messages_end_the_wait)
 {
     put(start(*state), "retain", "1");
     assert_int_equal(sent(*state), 2);
@@ -150,7 +148,7 @@ static void test_retained_and_forwarded_messages_end_the_wait(void **state)
     assert_int_equal(sent(*state), 3);
 }
 
-static void test_a_value_that_is_always_replaced_leaves(void **state)
+CASE(test_a_value_that_is_always_replaced_leaves)
 {
     struct bench *b = start(*state);
 
@@ -161,10 +159,9 @@ static void test_a_value_that_is_always_replaced_leaves(void **state)
     }
 }
 
-static void test_the_wait_does_not_miss_the_bulk_window(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_the_wait_does_not_miss_the_bulk_window)
 {
-    struct bench *b = *state;
-
     b->r.options.bulk_hours = "00:00-01:00";
     b->w.sim.wall_ms -= b->w.sim.wall_ms % (24 * 60 * MINUTE_MS);
     assert_leaves_in(start(b), WAIT_MS, 1);
@@ -172,7 +169,7 @@ static void test_the_wait_does_not_miss_the_bulk_window(void **state)
     assert_int_equal(sent(b), 2);
 }
 
-static void test_a_new_connection_ends_the_wait(void **state)
+CASE(test_a_new_connection_ends_the_wait)
 {
     struct bench *b = start(*state);
 
@@ -181,7 +178,7 @@ static void test_a_new_connection_ends_the_wait(void **state)
     assert_int_equal(sent(b), 1);
 }
 
-static void test_a_drain_ends_the_wait(void **state)
+CASE(test_a_drain_ends_the_wait)
 {
     struct bench *b = start(*state);
 
@@ -190,7 +187,7 @@ static void test_a_drain_ends_the_wait(void **state)
     assert_int_equal(sent(b), 1);
 }
 
-static void test_a_drain_on_a_standby_ends_the_wait(void **state)
+CASE(test_a_drain_on_a_standby_ends_the_wait)
 {
     static struct relay standby;
     struct bench *b = start(*state);
@@ -210,7 +207,7 @@ static void test_a_drain_on_a_standby_ends_the_wait(void **state)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-static void test_a_standby_does_not_take_over(void **state)
+CASE(test_a_standby_does_not_take_over)
 {
     static struct relay standby;
     struct bench *b = start(*state);
@@ -226,10 +223,9 @@ static void test_a_standby_does_not_take_over(void **state)
     assert_leaves_in(b, WAIT_MS - 10 * MINUTE_MS, 1);
 }
 
-static void test_health_reports_no_delay(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_health_reports_no_delay)
 {
-    struct bench *b = *state;
-
     b->r.options.health_topic = "health";
     relay_idle_ms(&start(b)->r, WAIT_MS - 1000);
     assert_int_equal(b->r.e.outbound.health.sent.grades[FINDING_age], 0);
@@ -237,25 +233,5 @@ static void test_health_reports_no_delay(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_the_wait_follows_the_oldest_row_not_the_wall_clock),
-        BENCH(test_waiting_neither_polls_nor_writes),
-        BENCH(test_a_full_batch_leaves),
-        BENCH(test_the_wait_ends_before_the_outbox_is_half_full),
-        BENCH(test_a_filling_disk_ends_the_wait),
-        BENCH(test_urgent_messages_do_not_wait),
-        BENCH(test_a_ttl_shortens_the_wait),
-        BENCH(test_the_wait_ends_before_a_detach),
-        BENCH(test_replies_and_requests_end_the_wait),
-        BENCH(test_retained_and_forwarded_messages_end_the_wait),
-        BENCH(test_a_value_that_is_always_replaced_leaves),
-        BENCH(test_the_wait_does_not_miss_the_bulk_window),
-        BENCH(test_a_new_connection_ends_the_wait),
-        BENCH(test_a_drain_ends_the_wait),
-        BENCH(test_a_drain_on_a_standby_ends_the_wait),
-        BENCH(test_a_standby_does_not_take_over),
-        BENCH(test_health_reports_no_delay),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -30,18 +30,16 @@ static int64_t take_all(int64_t from_us, int64_t end_us)
     }
 }
 
-static void test_bucket_without_a_rate_is_never_empty(void **state)
+PLAIN_CASE(test_bucket_without_a_rate_is_never_empty)
 {
-    (void)state;
     postbag__bucket_init(&b, 0, 500);
     for (int i = 0; i < 1000; i++)
         postbag__bucket_take(&b, UINT32_MAX, 500);
     assert_true(postbag__bucket_ready_us(&b, UINT32_MAX) <= 0);
 }
 
-static void test_bucket_begins_empty(void **state)
+PLAIN_CASE(test_bucket_begins_empty)
 {
-    (void)state;
     postbag__bucket_init(&b, 40, 500);
     assert_int_equal(postbag__bucket_ready_us(&b, 1), 500 + 25000);
 }
@@ -50,11 +48,10 @@ static void test_bucket_begins_empty(void **state)
  * After an idle hour the burst is an eighth of the rate.  Then the rate
  * applies.
  */
-static void test_bucket_no_second_has_more_than_rate_and_burst(void **state)
+PLAIN_CASE(test_bucket_no_second_has_more_than_rate_and_burst)
 {
     static const uint32_t rates[] = {1, 3, 7, 8, 9, 40, 1000, 333333};
 
-    (void)state;
     for (size_t i = 0; i < sizeof(rates) / sizeof(rates[0]); i++) {
         int64_t burst = rates[i] < 16 ? 1 : rates[i] / 8;
         int64_t hour = 3600 * second;
@@ -66,9 +63,8 @@ static void test_bucket_no_second_has_more_than_rate_and_burst(void **state)
     }
 }
 
-static void test_bucket_rate_is_kept_to_the_token_for_a_day(void **state)
+PLAIN_CASE(test_bucket_rate_is_kept_to_the_token_for_a_day)
 {
-    (void)state;
     postbag__bucket_init(&b, 31, 0);
     assert_int_equal(take_all(0, 86400 * second + 1), 31 * 86400);
 }
@@ -76,11 +72,10 @@ static void test_bucket_rate_is_kept_to_the_token_for_a_day(void **state)
 /*
  * A late caller, such as a busy engine, loses no tokens up to the burst size.
  */
-static void test_bucket_late_caller_loses_no_tokens(void **state)
+PLAIN_CASE(test_bucket_late_caller_loses_no_tokens)
 {
     int64_t taken = 0;
 
-    (void)state;
     postbag__bucket_init(&b, 40, 0);
     for (int64_t now = 0; now <= 100 * second; now += 77777)
         while (postbag__bucket_ready_us(&b, 1) <= now) {
@@ -90,9 +85,8 @@ static void test_bucket_late_caller_loses_no_tokens(void **state)
     assert_in_range(taken, 3995, 4000);
 }
 
-static void test_bucket_when_full_grants_more_than_its_capacity(void **state)
+PLAIN_CASE(test_bucket_when_full_grants_more_than_its_capacity)
 {
-    (void)state;
     postbag__bucket_init(&b, 800, 0);
     /* No request waits longer than it takes to fill the bucket: 1/8 second. */
     assert_int_equal(postbag__bucket_ready_us(&b, 60), 75000);
@@ -105,9 +99,8 @@ static void test_bucket_when_full_grants_more_than_its_capacity(void **state)
         postbag__bucket_ready_us(&b, 1), 125000 + 4901 * second / 800);
 }
 
-static void test_bucket_long_pause_and_large_debt_do_not_overflow(void **state)
+PLAIN_CASE(test_bucket_long_pause_and_large_debt_do_not_overflow)
 {
-    (void)state;
     postbag__bucket_init(&b, UINT32_MAX, 0);
     assert_true(postbag__bucket_ready_us(&b, UINT32_MAX) <= second);
     postbag__bucket_take(&b, UINT32_MAX, INT64_MAX / 2);
@@ -120,28 +113,15 @@ static void test_bucket_long_pause_and_large_debt_do_not_overflow(void **state)
         postbag__bucket_ready_us(&b, 1), 10 * second + UINT32_MAX * second);
 }
 
-static void test_bucket_gains_no_tokens_while_the_clock_stands_still(
-    void **state)
+PLAIN_CASE(test_bucket_gains_no_tokens_while_the_clock_stands_still)
 {
-    (void)state;
     postbag__bucket_init(&b, 1000, 5 * second);
     postbag__bucket_take(&b, 1, 5 * second);
     postbag__bucket_take(&b, 1, 4 * second);
     assert_int_equal(postbag__bucket_ready_us(&b, 1), 5 * second + 3000);
 }
 
-static const struct CMUnitTest tests[] = {
-    cmocka_unit_test(test_bucket_without_a_rate_is_never_empty),
-    cmocka_unit_test(test_bucket_begins_empty),
-    cmocka_unit_test(test_bucket_no_second_has_more_than_rate_and_burst),
-    cmocka_unit_test(test_bucket_rate_is_kept_to_the_token_for_a_day),
-    cmocka_unit_test(test_bucket_late_caller_loses_no_tokens),
-    cmocka_unit_test(test_bucket_when_full_grants_more_than_its_capacity),
-    cmocka_unit_test(test_bucket_long_pause_and_large_debt_do_not_overflow),
-    cmocka_unit_test(test_bucket_gains_no_tokens_while_the_clock_stands_still),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -50,20 +50,18 @@ static void run_until_drained(struct path *p)
     while (p->limit.trip_packet != 0);
 }
 
-static void test_bulk_limit_is_four_packets_on_gprs(void **state)
+PLAIN_CASE(test_bulk_limit_is_four_packets_on_gprs)
 {
     struct path p = {0};
 
-    (void)state;
     run_until_drained(&p);
     assert_in_range(p.limit.bytes, 3 * PACKET + 1, 4 * PACKET);
 }
 
-static void test_bulk_limit_does_not_grow_after_one_late_puback(void **state)
+PLAIN_CASE(test_bulk_limit_does_not_grow_after_one_late_puback)
 {
     struct path p = {0};
 
-    (void)state;
     run_until_drained(&p);
     step(&p, 4);
     for (int i = 0; i < 40; i++) {
@@ -72,11 +70,10 @@ static void test_bulk_limit_does_not_grow_after_one_late_puback(void **state)
     }
 }
 
-static void test_bulk_limit_grows_when_the_round_trip_stays_longer(void **state)
+PLAIN_CASE(test_bulk_limit_grows_when_the_round_trip_stays_longer)
 {
     struct path p = {0};
 
-    (void)state;
     run_until_drained(&p);
     for (int i = 0; i < 40; i++)
         step(&p, 4);
@@ -85,12 +82,5 @@ static void test_bulk_limit_grows_when_the_round_trip_stays_longer(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_bulk_limit_is_four_packets_on_gprs),
-        cmocka_unit_test(test_bulk_limit_does_not_grow_after_one_late_puback),
-        cmocka_unit_test(
-            test_bulk_limit_grows_when_the_round_trip_stays_longer),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -36,21 +36,19 @@ static int send_row(struct crash_marks *t, int64_t seq)
     return t->marks[LANE].crashes;
 }
 
-static void test_crash_marks_orderly_start_marks_nothing(void **state)
+PLAIN_CASE(test_crash_marks_orderly_start_marks_nothing)
 {
     struct crash_marks t;
 
-    (void)state;
     memset(&t, 0, sizeof(t));
     assert_int_equal(send_row(&t, 1), 0);
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-static void test_crash_marks_first_row_is_marked_and_no_other(void **state)
+PLAIN_CASE(test_crash_marks_first_row_is_marked_and_no_other)
 {
     struct crash_marks t = after(9, 0, 0);
 
-    (void)state;
     assert_int_equal(postbag__marks_isolate(&t), 0);
     assert_int_equal(send_row(&t, 5), 1);
     assert_int_equal(send_row(&t, 6), 0);
@@ -58,20 +56,17 @@ static void test_crash_marks_first_row_is_marked_and_no_other(void **state)
     assert_int_equal(send_row(&t, 7), 0);
 }
 
-static void test_crash_marks_row_that_was_not_in_flight_is_not_marked(
-    void **state)
+PLAIN_CASE(test_crash_marks_row_that_was_not_in_flight_is_not_marked)
 {
     struct crash_marks t = after(9, 0, 0);
 
-    (void)state;
     assert_int_equal(send_row(&t, 10), 0);
 }
 
-static void test_crash_marks_isolation_starts_at_a_count_of_two(void **state)
+PLAIN_CASE(test_crash_marks_isolation_starts_at_a_count_of_two)
 {
     struct crash_marks t = after(9, 5, 1);
 
-    (void)state;
     assert_int_equal(postbag__marks_isolate(&t), 0);
     assert_int_equal(send_row(&t, 5), 2);
     t = after(9, 5, 2);
@@ -81,19 +76,17 @@ static void test_crash_marks_isolation_starts_at_a_count_of_two(void **state)
     assert_int_equal(send_row(&t, 5), 4);
 }
 
-static void test_crash_marks_count_restarts_for_another_row(void **state)
+PLAIN_CASE(test_crash_marks_count_restarts_for_another_row)
 {
     struct crash_marks t = after(9, 5, 1);
 
-    (void)state;
     assert_int_equal(send_row(&t, 6), 1);
 }
 
-static void test_crash_marks_every_row_is_marked_during_isolation(void **state)
+PLAIN_CASE(test_crash_marks_every_row_is_marked_during_isolation)
 {
     struct crash_marks t = after(9, 5, 2);
 
-    (void)state;
     assert_int_equal(send_row(&t, 5), 3);
     postbag__marks_note_answer(&t, LANE, 5);
     assert_int_equal(send_row(&t, 6), 3);
@@ -101,12 +94,10 @@ static void test_crash_marks_every_row_is_marked_during_isolation(void **state)
     assert_int_equal(send_row(&t, 20), 3);
 }
 
-static void test_crash_marks_isolation_ends_after_a_window_of_answers(
-    void **state)
+PLAIN_CASE(test_crash_marks_isolation_ends_after_a_window_of_answers)
 {
     struct crash_marks t = after(9, 5, 2);
 
-    (void)state;
     for (int64_t seq = 5; seq < 5 + WINDOW; seq++) {
         assert_int_equal(postbag__marks_isolate(&t), 1);
         (void)send_row(&t, seq);
@@ -116,12 +107,10 @@ static void test_crash_marks_isolation_ends_after_a_window_of_answers(
     assert_int_equal(send_row(&t, 8), 0);
 }
 
-static void test_crash_marks_isolation_ends_past_the_rows_in_flight(
-    void **state)
+PLAIN_CASE(test_crash_marks_isolation_ends_past_the_rows_in_flight)
 {
     struct crash_marks t = after(6, 5, 2);
 
-    (void)state;
     (void)send_row(&t, 5);
     postbag__marks_note_answer(&t, LANE, 5);
     postbag__marks_note_cursor(&t, LANE, 5);
@@ -131,12 +120,10 @@ static void test_crash_marks_isolation_ends_past_the_rows_in_flight(
 }
 
 /* Answers to urgent messages do not end the isolation. */
-static void test_crash_marks_isolation_lasts_until_the_row_is_settled(
-    void **state)
+PLAIN_CASE(test_crash_marks_isolation_lasts_until_the_row_is_settled)
 {
     struct crash_marks t = after(9, 5, 2);
 
-    (void)state;
     for (int64_t seq = 100; seq < 110; seq++) {
         postbag__marks_note_send(&t, LANE + 1, seq, 0, 1);
         postbag__marks_note_answer(&t, LANE + 1, seq);
@@ -146,12 +133,10 @@ static void test_crash_marks_isolation_lasts_until_the_row_is_settled(
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-static void test_crash_marks_isolation_for_a_held_row_ignores_cursors(
-    void **state)
+PLAIN_CASE(test_crash_marks_isolation_for_a_held_row_ignores_cursors)
 {
     struct crash_marks t;
 
-    (void)state;
     memset(&t, 0, sizeof(t));
     t.marks[MARK_HELD] =
         (struct crash_mark){.upto = 9, .crashes = 2, .is_open = 1};
@@ -160,11 +145,10 @@ static void test_crash_marks_isolation_for_a_held_row_ignores_cursors(
     assert_int_equal(postbag__marks_isolate(&t), 1);
 }
 
-static void test_crash_marks_disconnect_undoes_the_count(void **state)
+PLAIN_CASE(test_crash_marks_disconnect_undoes_the_count)
 {
     struct crash_marks t = after(9, 5, 2);
 
-    (void)state;
     assert_int_equal(send_row(&t, 5), 3);
     postbag__marks_note_disconnect(&t);
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
@@ -175,22 +159,20 @@ static void test_crash_marks_disconnect_undoes_the_count(void **state)
     assert_int_equal(send_row(&t, 5), 3);
 }
 
-static void test_crash_marks_postponed_send_is_counted_once(void **state)
+PLAIN_CASE(test_crash_marks_postponed_send_is_counted_once)
 {
     struct crash_marks t = after(9, 5, 2);
 
-    (void)state;
     assert_int_equal(send_row(&t, 5), 3);
     assert_int_equal(send_row(&t, 5), 0);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     assert_int_equal(t.marks[LANE].crashes, 3);
 }
 
-static void test_crash_marks_sending_another_row_undoes_the_count(void **state)
+PLAIN_CASE(test_crash_marks_sending_another_row_undoes_the_count)
 {
     struct crash_marks t = after(9, 5, 2);
 
-    (void)state;
     assert_int_equal(send_row(&t, 5), 3);
     postbag__marks_note_alone(&t, LANE, 5); /* the same row again */
     assert_int_equal(t.marks[LANE].crashes, 3);
@@ -202,11 +184,10 @@ static void test_crash_marks_sending_another_row_undoes_the_count(void **state)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
 }
 
-static void test_crash_marks_inconclusive_send_is_not_counted(void **state)
+PLAIN_CASE(test_crash_marks_inconclusive_send_is_not_counted)
 {
     struct crash_marks t;
 
-    (void)state;
     memset(&t, 0, sizeof(t));
     postbag__marks_note_send(&t, MARK_HELD, 5, 7, 0);
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
@@ -217,27 +198,5 @@ static void test_crash_marks_inconclusive_send_is_not_counted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_crash_marks_orderly_start_marks_nothing),
-        cmocka_unit_test(test_crash_marks_first_row_is_marked_and_no_other),
-        cmocka_unit_test(
-            test_crash_marks_row_that_was_not_in_flight_is_not_marked),
-        cmocka_unit_test(test_crash_marks_isolation_starts_at_a_count_of_two),
-        cmocka_unit_test(test_crash_marks_count_restarts_for_another_row),
-        cmocka_unit_test(test_crash_marks_every_row_is_marked_during_isolation),
-        cmocka_unit_test(
-            test_crash_marks_isolation_ends_after_a_window_of_answers),
-        cmocka_unit_test(
-            test_crash_marks_isolation_ends_past_the_rows_in_flight),
-        cmocka_unit_test(
-            test_crash_marks_isolation_lasts_until_the_row_is_settled),
-        cmocka_unit_test(
-            test_crash_marks_isolation_for_a_held_row_ignores_cursors),
-        cmocka_unit_test(test_crash_marks_disconnect_undoes_the_count),
-        cmocka_unit_test(test_crash_marks_postponed_send_is_counted_once),
-        cmocka_unit_test(test_crash_marks_sending_another_row_undoes_the_count),
-        cmocka_unit_test(test_crash_marks_inconclusive_send_is_not_counted),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

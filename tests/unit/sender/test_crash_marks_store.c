@@ -8,6 +8,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
+
 struct shelf {
     struct tempdb t;
     struct db db;
@@ -77,10 +79,8 @@ static int64_t stored_crashes(const struct dest *d, int64_t seq)
     return row.crashes;
 }
 
-static void test_crash_marks_store_loads_the_saved_mark_of_a_lane(void **state)
+CASE(test_crash_marks_store_loads_the_saved_mark_of_a_lane)
 {
-    struct shelf *s = *state;
-
     s->lanes[2].acked = 3;
     s->lanes[2].begun = 8;
     save(s, 2, 5, 2);
@@ -92,11 +92,8 @@ static void test_crash_marks_store_loads_the_saved_mark_of_a_lane(void **state)
     assert_int_equal(s->trial.marks[0].is_open, 0);
 }
 
-static void test_crash_marks_store_ignores_the_mark_of_a_settled_row(
-    void **state)
+CASE(test_crash_marks_store_ignores_the_mark_of_a_settled_row)
 {
-    struct shelf *s = *state;
-
     s->lanes[2].acked = 5;
     s->lanes[2].begun = 8;
     save(s, 2, 5, 4);
@@ -106,11 +103,8 @@ static void test_crash_marks_store_ignores_the_mark_of_a_settled_row(
     assert_int_equal(s->trial.marks[2].crashes, 0);
 }
 
-static void test_crash_marks_store_held_rows_count_until_they_are_suspects(
-    void **state)
+CASE(test_crash_marks_store_held_rows_count_until_they_are_suspects)
 {
-    struct shelf *s = *state;
-
     load(s);
     assert_int_equal(s->trial.marks[MARK_HELD].upto, 6);
     assert_int_equal(s->trial.marks[MARK_HELD].crashes, 0);
@@ -123,11 +117,8 @@ static void test_crash_marks_store_held_rows_count_until_they_are_suspects(
     assert_int_equal(stored_crashes(&s->s, 99), 0);
 }
 
-static void test_crash_marks_store_postpones_a_suspect_with_a_reason(
-    void **state)
+CASE(test_crash_marks_store_postpones_a_suspect_with_a_reason)
 {
-    struct shelf *s = *state;
-
     save(s, MARK_HELD, 4, 5);
     assert_string_equal(held(s, 4), "5|NULL||e");
     save(s, MARK_HELD, 4, 6);
@@ -135,10 +126,8 @@ static void test_crash_marks_store_postpones_a_suspect_with_a_reason(
         "6|77|01000000000000000000000000000000|" HELD_CRASH_SUSPECT);
 }
 
-static void test_crash_marks_store_writes_only_unsaved_marks(void **state)
+CASE(test_crash_marks_store_writes_only_unsaved_marks)
 {
-    struct shelf *s = *state;
-
     save(s, MARK_HELD, 4, 3);
     memset(&s->trial, 0, sizeof(s->trial));
     s->trial.marks[MARK_HELD] = (struct crash_mark){.seq = 4, .crashes = 9};
@@ -146,10 +135,8 @@ static void test_crash_marks_store_writes_only_unsaved_marks(void **state)
     assert_string_equal(held(s, 4), "3|NULL||e");
 }
 
-static void test_crash_marks_store_clear_keeps_only_suspects(void **state)
+CASE(test_crash_marks_store_clear_keeps_only_suspects)
 {
-    struct shelf *s = *state;
-
     sql_run(s->t.app, "UPDATE outbox_cursor SET acked = 7, sent_hi = 135"
                       " WHERE lane = 1");
     sql_run(s->t.app, "UPDATE outbox_cursor SET sent_hi = 128 WHERE lane = 0");
@@ -168,14 +155,5 @@ static void test_crash_marks_store_clear_keeps_only_suspects(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_crash_marks_store_loads_the_saved_mark_of_a_lane),
-        TEST_IN(test_crash_marks_store_ignores_the_mark_of_a_settled_row),
-        TEST_IN(test_crash_marks_store_held_rows_count_until_they_are_suspects),
-        TEST_IN(test_crash_marks_store_postpones_a_suspect_with_a_reason),
-        TEST_IN(test_crash_marks_store_writes_only_unsaved_marks),
-        TEST_IN(test_crash_marks_store_clear_keeps_only_suspects),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

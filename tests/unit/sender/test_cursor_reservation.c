@@ -10,6 +10,8 @@
 #include "sender/sender.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static int64_t reserved(struct bench *b, int lane)
 {
     return sql_get(
@@ -23,9 +25,8 @@ static void go_down(struct relay *r)
     relay_run_ms(r, 3000);
 }
 
-static void test_release_unreserves_unsent_rows_on_a_disconnect(void **state)
+CASE(test_release_unreserves_unsent_rows_on_a_disconnect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
@@ -43,9 +44,8 @@ static void test_release_unreserves_unsent_rows_on_a_disconnect(void **state)
 }
 
 /* A cursor save after the disconnect does not leave unsent rows reserved. */
-static void test_release_outlives_a_late_save(void **state)
+CASE(test_release_outlives_a_late_save)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.ack_delay_ms = 2000;
@@ -62,9 +62,8 @@ static void test_release_outlives_a_late_save(void **state)
 }
 
 /* After a kill, any stored row may have been sent, but no future row was. */
-static void test_release_after_a_kill_ends_at_the_newest_row(void **state)
+CASE(test_release_after_a_kill_ends_at_the_newest_row)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct relay other;
 
@@ -80,9 +79,8 @@ static void test_release_after_a_kill_ends_at_the_newest_row(void **state)
     relay_close(&other);
 }
 
-static void test_release_lets_a_full_outbox_drop(void **state)
+CASE(test_release_lets_a_full_outbox_drop)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_rows = 11; /* 10 for bulk */
@@ -104,9 +102,8 @@ static void test_release_lets_a_full_outbox_drop(void **state)
 }
 
 /* The reservation is released only once per disconnect. */
-static void test_release_writes_nothing_more_while_offline(void **state)
+CASE(test_release_writes_nothing_more_while_offline)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int64_t version;
 
@@ -160,9 +157,8 @@ static const char *next_life(struct bench *b)
     return fake_topics(r->out, 0);
 }
 
-static void test_release_repeats_nothing_that_was_acknowledged(void **state)
+CASE(test_release_repeats_nothing_that_was_acknowledged)
 {
-    struct bench *b = *state;
     struct relay *r = overtaken(b);
 
     fake_settle(r->out, 0, 0); /* the relay stops before it sends a2 */
@@ -177,19 +173,15 @@ static void test_release_repeats_nothing_that_was_acknowledged(void **state)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 6);
 }
 
-static void test_release_keeps_what_was_not_acknowledged_in_order(void **state)
+CASE(test_release_keeps_what_was_not_acknowledged_in_order)
 {
-    struct bench *b = *state;
-
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
     assert_string_equal(next_life(b), "a1 a2 a3 a4");
 }
 
-static void test_release_respects_held_max_per_key(void **state)
+CASE(test_release_respects_held_max_per_key)
 {
-    struct bench *b = *state;
-
     b->r.options.held_max_per_key = 2;
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0");
@@ -201,9 +193,8 @@ static void test_release_respects_held_max_per_key(void **state)
  * Row 9 waits in the ring for k1, unreserved, when a newer value replaces it.
  * The writer has already counted it as dropped.
  */
-static void test_release_does_not_hold_a_row_that_a_writer_dropped(void **state)
+CASE(test_release_does_not_hold_a_row_that_a_writer_dropped)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 3;
@@ -229,10 +220,8 @@ static void test_release_does_not_hold_a_row_that_a_writer_dropped(void **state)
 }
 
 /* Otherwise the whole backlog of that key would be copied to outbox_held. */
-static void test_release_lets_the_next_of_the_key_wait_in_the_log(void **state)
+CASE(test_release_lets_the_next_of_the_key_wait_in_the_log)
 {
-    struct bench *b = *state;
-
     relay_close(overtaken(b));
     relay_init(&b->r, &b->w);
     (void)bench_up(b);
@@ -276,18 +265,15 @@ static int64_t is_held(struct bench *b, const char *topic)
  * Waiting in the log behind a queue longer than the ring would block the
  * cursor.
  */
-static void test_release_joins_a_queue_longer_than_the_ring(void **state)
+CASE(test_release_joins_a_queue_longer_than_the_ring)
 {
-    struct bench *b = *state;
-
     (void)long_queue(b, 1 + 13);
     assert_int_equal(is_held(b, "a"), 13);
     assert_int_equal(is_held(b, "late"), 1);
 }
 
-static void test_release_makes_no_queue_longer_than_the_ring(void **state)
+CASE(test_release_makes_no_queue_longer_than_the_ring)
 {
-    struct bench *b = *state;
     struct relay *r = long_queue(b, 1 + 12);
 
     assert_int_equal(is_held(b, "late"), 0);
@@ -297,9 +283,8 @@ static void test_release_makes_no_queue_longer_than_the_ring(void **state)
     assert_int_equal(is_held(b, "late"), 0);
 }
 
-static void test_release_holds_nothing_if_pubacks_came_in_order(void **state)
+CASE(test_release_holds_nothing_if_pubacks_came_in_order)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 5);
@@ -327,41 +312,19 @@ static void put_and_deliver(struct bench *b)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-static void test_delivered_rows_do_not_fill_max_bytes(void **state)
+CASE(test_delivered_rows_do_not_fill_max_bytes)
 {
-    struct bench *b = *state;
-
     b->r.options.max_bytes = 100 * 1024;
     put_and_deliver(b);
 }
 
-static void test_delivered_rows_do_not_fill_max_rows(void **state)
+CASE(test_delivered_rows_do_not_fill_max_rows)
 {
-    struct bench *b = *state;
-
     b->r.options.max_rows = 100;
     put_and_deliver(b);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_release_unreserves_unsent_rows_on_a_disconnect),
-        BENCH(test_release_outlives_a_late_save),
-        BENCH(test_release_after_a_kill_ends_at_the_newest_row),
-        BENCH(test_release_lets_a_full_outbox_drop),
-        BENCH(test_release_writes_nothing_more_while_offline),
-        BENCH(test_release_repeats_nothing_that_was_acknowledged),
-        BENCH(test_release_keeps_what_was_not_acknowledged_in_order),
-        BENCH(test_release_respects_held_max_per_key),
-        BENCH(test_release_does_not_hold_a_row_that_a_writer_dropped),
-        BENCH(test_release_lets_the_next_of_the_key_wait_in_the_log),
-        BENCH(test_release_joins_a_queue_longer_than_the_ring),
-        BENCH(test_release_makes_no_queue_longer_than_the_ring),
-        BENCH(test_release_holds_nothing_if_pubacks_came_in_order),
-        BENCH(test_delivered_rows_do_not_fill_max_bytes),
-        BENCH(test_delivered_rows_do_not_fill_max_rows),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

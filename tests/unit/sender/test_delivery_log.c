@@ -3,6 +3,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static struct postbag_stats stats(struct relay *r)
 {
     struct postbag_stats s;
@@ -11,10 +13,10 @@ static struct postbag_stats stats(struct relay *r)
     return s;
 }
 
-static void test_note_each_attempt_has_one_outcome(void **state)
+CASE(test_note_each_attempt_has_one_outcome)
 {
     static const int reasons[] = {0, 0x87, 0x90, 0x97, 0x80};
-    struct relay *r = bench_up(*state);
+    struct relay *r = bench_up(b);
     struct postbag_stats s;
 
     relay_put(r, "t", 7);
@@ -35,9 +37,9 @@ static void test_note_each_attempt_has_one_outcome(void **state)
     assert_null(strstr(r->log, "event=attempt"));
 }
 
-static void test_note_unsendable_row_is_dead_without_an_attempt(void **state)
+CASE(test_note_unsendable_row_is_dead_without_an_attempt)
 {
-    struct relay *r = bench_up(*state);
+    struct relay *r = bench_up(b);
 
     r->out->send_err = POSTBAG_EINVAL;
     relay_put(r, "t", 1);
@@ -46,9 +48,8 @@ static void test_note_unsendable_row_is_dead_without_an_attempt(void **state)
     assert_int_equal(stats(r).dead_unsendable, 1);
 }
 
-static void test_note_latency_is_measured_from_the_put(void **state)
+CASE(test_note_latency_is_measured_from_the_put)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app,
@@ -62,9 +63,8 @@ static void test_note_latency_is_measured_from_the_put(void **state)
     assert_int_equal(stats(r).put_to_puback.sum_ms, 4070);
 }
 
-static void test_note_log_attempts_logs_each_attempt(void **state)
+CASE(test_note_log_attempts_logs_each_attempt)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.log_attempts = 1;
@@ -87,12 +87,5 @@ static void test_note_log_attempts_logs_each_attempt(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_note_each_attempt_has_one_outcome),
-        BENCH(test_note_unsendable_row_is_dead_without_an_attempt),
-        BENCH(test_note_latency_is_measured_from_the_put),
-        BENCH(test_note_log_attempts_logs_each_attempt),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

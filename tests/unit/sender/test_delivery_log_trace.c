@@ -5,6 +5,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
+
 #define TRACE "5c1e0d7a90b34f628e41d3a7c2b96f05"
 #define SPAN "09d4a1f37be25c68"
 
@@ -57,7 +59,7 @@ static const char *parent_of(struct bench *b, const char *header)
     return line->parent;
 }
 
-static void test_trace_parent_is_valid_or_none(void **state)
+CASE(test_trace_parent_is_valid_or_none)
 {
     static const char right[] = "00-" TRACE "-" SPAN "-01";
     static const char *const wrong[] = {"", "00-", ("00-" TRACE),
@@ -71,7 +73,7 @@ static void test_trace_parent_is_valid_or_none(void **state)
         assert_string_equal(parent_of(*state, wrong[i]), "-");
 }
 
-static void test_trace_of_a_row_that_is_gone_is_empty(void **state)
+CASE(test_trace_of_a_row_that_is_gone_is_empty)
 {
     const struct line *line = log_attempt(bench_up(*state), 7);
 
@@ -81,10 +83,5 @@ static void test_trace_of_a_row_that_is_gone_is_empty(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_trace_parent_is_valid_or_none),
-        BENCH(test_trace_of_a_row_that_is_gone_is_empty),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void put_sql(struct bench *b, const char *columns, const char *values)
 {
     sql_run(b->w.t.app, "INSERT INTO outbox(%s) VALUES %s", columns, values);
@@ -18,9 +20,8 @@ static void put_sql(struct bench *b, const char *columns, const char *values)
 
 /* ---- the window ---- */
 
-static void test_fill_window_is_never_exceeded(void **state)
+CASE(test_fill_window_is_never_exceeded)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 8;
@@ -38,9 +39,8 @@ static void test_fill_window_is_never_exceeded(void **state)
     assert_int_equal(r->link->was_used, 1);
 }
 
-static void test_fill_receive_maximum_bounds_the_window(void **state)
+CASE(test_fill_receive_maximum_bounds_the_window)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 3;
@@ -55,9 +55,8 @@ static void test_fill_receive_maximum_bounds_the_window(void **state)
     assert_int_equal(r->out->most_in_flight, 3);
 }
 
-static void test_fill_receive_maximum_of_one_still_sends_bulk(void **state)
+CASE(test_fill_receive_maximum_of_one_still_sends_bulk)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 1;
@@ -69,9 +68,8 @@ static void test_fill_receive_maximum_of_one_still_sends_bulk(void **state)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-static void test_fill_bytes_in_flight_are_bounded(void **state)
+CASE(test_fill_bytes_in_flight_are_bounded)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.window_bytes = 1024;
@@ -87,9 +85,8 @@ static void test_fill_bytes_in_flight_are_bounded(void **state)
     assert_int_equal(r->out->most_bytes, 800);
 }
 
-static void test_fill_row_larger_than_the_window_goes_alone(void **state)
+CASE(test_fill_row_larger_than_the_window_goes_alone)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.window_bytes = 1024;
@@ -108,9 +105,8 @@ static void test_fill_row_larger_than_the_window_goes_alone(void **state)
 }
 
 /* One lost PUBACK causes only bounded memory use, read-ahead and duplicates. */
-static void test_fill_stops_four_windows_behind_an_unsettled_row(void **state)
+CASE(test_fill_stops_four_windows_behind_an_unsettled_row)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 4;
@@ -146,9 +142,8 @@ static void expect_reserved(void *ctx, const struct fake_sent *s)
     w->looked++;
 }
 
-static void test_fill_reservation_is_committed_before_a_send(void **state)
+CASE(test_fill_reservation_is_committed_before_a_send)
 {
-    struct bench *b = *state;
     struct relay *r;
     struct watcher w = {.db = tempdb_connect(&b->w.t)};
 
@@ -163,9 +158,8 @@ static void test_fill_reservation_is_committed_before_a_send(void **state)
     (void)sqlite3_close(w.db);
 }
 
-static void test_fill_without_the_reservation_sends_nothing(void **state)
+CASE(test_fill_without_the_reservation_sends_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct sqlite3 *foreign = tempdb_connect(&b->w.t);
 
@@ -181,9 +175,8 @@ static void test_fill_without_the_reservation_sends_nothing(void **state)
 
 /* ---- lanes ---- */
 
-static void test_fill_urgent_overtakes_a_backlog(void **state)
+CASE(test_fill_urgent_overtakes_a_backlog)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 4;
@@ -204,9 +197,8 @@ static void test_fill_urgent_overtakes_a_backlog(void **state)
 
 /* ---- keys ---- */
 
-static void test_fill_one_message_of_a_key_is_in_flight(void **state)
+CASE(test_fill_one_message_of_a_key_is_in_flight)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put_key(r, "a1", "a");
@@ -230,9 +222,8 @@ static void test_fill_one_message_of_a_key_is_in_flight(void **state)
  * 3000 messages of 20 keys are acknowledged in random order.  The messages of
  * each key must be sent in commit order.
  */
-static void test_fill_random_keys_keep_their_order(void **state)
+CASE(test_fill_random_keys_keep_their_order)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     long long last[20] = {0};
     unsigned random = 1;
@@ -277,9 +268,8 @@ static int has_scanned_urgent(struct relay *r)
     return s != NULL;
 }
 
-static void test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap(void **state)
+CASE(test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -295,20 +285,5 @@ static void test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap),
-        BENCH(test_fill_window_is_never_exceeded),
-        BENCH(test_fill_receive_maximum_bounds_the_window),
-        BENCH(test_fill_receive_maximum_of_one_still_sends_bulk),
-        BENCH(test_fill_bytes_in_flight_are_bounded),
-        BENCH(test_fill_row_larger_than_the_window_goes_alone),
-        BENCH(test_fill_stops_four_windows_behind_an_unsettled_row),
-        BENCH(test_fill_reservation_is_committed_before_a_send),
-        BENCH(test_fill_without_the_reservation_sends_nothing),
-        BENCH(test_fill_urgent_overtakes_a_backlog),
-        BENCH(test_fill_one_message_of_a_key_is_in_flight),
-        BENCH(test_fill_random_keys_keep_their_order),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,6 +9,8 @@
 #include "bench_admin.h"
 #include "sender/sender.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
 static const char *held(struct bench *b)
@@ -41,10 +43,8 @@ static struct relay *holding(struct bench *b, int reason)
 
 /* ---- behind a held message ---- */
 
-static void test_keys_rows_behind_a_held_one_wait_and_leave_in_order(
-    void **state)
+CASE(test_keys_rows_behind_a_held_one_wait_and_leave_in_order)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     assert_string_equal(fake_topics(r->out, 0), "a1 b1");
@@ -62,9 +62,8 @@ static void test_keys_rows_behind_a_held_one_wait_and_leave_in_order(
     assert_string_equal(fake_topics(r->out, 7), "a5");
 }
 
-static void test_keys_one_held_row_of_a_key_is_in_flight(void **state)
+CASE(test_keys_one_held_row_of_a_key_is_in_flight)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     r->out->auto_settle = 0;
@@ -78,9 +77,8 @@ static void test_keys_one_held_row_of_a_key_is_in_flight(void **state)
     assert_int_equal(r->out->in_flight, 1);
 }
 
-static void test_keys_dead_message_releases_the_next(void **state)
+CASE(test_keys_dead_message_releases_the_next)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, TOO_LARGE);
 
     relay_run_ms(r, 5000);
@@ -88,10 +86,8 @@ static void test_keys_dead_message_releases_the_next(void **state)
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a2 a3");
 }
 
-static void test_keys_message_that_dies_while_held_releases_the_next(
-    void **state)
+CASE(test_keys_message_that_dies_while_held_releases_the_next)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     r->out->refuse_reason = TOO_LARGE;
@@ -100,9 +96,8 @@ static void test_keys_message_that_dies_while_held_releases_the_next(
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a1 a2 a3");
 }
 
-static void test_keys_next_of_a_released_key_may_be_refused_too(void **state)
+CASE(test_keys_next_of_a_released_key_may_be_refused_too)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     r->out->refuse_topic = "a2";
@@ -114,9 +109,8 @@ static void test_keys_next_of_a_released_key_may_be_refused_too(void **state)
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a1 a2 a2 a3");
 }
 
-static void test_keys_do_not_block_the_same_key_in_another_lane(void **state)
+CASE(test_keys_do_not_block_the_same_key_in_another_lane)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, key, priority)"
@@ -125,9 +119,8 @@ static void test_keys_do_not_block_the_same_key_in_another_lane(void **state)
     assert_string_equal(fake_topics(r->out, 2), "alarm");
 }
 
-static void test_keys_held_order_survives_a_restart(void **state)
+CASE(test_keys_held_order_survives_a_restart)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     relay_kill(r);
@@ -144,10 +137,8 @@ static void test_keys_held_order_survives_a_restart(void **state)
  * a1 is acknowledged while an older message is not, so the cursor does not pass
  * it.  After the crash it is sent again, while a2 is held.
  */
-static void test_keys_older_row_refused_after_a_crash_blocks_newer_rows(
-    void **state)
+CASE(test_keys_older_row_refused_after_a_crash_blocks_newer_rows)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "plain", 1);
@@ -173,9 +164,8 @@ static void test_keys_older_row_refused_after_a_crash_blocks_newer_rows(
     assert_string_equal(held(b), "");
 }
 
-static void test_keys_held_row_of_an_earlier_boot_is_due_at_once(void **state)
+CASE(test_keys_held_row_of_an_earlier_boot_is_due_at_once)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     sql_run(b->w.t.app, "UPDATE outbox_held SET due_ms = due_ms + 60000");
@@ -195,10 +185,8 @@ static void test_keys_held_row_of_an_earlier_boot_is_due_at_once(void **state)
 }
 
 /* The monotonic clock restarts, as in a container with a new time namespace. */
-static void test_keys_held_row_is_due_after_a_monotonic_clock_reset(
-    void **state)
+CASE(test_keys_held_row_is_due_after_a_monotonic_clock_reset)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.mono_us = INT64_C(1000000) * 86400;
@@ -214,9 +202,8 @@ static void test_keys_held_row_is_due_after_a_monotonic_clock_reset(
 
 /* ---- operators ---- */
 
-static void test_keys_requeued_message_leaves_with_its_id(void **state)
+CASE(test_keys_requeued_message_leaves_with_its_id)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, TOO_LARGE);
     struct postbag_admin *a = open_admin(b);
     int64_t count = 0;
@@ -233,10 +220,9 @@ static void test_keys_requeued_message_leaves_with_its_id(void **state)
     postbag_admin_close(a);
 }
 
-static void test_keys_requeued_messages_of_a_key_leave_in_order(void **state)
+CASE(test_keys_requeued_messages_of_a_key_leave_in_order)
 {
     static const char *const topics[] = {"a1", "a2", "a3", NULL};
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct postbag_admin *a = open_admin(b);
 
@@ -253,9 +239,8 @@ static void test_keys_requeued_messages_of_a_key_leave_in_order(void **state)
     postbag_admin_close(a);
 }
 
-static void test_keys_refused_row_waits_for_an_older_requeued_row(void **state)
+CASE(test_keys_refused_row_waits_for_an_older_requeued_row)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, TOO_LARGE);
     struct postbag_admin *a = open_admin(b);
 
@@ -276,9 +261,8 @@ static void test_keys_refused_row_waits_for_an_older_requeued_row(void **state)
     postbag_admin_close(a);
 }
 
-static void test_keys_discarded_head_lets_the_next_go_in_order(void **state)
+CASE(test_keys_discarded_head_lets_the_next_go_in_order)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
     struct postbag_admin *a = open_admin(b);
 
@@ -292,9 +276,8 @@ static void test_keys_discarded_head_lets_the_next_go_in_order(void **state)
     postbag_admin_close(a);
 }
 
-static void test_keys_held_row_removed_in_flight_is_forgotten(void **state)
+CASE(test_keys_held_row_removed_in_flight_is_forgotten)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, REFUSED);
 
     r->out->auto_settle = 0;
@@ -337,9 +320,8 @@ static void check_books(struct bench *b)
     postbag_admin_close(a);
 }
 
-static void test_keys_ledger_balances_after_random_results(void **state)
+CASE(test_keys_ledger_balances_after_random_results)
 {
-    struct bench *b = *state;
     struct relay *r;
     unsigned random = 7;
 
@@ -374,24 +356,5 @@ static void test_keys_ledger_balances_after_random_results(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_keys_rows_behind_a_held_one_wait_and_leave_in_order),
-        BENCH(test_keys_one_held_row_of_a_key_is_in_flight),
-        BENCH(test_keys_dead_message_releases_the_next),
-        BENCH(test_keys_message_that_dies_while_held_releases_the_next),
-        BENCH(test_keys_next_of_a_released_key_may_be_refused_too),
-        BENCH(test_keys_do_not_block_the_same_key_in_another_lane),
-        BENCH(test_keys_held_order_survives_a_restart),
-        BENCH(test_keys_older_row_refused_after_a_crash_blocks_newer_rows),
-        BENCH(test_keys_held_row_of_an_earlier_boot_is_due_at_once),
-        BENCH(test_keys_held_row_is_due_after_a_monotonic_clock_reset),
-        BENCH(test_keys_requeued_message_leaves_with_its_id),
-        BENCH(test_keys_requeued_messages_of_a_key_leave_in_order),
-        BENCH(test_keys_refused_row_waits_for_an_older_requeued_row),
-        BENCH(test_keys_discarded_head_lets_the_next_go_in_order),
-        BENCH(test_keys_held_row_removed_in_flight_is_forgotten),
-        BENCH(test_keys_ledger_balances_after_random_results),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

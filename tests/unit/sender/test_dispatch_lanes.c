@@ -10,6 +10,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80 };
 
 /* Puts `count` messages of this topic and size into a lane. */
@@ -53,10 +55,8 @@ static int count_topic(
 
 /* ---- the share ---- */
 
-static void test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows(
-    void **state)
+CASE(test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put_lane(r, "bulk", 0, 200, 10);
@@ -67,9 +67,8 @@ static void test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows(
         assert_int_equal(count_topic(r, "bulk", i, i + 8), 1);
 }
 
-static void test_lanes_share_is_an_option(void **state)
+CASE(test_lanes_share_is_an_option)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.lane_share = 100;
@@ -80,10 +79,8 @@ static void test_lanes_share_is_an_option(void **state)
     assert_int_equal(count_topic(r, "bulk", 0, 800), 8);
 }
 
-static void test_lanes_all_get_a_share_with_a_receive_maximum_of_one(
-    void **state)
+CASE(test_lanes_all_get_a_share_with_a_receive_maximum_of_one)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 1;
@@ -104,9 +101,8 @@ static void test_lanes_all_get_a_share_with_a_receive_maximum_of_one(
  * Many alarms fit into the bytes that bulk leaves free, so they do not wait for
  * bulk's turn.
  */
-static void test_lanes_turn_of_bulk_blocks_no_alarm_that_fits(void **state)
+CASE(test_lanes_turn_of_bulk_blocks_no_alarm_that_fits)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.window_bytes = 8000;
@@ -124,10 +120,8 @@ static void test_lanes_turn_of_bulk_blocks_no_alarm_that_fits(void **state)
  * Bulk is due for a turn, but no higher lane is waiting, so it leaves the last
  * slot free.
  */
-static void test_lanes_bulk_takes_the_last_slot_only_if_others_wait(
-    void **state)
+CASE(test_lanes_bulk_takes_the_last_slot_only_if_others_wait)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 4;
@@ -149,9 +143,8 @@ static void test_lanes_bulk_takes_the_last_slot_only_if_others_wait(
     assert_int_equal(fake_count(r->out, "alarm"), 1);
 }
 
-static void test_lanes_throttled_broker_starves_no_lane(void **state)
+CASE(test_lanes_throttled_broker_starves_no_lane)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put_lane(r, "bulk", 0, 200, 10);
@@ -169,10 +162,8 @@ static void test_lanes_throttled_broker_starves_no_lane(void **state)
 /* ---- large messages ---- */
 
 /* Small bulk messages do not take the bytes that are being freed for it. */
-static void test_lanes_large_urgent_message_is_not_kept_out_by_bulk(
-    void **state)
+CASE(test_lanes_large_urgent_message_is_not_kept_out_by_bulk)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.window_bytes = 4000;
@@ -185,9 +176,8 @@ static void test_lanes_large_urgent_message_is_not_kept_out_by_bulk(
     assert_int_equal(count_topic(r, "urgent", 35, 36), 1);
 }
 
-static void test_lanes_large_bulk_message_has_its_turn(void **state)
+CASE(test_lanes_large_bulk_message_has_its_turn)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.window_bytes = 4000;
@@ -211,9 +201,8 @@ static struct relay *refusing(struct bench *b, const char *topic)
 }
 
 /* Retries of bulk messages have the same limit as other bulk messages. */
-static void test_lanes_held_bulk_leaves_the_last_slot(void **state)
+CASE(test_lanes_held_bulk_leaves_the_last_slot)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 4;
@@ -232,9 +221,8 @@ static void test_lanes_held_bulk_leaves_the_last_slot(void **state)
     assert_string_equal(r->out->sent[14].topic, "alarm");
 }
 
-static void test_lanes_held_bulk_waits_for_its_turn(void **state)
+CASE(test_lanes_held_bulk_waits_for_its_turn)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 1;
@@ -258,9 +246,8 @@ static void test_lanes_held_bulk_waits_for_its_turn(void **state)
 }
 
 /* A due retry is considered after each PUBACK, not only on a timer. */
-static void test_lanes_held_message_is_not_kept_out_by_a_backlog(void **state)
+CASE(test_lanes_held_message_is_not_kept_out_by_a_backlog)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 1;
@@ -280,9 +267,8 @@ static void test_lanes_held_message_is_not_kept_out_by_a_backlog(void **state)
 }
 
 /* The held messages are always refused, and the Receive Maximum is 1. */
-static void test_lanes_retries_alternate_with_new_messages(void **state)
+CASE(test_lanes_retries_alternate_with_new_messages)
 {
-    struct bench *b = *state;
     struct relay *r;
     size_t first;
 
@@ -312,9 +298,8 @@ static void test_lanes_retries_alternate_with_new_messages(void **state)
  * The held messages exceed the broker's new packet limit.  Each is
  * dead-lettered in its own step, without delaying the next.
  */
-static void test_lanes_unsendable_held_messages_are_dead_at_once(void **state)
+CASE(test_lanes_unsendable_held_messages_are_dead_at_once)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.ack_batch = 1;
@@ -333,10 +318,8 @@ static void test_lanes_unsendable_held_messages_are_dead_at_once(void **state)
 }
 
 /* Held messages are retried while the held limit blocks new ones in the log. */
-static void test_lanes_held_messages_are_tried_while_the_log_must_wait(
-    void **state)
+CASE(test_lanes_held_messages_are_tried_while_the_log_must_wait)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.held_max_rows = 8;
@@ -386,25 +369,22 @@ static void check_unreadable(struct bench *b, int bulk_before)
     assert_int_equal(fake_count(r->out, "later"), 1);
 }
 
-static void test_lanes_row_that_cannot_be_scanned_stops_its_lane_only(
-    void **state)
+CASE(test_lanes_row_that_cannot_be_scanned_stops_its_lane_only)
 {
-    check_unreadable(*state, 300);
+    check_unreadable(b, 300);
 }
 
-static void test_lanes_row_that_cannot_be_fetched_stops_its_lane_only(
-    void **state)
+CASE(test_lanes_row_that_cannot_be_fetched_stops_its_lane_only)
 {
-    check_unreadable(*state, 70);
+    check_unreadable(b, 70);
 }
 
 /*
  * One lane needs a reservation and finds that the lease is lost.  The other
  * lanes must stop sending, and an earlier read error must not hide the loss.
  */
-static void test_lanes_lost_lease_stops_every_lane(void **state)
+CASE(test_lanes_lost_lease_stops_every_lane)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     size_t before;
 
@@ -425,25 +405,5 @@ static void test_lanes_lost_lease_stops_every_lane(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows),
-        BENCH(test_lanes_share_is_an_option),
-        BENCH(test_lanes_all_get_a_share_with_a_receive_maximum_of_one),
-        BENCH(test_lanes_bulk_takes_the_last_slot_only_if_others_wait),
-        BENCH(test_lanes_turn_of_bulk_blocks_no_alarm_that_fits),
-        BENCH(test_lanes_throttled_broker_starves_no_lane),
-        BENCH(test_lanes_large_urgent_message_is_not_kept_out_by_bulk),
-        BENCH(test_lanes_large_bulk_message_has_its_turn),
-        BENCH(test_lanes_held_bulk_leaves_the_last_slot),
-        BENCH(test_lanes_held_bulk_waits_for_its_turn),
-        BENCH(test_lanes_held_message_is_not_kept_out_by_a_backlog),
-        BENCH(test_lanes_retries_alternate_with_new_messages),
-        BENCH(test_lanes_unsendable_held_messages_are_dead_at_once),
-        BENCH(test_lanes_held_messages_are_tried_while_the_log_must_wait),
-        BENCH(test_lanes_row_that_cannot_be_scanned_stops_its_lane_only),
-        BENCH(test_lanes_row_that_cannot_be_fetched_stops_its_lane_only),
-        BENCH(test_lanes_lost_lease_stops_every_lane),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

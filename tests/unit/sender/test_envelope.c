@@ -2,6 +2,8 @@
 /* Tests the MQTT 5 properties of a message, and rows that cannot be sent. */
 #include "press.h"
 
+#define CASE(name) CASE_OF(press_set_up, press_tear_down, struct press *p, name)
+
 /* User properties as "name=value name=value". */
 static const char *properties(const struct press *p)
 {
@@ -21,10 +23,8 @@ static const char *properties(const struct press *p)
 #define ATTRIBUTES \
     "specversion=1.0 id=00112233-4455-4677-8899-aabbccddeeff source=/gw/7 "
 
-static void test_envelope_v5_attributes_are_user_properties(void **state)
+CASE(test_envelope_v5_attributes_are_user_properties)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5,
         "topic, payload, key, key_version, type, content_type, headers,"
         " retain",
@@ -44,11 +44,8 @@ static void test_envelope_v5_attributes_are_user_properties(void **state)
     assert_int_equal(p->f.is_text, 0);
 }
 
-static void test_envelope_v5_minimal_row_has_the_required_attributes(
-    void **state)
+CASE(test_envelope_v5_minimal_row_has_the_required_attributes)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', 'text'");
     assert_string_equal(properties(p),
         ATTRIBUTES "type=postbag.message time=2027-01-15T08:00:00.125Z"
@@ -60,10 +57,8 @@ static void test_envelope_v5_minimal_row_has_the_required_attributes(
     assert_int_equal(p->f.is_text, 1);
 }
 
-static void test_envelope_v5_replay_is_marked(void **state)
+CASE(test_envelope_v5_replay_is_marked)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_null(strstr(properties(p), "replay="));
     p->row.is_replay = 1;
@@ -78,9 +73,8 @@ static void test_envelope_v5_replay_is_marked(void **state)
         properties(p), "replay=true id=00112233-4455-4677-8899-aabbccddeeff");
 }
 
-static void test_envelope_v5_time_header_overrides_the_put_time(void **state)
+CASE(test_envelope_v5_time_header_overrides_the_put_time)
 {
-    struct press *p = *state;
     const char *time;
 
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, headers",
@@ -117,10 +111,9 @@ static const char *time_of_old_row(
     return out;
 }
 
-static void test_envelope_v5_time_before_the_clock_was_set(void **state)
+CASE(test_envelope_v5_time_before_the_clock_was_set)
 {
     static const int64_t today_ms = INT64_C(1800000060125);
-    struct press *p = *state;
 
     assert_string_equal(time_of_old_row(p, 7, today_ms, "'t', '', NULL"),
         "time=2027-01-15T08:00:00.125Z");
@@ -140,10 +133,8 @@ static void test_envelope_v5_time_before_the_clock_was_set(void **state)
     assert_null(strstr(properties(p), "unset"));
 }
 
-static void test_envelope_v5_time_of_an_unsynchronized_clock(void **state)
+CASE(test_envelope_v5_time_of_an_unsynchronized_clock)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, created_ms, boot",
         "'t', '', 1800000000125, zeroblob(9)");
     assert_non_null(strstr(
@@ -153,11 +144,8 @@ static void test_envelope_v5_time_of_an_unsynchronized_clock(void **state)
     assert_null(strstr(properties(p), "timequality"));
 }
 
-static void test_envelope_v5_response_and_correlation_use_mqtt_fields(
-    void **state)
+CASE(test_envelope_v5_response_and_correlation_use_mqtt_fields)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"response_topic\":\"re/1\","
         " \"correlation_data\":\"abc\"}'");
@@ -172,19 +160,15 @@ static void test_envelope_v5_response_and_correlation_use_mqtt_fields(
     assert_null(p->f.response_topic);
 }
 
-static void test_envelope_v5_baggage_is_not_sent(void **state)
+CASE(test_envelope_v5_baggage_is_not_sent)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"baggage\":\"user=1\",\"subject\":\"s\"}'");
     assert_string_equal(properties(p), "subject=s");
 }
 
-static void test_envelope_minimal_has_the_id_only(void **state)
+CASE(test_envelope_minimal_has_the_id_only)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_MINIMAL, 5, "topic, payload, key, type",
         "'t', 'p', 'k', 'y'");
     assert_string_equal(
@@ -194,10 +178,8 @@ static void test_envelope_minimal_has_the_id_only(void **state)
     assert_memory_equal(p->f.payload, "plain", 5);
 }
 
-static void test_envelope_raw_adds_nothing_to_the_message(void **state)
+CASE(test_envelope_raw_adds_nothing_to_the_message)
 {
-    struct press *p = *state;
-
     for (unsigned version = 4; version <= 5; version++) {
         press_ok(p, ENVELOPE_RAW, version, "topic, payload, key, type",
             "'t', 'plain', 'k', 'y'");
@@ -207,10 +189,8 @@ static void test_envelope_raw_adds_nothing_to_the_message(void **state)
     }
 }
 
-static void test_envelope_same_row_gives_the_same_bytes(void **state)
+CASE(test_envelope_same_row_gives_the_same_bytes)
 {
-    struct press *p = *state;
-
     for (unsigned version = 4; version <= 5; version++) {
         char first[2000];
         size_t len;
@@ -242,10 +222,9 @@ static uint32_t expiry_at(struct press *p, int64_t wall_ms)
     return p->f.expiry_s;
 }
 
-static void test_envelope_expiry_is_what_is_left_of_the_ttl(void **state)
+CASE(test_envelope_expiry_is_what_is_left_of_the_ttl)
 {
     const int64_t put = INT64_C(1800000000125);
-    struct press *p = *state;
 
     for (enum envelope_kind kind = 0; kind <= ENVELOPE_RAW; kind++) {
         press_ok(p, kind, 5, "topic, payload, ttl_ms", "'t', '', 60000");
@@ -259,10 +238,8 @@ static void test_envelope_expiry_is_what_is_left_of_the_ttl(void **state)
     }
 }
 
-static void test_envelope_expiry_fits_its_four_bytes(void **state)
+CASE(test_envelope_expiry_fits_its_four_bytes)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms",
         "'t', '', 9223372036854775807");
     assert_int_equal(expiry_at(p, 0), 0);
@@ -273,17 +250,15 @@ static void test_envelope_expiry_fits_its_four_bytes(void **state)
     assert_int_equal(expiry_at(p, 0), 1);
 }
 
-static void test_envelope_without_a_ttl_does_not_expire(void **state)
+CASE(test_envelope_without_a_ttl_does_not_expire)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_int_equal(expiry_at(p, INT64_C(1900000000000)), 0);
 }
 
 /* ---- rows that cannot be sent ---- */
 
-static void test_envelope_v5_what_mqtt_cannot_carry_is_refused(void **state)
+CASE(test_envelope_v5_what_mqtt_cannot_carry_is_refused)
 {
     static const struct {
         const char *headers, *part;
@@ -304,7 +279,6 @@ static void test_envelope_v5_what_mqtt_cannot_carry_is_refused(void **state)
         {"'{\"response_topic\":\"a/#\"}'", "+ or #"},
         {"'{\"response_topic\":\"a/+\"}'", "+ or #"},
     };
-    struct press *p = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         char values[300];
@@ -318,10 +292,9 @@ static void test_envelope_v5_what_mqtt_cannot_carry_is_refused(void **state)
 }
 
 /* The schema rejects these topics, but a damaged table may contain them. */
-static void test_envelope_empty_or_wildcard_topic_is_refused(void **state)
+CASE(test_envelope_empty_or_wildcard_topic_is_refused)
 {
     static const char *const topics[] = {"", "t+u", "t/#"};
-    struct press *p = *state;
 
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload", "'t', ''");
     for (size_t i = 0; i < COUNT(topics); i++) {
@@ -334,10 +307,8 @@ static void test_envelope_empty_or_wildcard_topic_is_refused(void **state)
     }
 }
 
-static void test_envelope_header_with_a_reserved_name_is_refused(void **state)
+CASE(test_envelope_header_with_a_reserved_name_is_refused)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     p->row.headers = "{\"a\":\"b\",\"id\":\"another\"}";
     assert_int_equal(postbag__envelope_build(&p->e, &p->row, 5, &p->now, &p->f),
@@ -348,10 +319,9 @@ static void test_envelope_header_with_a_reserved_name_is_refused(void **state)
 /*
  * A trigger rejects these headers, but a writer may have dropped the trigger.
  */
-static void test_envelope_headers_that_are_no_object_are_refused(void **state)
+CASE(test_envelope_headers_that_are_no_object_are_refused)
 {
     static const char *const all[] = {"5", "\"a\"", "[1,2]", " \t[", ""};
-    struct press *p = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         for (unsigned version = 4; version <= 5; version++) {
@@ -367,11 +337,10 @@ static void test_envelope_headers_that_are_no_object_are_refused(void **state)
 }
 
 /* With these content types, a receiver would take the payload for the event. */
-static void test_envelope_event_in_an_event_is_refused(void **state)
+CASE(test_envelope_event_in_an_event_is_refused)
 {
     static const char *const types[] = {"application/cloudevents",
         "Application/CloudEvents+json", "application/cloudevents-batch+json"};
-    struct press *p = *state;
 
     for (size_t i = 0; i < COUNT(types); i++) {
         for (unsigned version = 4; version <= 5; version++) {
@@ -391,11 +360,8 @@ static void test_envelope_event_in_an_event_is_refused(void **state)
         "'t', '', 'application/cloud'");
 }
 
-static void test_envelope_content_type_that_mqtt_cannot_carry_is_refused(
-    void **state)
+CASE(test_envelope_content_type_that_mqtt_cannot_carry_is_refused)
 {
-    struct press *p = *state;
-
     assert_int_equal(
         press_build(p, ENVELOPE_RAW, 5, "topic, payload, content_type",
             "'t', '', printf('%.*c', 65536, 'x')"),
@@ -405,11 +371,8 @@ static void test_envelope_content_type_that_mqtt_cannot_carry_is_refused(
 
 /* ---- general ---- */
 
-static void test_envelope_text_that_is_not_utf8_is_not_marked_as_text(
-    void **state)
+CASE(test_envelope_text_that_is_not_utf8_is_not_marked_as_text)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload", "'t', CAST(x'ff' AS TEXT)");
     assert_int_equal(p->f.is_text, 0);
     assert_int_equal(p->f.payload_len, 1);
@@ -431,11 +394,10 @@ static int use_kind(struct envelope *e, const char *name)
     return err;
 }
 
-static void test_envelope_option_selects_the_kind_by_name(void **state)
+CASE(test_envelope_option_selects_the_kind_by_name)
 {
     struct envelope e = {.kind = ENVELOPE_RAW};
 
-    (void)state;
     assert_ok(use_kind(&e, "cloudevents"));
     assert_int_equal(e.kind, ENVELOPE_CLOUDEVENTS);
     assert_ok(use_kind(&e, "minimal"));
@@ -445,15 +407,13 @@ static void test_envelope_option_selects_the_kind_by_name(void **state)
     assert_int_equal(use_kind(&e, "RAW"), POSTBAG_EINVAL);
 }
 
-static void test_envelope_without_a_stream_id_is_corrupt(void **state)
+CASE(test_envelope_without_a_stream_id_is_corrupt)
 {
-    struct press *p = *state;
-
     sql_run(p->t.app, "DELETE FROM outbox_meta WHERE key = 'stream'");
     assert_int_equal(postbag__envelope_open(&p->e, &p->db), POSTBAG_ECORRUPT);
 }
 
-static void test_envelope_frame_size_is_an_upper_bound(void **state)
+CASE(test_envelope_frame_size_is_an_upper_bound)
 {
     const struct postbag_property property = {"name", "value"};
     const struct postbag_frame f = {
@@ -468,7 +428,6 @@ static void test_envelope_frame_size_is_an_upper_bound(void **state)
         .property_count = 1,
     };
 
-    (void)state;
     /*
      * The packet has 48 bytes: header 1 + 1, topic 2 + 5, packet id 2, property
      * length 1, content type 3 + 2, response topic 3 + 2, correlation data 3 +
@@ -479,32 +438,5 @@ static void test_envelope_frame_size_is_an_upper_bound(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        PRESS(test_envelope_v5_attributes_are_user_properties),
-        PRESS(test_envelope_v5_minimal_row_has_the_required_attributes),
-        PRESS(test_envelope_v5_replay_is_marked),
-        PRESS(test_envelope_v5_time_header_overrides_the_put_time),
-        PRESS(test_envelope_v5_time_before_the_clock_was_set),
-        PRESS(test_envelope_v5_time_of_an_unsynchronized_clock),
-        PRESS(test_envelope_v5_response_and_correlation_use_mqtt_fields),
-        PRESS(test_envelope_v5_baggage_is_not_sent),
-        PRESS(test_envelope_minimal_has_the_id_only),
-        PRESS(test_envelope_raw_adds_nothing_to_the_message),
-        PRESS(test_envelope_same_row_gives_the_same_bytes),
-        PRESS(test_envelope_expiry_is_what_is_left_of_the_ttl),
-        PRESS(test_envelope_expiry_fits_its_four_bytes),
-        PRESS(test_envelope_without_a_ttl_does_not_expire),
-        PRESS(test_envelope_v5_what_mqtt_cannot_carry_is_refused),
-        PRESS(test_envelope_empty_or_wildcard_topic_is_refused),
-        PRESS(test_envelope_header_with_a_reserved_name_is_refused),
-        PRESS(test_envelope_headers_that_are_no_object_are_refused),
-        PRESS(test_envelope_event_in_an_event_is_refused),
-        PRESS(test_envelope_content_type_that_mqtt_cannot_carry_is_refused),
-        PRESS(test_envelope_text_that_is_not_utf8_is_not_marked_as_text),
-        PRESS(test_envelope_option_selects_the_kind_by_name),
-        PRESS(test_envelope_without_a_stream_id_is_corrupt),
-        PRESS(test_envelope_frame_size_is_an_upper_bound),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

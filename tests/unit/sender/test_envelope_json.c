@@ -2,6 +2,8 @@
 /* The event as one JSON object, for MQTT 3.1.1. */
 #include "press.h"
 
+#define CASE(name) CASE_OF(press_set_up, press_tear_down, struct press *p, name)
+
 /* Returns the type and value at this path of the JSON payload, or "none". */
 static const char *json(struct press *p, const char *path)
 {
@@ -26,7 +28,7 @@ static const char *json(struct press *p, const char *path)
     return out;
 }
 
-static void test_envelope_v4_is_a_structured_cloud_event(void **state)
+CASE(test_envelope_v4_is_a_structured_cloud_event)
 {
     static const char *const all[][2] = {
         {"$.specversion", "text 1.0"},
@@ -45,7 +47,6 @@ static void test_envelope_v4_is_a_structured_cloud_event(void **state)
         {"$.no", "none"},
         {"$.n", "integer 7"},
     };
-    struct press *p = *state;
 
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4,
         "topic, payload, key, type, content_type, headers",
@@ -57,10 +58,8 @@ static void test_envelope_v4_is_a_structured_cloud_event(void **state)
     assert_string_equal(p->f.topic, "t");
 }
 
-static void test_envelope_v4_includes_the_key_version(void **state)
+CASE(test_envelope_v4_includes_the_key_version)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, key, key_version",
         "'t', '', 'k', 7");
     assert_string_equal(json(p, "$.keyversion"), "text 7");
@@ -68,10 +67,8 @@ static void test_envelope_v4_includes_the_key_version(void **state)
     assert_string_equal(json(p, "$.keyversion"), "none");
 }
 
-static void test_envelope_v4_replay_is_marked(void **state)
+CASE(test_envelope_v4_replay_is_marked)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', ''");
     assert_string_equal(json(p, "$.replay"), "none");
     p->row.is_replay = 1;
@@ -79,10 +76,8 @@ static void test_envelope_v4_replay_is_marked(void **state)
     assert_string_equal(json(p, "$.replay"), "true 1");
 }
 
-static void test_envelope_v4_time_header_overrides_the_put_time(void **state)
+CASE(test_envelope_v4_time_header_overrides_the_put_time)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"time\":\"2026-01-01T00:00:00Z\"}'");
     assert_string_equal(json(p, "$.time"), "text 2026-01-01T00:00:00Z");
@@ -92,11 +87,8 @@ static void test_envelope_v4_time_header_overrides_the_put_time(void **state)
 }
 
 /* Attribute names may contain only letters and digits. */
-static void test_envelope_v4_response_and_correlation_are_attributes(
-    void **state)
+CASE(test_envelope_v4_response_and_correlation_are_attributes)
 {
-    struct press *p = *state;
-
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"response_topic\":\"re/1\","
         " \"correlation_data\":\"abc\"}'");
@@ -112,7 +104,7 @@ static void test_envelope_v4_response_and_correlation_are_attributes(
     assert_string_equal(json(p, "$.correlation_data_hex"), "none");
 }
 
-static void test_envelope_v4_ttl_becomes_a_date(void **state)
+CASE(test_envelope_v4_ttl_becomes_a_date)
 {
     static const struct {
         const char *columns, *values, *expiry;
@@ -128,7 +120,6 @@ static void test_envelope_v4_ttl_becomes_a_date(void **state)
             "'t', '', 60000, '{\"expirytime\":\"2030-01-01T00:00:00Z\"}'",
             "text 2030-01-01T00:00:00Z"},
     };
-    struct press *p = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         press_ok(p, ENVELOPE_CLOUDEVENTS, 4, all[i].columns, all[i].values);
@@ -156,10 +147,8 @@ static void press_old_row(struct press *p, const char *headers)
     assert_ok(postbag__envelope_build(&p->e, &p->row, 4, &p->now, &p->f));
 }
 
-static void test_envelope_v4_time_before_the_clock_was_set(void **state)
+CASE(test_envelope_v4_time_before_the_clock_was_set)
 {
-    struct press *p = *state;
-
     memset(p->now.boot, 7, sizeof(p->now.boot));
     p->now.wall_ms = INT64_C(1800000060125);
     press_old_row(p, "'t', '', 30000, NULL");
@@ -180,7 +169,7 @@ static void test_envelope_v4_time_before_the_clock_was_set(void **state)
 }
 
 /* Checks how a consumer sees each payload, with and without a content type. */
-static void test_envelope_v4_payload_comes_back_as_it_was(void **state)
+CASE(test_envelope_v4_payload_comes_back_as_it_was)
 {
 #define JSON "'application/json'"
 #define TEXT "'text/plain'"
@@ -232,7 +221,6 @@ static void test_envelope_v4_payload_comes_back_as_it_was(void **state)
             "text application/jsonl"},
         {"'json'", "'42'", "$.data", "text 42", "text json"},
     };
-    struct press *p = *state;
 
     for (size_t i = 0; i < COUNT(all); i++) {
         char values[100];
@@ -247,11 +235,10 @@ static void test_envelope_v4_payload_comes_back_as_it_was(void **state)
 }
 
 /* Only the whitespace between tokens is removed. */
-static void test_envelope_v4_json_keeps_its_tokens(void **state)
+CASE(test_envelope_v4_json_keeps_its_tokens)
 {
     static const char data[] = "\"data\":{\"b\":1.50e+07,\"a\":\"\\u00e9/\","
                                "\"b\":12345678901234567890}}";
-    struct press *p = *state;
 
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload",
         "'t', ' {\"b\" : 1.50e+07, \"a\":\"\\u00e9/\",\n"
@@ -260,10 +247,8 @@ static void test_envelope_v4_json_keeps_its_tokens(void **state)
         memmem(p->f.payload, p->f.payload_len, data, sizeof(data) - 1));
 }
 
-static void test_envelope_v4_large_binary_payload_is_whole(void **state)
+CASE(test_envelope_v4_large_binary_payload_is_whole)
 {
-    struct press *p = *state;
-
     press_ok(
         p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', zeroblob(65536)");
     assert_in_range(p->f.payload_len, 87384 + 100, 87384 + 500);
@@ -271,10 +256,9 @@ static void test_envelope_v4_large_binary_payload_is_whole(void **state)
         memmem(p->f.payload, p->f.payload_len, "AAAAAAAAAA==\"", 13));
 }
 
-static void test_envelope_v4_text_that_is_not_utf8_is_refused(void **state)
+CASE(test_envelope_v4_text_that_is_not_utf8_is_refused)
 {
     static const char *const columns[] = {"key", "type"};
-    struct press *p = *state;
 
     for (size_t i = 0; i < COUNT(columns); i++) {
         char names[40];
@@ -290,7 +274,7 @@ static void test_envelope_v4_text_that_is_not_utf8_is_refused(void **state)
 /*
  * These header values become strings, as on MQTT 5.  Booleans keep their type.
  */
-static void test_envelope_v4_header_attributes_become_strings(void **state)
+CASE(test_envelope_v4_header_attributes_become_strings)
 {
     static const char *const all[][2] = {
         {"$.xtime", "text Inf"},
@@ -304,7 +288,6 @@ static void test_envelope_v4_header_attributes_become_strings(void **state)
         {"$.off", "false 0"},
         {"$.word", "text true"},
     };
-    struct press *p = *state;
 
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"time\":1e400,\"expirytime\":true,\"response_topic\":1.5,"
@@ -315,10 +298,8 @@ static void test_envelope_v4_header_attributes_become_strings(void **state)
 }
 
 /* Baggage is removed even if it is repeated or its name is escaped. */
-static void test_envelope_v4_baggage_is_not_sent(void **state)
+CASE(test_envelope_v4_baggage_is_not_sent)
 {
-    struct press *p = *state;
-
     sql_run(p->t.app, "DROP TRIGGER outbox_check");
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"baggage\":\"secret\",\"a\":1,\"baggage\":\"secret\","
@@ -328,8 +309,7 @@ static void test_envelope_v4_baggage_is_not_sent(void **state)
 }
 
 /* Such headers have bypassed the trigger, or SQLite accepts them as JSON. */
-static void test_envelope_headers_that_no_event_can_hold_are_refused(
-    void **state)
+CASE(test_envelope_headers_that_no_event_can_hold_are_refused)
 {
     static const struct {
         const char *headers, *part;
@@ -338,7 +318,6 @@ static void test_envelope_headers_that_no_event_can_hold_are_refused(
         {"'{\"a\":\"\\ud800\"}'", "not UTF-8"},
         {"CAST(x'7b2261223a22ff227d' AS TEXT)", "not UTF-8"},
     };
-    struct press *p = *state;
 
     sql_run(p->t.app, "DROP TRIGGER outbox_check");
     for (size_t i = 0; i < 2 * COUNT(all); i++) {
@@ -359,10 +338,8 @@ static int stop(void *arg)
     return 1;
 }
 
-static void test_envelope_interruption_is_not_the_rows_fault(void **state)
+CASE(test_envelope_interruption_is_not_the_rows_fault)
 {
-    struct press *p = *state;
-
     for (unsigned version = 4; version <= 5; version++) {
         press_ok(p, ENVELOPE_CLOUDEVENTS, version, "topic, payload, headers",
             "'t', '', '{\"a\":\"1\"}'");
@@ -374,7 +351,7 @@ static void test_envelope_interruption_is_not_the_rows_fault(void **state)
     }
 }
 
-static void test_envelope_v4_invalid_attributes_are_renamed(void **state)
+CASE(test_envelope_v4_invalid_attributes_are_renamed)
 {
     static const char *const all[][3] = {
         {"dataschema", "https://example.com/a", "$.dataschema"},
@@ -384,7 +361,6 @@ static void test_envelope_v4_invalid_attributes_are_renamed(void **state)
         {"subject", "", "$.xsubject"},
         {"expirytime", "2030-02-30T00:00:00Z", "$.xexpirytime"},
     };
-    struct press *p = *state;
     char text[100];
 
     for (size_t i = 0; i < COUNT(all); i++) {
@@ -398,24 +374,5 @@ static void test_envelope_v4_invalid_attributes_are_renamed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        PRESS(test_envelope_v4_is_a_structured_cloud_event),
-        PRESS(test_envelope_v4_includes_the_key_version),
-        PRESS(test_envelope_v4_replay_is_marked),
-        PRESS(test_envelope_v4_time_header_overrides_the_put_time),
-        PRESS(test_envelope_v4_response_and_correlation_are_attributes),
-        PRESS(test_envelope_v4_ttl_becomes_a_date),
-        PRESS(test_envelope_v4_time_before_the_clock_was_set),
-        PRESS(test_envelope_v4_payload_comes_back_as_it_was),
-        PRESS(test_envelope_v4_json_keeps_its_tokens),
-        PRESS(test_envelope_v4_large_binary_payload_is_whole),
-        PRESS(test_envelope_v4_text_that_is_not_utf8_is_refused),
-        PRESS(test_envelope_v4_header_attributes_become_strings),
-        PRESS(test_envelope_v4_baggage_is_not_sent),
-        PRESS(test_envelope_headers_that_no_event_can_hold_are_refused),
-        PRESS(test_envelope_interruption_is_not_the_rows_fault),
-        PRESS(test_envelope_v4_invalid_attributes_are_renamed),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "sender/sender.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80 };
 
 /*
@@ -56,9 +58,8 @@ static const char *cursor(struct bench *b)
         " WHERE lane = 0");
 }
 
-static void test_expire_drops_expired_rows_and_sends_the_others(void **state)
+CASE(test_expire_drops_expired_rows_and_sends_the_others)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     put(b, "a", "", 1000);
@@ -79,10 +80,9 @@ static void test_expire_drops_expired_rows_and_sends_the_others(void **state)
 }
 
 /* The first drop is logged at once, and later drops in one line. */
-static void test_expire_logs_how_many_were_dropped(void **state)
+CASE(test_expire_logs_how_many_were_dropped)
 {
     static const char told[] = "expired messages dropped (ttl_ms): ";
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     for (int i = 0; i < 4; i++) {
@@ -96,9 +96,8 @@ static void test_expire_logs_how_many_were_dropped(void **state)
     assert_has(r->log, "expired messages dropped (ttl_ms): 3, see outbox_lost");
 }
 
-static void test_expire_of_a_requeued_row_is_logged(void **state)
+CASE(test_expire_of_a_requeued_row_is_logged)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "a", "", 500);
@@ -114,9 +113,8 @@ static void test_expire_of_a_requeued_row_is_logged(void **state)
 }
 
 /* The newest entry is extended even across saves of the cursor. */
-static void test_expire_contiguous_drops_are_one_entry(void **state)
+CASE(test_expire_contiguous_drops_are_one_entry)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     for (int i = 0; i < 3; i++) {
@@ -128,9 +126,8 @@ static void test_expire_contiguous_drops_are_one_entry(void **state)
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-static void test_expire_row_stays_unsent_until_older_rows_settle(void **state)
+CASE(test_expire_row_stays_unsent_until_older_rows_settle)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "a", "", 0);
@@ -147,9 +144,8 @@ static void test_expire_row_stays_unsent_until_older_rows_settle(void **state)
     assert_string_equal(lost(b), "2|2|1|3|ttl");
 }
 
-static void test_expire_row_in_flight_is_not_dropped(void **state)
+CASE(test_expire_row_in_flight_is_not_dropped)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "a", "", 1000);
@@ -161,9 +157,8 @@ static void test_expire_row_in_flight_is_not_dropped(void **state)
     assert_string_equal(cursor(b), "1|1|1|0");
 }
 
-static void test_expire_held_row_frees_its_key(void **state)
+CASE(test_expire_held_row_frees_its_key)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->auto_settle = 1;
@@ -184,9 +179,8 @@ static void test_expire_held_row_frees_its_key(void **state)
  * An unsaved drop is repeated after the kill.  The ledger and outbox_lost both
  * count it once.
  */
-static void test_expire_kill_before_the_save_drops_once(void **state)
+CASE(test_expire_kill_before_the_save_drops_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct relay other;
 
@@ -214,9 +208,8 @@ static struct relay *up_in_the_dark(struct bench *b)
     return &b->r;
 }
 
-static void test_expire_offline_expired_rows_free_space(void **state)
+CASE(test_expire_offline_expired_rows_free_space)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_rows = 11; /* 10 for bulk */
@@ -236,9 +229,8 @@ static void test_expire_offline_expired_rows_free_space(void **state)
     assert_string_equal(lost(b), "1|10|10|30|ttl");
 }
 
-static void test_expire_offline_many_rows_go_in_few_transactions(void **state)
+CASE(test_expire_offline_many_rows_go_in_few_transactions)
 {
-    struct bench *b = *state;
     struct relay *r;
     uint32_t commits;
 
@@ -257,9 +249,8 @@ static void test_expire_offline_many_rows_go_in_few_transactions(void **state)
  * The cursor cannot skip the unexpired row.  Waiting causes no commits or
  * spinning.
  */
-static void test_expire_offline_row_waits_behind_an_unexpired_row(void **state)
+CASE(test_expire_offline_row_waits_behind_an_unexpired_row)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
     uint32_t commits;
     unsigned steps;
@@ -280,9 +271,8 @@ static void test_expire_offline_row_waits_behind_an_unexpired_row(void **state)
     assert_string_equal(lost(b), "2|2|1|3|ttl");
 }
 
-static void test_expire_offline_row_is_kept_until_its_time(void **state)
+CASE(test_expire_offline_row_is_kept_until_its_time)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", "", 200000);
@@ -293,10 +283,8 @@ static void test_expire_offline_row_is_kept_until_its_time(void **state)
 }
 
 /* The engine does not spin on an expired row that it has not read yet. */
-static void test_expire_offline_unread_row_waits_for_the_next_refresh(
-    void **state)
+CASE(test_expire_offline_unread_row_waits_for_the_next_refresh)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.poll_ms = 30000;
@@ -310,9 +298,8 @@ static void test_expire_offline_unread_row_waits_for_the_next_refresh(
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-static void test_expire_offline_passes_rows_of_other_destinations(void **state)
+CASE(test_expire_offline_passes_rows_of_other_destinations)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     assert_ok(postbag__schema_add_dest(&r->e.db, "cloud"));
@@ -332,9 +319,8 @@ static void test_expire_offline_passes_rows_of_other_destinations(void **state)
         "701|700|1|701");
 }
 
-static void test_expire_offline_urgent_row_is_dropped_in_its_lane(void **state)
+CASE(test_expire_offline_urgent_row_is_dropped_in_its_lane)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", "", 0);
@@ -350,10 +336,8 @@ static void test_expire_offline_urgent_row_is_dropped_in_its_lane(void **state)
  * The row is dropped in memory but not saved yet, so a writer must not replace
  * it.
  */
-static void test_expire_offline_row_is_reserved_before_it_is_dropped(
-    void **state)
+CASE(test_expire_offline_row_is_reserved_before_it_is_dropped)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put_in(b, 0, "old", "", "c", 500);
@@ -366,9 +350,8 @@ static void test_expire_offline_row_is_reserved_before_it_is_dropped(
 }
 
 /* The row is in the ring when a writer deletes it, before it expires. */
-static void test_expire_offline_row_dropped_by_others_counts_once(void **state)
+CASE(test_expire_offline_row_dropped_by_others_counts_once)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 2;
@@ -390,9 +373,8 @@ static void test_expire_offline_row_dropped_by_others_counts_once(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_expire_offline_held_rows_go_and_free_their_key(void **state)
+CASE(test_expire_offline_held_rows_go_and_free_their_key)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->auto_settle = 1;
@@ -417,9 +399,8 @@ static void test_expire_offline_held_rows_go_and_free_their_key(void **state)
     assert_has(r->log, "expired messages dropped (ttl_ms): 2");
 }
 
-static void test_expire_held_row_in_flight_is_not_dropped(void **state)
+CASE(test_expire_held_row_in_flight_is_not_dropped)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "a", "", 5000);
@@ -438,9 +419,8 @@ static void test_expire_held_row_in_flight_is_not_dropped(void **state)
  * If the held copy were dropped first, the row would be found in the log and
  * counted again.
  */
-static void test_expire_held_row_waits_for_the_cursor(void **state)
+CASE(test_expire_held_row_waits_for_the_cursor)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "a", "", 0);
@@ -457,9 +437,8 @@ static void test_expire_held_row_waits_for_the_cursor(void **state)
 }
 
 /* Expired held rows are found even behind many unexpired ones. */
-static void test_expire_finds_expired_rows_among_many_held_rows(void **state)
+CASE(test_expire_finds_expired_rows_among_many_held_rows)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->auto_settle = 1;
@@ -480,29 +459,5 @@ static void test_expire_finds_expired_rows_among_many_held_rows(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_expire_drops_expired_rows_and_sends_the_others),
-        BENCH(test_expire_logs_how_many_were_dropped),
-        BENCH(test_expire_of_a_requeued_row_is_logged),
-        BENCH(test_expire_contiguous_drops_are_one_entry),
-        BENCH(test_expire_row_stays_unsent_until_older_rows_settle),
-        BENCH(test_expire_row_in_flight_is_not_dropped),
-        BENCH(test_expire_held_row_frees_its_key),
-        BENCH(test_expire_kill_before_the_save_drops_once),
-        BENCH(test_expire_offline_expired_rows_free_space),
-        BENCH(test_expire_offline_many_rows_go_in_few_transactions),
-        BENCH(test_expire_offline_row_waits_behind_an_unexpired_row),
-        BENCH(test_expire_offline_row_is_kept_until_its_time),
-        BENCH(test_expire_offline_unread_row_waits_for_the_next_refresh),
-        BENCH(test_expire_offline_passes_rows_of_other_destinations),
-        BENCH(test_expire_offline_urgent_row_is_dropped_in_its_lane),
-        BENCH(test_expire_offline_row_is_reserved_before_it_is_dropped),
-        BENCH(test_expire_offline_row_dropped_by_others_counts_once),
-        BENCH(test_expire_offline_held_rows_go_and_free_their_key),
-        BENCH(test_expire_held_row_in_flight_is_not_dropped),
-        BENCH(test_expire_held_row_waits_for_the_cursor),
-        BENCH(test_expire_finds_expired_rows_among_many_held_rows),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* An operator discards a refused topic, and the relay drops its backlog. */
 #include "bench_admin.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { DENIED = 0x87, INVALID = 0x90 };
 
 static const char *lost(struct bench *b)
@@ -62,9 +64,8 @@ static const char *resume(struct bench *b)
     return fake_topics(b->r.out, before);
 }
 
-static void test_other_topics_and_later_puts_are_sent(void **state)
+CASE(test_other_topics_and_later_puts_are_sent)
 {
-    struct bench *b = *state;
     struct relay *r = refuse(b, DENIED);
 
     put(b, "no/a", 2);
@@ -79,9 +80,8 @@ static void test_other_topics_and_later_puts_are_sent(void **state)
     assert_int_equal(requests(b), 0);
 }
 
-static void test_backlog_is_discarded_offline_after_a_restart(void **state)
+CASE(test_backlog_is_discarded_offline_after_a_restart)
 {
-    struct bench *b = *state;
     struct relay *r = refuse(b, DENIED);
 
     relay_close(r);
@@ -97,10 +97,8 @@ static void test_backlog_is_discarded_offline_after_a_restart(void **state)
     assert_int_equal(requests(b), 0);
 }
 
-static void test_topic_that_is_not_refused_loses_only_dead_rows(void **state)
+CASE(test_topic_that_is_not_refused_loses_only_dead_rows)
 {
-    struct bench *b = *state;
-
     refuse(b, INVALID);
     put(b, "no/a", 2);
     assert_int_equal(discard(b, "other"), 0);
@@ -109,9 +107,8 @@ static void test_topic_that_is_not_refused_loses_only_dead_rows(void **state)
     assert_string_equal(lost(b), "main|discarded|1");
 }
 
-static void test_requeued_row_does_not_mark_its_topic_as_refused(void **state)
+CASE(test_requeued_row_does_not_mark_its_topic_as_refused)
 {
-    struct bench *b = *state;
     struct postbag_admin *a;
 
     refuse(b, INVALID);
@@ -124,9 +121,8 @@ static void test_requeued_row_does_not_mark_its_topic_as_refused(void **state)
 }
 
 /* An older row in flight keeps the cursor from passing the held row. */
-static void test_relay_drops_a_row_that_the_tool_cannot(void **state)
+CASE(test_relay_drops_a_row_that_the_tool_cannot)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "yes", 1);
@@ -143,9 +139,8 @@ static void test_relay_drops_a_row_that_the_tool_cannot(void **state)
     assert_int_equal(requests(b), 0);
 }
 
-static void test_refused_entry_at_the_head_is_dropped(void **state)
+CASE(test_refused_entry_at_the_head_is_dropped)
 {
-    struct bench *b = *state;
     struct relay *r = refuse(b, DENIED);
     struct cursor *c = &r->sender->cursor;
 
@@ -158,10 +153,8 @@ static void test_refused_entry_at_the_head_is_dropped(void **state)
     assert_string_equal(lost(b), "main|discarded|2");
 }
 
-static void test_request_of_another_stream_is_void(void **state)
+CASE(test_request_of_another_stream_is_void)
 {
-    struct bench *b = *state;
-
     refuse(b, DENIED);
     put(b, "no/a", 1);
     assert_int_equal(discard(b, "no/a"), 2);
@@ -169,9 +162,8 @@ static void test_request_of_another_stream_is_void(void **state)
     assert_string_equal(resume(b), "no/a");
 }
 
-static void test_other_destination_gets_the_rows(void **state)
+CASE(test_other_destination_gets_the_rows)
 {
-    struct bench *b = *state;
     struct relay *r = refuse(b, DENIED);
     struct postbag_admin *a = open_admin(b);
 
@@ -192,9 +184,8 @@ static void test_other_destination_gets_the_rows(void **state)
 }
 
 /* A pending row keeps the discard request active during the replay. */
-static void test_later_replay_is_not_discarded(void **state)
+CASE(test_later_replay_is_not_discarded)
 {
-    struct bench *b = *state;
     struct relay *r;
     struct postbag_admin *a;
     const struct postbag_replay which = {
@@ -220,9 +211,8 @@ static void test_later_replay_is_not_discarded(void **state)
     assert_string_equal(resume(b), "no/a yes");
 }
 
-static void test_row_behind_one_in_flight_waits_unsent(void **state)
+CASE(test_row_behind_one_in_flight_waits_unsent)
 {
-    struct bench *b = *state;
     struct relay *r = refuse(b, DENIED);
 
     relay_put(r, "yes", 1);
@@ -239,18 +229,5 @@ static void test_row_behind_one_in_flight_waits_unsent(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_other_topics_and_later_puts_are_sent),
-        BENCH(test_backlog_is_discarded_offline_after_a_restart),
-        BENCH(test_topic_that_is_not_refused_loses_only_dead_rows),
-        BENCH(test_requeued_row_does_not_mark_its_topic_as_refused),
-        BENCH(test_relay_drops_a_row_that_the_tool_cannot),
-        BENCH(test_refused_entry_at_the_head_is_dropped),
-        BENCH(test_request_of_another_stream_is_void),
-        BENCH(test_row_behind_one_in_flight_waits_unsent),
-        BENCH(test_other_destination_gets_the_rows),
-        BENCH(test_later_replay_is_not_discarded),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -11,6 +11,8 @@
 #include "sender/sender.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { SECOND = 1000, DAY = 86400 * SECOND };
 
 static void put(struct bench *b, const char *topic, int ttl_ms)
@@ -47,9 +49,8 @@ static int64_t marks(struct bench *b)
     return sql_get(b->w.t.app, "SELECT count(*) FROM outbox_seen");
 }
 
-static void test_seen_row_ages_while_the_relay_waits(void **state)
+CASE(test_seen_row_ages_while_the_relay_waits)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", 10 * SECOND);
@@ -59,9 +60,8 @@ static void test_seen_row_ages_while_the_relay_waits(void **state)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-static void test_seen_row_is_young_when_the_relay_starts(void **state)
+CASE(test_seen_row_is_young_when_the_relay_starts)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     put(b, "a", SECOND);
@@ -72,9 +72,8 @@ static void test_seen_row_is_young_when_the_relay_starts(void **state)
 }
 
 /* Within one boot the wall clock is ignored, because it may jump by years. */
-static void test_seen_row_ignores_the_wall_clock_within_a_boot(void **state)
+CASE(test_seen_row_ignores_the_wall_clock_within_a_boot)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", 100 * SECOND);
@@ -84,9 +83,8 @@ static void test_seen_row_ignores_the_wall_clock_within_a_boot(void **state)
     assert_string_equal(lost(b), "");
 }
 
-static void test_seen_row_keeps_its_age_over_a_restart(void **state)
+CASE(test_seen_row_keeps_its_age_over_a_restart)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", 60 * SECOND);
@@ -110,10 +108,8 @@ static struct relay *in_another_boot(struct bench *b, int64_t off_ms)
     return up_in_the_dark(b);
 }
 
-static void test_seen_row_ages_by_the_wall_clock_across_a_power_off(
-    void **state)
+CASE(test_seen_row_ages_by_the_wall_clock_across_a_power_off)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", DAY / 24);
@@ -132,10 +128,8 @@ static void check_begins_anew(struct bench *b, struct relay *r)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-static void test_seen_row_age_restarts_if_the_old_boot_had_no_clock(
-    void **state)
+CASE(test_seen_row_age_restarts_if_the_old_boot_had_no_clock)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.wall_ms = 5000;
@@ -145,10 +139,8 @@ static void test_seen_row_age_restarts_if_the_old_boot_had_no_clock(
     check_begins_anew(b, in_another_boot(b, 20000LL * DAY));
 }
 
-static void test_seen_row_age_restarts_if_the_new_boot_has_no_clock(
-    void **state)
+CASE(test_seen_row_age_restarts_if_the_new_boot_has_no_clock)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     put(b, "a", 60 * SECOND);
@@ -160,9 +152,8 @@ static void test_seen_row_age_restarts_if_the_new_boot_has_no_clock(
  * The first-seen time is corrected when the clock is set later in the same
  * boot.
  */
-static void test_seen_row_gets_the_time_when_the_clock_is_set(void **state)
+CASE(test_seen_row_gets_the_time_when_the_clock_is_set)
 {
-    struct bench *b = *state;
     struct relay *r;
     int64_t today = b->w.sim.wall_ms;
 
@@ -179,9 +170,8 @@ static void test_seen_row_gets_the_time_when_the_clock_is_set(void **state)
 }
 
 /* The row has a timestamp, but from another boot whose clock was not set. */
-static void test_seen_row_put_before_the_clock_was_set_ages_too(void **state)
+CASE(test_seen_row_put_before_the_clock_was_set_ages_too)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     sql_run(b->w.t.app,
@@ -191,9 +181,8 @@ static void test_seen_row_put_before_the_clock_was_set_ages_too(void **state)
     check_begins_anew(b, r);
 }
 
-static void test_seen_rows_that_leave_at_once_cost_no_write(void **state)
+CASE(test_seen_rows_that_leave_at_once_cost_no_write)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->auto_settle = 1;
@@ -207,9 +196,8 @@ static void test_seen_rows_that_leave_at_once_cost_no_write(void **state)
     assert_int_equal(r->out->count, 100);
 }
 
-static void test_seen_rows_without_a_ttl_cost_no_write(void **state)
+CASE(test_seen_rows_without_a_ttl_cost_no_write)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
 
     for (int i = 0; i < 20; i++) {
@@ -219,9 +207,8 @@ static void test_seen_rows_without_a_ttl_cost_no_write(void **state)
     assert_int_equal(marks(b), 0);
 }
 
-static void test_seen_rows_cost_a_mark_each_few_seconds(void **state)
+CASE(test_seen_rows_cost_a_mark_each_few_seconds)
 {
-    struct bench *b = *state;
     struct relay *r = up_in_the_dark(b);
     uint32_t commits = r->e.db.commits;
 
@@ -238,9 +225,8 @@ static void test_seen_rows_cost_a_mark_each_few_seconds(void **state)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-static void test_seen_held_row_is_dropped_too(void **state)
+CASE(test_seen_held_row_is_dropped_too)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->auto_settle = 1;
@@ -282,9 +268,8 @@ static void requeue(struct bench *b)
         " due_boot = NULL, due_ms = NULL");
 }
 
-static void test_seen_row_that_died_at_once_ages(void **state)
+CASE(test_seen_row_that_died_at_once_ages)
 {
-    struct bench *b = *state;
     struct relay *r = dead_at_once(b, 10 * SECOND);
 
     requeue(b);
@@ -293,9 +278,8 @@ static void test_seen_row_that_died_at_once_ages(void **state)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-static void test_seen_dead_row_that_is_young_is_sent_again(void **state)
+CASE(test_seen_dead_row_that_is_young_is_sent_again)
 {
-    struct bench *b = *state;
     struct relay *r = dead_at_once(b, 60 * SECOND);
 
     requeue(b);
@@ -304,9 +288,8 @@ static void test_seen_dead_row_that_is_young_is_sent_again(void **state)
     assert_string_equal(lost(b), "");
 }
 
-static void test_seen_dead_row_keeps_its_age_over_a_restart(void **state)
+CASE(test_seen_dead_row_keeps_its_age_over_a_restart)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     (void)dead_at_once(b, 30 * SECOND);
@@ -320,9 +303,8 @@ static void test_seen_dead_row_keeps_its_age_over_a_restart(void **state)
 /*
  * A dead row needs one first-seen mark.  Rows that are sent at once add none.
  */
-static void test_seen_dead_row_costs_one_mark(void **state)
+CASE(test_seen_dead_row_costs_one_mark)
 {
-    struct bench *b = *state;
     struct relay *r = dead_at_once(b, DAY);
 
     for (int i = 0; i < 100; i++) {
@@ -336,25 +318,5 @@ static void test_seen_dead_row_costs_one_mark(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_seen_row_ages_while_the_relay_waits),
-        BENCH(test_seen_row_is_young_when_the_relay_starts),
-        BENCH(test_seen_row_ignores_the_wall_clock_within_a_boot),
-        BENCH(test_seen_row_keeps_its_age_over_a_restart),
-        BENCH(test_seen_row_ages_by_the_wall_clock_across_a_power_off),
-        BENCH(test_seen_row_age_restarts_if_the_old_boot_had_no_clock),
-        BENCH(test_seen_row_age_restarts_if_the_new_boot_has_no_clock),
-        BENCH(test_seen_row_gets_the_time_when_the_clock_is_set),
-        BENCH(test_seen_row_put_before_the_clock_was_set_ages_too),
-        BENCH(test_seen_rows_that_leave_at_once_cost_no_write),
-        BENCH(test_seen_rows_without_a_ttl_cost_no_write),
-        BENCH(test_seen_rows_cost_a_mark_each_few_seconds),
-        BENCH(test_seen_held_row_is_dropped_too),
-        BENCH(test_seen_row_that_died_at_once_ages),
-        BENCH(test_seen_dead_row_that_is_young_is_sent_again),
-        BENCH(test_seen_dead_row_keeps_its_age_over_a_restart),
-        BENCH(test_seen_dead_row_costs_one_mark),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

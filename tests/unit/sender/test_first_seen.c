@@ -7,6 +7,8 @@
 
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(set_up, NULL, name)
+
 enum { SECOND = 1000, HOUR = 3600 * SECOND };
 static const int64_t day_of_2026 = INT64_C(1767225600000);
 
@@ -42,10 +44,8 @@ static int set_up(void **state)
     return 0;
 }
 
-static void test_first_seen_row_ages_from_the_first_mark_that_covers_it(
-    void **state)
+CASE(test_first_seen_row_ages_from_the_first_mark_that_covers_it)
 {
-    (void)state;
     see(10, 1000);
     see(20, 5000);
     assert_int_equal(age(1, 9000), 8000);
@@ -54,12 +54,11 @@ static void test_first_seen_row_ages_from_the_first_mark_that_covers_it(
     assert_int_equal(age(21, 9000), 0);
 }
 
-static void test_first_seen_newest_considers_only_this_boot(void **state)
+CASE(test_first_seen_newest_considers_only_this_boot)
 {
     struct moment here = at(1, 0, 0);
     struct moment elsewhere = at(2, 0, 0);
 
-    (void)state;
     assert_int_equal(postbag__first_seen_newest(&s, &here), 0);
     see(10, 1000);
     see(20, 2000);
@@ -74,9 +73,8 @@ static int forget(int64_t settled, int64_t first_held, int64_t last_held)
     return postbag__first_seen_forget(&s, &who);
 }
 
-static void test_first_seen_marks_of_settled_rows_are_removed(void **state)
+CASE(test_first_seen_marks_of_settled_rows_are_removed)
 {
-    (void)state;
     see(10, 1000);
     see(20, 2000);
     see(30, 3000);
@@ -87,9 +85,8 @@ static void test_first_seen_marks_of_settled_rows_are_removed(void **state)
     assert_int_equal(s.count, 0);
 }
 
-static void test_first_seen_marks_of_held_rows_are_kept(void **state)
+CASE(test_first_seen_marks_of_held_rows_are_kept)
 {
-    (void)state;
     see(10, 1000);
     see(20, 2000);
     see(30, 3000);
@@ -101,11 +98,10 @@ static void test_first_seen_marks_of_held_rows_are_kept(void **state)
 }
 
 /* The age of the mark from the other boot may be unknown. */
-static void test_first_seen_marks_of_both_boots_are_kept(void **state)
+CASE(test_first_seen_marks_of_both_boots_are_kept)
 {
     struct moment elsewhere = at(2, 500, 0);
 
-    (void)state;
     postbag__first_seen_add(&s, 10, &elsewhere);
     see(20, 2000);
     assert_false(forget(20, 10, 10));
@@ -116,12 +112,11 @@ static void test_first_seen_marks_of_both_boots_are_kept(void **state)
  * One row is seen every 5 s for five days.  No age is overestimated, and none
  * is underestimated by more than about a third.
  */
-static void test_first_seen_marks_thin_out_with_age(void **state)
+CASE(test_first_seen_marks_thin_out_with_age)
 {
     int64_t rows = 0;
     int64_t now = 0;
 
-    (void)state;
     while (now < INT64_C(5) * 24 * HOUR) {
         now += 5 * SECOND;
         see(++rows, now);
@@ -136,7 +131,7 @@ static void test_first_seen_marks_thin_out_with_age(void **state)
     }
 }
 
-static void test_first_seen_age_across_boots_needs_both_clocks_set(void **state)
+CASE(test_first_seen_age_across_boots_needs_both_clocks_set)
 {
     static const struct {
         int64_t then, now, age;
@@ -157,13 +152,12 @@ static void test_first_seen_age_across_boots_needs_both_clocks_set(void **state)
     }
 }
 
-static void test_first_seen_uses_the_older_mark_of_two_boots(void **state)
+CASE(test_first_seen_uses_the_older_mark_of_two_boots)
 {
     struct moment then = at(1, 50000, day_of_2026);
     struct moment again = at(2, 1000, day_of_2026 + 60000);
     struct moment now = at(2, 3000, day_of_2026 + 62000);
 
-    (void)state;
     postbag__first_seen_add(&s, 10, &then);
     postbag__first_seen_add(&s, 20, &again);
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 62000);
@@ -172,15 +166,13 @@ static void test_first_seen_uses_the_older_mark_of_two_boots(void **state)
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 2000);
 }
 
-static void test_first_seen_marks_are_corrected_when_the_clock_is_set(
-    void **state)
+CASE(test_first_seen_marks_are_corrected_when_the_clock_is_set)
 {
     struct moment then = at(1, 50000, 5);
     struct moment unset = at(1, 51000, 1005);
     struct moment set = at(1, 60000, day_of_2026);
     struct moment later = at(2, 1, day_of_2026 + 1000);
 
-    (void)state;
     postbag__first_seen_add(&s, 10, &then);
     assert_int_equal(postbag__first_seen_fix_clock(&s, &unset), 0);
     assert_int_equal(postbag__first_seen_fix_clock(&s, &set), 1);
@@ -190,11 +182,10 @@ static void test_first_seen_marks_are_corrected_when_the_clock_is_set(
 }
 
 /* Marks that cannot give an age are evicted first. */
-static void test_first_seen_unusable_marks_are_evicted_first(void **state)
+CASE(test_first_seen_unusable_marks_are_evicted_first)
 {
     struct moment then = at(2, 50000, 5);
 
-    (void)state;
     see(1, 1000);
     postbag__first_seen_add(&s, 2, &then);
     for (int i = 0; i < FIRST_SEEN_MARKS; i++)
@@ -205,28 +196,5 @@ static void test_first_seen_unusable_marks_are_evicted_first(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(
-            test_first_seen_row_ages_from_the_first_mark_that_covers_it,
-            set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_newest_considers_only_this_boot, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_marks_of_settled_rows_are_removed, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_marks_of_held_rows_are_kept, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_marks_of_both_boots_are_kept, set_up),
-        cmocka_unit_test_setup(test_first_seen_marks_thin_out_with_age, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_age_across_boots_needs_both_clocks_set, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_uses_the_older_mark_of_two_boots, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_marks_are_corrected_when_the_clock_is_set, set_up),
-        cmocka_unit_test_setup(
-            test_first_seen_unusable_marks_are_evicted_first, set_up),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

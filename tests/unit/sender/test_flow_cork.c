@@ -5,6 +5,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /*
  * Sends a backlog for 20 round trips.  Returns how many left the transport
  * corked.
@@ -24,20 +26,16 @@ static int corked_trips(struct bench *b, int64_t trip_us)
     return count;
 }
 
-static void test_cork_is_used_only_with_short_round_trips(void **state)
+CASE(test_cork_is_used_only_with_short_round_trips)
 {
-    struct bench *b = *state;
-
     (void)bench_up(b);
     assert_int_equal(corked_trips(b, 20000), 0);
     assert_in_range(corked_trips(b, 4000), 16, 20);
 }
 
 /* This also holds during a stop, when nothing more is sent. */
-static void test_cork_is_released_a_millisecond_after_the_last_puback(
-    void **state)
+CASE(test_cork_is_released_a_millisecond_after_the_last_puback)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     for (int is_stop = 0; is_stop <= 1; is_stop++) {
@@ -52,9 +50,8 @@ static void test_cork_is_released_a_millisecond_after_the_last_puback(
     }
 }
 
-static void test_cork_is_released_if_the_lease_cannot_be_renewed(void **state)
+CASE(test_cork_is_released_if_the_lease_cannot_be_renewed)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct relay standby;
 
@@ -80,9 +77,8 @@ static void put_urgent(struct bench *b, int count)
         count);
 }
 
-static void test_cork_is_released_while_an_alarm_overtakes_bulk(void **state)
+CASE(test_cork_is_released_while_an_alarm_overtakes_bulk)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     assert_true(corked_trips(b, 4000) > 0);
@@ -96,19 +92,16 @@ static void test_cork_is_released_while_an_alarm_overtakes_bulk(void **state)
     assert_true(r->out->is_corked);
 }
 
-static void test_cork_stays_in_a_drain_of_urgent_rows(void **state)
+CASE(test_cork_stays_in_a_drain_of_urgent_rows)
 {
-    struct bench *b = *state;
-
     (void)bench_up(b);
     put_urgent(b, 1500);
     assert_in_range(corked_trips(b, 4000), 15, 20);
 }
 
-static void test_cork_is_not_asked_of_an_older_transport(void **state)
+CASE(test_cork_is_not_asked_of_an_older_transport)
 {
     static struct postbag_transport_ops older;
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     older = *r->out->base.ops;
@@ -119,14 +112,5 @@ static void test_cork_is_not_asked_of_an_older_transport(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_cork_is_used_only_with_short_round_trips),
-        BENCH(test_cork_is_released_a_millisecond_after_the_last_puback),
-        BENCH(test_cork_is_released_if_the_lease_cannot_be_renewed),
-        BENCH(test_cork_is_released_while_an_alarm_overtakes_bulk),
-        BENCH(test_cork_stays_in_a_drain_of_urgent_rows),
-        BENCH(test_cork_is_not_asked_of_an_older_transport),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

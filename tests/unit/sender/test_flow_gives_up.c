@@ -5,9 +5,10 @@
 #include "relay.h"
 #include "unit.h"
 
-static void test_leave_aborts_the_link_after_the_ack_timeout(void **state)
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
+CASE(test_leave_aborts_the_link_after_the_ack_timeout)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -23,9 +24,8 @@ static void test_leave_aborts_the_link_after_the_ack_timeout(void **state)
 }
 
 /* 64 KiB at 9600 bit/s take a minute. */
-static void test_leave_large_message_on_a_slow_link_is_waited_for(void **state)
+CASE(test_leave_large_message_on_a_slow_link_is_waited_for)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->is_transferring = 1;
@@ -39,9 +39,8 @@ static void test_leave_large_message_on_a_slow_link_is_waited_for(void **state)
     assert_has(r->log, "no PUBACK in time");
 }
 
-static void test_leave_idle_link_is_never_stuck(void **state)
+CASE(test_leave_idle_link_is_never_stuck)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_idle_ms(r, 3600 * 1000);
@@ -62,9 +61,8 @@ static void run_seconds(struct relay *r, int count)
 }
 
 /* The relay keeps the connection if sends fail for less than 30 seconds. */
-static void test_leave_aborts_a_link_that_rejects_every_send(void **state)
+CASE(test_leave_aborts_a_link_that_rejects_every_send)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int wait_s = 30;
 
@@ -86,12 +84,5 @@ static void test_leave_aborts_a_link_that_rejects_every_send(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_leave_aborts_the_link_after_the_ack_timeout),
-        BENCH(test_leave_large_message_on_a_slow_link_is_waited_for),
-        BENCH(test_leave_idle_link_is_never_stuck),
-        BENCH(test_leave_aborts_a_link_that_rejects_every_send),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,9 +9,8 @@
 
 static const struct held_limit all = {.max_rows = 80, .max_bytes = 8000};
 
-static void test_held_limit_bulk_leaves_an_eighth_to_urgent_rows(void **state)
+PLAIN_CASE(test_held_limit_bulk_leaves_an_eighth_to_urgent_rows)
 {
-    (void)state;
     assert_true(postbag__held_limit_allows(&all, 69, 6999, 1));
     assert_false(postbag__held_limit_allows(&all, 70, 0, 1));
     assert_false(postbag__held_limit_allows(&all, 0, 7000, 1));
@@ -20,11 +19,10 @@ static void test_held_limit_bulk_leaves_an_eighth_to_urgent_rows(void **state)
     assert_false(postbag__held_limit_allows(&all, 0, 8000, 0));
 }
 
-static void test_held_limit_of_one_allows_one_row(void **state)
+PLAIN_CASE(test_held_limit_of_one_allows_one_row)
 {
     const struct held_limit one = {.max_rows = 1, .max_bytes = 1};
 
-    (void)state;
     for (int is_bulk = 0; is_bulk < 2; is_bulk++) {
         assert_true(postbag__held_limit_allows(&one, 0, 0, is_bulk));
         assert_false(postbag__held_limit_allows(&one, 1, 0, is_bulk));
@@ -32,8 +30,7 @@ static void test_held_limit_of_one_allows_one_row(void **state)
 }
 
 /* Hysteresis keeps the log from filling when usage hovers around the limit. */
-static void test_held_limit_is_reported_once_until_an_eighth_is_free(
-    void **state)
+PLAIN_CASE(test_held_limit_is_reported_once_until_an_eighth_is_free)
 {
     static const struct {
         int64_t rows, bytes;
@@ -52,7 +49,6 @@ static void test_held_limit_is_reported_once_until_an_eighth_is_free(
     };
     struct held_limit b = all;
 
-    (void)state;
     for (size_t i = 0; i < COUNT(steps); i++) {
         assert_int_equal(
             postbag__held_limit_watch(&b, steps[i].rows, steps[i].bytes),
@@ -61,25 +57,16 @@ static void test_held_limit_is_reported_once_until_an_eighth_is_free(
     }
 }
 
-static void test_held_limit_largest_options_do_not_overflow(void **state)
+PLAIN_CASE(test_held_limit_largest_options_do_not_overflow)
 {
     const struct held_limit most = {
         .max_rows = UINT32_MAX, .max_bytes = UINT32_MAX};
 
-    (void)state;
     assert_true(postbag__held_limit_allows(&most, 1000000, 4000000000 - 1, 0));
     assert_false(postbag__held_limit_allows(&most, 0, INT64_MAX / 8, 0));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_held_limit_bulk_leaves_an_eighth_to_urgent_rows),
-        cmocka_unit_test(test_held_limit_of_one_allows_one_row),
-        cmocka_unit_test(
-            test_held_limit_is_reported_once_until_an_eighth_is_free),
-        cmocka_unit_test(test_held_limit_largest_options_do_not_overflow),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

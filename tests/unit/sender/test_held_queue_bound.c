@@ -11,6 +11,8 @@
 #include "sender/sender.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
 static int64_t live(struct bench *b)
@@ -54,9 +56,8 @@ static struct relay *revoked(struct bench *b)
     return bench_up(b);
 }
 
-static void test_bound_keeps_further_rows_in_the_log(void **state)
+CASE(test_bound_keeps_further_rows_in_the_log)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     relay_put(r, "t", 100);
@@ -79,9 +80,8 @@ static void test_bound_keeps_further_rows_in_the_log(void **state)
     assert_int_equal(told(r, "new ones wait until there are fewer"), 1);
 }
 
-static void test_bound_leaves_room_for_urgent_messages(void **state)
+CASE(test_bound_leaves_room_for_urgent_messages)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     relay_put(r, "t", 100);
@@ -97,9 +97,8 @@ static void test_bound_leaves_room_for_urgent_messages(void **state)
     assert_int_equal(fake_count(r->out, "alarm2"), 0);
 }
 
-static void test_bound_in_bytes_is_exceeded_by_one_row_at_most(void **state)
+CASE(test_bound_in_bytes_is_exceeded_by_one_row_at_most)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.held_max_bytes = 1000;
@@ -115,9 +114,8 @@ static void test_bound_in_bytes_is_exceeded_by_one_row_at_most(void **state)
 }
 
 /* Messages in flight count, because they may be refused too. */
-static void test_bound_counts_what_is_in_flight(void **state)
+CASE(test_bound_counts_what_is_in_flight)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     r->out->auto_settle = 0;
@@ -133,9 +131,8 @@ static void test_bound_counts_what_is_in_flight(void **state)
  * Nobody fixes a revoked ACL.  All messages become dead in turn, and later ones
  * are still sent.
  */
-static void test_bound_revoked_acl_for_days_needs_no_operator(void **state)
+CASE(test_bound_revoked_acl_for_days_needs_no_operator)
 {
-    struct bench *b = *state;
     struct relay *r;
     int64_t most = 0;
 
@@ -178,9 +175,8 @@ static struct relay *key_a_refused(struct bench *b)
     return &b->r;
 }
 
-static void test_bound_of_a_key_stops_that_key_only(void **state)
+CASE(test_bound_of_a_key_stops_that_key_only)
 {
-    struct bench *b = *state;
     struct relay *r = key_a_refused(b);
 
     put_keyed(r, "b", 20);
@@ -206,9 +202,8 @@ static uint32_t bucket_of(const char *key)
 }
 
 /* Another key in the same bucket is still sent, one message at a time. */
-static void test_bound_of_a_key_stops_no_other_of_its_bucket(void **state)
+CASE(test_bound_of_a_key_stops_no_other_of_its_bucket)
 {
-    struct bench *b = *state;
     struct relay *r;
     char key[16];
     int n = 0;
@@ -236,9 +231,8 @@ static void test_bound_of_a_key_stops_no_other_of_its_bucket(void **state)
  * The held rows are all newer than the oldest row, and exceed a lowered limit.
  * They wait for the cursor, which waits for the oldest row, so it must be sent.
  */
-static void test_bound_never_keeps_the_oldest_row_back_for_ever(void **state)
+CASE(test_bound_never_keeps_the_oldest_row_back_for_ever)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 30);
@@ -259,10 +253,9 @@ static void test_bound_never_keeps_the_oldest_row_back_for_ever(void **state)
 /*
  * Only the oldest row is exempt.  While it is throttled, no other row is sent.
  */
-static void test_bound_exempts_only_the_oldest_row(void **state)
+CASE(test_bound_exempts_only_the_oldest_row)
 {
     enum { QUOTA = 0x97 };
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 30);
@@ -290,9 +283,8 @@ static void test_bound_exempts_only_the_oldest_row(void **state)
  * Only suspects are held, and the limit blocks every other message that could
  * show that the connection works.
  */
-static void test_bound_full_of_suspects_does_not_deadlock(void **state)
+CASE(test_bound_full_of_suspects_does_not_deadlock)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     relay_put(r, "s", 14);
@@ -309,9 +301,8 @@ static void test_bound_full_of_suspects_does_not_deadlock(void **state)
 /*
  * The limit blocks all waiting messages, so a suspect need not wait for them.
  */
-static void test_bound_full_of_suspects_tries_one_on_a_young_link(void **state)
+CASE(test_bound_full_of_suspects_tries_one_on_a_young_link)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     relay_put(r, "s", 14);
@@ -327,9 +318,8 @@ static void test_bound_full_of_suspects_tries_one_on_a_young_link(void **state)
     assert_true(live(b) < 14);
 }
 
-static void test_bound_ends_when_an_operator_discards(void **state)
+CASE(test_bound_ends_when_an_operator_discards)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     relay_put(r, "t", 100);
@@ -344,10 +334,9 @@ static void test_bound_ends_when_an_operator_discards(void **state)
 /*
  * The limit applies to rows that are dead at once and after their last attempt.
  */
-static void test_bound_of_the_dead_drops_the_oldest(void **state)
+CASE(test_bound_of_the_dead_drops_the_oldest)
 {
     static const int reasons[] = {REFUSED, TOO_LARGE};
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.dead_max_rows = 10;
@@ -386,9 +375,8 @@ static int64_t overflowed(struct bench *b)
 }
 
 /* A dead row may be dropped only after the saved cursor has passed it. */
-static void test_bound_of_the_dead_is_enforced_without_new_deaths(void **state)
+CASE(test_bound_of_the_dead_is_enforced_without_new_deaths)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.dead_max_rows = 10;
@@ -404,9 +392,8 @@ static void test_bound_of_the_dead_is_enforced_without_new_deaths(void **state)
 }
 
 /* The cursor passed these rows when they were held, and is not saved again. */
-static void test_bound_of_the_dead_holds_for_used_up_attempts(void **state)
+CASE(test_bound_of_the_dead_holds_for_used_up_attempts)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.dead_max_rows = 10;
@@ -421,9 +408,8 @@ static void test_bound_of_the_dead_holds_for_used_up_attempts(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_bound_of_the_dead_may_be_lowered(void **state)
+CASE(test_bound_of_the_dead_may_be_lowered)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->auto_settle = 1;
@@ -441,9 +427,8 @@ static void test_bound_of_the_dead_may_be_lowered(void **state)
     assert_int_equal(overflowed(b), 590);
 }
 
-static void test_bound_holds_after_a_restart(void **state)
+CASE(test_bound_holds_after_a_restart)
 {
-    struct bench *b = *state;
     struct relay *r = revoked(b);
 
     relay_put(r, "t", 100);
@@ -459,25 +444,5 @@ static void test_bound_holds_after_a_restart(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_bound_keeps_further_rows_in_the_log),
-        BENCH(test_bound_leaves_room_for_urgent_messages),
-        BENCH(test_bound_in_bytes_is_exceeded_by_one_row_at_most),
-        BENCH(test_bound_counts_what_is_in_flight),
-        BENCH(test_bound_revoked_acl_for_days_needs_no_operator),
-        BENCH(test_bound_of_a_key_stops_that_key_only),
-        BENCH(test_bound_of_a_key_stops_no_other_of_its_bucket),
-        BENCH(test_bound_never_keeps_the_oldest_row_back_for_ever),
-        BENCH(test_bound_exempts_only_the_oldest_row),
-        BENCH(test_bound_full_of_suspects_does_not_deadlock),
-        BENCH(test_bound_full_of_suspects_tries_one_on_a_young_link),
-        BENCH(test_bound_ends_when_an_operator_discards),
-        BENCH(test_bound_of_the_dead_is_enforced_without_new_deaths),
-        BENCH(test_bound_of_the_dead_holds_for_used_up_attempts),
-        BENCH(test_bound_of_the_dead_may_be_lowered),
-        BENCH(test_bound_holds_after_a_restart),
-        BENCH(test_bound_of_the_dead_drops_the_oldest),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

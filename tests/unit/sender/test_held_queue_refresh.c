@@ -9,6 +9,8 @@
 #include "failing_sql.h"
 #include "relay.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80, HOUR_MS = 3600 * 1000 };
 
 static const char *held(struct bench *b)
@@ -57,9 +59,8 @@ static struct relay *holding(struct bench *b, uint32_t retry_ms)
     return r;
 }
 
-static void test_look_fails_after_a_hold_and_the_row_is_held_once(void **state)
+CASE(test_look_fails_after_a_hold_and_the_row_is_held_once)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, 1000);
 
     relay_idle_ms(r, 500);
@@ -69,10 +70,8 @@ static void test_look_fails_after_a_hold_and_the_row_is_held_once(void **state)
     assert_int_equal(r->out->count, 2);
 }
 
-static void test_look_fails_after_a_refusal_and_one_attempt_is_counted(
-    void **state)
+CASE(test_look_fails_after_a_refusal_and_one_attempt_is_counted)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, 1000);
 
     relay_idle_ms(r, 10000);
@@ -85,10 +84,8 @@ static void test_look_fails_after_a_refusal_and_one_attempt_is_counted(
     assert_int_equal(r->out->count, 3);
 }
 
-static void test_look_fails_after_a_delivery_and_the_row_counts_once(
-    void **state)
+CASE(test_look_fails_after_a_delivery_and_the_row_counts_once)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, 1000);
 
     relay_idle_ms(r, 10000);
@@ -101,10 +98,8 @@ static void test_look_fails_after_a_delivery_and_the_row_counts_once(
     assert_string_equal(cursor(b), "1|1|0");
 }
 
-static void test_look_fails_after_dead_lettering_and_the_row_stays_dead(
-    void **state)
+CASE(test_look_fails_after_dead_lettering_and_the_row_stays_dead)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 2;
@@ -119,10 +114,8 @@ static void test_look_fails_after_dead_lettering_and_the_row_stays_dead(
     assert_string_equal(cursor(b), "1|0|0");
 }
 
-static void test_look_fails_after_a_requeue_and_the_row_is_sent_once(
-    void **state)
+CASE(test_look_fails_after_a_requeue_and_the_row_is_sent_once)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.dead_requeue_s = 3600;
@@ -145,10 +138,8 @@ static void test_look_fails_after_a_requeue_and_the_row_is_sent_once(
     assert_string_equal(cursor(b), "1|1|0");
 }
 
-static void test_look_fails_after_an_expiry_and_the_row_is_dropped_once(
-    void **state)
+CASE(test_look_fails_after_an_expiry_and_the_row_is_dropped_once)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.retry_base_ms = b->r.options.retry_cap_ms = 300000;
@@ -180,9 +171,8 @@ static int64_t slow_clock_us(void *sim)
  * The clock advances at each reading, so a step reads the held rows later than
  * its own start time.
  */
-static void test_steady_puts_on_a_slow_device_delay_no_retry(void **state)
+CASE(test_steady_puts_on_a_slow_device_delay_no_retry)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, 1000);
 
     r->out->auto_settle = 1;
@@ -196,9 +186,8 @@ static void test_steady_puts_on_a_slow_device_delay_no_retry(void **state)
 }
 
 /* A deadline far in the past would look like a stalled engine to a watchdog. */
-static void test_retry_that_is_due_asks_for_a_step_now(void **state)
+CASE(test_retry_that_is_due_asks_for_a_step_now)
 {
-    struct bench *b = *state;
     struct relay *r = holding(b, 5000);
 
     relay_idle_ms(r, 3000);
@@ -210,16 +199,5 @@ static void test_retry_that_is_due_asks_for_a_step_now(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_look_fails_after_a_hold_and_the_row_is_held_once),
-        BENCH(test_look_fails_after_a_refusal_and_one_attempt_is_counted),
-        BENCH(test_look_fails_after_a_delivery_and_the_row_counts_once),
-        BENCH(test_look_fails_after_dead_lettering_and_the_row_stays_dead),
-        BENCH(test_look_fails_after_a_requeue_and_the_row_is_sent_once),
-        BENCH(test_look_fails_after_an_expiry_and_the_row_is_dropped_once),
-        BENCH(test_steady_puts_on_a_slow_device_delay_no_retry),
-        BENCH(test_retry_that_is_due_asks_for_a_step_now),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "sender/sender.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { DENIED = 0x87, TOO_LARGE = 0x95, DAY_S = 86400, HOUR_MS = 3600 * 1000 };
 
 static const char *held(struct bench *b)
@@ -33,9 +35,8 @@ static struct relay *all_dead(struct bench *b, int reason)
     return r;
 }
 
-static void test_revive_resends_in_order_with_the_same_ids(void **state)
+CASE(test_revive_resends_in_order_with_the_same_ids)
 {
-    struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
     size_t before = r->out->count;
 
@@ -51,9 +52,8 @@ static void test_revive_resends_in_order_with_the_same_ids(void **state)
     assert_has(r->log, "are requeued (dead_requeue_s)");
 }
 
-static void test_revive_sends_one_row_of_a_key_at_a_time(void **state)
+CASE(test_revive_sends_one_row_of_a_key_at_a_time)
 {
-    struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
 
     r->out->auto_settle = 0;
@@ -70,9 +70,9 @@ static void test_revive_sends_one_row_of_a_key_at_a_time(void **state)
     assert_string_equal(held(b), "");
 }
 
-static void test_revive_is_once_for_each_row(void **state)
+LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_revive_is_once_for_each_row)
 {
-    struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
 
     relay_idle_ms(r, 40 * 24 * INT64_C(1) * HOUR_MS);
@@ -80,9 +80,8 @@ static void test_revive_is_once_for_each_row(void **state)
     assert_int_equal(r->out->count, 2 * 2 * 3);
 }
 
-static void test_revive_skips_permanently_refused_rows(void **state)
+CASE(test_revive_skips_permanently_refused_rows)
 {
-    struct bench *b = *state;
     struct relay *r = all_dead(b, TOO_LARGE);
     size_t before = r->out->count;
 
@@ -90,9 +89,8 @@ static void test_revive_skips_permanently_refused_rows(void **state)
     assert_int_equal(r->out->count, before);
 }
 
-static void test_revive_is_off_unless_wanted(void **state)
+CASE(test_revive_is_off_unless_wanted)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 1;
@@ -108,9 +106,8 @@ static void test_revive_is_off_unless_wanted(void **state)
 }
 
 /* A message that is dead after its first refusal is requeued too. */
-static void test_revive_also_applies_with_max_attempts_of_one(void **state)
+CASE(test_revive_also_applies_with_max_attempts_of_one)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.dead_requeue_s = 3600;
@@ -126,9 +123,8 @@ static void test_revive_also_applies_with_max_attempts_of_one(void **state)
     assert_string_equal(held(b), "");
 }
 
-static void test_revive_delay_restarts_after_a_reboot(void **state)
+CASE(test_revive_delay_restarts_after_a_reboot)
 {
-    struct bench *b = *state;
     struct relay *r = all_dead(b, DENIED);
 
     relay_idle_ms(r, 23 * HOUR_MS);
@@ -144,10 +140,8 @@ static void test_revive_delay_restarts_after_a_reboot(void **state)
     assert_int_equal(r->out->count, 3);
 }
 
-static void test_revive_delay_restarts_after_a_monotonic_clock_reset(
-    void **state)
+CASE(test_revive_delay_restarts_after_a_monotonic_clock_reset)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.mono_us = INT64_C(1000000) * 10 * DAY_S;
@@ -165,9 +159,8 @@ static void test_revive_delay_restarts_after_a_monotonic_clock_reset(
 }
 
 /* Rows are requeued up to the held limit, and the rest when there is space. */
-static void test_revive_keeps_to_the_bound(void **state)
+CASE(test_revive_keeps_to_the_bound)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.held_max_rows = 16;
@@ -196,20 +189,5 @@ static void test_revive_keeps_to_the_bound(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_revive_resends_in_order_with_the_same_ids),
-        BENCH(test_revive_sends_one_row_of_a_key_at_a_time),
-        BENCH(test_revive_skips_permanently_refused_rows),
-        BENCH(test_revive_is_off_unless_wanted),
-        BENCH(test_revive_also_applies_with_max_attempts_of_one),
-        BENCH(test_revive_delay_restarts_after_a_reboot),
-        BENCH(test_revive_delay_restarts_after_a_monotonic_clock_reset),
-        BENCH(test_revive_keeps_to_the_bound),
-    };
-    const struct CMUnitTest long_tests[] = {
-        BENCH(test_revive_is_once_for_each_row),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL) +
-           RUN_LONG_TESTS(long_tests);
+    return run_cases();
 }

@@ -21,24 +21,21 @@ static void send(
     }
 }
 
-static void test_lane_scheduler_highest_lane_goes_first(void **state)
+PLAIN_CASE(test_lane_scheduler_highest_lane_goes_first)
 {
     struct lane_scheduler c = {.share = 8};
 
-    (void)state;
     assert_int_equal(postbag__lane_scheduler_pick(&c, ALL), 3);
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK | LOW | MIDDLE), 2);
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK | LOW), 1);
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK), 0);
 }
 
-static void test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane(
-    void **state)
+PLAIN_CASE(test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
 
-    (void)state;
     send(&c, BULK | MIDDLE, 7, out);
     assert_int_equal(out[0], 0);
     send(&c, BULK | MIDDLE, 800, out);
@@ -47,12 +44,11 @@ static void test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane(
 }
 
 /* Bulk gets an eighth, lane 1 an eighth of the rest, and likewise lane 2. */
-static void test_lane_scheduler_every_waiting_lane_gets_its_share(void **state)
+PLAIN_CASE(test_lane_scheduler_every_waiting_lane_gets_its_share)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
 
-    (void)state;
     send(&c, ALL, 8 * 512, out);
     assert_int_equal(out[0], 512);
     assert_int_equal(out[1], 448);
@@ -60,12 +56,11 @@ static void test_lane_scheduler_every_waiting_lane_gets_its_share(void **state)
     assert_int_equal(out[3], 2744);
 }
 
-static void test_lane_scheduler_share_of_two_starves_no_lane(void **state)
+PLAIN_CASE(test_lane_scheduler_share_of_two_starves_no_lane)
 {
     struct lane_scheduler c = {.share = 2};
     int out[4];
 
-    (void)state;
     send(&c, ALL, 800, out);
     assert_int_equal(out[0], 400);
     assert_int_equal(out[1], 200);
@@ -73,23 +68,21 @@ static void test_lane_scheduler_share_of_two_starves_no_lane(void **state)
     assert_int_equal(out[3], 100);
 }
 
-static void test_lane_scheduler_idle_lane_earns_no_turns(void **state)
+PLAIN_CASE(test_lane_scheduler_idle_lane_earns_no_turns)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
 
-    (void)state;
     send(&c, HIGH, 1000, out);
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK | HIGH), 3);
 }
 
 /* A lane that missed many turns gets only one send to make up for them. */
-static void test_lane_scheduler_turn_that_was_missed_counts_once(void **state)
+PLAIN_CASE(test_lane_scheduler_turn_that_was_missed_counts_once)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
 
-    (void)state;
     for (int i = 0; i < 1000; i++)
         postbag__lane_scheduler_note_sent(&c, 3, BULK | HIGH);
     send(&c, BULK | HIGH, 8, out);
@@ -97,17 +90,7 @@ static void test_lane_scheduler_turn_that_was_missed_counts_once(void **state)
     assert_int_equal(out[3], 7);
 }
 
-static const struct CMUnitTest tests[] = {
-    cmocka_unit_test(test_lane_scheduler_highest_lane_goes_first),
-    cmocka_unit_test(
-        test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane),
-    cmocka_unit_test(test_lane_scheduler_every_waiting_lane_gets_its_share),
-    cmocka_unit_test(test_lane_scheduler_share_of_two_starves_no_lane),
-    cmocka_unit_test(test_lane_scheduler_idle_lane_earns_no_turns),
-    cmocka_unit_test(test_lane_scheduler_turn_that_was_missed_counts_once),
-};
-
 int main(void)
 {
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 struct witness {
     struct sqlite3 *db;
     int looked;
@@ -22,9 +24,8 @@ static void expect_no_transaction(void *ctx, const struct fake_sent *s)
     w->looked++;
 }
 
-static void test_send_has_no_transaction_open(void **state)
+CASE(test_send_has_no_transaction_open)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct witness w = {.db = r->e.db.handle};
 
@@ -49,9 +50,8 @@ static void test_send_has_no_transaction_open(void **state)
  * A bug in the relay must not hold a lock for a round trip.  The step fails,
  * and the row is sent later.
  */
-static void test_send_inside_a_transaction_is_refused(void **state)
+CASE(test_send_inside_a_transaction_is_refused)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 1);
@@ -68,9 +68,8 @@ static void test_send_inside_a_transaction_is_refused(void **state)
     assert_string_equal(fake_topics(r->out, 0), "t1 u1");
 }
 
-static void test_send_window_never_grows_over_receive_maximum(void **state)
+CASE(test_send_window_never_grows_over_receive_maximum)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 4;
@@ -88,9 +87,8 @@ static void test_send_window_never_grows_over_receive_maximum(void **state)
 }
 
 /* An alarm still fits when bulk has used all the bytes that it may. */
-static void test_send_bulk_leaves_an_eighth_of_the_bytes(void **state)
+CASE(test_send_bulk_leaves_an_eighth_of_the_bytes)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.window_bytes = 8000;
@@ -109,12 +107,5 @@ static void test_send_bulk_leaves_an_eighth_of_the_bytes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_send_has_no_transaction_open),
-        BENCH(test_send_inside_a_transaction_is_refused),
-        BENCH(test_send_window_never_grows_over_receive_maximum),
-        BENCH(test_send_bulk_leaves_an_eighth_of_the_bytes),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* Starts a relay with rows t1, t2, ... in flight, and resets the sync count. */
 static struct relay *sending(struct bench *b, int rows)
 {
@@ -28,9 +30,8 @@ static void expect_synced(void *ctx, const struct fake_sent *s)
     ++*(int *)ctx;
 }
 
-static void test_sync_precedes_sending_rows_of_a_normal_writer(void **state)
+CASE(test_sync_precedes_sending_rows_of_a_normal_writer)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int looked = 0;
 
@@ -43,11 +44,10 @@ static void test_sync_precedes_sending_rows_of_a_normal_writer(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_is_skipped_for_rows_of_a_full_sync_writer(void **state)
+CASE(test_sync_is_skipped_for_rows_of_a_full_sync_writer)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .payload = ""};
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct postbag_writer *w = NULL;
 
@@ -64,9 +64,8 @@ static void test_sync_is_skipped_for_rows_of_a_full_sync_writer(void **state)
     postbag_writer_close(w);
 }
 
-static void test_sync_that_fails_sends_nothing(void **state)
+CASE(test_sync_that_fails_sends_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -81,9 +80,8 @@ static void test_sync_that_fails_sends_nothing(void **state)
 
 /* ---- changes that a power cut may undo ---- */
 
-static void test_sync_is_skipped_for_a_cursor_save(void **state)
+CASE(test_sync_is_skipped_for_a_cursor_save)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 2);
 
     (void)fake_settle_all(r->out, 0);
@@ -94,9 +92,8 @@ static void test_sync_is_skipped_for_a_cursor_save(void **state)
     assert_int_equal(wal_syncs, 0);
 }
 
-static void test_sync_is_skipped_for_a_retry_time(void **state)
+CASE(test_sync_is_skipped_for_a_retry_time)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
 
     fake_settle(r->out, 0, 0x87);
@@ -108,10 +105,8 @@ static void test_sync_is_skipped_for_a_retry_time(void **state)
 
 /* ---- changes that must survive a power cut ---- */
 
-static void test_sync_follows_the_lease(void **state)
+CASE(test_sync_follows_the_lease)
 {
-    struct bench *b = *state;
-
     relay_open(&b->r);
     relay_put(&b->r, "t", 1); /* so that the WAL exists */
     b->r.out->connect_err = POSTBAG_ELINK;
@@ -124,9 +119,8 @@ static void test_sync_follows_the_lease(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_follows_immediate_dead_lettering(void **state)
+CASE(test_sync_follows_immediate_dead_lettering)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
 
     fake_settle(r->out, 0, 0x95);
@@ -151,9 +145,8 @@ static struct relay *sending_again(struct bench *b)
     return r;
 }
 
-static void test_sync_follows_setting_a_suspect_aside(void **state)
+CASE(test_sync_follows_setting_a_suspect_aside)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
 
     for (int i = 0; i < 3; i++) {
@@ -168,9 +161,8 @@ static void test_sync_follows_setting_a_suspect_aside(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_follows_the_delivery_of_a_held_row(void **state)
+CASE(test_sync_follows_the_delivery_of_a_held_row)
 {
-    struct bench *b = *state;
     struct relay *r = sending_again(b);
 
     fake_settle(r->out, 1, 0);
@@ -180,9 +172,8 @@ static void test_sync_follows_the_delivery_of_a_held_row(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_follows_dead_lettering_a_held_row(void **state)
+CASE(test_sync_follows_dead_lettering_a_held_row)
 {
-    struct bench *b = *state;
     struct relay *r = sending_again(b);
 
     fake_settle(r->out, 1, 0x87);
@@ -192,9 +183,8 @@ static void test_sync_follows_dead_lettering_a_held_row(void **state)
     assert_int_equal(wal_syncs, 1);
 }
 
-static void test_sync_follows_a_requeue(void **state)
+CASE(test_sync_follows_a_requeue)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = b->w.t.path,
@@ -213,20 +203,6 @@ static void test_sync_follows_a_requeue(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_sync_precedes_sending_rows_of_a_normal_writer),
-        BENCH(test_sync_is_skipped_for_rows_of_a_full_sync_writer),
-        BENCH(test_sync_that_fails_sends_nothing),
-        BENCH(test_sync_is_skipped_for_a_cursor_save),
-        BENCH(test_sync_is_skipped_for_a_retry_time),
-        BENCH(test_sync_follows_the_lease),
-        BENCH(test_sync_follows_immediate_dead_lettering),
-        BENCH(test_sync_follows_setting_a_suspect_aside),
-        BENCH(test_sync_follows_the_delivery_of_a_held_row),
-        BENCH(test_sync_follows_dead_lettering_a_held_row),
-        BENCH(test_sync_follows_a_requeue),
-    };
-
     wal_syncs_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

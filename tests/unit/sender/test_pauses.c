@@ -3,6 +3,8 @@
 #include "bench_admin.h"
 #include "postbag/care.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void set_paused(struct bench *b, unsigned is_paused)
 {
     struct postbag_admin *a = open_admin(b);
@@ -12,9 +14,8 @@ static void set_paused(struct bench *b, unsigned is_paused)
     postbag_admin_close(a);
 }
 
-static void test_pause_settles_rows_in_flight_and_sends_no_more(void **state)
+CASE(test_pause_settles_rows_in_flight_and_sends_no_more)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "a", 2);
@@ -39,10 +40,8 @@ static void test_pause_settles_rows_in_flight_and_sends_no_more(void **state)
     assert_has(r->log, "resumed");
 }
 
-static void test_pause_holds_for_a_relay_that_starts_later(void **state)
+CASE(test_pause_holds_for_a_relay_that_starts_later)
 {
-    struct bench *b = *state;
-
     set_paused(b, 1);
     relay_put(&b->r, "a", 1);
     relay_run_ms(bench_up(b), 5000);
@@ -50,9 +49,8 @@ static void test_pause_holds_for_a_relay_that_starts_later(void **state)
     assert_has(b->r.log, "paused");
 }
 
-static void test_pause_flag_that_is_unreadable_stops_sending(void **state)
+CASE(test_pause_flag_that_is_unreadable_stops_sending)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app, "ALTER TABLE outbox_dest RENAME paused TO away");
@@ -66,11 +64,5 @@ static void test_pause_flag_that_is_unreadable_stops_sending(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_pause_settles_rows_in_flight_and_sends_no_more),
-        BENCH(test_pause_holds_for_a_relay_that_starts_later),
-        BENCH(test_pause_flag_that_is_unreadable_stops_sending),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,12 +2,13 @@
 /* Tests the hours in which the engine may send bulk messages. */
 #include "bench_admin.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 #define PUT_ALARM \
     "INSERT INTO outbox(topic, payload, priority) VALUES ('alarm', '', 1)"
 
-static void test_bulk_waits_for_its_hours_and_urgent_does_not(void **state)
+CASE(test_bulk_waits_for_its_hours_and_urgent_does_not)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     b->w.sim.wall_ms = POSTBAG_CLOCK_IS_SET_MS;
@@ -43,9 +44,8 @@ static struct relay *close_in_flight(struct bench *b)
     return r;
 }
 
-static void test_bulk_that_waits_is_not_reserved_and_costs_nothing(void **state)
+CASE(test_bulk_that_waits_is_not_reserved_and_costs_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = close_in_flight(b);
     uint32_t commits = r->e.db.commits;
 
@@ -61,9 +61,8 @@ static void test_bulk_that_waits_is_not_reserved_and_costs_nothing(void **state)
     assert_string_equal(fake_topics(r->out, 2), "a2 b1");
 }
 
-static void test_bulk_that_is_held_stays_when_urgent_is_retried(void **state)
+CASE(test_bulk_that_is_held_stays_when_urgent_is_retried)
 {
-    struct bench *b = *state;
     struct relay *r = close_in_flight(b);
 
     sql_run(b->w.t.app, PUT_ALARM);
@@ -73,9 +72,8 @@ static void test_bulk_that_is_held_stays_when_urgent_is_retried(void **state)
     assert_string_equal(fake_topics(r->out, 2), "alarm alarm");
 }
 
-static void test_bulk_that_waits_gives_way_at_the_limit(void **state)
+CASE(test_bulk_that_waits_gives_way_at_the_limit)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     r->options.bulk_hours = "never";
@@ -96,12 +94,5 @@ static void test_bulk_that_waits_gives_way_at_the_limit(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_bulk_waits_for_its_hours_and_urgent_does_not),
-        BENCH(test_bulk_that_waits_is_not_reserved_and_costs_nothing),
-        BENCH(test_bulk_that_is_held_stays_when_urgent_is_retried),
-        BENCH(test_bulk_that_waits_gives_way_at_the_limit),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "poison.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static struct relay *slowest(struct bench *b)
 {
     b->w.sim.random_byte = 0xff;
@@ -42,28 +44,27 @@ static void check_head(struct bench *b, int bad, int most_s)
     assert_true(r->out->connects <= 1u + 2 + 4 * (unsigned)bad);
 }
 
-static void test_poison_at_the_head_costs_seconds(void **state)
+CASE(test_poison_at_the_head_costs_seconds)
 {
-    check_head(*state, 1, 30);
+    check_head(b, 1, 30);
 }
 
-static void test_poison_three_at_the_head_cost_a_minute(void **state)
+CASE(test_poison_three_at_the_head_cost_a_minute)
 {
-    check_head(*state, 3, 60);
+    check_head(b, 3, 60);
 }
 
 /*
  * Until a message is accepted, this looks like a broker that ends every
  * connection.
  */
-static void test_poison_ten_at_the_head_cost_the_longest_waits(void **state)
+CASE(test_poison_ten_at_the_head_cost_the_longest_waits)
 {
-    check_head(*state, 10, 2800);
+    check_head(b, 10, 2800);
 }
 
-static void test_poison_among_good_ones_costs_seconds_each(void **state)
+CASE(test_poison_among_good_ones_costs_seconds_each)
 {
-    struct bench *b = *state;
     struct relay *r = slowest(b);
 
     for (int i = 0; i < 10; i++) {
@@ -110,10 +111,8 @@ static void refuse_until_delivered(struct bench *b, int good)
 }
 
 /* mosquitto 2.0.11 does so, with max_queued_messages 0. */
-static void test_poison_refused_with_a_hang_up_lets_the_others_flow(
-    void **state)
+CASE(test_poison_refused_with_a_hang_up_lets_the_others_flow)
 {
-    struct bench *b = *state;
     struct relay *r = tries_often(b);
 
     for (int i = 0; i < 10; i++) {
@@ -123,9 +122,8 @@ static void test_poison_refused_with_a_hang_up_lets_the_others_flow(
     refuse_until_delivered(b, 10);
 }
 
-static void test_poison_refused_with_a_hang_up_starves_no_suspect(void **state)
+CASE(test_poison_refused_with_a_hang_up_starves_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = tries_often(b);
 
     relay_put(r, "good", 1);
@@ -136,14 +134,5 @@ static void test_poison_refused_with_a_hang_up_starves_no_suspect(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_poison_at_the_head_costs_seconds),
-        BENCH(test_poison_three_at_the_head_cost_a_minute),
-        BENCH(test_poison_ten_at_the_head_cost_the_longest_waits),
-        BENCH(test_poison_among_good_ones_costs_seconds_each),
-        BENCH(test_poison_refused_with_a_hang_up_lets_the_others_flow),
-        BENCH(test_poison_refused_with_a_hang_up_starves_no_suspect),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -12,11 +12,12 @@
 #include "sound.h"
 #include "wal_syncs.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* ---- clean stops ---- */
 
-static void test_trial_clean_stop_leaves_no_crash_marks(void **state)
+CASE(test_trial_clean_stop_leaves_no_crash_marks)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 5);
@@ -40,9 +41,8 @@ static void test_trial_clean_stop_leaves_no_crash_marks(void **state)
  * Held and dropped rows stay reserved even if they were never sent.  Otherwise
  * a trigger that drops unreserved rows would drop and count them again.
  */
-static void test_trial_clean_stop_keeps_held_rows_reserved(void **state)
+CASE(test_trial_clean_stop_keeps_held_rows_reserved)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 1);
@@ -62,10 +62,8 @@ static void test_trial_clean_stop_keeps_held_rows_reserved(void **state)
     relay_init(r, &b->w);
 }
 
-static void test_trial_clean_stop_resets_the_crash_count(void **state)
+CASE(test_trial_clean_stop_resets_the_crash_count)
 {
-    struct bench *b = *state;
-
     relay_put(&b->r, "t", 3);
     die_unanswered(b, 3);
     assert_string_equal(mark(b, 0), "1|2");
@@ -76,10 +74,8 @@ static void test_trial_clean_stop_resets_the_crash_count(void **state)
     assert_string_equal(mark(b, 0), "1|1");
 }
 
-static void test_trial_standby_takes_over_at_once_after_a_clean_stop(
-    void **state)
+CASE(test_trial_standby_takes_over_at_once_after_a_clean_stop)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     struct relay other;
 
@@ -97,9 +93,8 @@ static void test_trial_standby_takes_over_at_once_after_a_clean_stop(
     relay_close(&other);
 }
 
-static void test_trial_stopped_engine_can_resume(void **state)
+CASE(test_trial_stopped_engine_can_resume)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     postbag__engine_shut(&r->e);
@@ -138,19 +133,16 @@ static unsigned count_syncs(struct bench *b, int was_orderly)
     return syncs;
 }
 
-static void test_trial_first_crash_costs_one_mark_and_no_extra_sync(
-    void **state)
+CASE(test_trial_first_crash_costs_one_mark_and_no_extra_sync)
 {
-    struct bench *b = *state;
     unsigned syncs = count_syncs(b, 1);
 
     assert_int_equal(count_syncs(b, 0), syncs);
     expect_no_trace(b, 200);
 }
 
-static void test_trial_rows_put_after_the_start_are_not_marked(void **state)
+CASE(test_trial_rows_put_after_the_start_are_not_marked)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -164,9 +156,8 @@ static void test_trial_rows_put_after_the_start_are_not_marked(void **state)
     assert_string_equal(mark(b, 0), "0|0");
 }
 
-static void test_trial_power_cuts_while_offline_are_not_counted(void **state)
+CASE(test_trial_power_cuts_while_offline_are_not_counted)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 5);
@@ -188,9 +179,8 @@ static void test_trial_power_cuts_while_offline_are_not_counted(void **state)
  * The link is lost without an answer before the power fails, so no message is
  * in flight at the crash.
  */
-static void test_trial_power_cut_after_a_disconnect_is_not_counted(void **state)
+CASE(test_trial_power_cut_after_a_disconnect_is_not_counted)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
@@ -209,10 +199,8 @@ static void test_trial_power_cut_after_a_disconnect_is_not_counted(void **state)
     }
 }
 
-static void test_trial_disconnect_undoes_the_count_after_a_busy_lock(
-    void **state)
+CASE(test_trial_disconnect_undoes_the_count_after_a_busy_lock)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
@@ -230,9 +218,8 @@ static void test_trial_disconnect_undoes_the_count_after_a_busy_lock(
 
 /* ---- one row at a time ---- */
 
-static void test_trial_three_crashes_lead_to_single_sends(void **state)
+CASE(test_trial_three_crashes_lead_to_single_sends)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
@@ -268,9 +255,8 @@ static void test_trial_three_crashes_lead_to_single_sends(void **state)
  * While the database is locked, each lane gets a turn but cannot send.  A later
  * crash counts only against the row that was finally sent.
  */
-static void test_trial_crash_does_not_count_against_an_unsent_row(void **state)
+CASE(test_trial_crash_does_not_count_against_an_unsent_row)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     for (int lane = 0; lane < 4; lane++)
@@ -294,9 +280,8 @@ static void test_trial_crash_does_not_count_against_an_unsent_row(void **state)
         "3|6");
 }
 
-static void test_trial_continues_after_another_crash(void **state)
+CASE(test_trial_continues_after_another_crash)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_put(r, "t", 5);
@@ -312,9 +297,8 @@ static void test_trial_continues_after_another_crash(void **state)
     assert_string_equal(mark(b, 0), "4|4");
 }
 
-static void test_trial_stops_after_a_window_of_answers(void **state)
+CASE(test_trial_stops_after_a_window_of_answers)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     r->window = 4;
@@ -341,10 +325,8 @@ static void test_trial_stops_after_a_window_of_answers(void **state)
     assert_true(r->out->in_flight > 1);
 }
 
-static void test_trial_urgent_row_has_a_mark_of_its_own(void **state)
+CASE(test_trial_urgent_row_has_a_mark_of_its_own)
 {
-    struct bench *b = *state;
-
     relay_put(&b->r, "t", 2);
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, priority)"
                         " VALUES ('alarm', '', 2)");
@@ -358,9 +340,8 @@ static void test_trial_urgent_row_has_a_mark_of_its_own(void **state)
     assert_string_equal(mark(b, 2), "3|3");
 }
 
-static void test_trial_answer_clears_the_mark(void **state)
+CASE(test_trial_answer_clears_the_mark)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_put(r, "t", 1);
@@ -379,25 +360,6 @@ static void test_trial_answer_clears_the_mark(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_trial_clean_stop_leaves_no_crash_marks),
-        BENCH(test_trial_clean_stop_keeps_held_rows_reserved),
-        BENCH(test_trial_clean_stop_resets_the_crash_count),
-        BENCH(test_trial_standby_takes_over_at_once_after_a_clean_stop),
-        BENCH(test_trial_stopped_engine_can_resume),
-        BENCH(test_trial_first_crash_costs_one_mark_and_no_extra_sync),
-        BENCH(test_trial_rows_put_after_the_start_are_not_marked),
-        BENCH(test_trial_power_cuts_while_offline_are_not_counted),
-        BENCH(test_trial_power_cut_after_a_disconnect_is_not_counted),
-        BENCH(test_trial_disconnect_undoes_the_count_after_a_busy_lock),
-        BENCH(test_trial_three_crashes_lead_to_single_sends),
-        BENCH(test_trial_crash_does_not_count_against_an_unsent_row),
-        BENCH(test_trial_continues_after_another_crash),
-        BENCH(test_trial_stops_after_a_window_of_answers),
-        BENCH(test_trial_urgent_row_has_a_mark_of_its_own),
-        BENCH(test_trial_answer_clears_the_mark),
-    };
-
     wal_syncs_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

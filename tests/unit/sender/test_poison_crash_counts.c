@@ -16,6 +16,8 @@
 
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct scene *sc, name)
+
 /*
  * Only processes die here, not the machine, so SQLite's syncs can be skipped.
  */
@@ -216,32 +218,27 @@ static void check_killer(struct scene *sc, int reboots)
     expect_all_delivered_but(sc, 1);
 }
 
-static void test_deaths_poison_message_is_found_and_others_are_sent(
-    void **state)
+CASE(test_deaths_poison_message_is_found_and_others_are_sent)
 {
-    check_killer(*state, 0);
+    check_killer(sc, 0);
 }
 
 /* Each crash also reboots the machine, as a watchdog or a supervisor may do. */
-static void test_deaths_poison_message_is_found_across_reboots(void **state)
+CASE(test_deaths_poison_message_is_found_across_reboots)
 {
-    check_killer(*state, 1);
+    check_killer(sc, 1);
 }
 
-static void test_deaths_are_bounded_by_max_attempts(void **state)
+CASE(test_deaths_are_bounded_by_max_attempts)
 {
-    struct scene *sc = *state;
-
     sc->max_attempts = 2;
     put(sc, "bad", "");
     assert_int_equal(die_of(sc, "bad", 0), 1 + 2 + 3 + 2);
     expect_all_delivered_but(sc, 1);
 }
 
-static void test_deaths_requeued_poison_message_is_found_again(void **state)
+CASE(test_deaths_requeued_poison_message_is_found_again)
 {
-    struct scene *sc = *state;
-
     sc->max_attempts = 1;
     put(sc, "bad", "");
     (void)die_of(sc, "bad", 0);
@@ -254,10 +251,8 @@ static void test_deaths_requeued_poison_message_is_found_again(void **state)
     expect_all_delivered_but(sc, 1);
 }
 
-static void test_deaths_two_poison_messages_are_found(void **state)
+CASE(test_deaths_two_poison_messages_are_found)
 {
-    struct scene *sc = *state;
-
     sc->max_attempts = 1;
     for (int i = 0; i < 20; i++)
         put(sc, i == 3 || i == 11 ? "bad" : "good", "");
@@ -266,10 +261,8 @@ static void test_deaths_two_poison_messages_are_found(void **state)
     expect_all_delivered_but(sc, 2);
 }
 
-static void test_deaths_urgent_poison_message_is_found(void **state)
+CASE(test_deaths_urgent_poison_message_is_found)
 {
-    struct scene *sc = *state;
-
     sc->max_attempts = 1;
     for (int i = 0; i < 20; i++)
         put(sc, "good", "");
@@ -303,9 +296,8 @@ static void expect_recovery(struct scene *sc)
     expect_all_delivered_but(sc, 0);
 }
 
-static void test_deaths_at_random_kill_no_message(void **state)
+CASE(test_deaths_at_random_kill_no_message)
 {
-    struct scene *sc = *state;
     unsigned random = 5;
 
     for (int life = 0; life < SIZED(50, 150); life++) {
@@ -323,10 +315,8 @@ static void test_deaths_at_random_kill_no_message(void **state)
 }
 
 /* The modem causes a brownout whenever something is sent. */
-static void test_deaths_at_each_first_send_kill_no_message(void **state)
+CASE(test_deaths_at_each_first_send_kill_no_message)
 {
-    struct scene *sc = *state;
-
     for (int i = 0; i < 200; i++)
         put(sc, "t", "");
     for (int life = 0; life < 60; life++) {
@@ -344,10 +334,8 @@ static void test_deaths_at_each_first_send_kill_no_message(void **state)
  * The application keeps crashing for an unrelated reason.  A message that
  * becomes a suspect in the first loop must not be dead-lettered in the second.
  */
-static void test_deaths_of_a_crash_loop_kill_no_message(void **state)
+CASE(test_deaths_of_a_crash_loop_kill_no_message)
 {
-    struct scene *sc = *state;
-
     for (int i = 0; i < 50; i++)
         put(sc, "t", "");
     for (int life = 0; life < 8; life++) {
@@ -370,17 +358,5 @@ static void test_deaths_of_a_crash_loop_kill_no_message(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_deaths_poison_message_is_found_and_others_are_sent),
-        TEST_IN(test_deaths_poison_message_is_found_across_reboots),
-        TEST_IN(test_deaths_are_bounded_by_max_attempts),
-        TEST_IN(test_deaths_requeued_poison_message_is_found_again),
-        TEST_IN(test_deaths_two_poison_messages_are_found),
-        TEST_IN(test_deaths_urgent_poison_message_is_found),
-        TEST_IN(test_deaths_at_random_kill_no_message),
-        TEST_IN(test_deaths_at_each_first_send_kill_no_message),
-        TEST_IN(test_deaths_of_a_crash_loop_kill_no_message),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "lives.h"
 #include "wal_syncs.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* ---- held rows ---- */
 
 /*
@@ -26,10 +28,8 @@ static void hold(struct bench *b, int rows)
     die(b);
 }
 
-static void test_trial_held_row_is_marked_and_found(void **state)
+CASE(test_trial_held_row_is_marked_and_found)
 {
-    struct bench *b = *state;
-
     hold(b, 1);
     for (int i = 1; i <= 5; i++) {
         b->w.sim.boot++;
@@ -44,11 +44,8 @@ static void test_trial_held_row_is_marked_and_found(void **state)
     assert_string_equal(held(b), "t1|retry|1|5");
 }
 
-static void test_trial_refusal_resets_the_crash_count_of_a_held_row(
-    void **state)
+CASE(test_trial_refusal_resets_the_crash_count_of_a_held_row)
 {
-    struct bench *b = *state;
-
     hold(b, 1);
     for (int i = 0; i < 3; i++) {
         b->w.sim.boot++;
@@ -62,10 +59,8 @@ static void test_trial_refusal_resets_the_crash_count_of_a_held_row(
     assert_string_equal(held(b), "t1|retry|2|0");
 }
 
-static void test_trial_held_rows_go_one_at_a_time(void **state)
+CASE(test_trial_held_rows_go_one_at_a_time)
 {
-    struct bench *b = *state;
-
     hold(b, 2);
     for (int i = 0; i < 2; i++) {
         b->w.sim.boot++;
@@ -86,11 +81,8 @@ static void test_trial_held_rows_go_one_at_a_time(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-static void test_trial_clean_stop_keeps_only_the_counts_of_suspects(
-    void **state)
+CASE(test_trial_clean_stop_keeps_only_the_counts_of_suspects)
 {
-    struct bench *b = *state;
-
     hold(b, 2);
     sql_run(b->w.t.app, "UPDATE outbox_held SET deaths = 3 + 2 * (seq = 2)");
     b->r.out->connect_err = POSTBAG_ELINK;
@@ -115,9 +107,8 @@ static struct relay *with_suspect(struct bench *b)
     return r;
 }
 
-static void test_trial_suspect_is_set_aside_with_its_followers(void **state)
+CASE(test_trial_suspect_is_set_aside_with_its_followers)
 {
-    struct bench *b = *state;
     struct relay *r = with_suspect(b);
 
     wal_syncs = 0;
@@ -135,9 +126,8 @@ static void test_trial_suspect_is_set_aside_with_its_followers(void **state)
     assert_string_equal(fake_topics(r->out, 0), "u1 u2 u3");
 }
 
-static void test_trial_suspect_waits_for_a_stable_link(void **state)
+CASE(test_trial_suspect_waits_for_a_stable_link)
 {
-    struct bench *b = *state;
     struct relay *r = with_suspect(b);
 
     relay_put(r, "u", 3);
@@ -150,9 +140,8 @@ static void test_trial_suspect_waits_for_a_stable_link(void **state)
     expect_no_trace(b, 5);
 }
 
-static void test_trial_crash_is_counted_before_a_suspect_is_sent(void **state)
+CASE(test_trial_crash_is_counted_before_a_suspect_is_sent)
 {
-    struct bench *b = *state;
     struct relay *r = with_suspect(b);
 
     relay_put(r, "u", 3);
@@ -175,9 +164,8 @@ static void test_trial_crash_is_counted_before_a_suspect_is_sent(void **state)
     assert_string_equal(held(b), "t1|retry|0|5 next|behind|0|0");
 }
 
-static void test_trial_suspect_is_sent_alone_on_a_busy_link(void **state)
+CASE(test_trial_suspect_is_sent_alone_on_a_busy_link)
 {
-    struct bench *b = *state;
     struct relay *r = with_suspect(b);
 
     r->out->auto_settle = 1;
@@ -202,9 +190,8 @@ static void test_trial_suspect_is_sent_alone_on_a_busy_link(void **state)
 }
 
 /* No other message was answered in this run, so a crash would prove nothing. */
-static void test_trial_crash_is_not_counted_without_other_answers(void **state)
+CASE(test_trial_crash_is_not_counted_without_other_answers)
 {
-    struct bench *b = *state;
     struct relay *r = with_suspect(b);
 
     for (int i = 0; r->out->in_flight == 0 && i < 600; i++)
@@ -216,9 +203,8 @@ static void test_trial_crash_is_not_counted_without_other_answers(void **state)
                     " WHERE seq = 1") > b->w.sim.mono_us / 1000 + 50 * 1000);
 }
 
-static void test_trial_dead_suspect_releases_its_key(void **state)
+CASE(test_trial_dead_suspect_releases_its_key)
 {
-    struct bench *b = *state;
     struct relay *r = with_suspect(b);
 
     r->out->auto_settle = 1;
@@ -238,9 +224,8 @@ static void test_trial_dead_suspect_releases_its_key(void **state)
 /*
  * The transport is full.  The mark stays, but retrying the send adds no crash.
  */
-static void test_trial_postponed_send_of_a_held_row_is_no_crash(void **state)
+CASE(test_trial_postponed_send_of_a_held_row_is_no_crash)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     hold(b, 1);
@@ -261,9 +246,8 @@ static void test_trial_postponed_send_of_a_held_row_is_no_crash(void **state)
     expect_no_trace(b, 1);
 }
 
-static void test_trial_postponed_send_from_the_log_is_no_crash(void **state)
+CASE(test_trial_postponed_send_from_the_log_is_no_crash)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     relay_put(r, "t", 1);
@@ -277,21 +261,6 @@ static void test_trial_postponed_send_from_the_log_is_no_crash(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_trial_held_row_is_marked_and_found),
-        BENCH(test_trial_refusal_resets_the_crash_count_of_a_held_row),
-        BENCH(test_trial_held_rows_go_one_at_a_time),
-        BENCH(test_trial_clean_stop_keeps_only_the_counts_of_suspects),
-        BENCH(test_trial_postponed_send_of_a_held_row_is_no_crash),
-        BENCH(test_trial_postponed_send_from_the_log_is_no_crash),
-        BENCH(test_trial_suspect_is_set_aside_with_its_followers),
-        BENCH(test_trial_suspect_waits_for_a_stable_link),
-        BENCH(test_trial_crash_is_counted_before_a_suspect_is_sent),
-        BENCH(test_trial_suspect_is_sent_alone_on_a_busy_link),
-        BENCH(test_trial_crash_is_not_counted_without_other_answers),
-        BENCH(test_trial_dead_suspect_releases_its_key),
-    };
-
     wal_syncs_install();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

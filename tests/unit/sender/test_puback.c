@@ -11,6 +11,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80, QUOTA = 0x97, TOO_LARGE = 0x95 };
 
 static int64_t cursor(struct bench *b)
@@ -38,9 +40,8 @@ static struct relay *sending(struct bench *b, int n)
 
 /* ---- success ---- */
 
-static void test_settle_cursor_moves_only_after_the_puback(void **state)
+CASE(test_settle_cursor_moves_only_after_the_puback)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
 
     relay_idle_ms(r, 5000);
@@ -52,9 +53,8 @@ static void test_settle_cursor_moves_only_after_the_puback(void **state)
     assert_int_equal(r->out->count, 1);
 }
 
-static void test_settle_cursor_is_the_settled_prefix(void **state)
+CASE(test_settle_cursor_is_the_settled_prefix)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 5);
 
     fake_settle(r->out, 4, 0);
@@ -75,9 +75,8 @@ static void test_settle_cursor_is_the_settled_prefix(void **state)
     assert_int_equal(r->out->count, 5);
 }
 
-static void test_settle_warnings_below_0x80_are_success(void **state)
+CASE(test_settle_warnings_below_0x80_are_success)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
 
     fake_settle(r->out, 0, 0x10); /* no matching subscribers */
@@ -88,10 +87,8 @@ static void test_settle_warnings_below_0x80_are_success(void **state)
 
 /* ---- the link ---- */
 
-static void test_settle_lost_link_resends_same_ids_and_counts_no_attempt(
-    void **state)
+CASE(test_settle_lost_link_resends_same_ids_and_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 4);
 
     fake_settle(r->out, 1, 0);
@@ -108,9 +105,8 @@ static void test_settle_lost_link_resends_same_ids_and_counts_no_attempt(
     assert_int_equal(cursor(b), 4);
 }
 
-static void test_settle_weeks_offline_count_no_attempt(void **state)
+CASE(test_settle_weeks_offline_count_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 2);
 
     r->out->auto_up = 0;
@@ -127,9 +123,8 @@ static void test_settle_weeks_offline_count_no_attempt(void **state)
     assert_int_equal(cursor(b), 2);
 }
 
-static void test_settle_late_answer_of_an_old_link_is_not_counted(void **state)
+CASE(test_settle_late_answer_of_an_old_link_is_not_counted)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
     const struct settled late = {.token = r->out->sent[0].token};
 
@@ -145,9 +140,8 @@ static void test_settle_late_answer_of_an_old_link_is_not_counted(void **state)
 /* ---- refusals ---- */
 
 /* The broker's reason string appears in the log and in outbox_held. */
-static void test_settle_refusal_keeps_the_reason_string(void **state)
+CASE(test_settle_refusal_keeps_the_reason_string)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 2;
@@ -167,9 +161,8 @@ static void test_settle_refusal_keeps_the_reason_string(void **state)
     assert_has(r->log, "refused: unspecified error (0x80): still; see");
 }
 
-static void test_settle_refused_row_waits_and_comes_again(void **state)
+CASE(test_settle_refused_row_waits_and_comes_again)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.ack_delay_ms = 1;
@@ -198,12 +191,11 @@ static void test_settle_refused_row_waits_and_comes_again(void **state)
  * The cursor passes the row when it is held, but published_at must be the later
  * time of its delivery.
  */
-static void test_settle_held_row_is_published_when_it_is_delivered(void **state)
+CASE(test_settle_held_row_is_published_when_it_is_delivered)
 {
     static const char told[] =
         "SELECT seq, state, published_at, attempts FROM outbox_status"
         " WHERE seq < 3 ORDER BY seq";
-    struct bench *b = *state;
     struct relay *r;
     char expected[100];
     int64_t held_ms;
@@ -232,10 +224,8 @@ static void test_settle_held_row_is_published_when_it_is_delivered(void **state)
     assert_string_equal(sql_text(b->w.t.app, told), expected);
 }
 
-static void test_settle_refused_row_backs_off_and_dies_at_the_limit(
-    void **state)
+CASE(test_settle_refused_row_backs_off_and_dies_at_the_limit)
 {
-    struct bench *b = *state;
     struct relay *r;
     int64_t last_ms = 0;
 
@@ -271,10 +261,9 @@ static void test_settle_refused_row_backs_off_and_dies_at_the_limit(
         1);
 }
 
-static void test_settle_permanent_refusal_is_dead_at_once(void **state)
+CASE(test_settle_permanent_refusal_is_dead_at_once)
 {
     static const int hopeless[] = {0x90, TOO_LARGE, 0x99};
-    struct bench *b = *state;
     struct relay *r = sending(b, 4);
 
     for (size_t i = 0; i < COUNT(hopeless); i++)
@@ -288,9 +277,8 @@ static void test_settle_permanent_refusal_is_dead_at_once(void **state)
 }
 
 /* This reason is a problem of the connection, not of the message. */
-static void test_settle_packet_id_in_use_connects_again(void **state)
+CASE(test_settle_packet_id_in_use_connects_again)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 2);
 
     fake_settle(r->out, 0, 0x91);
@@ -332,7 +320,8 @@ static const char *wanted_after(int reason)
     return reason == 0x91 ? "reconnects" : "t1|retry|1";
 }
 
-static void test_settle_every_puback_has_its_outcome(void **state)
+CASE_WITH(
+    bench_set_up, bench_tear_down, test_settle_every_puback_has_its_outcome)
 {
     struct bench *b = *state;
 
@@ -345,9 +334,8 @@ static void test_settle_every_puback_has_its_outcome(void **state)
     }
 }
 
-static void test_settle_quota_slows_down_and_counts_no_attempt(void **state)
+CASE(test_settle_quota_slows_down_and_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 8;
@@ -368,9 +356,8 @@ static void test_settle_quota_slows_down_and_counts_no_attempt(void **state)
     assert_int_equal(r->sender->flow.allowed, 8);
 }
 
-static void test_settle_quota_amid_dead_rows_does_not_spin(void **state)
+CASE(test_settle_quota_amid_dead_rows_does_not_spin)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app,
@@ -386,9 +373,8 @@ static void test_settle_quota_amid_dead_rows_does_not_spin(void **state)
     assert_string_equal(fake_topics(r->out, 1), "t u");
 }
 
-static void test_settle_quota_beside_a_due_row_does_not_spin(void **state)
+CASE(test_settle_quota_beside_a_due_row_does_not_spin)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 2);
 
     b->w.sim.random_byte = 0; /* a tenth of each backoff */
@@ -406,9 +392,8 @@ static void test_settle_quota_beside_a_due_row_does_not_spin(void **state)
  * If it were delivered before the cursor passed it, it would be found in the
  * log again after a crash.
  */
-static void test_settle_held_row_waits_for_the_cursor(void **state)
+CASE(test_settle_held_row_waits_for_the_cursor)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 2);
 
     fake_settle(r->out, 1, REFUSED);
@@ -422,25 +407,5 @@ static void test_settle_held_row_waits_for_the_cursor(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_settle_refusal_keeps_the_reason_string),
-        BENCH(test_settle_cursor_moves_only_after_the_puback),
-        BENCH(test_settle_cursor_is_the_settled_prefix),
-        BENCH(test_settle_warnings_below_0x80_are_success),
-        BENCH(test_settle_lost_link_resends_same_ids_and_counts_no_attempt),
-        BENCH(test_settle_weeks_offline_count_no_attempt),
-        BENCH(test_settle_late_answer_of_an_old_link_is_not_counted),
-        BENCH(test_settle_refused_row_waits_and_comes_again),
-        BENCH(test_settle_held_row_is_published_when_it_is_delivered),
-        BENCH(test_settle_refused_row_backs_off_and_dies_at_the_limit),
-        BENCH(test_settle_permanent_refusal_is_dead_at_once),
-        BENCH(test_settle_packet_id_in_use_connects_again),
-        BENCH(test_settle_every_puback_has_its_outcome),
-        BENCH(test_settle_quota_slows_down_and_counts_no_attempt),
-        BENCH(test_settle_quota_amid_dead_rows_does_not_spin),
-        BENCH(test_settle_quota_beside_a_due_row_does_not_spin),
-        BENCH(test_settle_held_row_waits_for_the_cursor),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -10,6 +10,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { REFUSED = 0x80, TOO_LARGE = 0x95 };
 
 static int64_t cursor(struct bench *b)
@@ -37,10 +39,8 @@ static struct relay *sending(struct bench *b, int n)
 
 /* ---- the database cannot be written ---- */
 
-static void test_sender_busy_outcome_that_cannot_be_written_is_not_lost(
-    void **state)
+CASE(test_sender_busy_outcome_that_cannot_be_written_is_not_lost)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 2);
     struct sqlite3 *foreign = tempdb_connect(&b->w.t);
 
@@ -64,10 +64,8 @@ static void test_sender_busy_outcome_that_cannot_be_written_is_not_lost(
 /*
  * While its result cannot be recorded, the row is not resent in a tight loop.
  */
-static void test_sender_busy_outcome_that_cannot_be_written_does_not_flood(
-    void **state)
+CASE(test_sender_busy_outcome_that_cannot_be_written_does_not_flood)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 1);
 
     sql_run(b->w.t.app, "CREATE TRIGGER no BEFORE INSERT ON outbox_held"
@@ -103,11 +101,9 @@ static struct relay *sending_held(struct bench *b, size_t n)
     return r;
 }
 
-static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
-    void **state)
+CASE(test_sender_busy_held_rows_are_sent_once_beside_a_writer)
 {
     static const int reasons[] = {0, REFUSED, TOO_LARGE};
-    struct bench *b = *state;
     struct relay *r = sending_held(b, 3);
 
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
@@ -132,10 +128,8 @@ static void test_sender_busy_held_rows_are_sent_once_beside_a_writer(
 /*
  * The refused row is not held yet.  The results after it wait for the lock too.
  */
-static void test_sender_busy_refused_row_is_sent_once_beside_a_writer(
-    void **state)
+CASE(test_sender_busy_refused_row_is_sent_once_beside_a_writer)
 {
-    struct bench *b = *state;
     struct relay *r = sending(b, 3);
 
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
@@ -157,10 +151,8 @@ static void test_sender_busy_refused_row_is_sent_once_beside_a_writer(
  * The link is lost while the database is busy.  Results that need no write are
  * settled, and only the other rows are sent again.
  */
-static void test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows(
-    void **state)
+CASE(test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows)
 {
-    struct bench *b = *state;
     struct relay *r = sending_held(b, 1);
 
     relay_put(r, "u", 2);
@@ -184,13 +176,5 @@ static void test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_sender_busy_outcome_that_cannot_be_written_is_not_lost),
-        BENCH(test_sender_busy_outcome_that_cannot_be_written_does_not_flood),
-        BENCH(test_sender_busy_held_rows_are_sent_once_beside_a_writer),
-        BENCH(test_sender_busy_refused_row_is_sent_once_beside_a_writer),
-        BENCH(test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 
 #include "poison.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { SLOW = 0x97, IN_USE = 0x91, DENIED = 0x87, HANG_UP = 0x100 };
 
 /*
@@ -49,10 +51,8 @@ static const char *error(struct bench *b)
 }
 
 /* There are more rows than the relay reads ahead. */
-static void test_throttle_of_one_sets_it_aside_and_all_others_arrive(
-    void **state)
+CASE(test_throttle_of_one_sets_it_aside_and_all_others_arrive)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.random_byte = 0xff;
@@ -67,9 +67,8 @@ static void test_throttle_of_one_sets_it_aside_and_all_others_arrive(
     assert_string_equal(error(b), "refused: quota exceeded (0x97)");
 }
 
-static void test_throttle_of_one_is_an_attempt_while_others_flow(void **state)
+CASE(test_throttle_of_one_is_an_attempt_while_others_flow)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 3;
@@ -85,10 +84,8 @@ static void test_throttle_of_one_is_an_attempt_while_others_flow(void **state)
 }
 
 /* With only bad messages pending, the window shrinks to one. */
-static void test_throttle_of_all_pending_rows_lets_later_rows_go_first(
-    void **state)
+CASE(test_throttle_of_all_pending_rows_lets_later_rows_go_first)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "bad", 2);
@@ -102,9 +99,8 @@ static void test_throttle_of_all_pending_rows_lets_later_rows_go_first(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 2);
 }
 
-static void test_throttle_of_every_second_row_blocks_no_others(void **state)
+CASE(test_throttle_of_every_second_row_blocks_no_others)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 3;
@@ -119,9 +115,8 @@ static void test_throttle_of_every_second_row_blocks_no_others(void **state)
     assert_int_equal(delivered(b), 305);
 }
 
-static void test_throttle_and_hang_up_block_no_other_rows(void **state)
+CASE(test_throttle_and_hang_up_block_no_other_rows)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 3;
@@ -138,10 +133,8 @@ static void test_throttle_and_hang_up_block_no_other_rows(void **state)
     assert_int_equal(delivered(b), 200);
 }
 
-static void test_throttle_packet_id_in_use_of_one_row_blocks_no_others(
-    void **state)
+CASE(test_throttle_packet_id_in_use_of_one_row_blocks_no_others)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 3;
@@ -157,9 +150,8 @@ static void test_throttle_packet_id_in_use_of_one_row_blocks_no_others(
 }
 
 /* That includes a message held for another reason, with one attempt left. */
-static void test_throttle_of_all_rows_for_a_day_counts_no_attempt(void **state)
+CASE(test_throttle_of_all_rows_for_a_day_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 2;
@@ -181,9 +173,8 @@ static void test_throttle_of_all_rows_for_a_day_counts_no_attempt(void **state)
  * Both messages are already held for another reason.  The relay tracks the
  * second after the first.
  */
-static void test_throttle_of_held_rows_counts_towards_max_attempts(void **state)
+CASE(test_throttle_of_held_rows_counts_towards_max_attempts)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.max_attempts = 3;
@@ -203,16 +194,5 @@ static void test_throttle_of_held_rows_counts_towards_max_attempts(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_throttle_of_one_sets_it_aside_and_all_others_arrive),
-        BENCH(test_throttle_of_one_is_an_attempt_while_others_flow),
-        BENCH(test_throttle_of_all_pending_rows_lets_later_rows_go_first),
-        BENCH(test_throttle_of_every_second_row_blocks_no_others),
-        BENCH(test_throttle_and_hang_up_block_no_other_rows),
-        BENCH(test_throttle_packet_id_in_use_of_one_row_blocks_no_others),
-        BENCH(test_throttle_of_all_rows_for_a_day_counts_no_attempt),
-        BENCH(test_throttle_of_held_rows_counts_towards_max_attempts),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,6 +9,8 @@
 
 #include "poison.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static struct relay *up(struct bench *b)
 {
     b->r.options.reconnect_cap_ms = 1000;
@@ -16,10 +18,8 @@ static struct relay *up(struct bench *b)
     return bench_up(b);
 }
 
-static void test_suspect_one_that_kills_the_link_is_set_aside_then_dead(
-    void **state)
+CASE(test_suspect_one_that_kills_the_link_is_set_aside_then_dead)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     relay_put(r, "a", 2);
@@ -51,9 +51,8 @@ static void test_suspect_one_that_kills_the_link_is_set_aside_then_dead(
     assert_int_equal(suspicion_isolates(&r->sender->retry.poison.suspicion), 0);
 }
 
-static void test_suspect_followers_of_its_key_wait_behind_it(void **state)
+CASE(test_suspect_followers_of_its_key_wait_behind_it)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     b->r.config.retry_cap_ms = 1000000;
@@ -72,10 +71,9 @@ static void test_suspect_followers_of_its_key_wait_behind_it(void **state)
     assert_string_equal(fake_topics(r->out, r->out->count - 2), "bad next");
 }
 
-static void test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing(
-    void **state)
+LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     size_t sent;
 
@@ -98,9 +96,8 @@ static void test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing(
         40);
 }
 
-static void test_suspect_isolation_sends_one_at_a_time(void **state)
+CASE(test_suspect_isolation_sends_one_at_a_time)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     relay_put(r, "t", 10);
@@ -125,10 +122,8 @@ static void test_suspect_isolation_sends_one_at_a_time(void **state)
 }
 
 /* The broker goes down for an hour while one row is in flight. */
-static void test_suspect_outage_with_one_row_in_flight_counts_no_attempt(
-    void **state)
+CASE(test_suspect_outage_with_one_row_in_flight_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     relay_put(r, "a", 2);
@@ -150,9 +145,8 @@ static void test_suspect_outage_with_one_row_in_flight_counts_no_attempt(
     assert_int_equal(fake_count(r->out, "a2"), 2);
 }
 
-static void test_suspect_is_not_created_by_an_ack_timeout_alone(void **state)
+CASE(test_suspect_is_not_created_by_an_ack_timeout_alone)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.ack_timeout_ms = 5000;
@@ -165,9 +159,8 @@ static void test_suspect_is_not_created_by_an_ack_timeout_alone(void **state)
 }
 
 /* Other messages are always in flight until it is the suspect's turn. */
-static void test_suspect_is_sent_alone_on_a_busy_link(void **state)
+CASE(test_suspect_is_sent_alone_on_a_busy_link)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     relay_put(r, "bad", 1);
@@ -191,18 +184,5 @@ static void test_suspect_is_sent_alone_on_a_busy_link(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_suspect_one_that_kills_the_link_is_set_aside_then_dead),
-        BENCH(test_suspect_followers_of_its_key_wait_behind_it),
-        BENCH(test_suspect_isolation_sends_one_at_a_time),
-        BENCH(test_suspect_outage_with_one_row_in_flight_counts_no_attempt),
-        BENCH(test_suspect_is_not_created_by_an_ack_timeout_alone),
-        BENCH(test_suspect_is_sent_alone_on_a_busy_link),
-    };
-    const struct CMUnitTest long_tests[] = {
-        BENCH(test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL) +
-           RUN_LONG_TESTS(long_tests);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 
 #include "poison.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void put(struct relay *r, const char *topic, const char *key, int lane)
 {
     sql_run(r->world->t.app,
@@ -92,10 +94,8 @@ static int out_of_order(const struct fake_transport *out)
  * A held message, released when the head of its key is dead, alternates with
  * the first message of the log.
  */
-static void test_mixed_alternating_hang_up_and_silence_are_detected(
-    void **state)
+CASE(test_mixed_alternating_hang_up_and_silence_are_detected)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     put(r, "bad", "c", 0);
@@ -106,12 +106,10 @@ static void test_mixed_alternating_hang_up_and_silence_are_detected(
     assert_int_equal(delivered(b), 60);
 }
 
-static void test_mixed_kinds_in_three_lanes_are_detected_in_key_order(
-    void **state)
+CASE(test_mixed_kinds_in_three_lanes_are_detected_in_key_order)
 {
     static const char *const kinds[] = {"bad", "close", "silent", "close"};
     static const char *const keys[] = {"a", "b", "c"};
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     for (int i = 0; i < 12; i++) {
@@ -129,9 +127,8 @@ static void test_mixed_kinds_in_three_lanes_are_detected_in_key_order(
 }
 
 /* Each "quota exceeded" makes the relay wait for minutes. */
-static void test_mixed_kinds_with_a_quota_are_all_detected(void **state)
+CASE(test_mixed_kinds_with_a_quota_are_all_detected)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     put(r, "bad", "c", 0);
@@ -149,9 +146,8 @@ static void test_mixed_kinds_with_a_quota_are_all_detected(void **state)
  * An urgent message waits at each reconnect, so every connection gets a PUBACK
  * before the bad message ends it.
  */
-static void test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row(void **state)
+CASE(test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row)
 {
-    struct bench *b = *state;
     struct relay *r = up(b);
 
     put(r, "close", "", 0);
@@ -171,9 +167,8 @@ static void test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row(void **state)
  * A suspect waits for an empty window, so one unanswered message blocks all
  * others.
  */
-static void test_mixed_unanswered_row_does_not_starve_a_suspect(void **state)
+CASE(test_mixed_unanswered_row_does_not_starve_a_suspect)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 2;
@@ -197,10 +192,8 @@ static void test_mixed_unanswered_row_does_not_starve_a_suspect(void **state)
  * Disconnects alternate with refusals.  Each refusal is an answer, so it resets
  * the row's count of disconnects.
  */
-static void test_mixed_refusal_resets_the_disconnect_count_of_its_row(
-    void **state)
+CASE(test_mixed_refusal_resets_the_disconnect_count_of_its_row)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.retry_cap_ms = 1000;
@@ -224,14 +217,5 @@ static void test_mixed_refusal_resets_the_disconnect_count_of_its_row(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_mixed_alternating_hang_up_and_silence_are_detected),
-        BENCH(test_mixed_kinds_in_three_lanes_are_detected_in_key_order),
-        BENCH(test_mixed_kinds_with_a_quota_are_all_detected),
-        BENCH(test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row),
-        BENCH(test_mixed_unanswered_row_does_not_starve_a_suspect),
-        BENCH(test_mixed_refusal_resets_the_disconnect_count_of_its_row),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "poison.h"
 #include "sender/sender.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 /* Discards a message as an operator does, while the relay runs. */
 static void discard(struct bench *b, int64_t seq)
 {
@@ -20,9 +22,8 @@ static void discard(struct bench *b, int64_t seq)
  * The message is set aside although nothing else can be sent.  An operator can
  * then discard it, and the rest of its key is delivered.
  */
-static void test_only_key_first_never_answered_is_set_aside(void **state)
+CASE(test_only_key_first_never_answered_is_set_aside)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put_key(r, "bad", "k");
@@ -47,9 +48,8 @@ static void test_only_key_first_never_answered_is_set_aside(void **state)
 /*
  * All other messages wait behind the suspect, so none can test the connection.
  */
-static void test_only_key_at_its_bound_is_tried_again(void **state)
+CASE(test_only_key_at_its_bound_is_tried_again)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.held_max_per_key = 1;
@@ -67,9 +67,8 @@ static void test_only_key_at_its_bound_is_tried_again(void **state)
  * A message in flight may still show that the connection works, so the suspect
  * waits and more messages are sent.
  */
-static void test_only_key_suspect_keeps_no_other_from_leaving(void **state)
+CASE(test_only_key_suspect_keeps_no_other_from_leaving)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.retry_base_ms = 100;
@@ -91,9 +90,8 @@ static void test_only_key_suspect_keeps_no_other_from_leaving(void **state)
 /*
  * Throttling the first message of each connection does not make it a suspect.
  */
-static void test_only_key_throttled_is_no_suspect(void **state)
+CASE(test_only_key_throttled_is_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     unsigned connects = 0;
 
@@ -112,12 +110,5 @@ static void test_only_key_throttled_is_no_suspect(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_only_key_first_never_answered_is_set_aside),
-        BENCH(test_only_key_at_its_bound_is_tried_again),
-        BENCH(test_only_key_suspect_keeps_no_other_from_leaving),
-        BENCH(test_only_key_throttled_is_no_suspect),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

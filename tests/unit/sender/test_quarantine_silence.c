@@ -7,6 +7,8 @@
 
 #include "poison.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static int64_t has_error(struct bench *b, const char *like)
 {
     return sql_get(b->w.t.app,
@@ -19,10 +21,8 @@ static int64_t has_error(struct bench *b, const char *like)
  * There are more rows than the relay reads ahead, so after the first connection
  * no other message can be sent with the bad one.
  */
-static void test_silence_of_one_sets_it_aside_and_all_others_arrive(
-    void **state)
+CASE(test_silence_of_one_sets_it_aside_and_all_others_arrive)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put_key(r, "bad", "k");
@@ -42,9 +42,8 @@ static void test_silence_of_one_sets_it_aside_and_all_others_arrive(
 }
 
 /* PUBACKs keep arriving for all messages but the bad one. */
-static void test_silence_of_one_is_noticed_while_others_flow(void **state)
+CASE(test_silence_of_one_is_noticed_while_others_flow)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "bad", 1);
@@ -62,9 +61,8 @@ static void test_silence_of_one_is_noticed_while_others_flow(void **state)
  * Only the suspect is left, so no other message shows that the connection
  * works.
  */
-static void test_silence_does_not_dead_letter_a_lone_suspect(void **state)
+CASE(test_silence_does_not_dead_letter_a_lone_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "bad", 1);
@@ -79,9 +77,8 @@ static void test_silence_does_not_dead_letter_a_lone_suspect(void **state)
 }
 
 /* After two disconnects, the relay sends one row at a time. */
-static void test_silence_in_isolation_does_not_block_other_rows(void **state)
+CASE(test_silence_in_isolation_does_not_block_other_rows)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "bad", 1);
@@ -119,19 +116,15 @@ static void never_answered_in_the_way(struct bench *b, const char *payload)
     assert_int_equal(fake_count(r->out, "bad"), 3 + 1);
 }
 
-static void test_silence_with_one_slot_does_not_block_other_rows(void **state)
+CASE(test_silence_with_one_slot_does_not_block_other_rows)
 {
-    struct bench *b = *state;
-
     b->r.out->link.receive_max = 1;
     never_answered_in_the_way(b, "''");
 }
 
 /* Bulk leaves the second slot free for urgent messages. */
-static void test_silence_with_two_slots_does_not_block_other_rows(void **state)
+CASE(test_silence_with_two_slots_does_not_block_other_rows)
 {
-    struct bench *b = *state;
-
     b->r.out->link.receive_max = 2;
     never_answered_in_the_way(b, "''");
 }
@@ -139,9 +132,8 @@ static void test_silence_with_two_slots_does_not_block_other_rows(void **state)
 /*
  * Bulk leaves the third slot free, so two unanswered messages fill its window.
  */
-static void test_silence_in_every_slot_does_not_block_other_rows(void **state)
+CASE(test_silence_in_every_slot_does_not_block_other_rows)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 3;
@@ -153,10 +145,8 @@ static void test_silence_in_every_slot_does_not_block_other_rows(void **state)
     assert_int_equal(delivered(b), 10);
 }
 
-static void test_silence_with_a_full_transport_does_not_block_others(
-    void **state)
+CASE(test_silence_with_a_full_transport_does_not_block_others)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->send_err = POSTBAG_EFULL;
@@ -174,9 +164,8 @@ static void test_silence_with_a_full_transport_does_not_block_others(
  * All other messages wait behind the two unanswered ones, which have their
  * keys.
  */
-static void test_silence_in_the_way_of_two_keys_sets_both_aside(void **state)
+CASE(test_silence_in_the_way_of_two_keys_sets_both_aside)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put_key(r, "bad", "k");
@@ -188,17 +177,16 @@ static void test_silence_in_the_way_of_two_keys_sets_both_aside(void **state)
         held_now(b), "bad retry 0, bad retry 0, t behind 0, t behind 0");
 }
 
-static void test_silence_of_a_window_sized_row_does_not_block_others(
-    void **state)
+CASE(test_silence_of_a_window_sized_row_does_not_block_others)
 {
-    never_answered_in_the_way(*state, "zeroblob(60000)");
+    never_answered_in_the_way(b, "zeroblob(60000)");
 }
 
 /* ---- not the message's fault ---- */
 
-static void test_silence_for_a_day_with_one_slot_counts_no_attempt(void **state)
+LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_silence_for_a_day_with_one_slot_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 1;
@@ -217,10 +205,8 @@ static void test_silence_for_a_day_with_one_slot_counts_no_attempt(void **state)
     assert_int_equal(delivered(b), 40);
 }
 
-static void test_silence_for_hours_with_a_full_window_counts_no_attempt(
-    void **state)
+CASE(test_silence_for_hours_with_a_full_window_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 4;
@@ -240,9 +226,8 @@ static void test_silence_for_hours_with_a_full_window_counts_no_attempt(
 }
 
 /* No other message is waiting for it. */
-static void test_silence_of_one_row_alone_creates_no_suspect(void **state)
+CASE(test_silence_of_one_row_alone_creates_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.receive_max = 1;
@@ -253,9 +238,8 @@ static void test_silence_of_one_row_alone_creates_no_suspect(void **state)
     assert_string_equal(held_now(b), "");
 }
 
-static void test_silence_of_a_broker_for_a_day_creates_no_suspect(void **state)
+CASE(test_silence_of_a_broker_for_a_day_creates_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 4);
@@ -268,9 +252,8 @@ static void test_silence_of_a_broker_for_a_day_creates_no_suspect(void **state)
  * The broker falls silent after answering the older messages, so it skipped
  * none.
  */
-static void test_silence_after_answers_creates_no_suspect(void **state)
+CASE(test_silence_after_answers_creates_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     for (int i = 0; i < 10; i++) {
@@ -290,9 +273,8 @@ static void test_silence_after_answers_creates_no_suspect(void **state)
     assert_int_equal(delivered(b), 50);
 }
 
-static void test_silence_of_a_slow_link_creates_no_suspect(void **state)
+CASE(test_silence_of_a_slow_link_creates_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "bad", 1);
@@ -308,10 +290,8 @@ static void test_silence_of_a_slow_link_creates_no_suspect(void **state)
 }
 
 /* Throttling the other messages does not count as answering them. */
-static void test_silence_of_a_broker_that_throttles_creates_no_suspect(
-    void **state)
+CASE(test_silence_of_a_broker_that_throttles_creates_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "bad", 1);
@@ -354,9 +334,8 @@ static void meter(struct relay *r, int tenths, const char *poison, int quota)
     }
 }
 
-static void test_quota_at_one_message_sets_it_aside_slowly(void **state)
+CASE(test_quota_at_one_message_sets_it_aside_slowly)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->w.sim.random_byte = 0xff;
@@ -379,9 +358,9 @@ static void test_quota_at_one_message_sets_it_aside_slowly(void **state)
     assert_int_equal(delivered(b), 80);
 }
 
-static void test_quota_of_a_connection_creates_no_suspect(void **state)
+LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_quota_of_a_connection_creates_no_suspect)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 60);
@@ -390,9 +369,9 @@ static void test_quota_of_a_connection_creates_no_suspect(void **state)
     assert_string_equal(held_now(b), "");
 }
 
-static void test_quota_used_up_for_a_day_counts_no_attempt(void **state)
+LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_quota_used_up_for_a_day_counts_no_attempt)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 40);
@@ -408,31 +387,5 @@ static void test_quota_used_up_for_a_day_counts_no_attempt(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_silence_of_one_sets_it_aside_and_all_others_arrive),
-        BENCH(test_silence_of_one_is_noticed_while_others_flow),
-        BENCH(test_silence_does_not_dead_letter_a_lone_suspect),
-        BENCH(test_silence_in_isolation_does_not_block_other_rows),
-        BENCH(test_silence_with_one_slot_does_not_block_other_rows),
-        BENCH(test_silence_with_two_slots_does_not_block_other_rows),
-        BENCH(test_silence_in_every_slot_does_not_block_other_rows),
-        BENCH(test_silence_with_a_full_transport_does_not_block_others),
-        BENCH(test_silence_in_the_way_of_two_keys_sets_both_aside),
-        BENCH(test_silence_of_a_window_sized_row_does_not_block_others),
-        BENCH(test_silence_for_hours_with_a_full_window_counts_no_attempt),
-        BENCH(test_silence_of_one_row_alone_creates_no_suspect),
-        BENCH(test_silence_of_a_broker_for_a_day_creates_no_suspect),
-        BENCH(test_silence_after_answers_creates_no_suspect),
-        BENCH(test_silence_of_a_slow_link_creates_no_suspect),
-        BENCH(test_silence_of_a_broker_that_throttles_creates_no_suspect),
-        BENCH(test_quota_at_one_message_sets_it_aside_slowly),
-    };
-    const struct CMUnitTest long_tests[] = {
-        BENCH(test_silence_for_a_day_with_one_slot_counts_no_attempt),
-        BENCH(test_quota_of_a_connection_creates_no_suspect),
-        BENCH(test_quota_used_up_for_a_day_counts_no_attempt),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL) +
-           RUN_LONG_TESTS(long_tests);
+    return run_cases();
 }

@@ -7,6 +7,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 enum { ROWS = 40 };
 
 /* Row i has topic t/i, key k/i, and the payload p/i with `padding` blanks. */
@@ -19,9 +21,8 @@ static void put(struct bench *b, const char *padding, const char *type)
         ROWS, padding, type);
 }
 
-static void test_read_ahead_sends_rows_of_mixed_sizes_intact(void **state)
+CASE(test_read_ahead_sends_rows_of_mixed_sizes_intact)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "iif(i % 13 = 0, 7000, i * 30)", "NULL");
@@ -45,9 +46,8 @@ static void test_read_ahead_sends_rows_of_mixed_sizes_intact(void **state)
     }
 }
 
-static void test_read_ahead_blames_only_the_oversized_row(void **state)
+CASE(test_read_ahead_blames_only_the_oversized_row)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "0", "iif(i = 10, hex(zeroblob(4200000)), NULL)");
@@ -60,9 +60,8 @@ static void test_read_ahead_blames_only_the_oversized_row(void **state)
         10);
 }
 
-static void test_read_ahead_keeps_no_copy_beyond_its_step(void **state)
+CASE(test_read_ahead_keeps_no_copy_beyond_its_step)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put(b, "0", "NULL");
@@ -79,11 +78,5 @@ static void test_read_ahead_keeps_no_copy_beyond_its_step(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_read_ahead_sends_rows_of_mixed_sizes_intact),
-        BENCH(test_read_ahead_blames_only_the_oversized_row),
-        BENCH(test_read_ahead_keeps_no_copy_beyond_its_step),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

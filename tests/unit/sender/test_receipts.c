@@ -10,6 +10,8 @@
 
 #include "db/db.h"
 
+#define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
+
 static struct {
     struct postbag_transport_ops ops;
     const struct postbag_transport_ops *inner;
@@ -118,7 +120,7 @@ static void answer_next(struct relay *r, const char *have)
     answer(r, have);
 }
 
-static void test_confirmed_rows_move_the_cursor_and_the_floor(void **state)
+CASE(test_confirmed_rows_move_the_cursor_and_the_floor)
 {
     struct relay *r = up(state);
 
@@ -135,7 +137,7 @@ static void test_confirmed_rows_move_the_cursor_and_the_floor(void **state)
     assert_has(wire.question, "\"floor\":3,\"ask\":[[4,4]]}");
 }
 
-static void test_silence_closes_the_window_and_resends_nothing(void **state)
+CASE(test_silence_closes_the_window_and_resends_nothing)
 {
     struct relay *r = up(state);
     char first[sizeof(wire.question)];
@@ -153,7 +155,7 @@ static void test_silence_closes_the_window_and_resends_nothing(void **state)
     assert_int_equal(r->e.shared.meter.receipts_unanswered.count, 0);
 }
 
-static void test_a_slow_answer_does_not_delay_the_last_question(void **state)
+CASE(test_a_slow_answer_does_not_delay_the_last_question)
 {
     struct relay *r = up(state);
 
@@ -166,7 +168,7 @@ static void test_a_slow_answer_does_not_delay_the_last_question(void **state)
     assert_has(wire.question, "\"ask\":[[13,21]]}");
 }
 
-static void test_unconfirmed_bulk_does_not_hold_up_an_alarm(void **state)
+CASE(test_unconfirmed_bulk_does_not_hold_up_an_alarm)
 {
     struct relay *r = up(state);
 
@@ -178,7 +180,7 @@ static void test_unconfirmed_bulk_does_not_hold_up_an_alarm(void **state)
     assert_int_equal(fake_count(r->out, "alarm"), 1);
 }
 
-static void test_a_row_is_resent_after_two_answers_without_it(void **state)
+CASE(test_a_row_is_resent_after_two_answers_without_it)
 {
     struct relay *r = up(state);
     const struct fake_sent *again;
@@ -199,7 +201,7 @@ static void test_a_row_is_resent_after_two_answers_without_it(void **state)
     assert_int_equal(number(r, "SELECT sum(delivered) FROM outbox_cursor"), 1);
 }
 
-static void test_a_row_without_a_receipt_dies_after_max_attempts(void **state)
+CASE(test_a_row_without_a_receipt_dies_after_max_attempts)
 {
     struct relay *r;
 
@@ -217,7 +219,7 @@ static void test_a_row_without_a_receipt_dies_after_max_attempts(void **state)
         1);
 }
 
-static void test_expired_and_replaced_rows_are_not_resent(void **state)
+CASE(test_expired_and_replaced_rows_are_not_resent)
 {
     struct relay *r = up(state);
 
@@ -257,7 +259,7 @@ static void assert_only_the_long_ttl_is_resent(struct relay *r)
     assert_int_equal(r->e.shared.meter.receipts_lapsed.count, 1);
 }
 
-static void test_a_plain_sql_row_expires_while_unconfirmed(void **state)
+CASE(test_a_plain_sql_row_expires_while_unconfirmed)
 {
     struct relay *r = up(state);
 
@@ -265,7 +267,7 @@ static void test_a_plain_sql_row_expires_while_unconfirmed(void **state)
     assert_only_the_long_ttl_is_resent(r);
 }
 
-static void test_an_owed_row_keeps_its_age_in_a_restart(void **state)
+CASE(test_an_owed_row_keeps_its_age_in_a_restart)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -283,7 +285,7 @@ static void test_an_owed_row_keeps_its_age_in_a_restart(void **state)
     assert_only_the_long_ttl_is_resent(r);
 }
 
-static void test_bad_answers_are_counted_and_ignored(void **state)
+CASE(test_bad_answers_are_counted_and_ignored)
 {
     static const char *const bad[] = {"[[1,1]", "null", "{}", "[1]", "[[1]]",
         "[[1,1,1]]", "[[2,1]]", "[[-1,1]]", "[[1.0,1]]", "[[\"1\",1]]",
@@ -320,7 +322,7 @@ static void test_bad_answers_are_counted_and_ignored(void **state)
     assert_int_equal(r->errors, 0);
 }
 
-static void test_only_rows_with_a_sequence_and_a_filter_are_asked(void **state)
+CASE(test_only_rows_with_a_sequence_and_a_filter_are_asked)
 {
     struct relay *r;
 
@@ -333,7 +335,7 @@ static void test_only_rows_with_a_sequence_and_a_filter_are_asked(void **state)
     assert_has(wire.question, "\"ask\":[[1,1],[4,4]]}");
 }
 
-static void test_a_held_row_is_asked_about_below_the_cursor(void **state)
+CASE(test_a_held_row_is_asked_about_below_the_cursor)
 {
     struct relay *r = up(state);
 
@@ -355,7 +357,7 @@ static void test_a_held_row_is_asked_about_below_the_cursor(void **state)
     assert_int_equal(number(r, "SELECT count(*) FROM outbox_owed"), 0);
 }
 
-static void test_a_restart_asks_again_and_resends_nothing(void **state)
+CASE(test_a_restart_asks_again_and_resends_nothing)
 {
     struct bench *b = *state;
     struct relay *r = up(state);
@@ -370,7 +372,7 @@ static void test_a_restart_asks_again_and_resends_nothing(void **state)
     assert_int_equal(wire.messages, 0);
 }
 
-static void test_other_rows_are_purged_behind_an_unconfirmed_one(void **state)
+CASE(test_other_rows_are_purged_behind_an_unconfirmed_one)
 {
     struct relay *r;
 
@@ -386,7 +388,7 @@ static void test_other_rows_are_purged_behind_an_unconfirmed_one(void **state)
     assert_int_equal(fake_count(r->out, "up1"), 2);
 }
 
-static void test_max_bytes_bounds_the_unconfirmed_bytes(void **state)
+CASE(test_max_bytes_bounds_the_unconfirmed_bytes)
 {
     struct relay *r;
 
@@ -399,7 +401,7 @@ static void test_max_bytes_bounds_the_unconfirmed_bytes(void **state)
     assert_in_range(wire.messages * 20000, 1, 400000 / 4);
 }
 
-static void test_drop_oldest_goes_on_while_nobody_answers(void **state)
+CASE(test_drop_oldest_goes_on_while_nobody_answers)
 {
     struct relay *r;
 
@@ -416,7 +418,7 @@ static void test_drop_oldest_goes_on_while_nobody_answers(void **state)
     assert_in_range(number(r, "SELECT count(*) FROM outbox"), 21, 20 + 40);
 }
 
-static void test_health_and_questions_do_not_mix_up_pubacks(void **state)
+CASE(test_health_and_questions_do_not_mix_up_pubacks)
 {
     struct relay *r;
 
@@ -430,7 +432,7 @@ static void test_health_and_questions_do_not_mix_up_pubacks(void **state)
     assert_int_equal(fake_count(r->out, "h"), 1);
 }
 
-static void test_health_counts_unconfirmed_messages(void **state)
+CASE(test_health_counts_unconfirmed_messages)
 {
     struct relay *r = options(state);
 
@@ -442,7 +444,7 @@ static void test_health_counts_unconfirmed_messages(void **state)
     assert_has(wire.health, ",\"unconfirmed\":3");
 }
 
-static void test_wrong_options_are_refused(void **state)
+CASE(test_wrong_options_are_refused)
 {
     struct relay *r = options(state);
     struct postbag_fault why;
@@ -464,7 +466,7 @@ static void test_wrong_options_are_refused(void **state)
 }
 
 /* A row that was missing has turned up, so the consumer is only slow. */
-static void test_a_consumer_that_catches_up_gets_no_resend(void **state)
+CASE(test_a_consumer_that_catches_up_gets_no_resend)
 {
     struct relay *r = up(state);
 
@@ -478,7 +480,7 @@ static void test_a_consumer_that_catches_up_gets_no_resend(void **state)
     assert_int_equal(confirmed(r), 2);
 }
 
-static void test_a_question_has_at_most_1024_numbers(void **state)
+CASE(test_a_question_has_at_most_1024_numbers)
 {
     struct relay *r = options(state);
 
@@ -493,7 +495,7 @@ static void test_a_question_has_at_most_1024_numbers(void **state)
     assert_has(wire.question, "\"ask\":[[1025,1100]]}");
 }
 
-static void test_a_question_without_puback_ends_the_connection(void **state)
+CASE(test_a_question_without_puback_ends_the_connection)
 {
     struct relay *r = up(state);
 
@@ -513,7 +515,7 @@ static void test_a_question_without_puback_ends_the_connection(void **state)
     assert_int_equal(wire.messages, 1);
 }
 
-static void test_a_burst_of_equal_answers_counts_once(void **state)
+CASE(test_a_burst_of_equal_answers_counts_once)
 {
     struct relay *r = up(state);
     struct postbag_frame f = {.topic = "r/answer"};
@@ -532,7 +534,7 @@ static void test_a_burst_of_equal_answers_counts_once(void **state)
 }
 
 /* The next broker takes only smaller packets. */
-static void test_a_resend_that_no_longer_fits_ends_as_dead(void **state)
+CASE(test_a_resend_that_no_longer_fits_ends_as_dead)
 {
     struct relay *r;
 
@@ -587,7 +589,7 @@ static struct relay *reconnect_with_suback(void **state, int reason)
     return r;
 }
 
-static void test_a_refused_subscription_is_requested_again(void **state)
+CASE(test_a_refused_subscription_is_requested_again)
 {
     struct relay *r = reconnect_with_suback(state, 0x87);
     unsigned connects = r->out->connects;
@@ -601,7 +603,7 @@ static void test_a_refused_subscription_is_requested_again(void **state)
     assert_int_equal(r->out->connects, connects);
 }
 
-static void test_messages_leave_if_subscribing_disconnects(void **state)
+CASE(test_messages_leave_if_subscribing_disconnects)
 {
     struct relay *r = reconnect_with_suback(state, POSTBAG_UNANSWERED);
 
@@ -609,7 +611,7 @@ static void test_messages_leave_if_subscribing_disconnects(void **state)
     assert_has(r->log, "it repeatedly did not answer");
 }
 
-static void test_a_damaged_row_is_recorded_and_not_resent(void **state)
+CASE(test_a_damaged_row_is_recorded_and_not_resent)
 {
     struct relay *r = up(state);
 
@@ -629,35 +631,5 @@ static void test_a_damaged_row_is_recorded_and_not_resent(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_confirmed_rows_move_the_cursor_and_the_floor),
-        BENCH(test_silence_closes_the_window_and_resends_nothing),
-        BENCH(test_a_slow_answer_does_not_delay_the_last_question),
-        BENCH(test_unconfirmed_bulk_does_not_hold_up_an_alarm),
-        BENCH(test_a_row_is_resent_after_two_answers_without_it),
-        BENCH(test_a_row_without_a_receipt_dies_after_max_attempts),
-        BENCH(test_expired_and_replaced_rows_are_not_resent),
-        BENCH(test_a_plain_sql_row_expires_while_unconfirmed),
-        BENCH(test_an_owed_row_keeps_its_age_in_a_restart),
-        BENCH(test_bad_answers_are_counted_and_ignored),
-        BENCH(test_only_rows_with_a_sequence_and_a_filter_are_asked),
-        BENCH(test_a_held_row_is_asked_about_below_the_cursor),
-        BENCH(test_a_restart_asks_again_and_resends_nothing),
-        BENCH(test_other_rows_are_purged_behind_an_unconfirmed_one),
-        BENCH(test_max_bytes_bounds_the_unconfirmed_bytes),
-        BENCH(test_drop_oldest_goes_on_while_nobody_answers),
-        BENCH(test_health_and_questions_do_not_mix_up_pubacks),
-        BENCH(test_health_counts_unconfirmed_messages),
-        BENCH(test_wrong_options_are_refused),
-        BENCH(test_a_consumer_that_catches_up_gets_no_resend),
-        BENCH(test_a_question_has_at_most_1024_numbers),
-        BENCH(test_a_question_without_puback_ends_the_connection),
-        BENCH(test_a_burst_of_equal_answers_counts_once),
-        BENCH(test_a_resend_that_no_longer_fits_ends_as_dead),
-        BENCH(test_a_refused_subscription_is_requested_again),
-        BENCH(test_messages_leave_if_subscribing_disconnects),
-        BENCH(test_a_damaged_row_is_recorded_and_not_resent),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

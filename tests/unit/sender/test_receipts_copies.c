@@ -2,6 +2,8 @@
 /* Receipts across restarts, restores and copies that no relay notices. */
 #include "mock_consumer.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 static void copy_database(sqlite3 *to, sqlite3 *from)
 {
     sqlite3_backup *copy = sqlite3_backup_init(to, "main", from, "main");
@@ -41,9 +43,8 @@ static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
     assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 150);
 }
 
-static void test_a_restore_confirms_no_new_row(void **state)
+CASE(test_a_restore_confirms_no_new_row)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);
 
@@ -52,9 +53,8 @@ static void test_a_restore_confirms_no_new_row(void **state)
     assert_new_rows_arrive(b, backup);
 }
 
-static void test_a_copy_from_before_receipts_confirms_no_new_row(void **state)
+CASE(test_a_copy_from_before_receipts_confirms_no_new_row)
 {
-    struct bench *b = *state;
     struct relay *r;
     sqlite3 *backup;
 
@@ -66,9 +66,8 @@ static void test_a_copy_from_before_receipts_confirms_no_new_row(void **state)
     assert_new_rows_arrive(b, backup);
 }
 
-static void test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin(void **state)
+CASE(test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin)
 {
-    struct bench *b = *state;
     struct relay *r;
     sqlite3 *backup;
 
@@ -93,9 +92,8 @@ static void test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin(void **state)
 
 /* Release 0.2.0 takes the lease and moves the cursors, but keeps no record of
  * the streams. */
-static void test_rows_that_another_release_sent_are_not_confirmed(void **state)
+CASE(test_rows_that_another_release_sent_are_not_confirmed)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);
 
@@ -135,10 +133,8 @@ static int64_t confirmed(struct bench *b)
         b->w.t.app, "SELECT confirmed FROM outbox_receipt WHERE lane = 0");
 }
 
-static void test_restarts_resend_nothing_and_sequence_ascends(void **state)
+CASE(test_restarts_resend_nothing_and_sequence_ascends)
 {
-    struct bench *b = *state;
-
     run_without_answers(b, 30);
     serve_s(bench_up(b), 30);
     assert_int_equal(confirmed(b), 60);
@@ -148,20 +144,16 @@ static void test_restarts_resend_nothing_and_sequence_ascends(void **state)
         0);
 }
 
-static void test_rows_of_very_many_restarts_are_confirmed(void **state)
+CASE(test_rows_of_very_many_restarts_are_confirmed)
 {
-    struct bench *b = *state;
-
     run_without_answers(b, 40);
     serve_s(bench_up(b), 60);
     assert_int_equal(confirmed(b), 80);
     assert_in_range(count_of("wire"), 80, 100);
 }
 
-static void test_a_resend_after_a_restart_keeps_its_sequence(void **state)
+CASE(test_a_resend_after_a_restart_keeps_its_sequence)
 {
-    struct bench *b = *state;
-
     consumer.loses = "*";
     run_without_answers(b, 2);
     consumer.loses = NULL;
@@ -172,15 +164,5 @@ static void test_a_resend_after_a_restart_keeps_its_sequence(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_a_restore_confirms_no_new_row),
-        TEST_IN(test_a_copy_from_before_receipts_confirms_no_new_row),
-        TEST_IN(test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin),
-        TEST_IN(test_rows_that_another_release_sent_are_not_confirmed),
-        TEST_IN(test_restarts_resend_nothing_and_sequence_ascends),
-        TEST_IN(test_rows_of_very_many_restarts_are_confirmed),
-        TEST_IN(test_a_resend_after_a_restart_keeps_its_sequence),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

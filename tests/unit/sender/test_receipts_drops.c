@@ -4,6 +4,8 @@
 #include "outbox/limit_store.h"
 #include "recovery/released_limits.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static void put_value(struct bench *b, const char *topic, const char *value)
 {
     sql_run(b->w.t.app,
@@ -46,7 +48,7 @@ static struct relay *lose_open(struct bench *b)
     return r;
 }
 
-static void test_a_lost_value_does_not_follow_its_successor(void **state)
+CASE(test_a_lost_value_does_not_follow_its_successor)
 {
     struct relay *r = lose_open(*state);
 
@@ -57,7 +59,7 @@ static void test_a_lost_value_does_not_follow_its_successor(void **state)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-static void test_a_lost_value_does_not_follow_a_purged_successor(void **state)
+CASE(test_a_lost_value_does_not_follow_a_purged_successor)
 {
     struct relay *r = lose_open(*state);
 
@@ -70,9 +72,9 @@ static void test_a_lost_value_does_not_follow_a_purged_successor(void **state)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-static void test_a_lost_value_without_a_successor_is_resent(void **state)
+CASE_OF(set_up, tear_down, struct bench *b,
+    test_a_lost_value_without_a_successor_is_resent)
 {
-    struct bench *b = *state;
     struct relay *r = lose_open(b);
 
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, coalesce, key)"
@@ -84,7 +86,7 @@ static void test_a_lost_value_without_a_successor_is_resent(void **state)
     assert_string_equal(losses(b), "");
 }
 
-static void test_receipts_off_replays_no_replaced_value(void **state)
+CASE(test_receipts_off_replays_no_replaced_value)
 {
     struct relay *r = lose_open(*state);
 
@@ -96,7 +98,7 @@ static void test_receipts_off_replays_no_replaced_value(void **state)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-static void test_a_new_value_replaces_a_replay_of_receipts_off(void **state)
+CASE(test_a_new_value_replaces_a_replay_of_receipts_off)
 {
     struct relay *r;
 
@@ -115,9 +117,9 @@ static void test_a_new_value_replaces_a_replay_of_receipts_off(void **state)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-static void test_lost_rows_that_expired_are_recorded_once(void **state)
+CASE_OF(set_up, tear_down, struct bench *b,
+    test_lost_rows_that_expired_are_recorded_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     consumer.loses = "*";
@@ -145,10 +147,10 @@ static void test_lost_rows_that_expired_are_recorded_once(void **state)
  * The trigger of the earlier release keeps some rows inside the range that it
  * records as dropped.
  */
-static void test_drop_oldest_with_coalescing_cancels_no_receipt(void **state)
+CASE_OF(set_up, tear_down, struct bench *b,
+    test_drop_oldest_with_coalescing_cancels_no_receipt)
 {
     const struct limits limits = {.max_rows = 80, .drop_oldest = 1};
-    struct bench *b = *state;
     struct relay *r = &b->r;
 
     r->options.max_rows = 80;
@@ -190,7 +192,7 @@ static void assert_a_pause_bounds_the_log(struct bench *b, struct relay *r)
     assert_in_range(sql_get(b->w.t.app, "SELECT count(*) FROM outbox"), 1, 600);
 }
 
-static void test_expired_rows_are_purged_during_a_pause(void **state)
+CASE(test_expired_rows_are_purged_during_a_pause)
 {
     struct relay *r = bench_up(*state);
 
@@ -199,7 +201,7 @@ static void test_expired_rows_are_purged_during_a_pause(void **state)
     assert_a_pause_bounds_the_log(*state, r);
 }
 
-static void test_expired_rows_are_purged_after_a_smaller_window(void **state)
+CASE(test_expired_rows_are_purged_after_a_smaller_window)
 {
     struct relay *r = bench_up(*state);
 
@@ -212,17 +214,5 @@ static void test_expired_rows_are_purged_after_a_smaller_window(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_a_lost_value_does_not_follow_its_successor),
-        TEST_IN(test_a_lost_value_does_not_follow_a_purged_successor),
-        TEST_IN(test_a_lost_value_without_a_successor_is_resent),
-        TEST_IN(test_receipts_off_replays_no_replaced_value),
-        TEST_IN(test_a_new_value_replaces_a_replay_of_receipts_off),
-        TEST_IN(test_lost_rows_that_expired_are_recorded_once),
-        TEST_IN(test_drop_oldest_with_coalescing_cancels_no_receipt),
-        TEST_IN(test_expired_rows_are_purged_during_a_pause),
-        TEST_IN(test_expired_rows_are_purged_after_a_smaller_window),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -2,6 +2,8 @@
 /* The receipt windows, and questions under a broker's size limit. */
 #include "mock_consumer.h"
 
+#define CASE(name) CASE_WITH(set_up, tear_down, name)
+
 static void put_rows(struct bench *b, const char *topic, int lane, int count)
 {
     sql_run(b->w.t.app,
@@ -19,7 +21,7 @@ static void assert_alarms_leave_without_a_consumer(struct bench *b)
     assert_int_equal(count_of("wire WHERE topic = 'alarm'"), 100);
 }
 
-static void test_lost_bulk_does_not_slow_alarms(void **state)
+CASE(test_lost_bulk_does_not_slow_alarms)
 {
     consumer.loses = "bulk";
     put_rows(*state, "'bulk'", 0, 2000);
@@ -27,10 +29,9 @@ static void test_lost_bulk_does_not_slow_alarms(void **state)
     assert_alarms_leave_without_a_consumer(*state);
 }
 
-static void test_a_window_is_whole_again_after_the_loss(void **state)
+CASE_OF(set_up, tear_down, struct bench *b,
+    test_a_window_is_whole_again_after_the_loss)
 {
-    struct bench *b = *state;
-
     b->r.options.receipt_window = 120;
     consumer.loses = "early";
     put_rows(b, "'early'", 3, 40);
@@ -55,28 +56,27 @@ static void assert_all_are_confirmed(struct bench *b, const char *topics)
         "1200|0");
 }
 
-static void test_a_question_fits_the_packet_limit(void **state)
+CASE(test_a_question_fits_the_packet_limit)
 {
     ((struct bench *)*state)->r.out->link.max_packet = 1024;
     assert_all_are_confirmed(*state, "t1");
 }
 
-static void test_an_answer_fits_the_packet_limit(void **state)
+CASE(test_an_answer_fits_the_packet_limit)
 {
     ((struct bench *)*state)->r.out->link.max_packet = 512;
     assert_all_are_confirmed(*state, "#");
 }
 
-static void test_questions_shrink_to_a_limit_that_is_not_announced(void **state)
+CASE(test_questions_shrink_to_a_limit_that_is_not_announced)
 {
     consumer.max_payload = 700;
     assert_all_are_confirmed(*state, "t1");
 }
 
-static void test_small_questions_also_reach_alarms(void **state)
+CASE_OF(
+    set_up, tear_down, struct bench *b, test_small_questions_also_reach_alarms)
 {
-    struct bench *b = *state;
-
     b->r.out->link.max_packet = 400;
     consumer.loses = "alarm";
     put_rows(b, "'bulk'", 0, 3000);
@@ -90,14 +90,5 @@ static void test_small_questions_also_reach_alarms(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_lost_bulk_does_not_slow_alarms),
-        TEST_IN(test_a_window_is_whole_again_after_the_loss),
-        TEST_IN(test_a_question_fits_the_packet_limit),
-        TEST_IN(test_an_answer_fits_the_packet_limit),
-        TEST_IN(test_questions_shrink_to_a_limit_that_is_not_announced),
-        TEST_IN(test_small_questions_also_reach_alarms),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -4,6 +4,8 @@
 
 #include "query/status_store.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 static struct postbag_status status(struct relay *r)
 {
     const struct moment now = {0};
@@ -21,9 +23,8 @@ static void forward(struct bench *b, const char *topic, const char *properties)
         topic, properties);
 }
 
-static void test_a_message_with_a_foreign_source_is_sent_once(void **state)
+CASE(test_a_message_with_a_foreign_source_is_sent_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     forward(b, "a", ",\"1:source\":\"plc7\"");
@@ -35,9 +36,8 @@ static void test_a_message_with_a_foreign_source_is_sent_once(void **state)
     assert_int_equal(status(r).unconfirmed, 0);
 }
 
-static void test_other_forwarded_properties_keep_the_receipt(void **state)
+CASE(test_other_forwarded_properties_keep_the_receipt)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     consumer.loses = "*";
@@ -75,39 +75,39 @@ static void assert_each_arrived_once(struct relay *r)
     assert_int_equal(status(r).unconfirmed, 0);
 }
 
-static void test_only_messages_that_need_a_receipt_are_unconfirmed(void **state)
+CASE(test_only_messages_that_need_a_receipt_are_unconfirmed)
 {
-    assert_int_equal(status(lose_an_event(*state)).unconfirmed, 1);
+    assert_int_equal(status(lose_an_event(b)).unconfirmed, 1);
 }
 
-static void test_receipts_off_resends_only_unconfirmed_messages(void **state)
+CASE(test_receipts_off_resends_only_unconfirmed_messages)
 {
-    struct relay *r = lose_an_event(*state);
+    struct relay *r = lose_an_event(b);
 
-    next_relay(*state)->options.receipt_topic = NULL;
-    assert_each_arrived_once(bench_up(*state));
+    next_relay(b)->options.receipt_topic = NULL;
+    assert_each_arrived_once(bench_up(b));
     assert_false(status(r).receipts);
 }
 
-static void test_a_narrower_filter_forgets_no_unconfirmed_message(void **state)
+CASE(test_a_narrower_filter_forgets_no_unconfirmed_message)
 {
-    lose_an_event(*state);
-    next_relay(*state)->options.receipt_topics = "nothing";
-    assert_each_arrived_once(bench_up(*state));
+    lose_an_event(b);
+    next_relay(b)->options.receipt_topics = "nothing";
+    assert_each_arrived_once(bench_up(b));
 }
 
-static void test_a_new_raw_topic_forgets_no_unconfirmed_message(void **state)
+CASE(test_a_new_raw_topic_forgets_no_unconfirmed_message)
 {
-    lose_an_event(*state);
-    next_relay(*state)->options.raw_topics = "event1";
-    assert_each_arrived_once(bench_up(*state));
+    lose_an_event(b);
+    next_relay(b)->options.raw_topics = "event1";
+    assert_each_arrived_once(bench_up(b));
 }
 
-static void test_a_wider_filter_repeats_nothing(void **state)
+CASE(test_a_wider_filter_repeats_nothing)
 {
-    lose_an_event(*state);
-    next_relay(*state)->options.source = "/gw/7";
-    assert_each_arrived_once(bench_up(*state));
+    lose_an_event(b);
+    next_relay(b)->options.source = "/gw/7";
+    assert_each_arrived_once(bench_up(b));
 }
 
 /* Release 0.2.0 stores no options. */
@@ -118,17 +118,15 @@ static void upgrade_to_a_narrower_filter(struct bench *b)
     sql_run(b->w.t.app, "DELETE FROM outbox_meta WHERE key = 'receipts/main'");
 }
 
-static void test_unknown_options_forget_no_unconfirmed_message(void **state)
+CASE(test_unknown_options_forget_no_unconfirmed_message)
 {
-    upgrade_to_a_narrower_filter(*state);
-    serve_s(bench_up(*state), 60);
+    upgrade_to_a_narrower_filter(b);
+    serve_s(bench_up(b), 60);
     assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
 }
 
-static void test_options_stay_unknown_until_a_relay_connects(void **state)
+CASE(test_options_stay_unknown_until_a_relay_connects)
 {
-    struct bench *b = *state;
-
     upgrade_to_a_narrower_filter(b);
     relay_open(&b->r);
     relay_step(&b->r);
@@ -143,10 +141,8 @@ static void test_options_stay_unknown_until_a_relay_connects(void **state)
     assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
 }
 
-static void test_mqtt_311_forgets_no_unconfirmed_forward(void **state)
+CASE(test_mqtt_311_forgets_no_unconfirmed_forward)
 {
-    struct bench *b = *state;
-
     consumer.loses = "*";
     forward(b, "a", "");
     relay_run_ms(bench_up(b), 2000);
@@ -175,19 +171,18 @@ static void assert_standby_keeps_receipts(struct bench *b, const char *envelope)
     relay_close(&standby);
 }
 
-static void test_a_standby_without_the_option_keeps_receipts(void **state)
+CASE(test_a_standby_without_the_option_keeps_receipts)
 {
-    assert_standby_keeps_receipts(*state, "cloudevents");
+    assert_standby_keeps_receipts(b, "cloudevents");
 }
 
-static void test_a_standby_with_another_envelope_keeps_receipts(void **state)
+CASE(test_a_standby_with_another_envelope_keeps_receipts)
 {
-    assert_standby_keeps_receipts(*state, "raw");
+    assert_standby_keeps_receipts(b, "raw");
 }
 
-static void test_inherit_refuses_receipts_with_unknown_options(void **state)
+CASE(test_inherit_refuses_receipts_with_unknown_options)
 {
-    struct bench *b = *state;
     struct postbag_fault why;
     struct relay *r;
 
@@ -219,10 +214,8 @@ static const char *sources_on_wire(void)
         " (SELECT DISTINCT topic || source AS x FROM wire ORDER BY 1)");
 }
 
-static void test_unconfirmed_messages_keep_their_source(void **state)
+CASE(test_unconfirmed_messages_keep_their_source)
 {
-    struct bench *b = *state;
-
     consumer.is_away = 1;
     consumer.loses = "b1";
     send_as(b, "/A", "a");
@@ -237,10 +230,8 @@ static void test_unconfirmed_messages_keep_their_source(void **state)
 }
 
 /* The resent message shares its stream with the new one. */
-static void test_a_message_in_flight_keeps_its_source(void **state)
+CASE(test_a_message_in_flight_keeps_its_source)
 {
-    struct bench *b = *state;
-
     b->r.options.source = "/A";
     b->r.options.receipt_topic = NULL;
     b->r.out->auto_settle = 0;
@@ -252,10 +243,8 @@ static void test_a_message_in_flight_keeps_its_source(void **state)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-static void test_a_message_that_never_left_gets_the_new_source(void **state)
+CASE(test_a_message_that_never_left_gets_the_new_source)
 {
-    struct bench *b = *state;
-
     b->r.out->auto_up = 0;
     relay_put(&b->r, "a", 1);
     relay_open(&b->r);
@@ -277,10 +266,8 @@ static void send_after_rollback(
         " WHERE key = 'receipts/main'");
 }
 
-static void test_a_message_of_an_older_release_keeps_its_source(void **state)
+CASE(test_a_message_of_an_older_release_keeps_its_source)
 {
-    struct bench *b = *state;
-
     send_as(b, "/new", "a");
     consumer.is_away = 1;
     send_after_rollback(b, "/old", "b");
@@ -296,7 +283,7 @@ static void test_a_message_of_an_older_release_keeps_its_source(void **state)
 }
 
 /* Release 0.2.0 switches receipts off, but leaves the options of 0.3.0. */
-static void test_unused_receipt_options_name_no_source(void **state)
+CASE_WITH(set_up, tear_down, test_unused_receipt_options_name_no_source)
 {
     struct bench *b = *state;
 
@@ -306,9 +293,8 @@ static void test_unused_receipt_options_name_no_source(void **state)
     test_a_message_in_flight_keeps_its_source(state);
 }
 
-static void test_the_record_of_sources_is_bounded(void **state)
+CASE(test_the_record_of_sources_is_bounded)
 {
-    struct bench *b = *state;
     char source[256];
 
     for (int i = 0; i < 10; i++) {
@@ -324,27 +310,5 @@ static void test_the_record_of_sources_is_bounded(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_a_message_with_a_foreign_source_is_sent_once),
-        TEST_IN(test_other_forwarded_properties_keep_the_receipt),
-        TEST_IN(test_only_messages_that_need_a_receipt_are_unconfirmed),
-        TEST_IN(test_receipts_off_resends_only_unconfirmed_messages),
-        TEST_IN(test_a_narrower_filter_forgets_no_unconfirmed_message),
-        TEST_IN(test_a_new_raw_topic_forgets_no_unconfirmed_message),
-        TEST_IN(test_a_wider_filter_repeats_nothing),
-        TEST_IN(test_unknown_options_forget_no_unconfirmed_message),
-        TEST_IN(test_options_stay_unknown_until_a_relay_connects),
-        TEST_IN(test_mqtt_311_forgets_no_unconfirmed_forward),
-        TEST_IN(test_a_standby_without_the_option_keeps_receipts),
-        TEST_IN(test_a_standby_with_another_envelope_keeps_receipts),
-        TEST_IN(test_inherit_refuses_receipts_with_unknown_options),
-        TEST_IN(test_unconfirmed_messages_keep_their_source),
-        TEST_IN(test_a_message_in_flight_keeps_its_source),
-        TEST_IN(test_a_message_that_never_left_gets_the_new_source),
-        TEST_IN(test_a_message_of_an_older_release_keeps_its_source),
-        TEST_IN(test_unused_receipt_options_name_no_source),
-        TEST_IN(test_the_record_of_sources_is_bounded),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

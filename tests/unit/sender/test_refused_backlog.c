@@ -7,6 +7,8 @@
 #include "relay.h"
 #include "sound.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 enum { MAX_ROWS = 130000, KEYS = 1000, MINUTE_MS = 60000 };
 
 static int rows = 1500, minutes = 90;
@@ -156,39 +158,38 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
     assert_int_equal(broker.repeats, 0);
 }
 
-static void test_backlog_of_one_refused_topic_waits(void **state)
+CASE(test_backlog_of_one_refused_topic_waits)
 {
-    refuse_then_allow(*state, 0, "'no/a', NULL, 0");
+    refuse_then_allow(b, 0, "'no/a', NULL, 0");
 }
 
-static void test_backlog_with_a_topic_per_message_waits(void **state)
+CASE(test_backlog_with_a_topic_per_message_waits)
 {
-    refuse_then_allow(*state, 0, "'no/' || i, NULL, 0");
+    refuse_then_allow(b, 0, "'no/' || i, NULL, 0");
 }
 
-static void test_keys(void **state)
+CASE(test_keys)
 {
-    refuse_then_allow(*state, 0, "'no/a', i % 50, 0");
+    refuse_then_allow(b, 0, "'no/a', i % 50, 0");
 }
 
-static void test_refused_backlog_with_many_keys_waits(void **state)
+CASE(test_refused_backlog_with_many_keys_waits)
 {
-    refuse_then_allow(*state, 0, "'no/a', i * 617 % 1000, 0");
+    refuse_then_allow(b, 0, "'no/a', i * 617 % 1000, 0");
 }
 
-static void test_refused_backlog_does_not_block_an_allowed_topic(void **state)
+CASE(test_refused_backlog_does_not_block_an_allowed_topic)
 {
-    refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
+    refuse_then_allow(b, rows, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
 }
 
-static void test_refused_key_does_not_block_an_allowed_key(void **state)
+CASE(test_refused_key_does_not_block_an_allowed_key)
 {
-    refuse_then_allow(*state, rows, "iif(i % 2, 'no/a', 'ok'), i % 2, 0");
+    refuse_then_allow(b, rows, "iif(i % 2, 'no/a', 'ok'), i % 2, 0");
 }
 
-static void test_one_of_two_topics_is_allowed_again(void **state)
+CASE(test_one_of_two_topics_is_allowed_again)
 {
-    struct bench *b = *state;
     int sends;
 
     put(b, 1000, "iif(i > 995, 'no/b', 'no/a'), NULL, 0");
@@ -201,10 +202,8 @@ static void test_one_of_two_topics_is_allowed_again(void **state)
     assert_in_range(broker.sends - sends, 5, 100);
 }
 
-static void test_with_max_attempts_only_the_first_hundred_die(void **state)
+CASE(test_with_max_attempts_only_the_first_hundred_die)
 {
-    struct bench *b = *state;
-
     for (int i = 0; i < 8; i++) {
         b->r.options.max_attempts = 12;
         connect_broker(&b->r);
@@ -223,10 +222,8 @@ static void test_with_max_attempts_only_the_first_hundred_die(void **state)
     assert_int_equal(total(b, "dead_rows"), 93);
 }
 
-static void test_bad_messages_on_an_accepted_topic_die(void **state)
+CASE(test_bad_messages_on_an_accepted_topic_die)
 {
-    struct bench *b = *state;
-
     broker.poison = 97;
     put(b, 600, "'no/a', NULL, 0");
     connect_broker(&b->r);
@@ -237,10 +234,8 @@ static void test_bad_messages_on_an_accepted_topic_die(void **state)
     assert_all_arrive(b);
 }
 
-static void test_kills_and_outages_lose_nothing(void **state)
+CASE(test_kills_and_outages_lose_nothing)
 {
-    struct bench *b = *state;
-
     put(b, 1500, "iif(i % 5, 'no/a', 'ok'), iif(i % 3, i % 50, NULL), 0");
     for (int i = 0; i < 16; i++) {
         broker.denied = i < 10 ? "no/*" : NULL;
@@ -260,10 +255,8 @@ static void test_kills_and_outages_lose_nothing(void **state)
     assert_int_equal(broker.accepted, 1500);
 }
 
-static void test_refused_rows_die_in_turn_at_held_max_rows(void **state)
+CASE(test_refused_rows_die_in_turn_at_held_max_rows)
 {
-    struct bench *b = *state;
-
     b->r.options.held_max_rows = 200;
     b->r.options.max_attempts = 9;
     put(b, 140, "'no/a', NULL, 0");
@@ -279,9 +272,8 @@ static void test_refused_rows_die_in_turn_at_held_max_rows(void **state)
     assert_all_arrive(b);
 }
 
-static void test_refused_rows_beyond_their_disk_share_are_recorded(void **state)
+CASE(test_refused_rows_beyond_their_disk_share_are_recorded)
 {
-    struct bench *b = *state;
     const int64_t disk = 4 << 20;
 
     b->w.sim.room.size_bytes = disk;
@@ -303,10 +295,8 @@ static void test_refused_rows_beyond_their_disk_share_are_recorded(void **state)
         40 * 39);
 }
 
-static void test_old_retained_value_never_wins(void **state)
+CASE(test_old_retained_value_never_wins)
 {
-    struct bench *b = *state;
-
     connect_broker(&b->r);
     for (int count = 1; count <= 300; count += 299) {
         broker.denied = "no/*";
@@ -318,9 +308,8 @@ static void test_old_retained_value_never_wins(void **state)
     }
 }
 
-static void test_retained_value_that_was_overtaken_never_wins(void **state)
+CASE(test_retained_value_that_was_overtaken_never_wins)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     const int reasons[] = {0x87, 0x97};
 
@@ -338,23 +327,6 @@ static void test_retained_value_that_was_overtaken_never_wins(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_backlog_of_one_refused_topic_waits),
-        TEST_IN(test_backlog_with_a_topic_per_message_waits),
-        TEST_IN(test_keys),
-        TEST_IN(test_refused_backlog_with_many_keys_waits),
-        TEST_IN(test_refused_backlog_does_not_block_an_allowed_topic),
-        TEST_IN(test_refused_key_does_not_block_an_allowed_key),
-        TEST_IN(test_one_of_two_topics_is_allowed_again),
-        TEST_IN(test_with_max_attempts_only_the_first_hundred_die),
-        TEST_IN(test_bad_messages_on_an_accepted_topic_die),
-        TEST_IN(test_kills_and_outages_lose_nothing),
-        TEST_IN(test_refused_rows_die_in_turn_at_held_max_rows),
-        TEST_IN(test_refused_rows_beyond_their_disk_share_are_recorded),
-        TEST_IN(test_old_retained_value_never_wins),
-        TEST_IN(test_retained_value_that_was_overtaken_never_wins),
-    };
-
     if (getenv("POSTBAG_PROVE") != NULL) {
         rows = 60000;
         minutes = 24 * 60;
@@ -364,5 +336,5 @@ int main(int argc, char **argv)
     hooked_db.hooks.xWrite = write_database;
     hooked_wal.hooks.xWrite = write_wal;
     install_hooked_vfs();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,6 +9,8 @@
 #include "relay.h"
 #include "sound.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
+
 enum { MAX_SEQ = 140000, MIB = 1 << 20, DAY_MINUTES = 24 * 60 };
 
 enum manner {
@@ -156,37 +158,33 @@ static void refuse_for_a_day(struct bench *b, const char *values)
     assert_int_equal(broker.repeats, 0);
 }
 
-static void test_backlog_on_a_half_full_disk(void **state)
+CASE(test_backlog_on_a_half_full_disk)
 {
-    fill_half(*state, 16, "'no/' || (i % 5), NULL, 0");
-    refuse_for_a_day(*state, "'no/' || (i % 5), NULL, 0");
+    fill_half(b, 16, "'no/' || (i % 5), NULL, 0");
+    refuse_for_a_day(b, "'no/' || (i % 5), NULL, 0");
 }
 
-static void test_keyed_backlog_on_a_half_full_disk(void **state)
+CASE(test_keyed_backlog_on_a_half_full_disk)
 {
-    fill_half(*state, 4, "'no/' || (i % 5), 'device', 0");
-    refuse_for_a_day(*state, "'no/' || (i % 5), 'device', 0");
+    fill_half(b, 4, "'no/' || (i % 5), 'device', 0");
+    refuse_for_a_day(b, "'no/' || (i % 5), 'device', 0");
 }
 
-static void test_day_of_refusals_without_a_backlog_loses_nothing(void **state)
+CASE(test_day_of_refusals_without_a_backlog_loses_nothing)
 {
-    refuse_for_a_day(*state, "'no/a', NULL, 0");
+    refuse_for_a_day(b, "'no/a', NULL, 0");
 }
 
-static void test_one_message_survives_a_day_of_refusals(void **state)
+CASE(test_one_message_survives_a_day_of_refusals)
 {
-    struct bench *b = *state;
-
     put(b, 1, "'no/a', NULL, 1");
     relay_open(&b->r);
     run_seconds(b, DAY_MINUTES * 60);
     assert_all_arrive(b);
 }
 
-static void test_newly_refused_topic_loses_nothing(void **state)
+CASE(test_newly_refused_topic_loses_nothing)
 {
-    struct bench *b = *state;
-
     put(b, 200, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
     relay_open(&b->r);
     run_seconds(b, 600);
@@ -196,9 +194,8 @@ static void test_newly_refused_topic_loses_nothing(void **state)
     assert_all_arrive(b);
 }
 
-static void test_recovery_is_logged_once(void **state)
+CASE(test_recovery_is_logged_once)
 {
-    struct bench *b = *state;
     const char *line;
 
     put(b, 20, "'no/a', NULL, 0");
@@ -215,10 +212,8 @@ static void test_recovery_is_logged_once(void **state)
  * The relay cannot remember every refused topic, but still stops holding rows
  * long before the disk is full.
  */
-static void test_a_topic_per_message_on_a_half_full_disk(void **state)
+CASE(test_a_topic_per_message_on_a_half_full_disk)
 {
-    struct bench *b = *state;
-
     fill_half(b, 4, "'no/' || random(), NULL, 0");
     relay_open(&b->r);
     run_seconds(b, 7200);
@@ -229,10 +224,8 @@ static void test_a_topic_per_message_on_a_half_full_disk(void **state)
 
 /* ---- other topics go on ---- */
 
-static void test_message_behind_a_refused_backlog_causes_no_drop(void **state)
+CASE(test_message_behind_a_refused_backlog_causes_no_drop)
 {
-    struct bench *b = *state;
-
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 1, "'ok', NULL, 0");
     relay_open(&b->r);
@@ -243,10 +236,8 @@ static void test_message_behind_a_refused_backlog_causes_no_drop(void **state)
     assert_int_equal(broker.repeats, 1);
 }
 
-static void test_probe_gets_its_turn_beside_many_topics(void **state)
+CASE(test_probe_gets_its_turn_beside_many_topics)
 {
-    struct bench *b = *state;
-
     b->r.options.bulk_rate = 5;
     fill_half(b, 4, "'no/' || (i % 20), NULL, 0");
     put(b, 1, "'ok', NULL, 0");
@@ -255,10 +246,8 @@ static void test_probe_gets_its_turn_beside_many_topics(void **state)
     assert_int_equal(broker.accepted, 1);
 }
 
-static void test_probe_overtakes_no_held_message_of_its_key(void **state)
+CASE(test_probe_overtakes_no_held_message_of_its_key)
 {
-    struct bench *b = *state;
-
     put(b, 600, "'no/a', iif(i = 500, 'key', NULL), 0");
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 1, "'ok', 'key', 0");
@@ -267,10 +256,8 @@ static void test_probe_overtakes_no_held_message_of_its_key(void **state)
     assert_int_equal(broker.accepted, 0);
 }
 
-static void test_probe_does_not_replace_a_newer_retained_value(void **state)
+CASE(test_probe_does_not_replace_a_newer_retained_value)
 {
-    struct bench *b = *state;
-
     fill_half(b, 4, "'no/a', NULL, 0");
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, retain, priority)"
                         " VALUES ('ok', 'old', 1, 0), ('ok', 'new', 1, 1)");
@@ -280,10 +267,8 @@ static void test_probe_does_not_replace_a_newer_retained_value(void **state)
     assert_int_equal(broker.retained, newest(b));
 }
 
-static void test_nothing_is_dropped_for_a_message_behind_its_key(void **state)
+CASE(test_nothing_is_dropped_for_a_message_behind_its_key)
 {
-    struct bench *b = *state;
-
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
     relay_open(&b->r);
@@ -302,11 +287,8 @@ static void hold_many(struct bench *b)
     run_seconds(b, 600);
 }
 
-static void test_expired_message_behind_a_waiting_one_frees_its_key(
-    void **state)
+CASE(test_expired_message_behind_a_waiting_one_frees_its_key)
 {
-    struct bench *b = *state;
-
     hold_many(b);
     put(b, 1, "'no/a', NULL, 0");
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, key, payload, ttl_ms)"
@@ -316,10 +298,8 @@ static void test_expired_message_behind_a_waiting_one_frees_its_key(
     assert_int_equal(broker.accepted, 6);
 }
 
-static void test_disconnect_beside_a_writer_strands_no_message(void **state)
+CASE(test_disconnect_beside_a_writer_strands_no_message)
 {
-    struct bench *b = *state;
-
     hold_many(b);
     put(b, 2, "iif(i = 1, 'no/b', 'ok'), NULL, 0");
     relay_step(&b->r);
@@ -336,10 +316,8 @@ static void test_disconnect_beside_a_writer_strands_no_message(void **state)
     assert_all_arrive(b);
 }
 
-static void test_probe_overtakes_no_message_of_its_key(void **state)
+CASE(test_probe_overtakes_no_message_of_its_key)
 {
-    struct bench *b = *state;
-
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
     relay_open(&b->r);
@@ -348,10 +326,8 @@ static void test_probe_overtakes_no_message_of_its_key(void **state)
     assert_all_arrive(b);
 }
 
-static void test_oldest_bulk_gives_way_to_an_accepted_topic(void **state)
+CASE(test_oldest_bulk_gives_way_to_an_accepted_topic)
 {
-    struct bench *b = *state;
-
     put(b, 5, "'no/alarm', NULL, 1");
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 50, "'ok', NULL, 0");
@@ -371,10 +347,8 @@ static void test_oldest_bulk_gives_way_to_an_accepted_topic(void **state)
  * The held rows exceed their share only because another program filled the
  * disk.
  */
-static void test_restart_on_a_disk_that_has_filled_drops_nothing(void **state)
+CASE(test_restart_on_a_disk_that_has_filled_drops_nothing)
 {
-    struct bench *b = *state;
-
     put(b, 15001, "iif(i = 15001, 'ok', 'no/a'), NULL, 0");
     relay_open(&b->r);
     run_seconds(b, 600);
@@ -392,10 +366,8 @@ static void test_restart_on_a_disk_that_has_filled_drops_nothing(void **state)
     assert_int_equal(total(b, "dropped"), 0);
 }
 
-static void test_size_limit_does_not_refuse_other_topics(void **state)
+CASE(test_size_limit_does_not_refuse_other_topics)
 {
-    struct bench *b = *state;
-
     b->r.options.max_rows = 1000;
     relay_open(&b->r);
     for (int i = 0; i < 30; i++) {
@@ -423,10 +395,8 @@ static void forbid_one_in_ten(struct bench *b, enum manner manner, int most)
 }
 
 /* It became a suspect before the broker gave its reason. */
-static void test_suspect_of_a_forbidden_topic_does_not_die(void **state)
+CASE(test_suspect_of_a_forbidden_topic_does_not_die)
 {
-    struct bench *b = *state;
-
     broker.manner = HANGS_UP;
     put(b, 1, "'no/a', NULL, 0");
     relay_open(&b->r);
@@ -450,23 +420,21 @@ static void keep_forbidding(struct bench *b)
     assert_all_arrive(b);
 }
 
-static void test_broker_that_refuses_and_hangs_up(void **state)
+CASE(test_broker_that_refuses_and_hangs_up)
 {
-    forbid_one_in_ten(*state, REFUSES_HANGS_UP, 2);
-    keep_forbidding(*state);
+    forbid_one_in_ten(b, REFUSES_HANGS_UP, 2);
+    keep_forbidding(b);
 }
 
-static void test_broker_that_disconnects_with_the_reason(void **state)
+CASE(test_broker_that_disconnects_with_the_reason)
 {
-    forbid_one_in_ten(*state, DISCONNECTS, 3);
-    keep_forbidding(*state);
+    forbid_one_in_ten(b, DISCONNECTS, 3);
+    keep_forbidding(b);
 }
 
 /* A broker also ends a connection with this reason when a token expires. */
-static void test_single_disconnect_delays_a_message_by_seconds(void **state)
+CASE(test_single_disconnect_delays_a_message_by_seconds)
 {
-    struct bench *b = *state;
-
     broker.manner = DISCONNECTS;
     relay_open(&b->r);
     for (int turn = 1; turn <= 10; turn++) {
@@ -485,10 +453,8 @@ static void test_single_disconnect_delays_a_message_by_seconds(void **state)
 }
 
 /* At first, each forbidden message looks like a poison message. */
-static void test_broker_that_hangs_up_without_a_reason(void **state)
+CASE(test_broker_that_hangs_up_without_a_reason)
 {
-    struct bench *b = *state;
-
     forbid_one_in_ten(b, HANGS_UP, 60);
     for (int i = 0; i < 360; i++) {
         put(b, 4, "iif(i = 2, 'no/a', 'ok'), NULL, 0");
@@ -500,10 +466,8 @@ static void test_broker_that_hangs_up_without_a_reason(void **state)
     assert_int_equal(broker.accepted + total(b, "dead_rows"), newest(b));
 }
 
-static void test_everything_is_forbidden_in_each_manner(void **state)
+CASE(test_everything_is_forbidden_in_each_manner)
 {
-    struct bench *b = *state;
-
     relay_open(&b->r);
     for (broker.manner = REFUSES; broker.manner <= HANGS_UP; broker.manner++) {
         broker.denied = "*";
@@ -518,10 +482,8 @@ static void test_everything_is_forbidden_in_each_manner(void **state)
     assert_all_arrive(b);
 }
 
-static void test_batches_are_split_and_then_wait(void **state)
+CASE(test_batches_are_split_and_then_wait)
 {
-    struct bench *b = *state;
-
     b->r.options.batch_max = 32;
     put(b, 2000, "iif(i % 2, 'no/a', 'ok'), NULL, 0");
     relay_open(&b->r);
@@ -535,36 +497,8 @@ static void test_batches_are_split_and_then_wait(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_backlog_on_a_half_full_disk),
-        TEST_IN(test_keyed_backlog_on_a_half_full_disk),
-        TEST_IN(test_day_of_refusals_without_a_backlog_loses_nothing),
-        TEST_IN(test_one_message_survives_a_day_of_refusals),
-        TEST_IN(test_newly_refused_topic_loses_nothing),
-        TEST_IN(test_recovery_is_logged_once),
-        TEST_IN(test_a_topic_per_message_on_a_half_full_disk),
-        TEST_IN(test_message_behind_a_refused_backlog_causes_no_drop),
-        TEST_IN(test_probe_overtakes_no_message_of_its_key),
-        TEST_IN(test_probe_gets_its_turn_beside_many_topics),
-        TEST_IN(test_probe_overtakes_no_held_message_of_its_key),
-        TEST_IN(test_probe_does_not_replace_a_newer_retained_value),
-        TEST_IN(test_nothing_is_dropped_for_a_message_behind_its_key),
-        TEST_IN(test_expired_message_behind_a_waiting_one_frees_its_key),
-        TEST_IN(test_disconnect_beside_a_writer_strands_no_message),
-        TEST_IN(test_oldest_bulk_gives_way_to_an_accepted_topic),
-        TEST_IN(test_restart_on_a_disk_that_has_filled_drops_nothing),
-        TEST_IN(test_size_limit_does_not_refuse_other_topics),
-        TEST_IN(test_suspect_of_a_forbidden_topic_does_not_die),
-        TEST_IN(test_broker_that_refuses_and_hangs_up),
-        TEST_IN(test_broker_that_disconnects_with_the_reason),
-        TEST_IN(test_single_disconnect_delays_a_message_by_seconds),
-        TEST_IN(test_broker_that_hangs_up_without_a_reason),
-        TEST_IN(test_everything_is_forbidden_in_each_manner),
-        TEST_IN(test_batches_are_split_and_then_wait),
-    };
-
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     install_limited_disk();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -6,6 +6,8 @@
 #include "schema/schema.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void put(
     struct bench *b, const char *topic, const char *value, int priority)
 {
@@ -44,10 +46,8 @@ static void restart(struct bench *b)
     relay_init(&b->r, &b->w);
 }
 
-static void test_newest_value_wins_for_every_pair_of_priorities(void **state)
+CASE(test_newest_value_wins_for_every_pair_of_priorities)
 {
-    struct bench *b = *state;
-
     for (int i = 0; i < 16; i++) {
         const char topic[] = {(char)('a' + i), '\0'};
 
@@ -63,10 +63,8 @@ static void test_newest_value_wins_for_every_pair_of_priorities(void **state)
     }
 }
 
-static void test_newest_value_wins_after_a_backlog_and_a_restart(void **state)
+CASE(test_newest_value_wins_after_a_backlog_and_a_restart)
 {
-    struct bench *b = *state;
-
     relay_put(&b->r, "reading", 600);
     put(b, "valve", "old", 0);
     put(b, "door", "only", 0);
@@ -84,10 +82,8 @@ static void test_newest_value_wins_after_a_backlog_and_a_restart(void **state)
     assert_string_equal(retained(&b->r, "valve"), "newest");
 }
 
-static void test_a_refused_newer_value_does_not_count(void **state)
+CASE(test_a_refused_newer_value_does_not_count)
 {
-    struct bench *b = *state;
-
     put(b, "valve", "old", 0);
     put(b, "valve", "new", 3);
     (void)bench_up(b);
@@ -97,9 +93,8 @@ static void test_a_refused_newer_value_does_not_count(void **state)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-static void test_another_destinations_value_does_not_count(void **state)
+CASE(test_another_destinations_value_does_not_count)
 {
-    struct bench *b = *state;
     struct db db;
 
     assert_ok(postbag__db_borrow(&db, b->w.t.app));
@@ -117,10 +112,8 @@ static void test_another_destinations_value_does_not_count(void **state)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-static void test_records_are_few_and_do_not_pile_up(void **state)
+CASE(test_records_are_few_and_do_not_pile_up)
 {
-    struct bench *b = *state;
-
     put(b, "door", "old", 0);
     put(b, "valve", "new", 3);
     deliver(&b->r);
@@ -140,13 +133,5 @@ static void test_records_are_few_and_do_not_pile_up(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_newest_value_wins_for_every_pair_of_priorities),
-        BENCH(test_newest_value_wins_after_a_backlog_and_a_restart),
-        BENCH(test_a_refused_newer_value_does_not_count),
-        BENCH(test_another_destinations_value_does_not_count),
-        BENCH(test_records_are_few_and_do_not_pile_up),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -33,9 +33,8 @@ static const char *changes(const char *hours, int64_t boot_ms)
     return text;
 }
 
-static void test_schedule_is_open_in_its_hours(void **state)
+PLAIN_CASE(test_schedule_is_open_in_its_hours)
 {
-    (void)state;
     assert_string_equal(changes("always", MIDNIGHT_MS), "+0");
     assert_string_equal(changes("00:00-24:00", MIDNIGHT_MS), "+0");
     assert_string_equal(changes("never", MIDNIGHT_MS), "");
@@ -46,22 +45,20 @@ static void test_schedule_is_open_in_its_hours(void **state)
         "+0-360+720-735+1320");
 }
 
-static void test_schedule_without_a_clock_counts_from_the_boot(void **state)
+PLAIN_CASE(test_schedule_without_a_clock_counts_from_the_boot)
 {
-    (void)state;
     assert_string_equal(changes("always", 0), "+0");
     assert_string_equal(changes("never", 0), "");
     assert_string_equal(
         changes("22:00-23:00,21:50-21:59", 0), "+5-65+1435-1444+1445");
 }
 
-static void test_schedule_that_is_invalid_is_refused(void **state)
+PLAIN_CASE(test_schedule_that_is_invalid_is_refused)
 {
     static const char *const texts[] = {"night", "1:0-2:0", "01:00",
         "01:00-01:00", "24:00-01:00", "01:00-24:01", "01:60-03:00",
         "01:00-02:00,", "01:00-02:0 0", (FOUR "," FOUR ",05:00-06:00")};
 
-    (void)state;
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct schedule s = {0};
         struct postbag_fault why = {0};
@@ -72,11 +69,10 @@ static void test_schedule_that_is_invalid_is_refused(void **state)
     }
 }
 
-static void test_schedule_is_overruled_for_a_while(void **state)
+PLAIN_CASE(test_schedule_is_overruled_for_a_while)
 {
     struct schedule s = {0};
 
-    (void)state;
     assert_ok(postbag__schedule_read(&s, "always", NULL));
     postbag__schedule_overrule(&s, 0, 10);
     assert_false(postbag__schedule_is_open(&s, 0, 0));
@@ -90,12 +86,5 @@ static void test_schedule_is_overruled_for_a_while(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_schedule_is_open_in_its_hours),
-        cmocka_unit_test(test_schedule_without_a_clock_counts_from_the_boot),
-        cmocka_unit_test(test_schedule_that_is_invalid_is_refused),
-        cmocka_unit_test(test_schedule_is_overruled_for_a_while),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -5,6 +5,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static int64_t cursor(struct bench *b)
 {
     return sql_get(
@@ -13,9 +15,8 @@ static int64_t cursor(struct bench *b)
 
 /* ---- the lazy save ---- */
 
-static void test_sender_saves_after_a_batch_of_pubacks(void **state)
+CASE(test_sender_saves_after_a_batch_of_pubacks)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 100);
@@ -29,9 +30,8 @@ static void test_sender_saves_after_a_batch_of_pubacks(void **state)
     assert_int_equal(postbag__sender_status(r->sender).has_unsaved, 0);
 }
 
-static void test_sender_saves_when_the_oldest_puback_waited(void **state)
+CASE(test_sender_saves_when_the_oldest_puback_waited)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
@@ -45,9 +45,8 @@ static void test_sender_saves_when_the_oldest_puback_waited(void **state)
     assert_int_equal(cursor(b), 2);
 }
 
-static void test_sender_saves_all_lanes_in_one_transaction(void **state)
+CASE(test_sender_saves_all_lanes_in_one_transaction)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     uint32_t before;
 
@@ -64,9 +63,8 @@ static void test_sender_saves_all_lanes_in_one_transaction(void **state)
         "4|1 4|1 4|1 4|1");
 }
 
-static void test_sender_writes_nothing_while_idle(void **state)
+CASE(test_sender_writes_nothing_while_idle)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     int64_t before = sql_get(b->w.t.app, "PRAGMA data_version");
 
@@ -74,9 +72,8 @@ static void test_sender_writes_nothing_while_idle(void **state)
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), before);
 }
 
-static void test_sender_kept_rows_get_their_time_of_delivery(void **state)
+CASE(test_sender_kept_rows_get_their_time_of_delivery)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.keep_s = 100;
@@ -94,9 +91,8 @@ static void test_sender_kept_rows_get_their_time_of_delivery(void **state)
         sql_text(b->w.t.app, "SELECT upto FROM outbox_acks"), "2 3");
 }
 
-static void test_sender_rows_not_kept_leave_no_times(void **state)
+CASE(test_sender_rows_not_kept_leave_no_times)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -107,9 +103,8 @@ static void test_sender_rows_not_kept_leave_no_times(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_acks"), 0);
 }
 
-static void test_sender_busy_database_delays_the_save_only(void **state)
+CASE(test_sender_busy_database_delays_the_save_only)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     unsigned before;
 
@@ -130,9 +125,8 @@ static void test_sender_busy_database_delays_the_save_only(void **state)
 
 /* ---- the reservation ---- */
 
-static void test_sender_reserves_two_windows_ahead_of_need(void **state)
+CASE(test_sender_reserves_two_windows_ahead_of_need)
 {
-    struct bench *b = *state;
     struct relay *r;
     uint32_t before;
 
@@ -155,9 +149,8 @@ static void test_sender_reserves_two_windows_ahead_of_need(void **state)
 
 /* ---- crashes ---- */
 
-static void test_sender_crash_before_a_save_costs_duplicates_only(void **state)
+CASE(test_sender_crash_before_a_save_costs_duplicates_only)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
     char id[40];
 
@@ -187,9 +180,8 @@ static void test_sender_crash_before_a_save_costs_duplicates_only(void **state)
  * The relay is killed at random times.  Every row is sent, always with the same
  * id.
  */
-static void test_sender_many_crashes_lose_no_row(void **state)
+CASE(test_sender_many_crashes_lose_no_row)
 {
-    struct bench *b = *state;
     struct relay *r = &b->r;
     static char ids[301][40];
     unsigned random = 3;
@@ -221,9 +213,8 @@ static void test_sender_many_crashes_lose_no_row(void **state)
         assert_int_not_equal(ids[seq][0], '\0');
 }
 
-static void test_sender_clean_stop_leaves_no_duplicates(void **state)
+CASE(test_sender_clean_stop_leaves_no_duplicates)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
@@ -239,9 +230,8 @@ static void test_sender_clean_stop_leaves_no_duplicates(void **state)
 
 /* ---- work ---- */
 
-static void test_sender_has_work_while_a_row_is_unsettled(void **state)
+CASE(test_sender_has_work_while_a_row_is_unsettled)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     assert_int_equal(postbag__sender_has_work(r->sender), 0);
@@ -256,9 +246,8 @@ static void test_sender_has_work_while_a_row_is_unsettled(void **state)
     assert_int_equal(postbag__sender_has_work(r->sender), 0);
 }
 
-static void test_sender_has_work_until_the_cursor_is_saved(void **state)
+CASE(test_sender_has_work_until_the_cursor_is_saved)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -272,14 +261,13 @@ static void test_sender_has_work_until_the_cursor_is_saved(void **state)
 }
 
 /* The application has a trigger that calls a function unknown to the relay. */
-static void test_sender_does_not_open_on_a_table_it_cannot_write(void **state)
+CASE(test_sender_does_not_open_on_a_table_it_cannot_write)
 {
     static const char *const writes[] = {"UPDATE ON outbox_cursor",
         "UPDATE ON outbox_dest", "INSERT ON outbox_held",
         "UPDATE ON outbox_held", "DELETE ON outbox_held",
         "INSERT ON outbox_lost", "INSERT ON outbox_acks",
         "INSERT ON outbox_late", "INSERT ON outbox_seen"};
-    struct bench *b = *state;
     struct postbag_fault why;
 
     for (size_t i = 0; i < COUNT(writes); i++) {
@@ -294,22 +282,5 @@ static void test_sender_does_not_open_on_a_table_it_cannot_write(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_sender_saves_after_a_batch_of_pubacks),
-        BENCH(test_sender_does_not_open_on_a_table_it_cannot_write),
-        BENCH(test_sender_saves_when_the_oldest_puback_waited),
-        BENCH(test_sender_saves_all_lanes_in_one_transaction),
-        BENCH(test_sender_writes_nothing_while_idle),
-        BENCH(test_sender_kept_rows_get_their_time_of_delivery),
-        BENCH(test_sender_rows_not_kept_leave_no_times),
-        BENCH(test_sender_busy_database_delays_the_save_only),
-        BENCH(test_sender_reserves_two_windows_ahead_of_need),
-        BENCH(test_sender_crash_before_a_save_costs_duplicates_only),
-        BENCH(test_sender_many_crashes_lose_no_row),
-        BENCH(test_sender_clean_stop_leaves_no_duplicates),
-        BENCH(test_sender_has_work_while_a_row_is_unsettled),
-        BENCH(test_sender_has_work_until_the_cursor_is_saved),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

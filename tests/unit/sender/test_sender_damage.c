@@ -7,15 +7,16 @@
 #include "sound.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static const char *lost(struct bench *b)
 {
     return sql_text(b->w.t.app,
         "SELECT lo, hi, n, reason, exact FROM outbox_lost ORDER BY lo");
 }
 
-static void test_engine_tell_damaged_row_is_dropped_and_recorded(void **state)
+CASE(test_engine_tell_damaged_row_is_dropped_and_recorded)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -30,9 +31,8 @@ static void test_engine_tell_damaged_row_is_dropped_and_recorded(void **state)
         5);
 }
 
-static void test_engine_tell_damaged_row_waits_for_older_ones(void **state)
+CASE(test_engine_tell_damaged_row_waits_for_older_ones)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
@@ -48,10 +48,8 @@ static void test_engine_tell_damaged_row_waits_for_older_ones(void **state)
 /*
  * Rows are dropped for two different reasons between two saves of the cursor.
  */
-static void test_engine_tell_damage_and_expiry_are_recorded_separately(
-    void **state)
+CASE(test_engine_tell_damage_and_expiry_are_recorded_separately)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     sql_run(b->w.t.app,
@@ -68,10 +66,8 @@ static void test_engine_tell_damage_and_expiry_are_recorded_separately(
     assert_string_equal(fake_topics(r->out, 0), "t1");
 }
 
-static void test_engine_tell_damaged_held_row_is_dropped_and_recorded(
-    void **state)
+CASE(test_engine_tell_damaged_held_row_is_dropped_and_recorded)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -128,9 +124,8 @@ static const char *live_state(struct relay *r)
     return text;
 }
 
-static void test_engine_tell_unreadable_page_stops_its_lane_only(void **state)
+CASE(test_engine_tell_unreadable_page_stops_its_lane_only)
 {
-    struct bench *b = *state;
     struct relay *r;
     unsigned steps;
 
@@ -159,9 +154,8 @@ static void test_engine_tell_unreadable_page_stops_its_lane_only(void **state)
  * In a damaged file, a page may be referenced twice.  A purge could then free a
  * page that is still in use.
  */
-static void test_engine_tell_nothing_is_purged_of_a_damaged_file(void **state)
+CASE(test_engine_tell_nothing_is_purged_of_a_damaged_file)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     relay_put(&b->r, "t", 900);
@@ -175,9 +169,8 @@ static void test_engine_tell_nothing_is_purged_of_a_damaged_file(void **state)
     assert_int_equal(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 1);
 }
 
-static void test_engine_tell_damaged_row_behind_a_held_one(void **state)
+CASE(test_engine_tell_damaged_row_behind_a_held_one)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     r->out->auto_settle = 1;
@@ -197,15 +190,5 @@ static void test_engine_tell_damaged_row_behind_a_held_one(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_engine_tell_damaged_row_is_dropped_and_recorded),
-        BENCH(test_engine_tell_damaged_row_waits_for_older_ones),
-        BENCH(test_engine_tell_damage_and_expiry_are_recorded_separately),
-        BENCH(test_engine_tell_damaged_held_row_is_dropped_and_recorded),
-        BENCH(test_engine_tell_unreadable_page_stops_its_lane_only),
-        BENCH(test_engine_tell_nothing_is_purged_of_a_damaged_file),
-        BENCH(test_engine_tell_damaged_row_behind_a_held_one),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

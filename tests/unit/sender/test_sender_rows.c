@@ -8,6 +8,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void put_sql(struct bench *b, const char *columns, const char *values)
 {
     sql_run(b->w.t.app, "INSERT INTO outbox(%s) VALUES %s", columns, values);
@@ -53,20 +55,19 @@ static void check_malformed(struct bench *b, unsigned mqtt_version)
         COUNT(malformed) + 1);
 }
 
-static void test_fill_malformed_rows_die_and_the_rest_leaves(void **state)
+CASE(test_fill_malformed_rows_die_and_the_rest_leaves)
 {
-    check_malformed(*state, 5);
+    check_malformed(b, 5);
 }
 
-static void test_fill_malformed_rows_die_on_mqtt_311_too(void **state)
+CASE(test_fill_malformed_rows_die_on_mqtt_311_too)
 {
-    check_malformed(*state, 4);
+    check_malformed(b, 4);
 }
 
 /* Dead-lettering a row ends the step, but must not delay the rows behind it. */
-static void test_fill_rows_behind_a_dead_one_leave_at_once(void **state)
+CASE(test_fill_rows_behind_a_dead_one_leave_at_once)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     put_sql(b, "topic, payload",
@@ -76,9 +77,8 @@ static void test_fill_rows_behind_a_dead_one_leave_at_once(void **state)
     assert_string_equal(fake_topics(r->out, 0), "fine");
 }
 
-static void test_fill_row_over_the_brokers_packet_size_is_dead(void **state)
+CASE(test_fill_row_over_the_brokers_packet_size_is_dead)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.out->link.max_packet = 2000;
@@ -90,9 +90,8 @@ static void test_fill_row_over_the_brokers_packet_size_is_dead(void **state)
         "dead|larger than the broker's Maximum Packet Size of 2000 bytes");
 }
 
-static void test_fill_row_that_the_transport_cannot_carry_is_dead(void **state)
+CASE(test_fill_row_that_the_transport_cannot_carry_is_dead)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
@@ -106,10 +105,9 @@ static void test_fill_row_that_the_transport_cannot_carry_is_dead(void **state)
         sql_text(b->w.t.app, "SELECT seq, state FROM outbox_held"), "2|dead");
 }
 
-static void test_fill_retries_when_the_transport_is_full(void **state)
+CASE(test_fill_retries_when_the_transport_is_full)
 {
     static const int later[] = {POSTBAG_EAGAIN, POSTBAG_ELINK};
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     for (size_t i = 0; i < COUNT(later); i++) {
@@ -130,9 +128,8 @@ static void test_fill_retries_when_the_transport_is_full(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_fill_retries_when_the_transport_is_out_of_memory(void **state)
+CASE(test_fill_retries_when_the_transport_is_out_of_memory)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
@@ -146,9 +143,8 @@ static void test_fill_retries_when_the_transport_is_out_of_memory(void **state)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_fill_rows_for_another_destination_are_passed(void **state)
+CASE(test_fill_rows_for_another_destination_are_passed)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app, "INSERT INTO outbox_dest(name) VALUES ('cloud')");
@@ -170,9 +166,8 @@ static void test_fill_rows_for_another_destination_are_passed(void **state)
 /*
  * The writer that deletes an unsent row must count it, so the relay does not.
  */
-static void test_fill_row_that_was_deleted_is_passed_uncounted(void **state)
+CASE(test_fill_row_that_was_deleted_is_passed_uncounted)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.window = 2;
@@ -194,9 +189,8 @@ static void test_fill_row_that_was_deleted_is_passed_uncounted(void **state)
 
 /* ---- syncing before a send ---- */
 
-static void test_fill_marks_what_it_synced_as_durable(void **state)
+CASE(test_fill_marks_what_it_synced_as_durable)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 3);
@@ -205,9 +199,8 @@ static void test_fill_marks_what_it_synced_as_durable(void **state)
     assert_int_equal(postbag__is_durable(&r->e.shared, 3), 1);
 }
 
-static void test_fill_does_not_sync_when_told_to_skip_it(void **state)
+CASE(test_fill_does_not_sync_when_told_to_skip_it)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.skip_sync_before_send = 1;
@@ -239,10 +232,8 @@ static int send_syncs(struct relay *r)
  * Otherwise, after a power cut, drop_oldest could mistake unconfirmed rows for
  * unsent ones.
  */
-static void test_receipts_sync_each_reservation_once(void **state)
+CASE(test_receipts_sync_each_reservation_once)
 {
-    struct bench *b = *state;
-
     b->r.out->link.receive_max = 1;
     b->r.options.window = 16; /* so a reservation covers 33 rows */
     b->r.options.receipt_topic = "r";
@@ -252,7 +243,8 @@ static void test_receipts_sync_each_reservation_once(void **state)
 }
 
 /* That option covers the writers' commits, not the relay's. */
-static void test_receipts_sync_despite_skip_sync_before_send(void **state)
+CASE_WITH(bench_set_up, bench_tear_down,
+    test_receipts_sync_despite_skip_sync_before_send)
 {
     struct bench *b = *state;
 
@@ -260,32 +252,13 @@ static void test_receipts_sync_despite_skip_sync_before_send(void **state)
     test_receipts_sync_each_reservation_once(state);
 }
 
-static void test_a_reservation_needs_no_sync_without_receipts(void **state)
+CASE(test_a_reservation_needs_no_sync_without_receipts)
 {
-    struct bench *b = *state;
-
     b->r.out->link.receive_max = 1;
     assert_false(send_syncs(bench_up(b)));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_receipts_sync_each_reservation_once),
-        BENCH(test_receipts_sync_despite_skip_sync_before_send),
-        BENCH(test_a_reservation_needs_no_sync_without_receipts),
-        BENCH(test_fill_malformed_rows_die_and_the_rest_leaves),
-        BENCH(test_fill_malformed_rows_die_on_mqtt_311_too),
-        BENCH(test_fill_rows_behind_a_dead_one_leave_at_once),
-        BENCH(test_fill_row_over_the_brokers_packet_size_is_dead),
-        BENCH(test_fill_row_that_the_transport_cannot_carry_is_dead),
-        BENCH(test_fill_retries_when_the_transport_is_full),
-        BENCH(test_fill_retries_when_the_transport_is_out_of_memory),
-        BENCH(test_fill_rows_for_another_destination_are_passed),
-        BENCH(test_fill_row_that_was_deleted_is_passed_uncounted),
-        BENCH(test_fill_marks_what_it_synced_as_durable),
-        BENCH(test_fill_does_not_sync_when_told_to_skip_it),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

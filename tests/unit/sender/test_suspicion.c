@@ -7,25 +7,22 @@
 #include "ends.h"
 #include "unit.h"
 
-static void test_suspicion_two_disconnects_without_an_answer_isolate(
-    void **state)
+PLAIN_CASE(test_suspicion_two_disconnects_without_an_answer_isolate)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(die(&s, 0, "abc", 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 0);
     assert_int_equal(die(&s, 0, "abc", 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-static void test_alarms_do_not_shield_a_bad_message(void **state)
+PLAIN_CASE(test_alarms_do_not_shield_a_bad_message)
 {
     struct suspicion s = {0};
     const struct disconnect d = {0};
     enum suspicion_verdict verdict = SUSPICION_NONE;
 
-    (void)state;
     for (int i = 0; i < 7; i++) {
         assert_int_equal(verdict, SUSPICION_NONE);
         postbag__suspicion_link_up(&s);
@@ -40,11 +37,10 @@ static void test_alarms_do_not_shield_a_bad_message(void **state)
     assert_int_equal(s.oldest, 7);
 }
 
-static void test_suspicion_answer_resets_the_disconnect_count(void **state)
+PLAIN_CASE(test_suspicion_answer_resets_the_disconnect_count)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 10; i++) {
         (void)die(&s, 0, "abc", 0);
         (void)die(&s, 1, "abc", 0);
@@ -53,11 +49,10 @@ static void test_suspicion_answer_resets_the_disconnect_count(void **state)
     }
 }
 
-static void test_suspicion_idle_connection_counts_for_nothing(void **state)
+PLAIN_CASE(test_suspicion_idle_connection_counts_for_nothing)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 10; i++)
         assert_int_equal(die(&s, 0, "", 0), SUSPICION_NONE);
     assert_int_equal(s.disconnects, 0);
@@ -65,11 +60,10 @@ static void test_suspicion_idle_connection_counts_for_nothing(void **state)
 }
 
 /* The broker goes down with a row in flight, and then every connect fails. */
-static void test_suspicion_failed_connects_are_not_counted(void **state)
+PLAIN_CASE(test_suspicion_failed_connects_are_not_counted)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(die(&s, 1, "a", 0), SUSPICION_NONE);
     for (int i = 0; i < 10; i++) {
         const struct disconnect lone = {.is_suspect = i % 2};
@@ -82,21 +76,18 @@ static void test_suspicion_failed_connects_are_not_counted(void **state)
     assert_int_equal(s.disconnects, 0);
 }
 
-static void test_suspicion_blame_isolates_at_once(void **state)
+PLAIN_CASE(test_suspicion_blame_isolates_at_once)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(end_with(&s, 0, "ab", SUSPICION_BLAME, 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-static void test_suspicion_isolation_ends_when_all_lost_rows_settled(
-    void **state)
+PLAIN_CASE(test_suspicion_isolation_ends_when_all_lost_rows_settled)
 {
     struct suspicion s = {0};
 
-    (void)state;
     (void)die(&s, 0, "abc", 0);
     (void)die(&s, 0, "abc", 0);
     for (int i = 0; i < 3; i++) {
@@ -106,11 +97,10 @@ static void test_suspicion_isolation_ends_when_all_lost_rows_settled(
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-static void test_suspicion_third_disconnect_alone_sets_aside(void **state)
+PLAIN_CASE(test_suspicion_third_disconnect_alone_sets_aside)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
     /* Answers to other messages do not reset its count. */
     assert_int_equal(die(&s, 2, "a", 0), SUSPICION_NONE);
@@ -119,12 +109,10 @@ static void test_suspicion_third_disconnect_alone_sets_aside(void **state)
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_counts_only_disconnects_of_the_row_alone(
-    void **state)
+PLAIN_CASE(test_suspicion_counts_only_disconnects_of_the_row_alone)
 {
     struct suspicion s = {0};
 
-    (void)state;
     (void)die(&s, 0, "a", 0);
     (void)die(&s, 0, "a", 0);
     assert_int_equal(die(&s, 0, "ab", 0), SUSPICION_NONE);
@@ -132,11 +120,10 @@ static void test_suspicion_counts_only_disconnects_of_the_row_alone(
     assert_int_equal(die(&s, 0, "b", 0), SUSPICION_NONE);
 }
 
-static void test_suspicion_setting_aside_counts_as_settled(void **state)
+PLAIN_CASE(test_suspicion_setting_aside_counts_as_settled)
 {
     struct suspicion s = {0};
 
-    (void)state;
     (void)die(&s, 0, "a", 0);
     (void)die(&s, 0, "ab", 0);
     (void)die(&s, 0, "a", 0);
@@ -146,12 +133,10 @@ static void test_suspicion_setting_aside_counts_as_settled(void **state)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-static void test_suspicion_suspect_is_dead_only_if_others_were_answered(
-    void **state)
+PLAIN_CASE(test_suspicion_suspect_is_dead_only_if_others_were_answered)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 100; i++)
         assert_int_equal(die(&s, 0, "a", 1), SUSPICION_RETRY);
     assert_int_equal(die(&s, 1, "a", 1), SUSPICION_DEAD);
@@ -172,11 +157,10 @@ static enum suspicion_verdict hang_up_after(
         s, SUSPICION_HANG_UP, &(struct disconnect){.is_suspect = is_suspect});
 }
 
-static void test_suspicion_refusal_does_not_prove_the_connection(void **state)
+PLAIN_CASE(test_suspicion_refusal_does_not_prove_the_connection)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(hang_up_after(&s, 0, 'a', 0), SUSPICION_NONE);
     assert_int_equal(hang_up_after(&s, 0, 'b', 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 1);
@@ -208,11 +192,10 @@ static enum suspicion_verdict fall_silent(
     return end_with(s, answers, rows, SUSPICION_SILENCE, 0);
 }
 
-static void test_suspicion_row_skipped_three_times_is_set_aside(void **state)
+PLAIN_CASE(test_suspicion_row_skipped_three_times_is_set_aside)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(pass_over(&s, 'a'), SUSPICION_NONE);
     assert_int_equal(pass_over(&s, 'a'), SUSPICION_NONE);
     assert_int_equal(pass_over(&s, 'a'), SUSPICION_SET_ASIDE);
@@ -221,22 +204,19 @@ static void test_suspicion_row_skipped_three_times_is_set_aside(void **state)
 }
 
 /* By the second timeout, all other rows are settled. */
-static void test_suspicion_silence_counts_against_a_skipped_row(void **state)
+PLAIN_CASE(test_suspicion_silence_counts_against_a_skipped_row)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(pass_over(&s, 'a'), SUSPICION_NONE);
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_NONE);
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_skipped_row_does_not_count_against_another(
-    void **state)
+PLAIN_CASE(test_suspicion_skipped_row_does_not_count_against_another)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 10; i++)
         assert_int_equal(pass_over(&s, 'a' + i), SUSPICION_NONE);
     for (int i = 0; i < 10; i++)
@@ -244,12 +224,10 @@ static void test_suspicion_skipped_row_does_not_count_against_another(
 }
 
 /* The broker answered only earlier sends, so it skipped nothing. */
-static void test_suspicion_silence_after_answers_counts_for_nothing(
-    void **state)
+PLAIN_CASE(test_suspicion_silence_after_answers_counts_for_nothing)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 10; i++) {
         assert_int_equal(fall_silent(&s, 2, "ab"), SUSPICION_NONE);
         assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_NONE);
@@ -262,14 +240,13 @@ static void test_suspicion_silence_after_answers_counts_for_nothing(
  * With a window of one, or a row as large as the window, no other row can be
  * sent.
  */
-static void test_suspicion_silence_in_the_way_of_others_sets_aside(void **state)
+PLAIN_CASE(test_suspicion_silence_in_the_way_of_others_sets_aside)
 {
     static const enum suspicion_verdict expected[] = {
         SUSPICION_NONE, SUSPICION_NONE, SUSPICION_SET_ASIDE, SUSPICION_NONE};
     const struct disconnect in_the_way = {.blocks_others = 1};
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 4; i++) {
         postbag__suspicion_link_up(&s);
         postbag__suspicion_lost(&s, i < 3 ? 'a' : 'b', 1);
@@ -280,11 +257,10 @@ static void test_suspicion_silence_in_the_way_of_others_sets_aside(void **state)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-static void test_suspicion_silence_in_isolation_sets_aside(void **state)
+PLAIN_CASE(test_suspicion_silence_in_isolation_sets_aside)
 {
     struct suspicion s = {0};
 
-    (void)state;
     (void)die(&s, 0, "abc", 0);
     (void)die(&s, 0, "abc", 0);
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_NONE);
@@ -292,12 +268,10 @@ static void test_suspicion_silence_in_isolation_sets_aside(void **state)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_silent_suspect_is_dead_if_others_are_answered(
-    void **state)
+PLAIN_CASE(test_suspicion_silent_suspect_is_dead_if_others_are_answered)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(
         end_with(&s, 0, "a", SUSPICION_SILENCE, 1), SUSPICION_RETRY);
     assert_int_equal(
@@ -306,12 +280,10 @@ static void test_suspicion_silent_suspect_is_dead_if_others_are_answered(
 
 /* ---- quota exceeded ---- */
 
-static void test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone(
-    void **state)
+PLAIN_CASE(test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone)
 {
     struct suspicion s = {0};
 
-    (void)state;
     assert_int_equal(end_with(&s, 0, "ab", SUSPICION_QUOTA, 0), SUSPICION_NONE);
     assert_int_equal(suspicion_isolates(&s), 1);
     assert_int_equal(end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
@@ -320,12 +292,10 @@ static void test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone(
         end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_SET_ASIDE);
 }
 
-static void test_suspicion_quota_that_others_used_up_counts_for_nothing(
-    void **state)
+PLAIN_CASE(test_suspicion_quota_that_others_used_up_counts_for_nothing)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 10; i++)
         assert_int_equal(
             end_with(&s, 1, "a", SUSPICION_QUOTA, 0), SUSPICION_NONE);
@@ -336,12 +306,10 @@ static void test_suspicion_quota_that_others_used_up_counts_for_nothing(
 
 /* ---- other cases ---- */
 
-static void test_suspicion_disconnects_unrelated_to_rows_are_ignored(
-    void **state)
+PLAIN_CASE(test_suspicion_disconnects_unrelated_to_rows_are_ignored)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 10; i++) {
         assert_int_equal(
             end_with(&s, 0, "a", SUSPICION_NO_ROWS, 0), SUSPICION_NONE);
@@ -352,12 +320,10 @@ static void test_suspicion_disconnects_unrelated_to_rows_are_ignored(
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-static void test_suspicion_rows_set_aside_are_counted_until_an_answer(
-    void **state)
+PLAIN_CASE(test_suspicion_rows_set_aside_are_counted_until_an_answer)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 9; i++)
         (void)die(&s, 0, i < 3 ? "a" : i < 6 ? "b" : "c", 0);
     assert_int_equal(s.set_aside, 3);
@@ -371,11 +337,10 @@ static void test_suspicion_rows_set_aside_are_counted_until_an_answer(
  * Tries all histories of eight connections without an answer.  No row becomes
  * dead, and none is set aside before its third disconnect alone.
  */
-static void test_suspicion_silent_connection_never_dead_letters(void **state)
+PLAIN_CASE(test_suspicion_silent_connection_never_dead_letters)
 {
     static const char *const flights[] = {"", "a", "b", "ab"};
 
-    (void)state;
     for (unsigned history = 0; history < 65536; history++) {
         struct suspicion s = {0};
         int alone[2] = {0};
@@ -395,44 +360,5 @@ static void test_suspicion_silent_connection_never_dead_letters(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_suspicion_refusal_does_not_prove_the_connection),
-        cmocka_unit_test(
-            test_suspicion_two_disconnects_without_an_answer_isolate),
-        cmocka_unit_test(test_alarms_do_not_shield_a_bad_message),
-        cmocka_unit_test(test_suspicion_answer_resets_the_disconnect_count),
-        cmocka_unit_test(test_suspicion_idle_connection_counts_for_nothing),
-        cmocka_unit_test(test_suspicion_failed_connects_are_not_counted),
-        cmocka_unit_test(test_suspicion_blame_isolates_at_once),
-        cmocka_unit_test(
-            test_suspicion_isolation_ends_when_all_lost_rows_settled),
-        cmocka_unit_test(test_suspicion_third_disconnect_alone_sets_aside),
-        cmocka_unit_test(
-            test_suspicion_counts_only_disconnects_of_the_row_alone),
-        cmocka_unit_test(test_suspicion_setting_aside_counts_as_settled),
-        cmocka_unit_test(
-            test_suspicion_suspect_is_dead_only_if_others_were_answered),
-        cmocka_unit_test(test_suspicion_row_skipped_three_times_is_set_aside),
-        cmocka_unit_test(test_suspicion_silence_counts_against_a_skipped_row),
-        cmocka_unit_test(
-            test_suspicion_skipped_row_does_not_count_against_another),
-        cmocka_unit_test(
-            test_suspicion_silence_after_answers_counts_for_nothing),
-        cmocka_unit_test(
-            test_suspicion_silence_in_the_way_of_others_sets_aside),
-        cmocka_unit_test(test_suspicion_silence_in_isolation_sets_aside),
-        cmocka_unit_test(
-            test_suspicion_silent_suspect_is_dead_if_others_are_answered),
-        cmocka_unit_test(
-            test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone),
-        cmocka_unit_test(
-            test_suspicion_quota_that_others_used_up_counts_for_nothing),
-        cmocka_unit_test(
-            test_suspicion_disconnects_unrelated_to_rows_are_ignored),
-        cmocka_unit_test(
-            test_suspicion_rows_set_aside_are_counted_until_an_answer),
-        cmocka_unit_test(test_suspicion_silent_connection_never_dead_letters),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -9,12 +9,10 @@
 #include "unit.h"
 
 /* Each connection answers another row, but never row a. */
-static void test_suspicion_isolates_after_a_row_is_lost_first_3_times(
-    void **state)
+PLAIN_CASE(test_suspicion_isolates_after_a_row_is_lost_first_3_times)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 3; i++) {
         assert_int_equal(suspicion_isolates(&s), 0);
         assert_int_equal(die(&s, 1, "xz", 0), SUSPICION_NONE);
@@ -25,11 +23,10 @@ static void test_suspicion_isolates_after_a_row_is_lost_first_3_times(
 }
 
 /* Eight rows take turns in failing, by a disconnect or by a missing PUBACK. */
-static void test_suspicion_rows_that_take_turns_are_each_set_aside(void **state)
+PLAIN_CASE(test_suspicion_rows_that_take_turns_are_each_set_aside)
 {
     struct suspicion s = {0};
 
-    (void)state;
     (void)die(&s, 0, "abcdefgh", 0);
     (void)die(&s, 0, "abcdefgh", 0);
     for (int i = 0; i < 3 * 8; i++) {
@@ -41,11 +38,10 @@ static void test_suspicion_rows_that_take_turns_are_each_set_aside(void **state)
     }
 }
 
-static void test_suspicion_answer_resets_only_the_count_of_its_row(void **state)
+PLAIN_CASE(test_suspicion_answer_resets_only_the_count_of_its_row)
 {
     struct suspicion s = {0};
 
-    (void)state;
     (void)die(&s, 0, "a", 0);
     (void)die(&s, 0, "b", 0);
     (void)die(&s, 0, "a", 0);
@@ -57,11 +53,10 @@ static void test_suspicion_answer_resets_only_the_count_of_its_row(void **state)
 }
 
 /* The dead row is sent again, as after a requeue by an operator. */
-static void test_suspicion_count_restarts_after_a_row_is_dead(void **state)
+PLAIN_CASE(test_suspicion_count_restarts_after_a_row_is_dead)
 {
     struct suspicion s = {0};
 
-    (void)state;
     for (int i = 0; i < 3; i++)
         (void)die(&s, 0, "a", 0);
     assert_int_equal(die(&s, 1, "a", 1), SUSPICION_DEAD);
@@ -72,15 +67,5 @@ static void test_suspicion_count_restarts_after_a_row_is_dead(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(
-            test_suspicion_isolates_after_a_row_is_lost_first_3_times),
-        cmocka_unit_test(
-            test_suspicion_rows_that_take_turns_are_each_set_aside),
-        cmocka_unit_test(
-            test_suspicion_answer_resets_only_the_count_of_its_row),
-        cmocka_unit_test(test_suspicion_count_restarts_after_a_row_is_dead),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

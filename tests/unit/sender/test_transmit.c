@@ -8,6 +8,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
+
 enum { NOT_AUTHORIZED = 0x87, TTL_S = 3600 };
 
 struct sent {
@@ -90,30 +92,30 @@ static void check_every_attempt(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-static void test_frames_every_attempt_is_the_same_on_mqtt_5(void **state)
+CASE(test_frames_every_attempt_is_the_same_on_mqtt_5)
 {
     check_every_attempt(*state, "cloudevents", 5);
 }
 
-static void test_frames_every_attempt_is_the_same_on_mqtt_311(void **state)
+CASE(test_frames_every_attempt_is_the_same_on_mqtt_311)
 {
     check_every_attempt(*state, "cloudevents", 4);
 }
 
-static void test_frames_every_attempt_is_the_same_with_the_id_only(void **state)
+CASE(test_frames_every_attempt_is_the_same_with_the_id_only)
 {
     check_every_attempt(*state, "minimal", 5);
 }
 
-static void test_frames_every_attempt_is_the_same_when_raw(void **state)
+CASE(test_frames_every_attempt_is_the_same_when_raw)
 {
     check_every_attempt(*state, "raw", 5);
 }
 
 /* A row with a boot timestamp ages by CLOCK_BOOTTIME, not by the wall clock. */
-static void test_frames_expiry_ignores_a_wall_clock_that_jumps(void **state)
+CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
+    test_frames_expiry_ignores_a_wall_clock_that_jumps)
 {
-    struct bench *b = *state;
     struct relay *r = bench_up(b);
 
     sql_run(b->w.t.app,
@@ -127,13 +129,5 @@ static void test_frames_expiry_ignores_a_wall_clock_that_jumps(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_frames_every_attempt_is_the_same_on_mqtt_5),
-        BENCH(test_frames_every_attempt_is_the_same_on_mqtt_311),
-        BENCH(test_frames_every_attempt_is_the_same_with_the_id_only),
-        BENCH(test_frames_every_attempt_is_the_same_when_raw),
-        BENCH(test_frames_expiry_ignores_a_wall_clock_that_jumps),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

@@ -8,6 +8,8 @@
 #include "relay.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
+
 static void put_sql(struct bench *b, const char *columns, const char *values)
 {
     sql_run(b->w.t.app, "INSERT INTO outbox(%s) VALUES %s", columns, values);
@@ -23,10 +25,8 @@ static int64_t dead_of(struct bench *b, const char *error)
 
 /* ---- rows that were put before the profile applied ---- */
 
-static void test_fill_rows_that_break_a_new_profile_die_unsent(void **state)
+CASE(test_fill_rows_that_break_a_new_profile_die_unsent)
 {
-    struct bench *b = *state;
-
     put_sql(b, "topic, payload",
         "('1/2/3/4/5/6/7/8', ''), ('1/2/3/4/5/6/7/8/9', ''), ('fine', '')");
     put_sql(b, "topic, payload", "(printf('%.257c', 'x'), '')");
@@ -44,10 +44,8 @@ static void test_fill_rows_that_break_a_new_profile_die_unsent(void **state)
         5);
 }
 
-static void test_fill_rows_too_large_for_a_new_profile_die_unsent(void **state)
+CASE(test_fill_rows_too_large_for_a_new_profile_die_unsent)
 {
-    struct bench *b = *state;
-
     /* The envelope counts towards the limit, and needs more than 64 bytes. */
     put_sql(b, "topic, payload, retain",
         "('v1/large', zeroblob(65536 - 64), 0), ('v1/fine', '', 0)");
@@ -58,10 +56,8 @@ static void test_fill_rows_too_large_for_a_new_profile_die_unsent(void **state)
     assert_int_equal(dead_of(b, "profile thingsboard: message of"), 1);
 }
 
-static void test_fill_retained_rows_have_their_own_limit(void **state)
+CASE(test_fill_retained_rows_have_their_own_limit)
 {
-    struct bench *b = *state;
-
     put_sql(b, "topic, payload, retain",
         "('kept', zeroblob(65536), 1), ('plain', zeroblob(65536), 0)");
     b->r.options.profile = "eventgrid";
@@ -73,9 +69,8 @@ static void test_fill_retained_rows_have_their_own_limit(void **state)
 }
 
 /* The row was held before the profile was set. */
-static void test_fill_held_row_that_breaks_a_new_profile_dies(void **state)
+CASE(test_fill_held_row_that_breaks_a_new_profile_dies)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     put_sql(b, "topic, payload", "('1/2/3/4/5/6/7/8/9', '')");
@@ -103,10 +98,9 @@ static void test_fill_held_row_that_breaks_a_new_profile_dies(void **state)
  * The largest message that a put accepts fits a packet with its MQTT 5
  * properties.
  */
-static void test_fill_messages_taken_at_put_fit_the_packet(void **state)
+CASE(test_fill_messages_taken_at_put_fit_the_packet)
 {
     static char source[256];
-    struct bench *b = *state;
     struct relay *r;
     char headers[2000] = "{";
 
@@ -135,7 +129,7 @@ static void test_fill_messages_taken_at_put_fit_the_packet(void **state)
 }
 
 /* The same holds for a JSON event, where the profile rules out MQTT 5. */
-static void test_fill_bytes_taken_at_put_fit_the_packet_as_base64(void **state)
+CASE(test_fill_bytes_taken_at_put_fit_the_packet_as_base64)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload, key, key_version, type,"
@@ -144,7 +138,6 @@ static void test_fill_bytes_taken_at_put_fit_the_packet_as_base64(void **state)
         " 9223372036854775807, k, k, 3600000, '{\"a\":\"123\"}'"
         " FROM (SELECT printf('%%.100c', 'k') AS k)";
     static char source[256];
-    struct bench *b = *state;
     struct relay *r;
 
     memset(source, 's', 255);
@@ -163,9 +156,8 @@ static void test_fill_bytes_taken_at_put_fit_the_packet_as_base64(void **state)
 
 /* ---- bytes in flight ---- */
 
-static void test_fill_packets_in_flight_are_bounded_by_the_profile(void **state)
+CASE(test_fill_packets_in_flight_are_bounded_by_the_profile)
 {
-    struct bench *b = *state;
     struct relay *r;
     uint64_t packet;
     uint64_t used;
@@ -203,10 +195,8 @@ static void test_fill_packets_in_flight_are_bounded_by_the_profile(void **state)
     assert_int_equal(r->out->count, 1000);
 }
 
-static void test_fill_packet_above_the_profile_window_is_sent_alone(
-    void **state)
+CASE(test_fill_packet_above_the_profile_window_is_sent_alone)
 {
-    struct bench *b = *state;
     struct relay *r;
 
     b->r.options.profile = "eventgrid";
@@ -224,9 +214,8 @@ static void test_fill_packet_above_the_profile_window_is_sent_alone(
 }
 
 /* A lost link's packets are no longer in flight. */
-static void test_fill_packets_start_afresh_with_a_connection(void **state)
+CASE(test_fill_packets_start_afresh_with_a_connection)
 {
-    struct bench *b = *state;
     struct relay *r;
     size_t first;
 
@@ -252,7 +241,7 @@ static void keep_topic(void *ctx, const struct fake_sent *s)
     (void)snprintf(ctx, 200, "%s", s->frame->topic);
 }
 
-static void test_fill_iothub_topic_gets_the_id_once(void **state)
+CASE(test_fill_iothub_topic_gets_the_id_once)
 {
     /* the topic, and what is sent before and after the id; NULL: no id */
     static const char *const all[][3] = {
@@ -265,7 +254,6 @@ static void test_fill_iothub_topic_gets_the_id_once(void **state)
         {EVENTS "/?%24.mid=own", NULL, NULL},
         {EVENTS "/raw", NULL, NULL},
     };
-    struct bench *b = *state;
     char sent[200];
     char wanted[200];
 
@@ -291,10 +279,8 @@ static void test_fill_iothub_topic_gets_the_id_once(void **state)
 }
 
 /* On 3.1.1 a control character takes six bytes, and a quote two. */
-static void test_fill_text_that_grows_beyond_the_profile_dies(void **state)
+CASE(test_fill_text_that_grows_beyond_the_profile_dies)
 {
-    struct bench *b = *state;
-
     put_sql(b, "topic, payload",
         "('control', printf('%.30000c', char(1))),"
         " ('quotes', printf('%.30000c', '\"') || printf('%.30000c', '\\'))");
@@ -308,19 +294,5 @@ static void test_fill_text_that_grows_beyond_the_profile_dies(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        BENCH(test_fill_rows_that_break_a_new_profile_die_unsent),
-        BENCH(test_fill_rows_too_large_for_a_new_profile_die_unsent),
-        BENCH(test_fill_retained_rows_have_their_own_limit),
-        BENCH(test_fill_held_row_that_breaks_a_new_profile_dies),
-        BENCH(test_fill_messages_taken_at_put_fit_the_packet),
-        BENCH(test_fill_bytes_taken_at_put_fit_the_packet_as_base64),
-        BENCH(test_fill_packets_in_flight_are_bounded_by_the_profile),
-        BENCH(test_fill_packet_above_the_profile_window_is_sent_alone),
-        BENCH(test_fill_packets_start_afresh_with_a_connection),
-        BENCH(test_fill_iothub_topic_gets_the_id_once),
-        BENCH(test_fill_text_that_grows_beyond_the_profile_dies),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

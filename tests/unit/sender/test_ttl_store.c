@@ -7,6 +7,8 @@
 #include "tempdb.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
+
 struct world {
     struct tempdb t;
     struct db db;
@@ -55,10 +57,8 @@ static void check_ahead(struct world *w, int lane, int64_t after, uint32_t most,
     assert_string_equal(seqs, expected);
 }
 
-static void test_ttl_rows_ahead_come_in_order_of_their_lane(void **state)
+CASE(test_ttl_rows_ahead_come_in_order_of_their_lane)
 {
-    struct world *w = *state;
-
     sql_run(w->t.app,
         "INSERT INTO outbox_dest(name) VALUES ('cloud');"
         "INSERT INTO outbox(topic, payload, priority, dest) VALUES"
@@ -71,9 +71,8 @@ static void test_ttl_rows_ahead_come_in_order_of_their_lane(void **state)
     check_ahead(w, 3, 0, 9, "");
 }
 
-static void test_ttl_row_ahead_includes_its_ttl_and_timestamps(void **state)
+CASE(test_ttl_row_ahead_includes_its_ttl_and_timestamps)
 {
-    struct world *w = *state;
     struct ageing found;
     struct stmt s;
 
@@ -95,9 +94,8 @@ static void test_ttl_row_ahead_includes_its_ttl_and_timestamps(void **state)
     postbag__finish(&s);
 }
 
-static void test_ttl_held_rows_that_wait_come_in_order(void **state)
+CASE(test_ttl_held_rows_that_wait_come_in_order)
 {
-    struct world *w = *state;
     struct ageing found = {0};
 
     sql_run(w->t.app,
@@ -117,10 +115,8 @@ static void test_ttl_held_rows_that_wait_come_in_order(void **state)
     assert_int_equal(postbag__ttl_held(&w->ttl, 5, &found), 0);
 }
 
-static void test_ttl_finds_the_newest_row_without_a_usable_timestamp(
-    void **state)
+CASE(test_ttl_finds_the_newest_row_without_a_usable_timestamp)
 {
-    struct world *w = *state;
     static const struct {
         const char *values; /* ttl_ms, created_ms, boot, mono_ms */
         int64_t newest;
@@ -148,9 +144,8 @@ static void test_ttl_finds_the_newest_row_without_a_usable_timestamp(
 }
 
 /* The range includes dead rows. */
-static void test_ttl_finds_the_range_of_unstamped_held_rows(void **state)
+CASE(test_ttl_finds_the_range_of_unstamped_held_rows)
 {
-    struct world *w = *state;
     struct live_rows who;
     int64_t newest;
 
@@ -169,9 +164,8 @@ static void test_ttl_finds_the_range_of_unstamped_held_rows(void **state)
     assert_int_equal(who.last_held, 5);
 }
 
-static void test_ttl_first_seen_marks_are_loaded_as_saved(void **state)
+CASE(test_ttl_first_seen_marks_are_loaded_as_saved)
 {
-    struct world *w = *state;
     static struct first_seen seen, found;
     struct moment at = {.boot = {1, 2}, .mono_ms = 3, .wall_ms = 4};
 
@@ -193,10 +187,8 @@ static void test_ttl_first_seen_marks_are_loaded_as_saved(void **state)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_seen"), 3);
 }
 
-static void test_ttl_queries_are_seeks(void **state)
+CASE(test_ttl_queries_are_seeks)
 {
-    struct world *w = *state;
-
     assert_non_null(strstr(
         sql_text(w->t.app,
             "EXPLAIN QUERY PLAN SELECT seq FROM outbox_held WHERE dest = 'a'"
@@ -218,19 +210,7 @@ static void test_ttl_queries_are_seeks(void **state)
             "outbox_held_unstamped (dest=?"));
 }
 
-#define TEST_IN(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_ttl_rows_ahead_come_in_order_of_their_lane),
-        TEST_IN(test_ttl_row_ahead_includes_its_ttl_and_timestamps),
-        TEST_IN(test_ttl_held_rows_that_wait_come_in_order),
-        TEST_IN(test_ttl_finds_the_newest_row_without_a_usable_timestamp),
-        TEST_IN(test_ttl_finds_the_range_of_unstamped_held_rows),
-        TEST_IN(test_ttl_first_seen_marks_are_loaded_as_saved),
-        TEST_IN(test_ttl_queries_are_seeks),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }

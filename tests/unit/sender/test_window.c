@@ -5,6 +5,8 @@
 #include "failing_mem.h"
 #include "unit.h"
 
+#define CASE(name) CASE_OF(set_up, tear_down, struct window *w, name)
+
 enum { SIZE = 4 };
 
 static int set_up(void **state)
@@ -37,9 +39,8 @@ static struct slot *take(struct window *w, uint32_t bytes, uint32_t *token)
     return s;
 }
 
-static void test_window_token_finds_its_slot(void **state)
+CASE(test_window_token_finds_its_slot)
 {
-    struct window *w = *state;
     struct slot *slots[SIZE];
     uint32_t tokens[SIZE];
 
@@ -49,9 +50,8 @@ static void test_window_token_finds_its_slot(void **state)
         assert_ptr_equal(postbag__window_of(w, tokens[i]), slots[i]);
 }
 
-static void test_window_that_is_full_returns_no_slot(void **state)
+CASE(test_window_that_is_full_returns_no_slot)
 {
-    struct window *w = *state;
     uint32_t token;
 
     for (int i = 0; i < SIZE; i++)
@@ -60,9 +60,8 @@ static void test_window_that_is_full_returns_no_slot(void **state)
     assert_int_equal(w->used, SIZE);
 }
 
-static void test_window_slot_given_back_is_free_again(void **state)
+CASE(test_window_slot_given_back_is_free_again)
 {
-    struct window *w = *state;
     struct slot *first;
     uint32_t token;
     uint32_t other;
@@ -76,9 +75,8 @@ static void test_window_slot_given_back_is_free_again(void **state)
     assert_ptr_equal(postbag__window_take(w, &token), first);
 }
 
-static void test_window_token_of_an_older_connection_is_invalid(void **state)
+CASE(test_window_token_of_an_older_connection_is_invalid)
 {
-    struct window *w = *state;
     uint32_t old[SIZE];
     uint32_t token;
 
@@ -91,9 +89,8 @@ static void test_window_token_of_an_older_connection_is_invalid(void **state)
         assert_null(postbag__window_of(w, old[i]));
 }
 
-static void test_window_restart_leaves_nothing_in_flight(void **state)
+CASE(test_window_restart_leaves_nothing_in_flight)
 {
-    struct window *w = *state;
     uint32_t token;
 
     (void)take(w, 100, &token);
@@ -103,10 +100,9 @@ static void test_window_restart_leaves_nothing_in_flight(void **state)
     assert_int_equal(w->packets, 0);
 }
 
-static void test_window_generation_beyond_16_bits_is_found(void **state)
+CASE(test_window_generation_beyond_16_bits_is_found)
 {
     static const uint32_t generations[] = {0, 0xffff, 0x10000, 0x12345, ~0u};
-    struct window *w = *state;
 
     for (size_t i = 0; i < COUNT(generations); i++) {
         struct slot *slot;
@@ -118,18 +114,15 @@ static void test_window_generation_beyond_16_bits_is_found(void **state)
     }
 }
 
-static void test_window_token_without_a_used_slot_is_invalid(void **state)
+CASE(test_window_token_without_a_used_slot_is_invalid)
 {
-    struct window *w = *state;
-
     assert_null(postbag__window_of(w, 1u << 16 | SIZE));
     assert_null(postbag__window_of(w, 1u << 16 | 0xffff));
     assert_null(postbag__window_of(w, 1u << 16)); /* free */
 }
 
-static void test_window_distinguishes_held_rows_from_log_rows(void **state)
+CASE(test_window_distinguishes_held_rows_from_log_rows)
 {
-    struct window *w = *state;
     struct slot *held;
     uint32_t token;
 
@@ -144,9 +137,8 @@ static void test_window_distinguishes_held_rows_from_log_rows(void **state)
     assert_false(postbag__window_has_held(w, 7));
 }
 
-static void test_window_oldest_is_what_was_sent_first(void **state)
+CASE(test_window_oldest_is_what_was_sent_first)
 {
-    struct window *w = *state;
     struct slot *slots[SIZE];
     uint32_t token;
 
@@ -164,11 +156,10 @@ static void test_window_oldest_is_what_was_sent_first(void **state)
     assert_int_equal(take(w, 1, &token)->nth, 1);
 }
 
-static void test_window_init_reports_out_of_memory(void **state)
+CASE_WITH(set_up, tear_down, test_window_init_reports_out_of_memory)
 {
     struct window w;
 
-    (void)state;
     mem_is_out = 1;
     assert_int_equal(postbag__window_init(&w, SIZE), POSTBAG_ENOMEM);
     postbag__window_free(&w);
@@ -176,18 +167,5 @@ static void test_window_init_reports_out_of_memory(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST_IN(test_window_token_finds_its_slot),
-        TEST_IN(test_window_that_is_full_returns_no_slot),
-        TEST_IN(test_window_slot_given_back_is_free_again),
-        TEST_IN(test_window_token_of_an_older_connection_is_invalid),
-        TEST_IN(test_window_restart_leaves_nothing_in_flight),
-        TEST_IN(test_window_generation_beyond_16_bits_is_found),
-        TEST_IN(test_window_token_without_a_used_slot_is_invalid),
-        TEST_IN(test_window_distinguishes_held_rows_from_log_rows),
-        TEST_IN(test_window_oldest_is_what_was_sent_first),
-        TEST_IN(test_window_init_reports_out_of_memory),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_cases();
 }
