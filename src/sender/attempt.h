@@ -15,39 +15,12 @@
 #ifndef POSTBAG_SRC_SENDER_ATTEMPT_H
 #define POSTBAG_SRC_SENDER_ATTEMPT_H
 
-#include "outbox/dest.h"
-#include "outbox/lane.h"
-#include "outbox/read_ahead.h"
-#include "outbox/row.h"
-#include "sender/batch/batch.h"
-#include "sender/context.h"
-#include "sender/cursor.h"
-#include "sender/expiry/expiry.h"
-#include "sender/flow.h"
-#include "sender/held_queue.h"
-#include "sender/receipts/receipts.h"
-#include "sender/retry/retry.h"
-#include "sender/transmit.h"
-
-struct attempt {
-    struct sender_context *ctx;
-    struct flow *flow;
-    struct cursor *cursor;
-    struct held_queue *held;
-    const struct expiry *expiry;
-    struct transmit *transmit;
-    struct receipts *receipts;
-    struct batch *batch;
-    struct retry *retry;
-
-    struct dest coalesce;
-    struct read_ahead read_ahead;
-};
+#include "sender/parts.h"
 
 /* These return an attempt_result (flow.h) or an error. */
 POSTBAG_CHECK int postbag__attempt_log_row(
-    struct attempt *a, const struct turn *t, struct entry *e);
+    struct sender *s, const struct turn *t, struct entry *e);
 POSTBAG_CHECK int postbag__attempt_held_row(
-    struct attempt *a, const struct turn *t, struct row *row);
+    struct sender *s, const struct turn *t, struct row *row);
 
 #endif

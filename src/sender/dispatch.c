@@ -8,6 +8,7 @@
 #include "outbox/lane.h"
 #include "outbox/lease.h"
 #include "outbox/row.h"
+#include "sender/attempt.h"
 
 enum { KEY_BUCKETS = 1024 };
 
@@ -79,9 +80,9 @@ static int waits_for_key(struct pass *p, struct lane *l, uint32_t k)
 
 /* ---- a lane's next row ---- */
 
-static void find_next(struct dispatch *d, struct round *r, int lane)
+static void find_next(struct sender *s, struct round *r, int lane)
 {
-    struct lane *l = &d->cursor->lanes[lane];
+    struct lane *l = &s->cursor.lanes[lane];
     struct pass *p = &r->passes[lane];
 
     if (p->is_over || p->next != NULL)
@@ -91,7 +92,7 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
         struct entry *e = postbag__lane_at(l, k);
 
         if (e->state == ENTRY_SETTLED ||
-            (e->state == ENTRY_FLYING && d->ctx->is_pipelined) ||
+            (e->state == ENTRY_FLYING && s->ctx.is_pipelined) ||
             waits_for_key(p, l, k) || e->state == ENTRY_FLYING)
             continue;
         if (e->state == ENTRY_REFUSED) {
@@ -102,11 +103,11 @@ static void find_next(struct dispatch *d, struct round *r, int lane)
            sending other rows can show whether the rate or this row is the
            cause. */
         if (r->defers && e->turned_down != 0 &&
-            e->taken_then == d->flow->delivered) {
+            e->taken_then == s->flow.delivered) {
             r->has_deferred = 1;
             continue;
         }
-        if (lane == 0 && postbag__batch_holds_back(d->batch, e->seq))
+        if (lane == 0 && postbag__batch_holds_back(&s->batch, e->seq))
             break;
         p->next = e;
         return;
@@ -119,59 +120,59 @@ static int ends_lane(int result)
     return result == ATTEMPT_END_LANE || result < 0;
 }
 
-static int try_held(struct dispatch *d, const struct turn *t, struct pass *p)
+static int try_held(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
-    int result = postbag__held_queue_next(d->held, t, p->held_skip, &row);
+    int result = postbag__held_queue_next(&s->held, t, p->held_skip, &row);
 
     if (result == 0) {
         p->has_held = 0;
         return ATTEMPT_SKIPPED;
     }
     if (result == 1 || row.is_damaged)
-        result = postbag__attempt_held_row(d->attempt, t, &row);
+        result = postbag__attempt_held_row(s, t, &row);
     p->held_skip += result != ATTEMPT_SETTLED;
     p->is_over = ends_lane(result);
     return result;
 }
 
-static int try_parked(struct dispatch *d, const struct turn *t, struct pass *p)
+static int try_parked(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
-    int result = postbag__retry_next_parked(d->retry, t->lane, &row);
+    int result = postbag__retry_next_parked(&s->retry, t->lane, &row);
 
     if (result == 1 || row.is_damaged)
-        result = postbag__attempt_held_row(d->attempt, t, &row);
+        result = postbag__attempt_held_row(s, t, &row);
     p->has_parked = result >= ATTEMPT_SKIPPED;
     if (p->has_parked)
-        postbag__retry_note_tried(d->retry, t->lane, row.seq);
+        postbag__retry_note_tried(&s->retry, t->lane, row.seq);
     return result;
 }
 
-static int try_lost(struct dispatch *d, const struct turn *t, struct pass *p)
+static int try_lost(struct sender *s, const struct turn *t, struct pass *p)
 {
-    int result = postbag__receipts_resend(d->receipts, t);
+    int result = postbag__receipts_resend(&s->receipts, t);
 
     p->has_lost = result != ATTEMPT_SKIPPED && !ends_lane(result);
     return result;
 }
 
-static int try_log(struct dispatch *d, const struct turn *t, struct pass *p)
+static int try_log(struct sender *s, const struct turn *t, struct pass *p)
 {
-    const struct lane *l = &d->cursor->lanes[t->lane];
+    const struct lane *l = &s->cursor.lanes[t->lane];
     uint32_t key = p->next->key;
     uint32_t count = l->count;
-    int result = postbag__attempt_log_row(d->attempt, t, p->next);
+    int result = postbag__attempt_log_row(s, t, p->next);
 
     p->next = NULL;
     if (result == ATTEMPT_SKIPPED)
         add_to(p->stays, key);
-    if (result == ATTEMPT_SENT && d->ctx->is_pipelined)
+    if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
         remove_from(p->met, key);    /* the attempt checks its followers */
     if (result == ATTEMPT_SETTLED) { /* the next row of its key may go */
         remove_from(p->met, key);
         p->at -= count - l->count; /* entries that left the look-ahead */
-        postbag__flow_note_more(d->flow);
+        postbag__flow_note_more(&s->flow);
     }
     if (ends_lane(result))
         p->at = UINT32_MAX; /* held rows may still be sent */
@@ -180,12 +181,12 @@ static int try_log(struct dispatch *d, const struct turn *t, struct pass *p)
 
 /* ---- taking turns ---- */
 
-static unsigned waiting_lanes(struct dispatch *d, struct round *r)
+static unsigned waiting_lanes(struct sender *s, struct round *r)
 {
     unsigned waiting = 0;
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        find_next(d, r, i);
+        find_next(s, r, i);
         if (!r->passes[i].is_over)
             waiting |= 1u << i;
     }
@@ -194,86 +195,87 @@ static unsigned waiting_lanes(struct dispatch *d, struct round *r)
 
 /* Held rows alternate with the log, so that many rows that are refused again
  * and again cannot take over a slow link. */
-static int take_turn(struct dispatch *d, struct round *r, unsigned waiting)
+static int take_turn(struct sender *s, struct round *r, unsigned waiting)
 {
-    int lane = postbag__lane_scheduler_pick(&d->scheduler, waiting);
+    int lane = postbag__lane_scheduler_pick(&s->scheduler, waiting);
     const struct turn t = {
         .lane = lane, .is_owed = waiting >> lane > 1, .now_us = r->now_us};
     struct pass *p = &r->passes[lane];
     unsigned bit = 1u << lane;
     int is_held = (p->has_held || p->has_parked) &&
-                  (p->next == NULL || (d->held_last & bit) == 0);
+                  (p->next == NULL || (s->held_last & bit) == 0);
     int result;
 
     if (p->has_lost)
-        result = try_lost(d, &t, p);
+        result = try_lost(s, &t, p);
     else if (is_held)
-        result = p->has_held ? try_held(d, &t, p) : try_parked(d, &t, p);
+        result = p->has_held ? try_held(s, &t, p) : try_parked(s, &t, p);
     else
-        result = try_log(d, &t, p);
+        result = try_log(s, &t, p);
     if (result == ATTEMPT_SENT) {
-        d->held_last = is_held ? d->held_last | bit : d->held_last & ~bit;
-        postbag__lane_scheduler_note_sent(&d->scheduler, lane, waiting);
+        s->held_last = is_held ? s->held_last | bit : s->held_last & ~bit;
+        postbag__lane_scheduler_note_sent(&s->scheduler, lane, waiting);
     }
     return result;
 }
 
 /* An error in one lane, such as a damaged page, does not stop the others. */
-static void run_passes(struct dispatch *d, struct round *r)
+static void run_passes(struct sender *s, struct round *r)
 {
-    int lost_lanes = postbag__receipts_lost_lanes(d->receipts);
-    int parked_lanes = postbag__retry_begin_sends(d->retry, r->now_us);
+    int lost_lanes = postbag__receipts_lost_lanes(&s->receipts);
+    int parked_lanes = postbag__retry_begin_sends(&s->retry, r->now_us);
     int result = ATTEMPT_SKIPPED;
     unsigned waiting;
 
     postbag__worst_note(&r->worst, parked_lanes);
-    r->has_held = d->held->retry_ms <= r->now_us / 1000 || d->is_held_back;
+    r->has_held = s->held.retry_ms <= r->now_us / 1000 || s->is_held_back;
     for (int i = 0; i < POSTBAG__LANES; i++) {
         postbag__worst_note(&r->worst,
-            postbag__cursor_scan(d->cursor, i, d->held->stats.newest));
-        r->passes[i].is_over = i == 0 && d->pauses->bulk_waits;
+            postbag__cursor_scan(&s->cursor, i, s->held.stats.newest));
+        r->passes[i].is_over = i == 0 && s->pauses.bulk_waits;
         r->passes[i].has_held = r->has_held && !r->passes[i].is_over;
         r->passes[i].has_parked = parked_lanes > 0 && (parked_lanes >> i & 1);
         r->passes[i].has_lost = lost_lanes >> i & 1;
     }
     while (result != ATTEMPT_END_STEP && r->worst.err != POSTBAG_EFENCED &&
-           (waiting = waiting_lanes(d, r)) != 0) {
-        result = take_turn(d, r, waiting);
+           (waiting = waiting_lanes(s, r)) != 0) {
+        result = take_turn(s, r, waiting);
         postbag__worst_note(&r->worst, result);
     }
 }
 
-int postbag__dispatch_step(struct dispatch *d, int64_t now_us)
+int postbag__dispatch_step(struct sender *s, int64_t now_us)
 {
-    const struct flow *f = d->flow;
-    struct round r = {.now_us = now_us, .worst.last = &d->ctx->db->fault};
+    const struct flow *f = &s->flow;
+    struct round r = {.now_us = now_us, .worst.last = &s->ctx.db->fault};
     int err;
 
-    if (d->pauses->may_be_paused || !postbag__flow_begin(d->flow, now_us))
+    if (s->pauses.may_be_paused || !postbag__flow_begin(&s->flow, now_us))
         return POSTBAG_OK;
-    err = postbag__lease_verify(d->ctx->lease, now_us);
+    err = postbag__lease_verify(s->ctx.lease, now_us);
     if (err != POSTBAG_OK)
         return err;
-    read_ahead_forget(&d->attempt->read_ahead);
-    postbag__worst_note(&r.worst, postbag__held_queue_requeue(d->held, now_us));
+    read_ahead_forget(&s->read_ahead);
+    postbag__worst_note(
+        &r.worst, postbag__held_queue_requeue(&s->held, now_us));
     /* With one slot, or on a new connection, a row that was turned down would
        always be first.  It goes only if no other row can. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
-    run_passes(d, &r);
+    run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {
         r.defers = 0;
         memset(r.passes, 0, sizeof(r.passes));
-        run_passes(d, &r);
+        run_passes(s, &r);
     }
     if (r.worst.err != POSTBAG_EFENCED)
         postbag__worst_note(
-            &r.worst, postbag__retry_end_sends(d->retry, now_us));
+            &r.worst, postbag__retry_end_sends(&s->retry, now_us));
     if (r.has_held) {
         postbag__worst_note(
-            &r.worst, postbag__held_queue_plan(d->held, now_us));
-        d->is_held_back = 0;
+            &r.worst, postbag__held_queue_plan(&s->held, now_us));
+        s->is_held_back = 0;
         for (int i = 0; i < POSTBAG__LANES; i++)
-            d->is_held_back |= r.passes[i].has_held;
+            s->is_held_back |= r.passes[i].has_held;
     }
     return postbag__worst(&r.worst);
 }

@@ -13,34 +13,9 @@
 #ifndef POSTBAG_SRC_SENDER_DISPATCH_H
 #define POSTBAG_SRC_SENDER_DISPATCH_H
 
-#include "sender/attempt.h"
-#include "sender/batch/batch.h"
-#include "sender/context.h"
-#include "sender/cursor.h"
-#include "sender/flow.h"
-#include "sender/held_queue.h"
-#include "sender/lane_scheduler.h"
-#include "sender/pauses.h"
-#include "sender/receipts/receipts.h"
-#include "sender/retry/retry.h"
-
-struct dispatch {
-    struct sender_context *ctx;
-    const struct pauses *pauses;
-    struct flow *flow;
-    struct cursor *cursor;
-    struct held_queue *held;
-    struct receipts *receipts;
-    struct attempt *attempt;
-    struct retry *retry;
-    const struct batch *batch;
-
-    struct lane_scheduler scheduler;
-    unsigned held_last; /* bit i: lane i last sent a held row */
-    int is_held_back;   /* a due row found no room: try it at the next step */
-};
+#include "sender/parts.h"
 
 /* Send as much as flow control allows. */
-POSTBAG_CHECK int postbag__dispatch_step(struct dispatch *d, int64_t now_us);
+POSTBAG_CHECK int postbag__dispatch_step(struct sender *s, int64_t now_us);
 
 #endif

@@ -17,20 +17,20 @@ int postbag__puback_is_retryable(int err)
 }
 
 static int apply_to_log(
-    const struct puback *p, struct slot *slot, const struct settled *result)
+    struct sender *s, struct slot *slot, const struct settled *result)
 {
     struct entry *e =
-        postbag__lane_find(&p->cursor->lanes[slot->lane], slot->seq);
+        postbag__lane_find(&s->cursor.lanes[slot->lane], slot->seq);
     int is_flying = e != NULL && e->state == ENTRY_FLYING;
     int err;
 
     if (result->err == POSTBAG_OK && is_flying) {
-        postbag__cursor_settle(p->cursor, slot->lane, e, OUTCOME_DELIVERED);
-        postbag__receipts_delivered(p->receipts, slot);
+        postbag__cursor_settle(&s->cursor, slot->lane, e, OUTCOME_DELIVERED);
+        postbag__receipts_delivered(&s->receipts, slot);
     }
     if (result->err == POSTBAG_OK)
         return POSTBAG_OK;
-    err = postbag__retry_record(p->retry, slot, result);
+    err = postbag__retry_record(&s->retry, slot, result);
     if (err != POSTBAG_OK && !postbag__puback_is_retryable(err) && is_flying)
         e->state = ENTRY_READY;
     return err;
@@ -38,57 +38,57 @@ static int apply_to_log(
 
 /* The effects on metrics, poison detection and flow control.  They happen once,
  * however often the write has to be retried. */
-static void note_result(const struct puback *p, struct slot *slot,
+static void note_result(struct sender *s, struct slot *slot,
     const struct settled *result, int64_t now_us)
 {
     slot->is_answered = 1;
     if (slot->more == 0) /* a batch logs each of its rows */
-        postbag__delivery_log_attempt(p->log, slot, result, now_us);
-    postbag__batch_note_result(p->batch, slot, result, now_us);
-    postbag__retry_note_result(p->retry, slot, result, now_us);
+        postbag__delivery_log_attempt(&s->log, slot, result, now_us);
+    postbag__batch_note_result(&s->batch, slot, result, now_us);
+    postbag__retry_note_result(&s->retry, slot, result, now_us);
     if (result->err == POSTBAG_OK)
-        postbag__flow_note_puback(p->flow, now_us);
+        postbag__flow_note_puback(&s->flow, now_us);
 }
 
 /* Records the result for a message with a single row. */
 static int apply(
-    const struct puback *p, struct slot *slot, const struct settled *result)
+    struct sender *s, struct slot *slot, const struct settled *result)
 {
-    int err = postbag__receipts_reserve(p->receipts);
+    int err = postbag__receipts_reserve(&s->receipts);
 
     if (slot->is_resend) {
-        postbag__receipts_resent(p->receipts, slot->seq);
+        postbag__receipts_resent(&s->receipts, slot->seq);
         return POSTBAG_OK;
     }
     if (err == POSTBAG_OK && result->err == POSTBAG_OK && slot->is_retained)
         err = postbag__retain_supersede(
-            p->held, &p->cursor->lanes[slot->lane], slot);
+            &s->held, &s->cursor.lanes[slot->lane], slot);
     /* other errors, such as damage, must not leave the row in flight for ever */
     if (postbag__puback_is_retryable(err) || err == POSTBAG_EFENCED)
         return err;
     if (!slot->is_held)
-        return apply_to_log(p, slot, result);
-    err = postbag__retry_record(p->retry, slot, result);
+        return apply_to_log(s, slot, result);
+    err = postbag__retry_record(&s->retry, slot, result);
     if (err == POSTBAG_OK && result->err == POSTBAG_OK)
-        postbag__receipts_delivered(p->receipts, slot);
+        postbag__receipts_delivered(&s->receipts, slot);
     return err;
 }
 
 int postbag__puback_apply(
-    const struct puback *p, const struct settled *result, int64_t now_us)
+    struct sender *s, const struct settled *result, int64_t now_us)
 {
-    struct slot *slot = postbag__flow_answer(p->flow, result->token, now_us);
+    struct slot *slot = postbag__flow_answer(&s->flow, result->token, now_us);
     int err;
 
     if (slot == NULL)
         return POSTBAG_OK;
     if (!slot->is_answered)
-        note_result(p, slot, result, now_us);
-    err = slot->more == 0 ? apply(p, slot, result)
-                          : postbag__batch_deliver(p->batch, slot);
+        note_result(s, slot, result, now_us);
+    err = slot->more == 0 ? apply(s, slot, result)
+                          : postbag__batch_deliver(&s->batch, slot);
     if (!postbag__puback_is_retryable(err))
-        postbag__flow_release(p->flow, result->token);
+        postbag__flow_release(&s->flow, result->token);
     if (err != POSTBAG_OK && err != POSTBAG_EBUSY)
-        postbag__flow_back_off(p->flow, now_us);
+        postbag__flow_back_off(&s->flow, now_us);
     return err;
 }

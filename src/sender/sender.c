@@ -11,6 +11,8 @@
 #include "outbox/dest.h"
 #include "outbox/held_store.h"
 #include "outbox/lane.h"
+#include "sender/dispatch.h"
+#include "sender/puback.h"
 #include "sender/retain_order.h"
 #include "sender/schedule.h"
 
@@ -66,33 +68,7 @@ static void connect_send_path(struct sender *s)
         .expiry = &s->expiry,
         .transmit = &s->transmit,
         .passing.due_us = INT64_MAX};
-    s->puback = (struct puback){.ctx = ctx,
-        .log = &s->log,
-        .flow = &s->flow,
-        .cursor = &s->cursor,
-        .held = &s->held,
-        .receipts = &s->receipts,
-        .batch = &s->batch,
-        .retry = &s->retry};
-    s->attempt = (struct attempt){.ctx = ctx,
-        .flow = &s->flow,
-        .cursor = &s->cursor,
-        .held = &s->held,
-        .expiry = &s->expiry,
-        .transmit = &s->transmit,
-        .receipts = &s->receipts,
-        .batch = &s->batch,
-        .retry = &s->retry};
-    s->dispatch = (struct dispatch){.ctx = ctx,
-        .pauses = &s->pauses,
-        .flow = &s->flow,
-        .cursor = &s->cursor,
-        .held = &s->held,
-        .receipts = &s->receipts,
-        .attempt = &s->attempt,
-        .retry = &s->retry,
-        .batch = &s->batch,
-        .scheduler.share = ctx->config->lane_share};
+    s->scheduler.share = ctx->config->lane_share;
 }
 
 /* A missing table, or a trigger of the application that cannot run here, must
@@ -272,7 +248,7 @@ void postbag__sender_link_up(struct sender *s, int64_t now_us)
 int postbag__sender_settle(
     struct sender *s, const struct settled *result, int64_t now_us)
 {
-    int err = postbag__puback_apply(&s->puback, result, now_us);
+    int err = postbag__puback_apply(s, result, now_us);
 
     if (result->token == SENDER_ASIDE_TOKEN)
         postbag__receipts_settle_aside(&s->receipts, result);
@@ -328,7 +304,7 @@ int postbag__sender_step(struct sender *s, int64_t now_us)
     postbag__worst_note(&worst, postbag__expiry_step(&s->expiry, now_us));
     postbag__worst_note(&worst, postbag__receipts_step(&s->receipts, now_us));
     postbag__batch_step(&s->batch, now_us);
-    postbag__worst_note(&worst, postbag__dispatch_step(&s->dispatch, now_us));
+    postbag__worst_note(&worst, postbag__dispatch_step(s, now_us));
     postbag__expiry_plan(&s->expiry);
     return postbag__worst(&worst);
 }

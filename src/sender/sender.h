@@ -25,49 +25,8 @@
 #ifndef POSTBAG_SRC_SENDER_H
 #define POSTBAG_SRC_SENDER_H
 
-#include "base/log.h"
-#include "base/shared.h"
-#include "db/db.h"
-#include "mqtt/link.h"
-#include "mqtt/mailbox.h"
-#include "outbox/lease.h"
-#include "sender/attempt.h"
-#include "sender/batch/batch.h"
-#include "sender/context.h"
-#include "sender/cursor.h"
-#include "sender/delivery_log.h"
-#include "sender/dispatch.h"
-#include "sender/envelope/envelope.h"
-#include "sender/expiry/expiry.h"
-#include "sender/flow.h"
-#include "sender/held_queue.h"
-#include "sender/pauses.h"
-#include "sender/puback.h"
-#include "sender/receipts/receipts.h"
+#include "sender/parts.h"
 #include "sender/status.h"
-#include "sender/transmit.h"
-#include "sender/window.h"
-
-/* Each part points to the parts that it uses, all of them earlier in this list,
- * and changes them only through functions.  The exception is a row's own
- * `struct entry` or `struct slot`, which the part that handles the row updates. */
-struct sender {
-    struct sender_context ctx;
-    struct delivery_log log;
-    struct pauses pauses;
-    struct flow flow;
-    struct cursor cursor;
-    struct held_queue held;
-    struct envelope envelope;
-    struct transmit transmit;
-    struct expiry expiry;
-    struct receipts receipts;
-    struct batch batch;
-    struct retry retry;
-    struct attempt attempt;
-    struct dispatch dispatch;
-    struct puback puback;
-};
 
 /* What the sender borrows from the engine. */
 struct sender_setup {

@@ -6,6 +6,7 @@
 #include <sqlite3.h>
 
 #include "relay.h"
+#include "sender/dispatch.h"
 #include "unit.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -60,8 +61,7 @@ CASE(test_send_inside_a_transaction_is_refused)
     assert_ok(postbag__sender_refresh(r->sender, 1));
     assert_ok(postbag__exec(&r->e.db, "BEGIN"));
     assert_int_equal(
-        postbag__dispatch_step(&r->sender->dispatch, b->w.sim.mono_us),
-        POSTBAG_ESTATE);
+        postbag__dispatch_step(r->sender, b->w.sim.mono_us), POSTBAG_ESTATE);
     assert_ok(postbag__exec(&r->e.db, "ROLLBACK"));
     assert_string_equal(fake_topics(r->out, 0), "t1");
     relay_run_ms(r, 1);

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT */
+/* The state of the sender.  sender.h explains how the parts work together. */
+#ifndef POSTBAG_SRC_SENDER_PARTS_H
+#define POSTBAG_SRC_SENDER_PARTS_H
+
+#include "outbox/read_ahead.h"
+#include "sender/batch/batch.h"
+#include "sender/lane_scheduler.h"
+#include "sender/retry/retry.h"
+
+/* Each part points to the parts that it uses, all of them earlier in this list,
+ * and changes them only through functions.  The exception is a row's own
+ * `struct entry` or `struct slot`, which the part that handles the row updates.
+ * dispatch.c, attempt.c and puback.c use nearly all parts, so they take the whole
+ * struct. */
+struct sender {
+    struct sender_context ctx;
+    struct delivery_log log;
+    struct pauses pauses;
+    struct flow flow;
+    struct cursor cursor;
+    struct held_queue held;
+    struct envelope envelope;
+    struct transmit transmit;
+    struct expiry expiry;
+    struct receipts receipts;
+    struct batch batch;
+    struct retry retry;
+
+    /* The state of attempt.c. */
+    struct read_ahead read_ahead;
+
+    /* The state of dispatch.c. */
+    struct lane_scheduler scheduler;
+    unsigned held_last; /* bit i: lane i last sent a held row */
+    int is_held_back;   /* a due row found no room: try it at the next step */
+};
+
+#endif
