@@ -35,7 +35,7 @@ int postbag__sender_configure(struct sender *s,
     return postbag__schedule_read(&s->pauses.schedule, config->bulk_hours, why);
 }
 
-static void connect_state(struct sender *s)
+static void connect_parts(struct sender *s)
 {
     struct sender_context *ctx = &s->ctx;
 
@@ -48,19 +48,21 @@ static void connect_state(struct sender *s)
         .pauses = &s->pauses,
         .cursor = &s->cursor,
         .window = &s->flow.window};
-}
-
-static void connect_send_path(struct sender *s)
-{
-    struct sender_context *ctx = &s->ctx;
-
     s->transmit = (struct transmit){
         .ctx = ctx, .flow = &s->flow, .envelope = &s->envelope};
-    postbag__expiry_init(&s->expiry, ctx, &s->cursor, &s->held);
+    s->expiry =
+        (struct expiry){.ctx = ctx, .cursor = &s->cursor, .held = &s->held};
     postbag__receipts_init(
         &s->receipts, &s->cursor, &s->held, &s->expiry, &s->transmit);
-    postbag__batch_init(&s->batch, &s->cursor, &s->held, &s->expiry,
-        &s->transmit, &s->receipts);
+    s->batch = (struct batch){.ctx = ctx,
+        .log = &s->log,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held,
+        .expiry = &s->expiry,
+        .transmit = &s->transmit,
+        .receipts = &s->receipts,
+        .wait.due_us = INT64_MAX};
     s->retry = (struct retry){.ctx = ctx,
         .flow = &s->flow,
         .cursor = &s->cursor,
@@ -116,8 +118,7 @@ int postbag__sender_open(struct sender *s, const struct sender_setup *setup)
     ctx->link = setup->link;
     ctx->name_mismatch = setup->name_mismatch;
     ctx->profile = setup->profile;
-    connect_state(s);
-    connect_send_path(s);
+    connect_parts(s);
     err = check_tables(ctx->db);
     if (err == POSTBAG_OK)
         err = postbag__room_init(&ctx->room, ctx->db, ctx->port);

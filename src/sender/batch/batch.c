@@ -53,21 +53,6 @@ int postbag__batch_check_options(
     return POSTBAG_OK;
 }
 
-void postbag__batch_init(struct batch *b, struct cursor *cursor,
-    const struct held_queue *held, const struct expiry *expiry,
-    struct transmit *transmit, struct receipts *receipts)
-{
-    *b = (struct batch){.ctx = cursor->ctx,
-        .log = cursor->log,
-        .flow = cursor->flow,
-        .cursor = cursor,
-        .held = held,
-        .expiry = expiry,
-        .transmit = transmit,
-        .receipts = receipts,
-        .wait.due_us = INT64_MAX};
-}
-
 int postbag__batch_open(struct batch *b)
 {
     struct sender_context *ctx = b->ctx;

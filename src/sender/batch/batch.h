@@ -87,10 +87,6 @@ POSTBAG_CHECK int postbag__batch_deliver(
 
 POSTBAG_CHECK int postbag__batch_check_options(
     const struct postbag_config *config, struct postbag_fault *why);
-/* Also borrows the cursor's context, log and flow. */
-void postbag__batch_init(struct batch *b, struct cursor *cursor,
-    const struct held_queue *held, const struct expiry *expiry,
-    struct transmit *transmit, struct receipts *receipts);
 POSTBAG_CHECK int postbag__batch_open(struct batch *b);
 void postbag__batch_close(struct batch *b);
 

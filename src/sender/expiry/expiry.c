@@ -17,12 +17,6 @@ enum {
     MARK_US = 5 * 1000 * 1000 /* one first-seen mark covers this long */
 };
 
-void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
-    struct cursor *cursor, struct held_queue *held)
-{
-    *x = (struct expiry){.ctx = ctx, .cursor = cursor, .held = held};
-}
-
 int postbag__expiry_load(struct expiry *x)
 {
     x->is_seen_unsaved = 0;

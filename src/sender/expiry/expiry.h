@@ -72,8 +72,6 @@ static inline int expiry_is_discarded(const struct expiry *x, int64_t seq)
                : postbag__discard_covers(&x->ctx->dest, seq);
 }
 
-void postbag__expiry_init(struct expiry *x, struct sender_context *ctx,
-    struct cursor *cursor, struct held_queue *held);
 /* After the lease is acquired. */
 POSTBAG_CHECK int postbag__expiry_load(struct expiry *x);
 /* Schedule a pass if the queue has changed and is not empty. */
