@@ -2,6 +2,7 @@
 #include "engine/outbound.h"
 
 #include "base/error.h"
+#include "sender/puback.h"
 
 int postbag__outbound_open(struct outbound *o, const struct engine_context *ctx,
     struct connection *connection, struct sender *sender)
@@ -38,8 +39,7 @@ static int record_results(struct outbound *o, int64_t now_us, int has_ended)
         int err = postbag__sender_settle(o->sender, &o->result, now_us);
 
         postbag__health_settle(&o->health, &o->result, now_us);
-        o->is_result_pending =
-            postbag__sender_may_settle_later(err) && !has_ended;
+        o->is_result_pending = postbag__puback_is_retryable(err) && !has_ended;
         if (first == POSTBAG_OK)
             first = err;
         if (o->is_result_pending)
@@ -139,7 +139,7 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
 void postbag__outbound_start(struct outbound *o, int64_t now_us)
 {
     struct meter *m = &o->ctx->shared->meter;
-    const char *answers = postbag__sender_answer_topic(o->sender);
+    struct receipts *receipts = &o->sender->receipts;
     uint32_t now_s = (uint32_t)(now_us / 1000000);
 
     set_metric(&m->since_s, now_s);
@@ -147,8 +147,11 @@ void postbag__outbound_start(struct outbound *o, int64_t now_us)
         m->takeovers++;
         set_metric(&m->takeover_s, now_s);
     }
-    postbag__connection_listen(o->connection, answers,
-        answers == NULL ? NULL : postbag__sender_take_answer, o->sender);
+    if (sender_uses_receipts(receipts->ctx))
+        postbag__connection_listen(o->connection, receipts->answer_topic,
+            postbag__receipts_take_answer, receipts);
+    else
+        postbag__connection_listen(o->connection, NULL, NULL, NULL);
     o->name = (struct device_name){0};
     postbag__link_start(&o->connection->link, now_us);
 }
@@ -182,7 +185,8 @@ int64_t postbag__outbound_deadline(
 {
     int64_t at = postbag__link_deadline(&o->connection->link);
 
-    at = earlier(at, postbag__sender_cork_deadline(o->sender));
+    if (o->sender->flow.cork.is_on)
+        at = earlier(at, o->sender->flow.cork.until_us);
     if (is_draining)
         return at; /* postbag_stop has its own timeout */
     if (o->connection->subscriber != NULL)

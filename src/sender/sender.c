@@ -257,11 +257,6 @@ int postbag__sender_settle(
     return err;
 }
 
-int postbag__sender_may_settle_later(int err)
-{
-    return postbag__puback_is_retryable(err);
-}
-
 const char *postbag__sender_gives_up(struct sender *s, int64_t now_us)
 {
     const char *why = postbag__receipts_gives_up(&s->receipts, now_us);
@@ -342,11 +337,6 @@ int postbag__sender_save(struct sender *s, int64_t now_us, int force)
 void postbag__sender_log_losses(struct sender *s, int64_t now_us, int is_final)
 {
     postbag__delivery_log_flush(&s->log, now_us, is_final);
-}
-
-int64_t postbag__sender_cork_deadline(const struct sender *s)
-{
-    return s->flow.cork.is_on ? s->flow.cork.until_us : INT64_MAX;
 }
 
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
@@ -448,16 +438,6 @@ void postbag__sender_allow_bulk(
 }
 
 /* ---- frames that are not rows ---- */
-
-const char *postbag__sender_answer_topic(const struct sender *s)
-{
-    return postbag__receipts_answer_topic(&s->receipts);
-}
-
-void postbag__sender_take_answer(void *sender, const struct postbag_frame *f)
-{
-    postbag__receipts_take_answer(&((struct sender *)sender)->receipts, f);
-}
 
 int postbag__sender_can_send_aside(const struct sender *s)
 {

@@ -64,11 +64,10 @@ void postbag__sender_refresh_after_commit(struct sender *s);
 void postbag__sender_invalidate(struct sender *s);
 
 void postbag__sender_link_up(struct sender *s, int64_t now_us);
-/* Apply one send result.  If _may_settle_later(error), the message is still in
- * flight: call again with the same result. */
+/* Apply one send result.  After an error that postbag__puback_is_retryable
+ * accepts, the message is still in flight: call again with the same result. */
 POSTBAG_CHECK int postbag__sender_settle(
     struct sender *s, const struct settled *result, int64_t now_us);
-int postbag__sender_may_settle_later(int err);
 /* Why the connection must be closed, or NULL. */
 const char *postbag__sender_gives_up(struct sender *s, int64_t now_us);
 /* The connection has ended and all results are applied: look for a poison
@@ -95,8 +94,7 @@ POSTBAG_CHECK int postbag__sender_save(
 /* Log dead and dropped messages; rate-limited unless is_final. */
 void postbag__sender_log_losses(struct sender *s, int64_t now_us, int is_final);
 
-/* When _cork, _step or _save, and _log_losses must be called next. */
-int64_t postbag__sender_cork_deadline(const struct sender *s);
+/* When _step or _save, and when _log_losses must be called next. */
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
 int64_t postbag__sender_log_deadline(const struct sender *s);
 
@@ -109,11 +107,6 @@ int postbag__sender_keeps_up(const struct sender *s);
 /* See postbag_allow_bulk.  Any thread. */
 void postbag__sender_allow_bulk(
     struct sender *s, int is_allowed, uint32_t for_s);
-
-/* With receipts: the topic of the answers, else NULL. */
-const char *postbag__sender_answer_topic(const struct sender *s);
-/* A message on that topic; `sender` is the struct.  Any thread. */
-void postbag__sender_take_answer(void *sender, const struct postbag_frame *f);
 
 /* A frame that is not a row, such as the health message.  One at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT

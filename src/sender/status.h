@@ -14,7 +14,7 @@ enum suspicion_end {
     SUSPICION_NO_ROWS  /* a known cause other than messages */
 };
 
-/* A snapshot; the engine reads no field of struct sender. */
+/* A snapshot of the sender's state. */
 struct sender_status {
     uint32_t in_flight;      /* messages that wait for their PUBACK */
     uint32_t delivered;      /* PUBACKs since the start */

@@ -91,8 +91,3 @@ void postbag__receipts_log_inherited(const struct receipts *r)
             " source %s",
             config->receipt_topic, config->source);
 }
-
-const char *postbag__receipts_answer_topic(const struct receipts *r)
-{
-    return sender_uses_receipts(r->ctx) ? r->answer_topic : NULL;
-}

@@ -506,9 +506,9 @@ void postbag__receipts_link_up(struct receipts *r)
 }
 
 void postbag__receipts_take_answer(
-    struct receipts *r, const struct postbag_frame *frame)
+    void *receipts, const struct postbag_frame *f)
 {
-    postbag__question_arrived(&r->question, frame);
+    postbag__question_arrived(&((struct receipts *)receipts)->question, f);
 }
 
 void postbag__receipts_settle_aside(

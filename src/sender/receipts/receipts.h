@@ -55,7 +55,7 @@ struct receipts {
     const struct postbag_config *own_config;
     struct postbag_config inherited; /* with the stored receipt options */
     struct arena inherited_texts;
-    char answer_topic[QUESTION_TOPIC_SIZE];
+    char answer_topic[QUESTION_TOPIC_SIZE]; /* the topic to subscribe to */
 
     int is_on;      /* receipts are on, and their state is loaded */
     int is_adopted; /* the stored options are ours, so messages may leave */
@@ -137,14 +137,13 @@ void postbag__receipts_report(
 /* Copies of the open question that were sent on this connection. */
 uint32_t postbag__receipts_questions(const struct receipts *r);
 
-/* ---- for sender.c: the connection ---- */
+/* ---- the connection ---- */
 
 void postbag__receipts_link_up(struct receipts *r);
-/* The topic to subscribe to; NULL without receipts. */
-const char *postbag__receipts_answer_topic(const struct receipts *r);
-/* A message on that topic.  Any thread; never blocks. */
+/* Takes a message on answer_topic; `receipts` is the struct.  Any thread; never
+ * blocks. */
 void postbag__receipts_take_answer(
-    struct receipts *r, const struct postbag_frame *frame);
+    void *receipts, const struct postbag_frame *f);
 /* The result of a frame that is not a row, and so may be a question. */
 void postbag__receipts_settle_aside(
     struct receipts *r, const struct settled *result);
