@@ -188,7 +188,7 @@ int postbag__sender_load(struct sender *s)
     if (err != POSTBAG_OK)
         return err;
     postbag__envelope_use_streams(&s->envelope, s->ctx.lease->anchor.stream,
-        postbag__receipts_streams(&s->receipts));
+        s->receipts.is_on ? &s->receipts.streams : NULL);
     postbag__receipts_log_inherited(&s->receipts);
     return POSTBAG_OK;
 }
@@ -208,7 +208,7 @@ int postbag__sender_release(struct sender *s)
 
     if (held == POSTBAG_OK)
         held = postbag__held_queue_add_overtaken(&s->held);
-    if (held == POSTBAG_OK && postbag__receipts_are_on(&s->receipts))
+    if (held == POSTBAG_OK && s->receipts.is_on)
         held = postbag__sender_save(s, sender_now_us(&s->ctx), 1);
     err = postbag__cursor_release(&s->cursor);
     return err == POSTBAG_OK ? held : err;
@@ -268,7 +268,7 @@ int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
     int err;
 
-    if (postbag__receipts_was_cut(&s->receipts))
+    if (s->receipts.question.was_cut)
         end = SUSPICION_NO_ROWS; /* the question may be the cause */
     err = postbag__retry_link_ended(&s->retry, end);
     return err == POSTBAG_OK ? postbag__held_queue_save(&s->held, 0, 1) : err;
@@ -352,8 +352,8 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
         return now_us;
     at = lesser(at, postbag__held_queue_save_deadline(&s->held));
     at = lesser(at, postbag__receipts_deadline(&s->receipts));
-    at = lesser(at, postbag__expiry_deadline(&s->expiry));
-    at = lesser(at, postbag__batch_deadline(&s->batch));
+    at = lesser(at, s->expiry.due_us);
+    at = lesser(at, s->batch.wait.due_us);
     return lesser(at, send_us);
 }
 
@@ -402,7 +402,7 @@ struct sender_status postbag__sender_status(const struct sender *s)
         .in_flight = s->flow.window.used + s->flow.window.more,
         .delivered = s->flow.delivered,
         .sends = s->flow.window.sends,
-        .questions = postbag__receipts_questions(&s->receipts),
+        .questions = s->receipts.question.copies,
         .newest = s->cursor.newest,
         .last_puback_ms = s->flow.last_puback_ms,
         .held = s->held.stats.live,

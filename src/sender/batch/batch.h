@@ -92,7 +92,6 @@ void postbag__batch_close(struct batch *b);
 
 /* Before each dispatch: end the wait if that is due, or after an error. */
 void postbag__batch_step(struct batch *b, int64_t now_us);
-int64_t postbag__batch_deadline(const struct batch *b);
 /* Release all rows that are in the log now. */
 void postbag__batch_end_wait(struct batch *b);
 /* On a standby: make the lease owner do that. */

@@ -36,11 +36,6 @@ int postbag__batch_holds_back(const struct batch *b, int64_t seq)
     return b->ctx->config->batch_wait_ms != 0 && seq > b->wait.released;
 }
 
-int64_t postbag__batch_deadline(const struct batch *b)
-{
-    return b->wait.due_us;
-}
-
 void postbag__batch_end_wait(struct batch *b)
 {
     b->wait.released = b->wait.seen = b->cursor->newest;

@@ -62,11 +62,6 @@ void postbag__expiry_plan(struct expiry *x)
         plan_in(x, sender_now_us(x->ctx), SOON_MS);
 }
 
-int64_t postbag__expiry_deadline(const struct expiry *x)
-{
-    return x->due_us;
-}
-
 /* ---- the head of a lane ---- */
 
 /* 0 if the row has expired or was discarded; negative: an error. */

@@ -78,6 +78,5 @@ POSTBAG_CHECK int postbag__expiry_load(struct expiry *x);
 void postbag__expiry_plan(struct expiry *x);
 /* If a pass is due, drop the rows that have expired or are discarded. */
 POSTBAG_CHECK int postbag__expiry_step(struct expiry *x, int64_t now_us);
-int64_t postbag__expiry_deadline(const struct expiry *x);
 
 #endif

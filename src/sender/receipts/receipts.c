@@ -51,11 +51,6 @@ void postbag__receipts_init(struct receipts *r, struct cursor *cursor,
             .streams = &r->streams}};
 }
 
-int postbag__receipts_are_on(const struct receipts *r)
-{
-    return r->is_on;
-}
-
 /* ---- the window ---- */
 
 static uint32_t weight_of(const struct receipts *r, uint32_t bytes)
@@ -278,11 +273,6 @@ void postbag__receipts_close(struct receipts *r)
 {
     postbag__receipts_abandon(r);
     postbag__arena_free(&r->inherited_texts);
-}
-
-const struct streams *postbag__receipts_streams(const struct receipts *r)
-{
-    return r->is_on ? &r->streams : NULL;
 }
 
 /* ---- rows that the broker has accepted ---- */
@@ -524,11 +514,6 @@ const char *postbag__receipts_gives_up(const struct receipts *r, int64_t now_us)
                : NULL;
 }
 
-int postbag__receipts_was_cut(const struct receipts *r)
-{
-    return r->question.was_cut;
-}
-
 /* ---- saving ---- */
 
 /* How far the lane's delivered rows are known. */
@@ -721,9 +706,4 @@ void postbag__receipts_report(
     if (q->is_open)
         out->question = "open";
     out->needs_receipts = is_full(r);
-}
-
-uint32_t postbag__receipts_questions(const struct receipts *r)
-{
-    return r->question.copies;
 }

@@ -81,7 +81,6 @@ struct receipts {
 
 /* ---- the path of a message; without receipts, these change nothing ---- */
 
-int postbag__receipts_are_on(const struct receipts *r);
 /* Does the window allow this row's first send? */
 int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row);
@@ -114,8 +113,6 @@ void postbag__receipts_init(struct receipts *r, struct cursor *cursor,
 POSTBAG_CHECK int postbag__receipts_choose_config(struct receipts *r);
 /* After the cursors are loaded: switch receipts on or off in the database. */
 POSTBAG_CHECK int postbag__receipts_load(struct receipts *r);
-/* The stream ids that messages carry; NULL if receipts are off. */
-const struct streams *postbag__receipts_streams(const struct receipts *r);
 void postbag__receipts_log_inherited(const struct receipts *r);
 /* The lease is lost: forget all that was loaded. */
 void postbag__receipts_abandon(struct receipts *r);
@@ -134,8 +131,6 @@ int64_t postbag__receipts_deadline(const struct receipts *r);
 /* Fill the fields about receipts. */
 void postbag__receipts_report(
     const struct receipts *r, struct sender_waits *out);
-/* Copies of the open question that were sent on this connection. */
-uint32_t postbag__receipts_questions(const struct receipts *r);
 
 /* ---- the connection ---- */
 
@@ -150,7 +145,5 @@ void postbag__receipts_settle_aside(
 /* Why the connection must be closed, or NULL. */
 const char *postbag__receipts_gives_up(
     const struct receipts *r, int64_t now_us);
-/* Did the last connection end with a question in flight? */
-int postbag__receipts_was_cut(const struct receipts *r);
 
 #endif
