@@ -3,6 +3,7 @@
 #include "sender/flow.h"
 
 #include "base/abi.h"
+#include "base/lesser.h"
 #include "mqtt/link.h"
 #include "mqtt/verdict.h"
 
@@ -18,16 +19,6 @@ enum {
     CORK_US = 1000,
     CORK_PUBACKS_PER_MS = 4 /* a window of 64 with a round trip of 16 ms */
 };
-
-static int64_t earlier(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t later(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 int postbag__flow_init(struct flow *f)
 {
@@ -148,11 +139,11 @@ int postbag__flow_admit(
 {
     const struct window *w = &f->window;
     uint32_t slots = f->allowed;
-    int64_t ready_us = later(postbag__bucket_ready_us(&f->pace_rows, 1),
+    int64_t ready_us = greater(postbag__bucket_ready_us(&f->pace_rows, 1),
         postbag__bucket_ready_us(&f->pace_bytes, bytes));
 
     if (is_paced(f, t) && ready_us > t->now_us) {
-        f->paced_us = earlier(f->paced_us, ready_us);
+        f->paced_us = lesser(f->paced_us, ready_us);
         return f->ctx->config->pace_all ? ATTEMPT_END_STEP : ATTEMPT_END_LANE;
     }
     if (leaves_room(t) && !bulk_limit_allows(&f->bulk, w)) {
@@ -342,9 +333,9 @@ int64_t postbag__flow_ack_timeout_us(const struct flow *f)
 
     if (f->ctx->config->ack_timeout_ms != 0)
         return f->ctx->config->ack_timeout_ms * INT64_C(1000);
-    slow_us = later(slow_us,
+    slow_us = greater(slow_us,
         l->handshake_us * (int64_t)(1 + f->window.packets / HANDSHAKE_BYTES));
-    return later(TIMEOUT_US, earlier(slow_us, TIMEOUT_MAX_US));
+    return greater(TIMEOUT_US, lesser(slow_us, TIMEOUT_MAX_US));
 }
 
 static int has_timed_out(struct flow *f, int64_t now_us, int64_t wait_us)
@@ -387,7 +378,7 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
 int64_t postbag__flow_deadline(
     const struct flow *f, int64_t now_us, int is_paused, int64_t due_us)
 {
-    int64_t not_before = later(f->retry_us, f->throttled_us);
+    int64_t not_before = greater(f->retry_us, f->throttled_us);
     int64_t at = INT64_MAX;
 
     if (!postbag__link_may_send(f->ctx->link))
@@ -396,12 +387,12 @@ int64_t postbag__flow_deadline(
         at = postbag__ack_timeout_deadline(
             &f->ack_timeout, postbag__flow_ack_timeout_us(f));
     if (f->window.used > 0 && f->transfer.packet != 0)
-        at = earlier(at, now_us + RECENT_US);
+        at = lesser(at, now_us + RECENT_US);
     if (is_paused)
         return at;
     if (not_before > now_us)
-        return earlier(at, not_before);
+        return lesser(at, not_before);
     if (f->has_more)
         return now_us;
-    return earlier(at, later(earlier(f->paced_us, due_us), now_us));
+    return lesser(at, greater(lesser(f->paced_us, due_us), now_us));
 }
