@@ -6,100 +6,129 @@
 enum { DEFAULT_ROWS = 10000, DEFAULT_BYTES = 16777216, DEFAULT_PER_KEY = 1000 };
 enum { FEW_BYTES = 256 * 1024 };
 
-/* Have the rows or the bytes reached this many eighths of their limit? */
+/* Fill levels of the queue, in eighths of its limit. */
+enum level { HALF_FULL = 4, BULK_RESUMES = 6, BULK_STOPS = 7, FULL = 8 };
+
+/* Have the rows or the bytes reached this level? */
 static int is_at(
-    const struct held_limit *l, int64_t rows, int64_t bytes, int eighths)
+    const struct held_limit *l, int64_t rows, int64_t bytes, enum level level)
 {
-    return rows * 8 >= (int64_t)l->max_rows * eighths ||
-           bytes * 8 >= (int64_t)l->max_bytes * eighths;
+    return rows * FULL >= (int64_t)l->max_rows * level ||
+           bytes * FULL >= (int64_t)l->max_bytes * level;
 }
 
 int postbag__held_limit_allows(
     const struct held_limit *l, int64_t rows, int64_t bytes, int is_bulk)
 {
-    return !is_at(l, rows, bytes, is_bulk ? 7 : 8);
+    return !is_at(l, rows, bytes, is_bulk ? BULK_STOPS : FULL);
 }
 
 int postbag__held_limit_watch(struct held_limit *l, int64_t rows, int64_t bytes)
 {
     int was_reached = l->is_reached;
 
-    l->is_reached = is_at(l, rows, bytes, was_reached ? 6 : 7);
+    l->is_reached =
+        is_at(l, rows, bytes, was_reached ? BULK_RESUMES : BULK_STOPS);
     return l->is_reached != was_reached;
 }
 
-static uint32_t limit_of(uint32_t option, int has_default, uint32_t value)
+/* How many of these rows must go, if they are of average size, so that the rest
+ * fit into max_bytes?  Zero or less: none. */
+static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
 {
-    if (option != 0)
-        return option;
-    return has_default ? value : UINT32_MAX;
+    int64_t row_bytes = bytes / rows + 1;
+
+    return (bytes - max_bytes) / row_bytes;
 }
 
-static int64_t beyond(int64_t amount, int64_t limit, int64_t least)
+/* The space that bulk may still use.  The database's free pages count on any file
+ * system; otherwise dropping rows would free nothing, and would never end. */
+static int64_t free_bytes(const struct room *room)
 {
-    return limit == 0 ? 0 : amount - greater(limit, least);
+    int64_t on_disk = room->disk_free_bytes - room->bulk_floor;
+    int64_t in_files =
+        room->free_page_bytes + room->ahead_bytes + room->spare_share;
+
+    return greater(0, on_disk + in_files);
 }
 
-/* Computes `excess` and `is_ample`.  An excess begins only when the queue grows,
- * so a full disk alone drops no message.  The rows that exist at the start do not
- * count as growth. */
+/* Compares the live and dead rows with the queue's share of the disk, and sets
+ * is_fixed, is_ample and excess. */
 static int measure(struct held_limit *l, struct sender_context *ctx,
     int64_t rows, int64_t bytes)
 {
+    const struct postbag_config *c = ctx->config;
     const struct room *room = &ctx->room;
-    int64_t overhead = 0;
-    int64_t taken;
-    int64_t unused;
+    /* The rows that exist at the start do not count as growth. */
+    int has_grown = l->measured_rows != 0 && rows > l->measured_rows;
+    int64_t row_overhead = 0;
+    int64_t disk_bytes; /* what the queue takes on the disk */
+    int64_t available;  /* those bytes and the free space */
     int64_t share;
     int64_t excess;
     int err = postbag__room_measure(&ctx->room);
 
     if (err == POSTBAG_OK)
-        err =
-            postbag__held_row_overhead(&ctx->dest, room->page_size, &overhead);
+        err = postbag__held_row_overhead(
+            &ctx->dest, room->page_size, &row_overhead);
     if (err != POSTBAG_OK || rows <= 0 || bytes < 0)
         return err;
+    disk_bytes = bytes + rows * row_overhead;
+    available = disk_bytes + free_bytes(room);
+    share = greater(
+        available / 4 * 3, lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
+    excess = greater(0, rows_beyond(rows, disk_bytes, share));
+    /* The outbox's own limits cap the share, but not below the defaults. */
+    if (c->max_rows != 0)
+        excess = greater(excess, rows - greater(c->max_rows, DEFAULT_ROWS));
+    if (c->max_bytes != 0)
+        excess = greater(excess,
+            rows_beyond(rows, bytes, greater(c->max_bytes, DEFAULT_BYTES)));
+
     l->is_fixed = room->bytes < 0; /* the free space is unknown */
-    taken = bytes + rows * overhead;
-    /* free pages count on any file system, or dropping rows would never end */
-    unused = greater(0, room->disk_free_bytes - room->bulk_floor +
-                            room->free_page_bytes + room->ahead_bytes +
-                            room->spare_share);
-    share = greater((taken + unused) / 4 * 3,
-        lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
-    excess = greater(greater(0, (taken - share) / (taken / rows + 1)),
-        greater(beyond(rows, ctx->config->max_rows, DEFAULT_ROWS),
-            beyond(bytes, ctx->config->max_bytes, DEFAULT_BYTES) /
-                (bytes / rows + 1)));
-    l->is_ample = excess == 0 && taken < (taken + unused) / 8;
-    if ((l->measured_rows != 0 && rows > l->measured_rows) || l->excess > 0)
+    l->is_ample = excess == 0 && disk_bytes < available / 8;
+    /* An excess begins only when the queue grows, so that a full disk alone drops
+       no message. */
+    if (has_grown || l->excess > 0)
         l->excess = l->is_fixed ? 0 : excess;
     return POSTBAG_OK;
 }
 
+/* The user's option if it is set, else the default if that applies, else none. */
+static uint32_t limit_of(uint32_t option, int uses_default, uint32_t by_default)
+{
+    if (option != 0)
+        return option;
+    return uses_default ? by_default : UINT32_MAX;
+}
+
 int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
-    const struct held_stats *held, int gives_way)
+    const struct held_stats *held, int drops_excess)
 {
     const struct postbag_config *c = ctx->config;
     int64_t rows = held->live + held->dead;
-    int is_set = c->held_max_rows != 0 || c->held_max_bytes != 0;
-    int has_defaults;
+    int has_user_limit = c->held_max_rows != 0 || c->held_max_bytes != 0;
+    int fits_any_disk = held->live <= HELD_FEW && held->live_bytes < FEW_BYTES;
+    int uses_defaults;
     int err = POSTBAG_OK;
 
-    if (is_set || (held->live <= HELD_FEW && held->live_bytes < FEW_BYTES)) {
-        l->is_fixed = is_set;
+    /* The disk is measured only if the queue has grown or room was short. */
+    if (has_user_limit || fits_any_disk) {
+        l->is_fixed = has_user_limit;
         l->is_ample = 1;
         l->excess = 0;
     } else if (rows > l->measured_rows || !l->is_ample) {
         err = measure(l, ctx, rows, held->live_bytes + held->dead_bytes);
     }
     l->measured_rows = rows;
-    has_defaults = l->is_fixed || (l->excess > 0 && !gives_way);
-    l->max_rows = limit_of(c->held_max_rows, has_defaults, DEFAULT_ROWS);
-    l->max_bytes = limit_of(c->held_max_bytes, has_defaults, DEFAULT_BYTES);
+
+    /* If no rows are dropped beyond the share, the defaults stop the growth. */
+    uses_defaults = l->is_fixed || (l->excess > 0 && !drops_excess);
+    l->max_rows = limit_of(c->held_max_rows, uses_defaults, DEFAULT_ROWS);
+    l->max_bytes = limit_of(c->held_max_bytes, uses_defaults, DEFAULT_BYTES);
     l->max_per_key =
-        limit_of(c->held_max_per_key, has_defaults, DEFAULT_PER_KEY);
+        limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)
-        l->is_ample = !is_at(l, held->live, held->live_bytes, 4);
+        l->is_ample = !is_at(l, held->live, held->live_bytes, HALF_FULL);
     return err;
 }

@@ -102,8 +102,8 @@ int postbag__held_queue_refresh(struct held_queue *h)
     if (err == POSTBAG_OK)
         err = postbag__held_stats(&ctx->dest, &h->stats);
     if (err == POSTBAG_OK)
-        err =
-            postbag__held_limit_update(&h->limit, ctx, &h->stats, h->gives_way);
+        err = postbag__held_limit_update(
+            &h->limit, ctx, &h->stats, h->drops_excess);
     if (err == POSTBAG_OK)
         watch_limit(h);
     h->requeue_ms = h->retry_ms = INT64_MAX;
@@ -125,10 +125,11 @@ void postbag__held_queue_try_refresh(struct held_queue *h)
     h->is_stale = postbag__held_queue_refresh(h) != POSTBAG_OK;
 }
 
-void postbag__held_queue_set_gives_way(struct held_queue *h, int gives_way)
+void postbag__held_queue_set_drops_excess(
+    struct held_queue *h, int drops_excess)
 {
-    h->is_stale |= gives_way != h->gives_way && h->limit.excess > 0;
-    h->gives_way = gives_way;
+    h->is_stale |= drops_excess != h->drops_excess && h->limit.excess > 0;
+    h->drops_excess = drops_excess;
 }
 
 void postbag__held_queue_invalidate(struct held_queue *h)

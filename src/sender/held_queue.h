@@ -30,7 +30,7 @@ struct held_queue {
 
     struct held_stats stats;
     struct held_limit limit;
-    int gives_way;                 /* see postbag__held_limit_update */
+    int drops_excess;              /* see postbag__held_limit_update */
     int64_t delivered[HELD_GROUP]; /* acknowledged, but still in the table */
     int delivered_count;
     int64_t delivered_us; /* when the first of those was acknowledged */
@@ -53,7 +53,8 @@ void postbag__held_queue_invalidate(struct held_queue *h);
 /* Is anything held, unsettled in the log, or settled but not saved? */
 int postbag__held_queue_has_work(const struct held_queue *h);
 
-void postbag__held_queue_set_gives_way(struct held_queue *h, int gives_way);
+void postbag__held_queue_set_drops_excess(
+    struct held_queue *h, int drops_excess);
 /* When to retry after so many failures. */
 struct due postbag__held_queue_backoff(
     const struct held_queue *h, int failures);

@@ -377,7 +377,8 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int result = 0;
 
     r->passing.due_us = INT64_MAX;
-    postbag__held_queue_set_gives_way(r->held, postbag__probe_is_refusing(r));
+    postbag__held_queue_set_drops_excess(
+        r->held, postbag__probe_is_refusing(r));
     if (r->held->limit.excess > 0 && postbag__probe_is_refusing(r) &&
         r->probe.accepts)
         result = postbag__held_queue_shed(r->held);
