@@ -12,6 +12,7 @@
 
 enum { KEY_BUCKETS = 1024 };
 
+/* One lane's progress in this step. */
 struct pass {
     int is_over;        /* this lane sends no more in this step */
     int has_lost;       /* rows may wait for a resend */
@@ -20,8 +21,11 @@ struct pass {
     int has_parked;     /* parked rows may be tried */
     uint32_t at;        /* the next entry of the look-ahead */
     struct entry *next; /* the row to try; NULL: not found yet */
-    uint8_t met[KEY_BUCKETS / 8];
-    uint8_t stays[KEY_BUCKETS / 8]; /* met keys whose row cannot be sent soon */
+    /* Two sets of keys, with one bit per hash bucket.  The pass has gone by an
+       unsettled row of each key in `seen`.  If the key is also in `stuck`, that row
+       cannot be sent soon. */
+    uint8_t seen[KEY_BUCKETS / 8];
+    uint8_t stuck[KEY_BUCKETS / 8];
 };
 
 /* One step's passes and errors. */
@@ -62,58 +66,63 @@ static void remove_from(uint8_t *set, uint32_t key)
     set[at / 8] &= (uint8_t) ~(1u << (at % 8));
 }
 
-/* Does the k-th row have to wait for an older unsettled row of its key?  Marks
- * the key as met.  Keys that share a hash bucket wait for each other.  If the
- * bucket is in `stays`, that wait could be long, so the keys are compared
- * exactly. */
-static int waits_for_key(struct pass *p, struct lane *l, uint32_t k)
+/* Does the k-th row have to wait for an older unsettled row of its key?  Keys that
+ * share a hash bucket wait for each other.  If the bucket is stuck, that wait could
+ * be long, so the keys are compared exactly. */
+static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
 
-    if (key == 0)
+    if (key == 0 || !is_in(p->seen, key))
         return 0;
-    if (is_in(p->met, key))
-        return !is_in(p->stays, key) || postbag__lane_has_older(l, k);
-    add_to(p->met, key);
-    return 0;
+    return !is_in(p->stuck, key) || postbag__lane_has_older(l, k);
 }
 
 /* ---- a lane's next row ---- */
 
-static void find_next(struct sender *s, struct round *r, int lane)
+/* Did the broker turn this row down, and accept nothing since?  Only sending other
+ * rows can then show whether the rate or this row is the cause. */
+static int was_just_turned_down(const struct flow *f, const struct entry *e)
+{
+    return e->turned_down != 0 && e->taken_then == f->delivered;
+}
+
+/* Continues the walk through the lane's look-ahead.  Returns the next row that may
+ * be tried, or NULL. */
+static struct entry *find_next(struct sender *s, struct round *r, int lane)
 {
     struct lane *l = &s->cursor.lanes[lane];
     struct pass *p = &r->passes[lane];
 
-    if (p->is_over || p->next != NULL)
-        return;
     while (p->at < l->count) {
         uint32_t k = p->at++;
         struct entry *e = postbag__lane_at(l, k);
+        /* Such a row does not block its key: attempt.c checks its followers. */
+        int is_in_pipeline = e->state == ENTRY_FLYING && s->ctx.is_pipelined;
 
-        if (e->state == ENTRY_SETTLED ||
-            (e->state == ENTRY_FLYING && s->ctx.is_pipelined) ||
-            waits_for_key(p, l, k) || e->state == ENTRY_FLYING)
+        if (e->state == ENTRY_SETTLED || is_in_pipeline ||
+            waits_for_key(p, l, k))
             continue;
-        if (e->state == ENTRY_REFUSED) {
-            add_to(p->stays, e->key);
+        /* This is the oldest row of its key, so later ones must wait for it. */
+        if (e->key != 0)
+            add_to(p->seen, e->key);
+        if (e->state == ENTRY_REFUSED)
+            add_to(p->stuck, e->key);
+        if (e->state != ENTRY_READY)
             continue;
-        }
-        /* The broker turned this row down and has accepted nothing since.  Only
-           sending other rows can show whether the rate or this row is the
-           cause. */
-        if (r->defers && e->turned_down != 0 &&
-            e->taken_then == s->flow.delivered) {
+        if (r->defers && was_just_turned_down(&s->flow, e)) {
             r->has_deferred = 1;
             continue;
         }
+        /* A bulk row may wait for a fuller batch, and then all later ones do. */
         if (lane == 0 && postbag__batch_holds_back(&s->batch, e->seq))
-            break;
-        p->next = e;
-        return;
+            return NULL;
+        return e;
     }
-    p->is_over = !p->has_held && !p->has_parked && !p->has_lost;
+    return NULL;
 }
+
+/* ---- trying a row: each function returns an attempt_result or an error ---- */
 
 static int ends_lane(int result)
 {
@@ -123,13 +132,14 @@ static int ends_lane(int result)
 static int try_held(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
-    int result = postbag__held_queue_next(&s->held, t, p->held_skip, &row);
+    int found = postbag__held_queue_next(&s->held, t, p->held_skip, &row);
+    int result = found; /* stays an error if there is no row to try */
 
-    if (result == 0) {
+    if (found == 0) {
         p->has_held = 0;
         return ATTEMPT_SKIPPED;
     }
-    if (result == 1 || row.is_damaged)
+    if (found == 1 || row.is_damaged)
         result = postbag__attempt_held_row(s, t, &row);
     p->held_skip += result != ATTEMPT_SETTLED;
     p->is_over = ends_lane(result);
@@ -139,10 +149,12 @@ static int try_held(struct sender *s, const struct turn *t, struct pass *p)
 static int try_parked(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
-    int result = postbag__retry_next_parked(&s->retry, t->lane, &row);
+    int found = postbag__retry_next_parked(&s->retry, t->lane, &row);
+    int result = found; /* stays OK or an error if there is no row to try */
 
-    if (result == 1 || row.is_damaged)
+    if (found == 1 || row.is_damaged)
         result = postbag__attempt_held_row(s, t, &row);
+    /* The walk goes on if the row was skipped, settled or sent. */
     p->has_parked = result >= ATTEMPT_SKIPPED;
     if (p->has_parked)
         postbag__retry_note_tried(&s->retry, t->lane, row.seq);
@@ -166,11 +178,11 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
 
     p->next = NULL;
     if (result == ATTEMPT_SKIPPED)
-        add_to(p->stays, key);
+        add_to(p->stuck, key);
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
-        remove_from(p->met, key);    /* the attempt checks its followers */
+        remove_from(p->seen, key);   /* the attempt checks its followers */
     if (result == ATTEMPT_SETTLED) { /* the next row of its key may go */
-        remove_from(p->met, key);
+        remove_from(p->seen, key);
         p->at -= count - l->count; /* entries that left the look-ahead */
         postbag__flow_note_more(&s->flow);
     }
@@ -181,25 +193,36 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
 
 /* ---- taking turns ---- */
 
+/* Finds each lane's next row of the log.  Returns the lanes, as bits, that still
+ * have a row of any kind to try. */
 static unsigned waiting_lanes(struct sender *s, struct round *r)
 {
     unsigned waiting = 0;
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        find_next(s, r, i);
-        if (!r->passes[i].is_over)
+        struct pass *p = &r->passes[i];
+
+        if (p->is_over)
+            continue;
+        if (p->next == NULL)
+            p->next = find_next(s, r, i);
+        p->is_over =
+            p->next == NULL && !p->has_held && !p->has_parked && !p->has_lost;
+        if (!p->is_over)
             waiting |= 1u << i;
     }
     return waiting;
 }
 
-/* Held rows alternate with the log, so that many rows that are refused again
+/* Tries one row of the lane whose turn it is.  Resends go first.
+ * Held rows alternate with the log, so that many rows that are refused again
  * and again cannot take over a slow link. */
 static int take_turn(struct sender *s, struct round *r, unsigned waiting)
 {
     int lane = postbag__lane_scheduler_pick(&s->scheduler, waiting);
+    int higher_lane_waits = waiting >> lane > 1;
     const struct turn t = {
-        .lane = lane, .is_owed = waiting >> lane > 1, .now_us = r->now_us};
+        .lane = lane, .is_owed = higher_lane_waits, .now_us = r->now_us};
     struct pass *p = &r->passes[lane];
     unsigned bit = 1u << lane;
     int is_held = (p->has_held || p->has_parked) &&

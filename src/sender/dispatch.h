@@ -4,7 +4,7 @@
  *
  * The lanes take turns (lane_scheduler.h).  A pass walks a lane's look-ahead
  * from the oldest unsettled row, alternating with its held rows that are due.
- * It remembers the keys that it has met: a row whose key was met has an older
+ * It remembers the keys that it has seen: a row whose key was seen has an older
  * row unsettled, and waits.  Resends for receipts go first.
  *
  * If the lane whose turn it is finds no room, the pass ends.  Otherwise small
