@@ -50,16 +50,17 @@ struct probe {
 struct pass_lane {
     int64_t since_us; /* since when a row has waited; 0: none */
     int64_t alone_to; /* a group has failed: up to here, copy rows singly */
-    int64_t searched; /* beyond the look-ahead, all rows up to here must wait */
-    int64_t next;     /* the row after those; 0: not found */
-    uint32_t topic;   /* of that row */
-    int64_t accepted; /* the last row that was sent ahead, and accepted */
+    /* The search beyond the look-ahead for a row that need not wait: */
+    int64_t searched_to; /* the search continues after this row */
+    int64_t candidate;   /* the row that it has found; 0: none */
+    uint32_t topic;      /* the hash of that row's topic */
+    int64_t accepted;    /* the last row that was sent ahead, and accepted */
 };
 
 struct passing {
     struct pass_lane lanes[POSTBAG__LANES];
     uint32_t changes;   /* probe.changes when the searches began */
-    uint32_t refreshes; /* of the held queue, when the fill was read */
+    uint32_t refreshes; /* refreshes and saves when is_filling was read */
     int is_filling;     /* a size limit is half used */
     int64_t due_us;
 };

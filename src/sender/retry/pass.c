@@ -17,6 +17,10 @@
  * turn, as a probe, and again when the cursor gets there.  If the broker does
  * accept it, the queue may fill its share.  Beyond that, dead letters are
  * dropped, and then the oldest waiting messages, bulk first.
+ *
+ * The first row beyond the look-ahead that need not wait is the *candidate*.
+ * postbag__retry_save searches for it and makes the copies, and
+ * postbag__retry_end_sends sends it out of turn.
  */
 #include "sender/retry/retry.h"
 
@@ -50,26 +54,30 @@ int postbag__pass_wait(struct retry *r, int lane, const struct entry *e)
 
 /* ---- copying a group ---- */
 
-/* Returns 1 if the k-th row is copied, 0 if it stays, or an error. */
+/* Copies the k-th row if it waits for a probe, or for a held row of its key.
+ * Returns 1 if it is copied, 0 if it stays in the log, or an error. */
 static int copy_row(struct retry *r, int lane, uint32_t k)
 {
     struct lane *l = &r->cursor->lanes[lane];
     const struct entry *e = postbag__lane_at(l, k);
-    uint32_t most = r->held->limit.max_per_key;
+    uint32_t max_per_key = r->held->limit.max_per_key;
     char error[HELD_ERROR_MAX + 1];
     int is_refused = e->state == ENTRY_REFUSED;
-    int before = 0;
+    int is_next_of_key = e->state == ENTRY_READY && !e->coalesces &&
+                         e->key != 0 && !postbag__lane_has_older(l, k);
+    int older_held = 0; /* rows of its key, counted only as far as needed */
     int err;
 
-    if (!is_refused && (e->state != ENTRY_READY || e->coalesces ||
-                           e->key == 0 || postbag__lane_has_older(l, k)))
+    if (!is_refused && !is_next_of_key)
         return 0;
     if (e->key != 0)
-        before = postbag__held_before(
-            &r->ctx->dest, e->seq, most == UINT32_MAX ? 1 : most);
-    if (before < 0 || (!is_refused && before == 0))
-        return before;
-    if ((uint32_t)before >= most && !e->was_refused)
+        older_held = postbag__held_before(
+            &r->ctx->dest, e->seq, max_per_key == UINT32_MAX ? 1 : max_per_key);
+    if (older_held < 0)
+        return older_held;
+    if (!is_refused && older_held == 0)
+        return 0; /* the row does not wait at all */
+    if ((uint32_t)older_held >= max_per_key && !e->was_refused)
         return 0;
     if (is_refused)
         postbag__describe_refusal(error, (int)e->reason, "");
@@ -78,8 +86,8 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Copies the waiting rows among the first `count`, and marks them with
- * ENTRY_NEXT_BATCH.  Returns how many, or an error. */
+/* Copies the waiting rows among the first `count` in one transaction, and marks
+ * them with ENTRY_NEXT_BATCH.  Returns how many, or an error. */
 static int copy_group(struct retry *r, int lane, uint32_t count)
 {
     struct sender_context *ctx = r->ctx;
@@ -95,35 +103,39 @@ static int copy_group(struct retry *r, int lane, uint32_t count)
     if (err != POSTBAG_OK)
         return err;
     postbag__db_enlarge_cache(ctx->db, 1);
-    for (uint32_t k = 0; k < count && err >= 0; k++) {
+    for (uint32_t k = 0; k < count && err == POSTBAG_OK; k++) {
         struct entry *e = postbag__lane_at(l, k);
+        int is_copied;
 
         if (bytes + (int64_t)rows * ROW_BYTES >= GROUP_BYTES ||
             !postbag__held_limit_allows(&r->held->limit, held->live + rows,
                 held->live_bytes + bytes, lane == 0))
             break;
-        err = copy_row(r, lane, k);
-        if (err == 1) {
+        is_copied = copy_row(r, lane, k);
+        if (is_copied < 0) {
+            err = is_copied;
+        } else if (is_copied) {
             e->batch = ENTRY_NEXT_BATCH;
             bytes += e->bytes;
             rows++;
         }
     }
-    if (err >= 0)
+    if (err == POSTBAG_OK)
         err = postbag__db_check_room(ctx->db, ctx->port, 0);
     err = postbag__lease_end(ctx->lease, err);
     postbag__db_enlarge_cache(ctx->db, 0);
     return err == POSTBAG_OK ? rows : err;
 }
 
-/* If the group cannot be stored, as on a full disk or with a damaged row, its
- * rows are held one by one. */
+/* Moves the waiting rows among the first `count` to the held queue.  Returns how
+ * many, or an error.  If the group cannot be stored, as on a full disk or with a
+ * damaged row, later attempts hold its rows one by one. */
 static int hold_group(struct retry *r, int lane, uint32_t count)
 {
     struct lane *l = &r->cursor->lanes[lane];
     int rows = copy_group(r, lane, count);
 
-    /* backwards, since the look-ahead moves when its first row is settled */
+    /* Go backwards, because settling the first row shifts the indexes. */
     for (uint32_t k = count; k-- > 0;) {
         struct entry *e = postbag__lane_at(l, k);
 
@@ -146,7 +158,7 @@ static int hold_group(struct retry *r, int lane, uint32_t count)
 
 /* ---- the row beyond the look-ahead ---- */
 
-/* Does an older row of its key wait?  1, 0 or an error. */
+/* Is an older row of its key held, or still in the log?  1, 0 or an error. */
 static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
 {
     int before = postbag__held_before(&r->ctx->dest, seq, 1);
@@ -162,25 +174,26 @@ static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
         SQL_INT(r->passing.lanes[lane].accepted), SQL_TEXT(r->ctx->dest.name));
 }
 
-/* Must the row that `s` is on wait?  1, 0 or an error. */
+/* Must the query's current row wait, for its topic or its key?  1, 0 or an error.
+ * Records its topic, in case the row becomes the candidate. */
 static int must_wait(struct retry *r, int lane, struct stmt *s)
 {
     struct pass_lane *w = &r->passing.lanes[lane];
+    int has_key;
 
     w->topic = postbag__outbox_hash(postbag__col_string(s, 1));
     if (postbag__probe_is_blocked(r, w->topic))
         return 1;
-    return postbag__col_is_null(s, 2)
-               ? 0
-               : is_behind_its_key(r, lane, postbag__col_i64(s, 0));
+    has_key = !postbag__col_is_null(s, 2);
+    return has_key ? is_behind_its_key(r, lane, postbag__col_i64(s, 0)) : 0;
 }
 
 #define FOR_DEST \
     "SELECT seq, topic, key FROM outbox WHERE seq > ?2" \
     " AND (dest IS NULL OR dest = ?1)"
 
-/* Continues the search for w->next. */
-static int search(struct retry *r, int lane)
+/* Continues the search for the candidate, through at most SEARCH_ROWS rows. */
+static int find_candidate(struct retry *r, int lane)
 {
     const struct dest *d = &r->ctx->dest;
     struct pass_lane *w = &r->passing.lanes[lane];
@@ -189,35 +202,43 @@ static int search(struct retry *r, int lane)
     struct stmt s;
     int found;
 
-    if (w->next <= scanned || postbag__probe_is_blocked(r, w->topic))
-        w->next = 0;
-    w->searched = greater(w->searched, greater(scanned, w->accepted));
-    if (w->next != 0 || w->searched >= r->cursor->newest)
+    /* Forget a candidate that has entered the look-ahead, or must now wait. */
+    if (w->candidate <= scanned || postbag__probe_is_blocked(r, w->topic))
+        w->candidate = 0;
+    w->searched_to = greater(w->searched_to, greater(scanned, w->accepted));
+    if (w->candidate != 0 || w->searched_to >= r->cursor->newest)
         return POSTBAG_OK;
     found =
         lane == 0
             ? SQL_SELECT(d->db, &s, FOR_DEST " AND priority = 0 ORDER BY seq",
-                  SQL_TEXT(d->name), SQL_INT(w->searched))
+                  SQL_TEXT(d->name), SQL_INT(w->searched_to))
             : SQL_SELECT(d->db, &s,
                   FOR_DEST " AND priority = ?3 AND priority > 0 ORDER BY seq",
-                  SQL_TEXT(d->name), SQL_INT(w->searched), SQL_INT(lane));
+                  SQL_TEXT(d->name), SQL_INT(w->searched_to), SQL_INT(lane));
     for (int i = 0; found == 1 && i < SEARCH_ROWS; i++) {
         waits = must_wait(r, lane, &s);
         if (waits != 1)
             break;
-        w->searched = postbag__col_i64(&s, 0);
+        w->searched_to = postbag__col_i64(&s, 0);
         found = postbag__row(&s);
     }
     if (waits == 0)
-        w->next = postbag__col_i64(&s, 0);
+        w->candidate = postbag__col_i64(&s, 0);
     postbag__finish(&s);
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
+    /* Unless the log has ended, another step must go on with the search, or send
+       the candidate if no PUBACK will wake the engine. */
     if (found == 0)
-        w->searched = greater(w->searched, r->cursor->newest);
+        w->searched_to = greater(w->searched_to, r->cursor->newest);
     else if (waits == 1 || r->flow->window.used == 0)
-        postbag__flow_note_more(r->flow); /* to go on, or to probe the row */
+        postbag__flow_note_more(r->flow);
     return POSTBAG_OK;
+}
+
+static int has_candidate(const struct retry *r, int lane)
+{
+    return r->passing.lanes[lane].candidate > r->cursor->lanes[lane].scanned;
 }
 
 /* May waiting rows be copied even if no other message is sure to benefit? */
@@ -226,33 +247,37 @@ static int may_copy(const struct retry *r)
     return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
 }
 
-/* May they be copied for the sake of w->next? */
+/* May they be copied for the sake of the candidate? */
 static int is_worth_passing(struct retry *r, const struct pass_lane *w)
 {
     return may_copy(r) || postbag__probe_is_accepted(r, w->topic);
 }
 
-/* The row is not in the look-ahead, so its result only updates the table of
- * topics (probe.c).  It is sent again later, and only then with RETAIN.  Returns
- * an attempt_result or an error. */
+/* Sends the candidate out of turn.  It is not in the look-ahead, so its result only
+ * updates the table of topics (probe.c).  It is sent again later, and only then
+ * with RETAIN.  Returns OK if it was sent or cannot be sent, ATTEMPT_END_LANE or
+ * ATTEMPT_END_STEP if there is no room for it now, or an error. */
 static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
 {
     struct sender_context *ctx = r->ctx;
     struct row row;
-    int err = is_behind_its_key(r, t->lane, seq);
+    int must_skip = is_behind_its_key(r, t->lane, seq);
+    int admission;
+    int err;
 
-    if (err == 0)
-        err = expiry_is_discarded(r->expiry, seq);
-    if (err != 0)
-        return err < 0 ? err : ATTEMPT_SKIPPED;
+    if (must_skip == 0)
+        must_skip = expiry_is_discarded(r->expiry, seq);
+    if (must_skip != 0)
+        return must_skip < 0 ? must_skip : POSTBAG_OK;
     err = postbag__fetch_unless_oversize(&ctx->dest, seq, &ctx->arena, &row);
     if (err != POSTBAG_OK ||
         postbag__expiry_left_ms(r->expiry, &row, t->now_us) == 0)
         return err;
     row.retain = 0;
-    err = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
-    if (err == ATTEMPT_PROCEED)
-        err = postbag__cursor_sync(r->cursor, t->lane, seq);
+    admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
+    if (admission != ATTEMPT_PROCEED)
+        return admission;
+    err = postbag__cursor_sync(r->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
     return err;
@@ -264,134 +289,152 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
         r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
+/* While nothing is in flight, probes with each candidate that is not yet known to
+ * be worth the copies. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
-    for (int i = r->held->pauses->bulk_waits; i < POSTBAG__LANES; i++) {
+    int first_lane = r->held->pauses->bulk_waits ? 1 : 0;
+
+    for (int i = first_lane; i < POSTBAG__LANES; i++) {
         const struct turn t = {.lane = i, .now_us = now_us};
         struct pass_lane *w = &r->passing.lanes[i];
-        int64_t seq = w->next;
-        int err;
+        int needs_probe =
+            has_candidate(r, i) && w->since_us != 0 && !is_worth_passing(r, w);
+        int result;
 
-        if (seq <= r->cursor->lanes[i].scanned || w->since_us == 0 ||
-            r->flow->window.used != 0 || is_worth_passing(r, w) ||
+        if (!needs_probe || r->flow->window.used != 0 ||
             !postbag__probe_take(r, i))
             continue;
-        err = send_ahead(r, &t, seq);
-        if (err == ATTEMPT_END_LANE || err == ATTEMPT_END_STEP)
+        result = send_ahead(r, &t, w->candidate);
+        if (result == ATTEMPT_END_LANE || result == ATTEMPT_END_STEP)
             continue;
-        w->searched = seq; /* whatever becomes of it, the search goes on */
-        w->next = 0;
-        if (err == POSTBAG_EFENCED || err == POSTBAG_EIO)
-            return err;
+        /* Whatever becomes of this row, the search goes on behind it. */
+        w->searched_to = w->candidate;
+        w->candidate = 0;
+        if (result == POSTBAG_EFENCED || result == POSTBAG_EIO)
+            return result;
     }
     return POSTBAG_OK;
 }
 
 /* ---- when to copy ---- */
 
-/* Returns how many rows at the head of the look-ahead must be moved for the sake
- * of a later row.  *passed_out counts those later rows. */
+/* Is this row a reason to copy the waiting rows, so that the cursor passes it? */
+static int justifies_copies(const struct retry *r, const struct entry *e)
+{
+    int blocks_its_key = e->awaits_drop && e->key != 0;
+    int was_refused_itself = e->state == ENTRY_REFUSED && e->was_refused;
+
+    if (e->state != ENTRY_SETTLED)
+        return (blocks_its_key || was_refused_itself) && may_copy(r);
+    return e->outcome == OUTCOME_DELIVERED ||
+           (e->outcome == OUTCOME_HELD && may_copy(r));
+}
+
+/* Returns the number of rows up to the last one that justifies copies.  *reasons
+ * counts the rows that do. */
 static uint32_t rows_in_the_way(
-    const struct retry *r, struct lane *l, uint32_t *passed_out)
+    const struct retry *r, struct lane *l, uint32_t *reasons)
 {
     uint32_t count = 0;
 
     for (uint32_t k = 0; k < l->count; k++) {
-        const struct entry *e = postbag__lane_at(l, k);
-        int is_settled = e->state == ENTRY_SETTLED;
-        int must_leave = is_settled ? e->outcome == OUTCOME_HELD
-                                    : e->awaits_drop && e->key != 0;
-
-        must_leave |= e->state == ENTRY_REFUSED && e->was_refused;
-        if ((is_settled && e->outcome == OUTCOME_DELIVERED) ||
-            (must_leave && may_copy(r))) {
+        if (justifies_copies(r, postbag__lane_at(l, k))) {
             count = k + 1;
-            ++*passed_out;
+            ++*reasons;
         }
     }
     return count;
 }
 
+/* Updates is_filling, if a refresh or a save may have changed it. */
 static int read_fill(struct retry *r)
 {
+    uint32_t refreshes = r->held->refreshes + r->cursor->saves;
     struct postbag_pressure fill = {0};
     int err;
 
-    if (r->passing.refreshes == r->held->refreshes + r->cursor->saves)
+    if (r->passing.refreshes == refreshes)
         return POSTBAG_OK;
-    r->passing.refreshes = r->held->refreshes + r->cursor->saves;
+    r->passing.refreshes = refreshes;
     err = postbag__pressure_read(r->ctx->db, &fill);
     r->passing.is_filling =
         greater(fill.rows_fill, fill.bytes_fill) >= FILLING_PER_MILLE;
     return err;
 }
 
-/* Must all waiting rows be copied?  That is so if a row beyond the look-ahead
- * should pass them, or before a size limit refuses puts. */
+/* Must all waiting rows be copied?  That is so if the candidate should pass them,
+ * or before a size limit refuses puts. */
 static int must_all_leave(struct retry *r, int lane)
 {
-    const struct pass_lane *w = &r->passing.lanes[lane];
-
-    if (w->next > r->cursor->lanes[lane].scanned && is_worth_passing(r, w))
+    if (has_candidate(r, lane) && is_worth_passing(r, &r->passing.lanes[lane]))
         return 1;
     return r->passing.is_filling &&
            (r->held->limit.is_ample || r->probe.accepts);
 }
 
+/* Decides how many rows of a lane with waiting rows must leave the log, and moves
+ * them if that is due. */
 static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
 {
     struct lane *l = &r->cursor->lanes[lane];
     struct pass_lane *w = &r->passing.lanes[lane];
     int64_t due_us = w->since_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
     int is_stuck = postbag__lane_is_full(l) && r->flow->window.used == 0;
-    uint32_t passed = 0;
-    uint32_t count = rows_in_the_way(r, l, &passed);
-    int is_up = r->ctx->link->state == LINK_UP; /* else nothing can pass */
-    int err = is_up ? read_fill(r) : POSTBAG_OK;
+    uint32_t reasons = 0;
+    uint32_t count = rows_in_the_way(r, l, &reasons);
+    int moved;
 
-    if (err == POSTBAG_OK && count == 0 && is_up && postbag__lane_is_full(l))
-        err = search(r, lane);
-    if (err != POSTBAG_OK)
-        return err;
-    if (is_up && must_all_leave(r, lane))
-        count = l->count;
-    if (count == 0) {
-        if (l->count == 0)
-            w->since_us = 0;
-        return POSTBAG_OK;
+    if (r->ctx->link->state == LINK_UP) { /* otherwise no later row can pass */
+        int err = read_fill(r);
+
+        if (err == POSTBAG_OK && count == 0 && postbag__lane_is_full(l))
+            err = find_candidate(r, lane);
+        if (err != POSTBAG_OK)
+            return err;
+        if (must_all_leave(r, lane))
+            count = l->count;
     }
-    if (!force && !is_stuck && passed < HELD_GROUP && now_us < due_us) {
+    if (l->count == 0)
+        w->since_us = 0;
+    if (count == 0)
+        return POSTBAG_OK;
+    /* To save commits, wait up to ack_delay_ms for a larger group. */
+    if (!force && !is_stuck && reasons < HELD_GROUP && now_us < due_us) {
         r->passing.due_us = lesser(r->passing.due_us, due_us);
         return POSTBAG_OK;
     }
-    err = hold_group(r, lane, count);
-    if (err == POSTBAG_EBUSY)
+    moved = hold_group(r, lane, count);
+    if (moved == POSTBAG_EBUSY)
         r->passing.due_us = lesser(r->passing.due_us, now_us + RETRY_US);
     else
-        w->since_us = err > 0 ? now_us : 0;
-    return err < 0 ? err : POSTBAG_OK;
+        w->since_us = moved > 0 ? now_us : 0;
+    return moved < 0 ? moved : POSTBAG_OK;
 }
 
 int postbag__retry_save(struct retry *r, int64_t now_us, int force)
 {
-    int result = 0;
+    int is_refusing = postbag__probe_is_refusing(r);
+    int was_topic_unblocked = r->passing.changes != r->probe.changes;
+    int dropped = 0;
+    int err;
 
     r->passing.due_us = INT64_MAX;
-    postbag__held_queue_set_drops_excess(
-        r->held, postbag__probe_is_refusing(r));
-    if (r->held->limit.excess > 0 && postbag__probe_is_refusing(r) &&
-        r->probe.accepts)
-        result = postbag__held_queue_shed(r->held);
-    if (result > 0 && r->ctx->link->state == LINK_UP) {
-        r->passing.due_us = now_us;
+    /* Rows beyond the share are dropped only if other messages get through. */
+    postbag__held_queue_set_drops_excess(r->held, is_refusing);
+    if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
+        dropped = postbag__held_queue_shed(r->held);
+    if (dropped > 0 && r->ctx->link->state == LINK_UP) {
+        r->passing.due_us = now_us; /* drop the rest before copying more */
         return POSTBAG_OK;
     }
-    for (int i = 0; i < POSTBAG__LANES && result >= 0; i++) {
-        if (r->passing.changes != r->probe.changes)
-            r->passing.lanes[i].searched = r->passing.lanes[i].next = 0;
+    err = dropped < 0 ? dropped : POSTBAG_OK;
+    for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++) {
+        if (was_topic_unblocked) /* the search starts again */
+            r->passing.lanes[i].searched_to = r->passing.lanes[i].candidate = 0;
         if (r->passing.lanes[i].since_us != 0)
-            result = step_lane(r, i, now_us, force);
+            err = step_lane(r, i, now_us, force);
     }
     r->passing.changes = r->probe.changes;
-    return result < 0 ? result : POSTBAG_OK;
+    return err;
 }
