@@ -38,14 +38,15 @@ int postbag__cursor_init(struct cursor *c)
  * earlier passed them without doing so. */
 static int correct_lost(struct sender_context *ctx, int64_t acked)
 {
-    int err = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
+    int is_too_wide = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
+    int err;
 
-    if (err != 1)
-        return err;
+    if (is_too_wide != 1)
+        return is_too_wide;
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
-    return err == POSTBAG_OK ? postbag__lease_end(ctx->lease,
-                                   postbag__lost_correct(&ctx->dest))
-                             : err;
+    if (err != POSTBAG_OK)
+        return err;
+    return postbag__lease_end(ctx->lease, postbag__lost_correct(&ctx->dest));
 }
 
 static int load_save_limits(struct cursor *c)
@@ -196,10 +197,13 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
 
     if (err == POSTBAG_OK && l->gain.dropped != 0)
         err = write_lost(ctx, &l->gain);
-    if (err == POSTBAG_OK && lane == 0)
-        err = postbag__lost_is_too_wide(&ctx->dest, l->saved, l->acked);
-    if (err == 1)
-        err = postbag__lost_correct(&ctx->dest);
+    if (err == POSTBAG_OK && lane == 0) {
+        int is_too_wide =
+            postbag__lost_is_too_wide(&ctx->dest, l->saved, l->acked);
+
+        err =
+            is_too_wide == 1 ? postbag__lost_correct(&ctx->dest) : is_too_wide;
+    }
     if (err != POSTBAG_OK || !keeps_rows || l->gain.rows == 0)
         return err;
     now = postbag__moment_now(ctx->port, ctx->boot);
@@ -416,11 +420,12 @@ void postbag__cursor_settle(
 int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why)
 {
-    int can = postbag__lane_can_drop(&c->lanes[lane], e, why);
-    int err = can < 0 ? save_all(c, NO_LANE, 0) : POSTBAG_OK;
+    int can_drop = postbag__lane_can_drop(&c->lanes[lane], e, why);
+    int needs_save = can_drop < 0;
+    int err = needs_save ? save_all(c, NO_LANE, 0) : POSTBAG_OK;
 
-    e->awaits_drop = can == 0;
-    if (can == 0 || err != POSTBAG_OK)
+    e->awaits_drop = can_drop == 0;
+    if (e->awaits_drop || err != POSTBAG_OK)
         return err;
     postbag__cursor_settle(c, lane, e, why);
     if (why != OUTCOME_DISCARDED)
@@ -466,29 +471,38 @@ static int awaits_room(const struct cursor *c, struct lane *l)
            postbag__lane_at(l, 0)->state == ENTRY_FLYING;
 }
 
+/* Checks the next scanned row.  If the table's key is damaged, going on would skip
+ * rows or send them twice. */
+static int check_order(const struct cursor *c, int lane, int64_t seq)
+{
+    int64_t scanned = c->lanes[lane].scanned;
+
+    if (seq <= scanned)
+        return postbag__fail(&c->ctx->db->fault, POSTBAG_ECORRUPT,
+            "the log is not in order at row %lld", (long long)seq);
+    if (lane == 0 && seq - scanned > SMALL_JUMP)
+        return postbag__outbox_check_jump(&c->ctx->dest, scanned, seq);
+    return POSTBAG_OK;
+}
+
 int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
 {
-    const struct dest *dest = &c->ctx->dest;
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    int64_t unreserved = 0; /* a row of another destination */
+    int64_t unreserved = 0; /* a foreign row that needs a reservation */
     struct scanned row;
     struct scan scan;
-    int err;
+    int found;
+    int err = POSTBAG_OK;
 
     if (l->scanned >= c->newest || limit == 0 || awaits_room(c, l))
         return POSTBAG_OK;
-    postbag__scan_begin(&scan, dest, lane, l->scanned, limit);
-    while ((err = postbag__scan_next(&scan, &row)) == 1) {
+    postbag__scan_begin(&scan, &c->ctx->dest, lane, l->scanned, limit);
+    while ((found = postbag__scan_next(&scan, &row)) == 1) {
         rows++;
-        /* with a damaged key, going on would skip rows or send them twice */
-        if (row.seq <= l->scanned)
-            err = postbag__fail(&c->ctx->db->fault, POSTBAG_ECORRUPT,
-                "the log is not in order at row %lld", (long long)row.seq);
-        else if (lane == 0 && row.seq - l->scanned > SMALL_JUMP)
-            err = postbag__outbox_check_jump(dest, l->scanned, row.seq);
-        if (err < 0)
+        err = check_order(c, lane, row.seq);
+        if (err != POSTBAG_OK)
             break;
         if (!row.is_ours && row.seq > l->sent_hi) {
             unreserved = row.seq;
@@ -499,6 +513,8 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
             break;
     }
     postbag__scan_end(&scan);
+    if (found < 0)
+        err = found;
     start_save_timer(c);
     if (unreserved != 0 || (rows == limit && !postbag__lane_is_full(l)))
         postbag__flow_note_more(c->flow);

@@ -55,15 +55,17 @@ int postbag__held_queue_load(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
     struct due due;
+    int has_old_plans;
     int err;
 
     h->may_trim = 1; /* the limit may be lower than it was */
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
-    err = SQL_FIND(ctx->db, "SELECT 1 FROM outbox_held WHERE " OLD_PLANS,
-        SQL_TEXT(ctx->dest.name), SQL_BLOB(due.boot, 16), SQL_INT(due.ms));
-    if (err != 1)
-        return err;
+    has_old_plans =
+        SQL_FIND(ctx->db, "SELECT 1 FROM outbox_held WHERE " OLD_PLANS,
+            SQL_TEXT(ctx->dest.name), SQL_BLOB(due.boot, 16), SQL_INT(due.ms));
+    if (has_old_plans != 1)
+        return has_old_plans;
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err != POSTBAG_OK)
         return err;
@@ -145,7 +147,7 @@ int postbag__held_queue_has_work(const struct held_queue *h)
            postbag__cursor_has_backlog(h->cursor);
 }
 
-/* End the transaction, whose work returned err. */
+/* Ends the transaction, whose work returned err, and refreshes after a commit. */
 static int finish(struct held_queue *h, int err)
 {
     err = postbag__lease_end(h->ctx->lease, err);
@@ -162,7 +164,7 @@ static enum db_sync sync_for(const char *error)
 
 /* ---- rows of the log ---- */
 
-/* Held rows that cannot be sent, because the cursor has not passed them. */
+/* Counts the held rows that cannot be sent until the cursor has passed them. */
 static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
 {
     int64_t rows = 0;
@@ -262,20 +264,20 @@ int postbag__held_queue_add_overtaken(struct held_queue *h)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
         struct entry *e;
-        int err = 1;
+        int is_settled = 1;
 
-        while (err == 1 &&
+        while (is_settled == 1 &&
                (e = postbag__lane_overtaken(&h->cursor->lanes[i])) != NULL)
-            err = add_overtaken(h, i, e);
-        if (err < 0)
-            return err;
+            is_settled = add_overtaken(h, i, e);
+        if (is_settled < 0)
+            return is_settled;
     }
     return POSTBAG_OK;
 }
 
 /* ---- held rows ---- */
 
-/* Has it been sent, with no result in the table yet? */
+/* Has the row been sent, with no result in the table yet? */
 static int is_unsettled(const struct held_queue *h, int64_t seq)
 {
     for (int i = 0; i < h->delivered_count; i++)
@@ -498,29 +500,33 @@ int postbag__held_queue_shed(struct held_queue *h)
     int64_t most = lesser(h->limit.excess, SHED_ROWS);
     int64_t seqs[SHED_ROWS];
     int count = 0;
-    int err = h->stats.dead == 0
-                  ? 0
-                  : trim_to(h, greater(h->stats.dead - most, 0), UINT32_MAX);
+    int err;
 
-    if (err != 0)
-        return err;
-    for (int is_urgent = 0; is_urgent <= 1 && err >= 0; is_urgent++) {
+    if (h->stats.dead != 0) {
+        int trimmed = trim_to(h, greater(h->stats.dead - most, 0), UINT32_MAX);
+
+        if (trimmed != 0)
+            return trimmed;
+    }
+    for (int is_urgent = 0; is_urgent <= 1; is_urgent++) {
         int64_t seq = 0;
+        int found = 1;
 
-        for (err = 1; err == 1 && count < most;) {
-            err = SQL_FIND(h->ctx->db,
+        while (found == 1 && count < most) {
+            found = SQL_FIND(h->ctx->db,
                 "SELECT seq FROM outbox_held h CROSS JOIN outbox_cursor c"
                 " WHERE h.dest = ?1 AND seq > ?2 AND state <> 'dead'"
                 " AND NOT replay AND c.dest = ?1 AND lane = priority"
                 " AND seq <= acked AND (priority > 0) = ?3 ORDER BY seq",
                 SQL_TEXT(h->ctx->dest.name), SQL_INT(seq), SQL_INT(is_urgent),
                 SQL_TO(&seq));
-            if (err == 1 && !is_unsettled(h, seq))
+            if (found == 1 && !is_unsettled(h, seq))
                 seqs[count++] = seq;
         }
+        if (found < 0)
+            return found;
     }
-    if (err >= 0)
-        err = postbag__held_queue_remove(h, seqs, count, "dead_overflow");
+    err = postbag__held_queue_remove(h, seqs, count, "dead_overflow");
     if (err != POSTBAG_OK)
         return err;
     postbag__delivery_log_count(h->log, LOSS_TRIMMED, count);
