@@ -20,23 +20,28 @@ static int restart_lane(struct sender *s, int err)
 
 /* ---- a row of the log: coalescing and key order ---- */
 
+/* Drops the held rows that this row replaces.  It must wait if one of them is
+ * pinned.  Returns an attempt_result or an error. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
     int64_t seq = 0;
-    int err;
+    int found;
 
-    while (
-        (err = postbag__coalesce_older_held(&s->ctx.dest, e->seq, &seq)) == 1) {
+    while ((found = postbag__coalesce_older_held(&s->ctx.dest, e->seq, &seq)) ==
+           1) {
+        int err;
+
         if (postbag__held_queue_is_pinned(&s->held, lane, seq))
             return ATTEMPT_SKIPPED;
-        err = postbag__held_fetch(&s->ctx.dest, seq, &s->ctx.arena, &row);
-        if (err == 1)
-            err = postbag__held_queue_remove(&s->held, &seq, 1, "coalesced");
+        found = postbag__held_fetch(&s->ctx.dest, seq, &s->ctx.arena, &row);
+        err = found == 1
+                  ? postbag__held_queue_remove(&s->held, &seq, 1, "coalesced")
+                  : found;
         if (err != POSTBAG_OK)
             return err;
     }
-    return err;
+    return found;
 }
 
 /* Coalesce the rows that the trigger may not touch: reserved and held ones.
@@ -44,15 +49,16 @@ static int drop_older_held(struct sender *s, int lane, const struct entry *e)
  * older value never arrives after a newer one. */
 static int coalesce(struct sender *s, int lane, struct entry *e)
 {
-    int err = postbag__coalesce_newer(&s->ctx.dest, e->seq);
+    int is_replaced = postbag__coalesce_newer(&s->ctx.dest, e->seq);
 
-    if (err == 1) {
+    if (is_replaced < 0)
+        return is_replaced;
+    if (is_replaced) {
         postbag__cursor_settle(&s->cursor, lane, e, OUTCOME_REPLACED);
         return ATTEMPT_SETTLED;
     }
-    if (err == POSTBAG_OK && s->held.stats.live > 0)
-        return drop_older_held(s, lane, e);
-    return err;
+    return s->held.stats.live > 0 ? drop_older_held(s, lane, e)
+                                  : ATTEMPT_PROCEED;
 }
 
 /* With key_order pipelined, dispatch leaves this check to the attempt. */
@@ -134,21 +140,25 @@ static int fetch_and_send(
 {
     struct row row;
     int may_batch = 0;
-    int result = fetch(s, t->lane, e->seq, &row);
+    int is_discarded;
+    int result;
+    int err = fetch(s, t->lane, e->seq, &row);
 
-    if (result == POSTBAG_EINVAL)
+    if (err == POSTBAG_EINVAL)
         return dead_letter(s, t->lane, e);
-    if (result == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
+    if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
         postbag__cursor_settle(&s->cursor, t->lane, e, OUTCOME_GONE);
         return ATTEMPT_SETTLED;
     }
     if (row.is_damaged)
         return drop(s, t->lane, e, OUTCOME_DAMAGED);
-    if (result != POSTBAG_OK)
-        return result;
-    result = expiry_is_discarded(&s->expiry, e->seq);
-    if (result != 0)
-        return result < 0 ? result : drop(s, t->lane, e, OUTCOME_DISCARDED);
+    if (err != POSTBAG_OK)
+        return err;
+    is_discarded = expiry_is_discarded(&s->expiry, e->seq);
+    if (is_discarded < 0)
+        return is_discarded;
+    if (is_discarded)
+        return drop(s, t->lane, e, OUTCOME_DISCARDED);
     if (postbag__expiry_left_ms(&s->expiry, &row, t->now_us) == 0)
         return drop(s, t->lane, e, OUTCOME_EXPIRED);
     if (s->ctx.is_pipelined)
@@ -205,13 +215,15 @@ static int drop_held(struct sender *s, int64_t seq, const char *reason)
 static int send_held(struct sender *s, const struct turn *t, struct row *row)
 {
     int is_alone = 0;
+    int admission;
     int err;
 
     if (!postbag__receipts_admit(&s->receipts, t->lane, row))
         return ATTEMPT_END_LANE;
-    err = postbag__retry_admit_held(&s->retry, t, row, &is_alone);
-    if (err > 0)
-        return err;
+    admission = postbag__retry_admit_held(&s->retry, t, row, &is_alone);
+    if (admission > ATTEMPT_PROCEED)
+        return admission;
+    err = admission; /* its errors are handled like those of the send */
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, 1);
     if (err == POSTBAG_OK)

@@ -173,10 +173,11 @@ static int note_overtaking(
     const struct held_queue *held, const struct slot *slot)
 {
     struct cursor *c = held->cursor;
-    int err = may_have_overtaken(c, slot);
+    int needs_record = may_have_overtaken(c, slot);
+    int err;
 
-    if (err != 1)
-        return err;
+    if (needs_record != 1)
+        return needs_record;
     err = postbag__lease_begin(c->ctx->lease, DB_NORMAL);
     if (err == POSTBAG_OK)
         err = postbag__lease_end(c->ctx->lease, write_record(held, slot->seq));

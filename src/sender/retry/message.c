@@ -176,7 +176,7 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
 }
 
 /* Decides how a refused row is held.  `attempts` includes the refused attempt. */
-static enum hold_kind fate_of(struct retry *r, const struct slot *slot,
+static enum hold_kind hold_kind_of(struct retry *r, const struct slot *slot,
     int reason, int64_t attempts, int is_new)
 {
     if (postbag__verdict(reason) == VERDICT_DEAD)
@@ -209,8 +209,9 @@ static int record_log_row(
     enum hold_kind kind;
     char error[HELD_ERROR_MAX + 1];
 
+    /* A row that was sent ahead (pass.c) only updates the table of topics. */
     if (e == NULL && result->err == POSTBAG_EREFUSED && !is_turned_down(result))
-        (void)fate_of(r, slot, result->reason, 1, 1); /* see send_ahead() */
+        (void)hold_kind_of(r, slot, result->reason, 1, 1);
     if (e == NULL || e->state != ENTRY_FLYING)
         return POSTBAG_OK;
     if (!is_answer(result) ||
@@ -218,7 +219,7 @@ static int record_log_row(
         e->state = ENTRY_READY;
         return POSTBAG_OK;
     }
-    kind = fate_of(r, slot, result->reason, 1, 1);
+    kind = hold_kind_of(r, slot, result->reason, 1, 1);
     if (kind == HOLD_PARKED &&
         (r->held->stats.live >= HELD_FEW ||
             (was_blocked && e != postbag__lane_at(l, 0))) &&
@@ -236,8 +237,8 @@ static int refuse_held(struct retry *r, const struct slot *slot,
 {
     char error[HELD_ERROR_MAX + 1];
     struct due due = postbag__parked;
-    enum hold_kind kind = fate_of(r, slot, result->reason, row->attempts + 1,
-        row->attempts <= row->is_parked);
+    enum hold_kind kind = hold_kind_of(r, slot, result->reason,
+        row->attempts + 1, row->attempts <= row->is_parked);
 
     if (kind == HOLD_PARKED && row->is_parked)
         return POSTBAG_OK;
@@ -258,10 +259,10 @@ static int watch(struct retry *r, int64_t seq)
     struct held_info other;
 
     if (r->watched.seq != seq) {
-        int err = postbag__held_info(&r->ctx->dest, r->watched.seq, &other);
+        int found = postbag__held_info(&r->ctx->dest, r->watched.seq, &other);
 
-        if (err < 0 || other.is_live)
-            return err < 0 ? err : 0;
+        if (found < 0 || other.is_live)
+            return found < 0 ? found : 0;
         r->watched = (struct entry){.seq = seq};
     }
     return is_the_cause(r->flow, &r->watched);
@@ -272,29 +273,33 @@ int postbag__retry_record(
 {
     const struct probe_round *round = &r->probe.rounds[slot->lane];
     struct held_info row;
+    int found;
     int err;
 
     if (!slot->is_held)
         return record_log_row(r, slot, result);
     if (!is_answer(result))
         return POSTBAG_OK;
-    err = postbag__held_info(&r->ctx->dest, slot->seq, &row);
-    if (err != 1)
-        return err; /* 0: an operator removed it */
+    found = postbag__held_info(&r->ctx->dest, slot->seq, &row);
+    if (found != 1)
+        return found; /* 0: an operator removed it */
     /* a turn-down uses an attempt only if the row is its cause */
-    if (is_turned_down(result) && !row.was_turned_down)
-        err = watch(r, slot->seq);
-    if (err == 0)
-        return postbag__held_queue_reschedule(
-            r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP);
+    if (is_turned_down(result) && !row.was_turned_down) {
+        int is_cause = watch(r, slot->seq);
+
+        if (is_cause < 0)
+            return is_cause;
+        if (!is_cause)
+            return postbag__held_queue_reschedule(
+                r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP);
+    }
     /* an accepted parked row shows that the broker's rules have changed */
     if (result->err == POSTBAG_OK && row.is_parked &&
         round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(r);
-    if (err == 1)
-        err = result->err == POSTBAG_OK
-                  ? postbag__held_queue_deliver(r->held, slot->seq)
-                  : refuse_held(r, slot, result, &row);
+    err = result->err == POSTBAG_OK
+              ? postbag__held_queue_deliver(r->held, slot->seq)
+              : refuse_held(r, slot, result, &row);
     if (err == POSTBAG_OK && r->watched.seq == slot->seq)
         r->watched.seq = 0;
     return err;

@@ -136,7 +136,7 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
     struct suspicion *s = &r->poison.suspicion;
     int64_t seq = s->oldest;
     struct held_info row = {0};
-    int err = s->lost == 1 ? postbag__held_info(&r->ctx->dest, seq, &row) : 0;
+    int found = s->lost == 1 ? postbag__held_info(&r->ctx->dest, seq, &row) : 0;
     const struct disconnect d = {.now_us = sender_now_us(r->ctx),
         .is_suspect = row.is_suspect != 0,
         .has_met_outage = row.has_met_outage != 0,
@@ -145,8 +145,8 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         .is_slow = r->flow->transfer.packet > r->flow->bulk.bytes,
         .blocks_others = blocks_others(r, &r->poison.oldest)};
 
-    if (err < 0)
-        return err;
+    if (found < 0)
+        return found;
     switch (postbag__suspicion_disconnect(s, end, &d)) {
     case SUSPICION_NONE:
         return POSTBAG_OK;
@@ -270,16 +270,17 @@ int postbag__poison_check_held(
     const struct postbag_config *config = r->ctx->config;
     int64_t age_us = now_us - r->ctx->link->up_us;
     const struct crash_marks *marks = &r->cursor->marks;
-    int err = postbag__held_info(&r->ctx->dest, seq, out);
+    int found = postbag__held_info(&r->ctx->dest, seq, out);
 
-    if (err < 0)
-        return err;
+    if (found < 0)
+        return found;
     /* marked but not sent: the stored count is one too high */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=
         max_attempts_of(config->max_attempts)) {
         char error[HELD_ERROR_MAX + 1];
+        int err;
 
         (void)snprintf(error, sizeof(error), HELD_CRASH_DEAD_FORMAT,
             (int)out->crashes - CRASHES_SUSPECT);
