@@ -237,21 +237,21 @@ static int publish(struct question *q)
 
 void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
 {
-    int result;
+    int ranges;
+    int err;
 
     if (q->cost > MIN_COST) /* the last copy may have been too large */
         q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
-    result = format_question(q, floor);
-    if (result == 0) { /* all its rows were sent again meanwhile */
+    ranges = format_question(q, floor);
+    if (ranges == 0) { /* all its rows were sent again meanwhile */
         postbag__question_close(q);
         return;
     }
-    if (result > 0)
-        result = publish(q);
-    if (result != POSTBAG_OK)
-        log_failure(q, result == POSTBAG_EINVAL ? q->ctx->db->fault.text
-                                                : postbag_error_text(result));
-    q->is_in_flight = result == POSTBAG_OK;
+    err = ranges < 0 ? ranges : publish(q);
+    if (err != POSTBAG_OK)
+        log_failure(q, err == POSTBAG_EINVAL ? q->ctx->db->fault.text
+                                             : postbag_error_text(err));
+    q->is_in_flight = err == POSTBAG_OK;
     q->copies++;
     q->sent_us = now_us;
     q->repeat_us = now_us + repeat_delay_us(q);

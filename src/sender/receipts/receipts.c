@@ -167,16 +167,16 @@ static int add_from_log(void *arg, const struct row *row)
 static int read_log(struct receipts *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
-        int err;
+        int has_more;
 
         if (!has_unread(r, i))
             continue;
-        err = postbag__receipt_list(&r->ctx->dest,
+        has_more = postbag__receipt_list(&r->ctx->dest,
             (struct lane_range){i, r->lanes[i].read, r->lanes[i].read_end},
             add_from_log, r);
-        if (err < 0)
-            return err;
-        if (err == POSTBAG_OK)
+        if (has_more < 0)
+            return has_more;
+        if (!has_more)
             r->lanes[i].read = r->lanes[i].read_end;
     }
     return POSTBAG_OK;
@@ -218,12 +218,13 @@ int postbag__receipts_load(struct receipts *r)
     int64_t confirmed[POSTBAG__LANES] = {0};
     struct limits limits = {0};
     uint32_t unit;
+    int is_in_use;
     int err;
 
     postbag__receipts_abandon(r);
-    err = postbag__receipt_setup_begin(r->ctx, &r->streams, confirmed);
-    if (err != 1)
-        return err;
+    is_in_use = postbag__receipt_setup_begin(r->ctx, &r->streams, confirmed);
+    if (is_in_use != 1)
+        return is_in_use;
     if (!sender_uses_receipts(r->ctx))
         return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
@@ -464,14 +465,15 @@ static void report_silence(struct receipts *r, int64_t now_us)
 
 int postbag__receipts_step(struct receipts *r, int64_t now_us)
 {
-    int err =
+    int is_answered =
         r->is_on ? postbag__question_take_answer(&r->question, now_us) : 0;
+    int err = POSTBAG_OK;
 
     if (r->is_ending)
         return switch_off(r);
-    if (!r->is_on || err < 0)
-        return err;
-    if (err == 1)
+    if (!r->is_on || is_answered < 0)
+        return is_answered;
+    if (is_answered)
         apply_answer(r, now_us);
     if (may_adopt(r))
         err = adopt_options(r);

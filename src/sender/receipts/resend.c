@@ -130,22 +130,26 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
 {
     struct receipt *lost = next_lost(r, t->lane);
     struct row row = {0};
+    int state;
+    int is_dead;
+    int admission;
     int err;
 
     if (lost == NULL)
         return ATTEMPT_SKIPPED;
-    err = fetch_lost(r, t, lost->seq, &row);
-    if (err > RECEIPT_LOST) {
-        lapse(r, lost, (enum receipt_state)err);
+    state = fetch_lost(r, t, lost->seq, &row);
+    if (state < 0)
+        return state;
+    if (state != RECEIPT_LOST) {
+        lapse(r, lost, (enum receipt_state)state);
         return ATTEMPT_SETTLED;
     }
-    if (err == RECEIPT_LOST)
-        err = give_up(r, lost);
-    if (err != 0)
-        return err < 0 ? err : ATTEMPT_SETTLED;
-    err = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
-    if (err != ATTEMPT_PROCEED)
-        return err;
+    is_dead = give_up(r, lost);
+    if (is_dead != 0)
+        return is_dead < 0 ? is_dead : ATTEMPT_SETTLED;
+    admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
+    if (admission != ATTEMPT_PROCEED)
+        return admission;
     row.is_replay = 1;
     /* it must not replace a newer retained value */
     row.retain = 0;

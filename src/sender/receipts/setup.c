@@ -52,11 +52,12 @@ static int write_start(struct sender_context *ctx, struct streams *streams,
 int postbag__receipt_setup_begin(struct sender_context *ctx,
     struct streams *streams, int64_t confirmed[POSTBAG__LANES])
 {
-    int err =
+    int is_in_use =
         sender_uses_receipts(ctx) ? 1 : postbag__receipt_is_on(&ctx->dest);
+    int err;
 
-    if (err != 1)
-        return err;
+    if (is_in_use != 1)
+        return is_in_use;
     err = postbag__lease_begin(ctx->lease, DB_FULL);
     if (err == POSTBAG_OK)
         err = postbag__lease_end(
