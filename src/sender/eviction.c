@@ -121,7 +121,8 @@ int postbag__evict_oldest(struct eviction *e, struct sender *s, int most)
     int64_t bytes = 0;
     struct stmt rows;
     int count = 0;
-    int err = SQL_SELECT(s->ctx.db, &rows,
+    int err;
+    int more = SQL_SELECT(s->ctx.db, &rows,
         "SELECT seq, priority, " DROP_BYTES " FROM outbox o"
         " WHERE seq < " POSTBAG__LAST_SEQ " AND seq >"
         " (SELECT max(max(sent_hi), ?1) FROM outbox_cursor WHERE lane = 0)"
@@ -129,16 +130,15 @@ int postbag__evict_oldest(struct eviction *e, struct sender *s, int most)
         " WHERE key = '" META_OVERFLOW "' AND value = 'drop_oldest')",
         SQL_INT(after), SQL_INT(SWEEP_ROWS));
 
-    for (; err == 1 && count < most && bytes < STEP_BYTES;
-         err = postbag__row(&rows)) {
+    for (; more == 1 && count < most && bytes < STEP_BYTES;
+         more = postbag__row(&rows)) {
         after = postbag__col_i64(&rows, 0);
         bytes += postbag__col_i64(&rows, 2);
         if (postbag__col_i64(&rows, 1) == 0)
             seqs[count++] = after;
     }
     postbag__finish(&rows);
-    if (err >= 0)
-        err = drop(s, seqs, count, "limit");
+    err = more < 0 ? more : drop(s, seqs, count, "limit");
     if (err != POSTBAG_OK || after == e->bulk_after)
         return err;
     e->bulk_after = after;

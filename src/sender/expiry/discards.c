@@ -36,37 +36,43 @@ static int64_t find_passed(const struct cursor *c)
     return passed;
 }
 
-/* Returns 1 if it has found any, 0 or an error. */
+/* Drops some of the held rows that the requests cover.  Returns 1 if it has found
+ * any, 0 or an error. */
 static int drop_held(struct discards *d, struct held_queue *held)
 {
     int64_t seqs[HELD_ROWS];
     int64_t seq = d->held_after;
     int64_t lane = 0;
     int count = 0;
-    int err = 1;
+    int found = 1;
+    int err = POSTBAG_OK;
 
-    while (count < HELD_ROWS && err == 1) {
-        err = postbag__discard_next_held(
+    while (count < HELD_ROWS && found == 1) {
+        found = postbag__discard_next_held(
             &held->ctx->dest, d->requests.upto, &seq, &lane);
-        if (err == 1 && !postbag__held_queue_is_pinned(held, (int)lane, seq))
+        if (found == 1 && !postbag__held_queue_is_pinned(held, (int)lane, seq))
             seqs[count++] = seq;
     }
-    if (err >= 0 && count > 0)
+    if (found < 0)
+        return found;
+    if (count > 0)
         err = postbag__held_queue_remove(held, seqs, count, "discarded");
-    return err < 0 ? err : seq != d->held_after;
+    return err != POSTBAG_OK ? err : seq != d->held_after;
 }
 
 int postbag__discards_step(struct discards *d, struct held_queue *held)
 {
     struct sender_context *ctx = held->ctx;
-    int err = drop_held(d, held);
+    int has_held = drop_held(d, held);
+    int is_passed;
+    int err;
 
-    if (err != 0)
-        return err;
+    if (has_held != 0)
+        return has_held;
     d->held_after = find_passed(held->cursor);
-    err = postbag__discard_is_passed(&ctx->dest, d->requests.upto);
-    if (err != 1)
-        return err;
+    is_passed = postbag__discard_is_passed(&ctx->dest, d->requests.upto);
+    if (is_passed != 1)
+        return is_passed;
     err = postbag__lease_begin(ctx->lease, DB_NORMAL);
     if (err == POSTBAG_OK)
         err = postbag__lease_end(

@@ -85,15 +85,17 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
     int64_t after = x->cursor->lanes[lane].acked;
     int64_t left_ms = 0;
     int rows = 0;
-    int err;
+    int has_row;
+    int err = POSTBAG_OK;
 
     *last = 0;
     if (lane == 0 && x->bulk_after > after) {
         after = x->bulk_after;
         rows = x->bulk_others;
     }
-    err = postbag__ttl_select_ahead(&x->ctx->dest, &s, lane, after, LANE_ROWS);
-    for (; err == 1; err = postbag__row(&s)) {
+    has_row =
+        postbag__ttl_select_ahead(&x->ctx->dest, &s, lane, after, LANE_ROWS);
+    for (; has_row == 1; has_row = postbag__row(&s)) {
         postbag__ttl_read(&s, &found);
         if (found.row.seq > x->cursor->newest)
             break; /* the next refresh plans a pass for newer rows */
@@ -107,15 +109,17 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
     postbag__finish(&s);
     if (left_ms < 0)
         err = (int)left_ms;
-    if (lane == 0 && *last == 0 && err >= 0) {
-        x->bulk_after = err == 1 ? found.row.seq - 1 : x->cursor->newest;
+    else if (has_row < 0)
+        err = has_row;
+    if (lane == 0 && *last == 0 && err == POSTBAG_OK) {
+        x->bulk_after = has_row == 1 ? found.row.seq - 1 : x->cursor->newest;
         x->bulk_others = rows;
     }
     if (*last != 0)
         plan_in(x, now_us, 0);
     else if (left_ms > 0)
         plan_in(x, now_us, left_ms);
-    return err < 0 ? err : POSTBAG_OK;
+    return err;
 }
 
 static int drop_entry(struct expiry *x, int lane, struct entry *e)
@@ -175,15 +179,15 @@ static int expire_held(struct expiry *x, int64_t now_us)
 {
     int64_t expired[HELD_ROWS];
     int count = 0;
-    int err = 1;
+    int has_row = 1;
 
     for (int i = 0; i < HELD_ROWS; i++) {
         struct ageing found;
         const struct row *row = &found.row;
         int64_t left_ms;
 
-        err = postbag__ttl_held(&x->ctx->dest, x->held_after, &found);
-        if (err != 1)
+        has_row = postbag__ttl_held(&x->ctx->dest, x->held_after, &found);
+        if (has_row != 1)
             break;
         x->held_after = row->seq;
         left_ms = postbag__expiry_left_ms(x, row, now_us);
@@ -192,12 +196,12 @@ static int expire_held(struct expiry *x, int64_t now_us)
             expired[count++] = row->seq;
         plan_in(x, now_us, left_ms > 0 ? left_ms : SOON_MS);
     }
-    if (err == 1)
+    if (has_row == 1)
         plan_in(x, now_us, SOON_MS);
     else
         x->held_after = 0;
-    if (err < 0)
-        return err;
+    if (has_row < 0)
+        return has_row;
     return count > 0
                ? postbag__held_queue_remove(x->held, expired, count, "ttl")
                : POSTBAG_OK;
