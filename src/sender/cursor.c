@@ -49,31 +49,24 @@ static int correct_lost(struct sender_context *ctx, int64_t acked)
     return postbag__lease_end(ctx->lease, postbag__lost_correct(&ctx->dest));
 }
 
-static int load_save_limits(struct cursor *c)
-{
-    struct limits l = {0};
-    int err = postbag__limits_read(c->ctx->db, &l);
-
-    c->save_rows = c->ctx->config->ack_batch;
-    if (l.max_rows != 0)
-        c->save_rows = lesser(c->save_rows, l.max_rows / 4 + 1);
-    c->save_bytes = l.max_bytes != 0 ? l.max_bytes / 4 + 1 : INT64_MAX;
-    return err;
-}
-
 int postbag__cursor_load(struct cursor *c)
 {
+    struct limits l = {0};
     int64_t acked = 0;
     int err = postbag__outbox_load(&c->ctx->dest, c->lanes);
 
     c->unsaved_us = c->synced_hi = 0;
-    if (err == POSTBAG_OK)
-        err = load_save_limits(c);
+    if (err != POSTBAG_OK)
+        return err;
+    err = postbag__limits_read(c->ctx->db, &l);
+    c->save_rows = c->ctx->config->ack_batch;
+    if (l.max_rows != 0)
+        c->save_rows = lesser(c->save_rows, l.max_rows / 4 + 1);
+    c->save_bytes = l.max_bytes != 0 ? l.max_bytes / 4 + 1 : INT64_MAX;
     if (err != POSTBAG_OK)
         return err;
     for (int i = 0; i < POSTBAG__LANES; i++)
-        if (c->lanes[i].acked > acked)
-            acked = c->lanes[i].acked;
+        acked = greater(acked, c->lanes[i].acked);
     postbag__start_durable(c->ctx->shared, acked);
     postbag__anchor_watch(&c->ctx->lease->anchor, c->lanes);
     return correct_lost(c->ctx, c->lanes[0].acked);
@@ -89,10 +82,14 @@ int postbag__cursor_refresh(struct cursor *c)
     return err;
 }
 
-static int load_marks(struct cursor *c)
+int postbag__cursor_begin(struct cursor *c)
 {
     int err;
 
+    /* The last relay cannot have sent reserved rows that did not exist yet. */
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        c->lanes[i].begun = lesser(c->lanes[i].begun, c->newest);
+    c->is_offline = 1;
     c->marks = (struct crash_marks){0};
     if (!c->ctx->lease->follows_crash)
         return POSTBAG_OK;
@@ -105,16 +102,6 @@ static int load_marks(struct cursor *c)
             "the relay crashed twice with the same messages in flight; sending"
             " one message at a time in case one of them is the cause");
     return POSTBAG_OK;
-}
-
-/* The last relay cannot have sent reserved rows that did not exist yet. */
-int postbag__cursor_begin(struct cursor *c)
-{
-    for (int i = 0; i < POSTBAG__LANES; i++)
-        if (c->lanes[i].begun > c->newest)
-            c->lanes[i].begun = c->newest;
-    c->is_offline = 1;
-    return load_marks(c);
 }
 
 void postbag__cursor_abandon(struct cursor *c)
@@ -162,8 +149,7 @@ static int is_idle(const struct cursor *c, int lane)
  * it in time.  An idle lane reserves only the rows that it drops. */
 static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
 {
-    int64_t acked = c->lanes[lane].acked;
-    int64_t from = wanted > acked ? wanted : acked;
+    int64_t from = greater(wanted, c->lanes[lane].acked);
 
     return is_idle(c, lane) ? from : from + 2 * (int64_t)c->ctx->config->window;
 }
@@ -236,21 +222,11 @@ static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
     return postbag__marks_write(&c->marks, &c->ctx->dest, &retry);
 }
 
-static void note_marks_saved(struct cursor *c)
+/* Updates the lanes and the marks in RAM, once write_all is committed. */
+static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     int was_isolating = c->marks.syncs_cursor;
 
-    for (int i = 0; i < POSTBAG__LANES; i++)
-        postbag__marks_note_cursor(&c->marks, i, c->lanes[i].acked);
-    postbag__marks_note_saved(&c->marks);
-    if (was_isolating && !c->marks.syncs_cursor)
-        postbag__log(c->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "the messages in flight at the crash are settled; back to the "
-            "window");
-}
-
-static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
-{
     for (int i = 0; i < POSTBAG__LANES; i++) {
         struct lane *l = &c->lanes[i];
         int64_t hi = reservation(c, i, i == wanted_lane ? wanted : 0);
@@ -259,13 +235,18 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
             continue;
         l->saved = l->acked;
         postbag__anchor_note_settled(&c->ctx->lease->anchor, l->gain.rows);
-        if (hi > l->sent_hi)
-            l->sent_hi = hi;
+        l->sent_hi = greater(l->sent_hi, hi);
         memset(&l->gain, 0, sizeof(l->gain));
     }
     c->unsaved_us = 0;
     c->saves++;
-    note_marks_saved(c);
+    for (int i = 0; i < POSTBAG__LANES; i++)
+        postbag__marks_note_cursor(&c->marks, i, c->lanes[i].acked);
+    postbag__marks_note_saved(&c->marks);
+    if (was_isolating && !c->marks.syncs_cursor)
+        postbag__log(c->ctx->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+            "the messages in flight at the crash are settled; back to the "
+            "window");
 }
 
 /* Syncs the commit if it has a crash mark, or a result while rows are sent one at
@@ -450,8 +431,7 @@ static int add_scanned(struct cursor *c, struct lane *l,
             postbag__lane_scanned_to(&c->lanes[i], row->seq);
     e->coalesces = row->coalesces ? 1u : 0u;
     if (!row->is_ours) {
-        if (row->seq > l->begun)
-            l->begun = row->seq;
+        l->begun = greater(l->begun, row->seq);
         postbag__lane_settle(l, e, OUTCOME_PASSED);
         return POSTBAG_OK;
     }

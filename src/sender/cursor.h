@@ -43,8 +43,8 @@ struct cursor {
     int is_stalled[POSTBAG__LANES]; /* the lane waits for receipts */
     struct lane lanes[POSTBAG__LANES];
     struct crash_marks marks;
-    int64_t
-        overtaken_to; /* the newest seq in outbox_overtaken: retain_order.h */
+    /* The newest seq in outbox_overtaken; see retain_order.h. */
+    int64_t overtaken_to;
 };
 
 POSTBAG_CHECK int postbag__cursor_init(struct cursor *c);
