@@ -332,24 +332,20 @@ static char *copy_candidate(
     return NULL;
 }
 
-static int enqueue(struct question *q, char *text)
-{
-    for (int i = 0; i < QUESTION_ARRIVALS; i++) {
-        char *none = NULL;
-
-        if (atomic_compare_exchange_strong(&q->arrivals[i], &none, text))
-            return 1;
-    }
-    return 0;
-}
-
 void postbag__question_arrived(
     struct question *q, const struct postbag_frame *frame)
 {
     const struct shared *shared = q->ctx->shared;
     char *text = copy_candidate(q, frame);
+    int is_queued = 0;
 
-    if (text == NULL || !enqueue(q, text)) {
+    for (int i = 0; text != NULL && !is_queued && i < QUESTION_ARRIVALS; i++) {
+        char *none = NULL;
+
+        is_queued =
+            atomic_compare_exchange_strong(&q->arrivals[i], &none, text);
+    }
+    if (!is_queued) {
         ignore(q);
         postbag__free(text);
     }

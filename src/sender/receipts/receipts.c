@@ -283,26 +283,23 @@ int postbag__receipts_reserve(struct receipts *r)
     return r->is_on ? reserve_row(r) : POSTBAG_OK;
 }
 
-static void add_delivered(struct receipts *r, const struct slot *slot)
-{
-    int64_t now_us = sender_now_us(r->ctx);
-    const struct receipt entry = {.seq = slot->seq,
-        .due_us = now_us + interval_us(r),
-        .weight = weight_of(r, slot->bytes),
-        .lane = slot->lane,
-        .state = slot->needs_receipt ? RECEIPT_SENT : RECEIPT_DONE,
-        .is_owed = slot->is_held != 0};
-
-    if (slot->needs_receipt)
-        r->delivered_us = now_us;
-    postbag__unconfirmed_add(&r->list, &entry);
-}
-
-/* A trigger makes every held row owed, also one that needs no receipt. */
 void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 {
-    if (slot->is_held ? r->is_on : slot->needs_receipt)
-        add_delivered(r, slot);
+    int64_t now_us;
+
+    /* A trigger makes every held row owed, also one that needs no receipt. */
+    if (slot->is_held ? !r->is_on : !slot->needs_receipt)
+        return;
+    now_us = sender_now_us(r->ctx);
+    if (slot->needs_receipt)
+        r->delivered_us = now_us;
+    postbag__unconfirmed_add(&r->list,
+        &(struct receipt){.seq = slot->seq,
+            .due_us = now_us + interval_us(r),
+            .weight = weight_of(r, slot->bytes),
+            .lane = slot->lane,
+            .state = slot->needs_receipt ? RECEIPT_SENT : RECEIPT_DONE,
+            .is_owed = slot->is_held != 0});
 }
 
 /* ---- questions and answers ---- */
@@ -550,27 +547,6 @@ static int may_record(const struct receipts *r, const struct receipt *row)
            row->seq <= r->cursor->lanes[row->lane].saved;
 }
 
-static int write_rows(const struct receipts *r)
-{
-    static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",
-        [RECEIPT_REPLACED] = "coalesced",
-        [RECEIPT_DAMAGED] = "damaged"};
-    struct sender_context *ctx = r->ctx;
-    int64_t wall_ms = sender_wall_ms(ctx);
-    int err = POSTBAG_OK;
-
-    for (size_t i = 0; i < r->list.count && err == POSTBAG_OK; i++) {
-        const struct receipt *row = &r->list.rows[i];
-
-        if (may_record(r, row))
-            err = postbag__receipt_drop(
-                &ctx->dest, row->seq, reasons[row->state], wall_ms);
-        else if (row->state == RECEIPT_DONE)
-            err = postbag__receipt_forget(&ctx->dest, row->seq);
-    }
-    return err;
-}
-
 /* Copies rows to outbox_owed.  *last is the last one that this save takes. */
 static int copy_rows(const struct receipts *r, int64_t *last)
 {
@@ -592,10 +568,26 @@ static int copy_rows(const struct receipts *r, int64_t *last)
     return POSTBAG_OK;
 }
 
+/* Records the lapsed and confirmed rows, makes the copies, and then moves the
+ * confirmed cursors. */
 static int write_all(const struct receipts *r, int64_t *last_copied)
 {
-    int err = write_rows(r);
+    static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",
+        [RECEIPT_REPLACED] = "coalesced",
+        [RECEIPT_DAMAGED] = "damaged"};
+    struct sender_context *ctx = r->ctx;
+    int64_t wall_ms = sender_wall_ms(ctx);
+    int err = POSTBAG_OK;
 
+    for (size_t i = 0; i < r->list.count && err == POSTBAG_OK; i++) {
+        const struct receipt *row = &r->list.rows[i];
+
+        if (may_record(r, row))
+            err = postbag__receipt_drop(
+                &ctx->dest, row->seq, reasons[row->state], wall_ms);
+        else if (row->state == RECEIPT_DONE)
+            err = postbag__receipt_forget(&ctx->dest, row->seq);
+    }
     if (err == POSTBAG_OK)
         err = copy_rows(r, last_copied);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
@@ -680,32 +672,20 @@ int64_t postbag__receipts_deadline(const struct receipts *r)
 
 /* ---- status ---- */
 
-/* Does the window of some lane allow no first send? */
-static int is_full(const struct receipts *r)
-{
-    for (int i = 0; r->is_on && i < POSTBAG__LANES; i++)
-        if (r->list.lanes[i].all > 0 && !has_room(r, i, 0))
-            return 1;
-    return 0;
-}
-
-static int64_t unconfirmed_since_us(const struct receipts *r)
-{
-    if (r->first_ask_us == 0 ||
-        sender_now_us(r->ctx) - r->first_ask_us < FIRST_ANSWER_US)
-        return 0;
-    return r->list.asked_us;
-}
-
 void postbag__receipts_report(
     const struct receipts *r, struct sender_waits *out)
 {
     const struct question *q = &r->question;
+    int had_time_to_answer =
+        r->first_ask_us != 0 &&
+        sender_now_us(r->ctx) - r->first_ask_us >= FIRST_ANSWER_US;
 
     out->unanswered_us = q->is_open && q->copies > 1 ? q->opened_us : 0;
-    out->asked_us = unconfirmed_since_us(r);
+    out->asked_us = had_time_to_answer ? r->list.asked_us : 0;
     out->question = q->round_trip_us > 0 ? "answered" : "none";
     if (q->is_open)
         out->question = "open";
-    out->needs_receipts = is_full(r);
+    out->needs_receipts = 0;
+    for (int i = 0; r->is_on && i < POSTBAG__LANES; i++)
+        out->needs_receipts |= r->list.lanes[i].all > 0 && !has_room(r, i, 0);
 }
