@@ -242,21 +242,6 @@ static int add_attributes(
     return err;
 }
 
-/* Turns offsets into pointers, now that the arena no longer moves. */
-static void resolve_offsets(struct envelope *e, struct postbag_frame *out)
-{
-    for (size_t i = 0; i < e->count; i++) {
-        e->properties[i].name = postbag__arena_at(&e->text, e->pending[i].name);
-        e->properties[i].value =
-            postbag__arena_at(&e->text, e->pending[i].value);
-    }
-    out->properties = e->properties;
-    out->property_count = e->count;
-    out->response_topic = postbag__arena_at(&e->text, e->response_topic);
-    out->correlation = postbag__arena_at(&e->text, e->correlation);
-    out->correlation_len = e->correlation_len;
-}
-
 /* At least 1 for a row with a TTL: 0 means no expiry. */
 static uint32_t expiry_s(const struct row *row, const struct moment *now)
 {
@@ -270,22 +255,29 @@ static uint32_t expiry_s(const struct row *row, const struct moment *now)
     return left_s == 0 ? 1 : (uint32_t)left_s;
 }
 
-static int is_raw(const struct envelope *e, const struct row *row)
-{
-    return e->kind == ENVELOPE_RAW || postbag__is_raw(e->raw_topics, row);
-}
-
 static int build_properties(struct envelope *e, const struct row *row,
     const struct moment *now, struct postbag_frame *out)
 {
+    int is_raw = e->kind == ENVELOPE_RAW || postbag__is_raw(e->raw_topics, row);
     int err = add_headers(e, row->headers);
 
     e->header_count = e->is_forwarded ? e->count : 0;
-    if (err == POSTBAG_OK && !is_raw(e, row))
+    if (err == POSTBAG_OK && !is_raw)
         err = add_attributes(e, row, now);
-    if (err == POSTBAG_OK)
-        resolve_offsets(e, out);
-    return err;
+    if (err != POSTBAG_OK)
+        return err;
+    /* The arena no longer moves, so its offsets can become pointers. */
+    for (size_t i = 0; i < e->count; i++) {
+        e->properties[i].name = postbag__arena_at(&e->text, e->pending[i].name);
+        e->properties[i].value =
+            postbag__arena_at(&e->text, e->pending[i].value);
+    }
+    out->properties = e->properties;
+    out->property_count = e->count;
+    out->response_topic = postbag__arena_at(&e->text, e->response_topic);
+    out->correlation = postbag__arena_at(&e->text, e->correlation);
+    out->correlation_len = e->correlation_len;
+    return POSTBAG_OK;
 }
 
 /* ---- MQTT 3.1.1: one JSON object ---- */
@@ -399,22 +391,16 @@ static int add_id_to_topic(struct envelope *e, const struct row *row,
 
 /* ---- the frame ---- */
 
-static int is_sent_as_event(
-    const struct envelope *e, const struct row *row, unsigned mqtt_version)
-{
-    const struct wire_rules rules = {.raw_topics = e->raw_topics,
-        .profile = e->profile,
-        .mqtt_version = mqtt_version};
-
-    return e->kind == ENVELOPE_CLOUDEVENTS && postbag__is_event(&rules, row);
-}
-
 static int build(struct envelope *e, const struct row *row,
     unsigned mqtt_version, const struct moment *now, struct postbag_frame *out)
 {
     const struct topic_rule *rule =
         postbag__profile_rule(e->profile, row->topic);
-    int makes_event = is_sent_as_event(e, row, mqtt_version);
+    const struct wire_rules rules = {.raw_topics = e->raw_topics,
+        .profile = e->profile,
+        .mqtt_version = mqtt_version};
+    int makes_event =
+        e->kind == ENVELOPE_CLOUDEVENTS && postbag__is_event(&rules, row);
     int err = check_texts(e, row);
 
     if (err != POSTBAG_OK)
@@ -451,24 +437,18 @@ static int build(struct envelope *e, const struct row *row,
     return makes_event ? build_json(e, row, now, out) : POSTBAG_OK;
 }
 
-/* These statements read only the row's own texts.  If one fails, the row is
- * malformed and must not block the others. */
-static int refuse_with_fault(struct envelope *e)
-{
-    char text[sizeof(e->db->fault.text)];
-
-    (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
-    return refuse(e, text);
-}
-
 int postbag__envelope_build(struct envelope *e, const struct row *row,
     unsigned mqtt_version, const struct moment *now, struct postbag_frame *out)
 {
+    char text[sizeof(e->db->fault.text)];
     int err = build(e, row, mqtt_version, now, out);
 
-    return err == POSTBAG_ESCHEMA || err == POSTBAG_ETOOBIG
-               ? refuse_with_fault(e)
-               : err;
+    if (err != POSTBAG_ESCHEMA && err != POSTBAG_ETOOBIG)
+        return err;
+    /* The statements read only the row's own texts.  If one fails, the row is
+       malformed and must not block the others. */
+    (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
+    return refuse(e, text);
 }
 
 static size_t text_size(const char *text)

@@ -43,16 +43,6 @@ struct names {
 
 /* ---- valid attribute names ---- */
 
-/* `list` is quoted like POSTBAG__RESERVED_HEADERS. */
-static int is_listed(const char *list, const char *name)
-{
-    char quoted[32];
-
-    return strlen(name) + 3 <= sizeof(quoted) &&
-           snprintf(quoted, sizeof(quoted), "'%s'", name) > 0 &&
-           strstr(list, quoted) != NULL;
-}
-
 static int is_absolute_uri(const char *text)
 {
     return strspn(text, LOWER UPPER) > 0 &&
@@ -85,10 +75,14 @@ static int keeps_name(struct stmt *header)
 /* A new name must not give a header a meaning that it did not have. */
 static int is_ours(const char *name)
 {
-    return is_listed(POSTBAG__RESERVED_HEADERS
+    static const char names[] = POSTBAG__RESERVED_HEADERS
         ",'time','timequality','expirytime','baggage','responsetopic',"
-        "'correlationdata','correlationdatahex'",
-        name);
+        "'correlationdata','correlationdatahex'";
+    char quoted[32];
+
+    return strlen(name) + 3 <= sizeof(quoted) &&
+           snprintf(quoted, sizeof(quoted), "'%s'", name) > 0 &&
+           strstr(names, quoted) != NULL;
 }
 
 /* ---- the set of names ---- */
