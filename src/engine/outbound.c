@@ -195,42 +195,6 @@ int64_t postbag__outbound_deadline(
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-static void update_metrics(
-    struct meter *m, const struct link *l, int64_t now_us)
-{
-    unsigned is_up = l->state == LINK_UP;
-
-    if (m->connected != is_up)
-        set_metric(&m->since_s, (uint32_t)(now_us / 1000000));
-    set_metric(&m->connected, is_up);
-    set_metric(&m->connects, l->connects);
-    set_metric(&m->lost_network, l->ends - l->refusals - l->timeouts);
-    set_metric(&m->lost_refused, l->refusals);
-    set_metric(&m->lost_timeout, l->timeouts);
-    set_metric(&m->mqtt_version, l->info.mqtt_version);
-    set_metric(&m->receive_max, l->info.receive_max);
-    set_metric(&m->max_packet, l->info.max_packet);
-    set_metric(&m->keepalive_s, l->info.keepalive_s);
-}
-
-static void report_waits(const struct outbound *o, struct live_facts *facts)
-{
-    const struct link *l = &o->connection->link;
-    const struct sender_waits w = postbag__sender_waits(o->sender);
-
-    facts->is_jitter = l->state == LINK_WAITING && l->is_first;
-    facts->refusal = w.refusal;
-    facts->has_refused = w.has_refused;
-    facts->refusal_ms = w.refusal_us / 1000;
-    facts->unanswered_ms = w.unanswered_us / 1000;
-    facts->asked_ms = w.asked_us / 1000;
-    facts->question = w.question;
-    facts->health = postbag__health_state(&o->health);
-    facts->needs_receipts = w.needs_receipts;
-    facts->unsaved = w.unsaved;
-    facts->save_ms = w.save_us / 1000;
-}
-
 /* Does the broker refuse messages, the health report, a filter or the login?
  * Some brokers refuse the login for the topic of its will.  On MQTT 3.1.1, only
  * a missing receipt shows a refusal. */
@@ -251,10 +215,34 @@ void postbag__outbound_report(
 {
     const struct link *l = &o->connection->link;
     const struct sender_status sender = postbag__sender_status(o->sender);
+    const struct sender_waits w = postbag__sender_waits(o->sender);
+    struct meter *m = &o->ctx->shared->meter;
+    unsigned is_up = l->state == LINK_UP;
 
-    update_metrics(&o->ctx->shared->meter, l, now_us);
-    set_metric(&o->ctx->shared->meter.in_flight, sender.in_flight);
-    report_waits(o, facts);
+    if (m->connected != is_up)
+        set_metric(&m->since_s, (uint32_t)(now_us / 1000000));
+    set_metric(&m->connected, is_up);
+    set_metric(&m->connects, l->connects);
+    set_metric(&m->lost_network, l->ends - l->refusals - l->timeouts);
+    set_metric(&m->lost_refused, l->refusals);
+    set_metric(&m->lost_timeout, l->timeouts);
+    set_metric(&m->mqtt_version, l->info.mqtt_version);
+    set_metric(&m->receive_max, l->info.receive_max);
+    set_metric(&m->max_packet, l->info.max_packet);
+    set_metric(&m->keepalive_s, l->info.keepalive_s);
+    set_metric(&m->in_flight, sender.in_flight);
+
+    facts->is_jitter = l->state == LINK_WAITING && l->is_first;
+    facts->refusal = w.refusal;
+    facts->has_refused = w.has_refused;
+    facts->refusal_ms = w.refusal_us / 1000;
+    facts->unanswered_ms = w.unanswered_us / 1000;
+    facts->asked_ms = w.asked_us / 1000;
+    facts->question = w.question;
+    facts->health = postbag__health_state(&o->health);
+    facts->needs_receipts = w.needs_receipts;
+    facts->unsaved = w.unsaved;
+    facts->save_ms = w.save_us / 1000;
     if (l->state != LINK_CONNECTING)
         o->is_login_refused =
             l->state == LINK_WAITING && l->error_code == POSTBAG_EREFUSED &&
@@ -265,9 +253,9 @@ void postbag__outbound_report(
     facts->last_puback_ms = sender.last_puback_ms;
     facts->put_seq = sender.newest;
     facts->link = postbag__connection_state(o->connection);
-    facts->error = l->state == LINK_UP ? "" : l->error;
+    facts->error = is_up ? "" : l->error;
     facts->link_attempts = l->failures;
-    facts->server = l->state == LINK_UP ? l->info.server + 1 : 0;
+    facts->server = is_up ? l->info.server + 1 : 0;
     /* also while the link is down: an expired certificate may be the cause */
     facts->own_certificate_end_s = l->info.own_certificate_end_s;
     facts->server_certificate_end_s = l->info.server_certificate_end_s;
