@@ -222,16 +222,6 @@ static uint32_t draw_delay(struct link *l)
     return postbag__backoff_ms(l->failures, base, cap, random_bits(l));
 }
 
-static void log_failure(const struct link *l, int64_t now_us)
-{
-    int is_held = l->hold_us > l->next_us;
-
-    postbag__log(l->log, POSTBAG_LOG_WARNING, l->error_code,
-        "%s link: %s; next try in %lu ms%s", l->options.name, l->error,
-        (unsigned long)(greater(next_try(l) - now_us, 0) / 1000),
-        is_held ? ", since the network is gone" : "");
-}
-
 /* Schedule the next attempt after a failure.  A stable connection is retried on
  * the same server, any other on the next one. */
 static void back_off(struct link *l, int64_t now_us)
@@ -258,7 +248,10 @@ static void back_off(struct link *l, int64_t now_us)
     l->has_learned = 0;
     wait_until(
         l, now_us, now_us + ms(l->is_hasty || was_stale ? 0 : draw_delay(l)));
-    log_failure(l, now_us);
+    postbag__log(l->log, POSTBAG_LOG_WARNING, l->error_code,
+        "%s link: %s; next try in %lu ms%s", l->options.name, l->error,
+        (unsigned long)(greater(next_try(l) - now_us, 0) / 1000),
+        l->hold_us > l->next_us ? ", since the network is gone" : "");
 }
 
 static void set_error(struct link *l, int code, const char *text)
@@ -332,30 +325,26 @@ static void connect_now(struct link *l, int64_t now_us)
     back_off(l, now_us);
 }
 
-static const char *describe(const struct link *l, int was_up)
-{
-    if (l->verdict == LINK_TAKEN_OVER)
-        return "another client uses this client id";
-    /* MQTT 5 has no CONNACK codes 1 to 5, so those are from 3.1.1 */
-    return postbag_reason_text(l->lost.reason, !was_up);
-}
-
 /* Set error and verdict.  The transport's text may already contain the code. */
 static void classify_loss(struct link *l, int was_up)
 {
     int reason = l->lost.reason;
+    /* MQTT 5 has no CONNACK codes 1 to 5, so those are from 3.1.1 */
+    const char *meaning = postbag_reason_text(reason, !was_up);
 
     set_error(l, l->lost.err, l->lost.text);
     if (l->lost.err != POSTBAG_EREFUSED)
         return;
     l->verdict = was_up ? postbag__disconnect_verdict(reason)
                         : postbag__connack_verdict(reason);
+    if (l->verdict == LINK_TAKEN_OVER)
+        meaning = "another client uses this client id";
     if (strstr(l->lost.text, "0x") == NULL)
         (void)snprintf(l->error, sizeof(l->error), "%.130s: %s (0x%02x)",
-            l->lost.text, describe(l, was_up), (unsigned)reason & 0xffu);
+            l->lost.text, meaning, (unsigned)reason & 0xffu);
     else if (l->verdict == LINK_TAKEN_OVER)
-        (void)snprintf(l->error, sizeof(l->error), "%s: %s",
-            describe(l, was_up), l->lost.text);
+        (void)snprintf(
+            l->error, sizeof(l->error), "%s: %s", meaning, l->lost.text);
 }
 
 static enum link_change take_lost(struct link *l, int64_t now_us)
@@ -395,23 +384,10 @@ static void log_certificate_expiry(
             whose, (long)(left_s / DAY_S));
 }
 
-static void log_connected(const struct link *l)
+static enum link_change take_up(struct link *l, int64_t now_us)
 {
     char server[24] = "";
 
-    if (l->server != 0)
-        (void)snprintf(server, sizeof(server), ", server %lu",
-            (unsigned long)l->server + 1);
-    postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-        "%s link: connected (MQTT %s%s%s)", l->options.name,
-        l->info.mqtt_version >= 5 ? "5" : "3.1.1",
-        l->info.session_present ? ", session kept" : "", server);
-    log_certificate_expiry(l, "our", l->info.own_certificate_end_s);
-    log_certificate_expiry(l, "the broker's", l->info.server_certificate_end_s);
-}
-
-static enum link_change take_up(struct link *l, int64_t now_us)
-{
     l->info = l->up_info;
     l->state = LINK_UP;
     l->server = l->info.server;
@@ -427,7 +403,15 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->has_learned = 0;
     l->owes_will = l->options.will_topic != NULL;
     l->connects++;
-    log_connected(l);
+    if (l->server != 0)
+        (void)snprintf(server, sizeof(server), ", server %lu",
+            (unsigned long)l->server + 1);
+    postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+        "%s link: connected (MQTT %s%s%s)", l->options.name,
+        l->info.mqtt_version >= 5 ? "5" : "3.1.1",
+        l->info.session_present ? ", session kept" : "", server);
+    log_certificate_expiry(l, "our", l->info.own_certificate_end_s);
+    log_certificate_expiry(l, "the broker's", l->info.server_certificate_end_s);
     notify(l, LINK_OPENED);
     return LINK_CAME_UP;
 }
@@ -671,24 +655,19 @@ enum link_change postbag__link_step(struct link *l, int64_t now_us)
     return LINK_SAME;
 }
 
-static int64_t up_deadline(const struct link *l)
-{
-    int64_t at_us = l->is_leaving ? l->next_us : leave_us(l);
-
-    return l->suback_us != 0 && l->suback_us < at_us ? l->suback_us : at_us;
-}
-
 int64_t postbag__link_deadline(const struct link *l)
 {
-    int64_t news_us = l->news != 0 ? l->news_us : INT64_MAX;
+    int64_t at_us = l->news != 0 ? l->news_us : INT64_MAX;
 
     switch (l->state) {
     case LINK_WAITING:
         return next_try(l);
     case LINK_CONNECTING:
-        return lesser(news_us, l->next_us);
+        return lesser(at_us, l->next_us);
     case LINK_UP:
-        return lesser(news_us, up_deadline(l));
+        if (l->suback_us != 0)
+            at_us = lesser(at_us, l->suback_us);
+        return lesser(at_us, l->is_leaving ? l->next_us : leave_us(l));
     case LINK_OFF:
         break;
     }
