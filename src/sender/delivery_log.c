@@ -41,19 +41,6 @@ static int is_traceparent(const char *text)
            is_id(text + 36, 16) && is_hex(text + 53, 2, '\0');
 }
 
-static void take_trace(struct stmt *s, struct trace *out)
-{
-    const char *parent = postbag__col_string(s, 2);
-    size_t len;
-    const struct postbag_id *id = postbag__col_bytes(s, 0, &len);
-
-    if (id != NULL && len == sizeof(*id))
-        postbag_id_format(id, out->id);
-    out->attempts = (long)postbag__col_i64(s, 1);
-    if (is_traceparent(parent))
-        memcpy(out->parent, parent, sizeof(out->parent));
-}
-
 /* Fills *out even after an error.  ENOTFOUND: the row is gone. */
 static int read_trace(
     struct sender_context *ctx, int64_t seq, struct trace *out)
@@ -73,8 +60,17 @@ static int read_trace(
         "  UNION ALL SELECT id, 0, headers FROM outbox WHERE seq = ?2)"
         " ORDER BY 2 DESC LIMIT 1",
         SQL_TEXT(ctx->config->dest), SQL_INT(seq));
-    if (err == POSTBAG_OK)
-        take_trace(&s, out);
+    if (err == POSTBAG_OK) {
+        const char *parent = postbag__col_string(&s, 2);
+        size_t len;
+        const struct postbag_id *id = postbag__col_bytes(&s, 0, &len);
+
+        if (id != NULL && len == sizeof(*id))
+            postbag_id_format(id, out->id);
+        out->attempts = (long)postbag__col_i64(&s, 1);
+        if (is_traceparent(parent))
+            memcpy(out->parent, parent, sizeof(out->parent));
+    }
     postbag__finish(&s);
     return err;
 }

@@ -94,10 +94,9 @@ uint32_t postbag__batch_bytes(
 
     if (b->members == NULL)
         return e->bytes;
-    rows = b->cursor->lanes[lane].scanned - e->seq + 1;
-    if (rows > max_rows(b, e->splits))
-        rows = max_rows(b, e->splits);
-    bytes = rows * e->bytes < b->max_bytes ? rows * e->bytes : b->max_bytes;
+    rows = lesser(
+        b->cursor->lanes[lane].scanned - e->seq + 1, max_rows(b, e->splits));
+    bytes = lesser(rows * e->bytes, b->max_bytes);
     return lane == 0 && bytes > e->bytes ? (uint32_t)bytes : e->bytes;
 }
 
@@ -147,15 +146,15 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
     const struct moment *now)
 {
     struct slot grown = b->message;
+    /* Only a batch can show how well large rows compress, so the second row may
+       exceed the room. */
+    int may_exceed = b->message.more == 0 && deflates(b->ctx->config);
     struct row row;
     int err;
 
     grown.bytes += e->bytes;
     grown.more++;
-    /* only a batch can show how well large rows compress */
-    if (grown.bytes > (grown.more == 1 && deflates(b->ctx->config)
-                              ? b->max_bytes
-                              : b->room) ||
+    if (grown.bytes > (may_exceed ? b->max_bytes : b->room) ||
         !postbag__flow_has_bytes(b->flow, t, grown.bytes) ||
         !postbag__receipts_admit_batch(b->receipts, t->lane, &b->message))
         return 0;
@@ -303,10 +302,8 @@ static void note_accepted(struct batch *b, const struct slot *slot)
 
 static void note_failed(struct batch *b, const struct slot *slot)
 {
-    uint32_t bytes = slot->bytes / 2;
+    uint32_t bytes = (uint32_t)greater(slot->bytes / 2, b->accepted_bytes);
 
-    if (bytes < b->accepted_bytes)
-        bytes = b->accepted_bytes;
     if (bytes < slot->bytes && bytes < b->max_bytes) {
         b->max_bytes = bytes;
         b->pubacks_left = b->backoff;

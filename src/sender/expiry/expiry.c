@@ -2,6 +2,7 @@
 /* See expiry.h. */
 #include "sender/expiry/expiry.h"
 
+#include "base/lesser.h"
 #include "base/moment.h"
 #include "db/db.h"
 #include "outbox/lane.h"
@@ -44,7 +45,7 @@ int64_t postbag__expiry_left_ms(
 
 static void plan_in(struct expiry *x, int64_t now_us, int64_t ms)
 {
-    int64_t at_us = now_us + (ms < LATEST_MS ? ms : LATEST_MS) * 1000;
+    int64_t at_us = now_us + lesser(ms, LATEST_MS) * 1000;
 
     if (ms != INT64_MAX && at_us < x->due_us)
         x->due_us = at_us;
@@ -249,8 +250,7 @@ static int64_t find_settled(const struct expiry *x)
         const struct lane *l = &x->cursor->lanes[i];
         int64_t seq = has_receipts && l->gain.rows > 0 ? l->saved : l->acked;
 
-        if (seq < settled)
-            settled = seq;
+        settled = lesser(settled, seq);
     }
     return settled;
 }
@@ -278,15 +278,6 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
 /* ---- a pass ---- */
 
-static int discard_held(struct expiry *x, int64_t now_us)
-{
-    int more = postbag__discards_step(&x->discards, x->held);
-
-    if (more == 1)
-        plan_in(x, now_us, SOON_MS);
-    return more < 0 ? more : POSTBAG_OK;
-}
-
 static int run_pass(struct expiry *x, int64_t now_us)
 {
     int64_t due_us = x->due_us;
@@ -296,8 +287,13 @@ static int run_pass(struct expiry *x, int64_t now_us)
     err = update_seen(x, now_us);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = expire_lane(x, i, now_us);
-    if (err == POSTBAG_OK && x->discards.requests.upto != 0)
-        err = discard_held(x, now_us);
+    if (err == POSTBAG_OK && x->discards.requests.upto != 0) {
+        int has_more = postbag__discards_step(&x->discards, x->held);
+
+        if (has_more == 1)
+            plan_in(x, now_us, SOON_MS);
+        err = has_more < 0 ? has_more : POSTBAG_OK;
+    }
     if (err == POSTBAG_OK && x->held->stats.live > 0)
         err = expire_held(x, now_us);
     if (err != POSTBAG_OK)
