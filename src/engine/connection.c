@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/connection.h"
 
+#include <assert.h>
+
 #include "base/abi.h"
 #include "base/topicfilter.h"
 #include "base/utf8.h"
@@ -225,6 +227,7 @@ void postbag__connection_subscribe(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;
 
+    assert(!postbag__in_transaction(c->ctx->db));
     if (c->subscriber != NULL)
         c->subscriber_us = c->subscriber->step(c->link.observer, now_us);
     if (l->deliver == NULL || !postbag__link_may_send(&c->link))

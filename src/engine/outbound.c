@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/outbound.h"
 
+#include <assert.h>
+
 #include "base/error.h"
 #include "sender/puback.h"
 
@@ -111,6 +113,8 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
     int end_err = POSTBAG_OK;
     enum suspicion_end end;
 
+    /* Recording the results must leave no transaction open for the link's step. */
+    assert(!postbag__in_transaction(o->ctx->db));
     if (o->is_up && l->state != LINK_UP) { /* a SUBSCRIBE could not be sent */
         end = SUSPICION_NO_ROWS;
     } else if (why != NULL) {
@@ -158,6 +162,7 @@ void postbag__outbound_start(struct outbound *o, int64_t now_us)
 
 int postbag__outbound_stop(struct outbound *o, int64_t now_us, int allows_will)
 {
+    assert(!postbag__in_transaction(o->ctx->db));
     if (!allows_will)
         o->connection->link.owes_will = 0;
     postbag__link_stop(&o->connection->link);

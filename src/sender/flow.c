@@ -2,6 +2,8 @@
 /* See flow.h. */
 #include "sender/flow.h"
 
+#include <assert.h>
+
 #include "base/abi.h"
 #include "base/lesser.h"
 #include "mqtt/link.h"
@@ -317,6 +319,7 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
     is_on = is_dense && now_us < f->cork.until_us && !has_alarm(f);
     if (is_on == f->cork.is_on || !POSTBAG__TRANSPORT_HAS(transport->ops, cork))
         return;
+    assert(!postbag__in_transaction(f->ctx->db));
     f->cork.is_on = is_on;
     transport->ops->cork(transport, is_on);
 }

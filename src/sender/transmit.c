@@ -2,6 +2,8 @@
 /* See transmit.h. */
 #include "sender/transmit.h"
 
+#include <assert.h>
+
 #include "base/error.h"
 #include "db/db.h"
 #include "mqtt/profile.h"
@@ -29,8 +31,11 @@ static int publish(struct sender_context *ctx,
     const struct postbag_frame *frame, uint32_t token)
 {
     struct postbag_transport *transport = ctx->link->transport;
-    int err = transport->ops->send(transport, frame, token);
+    int err;
 
+    assert(!postbag__in_transaction(ctx->db));
+    assert(postbag__link_may_send(ctx->link));
+    err = transport->ops->send(transport, frame, token);
     if (err != POSTBAG_EINVAL)
         return err;
     return postbag__fail(&ctx->db->fault, err, "%s",
