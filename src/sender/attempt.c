@@ -2,6 +2,8 @@
 /* See attempt.h. */
 #include "sender/attempt.h"
 
+#include <assert.h>
+
 #include "base/lesser.h"
 #include "outbox/coalesce_store.h"
 #include "outbox/held_store.h"
@@ -107,6 +109,8 @@ static int send_log_row(
 {
     int err = postbag__cursor_sync(&s->cursor, t->lane, e->seq);
 
+    assert(e->seq <= s->cursor.lanes[t->lane].sent_hi);
+    assert(!postbag__marks_are_unsaved(&s->cursor.marks));
     row->retain = row->retain && !e->is_outdated;
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, e->turned_down != 0);
@@ -186,6 +190,7 @@ int postbag__attempt_log_row(
 {
     int result;
 
+    assert(e->state == ENTRY_READY);
     if (waits_for_key(s, t->lane, e))
         return ATTEMPT_SKIPPED;
     if (!postbag__held_queue_has_room(&s->held, t->lane, e))
@@ -224,6 +229,7 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     if (admission > ATTEMPT_PROCEED)
         return admission;
     err = admission; /* its errors are handled like those of the send */
+    assert(err != POSTBAG_OK || !postbag__marks_are_unsaved(&s->cursor.marks));
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, 1);
     if (err == POSTBAG_OK)

@@ -2,6 +2,7 @@
 /* See cursor.h. */
 #include "sender/cursor.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -214,6 +215,8 @@ static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
         sender_due_in(c->ctx, c->ctx->config->retry_cap_ms);
     int err = POSTBAG_OK;
 
+    /* Cursors and crash marks commit together. */
+    assert(postbag__in_transaction(c->ctx->db));
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         if (has_moved(c, i) || i == wanted_lane)
             err = write_lane(c, i, i == wanted_lane ? wanted : 0);
@@ -275,6 +278,7 @@ int postbag__cursor_reserve(struct cursor *c, int lane, int64_t seq)
 
     if (err == POSTBAG_OK && seq > l->begun)
         l->begun = seq;
+    assert(l->begun <= l->sent_hi);
     return err;
 }
 
@@ -393,7 +397,14 @@ static void start_save_timer(struct cursor *c)
 void postbag__cursor_settle(
     struct cursor *c, int lane, struct entry *e, enum outcome outcome)
 {
-    postbag__lane_settle(&c->lanes[lane], e, outcome);
+    struct lane *l = &c->lanes[lane];
+
+    assert(postbag__lane_find(l, e->seq) == e);
+    assert(e->state != ENTRY_SETTLED); /* no row is settled twice */
+    postbag__lane_settle(l, e, outcome);
+    /* The cursor only moves forwards, over the whole settled prefix. */
+    assert(l->saved <= l->acked && l->acked <= l->scanned);
+    assert(l->count == 0 || postbag__lane_at(l, 0)->state != ENTRY_SETTLED);
     start_save_timer(c);
 }
 

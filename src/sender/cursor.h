@@ -12,7 +12,8 @@
  *
  * The reservation (sent_hi) is committed before any row above it is sent,
  * dropped or passed.  Triggers drop and count rows only above it, so no row is
- * settled twice.
+ * settled twice.  A probe from beyond the look-ahead (retry/pass.c) settles
+ * nothing, so it needs no reservation.
  *
  * The reservation is lowered while the link is down, so that triggers can drop
  * more.  With receipts it is synced before bulk is sent, so that a power cut

@@ -17,10 +17,13 @@
  *   batch/      sends several rows in one message
  *   receipts/   keeps a message until the consumer confirms it
  *
- * Invariants: nothing above the reservation is sent; no transaction is open
- * while the transport is called; a cursor is the settled prefix of its lane; a
- * key has one packet in flight unless it is pipelined (key_order.h), and sends
- * none while an older message of it is held.
+ * Invariants:
+ *   - No row above the reservation is sent, except as a probe that settles nothing
+ *     (retry/pass.c).
+ *   - No transaction is open while the transport is called.
+ *   - A cursor is the settled prefix of its lane.
+ *   - A key has one packet in flight unless it is pipelined (key_order.h), and
+ *     sends none while an older message of it is held.
  */
 #ifndef POSTBAG_SRC_SENDER_H
 #define POSTBAG_SRC_SENDER_H

@@ -2,6 +2,7 @@
 /* See batch.h. */
 #include "sender/batch/batch.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -258,6 +259,8 @@ int postbag__batch_send(struct batch *b, const struct turn *t,
 
     if (more <= 0)
         return more < 0 ? more : ATTEMPT_PROCEED;
+    assert(b->members[more]->seq <= b->cursor->lanes[t->lane].sent_hi);
+    assert(!postbag__marks_are_unsaved(&b->cursor->marks));
     err = postbag__cursor_sync(b->cursor, t->lane, b->members[more]->seq);
     if (err == POSTBAG_OK)
         err = transmit_members(b, t);
