@@ -2,6 +2,7 @@
 /* See dispatch.h. */
 #include "sender/dispatch.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/error.h"
@@ -229,6 +230,7 @@ static int take_turn(struct sender *s, struct round *r, unsigned waiting)
                   (p->next == NULL || (s->held_last & bit) == 0);
     int result;
 
+    assert((waiting & bit) != 0 && (lane > 0 || !s->pauses.bulk_waits));
     if (p->has_lost)
         result = try_lost(s, &t, p);
     else if (is_held)

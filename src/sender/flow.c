@@ -170,6 +170,9 @@ int postbag__flow_take(struct flow *f, const struct turn *t,
     uint32_t limit = f->ctx->profile->max_inflight_bytes;
     struct slot *slot;
 
+    /* The caller has passed postbag__flow_admit. */
+    assert(f->window.used + f->aside < f->allowed);
+    assert(!f->is_alone || f->window.used == 0);
     if (limit != 0 && !fits(f, t, f->window.packets + message->packet, limit))
         return POSTBAG_EFULL;
     slot = postbag__window_take(&f->window, token_out);
@@ -210,6 +213,7 @@ void postbag__flow_release(struct flow *f, uint32_t token)
     if (slot->lane == 0)
         bulk_limit_release(&f->bulk, slot->packet);
     postbag__window_give_back(&f->window, slot);
+    assert(f->bulk.in_flight <= f->window.used);
 }
 
 void postbag__flow_sent(
@@ -244,6 +248,7 @@ int postbag__flow_has_room_aside(const struct flow *f)
 
 void postbag__flow_sent_aside(struct flow *f)
 {
+    assert(postbag__flow_has_room_aside(f));
     f->aside = 1;
 }
 

@@ -2,6 +2,7 @@
 /* See window.h.  Token = generation (upper 16 bits) and slot. */
 #include "sender/window.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -48,6 +49,7 @@ struct slot *postbag__window_take(struct window *w, uint32_t *token_out)
         *token_out = w->generation << 16 | i;
         return slot;
     }
+    assert(w->used == w->size);
     return NULL;
 }
 
@@ -63,11 +65,13 @@ struct slot *postbag__window_of(struct window *w, uint32_t token)
 
 void postbag__window_give_back(struct window *w, struct slot *slot)
 {
+    assert(slot->used && slot->generation == w->generation);
     slot->used = 0;
     w->used--;
     w->more -= slot->more;
     w->bytes -= slot->bytes;
     w->packets -= slot->packet;
+    assert(w->used > 0 || (w->more == 0 && w->bytes == 0 && w->packets == 0));
 }
 
 uint64_t postbag__window_oldest(const struct window *w)
