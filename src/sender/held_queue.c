@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "sender/held_queue.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/backoff.h"
@@ -200,6 +201,8 @@ int postbag__held_queue_copy(struct held_queue *h, int lane,
         .deaths = postbag__marks_crashes(&h->cursor->marks, lane, e->seq),
         .is_outdated = e->is_outdated};
 
+    assert(postbag__in_transaction(h->ctx->db));
+    assert(e->state != ENTRY_SETTLED && (kind < HOLD_DEAD || error != NULL));
     if (kind == HOLD_RETRY) {
         due = postbag__held_queue_backoff(h, 1);
         hold.due = &due;
@@ -321,8 +324,12 @@ int postbag__held_queue_remove(
 
     if (err != POSTBAG_OK)
         return err;
-    for (int i = 0; i < count && err == POSTBAG_OK; i++)
+    for (int i = 0; i < count && err == POSTBAG_OK; i++) {
+        /* A row that awaits its result is dropped only if it is damaged. */
+        assert(loss == NULL || strcmp(loss, "damaged") == 0 ||
+               !is_unsettled(h, seqs[i]));
         err = postbag__held_remove(&h->ctx->dest, seqs[i], loss, wall_ms);
+    }
     err = finish(h, err);
     if (err != POSTBAG_OK || loss == NULL)
         return err;
@@ -361,6 +368,7 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
         return postbag__held_queue_remove(h, &seq, 1, NULL);
     if (h->delivered_count == 0)
         h->delivered_us = sender_now_us(h->ctx);
+    assert(h->delivered_count < HELD_GROUP);
     h->delivered[h->delivered_count++] = seq;
     return POSTBAG_OK;
 }
@@ -502,6 +510,7 @@ int postbag__held_queue_shed(struct held_queue *h)
     int count = 0;
     int err;
 
+    assert(h->limit.excess > 0);
     if (h->stats.dead != 0) {
         int trimmed = trim_to(h, greater(h->stats.dead - most, 0), UINT32_MAX);
 
