@@ -109,6 +109,8 @@ static int send_log_row(
 {
     int err = postbag__cursor_sync(&s->cursor, t->lane, e->seq);
 
+    assert(postbag__key_may_follow(
+        &s->cursor.lanes[t->lane], e, s->ctx.is_pipelined));
     assert(e->seq <= s->cursor.lanes[t->lane].sent_hi);
     assert(!postbag__marks_are_unsaved(&s->cursor.marks));
     row->retain = row->retain && !e->is_outdated;
