@@ -136,6 +136,20 @@ int postbag__cursor_has_backlog(const struct cursor *c)
     return 0;
 }
 
+int64_t postbag__cursor_passed(const struct cursor *c, int only_saved)
+{
+    int64_t passed = INT64_MAX;
+
+    for (int i = 0; i < POSTBAG__LANES; i++) {
+        const struct lane *l = &c->lanes[i];
+        int has_unsaved = l->gain.rows > 0;
+
+        passed =
+            lesser(passed, only_saved && has_unsaved ? l->saved : l->acked);
+    }
+    return passed;
+}
+
 /* ---- saving ---- */
 
 /* Will this lane send nothing for a long time? */

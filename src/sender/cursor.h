@@ -58,6 +58,9 @@ void postbag__cursor_set_offline(struct cursor *c, int is_offline);
 void postbag__cursor_set_stalled(struct cursor *c, int lane, int is_stalled);
 /* Does the log have unsettled rows? */
 int postbag__cursor_has_backlog(const struct cursor *c);
+/* Returns the seq up to which all lanes are settled.  With only_saved, rows that a
+ * crash would bring back do not count as settled. */
+int64_t postbag__cursor_passed(const struct cursor *c, int only_saved);
 
 /* Fill a lane's look-ahead.  newest_held: the highest seq in outbox_held. */
 POSTBAG_CHECK int postbag__cursor_scan(

@@ -2,7 +2,6 @@
 /* See discards.h. */
 #include "sender/expiry/discards.h"
 
-#include "base/lesser.h"
 #include "outbox/lease.h"
 
 enum { HELD_ROWS = 64 }; /* per step */
@@ -21,19 +20,6 @@ int postbag__discards_load(struct discards *d, const struct held_queue *held)
     d->requests = found;
     d->held_after = 0;
     return 1;
-}
-
-/* The saved cursors have passed every row up to this one. */
-static int64_t find_passed(const struct cursor *c)
-{
-    int64_t passed = INT64_MAX;
-
-    for (int i = 0; i < POSTBAG__LANES; i++) {
-        const struct lane *l = &c->lanes[i];
-
-        passed = lesser(passed, l->gain.rows > 0 ? l->saved : l->acked);
-    }
-    return passed;
 }
 
 /* Drops some of the held rows that the requests cover.  Returns 1 if it has found
@@ -69,7 +55,7 @@ int postbag__discards_step(struct discards *d, struct held_queue *held)
 
     if (has_held != 0)
         return has_held;
-    d->held_after = find_passed(held->cursor);
+    d->held_after = postbag__cursor_passed(held->cursor, 1);
     is_passed = postbag__discard_is_passed(&ctx->dest, d->requests.upto);
     if (is_passed != 1)
         return is_passed;

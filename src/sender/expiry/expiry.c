@@ -239,27 +239,14 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
         plan_in(x, now_us, SOON_MS);
 }
 
-/* With receipts, a delivered row may be resent, so its age is still needed.
- * The store knows of such rows only up to the saved cursor. */
-static int64_t find_settled(const struct expiry *x)
-{
-    int has_receipts = sender_uses_receipts(x->ctx);
-    int64_t settled = INT64_MAX;
-
-    for (int i = 0; i < POSTBAG__LANES; i++) {
-        const struct lane *l = &x->cursor->lanes[i];
-        int64_t seq = has_receipts && l->gain.rows > 0 ? l->saved : l->acked;
-
-        settled = lesser(settled, seq);
-    }
-    return settled;
-}
-
 /* A mark is saved one pass later, and only if its rows are still there, so
  * rows that are sent at once cost no write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
-    struct live_rows live = {.settled = find_settled(x)};
+    /* With receipts, a delivered row may be resent, so its age is still needed.
+       The store knows of such rows only up to the saved cursor. */
+    struct live_rows live = {.settled = postbag__cursor_passed(
+                                 x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
     int err = postbag__ttl_unstamped(&x->ctx->dest, &newest, &live);
 
