@@ -52,8 +52,18 @@ static void connect_parts(struct sender *s)
         .ctx = ctx, .flow = &s->flow, .envelope = &s->envelope};
     s->expiry =
         (struct expiry){.ctx = ctx, .cursor = &s->cursor, .held = &s->held};
-    postbag__receipts_init(
-        &s->receipts, &s->cursor, &s->held, &s->expiry, &s->transmit);
+    s->receipts = (struct receipts){.ctx = ctx,
+        .pauses = &s->pauses,
+        .flow = &s->flow,
+        .cursor = &s->cursor,
+        .held = &s->held,
+        .expiry = &s->expiry,
+        .transmit = &s->transmit,
+        .own_config = ctx->config,
+        .question = {.ctx = ctx,
+            .transmit = &s->transmit,
+            .list = &s->receipts.list,
+            .streams = &s->receipts.streams}};
     s->batch = (struct batch){.ctx = ctx,
         .log = &s->log,
         .flow = &s->flow,

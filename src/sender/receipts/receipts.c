@@ -33,24 +33,6 @@ static int64_t interval_us(const struct receipts *r)
     return (int64_t)r->ctx->config->receipt_s * 1000000;
 }
 
-void postbag__receipts_init(struct receipts *r, struct cursor *cursor,
-    struct held_queue *held, const struct expiry *expiry,
-    struct transmit *transmit)
-{
-    *r = (struct receipts){.ctx = cursor->ctx,
-        .pauses = cursor->pauses,
-        .flow = cursor->flow,
-        .cursor = cursor,
-        .held = held,
-        .expiry = expiry,
-        .transmit = transmit,
-        .own_config = cursor->ctx->config,
-        .question = {.ctx = cursor->ctx,
-            .transmit = transmit,
-            .list = &r->list,
-            .streams = &r->streams}};
-}
-
 /* ---- the window ---- */
 
 static uint32_t weight_of(const struct receipts *r, uint32_t bytes)

@@ -105,10 +105,6 @@ void postbag__receipts_resent(struct receipts *r, int64_t seq);
 
 POSTBAG_CHECK int postbag__receipts_check_options(
     const struct postbag_config *config, struct postbag_fault *why);
-/* Also borrows the cursor's context, pauses and flow. */
-void postbag__receipts_init(struct receipts *r, struct cursor *cursor,
-    struct held_queue *held, const struct expiry *expiry,
-    struct transmit *transmit);
 /* Point ctx->config to the relay's own options, or to the inherited ones. */
 POSTBAG_CHECK int postbag__receipts_choose_config(struct receipts *r);
 /* After the cursors are loaded: switch receipts on or off in the database. */
