@@ -242,18 +242,15 @@ void postbag__connection_subscribe(struct connection *c, int64_t now_us)
     }
 }
 
-int postbag__connection_is_listening(const struct connection *c)
-{
-    const struct listener *l = &c->listener;
-
-    return c->link.state == LINK_UP && l->generation == c->link.generation &&
-           !l->is_pending && l->request.reason < FIRST_ERROR;
-}
-
 void postbag__connection_listen_again(struct connection *c)
 {
-    if (!c->listener.is_pending && !postbag__connection_is_listening(c))
-        c->listener.generation = 0;
+    struct listener *l = &c->listener;
+    int is_current =
+        c->link.state == LINK_UP && l->generation == c->link.generation;
+
+    /* While a request is pending, the transport's thread may write its reason. */
+    if (!l->is_pending && (!is_current || l->request.reason >= FIRST_ERROR))
+        l->generation = 0;
 }
 
 const char *postbag__connection_state(const struct connection *c)

@@ -83,8 +83,6 @@ void postbag__connection_listen(struct connection *c, const char *filter,
 /* Step the subscriber, and send the listener's SUBSCRIBE if it is due.  Call
  * after both directions were polled. */
 void postbag__connection_subscribe(struct connection *c, int64_t now_us);
-/* The link is up, and the broker has granted the listener's filter. */
-int postbag__connection_is_listening(const struct connection *c);
 /* If the broker refused the filter, ask once more in the next step. */
 void postbag__connection_listen_again(struct connection *c);
 /* Count and log an unsolicited message.  `advice` ends the log line.  Returns
