@@ -89,7 +89,7 @@ static uint32_t quiet_limit_ms(const struct link *l)
 
 /* ---- waiting ---- */
 
-/* Changes only when the wall clock is set. */
+/* This difference changes only when the wall clock is set. */
 static int64_t clock_offset_ms(const struct link *l, int64_t now_us)
 {
     return l->port->wall_ms(l->port->ctx) - now_us / 1000;
@@ -127,7 +127,7 @@ int postbag__link_is_starting(const struct link *l, int64_t now_us)
            l->connects == (l->state == LINK_UP);
 }
 
-/* When a waiting link may try. */
+/* Returns when a waiting link may make its next attempt. */
 static int64_t next_try(const struct link *l)
 {
     int64_t at_us = l->next_us;

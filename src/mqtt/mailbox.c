@@ -33,7 +33,7 @@ void postbag__mailbox_free(struct mailbox *m)
     m->cells = NULL;
 }
 
-int postbag__mailbox_post(struct mailbox *m, const struct settled *letter)
+int postbag__mailbox_post(struct mailbox *m, const struct settled *result)
 {
     unsigned at = atomic_load_explicit(&m->tail, memory_order_relaxed);
 
@@ -44,7 +44,7 @@ int postbag__mailbox_post(struct mailbox *m, const struct settled *letter)
         if (turn == at &&
             atomic_compare_exchange_weak_explicit(&m->tail, &at, at + 1,
                 memory_order_relaxed, memory_order_relaxed)) {
-            cell->letter = *letter;
+            cell->result = *result;
             atomic_store_explicit(&cell->turn, at + 1, memory_order_release);
             return POSTBAG_OK;
         }
@@ -62,7 +62,7 @@ int postbag__mailbox_take(struct mailbox *m, struct settled *out)
 
     if (turn != m->head + 1)
         return 0;
-    *out = cell->letter;
+    *out = cell->result;
     atomic_store_explicit(
         &cell->turn, m->head + m->mask + 1, memory_order_release);
     m->head++;

@@ -22,7 +22,7 @@ struct settled {
 
 struct mailbox_cell {
     atomic_uint turn;
-    struct settled letter;
+    struct settled result;
 };
 
 struct mailbox {
@@ -38,7 +38,7 @@ void postbag__mailbox_free(struct mailbox *m);
 /* Any thread; never blocks.  Returns EAGAIN if the queue is full, which the
  * window should prevent. */
 POSTBAG_CHECK int postbag__mailbox_post(
-    struct mailbox *m, const struct settled *letter);
+    struct mailbox *m, const struct settled *result);
 /* Consumer thread only.  Returns 1 and the oldest result, or 0 if there is
  * none. */
 int postbag__mailbox_take(struct mailbox *m, struct settled *out);

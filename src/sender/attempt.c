@@ -186,7 +186,7 @@ static int fetch_and_send(
     return result == POSTBAG_EINVAL ? dead_letter(s, t->lane, e) : result;
 }
 
-/* First the checks that need only the row's entry in the look-ahead. */
+/* The checks that need only the row's entry in the look-ahead come first. */
 int postbag__attempt_log_row(
     struct sender *s, const struct turn *t, struct entry *e)
 {

@@ -314,6 +314,7 @@ int postbag__cursor_sync(struct cursor *c, int lane, int64_t seq)
     return POSTBAG_OK;
 }
 
+/* Has an idle lane reserved rows that it has not begun to send? */
 static int has_spare(const struct cursor *c, int lane)
 {
     return c->lanes[lane].sent_hi > c->lanes[lane].begun && is_idle(c, lane);
@@ -443,6 +444,8 @@ int postbag__cursor_drop(
 
 /* ---- looking ahead ---- */
 
+/* Appends a row to the look-ahead.  It is settled at once if it is for another
+ * destination, or is held already. */
 static int add_scanned(struct cursor *c, struct lane *l,
     const struct scanned *row, int64_t newest_held)
 {
@@ -495,7 +498,7 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    int64_t unreserved = 0; /* a foreign row that needs a reservation */
+    int64_t unreserved = 0; /* another destination's row, not reserved yet */
     struct scanned row;
     struct scan scan;
     int found;

@@ -46,7 +46,7 @@ void postbag__flow_note_suspicion(
     f->answered = answered;
 }
 
-/* Usable slots without throttling. */
+/* Returns the number of usable slots when the broker does not throttle. */
 static uint32_t full_window(const struct flow *f)
 {
     uint32_t ours = f->ctx->config->window;
@@ -371,7 +371,7 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
     if (f->rejected_us != 0 && f->window.used == 0 &&
         now_us < f->retry_us + RECENT_US && now_us - f->rejected_us >= wait_us)
         return "the transport rejects every send but reports no disconnect";
-    /* needs no deadline: the other PUBACKs wake the engine */
+    /* This check needs no deadline, because the other PUBACKs wake the engine. */
     if (postbag__overtaking_is_due(&f->overtaking, now_us) &&
         postbag__overtaking_check(&f->overtaking, now_us, wait_us,
             postbag__window_oldest(&f->window), f->answered))

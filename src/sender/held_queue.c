@@ -27,7 +27,7 @@ static struct due due_now(const struct held_queue *h, int64_t now_us)
             now_us / 1000, (int64_t)h->ctx->config->retry_cap_ms + STEP_MS)};
 }
 
-/* Exponential backoff with full jitter. */
+/* The backoff is exponential, with full jitter. */
 struct due postbag__held_queue_backoff(const struct held_queue *h, int failures)
 {
     const struct sender_context *ctx = h->ctx;
@@ -39,7 +39,7 @@ struct due postbag__held_queue_backoff(const struct held_queue *h, int failures)
                  ctx->config->retry_cap_ms, bits));
 }
 
-/* When a row that dies now is requeued; NULL: never. */
+/* Returns when a row that dies now is to be requeued, or NULL for never. */
 static const struct due *requeue_time(
     const struct sender_context *ctx, int is_retryable, struct due *out)
 {

@@ -47,15 +47,17 @@ struct held_queue {
 POSTBAG_CHECK int postbag__held_queue_load(struct held_queue *h);
 /* Read the newest seq, the pause and the state of the queue, in this order. */
 POSTBAG_CHECK int postbag__held_queue_refresh(struct held_queue *h);
-/* Likewise after a commit, which stands even if the refresh fails. */
+/* Refreshes after a commit.  A failure only marks the queue as stale, because the
+ * commit stands. */
 void postbag__held_queue_try_refresh(struct held_queue *h);
 void postbag__held_queue_invalidate(struct held_queue *h);
 /* Is anything held, unsettled in the log, or settled but not saved? */
 int postbag__held_queue_has_work(const struct held_queue *h);
 
+/* Sets whether the rows beyond the share are dropped (held_limit.h). */
 void postbag__held_queue_set_drops_excess(
     struct held_queue *h, int drops_excess);
-/* When to retry after so many failures. */
+/* Returns when to retry after this many failures. */
 struct due postbag__held_queue_backoff(
     const struct held_queue *h, int failures);
 
@@ -128,7 +130,7 @@ int postbag__held_queue_must_trim(const struct held_queue *h);
 /* Drops a batch of the rows beyond the share: dead letters, then the oldest bulk,
  * then the oldest urgent rows.  Returns how many, or an error. */
 POSTBAG_CHECK int postbag__held_queue_shed(struct held_queue *h);
-/* The next retry or requeue. */
+/* Returns the time of the next retry or requeue. */
 int64_t postbag__held_queue_deadline(const struct held_queue *h);
 
 #endif

@@ -36,7 +36,7 @@ static int apply_to_log(
     return err;
 }
 
-/* The effects on metrics, poison detection and flow control.  They happen once,
+/* Updates the metrics, poison detection and flow control.  This happens once,
  * however often the write has to be retried. */
 static void note_result(struct sender *s, struct slot *slot,
     const struct settled *result, int64_t now_us)

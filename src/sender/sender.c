@@ -105,7 +105,7 @@ static int check_tables(struct db *db)
     return err;
 }
 
-/* A relay may continue with the receipt options of the last one. */
+/* Chooses between this relay's receipt options and those of the last relay. */
 static int choose_config(struct sender *s)
 {
     int err = postbag__receipts_choose_config(&s->receipts);

@@ -47,10 +47,11 @@ POSTBAG_CHECK int postbag__sender_configure(struct sender *s,
     const struct postbag_config *config, struct postbag_fault *why);
 POSTBAG_CHECK int postbag__sender_open(
     struct sender *s, const struct sender_setup *setup);
-/* Also after a failed configure or open. */
+/* Call this also after a failed configure or open. */
 void postbag__sender_close(struct sender *s);
 
-/* For the lease's on_acquire; `sender` is the struct. */
+/* Stores option source in the transaction that acquires the lease.  It is the
+ * lease's on_acquire; `sender` is the struct. */
 int postbag__sender_store_source(void *sender);
 /* The lease is acquired: continue at the saved cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);
@@ -87,7 +88,7 @@ void postbag__sender_cork(struct sender *s, int64_t now_us);
 /* A caller waits for the backlog: send partial batches and ask for receipts
  * early. */
 void postbag__sender_hurry(struct sender *s);
-/* The same on a standby, which passes it on to the lease owner. */
+/* On a standby: ask the lease owner to send its partial batches. */
 POSTBAG_CHECK int postbag__sender_hurry_owner(struct sender *s);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
@@ -111,7 +112,8 @@ int postbag__sender_keeps_up(const struct sender *s);
 void postbag__sender_allow_bulk(
     struct sender *s, int is_allowed, uint32_t for_s);
 
-/* A frame that is not a row, such as the health message.  One at a time. */
+/* A frame that is not a row, such as the health message, is sent *aside*.  Only
+ * one of them is in flight at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT
 int postbag__sender_can_send_aside(const struct sender *s);
 /* Returns the errors of a transport's send, and EINVAL if the frame breaks the

@@ -23,7 +23,8 @@ enum {
     BACKOFF_MAX = 65536
 };
 
-/* A quarter of the window, so that several batches can be in flight. */
+/* A batch takes at most a quarter of the window, so that several can be in
+ * flight. */
 static uint32_t full_bytes(const struct batch *b)
 {
     return b->ctx->config->window_bytes / 4;
@@ -212,6 +213,8 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
 
 /* ---- sending ---- */
 
+/* Makes the row's next batch smaller than the failed one, which had `others` more
+ * rows. */
 static void split(const struct batch *b, struct entry *e, uint32_t others)
 {
     while (max_rows(b, e->splits) > others)

@@ -30,8 +30,8 @@ int postbag__expiry_load(struct expiry *x)
 
 /* ---- the rule: how long a row may still wait ---- */
 
-/* Its ttl_ms less its age.  The age comes from the row's timestamps or, if those
- * are unusable, from the time when it was first seen. */
+/* Returns the row's ttl_ms less its age.  The age comes from its timestamps or, if
+ * those are unusable, from the time when it was first seen. */
 int64_t postbag__expiry_left_ms(
     const struct expiry *x, const struct row *row, int64_t now_us)
 {
@@ -65,7 +65,7 @@ void postbag__expiry_plan(struct expiry *x)
 
 /* ---- the head of a lane ---- */
 
-/* 0 if the row has expired or was discarded; negative: an error. */
+/* Returns the time left, 0 if the row has expired or was discarded, or an error. */
 static int64_t time_left_ms(
     struct expiry *x, const struct row *row, int64_t now_us)
 {
@@ -146,7 +146,7 @@ static int drop_entry(struct expiry *x, int lane, struct entry *e)
     return POSTBAG_OK;
 }
 
-/* The head, unless it is in flight. */
+/* Returns the lane's first row, or NULL if there is none or it is in flight. */
 static struct entry *head_of(struct lane *l)
 {
     struct entry *e = l->count > 0 ? postbag__lane_at(l, 0) : NULL;

@@ -497,7 +497,7 @@ const char *postbag__receipts_gives_up(const struct receipts *r, int64_t now_us)
 
 /* ---- saving ---- */
 
-/* How far the lane's delivered rows are known. */
+/* Returns the seq up to which the lane's delivered rows are known. */
 static int64_t reach(const struct receipts *r, int lane)
 {
     return has_unread(r, lane) ? r->lanes[lane].read
@@ -596,8 +596,8 @@ static void note_saved(struct receipts *r, int64_t last_copied)
     postbag__unconfirmed_update(&r->list);
 }
 
-/* When to save.  That costs a page of its own, so it waits for a window of rows
- * or for a pause in the answers. */
+/* Returns when to save.  A save costs a page of its own, so it waits for a window
+ * of rows or for a pause in the answers. */
 static int64_t plan_save(const struct receipts *r, int64_t now_us)
 {
     int64_t rows = r->list.done;

@@ -139,7 +139,8 @@ int postbag__retry_admit_held(
 
 /* ---- results ---- */
 
-/* Refused because of the rate or the connection, not because of the message. */
+/* Was the message refused because of the rate or the connection, and not because
+ * of the message itself? */
 static int is_turned_down(const struct settled *result)
 {
     return result->err == POSTBAG_EREFUSED &&
