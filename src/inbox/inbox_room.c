@@ -5,10 +5,13 @@
 #include "base/lesser.h"
 
 enum {
+    /* More unfinished commands and kept replies than this are a backlog. */
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
+    /* The ids of up to this many done commands are never a backlog. */
     FEW_IDS = 1000,
-    FINISH_BYTES = 384 * 1024
+    /* Finishing a command may need this much beyond the size of its row. */
+    FINISH_MARGIN_BYTES = 384 * 1024
 };
 
 static int is_backlog(const struct inbox_fill *f)
@@ -16,51 +19,71 @@ static int is_backlog(const struct inbox_fill *f)
     return f->rows > FEW_ROWS || f->bytes > FEW_BYTES;
 }
 
-/* Is the free space above min_free_bytes at most half of the reserve plus
- * `extra`?  Returns 0 if the reserve is too small for a message, because then
- * something other than the database has filled the disk. */
-static int takes_reserve(const struct room *r, int64_t extra)
+/*
+ * The reserve is the space just above min_free_bytes that bulk puts leave for
+ * alarms and commands (disk/room.h).  A backlog in the inbox may use the upper
+ * half of it.  The lower half stays for alarms:
+ *
+ *     0 ... min_free_bytes ... alarms only ... inbox too ... bulk_floor
+ *                          |<----------- the reserve ---------->|
+ *
+ * Returns 1 if no more than `headroom` bytes are free above that lower half.
+ */
+static int reaches_alarm_space(const struct room *r, int64_t headroom)
 {
     int64_t reserve = room_reserve(r);
-    /* This counts as free, because the spare file and the database file release
-     * it as the disk fills. */
-    int64_t held_back =
-        r->spare_share +
-        greater(r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES, 0);
+    int64_t inbox_half = reserve / 2;
+    /* The spare file and the database file release their preallocated space as
+       the disk fills, so it counts as free. */
+    int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
+    int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
-    return reserve >= lesser(r->max_payload, DB_AHEAD_BYTES) &&
-           postbag__room_is_below(r, extra - reserve / 2 - held_back);
+    /* The reserve grows with the database.  If it is too small for a message,
+       something else has filled the disk, and limiting the inbox is no help. */
+    if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
+        return 0;
+    /* This tests: room + releasable <= bulk_floor - inbox_half + headroom. */
+    return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 
-/* Is there space to finish a row of this size later?  That needs space in the
- * WAL, which gets only what the database file's share of the disk leaves. */
+/* Is there space to mark a row of this size as done later?  That needs space in
+ * the WAL, so the row must fit into the database file's share of the disk.  A
+ * copy-on-write file system has no such share, and each write takes new space. */
 static int can_finish(const struct room *r, int64_t bytes)
 {
-    int64_t margin = lesser(FINISH_BYTES, r->disk_size_bytes / 8);
+    int64_t margin = lesser(FINISH_MARGIN_BYTES, r->disk_size_bytes / 8);
 
-    return r->is_copy_on_write
-               ? 3 * bytes + margin <= r->disk_free_bytes
-               : bytes + margin <= r->free_page_bytes + r->growth_bytes;
+    if (r->is_copy_on_write)
+        return 3 * bytes + margin <= r->disk_free_bytes;
+    return bytes + margin <= r->free_page_bytes + r->growth_bytes;
 }
 
-/* The ids of done commands are never deleted to free space, so many of them
- * count as a backlog. */
+/* Without a backlog, the row only has to fit.  With one, the inbox must also be
+ * able to finish the row, and must leave space for the outbox. */
 int postbag__inbox_check_room(
     struct room *r, const struct inbox_fill *fill, int64_t bytes)
 {
     int has_backlog = is_backlog(fill);
-    int64_t ids = fill->done_rows * INBOX_ROW_BYTES;
-    int64_t taken = fill->bytes + fill->rows * INBOX_ROW_BYTES;
     int err = postbag__db_check_room(r->db, r->port, bytes);
 
     if (err != POSTBAG_OK || (!has_backlog && fill->done_rows <= FEW_IDS))
         return err;
     err = postbag__room_measure(r);
-    if (err != POSTBAG_OK || r->bytes < 0 ||
-        (!has_backlog && ids < r->page_bytes / 8))
+    if (err != POSTBAG_OK || r->bytes < 0) /* the free space is unknown */
         return err;
-    taken += greater(ids - r->page_bytes / 2, 0);
-    if (can_finish(r, bytes) && !takes_reserve(r, taken / 2))
+
+    /* The ids of done commands are never deleted to free space.  So they are a
+       backlog too, once they take an eighth of the database. */
+    int64_t id_bytes = fill->done_rows * INBOX_ROW_BYTES;
+    if (!has_backlog && id_bytes < r->page_bytes / 8)
+        return POSTBAG_OK;
+
+    /* The inbox leaves the outbox half as much as it uses itself.  Ids count
+       only as far as they exceed half of the database. */
+    int64_t open_bytes = fill->bytes + fill->rows * INBOX_ROW_BYTES;
+    int64_t excess_id_bytes = greater(id_bytes - r->page_bytes / 2, 0);
+    int64_t outbox_headroom = (open_bytes + excess_id_bytes) / 2;
+    if (can_finish(r, bytes) && !reaches_alarm_space(r, outbox_headroom))
         return POSTBAG_OK;
     return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
         "the disk is full: what is left is needed to empty the inbox, and for "
@@ -75,7 +98,7 @@ int postbag__inbox_check_reply_room(struct room *r)
     if (err != POSTBAG_OK || !is_backlog(&kept))
         return err;
     err = postbag__room_measure(r);
-    if (err != POSTBAG_OK || !takes_reserve(r, 0))
+    if (err != POSTBAG_OK || !reaches_alarm_space(r, 0))
         return err;
     return postbag__fail(&r->db->fault, POSTBAG_ENOSPC,
         "the disk is full: commands wait until the kept replies are sent");
