@@ -4,29 +4,44 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
+/* A slot of the topic table is 0 if it is empty.  Otherwise its high bits are a
+ * tag of the topic.  Its low bits count the topic's retained messages since the
+ * last SUBSCRIBE was answered. */
 enum {
-    COUNT_MASK = 7, /* a count of this value means "ruled out" */
-    SLOTS_MAX = 1 << 18,
+    COUNT_BITS = 3,
+    COUNT_MASK = 7,
+    COUNT_MAX = 6,
+    RULED_OUT = 7, /* in place of a count: see replay_rule_out */
+    SLOTS_MAX = 1 << 18
+};
+
+/* The limits depend on whether the broker marks its replays. */
+enum {
+    /* A replay is over after a silence of this length. */
     MARKED_QUIET_US = 200000,
     UNMARKED_QUIET_US = 2000000,
+    /* This long after the SUBSCRIBE, a message no longer prolongs the replay. */
     MARKED_MAX_US = 900000000,
     UNMARKED_MAX_US = 60000000
 };
 
+/* The top bit is set so that no tag is 0. */
 static uint32_t tag_of(uint64_t topic)
 {
-    return (uint32_t)(topic ^ topic >> 32) << 3 | 0x80000000u;
+    return (uint32_t)(topic ^ topic >> 32) << COUNT_BITS | 0x80000000u;
 }
 
+/* Returns the slot with this tag, or the empty slot where it belongs. */
 static uint32_t *slot_of(const struct replay *r, uint32_t tag)
 {
-    size_t i = (tag >> 3) % r->size;
+    size_t i = (tag >> COUNT_BITS) % r->size;
 
-    while (r->topics[i] != 0 && r->topics[i] >> 3 != tag >> 3)
+    while (r->topics[i] != 0 && r->topics[i] >> COUNT_BITS != tag >> COUNT_BITS)
         i = (i + 1) % r->size;
     return &r->topics[i];
 }
 
+/* Doubles the table.  Returns 0 if it is at its limit, or out of memory. */
 static int grow(struct replay *r)
 {
     struct replay larger = {.size = r->size == 0 ? 64 : 2 * r->size};
@@ -44,28 +59,29 @@ static int grow(struct replay *r)
     return 1;
 }
 
-/* Lists the topic, and returns its count before the addition. */
-static unsigned count(struct replay *r, uint64_t topic, unsigned more)
+/* Lists the topic if it is new, and returns its slot.  Returns NULL if the table
+ * is full, which makes the list incomplete. */
+static uint32_t *list_topic(struct replay *r, uint64_t topic)
 {
     if (2 * r->used >= r->size && !grow(r)) {
         r->is_complete = 0;
-        return 0;
+        return NULL;
     }
     uint32_t *slot = slot_of(r, tag_of(topic));
-    unsigned before = *slot & COUNT_MASK;
 
-    r->used += *slot == 0;
-    *slot =
-        tag_of(topic) |
-        (more == COUNT_MASK ? more
-                            : before + (before < COUNT_MASK - 1 ? more : 0));
-    return before;
+    if (*slot == 0) {
+        *slot = tag_of(topic);
+        r->used++;
+    }
+    return slot;
 }
 
 void replay_rule_out(struct replay *r, uint64_t topic)
 {
-    if (r->is_complete)
-        (void)count(r, topic, COUNT_MASK);
+    uint32_t *slot = r->is_complete ? list_topic(r, topic) : NULL;
+
+    if (slot != NULL)
+        *slot |= RULED_OUT;
 }
 
 int replay_lacks(const struct replay *r, uint64_t topic)
@@ -84,10 +100,13 @@ void replay_drop_list(struct replay *r)
 void replay_reset(struct replay *r, int is_over, int is_full)
 {
     replay_drop_list(r);
+    if (r->asked_us != 0) { /* the last connection has asked for a replay */
+        r->was_cut = !is_over;
+        r->has_overflowed = !is_over && is_full;
+    }
     *r = (struct replay){.was_marked = r->was_marked,
-        .was_cut = r->asked_us != 0 ? !is_over : r->was_cut,
-        .has_overflowed =
-            r->asked_us != 0 ? !is_over && is_full : r->has_overflowed,
+        .was_cut = r->was_cut,
+        .has_overflowed = r->has_overflowed,
         .active_us = INT64_MAX};
 }
 
@@ -101,6 +120,7 @@ void replay_asked(struct replay *r, int64_t now_us)
     r->active_us = INT64_MAX;
 }
 
+/* Without filters no replay comes, so it is dated back to be over at once. */
 void replay_answered(struct replay *r, int64_t now_us, int has_filters)
 {
     r->round_trip_us = now_us - r->asked_us;
@@ -117,34 +137,30 @@ int64_t replay_end_us(const struct replay *r)
 }
 
 /* Guesses the origin of an unmarked retained message from how this broker has
- * behaved so far. */
-static enum origin by_habit(struct replay *r, const struct postbag_frame *f,
-    unsigned hints, int is_open)
+ * behaved so far.  is_open: it came while the current replay may be running. */
+static enum origin guess_unmarked(struct replay *r,
+    const struct postbag_frame *f, unsigned hints, int is_open)
 {
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
 
+    /* This broker sets an identifier on all messages except replayed ones. */
     if (r->omits_ids && r->has_ids && !has_id)
         return ORIGIN_REPLAY;
+    /* It may be a redelivered part of the replay that was cut off. */
     if (f->dup && r->was_cut && !r->was_marked)
         return ORIGIN_UNSURE;
     if (!is_open || !r->is_expected)
         return ORIGIN_NEW;
-    if ((hints & (POSTBAG_HINT_ANSWERED | POSTBAG_HINT_NEW_ONLY)) !=
-        POSTBAG_HINT_ANSWERED)
+    /* In these two cases, a missing identifier proves nothing. */
+    if ((hints & POSTBAG_HINT_ANSWERED) == 0 ||
+        (hints & POSTBAG_HINT_NEW_ONLY) != 0)
         return ORIGIN_UNSURE;
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
     /* EMQX marks only some replayed messages, which matters after an outage. */
-    return r->was_marked && !(r->is_first && r->has_session) ? ORIGIN_NEW
-                                                             : ORIGIN_UNSURE;
-}
-
-/* Was it first sent after the SUBACK, for the current subscription? */
-static unsigned follows_request(const struct postbag_frame *f, unsigned hints)
-{
-    return (hints & POSTBAG_HINT_OLD_ID) == 0 && !f->dup &&
-           (hints & POSTBAG_HINT_ANSWERED) != 0;
+    int follows_outage = r->is_first && r->has_session;
+    return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
 
 static enum origin classify(struct replay *r, const struct postbag_frame *f,
@@ -153,23 +169,29 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
-    unsigned counts = follows_request(f, hints);
+    /* It was first sent after the SUBACK, for the current subscription. */
+    int is_counted = !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
 
     if (!f->retain || f->payload_len == 0)
         return ORIGIN_NEW;
-    unsigned before = is_open || r->is_complete
-                          ? count(r, hash_text(HASH_START, f->topic), counts)
-                          : 0;
-    if (!is_marked &&
-        (before == COUNT_MASK ? has_id : counts && before >= filters))
+    uint32_t *slot = is_open || r->is_complete
+                         ? list_topic(r, hash_text(HASH_START, f->topic))
+                         : NULL;
+    unsigned earlier = slot != NULL ? *slot & COUNT_MASK : 0;
+    if (slot != NULL && is_counted && earlier < COUNT_MAX)
+        ++*slot;
+
+    /* A replay has at most one message for each filter that matches. */
+    int is_surplus = is_counted && earlier != RULED_OUT && earlier >= filters;
+    if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
     /* A new message has the mark too, between the two SUBSCRIBE packets. */
-    if (has_id && counts && before != COUNT_MASK && before >= filters)
+    if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
         return is_old || f->dup ? ORIGIN_OLD_REPLAY : ORIGIN_REPLAY;
-    return by_habit(r, f, hints, is_open && !is_old);
+    return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
 /* Returns how long after the SUBSCRIBE such a message still prolongs the
@@ -178,18 +200,21 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {
-    if ((r->is_first && (hints & POSTBAG_HINT_OLD_ID) != 0) ||
-        (origin == ORIGIN_REPLAY && r->was_marked))
+    int is_backlog = r->is_first && (hints & POSTBAG_HINT_OLD_ID) != 0;
+
+    if (is_backlog || (origin == ORIGIN_REPLAY && r->was_marked))
         return MARKED_MAX_US;
-    return origin >= (r->was_marked ? ORIGIN_REPLAY : ORIGIN_UNSURE)
-               ? UNMARKED_MAX_US
-               : 0;
+    if (origin == ORIGIN_NEW || (origin == ORIGIN_UNSURE && r->was_marked))
+        return 0;
+    return UNMARKED_MAX_US;
 }
 
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
+    /* The replay may still be running, even if the broker does not mark it. */
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
+
     /* It waited in our queue, so its hints are about the previous request. */
     if (at_us < r->asked_us)
         hints |= POSTBAG_HINT_OLD_ID;
