@@ -9,11 +9,14 @@
 #include "outbox/retain_sql.h"
 #include "schema/meta_keys.h"
 
+/* The keys that consist of the prefix ?1 and hex digits. */
 #define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || 'g'"
 #define CARRIER "CAST(substr(value, 18) AS INTEGER)"
 #define IS_IN_INBOX \
     "EXISTS (SELECT 1 FROM inbox WHERE arrival = -" CARRIER \
     " AND state IN ('due', 'dead'))"
+/* The key of an order record on the way in: ?1 and ?2 are the hashes of the
+ * consumer and the topic. */
 #define IN_KEY "printf('" META_RETAIN_IN "%016x%016x', ?1, ?2)"
 #define AFTER_ALL_ROWS \
     RETAIN_VALUE( \
@@ -35,15 +38,23 @@ struct key {
     char text[TOPIC_AT + HASH_DIGITS + 1];
 };
 
+/* The stored text is `payload` and `way` in 8 hex digits each, then `carrier` in
+ * decimal, and then `replaced` in hex if there is an earlier value. */
 struct record {
     int exists;
     uint32_t payload; /* a hash; 0 where release 0.3.0 has forgotten it */
-    uint32_t way;    /* hash of payload and destinations; 0: must cross again */
-    int64_t carrier; /* 4 * seq + lane, or minus the arrival, or 0 */
-    uint32_t replaced[2]; /* the last payload that arrived, and the previous */
+    uint32_t way; /* hash of payload and destinations; 0: must cross again */
+    /* The row that forwards the value.  It is LANES * seq + lane for a row of the
+       outbox, minus the arrival for a row of the inbox, and 0 for no row. */
+    int64_t carrier;
+    /* The hashes of two payloads that our value replaces: the last that is known
+       to have arrived, and the one recorded just before ours. */
+    uint32_t replaced[2];
 };
 
-enum fate { ARRIVED, UNDER_WAY, LOST };
+/* What has become of a carrier.  SQL_FIND returns the first two directly, if it
+ * looks for a row that still waits. */
+enum fate { ARRIVED = 0, UNDER_WAY = 1, LOST };
 
 /* ---- one record ---- */
 
@@ -122,6 +133,7 @@ static int erase(struct store *s, const char *key)
         &s->db, "DELETE FROM outbox_meta WHERE key = ?1", SQL_TEXT(key));
 }
 
+/* Is the payload empty?  Such a message clears the retained value. */
 static int is_clear(const struct record *r)
 {
     return r->payload == HASH_START >> 32;
@@ -133,6 +145,15 @@ static int goes_to(const struct route *broker, int64_t carrier)
     return broker != NULL ? carrier < 0 : carrier > 0;
 }
 
+/* Was the value published at this broker, rather than sent there by us?  A value
+ * without a carrier counts as the remote broker's. */
+static int originates_at(const struct route *broker, int64_t carrier)
+{
+    return broker != NULL ? carrier > 0 : carrier <= 0;
+}
+
+/* A clear deletes the record, unless it is still on its way to this broker.  In
+ * that case a later sweep deletes it. */
 static int save(struct bridge_context *ctx, struct route *broker,
     const char *topic, const struct record *r)
 {
@@ -181,6 +202,20 @@ static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
 
 /* ---- comparing ---- */
 
+/* Loads a record, and returns the fate that its outbox row had before the replay
+ * was requested, or an error.  Without such a row, the fate is ARRIVED. */
+static int load_with_fate(struct bridge_context *ctx,
+    const struct route *broker, const char *topic, struct record *out)
+{
+    int err = load(ctx, broker, topic, out);
+
+    if (err != POSTBAG_OK)
+        return err;
+    return out->carrier > 0
+               ? fate_of(&ctx->store, out->carrier, ctx->remote.delivered)
+               : ARRIVED;
+}
+
 static struct route *broker_at(const struct crossing *c, enum side side)
 {
     return side == LOCAL ? c->route : NULL;
@@ -199,37 +234,44 @@ static int has_unrecorded_row(
         SQL_TEXT(c->topic[LOCAL]));
 }
 
+/* Sets f->target, which says what the other broker has on the message's topic.
+ * `payload` is the hash of the message's payload. */
 static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     uint32_t payload, struct retained_facts *f)
 {
     enum side to = other_side(c->from);
-    const struct peer *peer = peer_of(ctx, broker_at(c, to));
-    /* With retain = no, a local value does not replace the remote value. */
-    int stays_local = to == LOCAL && !c->route->options.retain;
+    struct route *target = broker_at(c, to);
+    const struct peer *peer = peer_of(ctx, target);
     struct record r;
-    int fate = load(ctx, broker_at(c, to), c->topic[to], &r);
+    int fate = load_with_fate(ctx, target, c->topic[to], &r);
 
-    if (fate == POSTBAG_OK && r.carrier > 0)
-        fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
     if (fate < 0)
         return fate;
-    if (f->value == VALUE_UNKNOWN)
-        f->is_awaited = has_unrecorded_row(ctx, c, fate);
-    if (f->is_awaited < 0)
-        return f->is_awaited;
-    int has_its_own = r.exists && (to == LOCAL) == (r.carrier > 0);
-    if (!routes_take(&ctx->routes, c->route, to, c->topic[to]) ||
-        (f->value != VALUE_SAME && !has_its_own && !stays_local))
+    if (f->value == VALUE_UNKNOWN) {
+        int found = has_unrecorded_row(ctx, c, fate);
+
+        if (found < 0)
+            return found;
+        f->is_awaited = found;
+    }
+    int has_own_value = r.exists && originates_at(target, r.carrier);
+    /* With retain = no, a local value does not replace the remote value. */
+    int stays_local = to == LOCAL && !c->route->options.retain;
+    int may_conflict = f->value == VALUE_SAME || has_own_value || stays_local;
+    if (!may_conflict || !routes_take(&ctx->routes, c->route, to, c->topic[to]))
         return POSTBAG_OK;
+
+    int is_missing_from_replay =
+        r.carrier >= 0 &&
+        replay_lacks(&peer->replay, hash_text(HASH_START, c->topic[to]));
+    int has_missed_our_value = to == REMOTE && fate == LOST;
     if (!peer->is_read)
         f->target = TARGET_UNREAD;
-    else if (!r.exists ||
-             (r.carrier >= 0 && replay_lacks(&peer->replay,
-                                    hash_text(HASH_START, c->topic[to]))))
+    else if (!r.exists || is_missing_from_replay)
         f->target = TARGET_LACKS;
-    else if (r.payload == payload && (to == LOCAL || fate != LOST))
+    else if (r.payload == payload && !has_missed_our_value)
         f->target = TARGET_SAME;
-    else if (to == LOCAL && r.carrier > 0 &&
+    else if (to == LOCAL && has_own_value &&
              (stays_local || fate == LOST || f->value == VALUE_SAME))
         f->target = TARGET_NEWER;
     return POSTBAG_OK;
@@ -243,51 +285,55 @@ static void compare_earlier(struct bridge_context *ctx,
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    int is_unmarked = broker != NULL ? !broker->options.mark_incoming
-                                     : ctx->store.options.is_raw;
+    /* If no earlier value is recorded and the broker gives no hints, any message
+       may be the value that ours replaces. */
+    int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
+                          !replay->was_marked && !c->frame->dup;
+    /* The cursors do not show when a held row has arrived. */
+    int may_be_held = broker == NULL && r->carrier > 0 &&
+                      r->carrier / LANES >= ctx->remote.first_held;
 
     facts->is_redelivered = c->frame->dup != 0;
     facts->is_replaced = payload == r->replaced[0] ||
-                         payload == r->replaced[1] ||
-                         (r->replaced[0] == 0 && !replay->has_ids &&
-                             !replay->was_marked && !c->frame->dup);
+                         payload == r->replaced[1] || may_be_replaced;
     facts->has_overflowed = replay->has_overflowed;
-    /* The cursors do not show when a held row has arrived. */
-    facts->is_awaited |= broker == NULL && facts->value == VALUE_CHANGED &&
-                         r->carrier > 0 &&
-                         r->carrier / LANES >= ctx->remote.first_held &&
-                         (facts->is_own || facts->is_replaced);
+    if (may_be_held && facts->value == VALUE_CHANGED &&
+        (facts->is_own || facts->is_replaced))
+        facts->is_awaited = 1;
     /* A new local session subscribes before it publishes. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
-    /* The record names only two earlier values. */
-    facts->may_be_ours = is_unmarked && !replay->was_marked &&
+
+    int sends_unmarked = broker != NULL ? !broker->options.mark_incoming
+                                        : ctx->store.options.is_raw;
+    /* The record names only two earlier values.  If they differ, we may have sent
+       others between them. */
+    int has_unnamed_values = facts->is_awaited && replay->has_session &&
+                             r->replaced[0] != r->replaced[1];
+    facts->may_be_ours = sends_unmarked && !replay->was_marked &&
                          facts->expects_ours &&
-                         (facts->value == VALUE_SAME ||
-                             (facts->is_awaited && replay->has_session &&
-                                 r->replaced[0] != r->replaced[1]));
+                         (facts->value == VALUE_SAME || has_unnamed_values);
 }
 
+/* Fills in `facts` from the records of both brokers. */
 static int compare(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts)
 {
     struct route *broker = broker_at(c, c->from);
-    struct record r;
-
     const struct record now =
         record_of(ctx, broker, c->topic[c->from], c->frame);
-    int fate = load(ctx, broker, c->topic[c->from], &r);
-    if (fate == POSTBAG_OK && r.carrier > 0)
-        fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
+    struct record r;
+    int fate = load_with_fate(ctx, broker, c->topic[c->from], &r);
+
     if (fate < 0)
         return fate;
     /* Our value was dropped, and its own broker may have lost it too. */
     int is_void = broker == NULL && fate == LOST && r.way == 0;
+    int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
-        facts->value = r.payload == now.payload || r.payload == 0 || is_void
-                           ? VALUE_SAME
-                           : VALUE_CHANGED;
-    facts->expects_ours = r.exists && (broker != NULL) == (r.carrier <= 0);
+        facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
+    facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
+    /* records_prepare has cleared each carrier that had left the inbox. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : fate != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -316,6 +362,8 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     return (int)action;
 }
 
+/* The records with prefix ?1 whose carrier still waits: in the inbox if ?3 is
+ * set, and otherwise in the outbox for destination ?2. */
 #define AWAITED \
     " FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1 FROM inbox" \
     " WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER \
@@ -360,6 +408,7 @@ static int fate_for_replay(
                : fate_of(&ctx->store, carrier, ctx->remote.delivered);
 }
 
+/* Records the value at the broker to which `carrier` takes it. */
 static int note_sent(
     struct bridge_context *ctx, const struct crossing *c, int64_t carrier)
 {
@@ -367,18 +416,24 @@ static int note_sent(
     struct route *broker = broker_at(c, to);
     struct record r = record_of(ctx, broker, c->topic[to], c->frame);
     struct record old = {0};
-    int fate = r.exists ? load(ctx, broker, c->topic[to], &old) : POSTBAG_OK;
+    int err = r.exists ? load(ctx, broker, c->topic[to], &old) : POSTBAG_OK;
+    int old_fate = err == POSTBAG_OK && goes_to(broker, old.carrier)
+                       ? fate_for_replay(ctx, broker, old.carrier)
+                       : ARRIVED;
 
-    if (fate == POSTBAG_OK && goes_to(broker, old.carrier))
-        fate = fate_for_replay(ctx, broker, old.carrier);
     if (r.exists && !old.exists)
         replay_rule_out(
             &peer_of(ctx, broker)->replay, hash_text(HASH_START, c->topic[to]));
+    if (err != POSTBAG_OK)
+        return err;
+    if (old_fate < 0)
+        return old_fate;
+    /* Until the old value arrives, the broker has the one before it. */
+    int has_older_value = old_fate != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
-    r.replaced[0] =
-        fate == ARRIVED || old.replaced[0] == 0 ? old.payload : old.replaced[0];
+    r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
     r.replaced[1] = old.payload;
-    return fate < 0 ? fate : save(ctx, broker, c->topic[to], &r);
+    return save(ctx, broker, c->topic[to], &r);
 }
 
 /* An order record is obsolete once no row that old is left. */
@@ -527,7 +582,8 @@ static int end_change(struct store *s, int how, int err)
                 s, result, SQL_RUN(&(s)->db, change rows, SQL_TEXT(text))); \
     } while (0)
 
-/* For a broker's records, dropping all only costs a resend. */
+/* Deletes all records with this prefix if there are more than RECORDS_MAX.  For
+ * a broker's records, that only costs a resend. */
 static int enforce_limit(struct store *s, const char *prefix)
 {
     int found = SQL_FIND(&s->db,
@@ -556,42 +612,50 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
 {
     const struct key all = key_of(ctx, broker, NULL);
     struct store *s = &ctx->store;
-    int result = POSTBAG_OK;
+    int found;
 
-    if (broker != NULL)
-        CHANGE(result, s,
+    if (broker != NULL) {
+        /* Clear the carriers that have left the inbox. */
+        CHANGE(found, s,
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
-    else
-        result = SQL_FIND(&s->db,
+    } else {
+        /* Remember how far the outbox has been delivered. */
+        found = SQL_FIND(&s->db,
             "SELECT ifnull(min(seq), 1 << 62) FROM outbox_held"
             " WHERE dest = ?1 AND state <> 'dead'",
             SQL_TEXT(s->options.dest), SQL_TO(&ctx->remote.first_held));
-    for (int lane = 0; broker == NULL && lane < LANES && result >= 0; lane++)
-        result = SQL_FIND(&s->db,
-            "SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = ?2",
-            SQL_TEXT(s->options.dest), SQL_INT(lane),
-            SQL_TO(&ctx->remote.delivered[lane]));
-    return result < 0 ? result : enforce_limit(s, all.text);
+        for (int lane = 0; lane < LANES && found >= 0; lane++)
+            found = SQL_FIND(&s->db,
+                "SELECT acked FROM outbox_cursor WHERE dest = ?1 AND lane = ?2",
+                SQL_TEXT(s->options.dest), SQL_INT(lane),
+                SQL_TO(&ctx->remote.delivered[lane]));
+    }
+    return found < 0 ? found : enforce_limit(s, all.text);
 }
 
-/* Is this record obsolete?  1, 0 or an error.  A value that was still on its
- * way is missing from the replay, but counts as present. */
-static int has_ended(struct bridge_context *ctx, struct route *broker,
+/* Is the record in this row obsolete?  It is if its value was cleared or is
+ * missing from the replay, unless our own message may still be on its way.  A
+ * record that cannot be checked stays. */
+static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     struct stmt *row, int *has_more)
 {
     const struct record r = parse(postbag__col_string(row, 0));
     int is_lacking = replay_lacks(&peer_of(ctx, broker)->replay,
         strtoull(postbag__col_string(row, 1), NULL, 16));
+    int fate;
 
     if (!goes_to(broker, r.carrier))
         return is_lacking || is_clear(&r);
-    if (!is_clear(&r) && (!is_lacking || broker != NULL))
+    if (is_clear(&r)) {
+        fate = fate_of(&ctx->store, r.carrier, NULL);
+        *has_more |= fate == UNDER_WAY;
+    } else if (is_lacking && broker == NULL) {
+        fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
+    } else {
         return 0;
-    int fate = fate_of(
-        &ctx->store, r.carrier, is_clear(&r) ? NULL : ctx->remote.delivered);
-    *has_more |= fate == UNDER_WAY && is_clear(&r);
-    return fate < 0 ? fate : fate == ARRIVED || (fate == LOST && is_lacking);
+    }
+    return fate == ARRIVED || (fate == LOST && is_lacking);
 }
 
 /* Sweeps the next records after *last.  Returns 1 if there are more, 0 or an
@@ -616,7 +680,7 @@ static int sweep_group(struct bridge_context *ctx, struct route *broker,
             last->text, sizeof(last->text), "%s", postbag__col_string(&row, 2));
 
         if (len == TOPIC_AT + HASH_DIGITS &&
-            has_ended(ctx, broker, &row, has_more) == 1)
+            is_obsolete(ctx, broker, &row, has_more))
             ended[count++] = *last;
     }
     postbag__finish(&row);
@@ -644,14 +708,14 @@ int records_sweep(
 
 static int save_list(struct store *s, const char *list)
 {
-    int err = SQL_FIND(&s->db,
+    int differs = SQL_FIND(&s->db,
         "SELECT 1 WHERE ?2 IS NOT"
         " (SELECT value FROM outbox_meta WHERE key = " LIST_KEY ")",
         SQL_TEXT(s->options.dest), SQL_TEXT(list));
 
-    if (err != 1)
-        return err;
-    err = store_begin(s);
+    if (differs != 1)
+        return differs;
+    int err = store_begin(s);
     if (err == POSTBAG_OK)
         err = SQL_RUN(&s->db, UPSERT(LIST_KEY, "?2"), SQL_TEXT(s->options.dest),
             SQL_TEXT(list));
@@ -687,7 +751,7 @@ int records_sweep_orphans(struct bridge_context *ctx)
     struct store *s = &ctx->store;
     /* If this relay has never had sections, the records may belong to another
        relay that has not stored its list yet. */
-    int result =
+    int may_sweep =
         ctx->routes.first != NULL
             ? 1
             : SQL_FIND(&s->db,
@@ -696,9 +760,10 @@ int records_sweep_orphans(struct bridge_context *ctx)
                   ")",
                   SQL_TEXT(s->options.dest));
 
-    if (result != 1)
-        return result;
-    result = list_brokers(ctx);
+    if (may_sweep != 1)
+        return may_sweep;
+    int result = list_brokers(ctx);
+    /* Delete the records of brokers that no destination lists. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta",
             WITH_PREFIX
@@ -708,6 +773,7 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
             META_FORWARD_RETAINED);
+    /* Delete the obsolete order records of both directions. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
             META_RETAIN_OUT);
