@@ -395,22 +395,19 @@ static void explain_slow(const struct consumer *consumer, struct outcome *o)
     postbag__printable(o->why.text, sizeof(o->why.text), text);
 }
 
-static int begin_after_slow(struct handling *h)
-{
-    int err = enter_gate(h, AFTER_SLOW_LOCK_WAIT_MS);
-
-    return err == POSTBAG_OK ? postbag__begin(&h->db, DB_FULL) : err;
-}
-
+/* Read the row again under the write lock, and record the slow part's outcome. */
 static int record_slow(struct handling *h, const struct consumer *consumer,
     struct inbox_row *row, const struct outcome *o)
 {
-    int err = begin_after_slow(h);
+    int err = enter_gate(h, AFTER_SLOW_LOCK_WAIT_MS);
 
     if (err == POSTBAG_OK)
-        err = postbag__inbox_reload(&h->db, &h->selected, row);
-    if (err != 1)
+        err = postbag__begin(&h->db, DB_FULL);
+    if (err != POSTBAG_OK)
         return abandon(h, err);
+    int found = postbag__inbox_reload(&h->db, &h->selected, row);
+    if (found != 1)
+        return abandon(h, found);
     if (o->is == POSTBAG_DONE)
         return handle(h, consumer, row);
     return record_failure(h, row, o);
@@ -578,12 +575,12 @@ static int handle_next(struct handling *h, const struct consumer *consumer,
     struct inbox_now at = postbag__handling_now(h);
     struct outcome refusal;
     struct inbox_row row;
-    int err = postbag__inbox_next(
+    int found = postbag__inbox_next(
         &h->db, &h->selected, consumer->name, from, &at, &row);
 
-    if (err != 1)
-        return abandon(h, err);
-    err = trace_echo(h, &row);
+    if (found != 1)
+        return abandon(h, found);
+    int err = trace_echo(h, &row);
     if (err != POSTBAG_OK)
         return abandon(h, err);
     if (is_refused(h, &row, &at, &refusal)) {
@@ -593,9 +590,9 @@ static int handle_next(struct handling *h, const struct consumer *consumer,
     err = postbag__inbox_check_reply_room(&h->writer->gauge.room);
     if (err != POSTBAG_OK)
         return abandon(h, postbag__pass(&h->db.fault, &h->writer->db.fault));
-    err = count_attempt_first(h, &row, *is_proven);
-    if (err != 1)
-        return abandon(h, err);
+    int may_run = count_attempt_first(h, &row, *is_proven);
+    if (may_run != 1)
+        return abandon(h, may_run);
     *did_out = 1;
     err = consumer->slow == NULL ? handle(h, consumer, &row)
                                  : handle_slow(h, consumer, &row);
@@ -656,11 +653,11 @@ int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer)
 {
     struct inbox_now at = postbag__handling_now(h);
-    int err = postbag__versions_has_overdue(&h->db, consumer, &at);
+    int found = postbag__versions_has_overdue(&h->db, consumer, &at);
 
-    if (err != 1)
-        return err;
-    err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
+    if (found != 1)
+        return found;
+    int err = enter_gate(h, HANDLING_LOCK_WAIT_MS);
     if (err != POSTBAG_OK)
         return err;
     at = postbag__handling_now(h);

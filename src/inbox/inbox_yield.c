@@ -40,22 +40,20 @@ int postbag__yield_result(
         .rows = SWEEP_ROWS};
     struct sweep *s = &y->results;
     int64_t first = 0;
-    int64_t last = 0;
-    int err;
 
     if (p.now.mono_ms * 1000 < s->next_us)
         return 0;
-    err = SQL_FIND(with->db,
+    int found = SQL_FIND(with->db,
         "SELECT arrival FROM main.inbox WHERE arrival > ?1 ORDER BY 1",
         SQL_INT(s->after), SQL_TO(&first));
-    if (err == 0)
+    if (found == 0)
         sweep_restart(s, 0, p.now.mono_ms * 1000);
-    if (err != 1)
-        return err;
-    last = first - 1 + p.rows;
-    err = postbag__inbox_find_result(with->db, &p, first - 1, &last);
-    if (err == 1)
-        err = delete_result(with, last);
+    if (found != 1)
+        return found;
+    /* The sweep moves to the next result, or else past the rows it searched. */
+    int64_t last = first - 1 + p.rows;
+    found = postbag__inbox_find_result(with->db, &p, first - 1, &last);
+    int err = found == 1 ? delete_result(with, last) : found;
     if (err != POSTBAG_OK)
         return err;
     s->after = last;

@@ -221,11 +221,12 @@ static int put_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
-    int err = postbag__kept_exists(&w->db);
+    int has_kept = postbag__kept_exists(&w->db);
+    int err = has_kept == 1 ? POSTBAG_EFULL : has_kept;
 
-    if (err == 0)
+    if (err == POSTBAG_OK)
         err = put(w, cmd, m, (struct putting){0}, id_out);
-    if (err != 1 && err != POSTBAG_EFULL)
+    if (err != POSTBAG_EFULL)
         return err;
     if (!postbag__in_transaction(&w->db))
         return postbag__fail(
@@ -364,10 +365,9 @@ int postbag__reply_again(
         .correlation_len = a->correlation_len,
         .headers = a->headers};
     struct reply_row stored;
-    int err = postbag__reply_find(&w->db, a, &stored);
+    int found = postbag__reply_find(&w->db, a, &stored);
+    int err = found == 1 ? answer_repeat(w, &cmd, &stored.message) : found;
 
-    if (err == 1)
-        err = answer_repeat(w, &cmd, &stored.message);
     postbag__finish(&stored.row);
     return err;
 }

@@ -147,20 +147,18 @@ int postbag__reply_queue_step(
     struct reply_queue *q, int64_t now_us, int did_change)
 {
     struct batch b = {.bulk_upto = q->bulk_upto};
-    int err;
 
     if (now_us < q->next_us && (q->is_paused || !did_change))
         return 0;
     q->is_paused = 0;
-    err = postbag__kept_exists(q->db);
-    q->is_waiting = err == 1;
-    if (err == 0) {
+    int found = postbag__kept_exists(q->db);
+    q->is_waiting = found == 1;
+    if (found == 0) {
         q->next_us = INT64_MAX;
         q->bulk_upto = 0;
         return 0;
     }
-    if (err == 1)
-        err = open_writer(q);
+    int err = found == 1 ? open_writer(q) : found;
     if (err == POSTBAG_OK)
         err = move_batch(q, &b);
     if (err != POSTBAG_OK) {

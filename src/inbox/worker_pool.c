@@ -129,28 +129,25 @@ const struct postbag_fault *postbag__worker_fault(const struct worker *w)
     return &w->handling.db.fault;
 }
 
-/* Is a command of this consumer ready?  Returns 1, 0 or an error.  Takes no
- * lock. */
-static int has_due_command(struct worker *w, size_t index, int64_t *from_out)
-{
-    struct inbox_now at = postbag__handling_now(&w->handling);
-
-    return postbag__bookmark_find(&w->progress[index].bookmark, &w->handling.db,
-        w->consumers->list[index].name, &at, from_out);
-}
-
-static int run_locked(
-    struct worker *w, size_t index, int64_t from, int *did_out)
+/* Handle the consumer's next command, if one is due and its try_lock succeeds.
+ * The search takes no lock. */
+static int run_consumer(struct worker *w, size_t index, int *did_out)
 {
     const struct consumer *consumer = &w->consumers->list[index];
-    int err;
+    struct progress *progress = &w->progress[index];
+    struct inbox_now at = postbag__handling_now(&w->handling);
+    int64_t from = 0;
+    int found = postbag__bookmark_find(
+        &progress->bookmark, &w->handling.db, consumer->name, &at, &from);
 
+    if (found != 1)
+        return found;
     if (consumer->try_lock != NULL && !consumer->try_lock(consumer->ctx)) {
         w->is_locked_out = 1;
         return POSTBAG_OK;
     }
-    err = postbag__handling_run(
-        &w->handling, consumer, from, &w->progress[index].is_proven, did_out);
+    int err = postbag__handling_run(
+        &w->handling, consumer, from, &progress->is_proven, did_out);
     unlock(w, consumer);
     return err;
 }
@@ -164,13 +161,10 @@ static int run_next(struct worker *w, int *did_out)
     w->is_locked_out = 0;
     for (size_t i = 0; i < c->count && err == POSTBAG_OK; i++) {
         size_t index = (w->turn + i) % c->count;
-        int64_t from = 0;
 
         err = postbag__handling_release_overdue(&w->handling, &c->list[index]);
         if (err == POSTBAG_OK && c->list[index].handler != NULL)
-            err = has_due_command(w, index, &from);
-        if (err == 1)
-            err = run_locked(w, index, from, did_out);
+            err = run_consumer(w, index, did_out);
         if (*did_out) {
             w->turn = (index + 1) % c->count;
             break;

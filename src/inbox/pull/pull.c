@@ -199,17 +199,18 @@ static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
 {
     struct inbox_row row;
     struct echo echo;
-    int err = POSTBAG_OK;
+    int err;
 
-    while (err == POSTBAG_OK) {
+    for (;;) {
         struct inbox_now at = now_of(w);
+        int found = select_next(w, s, consumer, &at, &row);
 
-        err = select_next(w, s, consumer, &at, &row);
-        if (err != 1)
+        if (found == 0)
             break;
-        err = postbag__loops_trace(&w->db, row.arrival, &echo);
+        err = found < 0 ? found
+                        : postbag__loops_trace(&w->db, row.arrival, &echo);
         if (err != POSTBAG_OK)
-            break;
+            return err;
         if (row.damage.text[0] == '\0' &&
             !postbag__loops_is_over_budget(&echo) &&
             !postbag__inbox_is_expired(&row, &at)) {
@@ -222,9 +223,10 @@ static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
         }
         postbag__finish(s);
         err = dead_letter(w, &row, &echo);
+        if (err != POSTBAG_OK)
+            return err;
     }
-    if (err == POSTBAG_OK)
-        err = postbag__consumer_check_known(&w->db, consumer);
+    err = postbag__consumer_check_known(&w->db, consumer);
     if (err != POSTBAG_OK)
         return err;
     return postbag__fail(
@@ -300,20 +302,6 @@ static int take_options(
     return err;
 }
 
-static int count_attempts(
-    struct postbag_writer *w, int64_t arrival, int64_t *out)
-{
-    int err = SQL_FIND(&w->db,
-        "SELECT min(max(attempts, 0), 2147483646) FROM main.inbox"
-        " WHERE arrival = ?1 AND state = 'due'",
-        SQL_INT(arrival), SQL_TO(out));
-
-    if (err == POSTBAG_OK)
-        return postbag__fail(
-            &w->db.fault, POSTBAG_ENOTFOUND, "the command is not due");
-    return err == 1 ? POSTBAG_OK : err;
-}
-
 /* Call this in a transaction. */
 static int put_off(struct postbag_writer *w, int64_t arrival,
     const struct postbag_put_off *how, int *is_dead)
@@ -322,10 +310,16 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
     int64_t attempts = 0;
     char why[200];
     char reason[POSTBAG_REASON_MAX + 1];
-    int err = count_attempts(w, arrival, &attempts);
+    int found = SQL_FIND(&w->db,
+        "SELECT min(max(attempts, 0), 2147483646) FROM main.inbox"
+        " WHERE arrival = ?1 AND state = 'due'",
+        SQL_INT(arrival), SQL_TO(&attempts));
 
-    if (err != POSTBAG_OK)
-        return err;
+    if (found == 0)
+        return postbag__fail(
+            &w->db.fault, POSTBAG_ENOTFOUND, "the command is not due");
+    if (found < 0)
+        return found;
     attempts++;
     rewind_marks(w, arrival);
     *is_dead = how->for_good || attempts >= how->max_attempts;
@@ -337,7 +331,7 @@ static int put_off(struct postbag_writer *w, int64_t arrival,
             postbag__inbox_backoff_ms(
                 w->port, attempts, how->retry_base_ms, how->retry_cap_ms),
             1, why);
-    err = postbag__inbox_dead(&w->db, arrival, &at, 1, why);
+    int err = postbag__inbox_dead(&w->db, arrival, &at, 1, why);
     if (err != POSTBAG_OK || how->reason == NULL)
         return err;
     postbag__printable(reason, sizeof(reason), how->reason);

@@ -243,23 +243,23 @@ int postbag__versions_release_overdue(
     int64_t arrival = 0;
     char *key = NULL;
     struct stmt s;
-    int err = select_overdue(db, &s, who, now);
+    int found = select_overdue(db, &s, who, now);
 
-    if (err == 1) {
+    if (found == 1) {
         arrival = postbag__col_i64(&s, 1);
         postbag__inbox_damage_read(&s, 2, &damage);
         if (damage.text[0] == '\0')
             key = postbag__copy(postbag__col_text(&s, 0));
     }
     postbag__finish(&s);
-    if (err != 1)
-        return err;
+    if (found != 1)
+        return found;
     if (damage.text[0] != '\0')
         return postbag__inbox_dead_damaged(db, arrival, &damage, now->wall_ms);
     if (key == NULL)
         return postbag__fail(
             &db->fault, POSTBAG_ENOMEM, "no memory for a command's key");
-    err = release_key(db, who, key, now->wall_ms, 1);
+    int err = release_key(db, who, key, now->wall_ms, 1);
     postbag__free(key);
     return err;
 }
