@@ -170,14 +170,14 @@ static int store_refusal(struct delivery *d, const struct delivery_slot *slot)
 {
     struct store *s = &d->ctx->store;
     char why[160];
-    int err = SQL_FIND(&s->db,
+    int found = SQL_FIND(&s->db,
         "SELECT 1 FROM inbox WHERE arrival = ?1 AND error IS NULL",
         SQL_INT(slot->arrival));
 
-    if (err != 1)
-        return err;
+    if (found != 1)
+        return found;
     (void)describe(slot, why, sizeof(why));
-    err = store_begin(s);
+    int err = store_begin(s);
     if (err == POSTBAG_OK)
         err = SQL_RUN(&s->db,
             "UPDATE inbox SET error = ?2 WHERE arrival = ?1 AND state = 'due'",

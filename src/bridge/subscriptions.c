@@ -123,14 +123,14 @@ static int write_record(
     const struct subscriptions *s, const char *session, const char *text)
 {
     struct store *store = &s->ctx->store;
-    int err = SQL_FIND(&store->db,
+    int differs = SQL_FIND(&store->db,
         "SELECT 1 WHERE ?3 IS NOT (SELECT value FROM outbox_meta WHERE key "
         "= " KEY ")",
         SQL_TEXT(name_of(s)), SQL_TEXT(session), SQL_TEXT(text));
 
-    if (err != 1)
-        return err;
-    err = store_begin(store);
+    if (differs != 1)
+        return differs;
+    int err = store_begin(store);
     if (err == POSTBAG_OK)
         err = SQL_RUN(&store->db,
             "DELETE FROM outbox_meta WHERE key IN (" KEY ", " LEGACY_KEY ")",

@@ -189,12 +189,11 @@ int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
 
 int postbag__disk_space_resize_spare(struct disk_space *s, int64_t now_us)
 {
-    int err = POSTBAG_OK;
-
     s->spare.has_no_share = s->file_bytes != 0;
-    if (s->measured_us == now_us)
-        err = postbag__spare_step(&s->spare, &s->room, s->shared, now_us);
-    return err == 1 ? postbag__disk_space_measure_now(s, now_us) : err;
+    if (s->measured_us != now_us)
+        return POSTBAG_OK;
+    int resized = postbag__spare_step(&s->spare, &s->room, s->shared, now_us);
+    return resized == 1 ? postbag__disk_space_measure_now(s, now_us) : resized;
 }
 
 int postbag__disk_space_holds_spare_share(const struct disk_space *s)

@@ -155,13 +155,13 @@ int postbag__sql_guard_step(
     struct disk_space *space, int64_t now_us, int has_changed)
 {
     enum guard_state state = wanted_state(space);
-    int err = state != space->guard;
+    int must_write = state != space->guard;
 
-    if (err == 0 && is_metered(state) && has_changed)
-        err = needs_renewal(space);
-    if (err != 1)
-        return err;
-    err = postbag__turn_begin(space->db, space->shared, DB_NORMAL,
+    if (!must_write && is_metered(state) && has_changed)
+        must_write = needs_renewal(space);
+    if (must_write != 1)
+        return must_write;
+    int err = postbag__turn_begin(space->db, space->shared, DB_NORMAL,
         state == GUARD_OFF ? 0 : TURN_POLL_MS);
     if (err != POSTBAG_OK)
         return err;

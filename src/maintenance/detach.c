@@ -257,21 +257,18 @@ static int pass_rows(struct jump *j, int lane)
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
-    int64_t upto = j->d->upto[lane];
-    int err;
 
-    if (l->acked >= upto)
+    if (l->acked >= j->d->upto[lane])
         return POSTBAG_OK;
-    err = j->rows == BATCH_ROWS
-              ? 1
-              : postbag__receipt_abandon(&j->other, lane, j->now.wall_ms);
-    if (err == 1) {
+    int is_full = j->rows == BATCH_ROWS ? 1
+                                        : postbag__receipt_abandon(
+                                              &j->other, lane, j->now.wall_ms);
+    if (is_full == 1) {
         j->rows = BATCH_ROWS;
         j->is_cut = 1;
         return POSTBAG_OK;
     }
-    if (err == POSTBAG_OK)
-        err = pass_rows(j, lane);
+    int err = is_full == 0 ? pass_rows(j, lane) : is_full;
     if (err == POSTBAG_OK)
         err = postbag__outbox_save(&j->other, lane, l, l->acked);
     if (err == POSTBAG_OK && postbag__has_receipts(j->d->db))
@@ -281,23 +278,17 @@ static int jump_lane(struct jump *j, int lane)
     return err;
 }
 
-/* Raises the other destination's epoch, which fences its relay.  Returns 1, 0 if
- * the destination no longer exists, or an error. */
-static int fence(struct detach *d)
+/* Raises the other destination's epoch, which fences its relay, and moves its
+ * cursors.  Returns 1 if rows were settled, 0 if not or if the destination no
+ * longer exists, or an error. */
+static int jump(struct jump *j)
 {
+    struct detach *d = j->d;
     int err = SQL_RUN(d->db,
         "UPDATE outbox_dest SET epoch = epoch + 1 WHERE name = ?1",
         SQL_TEXT(d->other));
 
-    return err == POSTBAG_OK ? postbag__changes(d->db) > 0 : err;
-}
-
-static int jump(struct jump *j)
-{
-    struct detach *d = j->d;
-    int err = fence(d);
-
-    if (err != 1)
+    if (err != POSTBAG_OK || postbag__changes(d->db) == 0)
         return err;
     err = postbag__outbox_load(&j->other, j->lanes);
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
@@ -307,34 +298,49 @@ static int jump(struct jump *j)
 
 /* ---- steps ---- */
 
-/* Runs in a transaction, and returns 1 if that should be committed.  The first
- * batch repeats the check, because the other relay may have advanced since the
- * check outside the transaction. */
-static int work(struct detach *d, struct jump *j, int64_t now_us)
-{
-    int err = d->is_running ? 1 : find(d, now_us);
-
-    return err == 1 ? jump(j) : err;
-}
-
+/* Returns 1 if it has committed a batch, 0, or an error.  The first batch repeats
+ * the search, because the other relay may have advanced since the search outside
+ * the transaction. */
 static int run_batch(struct detach *d, struct jump *j, int64_t now_us)
 {
     int err = postbag__lease_begin(d->lease, DB_FULL);
 
     if (err != POSTBAG_OK)
         return err;
-    err = work(d, j, now_us);
-    if (err == 1) {
-        err = postbag__lease_end(d->lease, POSTBAG_OK);
-        return err == POSTBAG_OK ? 1 : err;
+    int found = d->is_running ? 1 : find(d, now_us);
+    int has_moved = found == 1 ? jump(j) : found;
+    if (has_moved != 1) {
+        postbag__lease_rollback(d->lease);
+        return has_moved;
     }
-    postbag__lease_rollback(d->lease);
-    return err;
+    err = postbag__lease_end(d->lease, POSTBAG_OK);
+    return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Ends a detach.  It is logged only if messages were dropped. */
-static void finish(struct detach *d)
+/* Begins a detach if one is needed, or continues the running one.  Returns 1 after
+ * a batch, 0 if there is nothing to do, or an error. */
+static int detach_some(struct detach *d, int is_partial, int64_t now_us)
 {
+    if (!d->is_running) {
+        d->is_partial = is_partial;
+        int found = find(d, now_us);
+        if (found != 1)
+            return found;
+    }
+    struct jump j = {.d = d,
+        .other = {.db = d->db, .name = d->other},
+        .now =
+            postbag__moment_at(d->lease->shared->port, d->lease->boot, now_us)};
+    const struct detach before = *d;
+    int result = run_batch(d, &j, now_us);
+
+    if (result < 0) {
+        *d = before;
+        return result;
+    }
+    d->is_running = j.is_cut;
+    if (d->is_running)
+        return result;
     if (d->rows > 0)
         postbag__log(d->log, POSTBAG_LOG_ERROR, POSTBAG_OK,
             "destination %s is detached: %lld messages (%lld bytes) that waited"
@@ -342,70 +348,34 @@ static void finish(struct detach *d)
             d->other, (long long)d->rows, (long long)d->bytes);
     d->rows = 0;
     d->bytes = 0;
-    d->is_running = 0;
-}
-
-/* Returns 1 if it has committed a batch, 0, or an error. */
-static int detach_some(struct detach *d, int64_t now_us)
-{
-    struct jump j = {.d = d,
-        .other = {.db = d->db, .name = d->other},
-        .now =
-            postbag__moment_at(d->lease->shared->port, d->lease->boot, now_us)};
-    const struct detach before = *d;
-    int err = run_batch(d, &j, now_us);
-
-    if (err < 0) {
-        *d = before;
-        return err;
-    }
-    d->is_running = j.is_cut;
-    if (!d->is_running)
-        finish(d);
-    return err;
-}
-
-/* Returns 1 after a batch, 0 if there is nothing to do, or an error. */
-static int look(struct detach *d, int is_partial, int64_t now_us)
-{
-    int err = 1;
-
-    if (!d->is_running) {
-        d->is_partial = is_partial;
-        err = find(d, now_us);
-    }
-    return err == 1 ? detach_some(d, now_us) : err;
+    return result;
 }
 
 /* The lag grows only when a step saves our cursors, so an idle relay needs no
  * timer for it. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
-    int err;
-
     d->is_lag_due = d->lag.can_occur;
     if (now_us < d->lag_us)
         return POSTBAG_OK;
-    err = look(d, 1, now_us);
-    d->is_lag_due = err != 0 && d->lag.can_occur;
-    if (err != 1)
+    int result = detach_some(d, 1, now_us);
+    d->is_lag_due = result != 0 && d->lag.can_occur;
+    if (result != 1)
         d->lag_us = now_us + (d->lag.can_occur ? LAG_LOOK_US : LOOK_US);
-    return err < 0 ? err : POSTBAG_OK;
+    return result < 0 ? result : POSTBAG_OK;
 }
 
 int postbag__detach_step(struct detach *d, int64_t now_us)
 {
-    int err;
-
     if (!is_on(d) || now_us < d->next_us)
         return follow_limits(d, now_us);
     if (!d->are_options_stored)
         store_options(d);
-    err = look(d, 0, now_us);
-    if (err >= 0)
-        d->next_us = err == 1 ? now_us : now_us + at_most_after(d, LOOK_US);
+    int result = detach_some(d, 0, now_us);
+    if (result >= 0)
+        d->next_us = result == 1 ? now_us : now_us + at_most_after(d, LOOK_US);
     d->is_lag_due = d->lag.can_occur;
-    return err < 0 ? err : POSTBAG_OK;
+    return result < 0 ? result : POSTBAG_OK;
 }
 
 int64_t postbag__detach_deadline(const struct detach *d)

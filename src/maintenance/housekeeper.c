@@ -75,9 +75,9 @@ static int move_share_to_spare(struct housekeeper *h)
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__checkpointer_run(&h->checkpointer, 0);
+    int copied = postbag__checkpointer_run(&h->checkpointer, 0);
     postbag__turn_release(h->db, h->shared);
-    return err == 1 ? postbag__disk_space_fill_spare(&h->space) : err;
+    return copied == 1 ? postbag__disk_space_fill_spare(&h->space) : copied;
 }
 
 int postbag__housekeeper_shut(struct housekeeper *h)
@@ -149,10 +149,11 @@ static int checkpoint(struct housekeeper *h)
     struct checkpoint_plan plan = plan_checkpoint(h);
     int err = postbag__checkpointer_count(&h->checkpointer);
 
-    if (err == POSTBAG_OK)
-        err = postbag__checkpointer_step(&h->checkpointer, &plan);
-    if (err != 1)
+    if (err != POSTBAG_OK)
         return err;
+    int has_run = postbag__checkpointer_step(&h->checkpointer, &plan);
+    if (has_run != 1)
+        return has_run;
     postbag__purger_note_checkpoint(&h->purger);
     return POSTBAG_OK;
 }
@@ -336,14 +337,15 @@ static int contend(struct housekeeper *h, int64_t now_us)
 int postbag__housekeeper_step(
     struct housekeeper *h, int64_t now_us, const struct housekeeper_news *news)
 {
-    int err = contend(h, now_us);
+    int got_lock = contend(h, now_us);
+    int err = got_lock < 0 ? got_lock : POSTBAG_OK;
 
     if (news->has_changed)
         h->changed_us = now_us;
     if (news->has_changed || news->is_wal_written)
         postbag__disk_space_note_write(&h->space);
     if (h->lock != NULL)
-        err = run_jobs(h, now_us, news, err == 1 || news->has_changed);
+        err = run_jobs(h, now_us, news, got_lock == 1 || news->has_changed);
     else if (err == POSTBAG_OK) /* every engine measures free space */
         err = (int)lesser(postbag__disk_space_measure(&h->space, now_us), 0);
     if (err == POSTBAG_ENOSPC)

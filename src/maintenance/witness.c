@@ -285,9 +285,8 @@ static int update_record(struct file_witness *w,
 
     if (err != POSTBAG_OK)
         return err;
-    err = judge_database(w, note, verdict);
-    if (err == 1)
-        err = write_record(w, *verdict != WITNESS_SAME);
+    int is_stale = judge_database(w, note, verdict);
+    err = is_stale == 1 ? write_record(w, *verdict != WITNESS_SAME) : is_stale;
     err = postbag__db_end(w->db, err);
     return err == POSTBAG_OK ? read_stream(w) : err;
 }
@@ -301,10 +300,11 @@ static int compare(struct file_witness *w)
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);
 
-    if (err == POSTBAG_OK)
-        err = judge_database(w, note, &verdict);
-    if (err == 1)
-        err = update_record(w, note, &verdict);
+    if (err == POSTBAG_OK) {
+        int is_stale = judge_database(w, note, &verdict);
+
+        err = is_stale == 1 ? update_record(w, note, &verdict) : is_stale;
+    }
     if (verdict > WITNESS_NEW)
         log_new_stream(w, verdict);
     w->has_lost_rows = has_lost_rows(verdict);
