@@ -185,11 +185,6 @@ const char **postbag__consumers_filters(const struct consumers *c)
     return filters;
 }
 
-void postbag__consumers_free_filters(const char **filters)
-{
-    postbag__free((void *)filters);
-}
-
 void postbag__consumers_free(struct consumers *c)
 {
     for (size_t i = 0; i < c->count; i++)

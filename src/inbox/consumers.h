@@ -69,10 +69,8 @@ int postbag__consumers_match(const struct consumers *c, const char *topic);
 const char *postbag__consumers_subscription(
     const struct consumers *c, size_t n);
 /* Returns an array of c->count filters for a transport's subscribe, or NULL if
- * out of memory.  The caller owns the array, but the strings are borrowed. */
+ * out of memory.  The caller frees the array, but the strings are borrowed. */
 const char **postbag__consumers_filters(const struct consumers *c);
-/* Release that array.  NULL is fine. */
-void postbag__consumers_free_filters(const char **filters);
 void postbag__consumers_free(struct consumers *c);
 
 #endif

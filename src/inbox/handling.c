@@ -251,7 +251,7 @@ static int record_failure(
         log_failure(h, row, o, dead);
         if (o->is_silent || strcmp(status_of(o), "expired") == 0)
             postbag__inbox_count_stale(
-                h->config.shared, postbag__loops_is_over_budget(&h->echo));
+                h->config.shared, h->echo.is_over_budget);
     }
     return err;
 }
@@ -534,7 +534,7 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
         .is = POSTBAG_REJECT, .is_uncounted = 1, .status = "failed"};
     if (row->damage.text[0] != '\0') {
         text = row->damage.text;
-    } else if (postbag__loops_is_over_budget(&h->echo)) {
+    } else if (h->echo.is_over_budget) {
         text = POSTBAG__FEEDBACK_LOOP;
         o->is_silent = 1; /* a reply might start the loop again */
     } else if (row->attempts >= (int64_t)h->max_attempts) {
@@ -556,7 +556,7 @@ static int trace_echo(struct handling *h, const struct inbox_row *row)
     char topic[128];
     int err = postbag__loops_trace(&h->db, row->arrival, &h->echo);
 
-    if (!postbag__loops_is_echo(&h->echo) || h->has_warned_of_echo ||
+    if (h->echo.serial == 0 || h->has_warned_of_echo ||
         row->command.topic == NULL)
         return err;
     h->has_warned_of_echo = 1;

@@ -153,7 +153,7 @@ static void subscribe_plainly(struct session *s, int64_t now_us)
         postbag__link_subscribe(s->link, now_us, filters, s->consumers->count);
     else
         postbag__link_fail(s->link, now_us, "no memory to subscribe");
-    postbag__consumers_free_filters(filters);
+    postbag__free(filters);
 }
 
 /* ---- answers ---- */

@@ -101,7 +101,7 @@ void postbag__housekeeper_close(struct housekeeper *h)
 void postbag__housekeeper_note_commit(
     struct housekeeper *h, int64_t now_us, int64_t newest)
 {
-    postbag__purger_note_commit(&h->purger, now_us, newest);
+    postbag__purge_pace_note_commit(&h->purger.pace, now_us, newest);
 }
 
 void postbag__housekeeper_note_full(struct housekeeper *h, int64_t now_us)
@@ -154,7 +154,7 @@ static int checkpoint(struct housekeeper *h)
     int has_run = postbag__checkpointer_step(&h->checkpointer, &plan);
     if (has_run != 1)
         return has_run;
-    postbag__purger_note_checkpoint(&h->purger);
+    postbag__purge_pace_note_checkpoint(&h->purger.pace);
     return POSTBAG_OK;
 }
 

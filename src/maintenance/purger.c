@@ -26,17 +26,6 @@ void postbag__purger_rewind(struct purger *p)
     p->most_rows = PURGE_ROWS;
 }
 
-void postbag__purger_note_commit(
-    struct purger *p, int64_t now_us, int64_t newest)
-{
-    postbag__purge_pace_note_commit(&p->pace, now_us, newest);
-}
-
-void postbag__purger_note_checkpoint(struct purger *p)
-{
-    postbag__purge_pace_note_checkpoint(&p->pace);
-}
-
 /* ---- when ---- */
 
 /* Other processes' relays settle rows too.  The totals fall when a destination

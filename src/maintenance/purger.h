@@ -33,17 +33,13 @@ struct purger {
     int64_t stuck_us;
     int64_t tried_us;
     struct log_limit log_limit;
-    struct purge_pace pace;
+    struct purge_pace
+        pace; /* the owner reports commits and checkpoints to it */
     struct purge purge;
 };
 
 /* Starts at the beginning of the log.  Call it first, and after a restore. */
 void postbag__purger_rewind(struct purger *p);
-
-/* See purge_pace.h. */
-void postbag__purger_note_commit(
-    struct purger *p, int64_t now_us, int64_t newest);
-void postbag__purger_note_checkpoint(struct purger *p);
 
 /* has_changed: the database or the free space has changed since the last
  * successful step. */

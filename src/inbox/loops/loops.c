@@ -170,16 +170,6 @@ int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
     return err;
 }
 
-int postbag__loops_is_echo(const struct echo *e)
-{
-    return e->serial != 0;
-}
-
-int postbag__loops_is_over_budget(const struct echo *e)
-{
-    return e->is_over_budget;
-}
-
 /* ---- recording the messages that a command causes ---------------------- */
 
 int postbag__loops_next_seq(struct db *db, int64_t *out)

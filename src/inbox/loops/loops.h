@@ -56,9 +56,9 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
 /* The record of the message that came back as a command.  All zeros: the
  * command is not from one of our handlers. */
 struct echo {
-    int64_t serial; /* of the record */
+    int64_t serial; /* of the record; 0: there is none */
     int64_t chain;
-    int is_over_budget;
+    int is_over_budget; /* dead-letter the command instead of handling it */
     uint8_t route[SHA256_BYTES];   /* hash of consumer and topic */
     uint8_t payload[SHA256_BYTES]; /* hash of the payload that was put */
 };
@@ -66,10 +66,6 @@ struct echo {
 /* Find the origin of an unfinished command.  Only reads. */
 POSTBAG_CHECK int postbag__loops_trace(
     struct db *db, int64_t arrival, struct echo *out);
-/* Did one of our handlers publish the command? */
-int postbag__loops_is_echo(const struct echo *e);
-/* If this is true, dead-letter the command instead of handling it. */
-int postbag__loops_is_over_budget(const struct echo *e);
 /* Call before the handler, to get the lowest seq that its messages can have. */
 POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
 /* Record that the command is finished, and that it has put the messages from

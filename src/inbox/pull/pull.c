@@ -171,7 +171,7 @@ static int dead_letter(struct postbag_writer *w, const struct inbox_row *row,
     const struct echo *echo)
 {
     struct inbox_now at = now_of(w);
-    int is_loop = postbag__loops_is_over_budget(echo);
+    int is_loop = echo->is_over_budget;
     int is_own;
     int err = begin_own(w, &is_own);
 
@@ -211,8 +211,7 @@ static int find(struct postbag_writer *w, struct stmt *s, const char *consumer,
                         : postbag__loops_trace(&w->db, row.arrival, &echo);
         if (err != POSTBAG_OK)
             return err;
-        if (row.damage.text[0] == '\0' &&
-            !postbag__loops_is_over_budget(&echo) &&
+        if (row.damage.text[0] == '\0' && !echo.is_over_budget &&
             !postbag__inbox_is_expired(&row, &at)) {
             *out = row.command;
             err = postbag__command_copy(&w->pulled, out);

@@ -3,6 +3,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "cases.h"
 #include "inbox/consumers.h"
 
@@ -38,7 +39,7 @@ PLAIN_CASE(test_consumers_added_are_copied_in_order)
     filters = postbag__consumers_filters(&c);
     assert_string_equal(filters[0], "cmd/valve/#");
     assert_string_equal(filters[1], "cmd/lamp");
-    postbag__consumers_free_filters(filters);
+    postbag__free(filters);
     postbag__consumers_free(&c);
     assert_int_equal(c.count, 0);
 }
