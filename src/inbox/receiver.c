@@ -101,19 +101,10 @@ static void hook(const struct receiver *r, const char *point)
 
 /* ---- open and close ---------------------------------------------------- */
 
-static int open_writer(struct receiver *r)
-{
-    const char *topics = r->config.reply_topics;
-    int err = postbag__writer_open(&r->writer, r->db.handle, r->config.port,
-        r->config.shared, &r->db.fault);
-    if (err == POSTBAG_OK)
-        r->writer->reply_topics = topics == NULL ? "" : topics;
-    return err;
-}
-
 static int start(struct receiver *r)
 {
     const struct postbag_port *port = r->config.port;
+    const char *topics = r->config.reply_topics;
     int err = port->boot_id(port->ctx, r->boot);
 
     if (err != POSTBAG_OK)
@@ -125,7 +116,12 @@ static int start(struct receiver *r)
         err = postbag__guard_open(&r->db, port);
     if (err == POSTBAG_OK)
         err = postbag__decoder_open(&r->decoder, &r->config, &r->db, r->boot);
-    return err == POSTBAG_OK ? open_writer(r) : err;
+    if (err == POSTBAG_OK)
+        err = postbag__writer_open(
+            &r->writer, r->db.handle, port, r->config.shared, &r->db.fault);
+    if (err == POSTBAG_OK)
+        r->writer->reply_topics = topics == NULL ? "" : topics;
+    return err;
 }
 
 int postbag__receiver_open(struct receiver **out, const struct inbox_config *c,
@@ -373,51 +369,35 @@ static void warn_of_health(struct receiver *r, const char *topic)
         r->config.health_topic);
 }
 
-static void warn_of_expirytime(struct receiver *r)
-{
-    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "a command's expirytime \"%s\" is ignored: it is not a time such as"
-        " 2030-01-31T12:00:00Z",
-        r->decoder.bad_expiry);
-}
-
-static void warn_of_reply_topic(struct receiver *r, const char *topic)
-{
-    char text[128];
-
-    postbag__printable(text, sizeof(text), topic);
-    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "a command gets no reply: a value for its reply topic is missing or not"
-        " allowed there; it came on %s",
-        text);
-}
-
-/* Without the DUP flag, the repeat comes from the sender, which may have meant
- * it as a new command. */
-static void warn_of_repeat(struct receiver *r, const struct postbag_frame *f)
-{
-    char topic[128];
-
-    if (f->dup || f->retain || r->has_warned_of_repeat ||
-        !postbag__identifier_is_default(r->decoder.identifier))
-        return;
-    r->has_warned_of_repeat = 1;
-    postbag__printable(topic, sizeof(topic), f->topic);
-    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "a command on %s is ignored as a duplicate; if the id in its payload"
-        " names a device, set option identity",
-        topic);
-}
-
 static void log_warnings(
     struct receiver *r, const struct postbag_frame *f, const struct tally *t)
 {
+    char topic[128];
+
     if (t->accepted > 0 && r->decoder.bad_expiry[0] != '\0')
-        warn_of_expirytime(r);
-    if (t->json_repeats > 0)
-        warn_of_repeat(r, f);
-    if (t->unanswerable > 0)
-        warn_of_reply_topic(r, f->topic);
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "a command's expirytime \"%s\" is ignored: it is not a time such as"
+            " 2030-01-31T12:00:00Z",
+            r->decoder.bad_expiry);
+    /* Without the DUP flag, the repeat comes from the sender, which may have
+       meant it as a new command. */
+    if (t->json_repeats > 0 && !f->dup && !f->retain &&
+        !r->has_warned_of_repeat &&
+        postbag__identifier_is_default(r->decoder.identifier)) {
+        r->has_warned_of_repeat = 1;
+        postbag__printable(topic, sizeof(topic), f->topic);
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "a command on %s is ignored as a duplicate; if the id in its"
+            " payload names a device, set option identity",
+            topic);
+    }
+    if (t->unanswerable > 0) {
+        postbag__printable(topic, sizeof(topic), f->topic);
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+            "a command gets no reply: a value for its reply topic is missing or"
+            " not allowed there; it came on %s",
+            topic);
+    }
     if (t->forbidden[0] != '\0')
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "a command gets no reply: option reply_topics does not allow %s",
@@ -513,14 +493,6 @@ static const struct consumer *first_consumer(
     return NULL;
 }
 
-static void count(struct receiver *r, const struct tally *t)
-{
-    atomic_fetch_add(&r->accepted, t->accepted);
-    atomic_fetch_add(&r->duplicates, t->duplicates);
-    atomic_fetch_add(&r->conflicts, t->conflicts);
-    atomic_fetch_add(&r->dead, t->dead);
-}
-
 int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms)
 {
@@ -537,7 +509,10 @@ int postbag__receiver_store(
     err = store(r, f, first, wait_ms, &tally);
     if (err != POSTBAG_OK)
         return err;
-    count(r, &tally);
+    atomic_fetch_add(&r->accepted, tally.accepted);
+    atomic_fetch_add(&r->duplicates, tally.duplicates);
+    atomic_fetch_add(&r->conflicts, tally.conflicts);
+    atomic_fetch_add(&r->dead, tally.dead);
     postbag__loops_note_received(
         &r->echoes, &r->db, &r->config, r->decoder.frame);
     log_warnings(r, f, &tally);
@@ -564,17 +539,6 @@ int postbag__receiver_accept(
 
 /* ---- for the engine ----------------------------------------------------- */
 
-static void log_conflicts(struct receiver *r, uint32_t conflicts)
-{
-    char origin[IDENTITY_ORIGIN_SIZE];
-
-    postbag__identity_origin(origin, r->conflict_place);
-    postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
-        "commands stored as dead, since they arrived under the same id"
-        " with other content: %lu (last %s)",
-        (unsigned long)conflicts, origin);
-}
-
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
 {
     uint32_t conflicts = atomic_load(&r->conflicts) - r->logged_conflicts;
@@ -584,8 +548,15 @@ int64_t postbag__receiver_log(struct receiver *r, int64_t now_us)
         return INT64_MAX;
     if (!postbag__log_allow(&r->log_limit, now_us, LOG_INTERVAL_US))
         return r->log_limit.next_us;
-    if (conflicts > 0)
-        log_conflicts(r, conflicts);
+    if (conflicts > 0) {
+        char origin[IDENTITY_ORIGIN_SIZE];
+
+        postbag__identity_origin(origin, r->conflict_place);
+        postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
+            "commands stored as dead, since they arrived under the same id"
+            " with other content: %lu (last %s)",
+            (unsigned long)conflicts, origin);
+    }
     if (dead > 0)
         postbag__log(&r->config.log, POSTBAG_LOG_WARNING, 0,
             "commands stored as dead, since they cannot be handled (no id where"
