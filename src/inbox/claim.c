@@ -53,13 +53,6 @@ static int check(const struct postbag_request *r, struct postbag_fault *why)
 
 /* ---- claim ------------------------------------------------------------- */
 
-static void name_request(struct identity *name, const struct postbag_request *r)
-{
-    memset(name, 0, sizeof(*name));
-    postbag__identity_set_id(name, r->id, r->id_len, 1);
-    postbag__sha256(r->content, r->content_len, name->content);
-}
-
 /* Copy the result, because the row is valid only until the statement is
  * finished. */
 static int copy_result(
@@ -100,11 +93,12 @@ static int claim(struct postbag_writer *w, const struct postbag_request *r,
     struct postbag_claim *c)
 {
     const struct postbag_port *port = w->port;
-    struct identity name;
+    struct identity name = {0};
     struct stmt s;
     int err;
 
-    name_request(&name, r);
+    postbag__identity_set_id(&name, r->id, r->id_len, 1);
+    postbag__sha256(r->content, r->content_len, name.content);
     c->is = POSTBAG_CLAIM_CONFLICT;
     err = SQL_SELECT(&w->db, &s,
         "INSERT INTO main.inbox(consumer, source, id, content_hash, state,"
@@ -160,24 +154,6 @@ int postbag_inbox_claim(struct postbag_writer *w,
 
 /* ---- finish ------------------------------------------------------------ */
 
-static int finish(struct postbag_writer *w, int64_t arrival, const void *result,
-    size_t result_len)
-{
-    const struct postbag_port *port = w->port;
-    int err = SQL_RUN(&w->db,
-        "UPDATE main.inbox SET state = 'done', result = ?2, processed_ms = ?3,"
-        " boot = ?4, mono_ms = ?5,"
-        " attempts = attempts + 1 WHERE arrival = ?1 AND state = 'claimed'",
-        SQL_INT(arrival), SQL_BLOB_IF(result != NULL, result, result_len),
-        SQL_INT(port->wall_ms(port->ctx)), SQL_BLOB(w->boot, sizeof(w->boot)),
-        SQL_INT(port->mono_us(port->ctx) / 1000));
-
-    if (err == POSTBAG_OK && postbag__changes(&w->db) == 0)
-        err = postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
-            "no request of that number is in progress");
-    return err;
-}
-
 int postbag_inbox_finish(struct postbag_writer *w, int64_t arrival,
     const void *result, size_t result_len)
 {
@@ -189,5 +165,18 @@ int postbag_inbox_finish(struct postbag_writer *w, int64_t arrival,
         return postbag__fail(&w->db.fault, POSTBAG_ETOOBIG,
             "a result must be at most %d bytes", POSTBAG_RESULT_MAX);
     err = postbag__writer_check_transaction(w, "a claim");
-    return err == POSTBAG_OK ? finish(w, arrival, result, result_len) : err;
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_RUN(&w->db,
+        "UPDATE main.inbox SET state = 'done', result = ?2, processed_ms = ?3,"
+        " boot = ?4, mono_ms = ?5,"
+        " attempts = attempts + 1 WHERE arrival = ?1 AND state = 'claimed'",
+        SQL_INT(arrival), SQL_BLOB_IF(result != NULL, result, result_len),
+        SQL_INT(w->port->wall_ms(w->port->ctx)),
+        SQL_BLOB(w->boot, sizeof(w->boot)),
+        SQL_INT(w->port->mono_us(w->port->ctx) / 1000));
+    if (err == POSTBAG_OK && postbag__changes(&w->db) == 0)
+        err = postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
+            "no request of that number is in progress");
+    return err;
 }

@@ -120,15 +120,6 @@ size_t postbag__consumers_quick(const struct consumers *c)
     return quick;
 }
 
-static void insert(struct consumers *c, const struct consumer *one)
-{
-    size_t at = one->slow == NULL ? postbag__consumers_quick(c) : c->count;
-
-    memmove(&c->list[at + 1], &c->list[at], (c->count - at) * sizeof(*c->list));
-    c->list[at] = *one;
-    c->count++;
-}
-
 int postbag__consumers_add(
     struct consumers *c, const struct consumer *one, struct postbag_fault *why)
 {
@@ -148,7 +139,10 @@ int postbag__consumers_add(
         drop_texts(&copy);
         return postbag__fail(why, POSTBAG_ENOMEM, "no memory for a consumer");
     }
-    insert(c, &copy);
+    size_t at = copy.slow == NULL ? postbag__consumers_quick(c) : c->count;
+    memmove(&list[at + 1], &list[at], (c->count - at) * sizeof(*list));
+    list[at] = copy;
+    c->count++;
     return POSTBAG_OK;
 }
 

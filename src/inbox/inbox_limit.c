@@ -48,17 +48,6 @@ int postbag__inbox_fill(struct db *db, struct inbox_fill *out)
     return found < 0 ? found : postbag__add_kept_replies(db, out);
 }
 
-static int store(struct db *db, const struct inbox_fill *f)
-{
-    int err = postbag__begin(db, DB_FULL);
-
-    if (err != POSTBAG_OK)
-        return err;
-    err = SQL_RUN(db, "UPDATE main.inbox_sum SET max_rows = ?1, max_bytes = ?2",
-        SQL_INT(f->max_rows), SQL_INT(f->max_bytes));
-    return postbag__db_end(db, err);
-}
-
 static int64_t option(uint32_t given, int64_t stored)
 {
     if (given == 0)
@@ -78,5 +67,10 @@ int postbag__inbox_limits_take(struct db *db, uint32_t max_rows,
     now->max_bytes = option(max_bytes, was->max_bytes);
     if (now->max_rows == was->max_rows && now->max_bytes == was->max_bytes)
         return POSTBAG_OK;
-    return store(db, now);
+    err = postbag__begin(db, DB_FULL);
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_RUN(db, "UPDATE main.inbox_sum SET max_rows = ?1, max_bytes = ?2",
+        SQL_INT(now->max_rows), SQL_INT(now->max_bytes));
+    return postbag__db_end(db, err);
 }

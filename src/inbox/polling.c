@@ -52,18 +52,6 @@ static int answer_replaces(const struct polling *p, const char *announcement)
     return !postbag__consumers_match(c, answer);
 }
 
-static void warn_of_unstarted(struct polling *p, const char *poll)
-{
-    if (p->has_warned)
-        return;
-    p->has_warned = 1;
-    postbag__log(p->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "jobs stay queued at the service and can be cancelled while they run:"
-        " starting them needs single_connection, %s in reply_topics, and"
-        " filters without wildcards",
-        poll);
-}
-
 int postbag__polling_take(struct polling *p, const char *topic)
 {
     const struct request_rule *rule =
@@ -76,7 +64,13 @@ int postbag__polling_take(struct polling *p, const char *topic)
     if (rule->poll == NULL || !postbag__consumers_match(p->consumers, topic))
         return 0;
     if (!answer_replaces(p, topic)) {
-        warn_of_unstarted(p, rule->poll);
+        if (!p->has_warned)
+            postbag__log(p->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+                "jobs stay queued at the service and can be cancelled while"
+                " they run: starting them needs single_connection, %s in"
+                " reply_topics, and filters without wildcards",
+                rule->poll);
+        p->has_warned = 1;
         return 0;
     }
     p->is_wanted = 1;
@@ -127,18 +121,6 @@ static void put_requests(struct polling *p, int64_t now_us)
                                      ANSWER_CAP_MS, UINT32_MAX);
 }
 
-static void check_answers(struct polling *p, int64_t now_us)
-{
-    p->check_us = 0;
-    if (p->unanswered <= 0)
-        return;
-    p->repeats++;
-    p->put_us = now_us;
-    postbag__log(p->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-        "the service has not accepted our request for the next job, so jobs"
-        " wait; asking again");
-}
-
 /* Requests wait for the SUBACKs, so that no change is missed between the answer
  * and the service's first announcement. */
 static int is_ready(const struct polling *p)
@@ -156,8 +138,16 @@ void postbag__polling_step(
     }
     if (!is_ready(p))
         return;
-    if (p->check_us != 0 && now_us >= p->check_us)
-        check_answers(p, now_us);
+    if (p->check_us != 0 && now_us >= p->check_us) {
+        p->check_us = 0;
+        if (p->unanswered > 0) {
+            p->repeats++;
+            p->put_us = now_us;
+            postbag__log(p->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+                "the service has not accepted our request for the next job, so"
+                " jobs wait; asking again");
+        }
+    }
     if (p->put_us != 0 && now_us >= p->put_us)
         put_requests(p, now_us);
 }

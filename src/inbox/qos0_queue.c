@@ -40,11 +40,6 @@ static void leave(struct qos0_queue *q)
     q->shared->port->gate_leave(q->shared->port->ctx, q->gate);
 }
 
-static void wake_engine(struct qos0_queue *q)
-{
-    q->shared->port->wake(q->shared->port->ctx, q->shared->wake);
-}
-
 static void lose(
     struct qos0_queue *q, const struct postbag_frame *f, const char *why)
 {
@@ -181,25 +176,6 @@ static int store_all(struct qos0_queue *q, struct receiver *r)
     return err;
 }
 
-static void accept_qos0(
-    struct qos0_queue *q, struct receiver *r, const struct postbag_frame *f)
-{
-    if (q->first == NULL &&
-        postbag__receiver_store(r, f, q->accept_ms) == POSTBAG_OK)
-        return;
-    push(q, f);
-    wake_engine(q);
-}
-
-static int accept_qos1(struct qos0_queue *q, struct receiver *r,
-    uint32_t generation, const struct postbag_frame *f)
-{
-    int err = store_all(q, r);
-
-    return err == POSTBAG_OK ? postbag__receiver_accept(r, generation, f)
-                             : postbag__receiver_refuse(r, generation, f, err);
-}
-
 /* ---- interface ---- */
 
 int postbag__qos0_open(struct qos0_queue *q, struct shared *shared,
@@ -222,10 +198,16 @@ int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     }
     if (err != POSTBAG_OK)
         return err;
-    if (qos == 0)
-        accept_qos0(q, r, f);
-    else
-        err = accept_qos1(q, r, generation, f);
+    if (qos > 0) { /* it must not overtake the queued commands */
+        err = store_all(q, r);
+        err = err == POSTBAG_OK
+                  ? postbag__receiver_accept(r, generation, f)
+                  : postbag__receiver_refuse(r, generation, f, err);
+    } else if (q->first != NULL ||
+               postbag__receiver_store(r, f, q->accept_ms) != POSTBAG_OK) {
+        push(q, f);
+        q->shared->port->wake(q->shared->port->ctx, q->shared->wake);
+    }
     leave(q);
     return err;
 }

@@ -86,21 +86,6 @@ static int check_topic(
     return POSTBAG_OK;
 }
 
-static int check(struct postbag_writer *w, const struct postbag_command *cmd,
-    const struct postbag_message *m)
-{
-    if (w->reply_topics == NULL)
-        return postbag__fail(&w->db.fault, POSTBAG_EINVAL,
-            "a reply needs a handler's writer, or a writer with reply_topics");
-    if (m->topic != NULL)
-        return postbag__fail(&w->db.fault, POSTBAG_EINVAL,
-            "the topic of a reply is the command's response topic");
-    if (cmd->response_topic == NULL)
-        return postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
-            "the command names no response topic");
-    return POSTBAG_OK;
-}
-
 /* Replace the three-digit status in that level of the topic.  `buffer` holds
  * the new topic. */
 static void set_status(struct postbag_message *m, unsigned level,
@@ -159,10 +144,17 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     char topic[TEMPLATE_RESULT_SIZE];
     struct stmt merge;
     struct stmt job = {0};
-    int err = check(w, cmd, m);
 
-    if (err == POSTBAG_OK)
-        err = check_topic(w, &how, cmd->response_topic);
+    if (w->reply_topics == NULL)
+        return postbag__fail(&w->db.fault, POSTBAG_EINVAL,
+            "a reply needs a handler's writer, or a writer with reply_topics");
+    if (m->topic != NULL)
+        return postbag__fail(&w->db.fault, POSTBAG_EINVAL,
+            "the topic of a reply is the command's response topic");
+    if (cmd->response_topic == NULL)
+        return postbag__fail(&w->db.fault, POSTBAG_ENOTFOUND,
+            "the command names no response topic");
+    int err = check_topic(w, &how, cmd->response_topic);
     if (err == POSTBAG_OK)
         err = postbag__reply_priority(&w->db, cmd->consumer, &reply);
     if (err != POSTBAG_OK)

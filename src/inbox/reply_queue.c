@@ -25,17 +25,6 @@ struct batch {
     int deleted, put, invalid;
 };
 
-static void log_dropped(const struct reply_queue *q, const struct reply_row *r)
-{
-    char topic[128];
-
-    postbag__printable(topic, sizeof(topic), r->command.response_topic);
-    postbag__log(q->log, POSTBAG_LOG_WARNING, q->writer->db.fault.code,
-        "command %lld of consumer %s gets no reply on %s: %s",
-        (long long)r->command.arrival, r->command.consumer, topic,
-        q->writer->db.fault.text);
-}
-
 /* Kept replies can fill the disk themselves, and then only sending them makes
  * room.  So one at a time may enter an empty outbox despite min_free_bytes. */
 static int release(struct postbag_writer *w, const struct reply_row *r)
@@ -57,6 +46,7 @@ static int release(struct postbag_writer *w, const struct reply_row *r)
 static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
 {
     struct postbag_writer *w = q->writer;
+    char topic[128];
     int err;
 
     if (r->status != NULL && !q->reply_dead)
@@ -69,7 +59,11 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
         return 0;
     if (!reply_error_is_permanent(err) || !postbag__in_transaction(q->db))
         return postbag__pass(&q->db->fault, &w->db.fault);
-    log_dropped(q, r);
+    postbag__printable(topic, sizeof(topic), r->command.response_topic);
+    postbag__log(q->log, POSTBAG_LOG_WARNING, w->db.fault.code,
+        "command %lld of consumer %s gets no reply on %s: %s",
+        (long long)r->command.arrival, r->command.consumer, topic,
+        w->db.fault.text);
     b->invalid += err != POSTBAG_EREFUSED;
     return 1;
 }

@@ -232,28 +232,6 @@ static int read_topic(struct db *db, struct topic *t)
     return err;
 }
 
-/* The random part makes every write a change, so that the commit syncs before
- * the PUBACK even if an earlier sync failed. */
-static int write_topic(struct db *db, const struct topic *t)
-{
-    return SQL_RUN(db,
-        "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
-        " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH
-        " || hex(randomblob(4)) FROM main.inbox",
-        SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES));
-}
-
-/* If the record is full, drop the topic that the broker has not sent for the
- * longest time. */
-static int make_room(struct db *db)
-{
-    return SQL_RUN(db,
-        "DELETE FROM main.outbox_meta WHERE key IN (SELECT key FROM " ALL_TOPICS
-        " AND (SELECT count(*) FROM " ALL_TOPICS ") >= ?1"
-        " ORDER BY value LIMIT 1)",
-        SQL_INT(RETAINED_TOPICS_MAX));
-}
-
 int postbag__retained_has_topic(
     struct db *db, const char *consumer, const char *topic)
 {
@@ -289,6 +267,22 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     if (found < 0)
         return found;
     *is_known = found;
-    err = t.exists ? POSTBAG_OK : make_room(db);
-    return err == POSTBAG_OK ? write_topic(db, &t) : err;
+    /* If the record is full, drop the topic that the broker has not sent for
+       the longest time. */
+    if (!t.exists)
+        err = SQL_RUN(db,
+            "DELETE FROM main.outbox_meta WHERE key IN"
+            " (SELECT key FROM " ALL_TOPICS
+            " AND (SELECT count(*) FROM " ALL_TOPICS ") >= ?1"
+            " ORDER BY value LIMIT 1)",
+            SQL_INT(RETAINED_TOPICS_MAX));
+    if (err != POSTBAG_OK)
+        return err;
+    /* The random part makes every write a change, so that the commit syncs
+       before the PUBACK even if an earlier sync failed. */
+    return SQL_RUN(db,
+        "REPLACE INTO main.outbox_meta SELECT " TOPIC_KEY ","
+        " printf('%016d', ifnull(max(arrival), 0)) || " MESSAGE_HASH
+        " || hex(randomblob(4)) FROM main.inbox",
+        SQL_BLOB(t.key, SHA256_BYTES), SQL_BLOB(t.message, SHA256_BYTES));
 }

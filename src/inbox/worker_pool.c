@@ -195,21 +195,6 @@ static int find_wakeup(struct worker *w, int64_t *next_us)
     return err;
 }
 
-static int pause_after(struct worker *w, int err, int64_t *next_us_out)
-{
-    uint32_t pause_ms;
-
-    if (err == POSTBAG_ENOSPC)
-        postbag__note_full(w->handling.config.shared);
-    w->failed++;
-    pause_ms = postbag__inbox_backoff_ms(
-        w->port, w->failed, PAUSE_BASE_MS, PAUSE_CAP_MS);
-    w->pause_until_us =
-        w->port->mono_us(w->port->ctx) + (int64_t)pause_ms * 1000;
-    *next_us_out = w->pause_until_us;
-    return err;
-}
-
 int postbag__worker_run_one(
     struct worker *w, int *did_out, int64_t *next_us_out)
 {
@@ -226,10 +211,16 @@ int postbag__worker_run_one(
     err = run_next(w, did_out);
     if (err == POSTBAG_OK && !*did_out)
         err = find_wakeup(w, next_us_out);
-    if (err != POSTBAG_OK)
-        return pause_after(w, err, next_us_out);
-    w->failed = 0;
-    return POSTBAG_OK;
+    w->failed = err == POSTBAG_OK ? 0 : w->failed + 1;
+    if (err == POSTBAG_OK)
+        return err;
+    if (err == POSTBAG_ENOSPC)
+        postbag__note_full(w->handling.config.shared);
+    int64_t pause_ms =
+        postbag__inbox_backoff_ms(port, w->failed, PAUSE_BASE_MS, PAUSE_CAP_MS);
+    w->pause_until_us = port->mono_us(port->ctx) + pause_ms * 1000;
+    *next_us_out = w->pause_until_us;
+    return err;
 }
 
 void postbag__worker_loop(void *worker)
