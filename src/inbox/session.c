@@ -45,22 +45,6 @@ static int copy_list(struct stmt *s, struct filter_list *out)
     return POSTBAG_OK;
 }
 
-/* out->bytes is NULL if there is no row, and after an error. */
-static int read_list(
-    const struct lease *lease, uint32_t server, struct filter_list *out)
-{
-    struct stmt s;
-    int err = SQL_SELECT(lease->db, &s,
-        "SELECT value FROM outbox_meta WHERE key = " KEY, SQL_TEXT(lease->dest),
-        SQL_INT(server));
-
-    *out = (struct filter_list){0};
-    if (err == 1)
-        err = copy_list(&s, out);
-    postbag__finish(&s);
-    return err;
-}
-
 static int write_list(
     struct lease *lease, uint32_t server, const struct filter_list *list)
 {
@@ -75,12 +59,21 @@ static int write_list(
     return postbag__lease_end(lease, err);
 }
 
+/* Reads the stored list, and adds its filters as stale ones.  s->stored.bytes is
+ * NULL if there is no row or it cannot be read. */
 static int load(struct session *s)
 {
-    int err;
+    struct stmt row;
+    int found = SQL_SELECT(s->lease->db, &row,
+        "SELECT value FROM outbox_meta WHERE key = " KEY,
+        SQL_TEXT(s->lease->dest), SQL_INT(s->server));
+    int err = found < 0 ? found : POSTBAG_OK;
 
     postbag__free(s->stored.bytes);
-    err = read_list(s->lease, s->server, &s->stored);
+    s->stored = (struct filter_list){0};
+    if (found == 1)
+        err = copy_list(&row, &s->stored);
+    postbag__finish(&row);
     for (size_t at = 0; at < s->stored.len && err == POSTBAG_OK;) {
         const char *text = s->stored.bytes + at;
 
@@ -131,14 +124,6 @@ static void save(struct session *s, int64_t now_us)
     }
     postbag__free(s->stored.bytes);
     s->stored = list;
-}
-
-/* Save the consumers' names.  This happens once, even while offline. */
-static void save_names(struct session *s, int64_t now_us)
-{
-    int err = postbag__consumers_save(s->lease, s->consumers);
-
-    s->names_us = err == POSTBAG_OK ? INT64_MAX : now_us + SAVE_AGAIN_US;
 }
 
 /* ---- requests ---- */
@@ -254,15 +239,6 @@ static void check_expiry(struct session *s)
     s->meter->session_shortened.count = is_short != 0;
 }
 
-static void start_new_session(struct session *s, int had_one, int64_t now_us)
-{
-    if (had_one && postbag__meter_count(&s->meter->sessions_lost, now_us))
-        postbag__log(s->link->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
-            "inbound link: the broker reports no session: unless it kept one"
-            " anyway, commands that were sent while we were away are lost");
-    postbag__filters_forget_stale(&s->filters);
-}
-
 /* The wanted filters are added first, and so stay in front of stale ones. */
 static int gather_filters(struct session *s)
 {
@@ -284,7 +260,7 @@ static int gather_filters(struct session *s)
 static void begin_connection(struct session *s, int64_t now_us)
 {
     struct link *l = s->link;
-    int had_one = s->has_connected && s->server == l->info.server;
+    int had_session = s->has_connected && s->server == l->info.server;
 
     s->filters.link = l;
     s->has_connected = 1;
@@ -294,8 +270,15 @@ static void begin_connection(struct session *s, int64_t now_us)
         return;
     }
     check_expiry(s);
-    if (!l->info.session_present)
-        start_new_session(s, had_one || s->stored.bytes != NULL, now_us);
+    if (!l->info.session_present) {
+        if ((had_session || s->stored.bytes != NULL) &&
+            postbag__meter_count(&s->meter->sessions_lost, now_us))
+            postbag__log(l->log, POSTBAG_LOG_WARNING, POSTBAG_OK,
+                "inbound link: the broker reports no session: unless it kept"
+                " one anyway, commands that were sent while we were away are"
+                " lost");
+        postbag__filters_forget_stale(&s->filters);
+    }
     save(s, now_us); /* first, so that a crash leaves no unknown filter */
     if (!POSTBAG__TRANSPORT_HAS(l->transport->ops, update_subscriptions)) {
         subscribe_plainly(s, now_us);
@@ -337,8 +320,12 @@ void postbag__session_step(
     if (now_us >= refusal_ends_us(s, refused))
         (void)atomic_compare_exchange_strong(
             &s->refused_generation, &refused, 0);
+    /* The consumers' names are saved once, even while offline. */
     if (now_us >= s->names_us)
-        save_names(s, now_us);
+        s->names_us =
+            postbag__consumers_save(s->lease, s->consumers) == POSTBAG_OK
+                ? INT64_MAX
+                : now_us + SAVE_AGAIN_US;
     if (s->filters.pending > 0 && (!is_up || l->suback_us == 0))
         take_answers(s, now_us);
     if (change == LINK_CAME_UP)
