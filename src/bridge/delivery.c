@@ -294,27 +294,6 @@ static int skip_blocked(struct delivery *d)
     return found < 0 ? found : count == SKIP_MAX;
 }
 
-/* Returns 1 to be called again, 0 or an error.  After 0, NULL in *out means that
- * no row is left. */
-static int load_next(struct delivery *d, struct incoming **out)
-{
-    struct store *s = &d->ctx->store;
-
-    *out = NULL;
-    if (d->count == 0 && d->blocked.count == 0)
-        d->scanned = 0; /* finds requeued rows */
-    store_lock(s);
-    int result = d->blocked.count > 0 ? skip_blocked(d) : 0;
-    if (result == 0)
-        result = incoming_load(d->ctx, d->route, d->scanned, out);
-    if (result < 0 &&
-        throttle_allows(&d->ctx->host, &d->failures, s->db.fault.text))
-        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
-            "cannot read the inbox: %s", s->db.fault.text);
-    store_unlock(s);
-    return result;
-}
-
 /* Returns how long to wait before the next row. */
 static int64_t send_one(struct delivery *d, const struct incoming *m)
 {
@@ -352,15 +331,30 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
     return 0;
 }
 
-/* Returns how long to wait before the next row. */
+/* Sends the next row, or passes over blocked ones.  Returns how long to wait
+ * before the next call. */
 static int64_t send_next(struct delivery *d)
 {
-    struct incoming *m;
-    int result = load_next(d, &m);
-    int64_t wait_ms = m != NULL ? send_one(d, m) : result == 1 ? 0 : POLL_MS;
+    struct store *s = &d->ctx->store;
+    struct incoming *m = NULL;
 
-    if (result == 0 && m == NULL)
+    if (d->count == 0 && d->blocked.count == 0)
+        d->scanned = 0; /* finds requeued rows */
+    store_lock(s);
+    int has_more = d->blocked.count > 0 ? skip_blocked(d) : 0;
+    int err = has_more < 0 ? has_more : POSTBAG_OK;
+    if (has_more == 0)
+        err = incoming_load(d->ctx, d->route, d->scanned, &m);
+    if (err != POSTBAG_OK &&
+        throttle_allows(&d->ctx->host, &d->failures, s->db.fault.text))
+        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
+            "cannot read the inbox: %s", s->db.fault.text);
+    store_unlock(s);
+    if (has_more == 1)
+        return 0;
+    if (err == POSTBAG_OK && m == NULL) /* no row is left */
         blocked_end_scan(&d->blocked);
+    int64_t wait_ms = m != NULL ? send_one(d, m) : POLL_MS;
     postbag__free(m);
     return wait_ms;
 }

@@ -216,20 +216,6 @@ static struct incoming *copy_with_properties(struct bridge_context *ctx,
     return m;
 }
 
-static void read_times(struct stmt *row, struct incoming *m)
-{
-    int64_t remaining_ms = postbag__col_i64(row, REMAINING_MS);
-    int64_t wait_ms = postbag__col_i64(row, WAIT_MS);
-
-    m->arrival = postbag__col_i64(row, ARRIVAL);
-    m->is_retry = postbag__col_i64(row, ATTEMPTS) > 0;
-    m->wait_ms = wait_ms <= RETRY_MAX_MS ? wait_ms : 0;
-    if (postbag__col_is_null(row, REMAINING_MS))
-        return;
-    m->is_expired = remaining_ms <= 0;
-    m->frame.expiry_s = (uint32_t)((remaining_ms + 999) / 1000);
-}
-
 static int read_row(struct bridge_context *ctx, struct route *r,
     struct stmt *row, struct incoming **out)
 {
@@ -238,6 +224,8 @@ static int read_row(struct bridge_context *ctx, struct route *r,
         .response_topic = postbag__col_text(row, RESPONSE_TOPIC)};
     struct arena texts = {0};
     ptrdiff_t at = postbag__arena_add(&texts, "", 0);
+    int64_t arrival = postbag__col_i64(row, ARRIVAL);
+    int is_retry = postbag__col_i64(row, ATTEMPTS) > 0;
 
     f.payload = postbag__col_bytes(row, PAYLOAD, &f.payload_len);
     f.correlation = postbag__col_bytes(row, CORRELATION, &f.correlation_len);
@@ -245,9 +233,8 @@ static int read_row(struct bridge_context *ctx, struct route *r,
         read_headers(&ctx->store, postbag__col_text(row, HEADERS), &f, &texts);
     if (result == POSTBAG_OK && f.retain) {
         /* An old value must not replace a newer one at the local broker. */
-        result = records_is_overtaken(&ctx->store, r, f.topic,
-            postbag__col_i64(row, ARRIVAL),
-            postbag__col_i64(row, ATTEMPTS) > 0);
+        result =
+            records_is_overtaken(&ctx->store, r, f.topic, arrival, is_retry);
         f.retain = result == 0;
     }
     if (result >= 0)
@@ -255,7 +242,17 @@ static int read_row(struct bridge_context *ctx, struct route *r,
     postbag__arena_free(&texts);
     if (*out == NULL)
         return result < 0 ? result : store_no_memory(&ctx->store);
-    read_times(row, *out);
+
+    struct incoming *m = *out;
+    int64_t remaining_ms = postbag__col_i64(row, REMAINING_MS);
+    int64_t wait_ms = postbag__col_i64(row, WAIT_MS);
+    m->arrival = arrival;
+    m->is_retry = is_retry;
+    m->wait_ms = wait_ms <= RETRY_MAX_MS ? wait_ms : 0;
+    if (!postbag__col_is_null(row, REMAINING_MS)) {
+        m->is_expired = remaining_ms <= 0;
+        m->frame.expiry_s = (uint32_t)((remaining_ms + 999) / 1000);
+    }
     return POSTBAG_OK;
 }
 

@@ -284,15 +284,6 @@ static struct arrival *store_part(struct intake *in, struct arrival *group)
     return rest;
 }
 
-static void store_group(struct intake *in, struct arrival *group)
-{
-    in->group_us = host_us(&in->setup.ctx->host);
-    for (struct arrival *a = group; a != NULL; a = a->next)
-        a->needs_storage = in->setup.screen(in->setup.sink_arg, a);
-    while (group != NULL)
-        group = store_part(in, group);
-}
-
 /* Returns 0 if the queue was empty. */
 static int store_next(struct intake *in)
 {
@@ -302,7 +293,11 @@ static int store_next(struct intake *in)
     struct arrival *group = take_group(in);
     int has_group = group != NULL;
     if (has_group)
-        store_group(in, group);
+        in->group_us = host_us(&in->setup.ctx->host);
+    for (struct arrival *a = group; a != NULL; a = a->next)
+        a->needs_storage = in->setup.screen(in->setup.sink_arg, a);
+    while (group != NULL)
+        group = store_part(in, group);
     store_unlock(store);
     return has_group;
 }
@@ -362,8 +357,7 @@ static void fail_without_memory(struct intake *in, unsigned qos)
     struct arrival a = {.frame.topic = "an unknown topic", .qos = qos};
 
     store_lock(store);
-    note_failure(in, &a,
-        postbag__fail(&store->db.fault, POSTBAG_ENOMEM, "out of memory"));
+    note_failure(in, &a, store_no_memory(store));
     report(in, &a);
     store_unlock(store);
     wake_storage(in->setup.ctx, in->setup.broker);
@@ -422,7 +416,7 @@ static int64_t group_end_us(const struct intake *in)
     int64_t gap_end_us =
         in->last->at_us + clamp(size * GAP_US_EACH, GAP_US, LONGEST_GAP_US);
 
-    return gap_end_us < end_us ? gap_end_us : end_us;
+    return lesser(gap_end_us, end_us);
 }
 
 static int64_t due_us(struct intake *in)

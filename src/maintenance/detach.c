@@ -198,33 +198,30 @@ static int drop(struct jump *j, struct lane *l, const struct scanned *row)
     return err;
 }
 
-/* Ends a partial detach at this row if that frees enough. */
-static void reduce_lag(struct detach *d, const struct scanned *row)
-{
-    d->lag.rows--;
-    d->lag.bytes -= row->bytes;
-    if (d->lag.rows <= 0 && d->lag.bytes <= 0)
-        d->upto[0] = row->seq;
-}
-
 /* Moves the cursor past one row.  The row is dropped, unless it is for another
  * destination or is held.  A held row stays in outbox_held. */
 static int pass(struct jump *j, struct lane *l, const struct scanned *row)
 {
-    int is_held;
+    struct detach *d = j->d;
 
     l->acked = row->seq;
     l->gain.rows++;
     l->gain.bytes += row->bytes;
     j->rows++;
-    if (j->d->is_partial)
-        reduce_lag(j->d, row);
+    if (d->is_partial) { /* it ends at this row if that frees enough */
+        d->lag.rows--;
+        d->lag.bytes -= row->bytes;
+        if (d->lag.rows <= 0 && d->lag.bytes <= 0)
+            d->upto[0] = row->seq;
+    }
     if (!row->is_ours) {
         l->gain.passed++;
         return POSTBAG_OK;
     }
-    is_held = postbag__held_exists(&j->other, row->seq);
-    return is_held == 0 ? drop(j, l, row) : is_held < 0 ? is_held : POSTBAG_OK;
+    int is_held = postbag__held_exists(&j->other, row->seq);
+    if (is_held < 0)
+        return is_held;
+    return is_held ? POSTBAG_OK : drop(j, l, row);
 }
 
 static int pass_rows(struct jump *j, int lane)

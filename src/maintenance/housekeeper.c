@@ -127,7 +127,7 @@ static int note_resize(struct housekeeper *h, int result)
     return result;
 }
 
-static struct checkpoint_plan plan_checkpoint(const struct housekeeper *h)
+static int checkpoint(struct housekeeper *h)
 {
     const struct disk_space *space = &h->space;
     struct checkpoint_plan plan = {
@@ -141,14 +141,7 @@ static struct checkpoint_plan plan_checkpoint(const struct housekeeper *h)
     if (space->is_tight && postbag__db_is_too_large(h->db,
                                h->checkpointer.page_size, space->file_bytes))
         plan.frames = 0; /* the checkpoint gives that space back */
-    return plan;
-}
-
-static int checkpoint(struct housekeeper *h)
-{
-    struct checkpoint_plan plan = plan_checkpoint(h);
     int err = postbag__checkpointer_count(&h->checkpointer);
-
     if (err != POSTBAG_OK)
         return err;
     int has_run = postbag__checkpointer_step(&h->checkpointer, &plan);

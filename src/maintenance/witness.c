@@ -125,16 +125,6 @@ static void hash(const void *bytes, size_t len, void *out, size_t size)
     memcpy(out, digest, size);
 }
 
-/* The machine id is confidential (machine-id(5)), so only its hash is
- * stored. */
-static void read_machine(struct file_witness *w)
-{
-    uint8_t id[16];
-
-    if (w->port->machine_id(w->port->ctx, id) == POSTBAG_OK)
-        hash(id, sizeof(id), w->current.machine, sizeof(w->current.machine));
-}
-
 /* Copy column 0 if it has 16 bytes. */
 static void read_id(struct stmt *s, uint8_t out[16])
 {
@@ -160,10 +150,14 @@ static int read_stream(struct file_witness *w)
 static int read_current(struct file_witness *w)
 {
     const char *path = postbag__db_path(w->db);
+    uint8_t id[16];
     int err;
 
     hash(path, strlen(path), &w->current.path, sizeof(w->current.path));
-    read_machine(w);
+    /* The machine id is confidential (machine-id(5)), so only its hash is
+       stored. */
+    if (w->port->machine_id(w->port->ctx, id) == POSTBAG_OK)
+        hash(id, sizeof(id), w->current.machine, sizeof(w->current.machine));
     if (w->port->file_id(w->port->ctx, path, &w->current.file) != POSTBAG_OK)
         w->current.file = 0;
     err = SQL_GET(w->db, "SELECT ifnull((SELECT max(seq) FROM outbox), 0)",
