@@ -50,18 +50,6 @@ static int error_of(int found)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Sets r->to, which is 0 if no rows are left to examine. */
-static int find_range(struct db *db, int64_t rows, struct range *r)
-{
-    return error_of(SQL_FIND(db,
-        "SELECT ifnull(min("
-        "(SELECT max(arrival) FROM (SELECT arrival FROM main.inbox"
-        " WHERE arrival > ?1 ORDER BY arrival LIMIT ?2)),"
-        "(SELECT max(arrival) FROM main.inbox) - ?3), 0)",
-        SQL_INT(r->from), SQL_INT(rows), SQL_INT(INBOX_KEEP_NEWEST),
-        SQL_TO(&r->to)));
-}
-
 static int delete_old(struct db *db, const struct range *r,
     const struct inbox_purge *p, int64_t *deleted_out)
 {
@@ -150,8 +138,15 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     /* A new excess restarts the sweep at the oldest row. */
     if (next.excess == 0 || sweep->excess > 0)
         r.from = sweep->from;
+    /* The range ends after p->rows rows, but before the newest ones. */
     if (err == POSTBAG_OK)
-        err = find_range(db, p->rows, &r);
+        err = error_of(SQL_FIND(db,
+            "SELECT ifnull(min("
+            "(SELECT max(arrival) FROM (SELECT arrival FROM main.inbox"
+            " WHERE arrival > ?1 ORDER BY arrival LIMIT ?2)),"
+            "(SELECT max(arrival) FROM main.inbox) - ?3), 0)",
+            SQL_INT(r.from), SQL_INT(p->rows), SQL_INT(INBOX_KEEP_NEWEST),
+            SQL_TO(&r.to)));
     if (err == POSTBAG_OK && r.to > r.from)
         err = SQL_GET(db,
             "SELECT EXISTS (SELECT 1 FROM main.inbox WHERE " DONE_IN_RANGE

@@ -65,17 +65,6 @@ static void load_age(struct stmt *s, struct inbox_row *row)
     row->received.mono_ms = postbag__col_i64(s, 19);
 }
 
-static void load_order(struct stmt *s, struct postbag_command *c)
-{
-    int has_version = c->key != NULL && !postbag__col_is_null(s, 15);
-    int has_previous = !postbag__col_is_null(s, 16);
-
-    c->key_version = postbag__col_i64(s, 15);
-    c->previous_version = postbag__col_i64(s, 16);
-    c->order = postbag__order_of(has_version ? &c->key_version : NULL,
-        has_previous ? &c->previous_version : NULL);
-}
-
 /* The command's name: the part of the topic after "/cmd/", or else its last
  * level.  The search skips the second level, because a device may be named
  * "cmd". */
@@ -118,7 +107,13 @@ static void load(struct stmt *s, const char *consumer, struct inbox_row *row)
     c->traceparent = postbag__col_text(s, 12);
     c->tracestate = postbag__col_text(s, 13);
     c->correlation_id = postbag__col_text(s, 14);
-    load_order(s, c);
+
+    int has_version = c->key != NULL && !postbag__col_is_null(s, 15);
+    int has_previous = !postbag__col_is_null(s, 16);
+    c->key_version = postbag__col_i64(s, 15);
+    c->previous_version = postbag__col_i64(s, 16);
+    c->order = postbag__order_of(has_version ? &c->key_version : NULL,
+        has_previous ? &c->previous_version : NULL);
 }
 
 int postbag__inbox_next(struct db *db, struct stmt *s, const char *consumer,

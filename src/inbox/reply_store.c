@@ -68,29 +68,22 @@ int postbag__reply_store(struct db *db, int64_t arrival,
         REPLY_ARGS(m, id_text), SQL_INT(fits));
 }
 
-static int check_size(struct db *db, size_t len)
-{
-    int64_t most = 0;
-    int found = SQL_FIND(db,
-        "SELECT value FROM main.outbox_meta"
-        " WHERE key = '" META_MAX_PAYLOAD "' AND value < ?1",
-        SQL_INT((int64_t)len), SQL_TO(&most));
-
-    if (found != 1)
-        return found;
-    return postbag__fail(&db->fault, POSTBAG_ETOOBIG,
-        "the payload is larger than max_payload (%lld bytes)", (long long)most);
-}
-
 int postbag__kept_add(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
     struct moment now = postbag__moment_now(w->port, w->boot);
     char id_text[37];
-    int err = check_size(&w->db, m->payload_len);
+    int64_t most = 0;
+    int is_too_big = SQL_FIND(&w->db,
+        "SELECT value FROM main.outbox_meta"
+        " WHERE key = '" META_MAX_PAYLOAD "' AND value < ?1",
+        SQL_INT((int64_t)m->payload_len), SQL_TO(&most));
 
-    if (err == POSTBAG_OK)
-        err = postbag__exec(&w->db, create_sql);
+    if (is_too_big == 1)
+        return postbag__fail(&w->db.fault, POSTBAG_ETOOBIG,
+            "the payload is larger than max_payload (%lld bytes)",
+            (long long)most);
+    int err = is_too_big < 0 ? is_too_big : postbag__exec(&w->db, create_sql);
     if (err != POSTBAG_OK)
         return err;
     postbag_id_format(m->id, id_text);

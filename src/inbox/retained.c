@@ -216,20 +216,19 @@ static void hash_message(
 static int read_topic(struct db *db, struct topic *t)
 {
     struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int found = SQL_SELECT(db, &s,
         "SELECT max(CAST(substr(value, 1, 16) AS INTEGER), 0),"
         " substr(value, 17, 32) = " MESSAGE_HASH
         " FROM main.outbox_meta WHERE key = " TOPIC_KEY,
         SQL_BLOB(t->key, SHA256_BYTES), SQL_BLOB(t->message, SHA256_BYTES));
 
-    if (err == 1) {
+    if (found == 1) {
         t->exists = 1;
         t->arrival = postbag__col_i64(&s, 0);
         t->is_same = postbag__col_i64(&s, 1) != 0;
-        err = POSTBAG_OK;
     }
     postbag__finish(&s);
-    return err;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 int postbag__retained_has_topic(

@@ -211,9 +211,11 @@ int postbag__worker_run_one(
     err = run_next(w, did_out);
     if (err == POSTBAG_OK && !*did_out)
         err = find_wakeup(w, next_us_out);
-    w->failed = err == POSTBAG_OK ? 0 : w->failed + 1;
-    if (err == POSTBAG_OK)
-        return err;
+    if (err == POSTBAG_OK) {
+        w->failed = 0;
+        return POSTBAG_OK;
+    }
+    w->failed++;
     if (err == POSTBAG_ENOSPC)
         postbag__note_full(w->handling.config.shared);
     int64_t pause_ms =

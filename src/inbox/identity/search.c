@@ -242,7 +242,6 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
     size_t len;
     const char *json = postbag__frame_json(f, &len);
     struct stmt s;
-    int err;
 
     if (is_utf16(f)) {
         out->missing = INBOX_NO_ID ": the payload is UTF-16, not UTF-8";
@@ -253,17 +252,15 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
             out->missing = INBOX_NO_ID ": the payload is JSON within quotes";
         return POSTBAG_OK;
     }
-    err = is_event
-              ? select_member(i->db, &s, json, len, "$.id", strlen("$.id"))
-              : select_member(i->db, &s, json, len, at->path, at->path_len);
-    if (err == 1) {
+    int found =
+        is_event ? select_member(i->db, &s, json, len, "$.id", strlen("$.id"))
+                 : select_member(i->db, &s, json, len, at->path, at->path_len);
+    if (found == 1)
         take_member(&s, is_event, out);
-        err = POSTBAG_OK;
-    } else {
+    else
         out->missing = INBOX_NO_ID ": the payload is not JSON";
-    }
     postbag__finish(&s);
-    return err;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 /* CloudEvents, MQTT binding: attributes are properties (binary mode), or
@@ -380,17 +377,6 @@ int postbag__identity_matches(const struct identifier *i, const char *topic,
            memcmp(hash, stable, SHA256_BYTES) == 0;
 }
 
-static void id_from_content(const struct postbag_frame *f, struct identity *out)
-{
-    struct sha256 h;
-
-    postbag__sha256_begin(&h);
-    add_text(&h, f->topic);
-    postbag__sha256_field(&h, f->payload, f->payload_len);
-    postbag__sha256_end(&h, out->id);
-    out->id_len = SHA256_BYTES;
-}
-
 /* Makes each delivery a new command. */
 static int random_id(struct identifier *i, struct identity *out)
 {
@@ -412,6 +398,7 @@ static int substitute_id(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
     enum no_id_policy no_id = i->no_id;
+    struct sha256 h;
     int err = POSTBAG_OK;
 
     if (i->own_no_identity != NULL)
@@ -420,7 +407,11 @@ static int substitute_id(
         no_id = NO_ID_UNPROTECTED;
     if (no_id == NO_ID_UNPROTECTED)
         return random_id(i, out);
-    id_from_content(f, out);
+    postbag__sha256_begin(&h);
+    add_text(&h, f->topic);
+    postbag__sha256_field(&h, f->payload, f->payload_len);
+    postbag__sha256_end(&h, out->id);
+    out->id_len = SHA256_BYTES;
     out->place = "a hash of topic and payload";
     out->found = no_id == NO_ID_HASH;
     return err;
@@ -487,19 +478,6 @@ static int search_all(
     return err;
 }
 
-/* Search again, with the event's attributes as user properties.  If that finds
- * no id either, the source stays that of the original frame. */
-static int search_attributes(struct identifier *i, struct identity *out)
-{
-    struct identity other = *out;
-    int err = search_all(i, &i->event.frame, &other);
-
-    out->missing = other.missing;
-    if (other.found)
-        *out = other;
-    return err;
-}
-
 int postbag__identify(
     struct identifier *i, const struct postbag_frame *f, struct identity *out)
 {
@@ -510,8 +488,16 @@ int postbag__identify(
     i->requester = NULL;
     if (err == POSTBAG_OK)
         err = search_all(i, f, out);
-    if (err == POSTBAG_OK && !out->found && i->event.stable != NULL)
-        err = search_attributes(i, out);
+    /* Search again, with the event's attributes as user properties.  If that
+       finds no id either, the source stays that of the original frame. */
+    if (err == POSTBAG_OK && !out->found && i->event.stable != NULL) {
+        struct identity other = *out;
+
+        err = search_all(i, &i->event.frame, &other);
+        out->missing = other.missing;
+        if (other.found)
+            *out = other;
+    }
     if (err != POSTBAG_OK)
         return err;
     hash_content(i, f->topic, NULL, out->content);

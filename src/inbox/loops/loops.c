@@ -122,12 +122,11 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
         postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
     uint8_t payload[SHA256_BYTES];
     struct stmt s;
-    int err;
 
     hash_route(postbag__col_string(command, 0), postbag__col_string(command, 1),
         out->route);
     hash_column(command, 2, payload);
-    err = SQL_SELECT(db, &s,
+    int found = SQL_SELECT(db, &s,
         "SELECT " SERIAL ", " ECHO_CHAIN ", " ECHO_IS_LOOP ", " ECHO_PAYLOAD
         " FROM main.outbox_meta"
         " WHERE key > " ROUTE_KEY " AND key < " ROUTE_KEY " || ':'"
@@ -135,7 +134,7 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
         " ORDER BY key LIMIT 1",
         SQL_BLOB(out->route, SHA256_BYTES), SQL_COLUMNS(command, 3, 1),
         SQL_BLOB_IF(may_match_payload, payload, SHA256_BYTES));
-    if (err == 1) {
+    if (found == 1) {
         size_t len;
         const void *hash = postbag__col_bytes(&s, 3, &len);
 
@@ -144,10 +143,9 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
         out->is_over_budget = postbag__col_i64(&s, 2) != 0;
         if (len == SHA256_BYTES)
             memcpy(out->payload, hash, len);
-        err = POSTBAG_OK;
     }
     postbag__finish(&s);
-    return err;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 /* The query returns no row while no echo is expected, which is the usual
