@@ -118,17 +118,6 @@ static int read_row(struct lease *l, struct lease_row *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Has another relay become the owner since the last check? */
-static int has_new_owner(struct lease_watch *w, const struct lease_row *row)
-{
-    int is_new = w->epoch >= 0 && row->epoch != w->epoch;
-
-    w->epoch = row->epoch;
-    if (is_new)
-        w->stalled_ms = 0;
-    return is_new;
-}
-
 /* How long messages have waited without a cursor moving.  The settled counts
  * would not do: writers raise them too, when they drop rows. */
 static int64_t stalled_for_ms(
@@ -148,13 +137,15 @@ static int may_acquire(
 {
     int64_t furthest = postbag__moment_furthest(now_ms, l->lease_ms);
     int has_expired = row->until_ms <= now_ms || row->until_ms > furthest;
-    int is_stalled;
-    int err;
+    int has_new_owner = l->watch.epoch >= 0 && row->epoch != l->watch.epoch;
 
-    if (has_new_owner(&l->watch, row))
+    l->watch.epoch = row->epoch;
+    if (has_new_owner) {
+        l->watch.stalled_ms = 0;
         return 0;
-    is_stalled = stalled_for_ms(&l->watch, row, now_ms) >= l->lease_ms;
-    err = postbag__lease_locks_claim(&l->locks);
+    }
+    int is_stalled = stalled_for_ms(&l->watch, row, now_ms) >= l->lease_ms;
+    int err = postbag__lease_locks_claim(&l->locks);
     if (err == POSTBAG_OK || (err != POSTBAG_EBUSY && row->is_orphaned))
         return 1;
     return (has_expired || row->is_orphaned) && is_stalled;
@@ -206,15 +197,6 @@ static void lock_as_owner(struct lease *l, int64_t now_us)
                          : CHECK_US);
 }
 
-static void stand_by(struct lease *l)
-{
-    postbag__lease_locks_stand_by(&l->locks);
-    if (!l->is_standby)
-        postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
-            "standing by: another relay owns destination %s", l->dest);
-    l->is_standby = l->has_stood_by = 1;
-}
-
 static int contend(struct lease *l, int64_t now_us)
 {
     struct lease_row row = {0};
@@ -224,7 +206,11 @@ static int contend(struct lease *l, int64_t now_us)
     if (err != POSTBAG_OK)
         return err;
     if (!may_acquire(l, &row, now_us / 1000)) {
-        stand_by(l);
+        postbag__lease_locks_stand_by(&l->locks);
+        if (!l->is_standby)
+            postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
+                "standing by: another relay owns destination %s", l->dest);
+        l->is_standby = l->has_stood_by = 1;
         return POSTBAG_OK;
     }
     err = acquire(l, &row, now_us / 1000);
