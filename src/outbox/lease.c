@@ -2,6 +2,8 @@
 /* See lease.h. */
 #include "outbox/lease.h"
 
+#include <assert.h>
+
 #include "base/error.h"
 #include "base/moment.h"
 #include "db/db.h"
@@ -175,6 +177,7 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     err = postbag__lease_end(l, err);
     if (err != POSTBAG_OK)
         return err;
+    assert(!l->is_owner && !postbag__in_transaction(l->db));
     l->is_owner = 1;
     l->is_unused = 0;
     l->is_standby = 0;
@@ -202,6 +205,9 @@ static int contend(struct lease *l, int64_t now_us)
     struct lease_row row = {0};
     int err = read_row(l, &row);
 
+    /* Between steps, only an owner holds an owner's lock file. */
+    assert(l->locks.held[LEASE_FIRST] == NULL);
+    assert(l->locks.held[LEASE_SECOND] == NULL);
     l->check_us = now_us + CHECK_US;
     if (err != POSTBAG_OK)
         return err;
@@ -237,6 +243,8 @@ static int renew(struct lease *l, int64_t now_us)
     int64_t until_ms = now_us / 1000 + l->lease_ms;
     int err;
 
+    assert(l->is_owner && !l->is_standby && !l->is_unused);
+    assert(l->locks.held[LEASE_STANDBY] == NULL);
     l->check_us = now_us + (int64_t)l->lease_ms * 1000 / 4;
     if (!postbag__lease_locks_see_standby(&l->locks))
         return POSTBAG_OK;
@@ -309,6 +317,7 @@ int postbag__lease_give_back(struct lease *l)
 
 int postbag__lease_free(struct lease *l)
 {
+    assert(postbag__in_transaction(l->db));
     return SQL_RUN(l->db,
         "UPDATE outbox_dest SET owner = NULL WHERE name = ?1 AND owner = ?2",
         SQL_TEXT(l->dest), SQL_BLOB(l->owner, sizeof(l->owner)));
@@ -316,5 +325,6 @@ int postbag__lease_free(struct lease *l)
 
 void postbag__lease_freed(struct lease *l)
 {
+    assert(!postbag__in_transaction(l->db));
     end_ownership(l, -1, 0);
 }
