@@ -2,6 +2,8 @@
 /* See disk_space.h. */
 #include "disk/disk_space.h"
 
+#include <assert.h>
+
 #include "base/lesser.h"
 #include "disk/room.h"
 #include "disk/spare.h"
@@ -123,6 +125,7 @@ static void divide_space(struct disk_space *s, int64_t now_us)
                                      0)); /* growth is all or nothing */
         s->sure_bytes = greater(s->sure_bytes, ahead + r->free_page_bytes);
     }
+    assert(!r->is_copy_on_write || s->file_bytes == 0);
     s->sure_bytes = lesser(s->sure_bytes, r->put_bytes);
     limit_wal(s, r->disk_free_bytes + r->wal_bytes + ahead - share);
 }
@@ -162,6 +165,10 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     }
     if (postbag__room_is_below(&s->room, stay))
         s->level = SPACE_FULL;
+    /* With ample space, nothing is limited. */
+    assert(s->level != SPACE_AMPLE ||
+           (s->file_bytes == 0 && s->sure_bytes == -1 &&
+               s->wal_bytes == INT64_MAX && !s->must_yield));
     s->measured_us = now_us;
     s->is_stale = 0;
     return POSTBAG_OK;

@@ -2,6 +2,8 @@
 /* See room.h. */
 #include "disk/room.h"
 
+#include <assert.h>
+
 #include "base/abi.h"
 #include "base/error.h"
 #include "base/lesser.h"
@@ -164,6 +166,9 @@ int postbag__room_measure(struct room *r)
     err = measure_files(r);
     leave_working_space(r);
     r->bytes = room_of(r);
+    assert(room_reserve(r) >= 0 && room_reserve(r) <= MIB);
+    assert(r->bytes <=
+           r->disk_free_bytes + (r->is_copy_on_write ? 0 : r->free_page_bytes));
     return err;
 }
 

@@ -2,6 +2,8 @@
 /* See spare.h. */
 #include "disk/spare.h"
 
+#include <assert.h>
+
 #include "base/abi.h"
 #include "base/lesser.h"
 #include "db/write_turn.h"
@@ -37,7 +39,11 @@ static int64_t usual_size(const struct spare *s, const struct room *r)
         lesser(greater(lesser(half, s->has_no_share ? 0 : most), 0), unused);
 
     size = greater(size, lesser(last, r->spare_bytes));
-    /* skip small changes, since each writes to the file system's journal */
+    /* Growing the file causes no refusal. */
+    assert(size <= r->spare_bytes ||
+           r->disk_free_bytes - (size - r->spare_bytes) >=
+               r->bulk_floor + 2 * SPARE_AHEAD_BYTES(r));
+    /* Small changes are skipped, since each writes to the file system's journal. */
     return size != last && size > r->spare_bytes - STEP_BYTES &&
                    size < r->spare_bytes + r->spare_bytes / 8 + STEP_BYTES
                ? r->spare_bytes

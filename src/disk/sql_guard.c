@@ -2,6 +2,8 @@
 /* See sql_guard.h. */
 #include "disk/sql_guard.h"
 
+#include <assert.h>
+
 #include "base/lesser.h"
 #include "db/write_turn.h"
 #include "disk/disk_space.h"
@@ -129,6 +131,9 @@ static int write_state(
     struct db *db = space->db;
     int err = POSTBAG_OK;
 
+    /* The measurement and the allowance belong under one write lock. */
+    assert(postbag__in_transaction(db));
+    assert(state != GUARD_UNKNOWN);
     if (state != space->guard)
         err = postbag__exec(db,
             "DROP TRIGGER IF EXISTS " POSTBAG__ROOM_GUARD ";"
