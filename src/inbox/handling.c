@@ -15,6 +15,7 @@
  */
 #include "inbox/handling.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/abi.h"
@@ -236,6 +237,7 @@ static int record_failure(
     int dead = is_dead(h, row, o);
     int err;
 
+    assert(o->is != POSTBAG_DONE);
     (void)abandon(h, POSTBAG_OK);
     err = postbag__begin(&h->db, dead ? DB_FULL : DB_NORMAL);
     if (err != POSTBAG_OK)
@@ -358,6 +360,9 @@ static int handle(struct handling *h, const struct consumer *consumer,
 
     if (err != POSTBAG_OK)
         return abandon(h, err);
+    assert(h->holds_gate);
+    /* A damaged row is dead-lettered without a handler. */
+    assert(row->damage.text[0] == '\0');
     hook(h, "handle.begun");
     o = call_handler(h, consumer, row);
     /* This invalidates the command's strings, except the consumer's name. */
@@ -445,6 +450,9 @@ static int handle_slow(
         return postbag__fail(&h->db.fault, err, "no memory for a command");
     copy.reason = o.reason;
     leave_gate(h);
+    assert(!postbag__in_transaction(&h->db));
+    /* An attempt with an outside effect is always counted first. */
+    assert(row->is_counted || !consumer->has_outside_effect);
     tell_port(h, 1);
     o.is = consumer->slow(consumer->ctx, &copy);
     tell_port(h, 0);
@@ -617,6 +625,7 @@ int postbag__handling_record(struct handling *h, int is_last_try)
     struct unrecorded *u = &h->unrecorded;
     int err;
 
+    assert(u->consumer != NULL && u->row.has_acted);
     h->may_use_reserve = is_last_try;
     err = end_turn(h, record_outside_effect(h));
     h->may_use_reserve = 0;
@@ -637,6 +646,8 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
 
     if (err != POSTBAG_OK)
         return err;
+    /* The result of an outside effect is recorded before any other command. */
+    assert(h->unrecorded.consumer == NULL);
     h->max_attempts = consumer->max_attempts != 0 ? consumer->max_attempts
                                                   : h->config.max_attempts;
     err = undo_open_attempt(h);

@@ -3,6 +3,7 @@
  * done or dead, exactly once. */
 #include "inbox/inbox_store.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -288,6 +289,7 @@ static int require_change(struct db *db, int err)
 int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {
+    assert(add_attempts == 0 || add_attempts == 1);
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET" MARK_DONE
         " AND (?1 = (SELECT max(arrival) FROM main.inbox)"
@@ -307,6 +309,7 @@ int postbag__inbox_retry(struct db *db, int64_t arrival,
     const struct inbox_now *now, int64_t delay_ms, int add_attempts,
     const char *error)
 {
+    assert(add_attempts >= -1 && add_attempts <= 1);
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET attempts = max(attempts + ?5, 0), due_boot = ?2,"
         " due_ms = ?3, error = ?4 WHERE arrival = ?1 AND state = 'due'",
@@ -320,6 +323,7 @@ int postbag__inbox_retry(struct db *db, int64_t arrival,
 int postbag__inbox_dead(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts, const char *error)
 {
+    assert(add_attempts >= -1 && add_attempts <= 1);
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET state = 'dead', processed_ms = ?2,"
         " attempts = attempts + ?4, due_boot = NULL, due_ms = NULL,"

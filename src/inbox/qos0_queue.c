@@ -2,6 +2,7 @@
 /* See qos0_queue.h. */
 #include "inbox/qos0_queue.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -134,6 +135,8 @@ static void pop(struct qos0_queue *q)
     q->first = e->next;
     q->bytes -= e->bytes;
     q->count--;
+    assert((q->first == NULL) == (q->count == 0));
+    assert(q->first != NULL || q->bytes == 0);
     postbag__free(e);
 }
 
