@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "bridge/records.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -346,11 +347,14 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts)
 {
+    assert(facts->origin == ORIGIN_NEW || c->frame->retain);
     int err = facts->origin != ORIGIN_NEW ? compare(ctx, c, facts) : POSTBAG_OK;
     enum retained_action action = retained_decide(facts);
 
     if (err != POSTBAG_OK)
         return err;
+    /* A new message always crosses. */
+    assert(facts->origin != ORIGIN_NEW || action == RETAINED_CROSS);
     if (facts->origin == ORIGIN_UNSURE && !facts->is_own &&
         action != RETAINED_CROSS && action != RETAINED_REPEAT) {
         host_count(&ctx->host, POSTBAG_PROBLEM_forward_guesses, 1);
@@ -501,6 +505,9 @@ int records_note_stored(struct bridge_context *ctx, const struct crossing *c)
 {
     struct store *s = &ctx->store;
     int64_t row = 0;
+
+    /* A row with RETAIN commits together with its records (invariant 2). */
+    assert(c->frame->retain && postbag__in_transaction(&s->db));
     int err =
         c->from == LOCAL
             ? SQL_GET(&s->db, "SELECT max(seq) FROM outbox", SQL_TO(&row))
@@ -528,6 +535,7 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     struct record old = {0};
     int err = keeps_row ? load(ctx, broker, f->topic, &old) : POSTBAG_OK;
 
+    assert(f->retain);
     r.carrier = old.payload == r.payload ? old.carrier : 0;
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
@@ -696,6 +704,7 @@ static int sweep_group(struct bridge_context *ctx, struct route *broker,
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more)
 {
+    assert(!postbag__in_transaction(&ctx->store.db));
     struct key last = key_of(ctx, broker, NULL);
     int result = enforce_limit(&ctx->store, last.text) < 0 ? 0 : 1;
 
@@ -749,6 +758,8 @@ static int list_brokers(struct bridge_context *ctx)
 int records_sweep_orphans(struct bridge_context *ctx)
 {
     struct store *s = &ctx->store;
+
+    assert(!postbag__in_transaction(&s->db));
     /* If this relay has never had sections, the records may belong to another
        relay that has not stored its list yet. */
     int may_sweep =

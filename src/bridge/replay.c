@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "bridge/replay.h"
 
+#include <assert.h>
+
 #include "base/hash.h"
 #include "base/mem.h"
 
@@ -36,6 +38,7 @@ static uint32_t *slot_of(const struct replay *r, uint32_t tag)
 {
     size_t i = (tag >> COUNT_BITS) % r->size;
 
+    assert(2 * r->used <= r->size); /* so the search ends */
     while (r->topics[i] != 0 && r->topics[i] >> COUNT_BITS != tag >> COUNT_BITS)
         i = (i + 1) % r->size;
     return &r->topics[i];
