@@ -5,6 +5,7 @@
  */
 #include "cmd/check.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
@@ -16,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/chosen_ram.h"
+#include "base/lesser.h"
 #include "cmd/cmd.h"
 #include "common/mark.h"
 #include "common/when.h"
@@ -69,7 +71,7 @@ struct check {
     /* Some destination's bulk waits.  This is printed, but is not a finding. */
     int bulk_waits;
     enum grade worst;
-    /* room for one finding per check */
+    /* There is room for one finding per check. */
     struct finding found[13 + (10 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
@@ -83,14 +85,16 @@ static enum grade grade_of(int64_t value, const struct bounds *b)
     return value >= b->warn ? WARNING : FINE;
 }
 
-__attribute__((format(printf, 4, 5))) static void find(struct check *c,
-    enum grade grade, const char *check, const char *format, ...)
+OUT_FORMAT(4, 5)
+static void find(struct check *c, enum grade grade, const char *check,
+    const char *format, ...)
 {
     struct finding *f = &c->found[c->count];
     va_list args;
 
     if (grade == FINE)
         return;
+    assert(c->count < (int)(sizeof(c->found) / sizeof(c->found[0])));
     c->count++;
     c->worst = grade > c->worst ? grade : c->worst;
     *f = (struct finding){.grade = grade, .check = check, .dest = c->dest};
@@ -99,58 +103,43 @@ __attribute__((format(printf, 4, 5))) static void find(struct check *c,
     va_end(args);
 }
 
-/* Grades a row of POSTBAG_FINDING_MAP. */
+/* Record a finding if the value reaches a threshold of the check `name`, which is
+ * a row of POSTBAG_FINDING_MAP. */
 #define GRADE(c, name, value, ...) \
     find(c, grade_of(value, &(c)->bounds.name), #name, __VA_ARGS__)
 
-static void raise_to(int64_t *most, int64_t value)
-{
-    if (value > *most)
-        *most = value;
-}
-
-static void check_ledger(struct check *c, const struct report *r)
+/* Check a destination's waiting, dead, refused and unconfirmed messages. */
+static void check_messages(struct check *c, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
-    /* delivered messages stay pending for up to ack_delay_ms */
-    int is_delivered = s->held == 0 && report_unsaved(r) == s->pending;
-    int64_t age_ms = is_delivered ? 0 : r->due_age_ms;
-    struct words w;
-
-    raise_to(&c->pending, s->pending);
-    raise_to(&c->oldest_s, age_ms / 1000);
-    raise_to(&c->most_dead, s->dead);
-    GRADE(c, age, age_ms / 1000, "the oldest message has waited for %s",
-        words_span(&w, age_ms));
-    GRADE(c, dead, s->dead, "dead messages: %lld", (long long)s->dead);
-    if (s->paused)
-        GRADE(c, paused, 1, "paused");
-}
-
-static void check_refusals(struct check *c, const struct report *r)
-{
+    /* Delivered messages stay pending for up to ack_delay_ms. */
+    int is_all_delivered = s->held == 0 && report_unsaved(r) == s->pending;
+    int64_t age_ms = is_all_delivered ? 0 : r->due_age_ms;
+    int64_t unconfirmed_ms = problem_unconfirmed_ms(r);
     const char *last = report_refusal(r);
 
-    if (r->status.held_refused != 0)
-        GRADE(c, refused, 1, "refused messages that wait for a retry: %lld%s%s",
-            (long long)r->status.held_refused,
-            last == NULL ? "" : ", the last on ", last == NULL ? "" : last);
+    GRADE(c, age, age_ms / 1000, "the oldest message has waited for %s",
+        AS_SPAN(age_ms));
+    GRADE(c, dead, s->dead, "dead messages: %jd", s->dead);
+    if (s->paused)
+        GRADE(c, paused, 1, "paused");
+    if (s->held_refused != 0)
+        GRADE(c, refused, 1, "refused messages that wait for a retry: %jd%s%s",
+            s->held_refused, last == NULL ? "" : ", the last on ",
+            last == NULL ? "" : last);
     else if (report_has_refused(r) && last != NULL)
         GRADE(c, refused, 1, "refused messages wait, the last on %s", last);
-}
+    GRADE(c, unconfirmed, unconfirmed_ms / 1000,
+        "unconfirmed messages: %jd, the oldest has waited for %s",
+        s->unconfirmed, AS_SPAN(unconfirmed_ms));
 
-static void check_receipts(struct check *c, const struct report *r)
-{
-    int64_t age_ms = problem_unconfirmed_ms(r);
-    int64_t age_s = age_ms / 1000;
-    struct words w;
-
-    c->has_receipts |= r->status.receipts != 0;
-    raise_to(&c->unconfirmed, r->status.unconfirmed);
-    raise_to(&c->unconfirmed_s, age_s);
-    GRADE(c, unconfirmed, age_s,
-        "unconfirmed messages: %lld, the oldest has waited for %s",
-        (long long)r->status.unconfirmed, words_span(&w, age_ms));
+    c->pending = greater(c->pending, s->pending);
+    c->oldest_s = greater(c->oldest_s, age_ms / 1000);
+    c->most_dead = greater(c->most_dead, s->dead);
+    c->unconfirmed = greater(c->unconfirmed, s->unconfirmed);
+    c->unconfirmed_s = greater(c->unconfirmed_s, unconfirmed_ms / 1000);
+    c->has_receipts |= s->receipts != 0;
+    c->bulk_waits |= report_bulk_waits(r);
 }
 
 /* Whether the file system itself is read-only, and not only this mount of it.
@@ -190,16 +179,14 @@ static void check_live(struct check *c, const struct report *r)
     int64_t inbound_down_s = now_s - l->inbound_down_ms / 1000;
     const char *why = l->jitter ? "waiting for the start jitter" : l->link;
     int64_t taken_s = now_s - l->stats.takeover_s;
-    struct words w;
 
     if (!l->stats.connected && down_s >= c->survey.args->offline_s)
         GRADE(c, connection, 1, "not connected for %s (%s)",
-            words_span(&w, down_s * 1000),
-            l->error[0] == '\0' ? why : l->error);
+            AS_SPAN(down_s * 1000), l->error[0] == '\0' ? why : l->error);
     else if (l->inbound_down_ms != 0 &&
              inbound_down_s >= c->survey.args->offline_s)
         GRADE(c, inbound, 1, "not subscribed to commands for %s (%s)",
-            words_span(&w, inbound_down_s * 1000),
+            AS_SPAN(inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
     if (l->wrong_name[0] != '\0')
         find(c, WARNING, "name", "%s", l->wrong_name);
@@ -212,22 +199,13 @@ static void check_live(struct check *c, const struct report *r)
     if (l->stats.takeovers > 0 && taken_s < POSTBAG_PROBLEM_RECENT_S)
         GRADE(c, lease, 1,
             "taken over %s ago from a relay that did not shut down cleanly",
-            words_span(&w, taken_s * 1000));
-}
-
-static void check_problems(struct check *c, const struct report *r)
-{
-    for (const struct problem *p = problems; p->name != NULL; p++) {
-        char text[PROBLEM_TEXT_BYTES];
-
-        if (problem_is_active(p, r))
-            find(c, p->severity == SEVERITY_CRITICAL ? CRITICAL : WARNING,
-                p->name, "%s", problem_text(p, r, text));
-    }
+            AS_SPAN(taken_s * 1000));
 }
 
 static void check_dest(struct check *c, const struct report *r)
 {
+    char text[PROBLEM_TEXT_BYTES];
+
     c->dest = r->dest;
     if (r->relay == RELAY_STOPPED)
         find(c, CRITICAL, "lease", "no relay is running");
@@ -236,11 +214,11 @@ static void check_dest(struct check *c, const struct report *r)
             report_run_dir(r));
     else
         check_live(c, r);
-    check_problems(c, r);
-    check_ledger(c, r);
-    check_refusals(c, r);
-    check_receipts(c, r);
-    c->bulk_waits |= report_bulk_waits(r);
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        if (problem_is_active(p, r))
+            find(c, p->severity == SEVERITY_CRITICAL ? CRITICAL : WARNING,
+                p->name, "%s", problem_text(p, r, text));
+    check_messages(c, r);
 }
 
 /* Whether the database is in RAM although its path does not ask for that.  A
@@ -266,7 +244,6 @@ static void check_all(struct check *c)
 {
     const struct survey *s = &c->survey;
     const struct postbag_database *d = &s->database;
-    struct words w;
 
     if (s->damage[0] != '\0')
         GRADE(c, database, 1, "%s (%s)",
@@ -276,22 +253,20 @@ static void check_all(struct check *c)
     if (d->recreated[0] != '\0')
         GRADE(c, recreated, 1, "%s", d->recreated);
     GRADE(c, wal, d->wal_used_bytes, "the WAL holds %s",
-        words_bytes(&w, d->wal_used_bytes));
-    GRADE(c, pressure, survey_fill(s), "%lld %% full",
-        (long long)(survey_fill(s) / 10));
+        AS_BYTES(d->wal_used_bytes));
+    GRADE(c, pressure, survey_fill(s), "%jd %% full", survey_fill(s) / 10);
     GRADE(c, room, d->lacks_room && d->disk_fill < 1000,
         "the disk has no room for a message of max_payload (%s)",
-        words_bytes(&w, d->max_payload));
+        AS_BYTES(d->max_payload));
     GRADE(c, ram, is_in_ram_by_mistake(s->dests),
         "the database is in RAM: a reboot loses queued messages");
-    GRADE(c, inbox, d->inbox_dead, "dead commands: %lld",
-        (long long)d->inbox_dead);
+    GRADE(c, inbox, d->inbox_dead, "dead commands: %jd", d->inbox_dead);
     GRADE(c, command_age, d->oldest_due_age_ms / 1000,
         "the oldest due command (consumer %s) has waited for %s",
-        d->oldest_due_consumer, words_span(&w, d->oldest_due_age_ms));
+        d->oldest_due_consumer, AS_SPAN(d->oldest_due_age_ms));
     GRADE(c, replies, d->kept_reply_age_ms / 1000,
-        "replies that wait to enter the outbox: %lld, the oldest for %s",
-        (long long)d->kept_replies, words_span(&w, d->kept_reply_age_ms));
+        "replies that wait to enter the outbox: %jd, the oldest for %s",
+        d->kept_replies, AS_SPAN(d->kept_reply_age_ms));
     if (s->has_more)
         find(c, UNKNOWN, "destinations", "%s", cli_last_complaint());
     for (int i = 0; i < s->count; i++)
@@ -328,17 +303,13 @@ static void put_figure(
     const char *name, int64_t value, const char *unit, const struct bounds *b)
 {
     /* Nagios thresholds are the highest values that are still good. */
-    (void)printf(" %s=%lld%s;%lld;%lld", name, (long long)value, unit,
-        (long long)b->warn - 1, (long long)b->crit - 1);
+    (void)printf(
+        " %s=%jd%s;%jd;%jd", name, value, unit, b->warn - 1, b->crit - 1);
 }
 
-static int has_commands(const struct postbag_database *d)
+static void print_plain(const struct check *c)
 {
-    return d->inbox_due + d->inbox_deferred + d->inbox_done + d->inbox_dead > 0;
-}
-
-static void tell_plain(const struct check *c)
-{
+    const struct postbag_database *d = &c->survey.database;
     int has_color = out_has_color(c->survey.args);
 
     (void)printf("%sPOSTBAG %s%s", out_color(has_color, grades[c->worst].color),
@@ -349,23 +320,22 @@ static void tell_plain(const struct check *c)
     }
     if (c->bulk_waits)
         (void)fputs(" (bulk waits for its window)", stdout);
-    if (c->survey.has_database) {
-        (void)printf(" | pending=%lld", (long long)c->pending);
-        put_figure("age", c->oldest_s, "s", &c->bounds.age);
-        put_figure("dead", c->most_dead, "", &c->bounds.dead);
-        put_figure(
-            "wal", c->survey.database.wal_used_bytes, "B", &c->bounds.wal);
-    }
-    if (c->survey.has_database && c->has_receipts) {
-        (void)printf(" unconfirmed=%lld", (long long)c->unconfirmed);
+    if (!c->survey.has_database)
+        return;
+    (void)printf(" | pending=%jd", c->pending);
+    put_figure("age", c->oldest_s, "s", &c->bounds.age);
+    put_figure("dead", c->most_dead, "", &c->bounds.dead);
+    put_figure("wal", d->wal_used_bytes, "B", &c->bounds.wal);
+    if (c->has_receipts) {
+        (void)printf(" unconfirmed=%jd", c->unconfirmed);
         put_figure("unconfirmed_age", c->unconfirmed_s, "s", &c->bounds.age);
     }
-    if (c->survey.has_database && has_commands(&c->survey.database))
-        put_figure("command_age", c->survey.database.oldest_due_age_ms / 1000,
-            "s", &c->bounds.age);
+    if (d->inbox_due + d->inbox_deferred + d->inbox_done + d->inbox_dead > 0)
+        put_figure(
+            "command_age", d->oldest_due_age_ms / 1000, "s", &c->bounds.age);
 }
 
-static void tell_json(const struct check *c, struct json *j, const char *name)
+static void print_json(const struct check *c, struct json *j, const char *name)
 {
     json_open(j, name, '{');
     json_text(j, "state", grades[c->worst].name);
@@ -422,9 +392,9 @@ int cli_check(const struct args *args)
     }
     survey_end(&c.survey);
     if (args->format == FORMAT_TABLE)
-        tell_plain(&c);
+        print_plain(&c);
     else
-        tell_json(&c, &(struct json){.to = stdout, .is_first = 1}, NULL);
+        print_json(&c, &(struct json){.to = stdout, .is_first = 1}, NULL);
     (void)fputc('\n', stdout);
     return grades[c.worst].code;
 }
@@ -480,8 +450,9 @@ static int is_overdue(int64_t at_ms)
     return at_ms > 0 && at_ms < when_boot_ms();
 }
 
-/* Whether a running relay neither notices new messages nor keeps its own
- * deadlines.  This is quicker than report.is_hung, and needs no heartbeat. */
+/* Whether a running relay has missed a new message or one of its own deadlines,
+ * and then does not update its state.  This detects a hang sooner than
+ * report.is_hung, and needs no heartbeat. */
 static int is_relay_hung(const struct report *r)
 {
     const struct live *l = &r->live;
@@ -490,11 +461,13 @@ static int is_relay_hung(const struct report *r)
 
     if (r->relay != RELAY_RUNS || !l->is_known || !r->has_status)
         return 0;
-    if (l->put_seq == r->status.put &&
-        !(l->heartbeat_ms > 0 &&
-            l->written_ms < when_boot_ms() - l->heartbeat_ms) &&
-        !(l->unsaved > 0 && is_overdue(l->save_ms)) &&
-        !(strcmp(l->link, "down") == 0 && is_overdue(l->next_try_ms)))
+    int misses_put = l->put_seq != r->status.put;
+    int misses_heartbeat =
+        l->heartbeat_ms > 0 && l->written_ms < when_boot_ms() - l->heartbeat_ms;
+    int misses_save = l->unsaved > 0 && is_overdue(l->save_ms);
+    int misses_reconnect =
+        strcmp(l->link, "down") == 0 && is_overdue(l->next_try_ms);
+    if (!misses_put && !misses_heartbeat && !misses_save && !misses_reconnect)
         return 0;
     do {
         (void)poll(NULL, 0, PAUSE_MS);
@@ -503,27 +476,7 @@ static int is_relay_hung(const struct report *r)
     return now.written_ms == l->written_ms;
 }
 
-/* Returns whether a relay may be running. */
-static int probe_stalls(struct check *c)
-{
-    int has_relay = 0;
-
-    for (int i = 0; i < c->survey.count; i++) {
-        const struct report *r = &c->survey.dests[i];
-
-        c->dest = r->dest;
-        has_relay |= r->relay != RELAY_STOPPED;
-        if (r->live.stalled[0] == '\0' && !r->is_hung && is_relay_hung(r))
-            GRADE(c, stalled, 1, HUNG_TEXT);
-    }
-    c->dest = NULL;
-    if (is_write_lock_stuck(c->survey.args->words[0]))
-        GRADE(c, stalled, 1,
-            "locked by a transaction that does not end: is a COMMIT missing?");
-    return has_relay;
-}
-
-/* ---- for doctor and metrics -------------------------------------------- */
+/* ---- for doctor, status and metrics ------------------------------------ */
 
 static struct check diagnosis;
 
@@ -550,8 +503,20 @@ int check_list(const struct survey *survey,
 enum delivery check_diagnose(const struct survey *survey)
 {
     struct check *c = diagnose(survey);
-    int has_relay = probe_stalls(c);
+    int has_relay = 0;
 
+    for (int i = 0; i < survey->count; i++) {
+        const struct report *r = &c->survey.dests[i];
+
+        c->dest = r->dest;
+        has_relay |= r->relay != RELAY_STOPPED;
+        if (r->live.stalled[0] == '\0' && !r->is_hung && is_relay_hung(r))
+            GRADE(c, stalled, 1, HUNG_TEXT);
+    }
+    c->dest = NULL;
+    if (is_write_lock_stuck(survey->args->words[0]))
+        GRADE(c, stalled, 1,
+            "locked by a transaction that does not end: is a COMMIT missing?");
     for (int i = 0; i < c->count; i++)
         if (strcmp(c->found[i].check, "stalled") == 0)
             return has_relay ? DELIVERY_STALLED : DELIVERY_DOUBTFUL;
@@ -561,7 +526,7 @@ enum delivery check_diagnose(const struct survey *survey)
 void check_repeat(struct json *j)
 {
     if (j != NULL) {
-        tell_json(&diagnosis, j, "check");
+        print_json(&diagnosis, j, "check");
         return;
     }
     for (int i = 0; i < diagnosis.count; i++) {
@@ -572,4 +537,15 @@ void check_repeat(struct json *j)
         put_finding(f);
         (void)fputc('\n', stdout);
     }
+}
+
+void check_print_verdict(const struct survey *survey)
+{
+    enum grade worst = diagnose(survey)->worst;
+    int has_color = out_has_color(survey->args);
+
+    (void)printf("%s%s%s\n", out_color(has_color, grades[worst].color),
+        grades[worst].name, out_color_end(has_color));
+    check_repeat(NULL);
+    (void)putchar('\n');
 }

@@ -26,7 +26,8 @@ struct exposition {
     const char *of, *which; /* label name and value; `of` NULL: none */
 };
 
-static void begin(
+/* Start a metric family. */
+static void expose_typed_family(
     struct exposition *x, const char *name, const char *help, const char *type)
 {
     x->name = name;
@@ -35,17 +36,12 @@ static void begin(
         help, name, type);
 }
 
-/* Start a metric family: a counter if the name ends in _total, else a gauge. */
+/* Start a family of counters if the name ends in _total, or else of gauges. */
 static void expose_family(
     struct exposition *x, const char *name, const char *help)
 {
-    begin(x, name, help, strstr(name, "_total") != NULL ? "counter" : "gauge");
-}
-
-static void expose_histogram_family(
-    struct exposition *x, const char *name, const char *help)
-{
-    begin(x, name, help, "histogram");
+    expose_typed_family(
+        x, name, help, strstr(name, "_total") != NULL ? "counter" : "gauge");
 }
 
 /* One label with invalid UTF-8 would make the collector reject the file. */
@@ -79,7 +75,7 @@ static void put_sample(const struct exposition *x, const char *suffix,
     (void)fprintf(x->to, "} %.15g\n", value);
 }
 
-/* labels: more labels, already formatted, or NULL. */
+/* Print a sample.  `labels` has further labels, already formatted, or is NULL. */
 static void expose(const struct exposition *x, const char *labels, double value)
 {
     put_sample(x, "", labels, value);
@@ -105,8 +101,6 @@ static void expose_histogram(
 
 /* ---- the collected values ----------------------------------------------- */
 
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
-
 /* Clients that claim commands choose their own names, so limit the series. */
 enum { CONSUMERS = 64 };
 
@@ -122,6 +116,7 @@ struct metrics {
 
 /* ---- per-destination metrics from a table ------------------------------ */
 
+/* Where a value comes from.  An OF_LIVE value of 0 is unknown. */
 enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS };
 
 static const struct series {
@@ -223,43 +218,27 @@ static const struct report *turn_to(struct metrics *m, int i)
     return &m->survey.dests[i];
 }
 
-static int64_t value_of(const struct series *s, const struct report *r)
+/* Print the sample of one series for one destination, if its value is known. */
+static void put_series(
+    struct exposition *x, const struct series *s, const struct report *r)
 {
     const void *field = (const char *)r + s->offset;
 
-    if (s->source == OF_RECEIPTS)
-        return problem_unconfirmed_ms(r);
-    return s->source == OF_STATS ? *(const uint32_t *)field
-                                 : *(const int64_t *)field;
-}
-
-/* For OF_LIVE values, 0 means unknown. */
-static void put_series(
-    struct metrics *m, const struct series *s, const struct report *r)
-{
-    int64_t value = value_of(s, r);
-    int is_known = s->source == OF_STATUS || s->source == OF_RECEIPTS
-                       ? r->has_status
-                       : report_link_is_known(r);
-
-    if (is_known && (s->source != OF_LIVE || value != 0))
-        expose(&m->x, s->labels, (double)value / s->per);
-}
-
-static void put_table(struct metrics *m)
-{
-    for (size_t k = 0; k < COUNT(series); k++) {
-        if (series[k].name != NULL)
-            expose_family(&m->x, series[k].name, series[k].help);
-        for (int i = 0; i < m->survey.count; i++)
-            put_series(m, &series[k], turn_to(m, i));
-    }
+    if (s->source == OF_STATUS && r->has_status)
+        expose(x, s->labels, (double)*(const int64_t *)field / s->per);
+    else if (s->source == OF_RECEIPTS && r->has_status)
+        expose(x, s->labels, (double)problem_unconfirmed_ms(r) / s->per);
+    else if (s->source == OF_STATS && report_link_is_known(r))
+        expose(x, s->labels, *(const uint32_t *)field);
+    else if (s->source == OF_LIVE && report_link_is_known(r) &&
+             *(const int64_t *)field != 0)
+        expose(x, s->labels, (double)*(const int64_t *)field / s->per);
 }
 
 static void put_histogram(
     struct metrics *m, const char *name, const char *help, size_t offset)
 {
-    expose_histogram_family(&m->x, name, help);
+    expose_typed_family(&m->x, name, help, "histogram");
     for (int i = 0; i < m->survey.count; i++) {
         const struct report *r = turn_to(m, i);
 
@@ -306,7 +285,8 @@ static double stalled(const struct report *r)
                                    : -1;
 }
 
-/* Reported as an age: a counter that restarts at 1 would show no increase. */
+/* A takeover is reported as an age, because the relay's counter restarts at 1 and
+ * so would show no increase. */
 static double takeover_age(const struct report *r)
 {
     int64_t now_s = when_boot_ms() / 1000;
@@ -328,8 +308,14 @@ static void put_rule(struct metrics *m, const char *name, const char *help,
     }
 }
 
-static void put_relays(struct metrics *m)
+static void put_dests(struct metrics *m)
 {
+    for (size_t k = 0; k < sizeof(series) / sizeof(series[0]); k++) {
+        if (series[k].name != NULL)
+            expose_family(&m->x, series[k].name, series[k].help);
+        for (int i = 0; i < m->survey.count; i++)
+            put_series(&m->x, &series[k], turn_to(m, i));
+    }
     put_rule(m, "relay_up", "Whether a relay is running for the destination",
         relay_up);
     put_rule(m, "relay_state_missing",
@@ -353,40 +339,31 @@ static void put_relays(struct metrics *m)
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
 }
 
-static void put_problem_counts(struct metrics *m, const struct problem *p)
-{
-    expose_family(&m->x, p->metric, p->meaning);
-    for (int i = 0; i < m->survey.count; i++) {
-        const struct report *r = turn_to(m, i);
-
-        if (problem_is_known(p, r))
-            expose(&m->x, NULL, problem_count(p, r));
-    }
-}
-
-static void put_problem_state(struct metrics *m, const struct problem *p)
+static void put_problems(struct metrics *m)
 {
     char labels[96];
 
-    (void)snprintf(labels, sizeof(labels), "problem=\"%s\",severity=\"%s\"",
-        p->name, p->severity == SEVERITY_CRITICAL ? "critical" : "warning");
-    for (int i = 0; i < m->survey.count; i++) {
-        const struct report *r = turn_to(m, i);
+    for (const struct problem *p = problems; p->name != NULL; p++) {
+        expose_family(&m->x, p->metric, p->meaning);
+        for (int i = 0; i < m->survey.count; i++) {
+            const struct report *r = turn_to(m, i);
 
-        if (problem_is_known(p, r))
-            expose(&m->x, labels, problem_is_active(p, r));
+            if (problem_is_known(p, r))
+                expose(&m->x, NULL, problem_count(p, r));
+        }
     }
-}
-
-static void put_problems(struct metrics *m)
-{
-    for (const struct problem *p = problems; p->name != NULL; p++)
-        put_problem_counts(m, p);
     expose_family(&m->x, "problem",
         "Whether postbag check currently reports this problem");
-    for (const struct problem *p = problems; p->name != NULL; p++)
-        if (p->severity != SEVERITY_OK)
-            put_problem_state(m, p);
+    for (const struct problem *p = problems; p->name != NULL; p++) {
+        (void)snprintf(labels, sizeof(labels), "problem=\"%s\",severity=\"%s\"",
+            p->name, p->severity == SEVERITY_CRITICAL ? "critical" : "warning");
+        for (int i = 0; i < m->survey.count; i++) {
+            const struct report *r = turn_to(m, i);
+
+            if (p->severity != SEVERITY_OK && problem_is_known(p, r))
+                expose(&m->x, labels, problem_is_active(p, r));
+        }
+    }
 }
 
 static void put_finding(
@@ -399,17 +376,6 @@ static void put_finding(
     x->which = dest;
     (void)snprintf(labels, sizeof(labels), "check=\"%s\"", check);
     expose(x, labels, code);
-}
-
-static void put_verdict(struct metrics *m)
-{
-    int code;
-
-    expose_family(&m->x, "check_finding",
-        "A finding of postbag check: 1 warning, 2 critical, 3 unknown");
-    code = check_list(&m->survey, put_finding, &m->x);
-    expose_family(&m->x, "check_state", "The exit code of postbag check");
-    expose(&m->x, NULL, code);
 }
 
 /* ---- per-lane and per-consumer metrics --------------------------------- */
@@ -429,18 +395,6 @@ static void put_backlogs(struct metrics *m, size_t offset, int count)
             expose(&m->x, count == 1 ? NULL : lane, (double)values[k]);
         }
     }
-}
-
-static void put_lanes(struct metrics *m)
-{
-    expose_family(&m->x, "pending_messages", "Messages waiting to be sent");
-    put_backlogs(m, offsetof(struct postbag_backlog, rows), POSTBAG_LANES);
-    expose_family(&m->x, "pending_bytes",
-        "Size of the topics and payloads of pending messages");
-    put_backlogs(m, offsetof(struct postbag_backlog, bytes), POSTBAG_LANES);
-    expose_family(&m->x, "purge_lag_messages",
-        "Messages between the oldest stored message and the cursor");
-    put_backlogs(m, offsetof(struct postbag_backlog, purge_lag), 1);
 }
 
 static const struct postbag_consumer *turn_to_consumer(struct metrics *m, int i)
@@ -523,11 +477,20 @@ static void put_all(struct metrics *m, FILE *to)
         m->survey.damage[0] != '\0');
     if (m->survey.has_database)
         put_files(m);
-    put_lanes(m);
-    put_table(m);
-    put_relays(m);
+    expose_family(&m->x, "pending_messages", "Messages waiting to be sent");
+    put_backlogs(m, offsetof(struct postbag_backlog, rows), POSTBAG_LANES);
+    expose_family(&m->x, "pending_bytes",
+        "Size of the topics and payloads of pending messages");
+    put_backlogs(m, offsetof(struct postbag_backlog, bytes), POSTBAG_LANES);
+    expose_family(&m->x, "purge_lag_messages",
+        "Messages between the oldest stored message and the cursor");
+    put_backlogs(m, offsetof(struct postbag_backlog, purge_lag), 1);
+    put_dests(m);
     put_problems(m);
-    put_verdict(m);
+    expose_family(&m->x, "check_finding",
+        "A finding of postbag check: 1 warning, 2 critical, 3 unknown");
+    int code = check_list(&m->survey, put_finding, &m->x);
+    put_one(m, "check_state", "The exit code of postbag check", code);
     put_consumers(m);
 }
 
@@ -539,7 +502,8 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     int i = m->consumer_count;
     struct postbag_consumer *sum;
 
-    /* merge names that are equal after truncation */
+    /* Reuse the last entry for a consumer beyond the limit, and for a name that
+       equals the previous one after truncation. */
     if (i > CONSUMERS || (i > 0 && strncmp(m->names[i - 1], c->name,
                                        sizeof(m->names[0]) - 1) == 0))
         i--;
@@ -586,8 +550,8 @@ static int is_the_database(const char *db, const char *path)
            strchr("-", real[len]) != NULL;
 }
 
-/* Replace the file atomically, since the collector may read it at any time.  No
- * fsync: the next run replaces it anyway. */
+/* Replace the file atomically, since the collector may read it at any time.  It
+ * is not synced, because the next run replaces it anyway. */
 static int replace(struct metrics *m, const char *path)
 {
     char fresh[PATH_MAX + 32];
@@ -601,7 +565,7 @@ static int replace(struct metrics *m, const char *path)
         return cli_complain(CLI_USAGE,
             "%s: would overwrite the database or one of its files", path);
     (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
-    (void)unlink(fresh); /* left by a killed run */
+    (void)unlink(fresh); /* A killed run may have left it. */
     to = fopen(fresh, "wxe");
     if (to == NULL)
         return cli_errno(CLI_ERROR, path);

@@ -2,6 +2,7 @@
 /* The status command: the database, and each destination with its relay. */
 #include <string.h>
 
+#include "base/lesser.h"
 #include "cmd/check.h"
 #include "cmd/cmd.h"
 #include "common/terminal.h"
@@ -10,579 +11,386 @@
 #include "state/problems.h"
 #include "state/report.h"
 
+static const char *const lease_names[] = {
+    [POSTBAG_LEASE_NONE] = "none",
+    [POSTBAG_LEASE_VALID] = "valid",
+    [POSTBAG_LEASE_EXPIRED] = "expired",
+    [POSTBAG_LEASE_OLD_BOOT] = "old boot",
+};
+
+static const char *const relay_names[] = {
+    [RELAY_UNKNOWN] = "unknown",
+    [RELAY_STOPPED] = "stopped",
+    [RELAY_RUNS] = "running",
+};
+
 /* ---- plain text --------------------------------------------------------- */
 
 enum { LABEL_WIDTH = 13 };
 
 static struct folded text;
 
-static void put_line(const char *line)
+/* Begin a line with its label. */
+static void begin(const char *label)
 {
-    (void)fprintf(text.to, "%s\n", line);
+    out_text(text.to, "%-*s", LABEL_WIDTH, label);
 }
 
-static void label(const char *what)
+/* Print a whole line.  It is escaped, so an argument may be a user's text. */
+OUT_FORMAT(2, 3) static void line(const char *label, const char *format, ...)
 {
-    (void)fprintf(text.to, "%-*s", LABEL_WIDTH, what);
-}
+    va_list args;
 
-/* Print the usage of a limit as the next put sees it, so that a refused put
- * never shows as "0 %".  It is rounded down.  dest is the destination that
- * determines it. */
-static void limit_plain(int64_t waits, int64_t limit, int64_t fill,
-    const char *unit, const char *dest)
-{
-    if (limit == 0)
-        return;
-    label("limit");
-    (void)fprintf(text.to, "%lld %% of %s used by ",
-        (long long)(waits * 100 / limit), unit);
-    out_plain(text.to, dest, strlen(dest));
-    if (waits >= limit)
-        (void)fputs("; FULL", text.to);
-    else if (fill >= 1000) /* per mille of the share for priority 0 */
-        (void)fputs("; FULL for priority 0", text.to);
+    begin(label);
+    va_start(args, format);
+    out_vtext(text.to, format, args);
+    va_end(args);
     (void)fputc('\n', text.to);
 }
 
-static void room_plain(const struct postbag_database *d)
+/* `fill` is the usage of the share for priority 0, per mille. */
+static const char *full_note(int64_t waiting, int64_t limit, int64_t fill)
 {
-    struct words room;
-    struct words least;
-
-    if (d->room_bytes < 0)
-        return;
-    label("room");
-    (void)fprintf(text.to, "%s, min_free_bytes %s%s\n",
-        words_bytes(&room, d->room_bytes),
-        words_bytes(&least, d->min_free_bytes),
-        d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+    if (waiting >= limit)
+        return "; FULL";
+    return fill >= 1000 ? "; FULL for priority 0" : "";
 }
 
-static void limits_plain(const struct postbag_database *d)
-{
-    char unit[64];
-    struct words size;
-
-    (void)snprintf(
-        unit, sizeof(unit), "max_rows, %lld messages,", (long long)d->max_rows);
-    limit_plain(d->waiting_rows, d->max_rows, d->rows_fill, unit, d->rows_dest);
-    (void)snprintf(
-        unit, sizeof(unit), "max_bytes, %s,", words_bytes(&size, d->max_bytes));
-    limit_plain(
-        d->waiting_bytes, d->max_bytes, d->bytes_fill, unit, d->bytes_dest);
-}
-
-/* Report done commands that were deleted early.  A redelivery would run again. */
-static void forgotten_plain(const struct postbag_database *d)
-{
-    if (d->inbox_forgotten == 0)
-        return;
-    label("");
-    (void)fprintf(text.to,
-        "%lld done commands deleted before inbox_keep_s expired"
-        " (inbox_done_max_rows)\n",
-        (long long)d->inbox_forgotten);
-}
-
-static void due_plain(const struct survey *s)
+static void inbox_plain(const struct survey *s)
 {
     enum { UNHANDLED_MS = 10000 };
-    struct words age;
+    const struct postbag_database *d = &s->database;
+    int is_unhandled =
+        d->inbox_due != 0 && d->oldest_due_age_ms >= UNHANDLED_MS;
+    int is_forward =
+        strncmp(d->oldest_due_consumer, "forward/", strlen("forward/")) == 0;
 
-    if (s->database.inbox_due == 0)
-        return;
-    label("");
-    (void)fprintf(text.to,
-        "the oldest due command has waited for %s (consumer ",
-        words_span(&age, s->database.oldest_due_age_ms));
-    out_plain(text.to, s->database.oldest_due_consumer,
-        strlen(s->database.oldest_due_consumer));
-    put_line(")");
-    if (s->database.oldest_due_age_ms < UNHANDLED_MS)
-        return;
-    label("");
-    if (strncmp(s->database.oldest_due_consumer, "forward/",
-            strlen("forward/")) == 0)
-        put_line("it waits to be forwarded to the local broker");
-    else
-        put_line("no handler has taken it to its end; check that this "
+    line("inbox",
+        "%jd due, %jd deferred, %jd done, %jd dead (%jd expired), %jd claimed",
+        d->inbox_due, d->inbox_deferred, d->inbox_done, d->inbox_dead,
+        d->inbox_expired, d->inbox_claimed);
+    if (d->inbox_due != 0)
+        line("", "the oldest due command has waited for %s (consumer %s)",
+            AS_SPAN(d->oldest_due_age_ms), d->oldest_due_consumer);
+    if (is_unhandled && is_forward)
+        line("", "it waits to be forwarded to the local broker");
+    else if (is_unhandled)
+        line("", "no handler has taken it to its end; check that this "
                  "consumer's program runs");
-}
-
-static void failed_plain(const struct survey *s)
-{
-    if (s->failed_arrival == 0)
-        return;
-    label("");
-    (void)fprintf(
-        text.to, "command %lld (consumer ", (long long)s->failed_arrival);
-    out_plain(text.to, s->failed_consumer, strlen(s->failed_consumer));
-    (void)fputs(") was not handled: ", text.to);
-    out_plain(text.to, s->failed_error, strlen(s->failed_error));
-    if (inbox_error_is_no_id(s->failed_error))
-        (void)fputs(" (see option identity)", text.to);
-    (void)fputc('\n', text.to);
-}
-
-static void kept_replies_plain(const struct postbag_database *d)
-{
-    struct words age;
-
-    if (d->kept_replies == 0)
-        return;
-    label("");
-    (void)fprintf(text.to,
-        "%lld replies wait to enter the outbox, the oldest for %s\n",
-        (long long)d->kept_replies, words_span(&age, d->kept_reply_age_ms));
+    if (s->failed_arrival != 0)
+        line("", "command %jd (consumer %s) was not handled: %s%s",
+            s->failed_arrival, s->failed_consumer, s->failed_error,
+            inbox_error_is_no_id(s->failed_error) ? " (see option identity)"
+                                                  : "");
+    if (d->kept_replies != 0)
+        line("", "%jd replies wait to enter the outbox, the oldest for %s",
+            d->kept_replies, AS_SPAN(d->kept_reply_age_ms));
+    /* If such a command is delivered again, it runs again. */
+    if (d->inbox_forgotten != 0)
+        line("",
+            "%jd done commands deleted before inbox_keep_s expired"
+            " (inbox_done_max_rows)",
+            d->inbox_forgotten);
 }
 
 static void database_plain(const struct survey *s)
 {
     const struct postbag_database *d = &s->database;
-    struct words size;
-    struct words unused;
-    struct words wal;
 
-    label("database");
-    out_plain(text.to, s->args->words[0], strlen(s->args->words[0]));
     if (!s->has_database) {
-        put_line("; contents unknown: the database is damaged");
+        line("database", "%s; contents unknown: the database is damaged",
+            s->args->words[0]);
         return;
     }
-    (void)fprintf(text.to, ", schema %lld\n", (long long)d->schema_version);
-    label("storage");
-    (void)fprintf(text.to, "%s, %s of it unused; WAL file %s\n",
-        words_bytes(&size, d->db_bytes), words_bytes(&unused, d->free_bytes),
-        words_bytes(&wal, d->wal_bytes));
-    room_plain(d);
-    label("inbox");
-    (void)fprintf(text.to,
-        "%lld due, %lld deferred, %lld done, %lld dead"
-        " (%lld expired), %lld claimed\n",
-        (long long)d->inbox_due, (long long)d->inbox_deferred,
-        (long long)d->inbox_done, (long long)d->inbox_dead,
-        (long long)d->inbox_expired, (long long)d->inbox_claimed);
-    due_plain(s);
-    failed_plain(s);
-    kept_replies_plain(d);
-    forgotten_plain(d);
-    limits_plain(d);
+    line("database", "%s, schema %jd", s->args->words[0], d->schema_version);
+    line("storage", "%s, %s of it unused; WAL file %s", AS_BYTES(d->db_bytes),
+        AS_BYTES(d->free_bytes), AS_BYTES(d->wal_bytes));
+    if (d->room_bytes >= 0)
+        line("room", "%s, min_free_bytes %s%s", AS_BYTES(d->room_bytes),
+            AS_BYTES(d->min_free_bytes),
+            d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+    inbox_plain(s);
+    /* The usage of a limit is shown as the next put sees it, so that a refused
+       put never shows as "0 %".  The slowest destination determines it. */
+    if (d->max_rows != 0)
+        line("limit", "%jd %% of max_rows, %jd messages, used by %s%s",
+            d->waiting_rows * 100 / d->max_rows, d->max_rows, d->rows_dest,
+            full_note(d->waiting_rows, d->max_rows, d->rows_fill));
+    if (d->max_bytes != 0)
+        line("limit", "%jd %% of max_bytes, %s, used by %s%s",
+            d->waiting_bytes * 100 / d->max_bytes, AS_BYTES(d->max_bytes),
+            d->bytes_dest,
+            full_note(d->waiting_bytes, d->max_bytes, d->bytes_fill));
 }
 
-/* Print a labelled number that should be zero, in red if it is not. */
-static void label_alarm(const struct report *r, const char *what, int64_t n)
+/* Begin a line with a number that should be zero, in red if it is not. */
+static void begin_alarm(const struct report *r, const char *label, int64_t n)
 {
     int has_color = n != 0 && out_has_color(r->args);
 
-    label(what);
-    (void)fprintf(text.to, "%s%lld%s", out_color(has_color, "dead"),
-        (long long)n, out_color_end(has_color));
+    begin(label);
+    (void)fprintf(text.to, "%s%jd%s", out_color(has_color, "dead"), n,
+        out_color_end(has_color));
 }
 
+/* Print the messages that are pending or wait for a receipt. */
+static void backlog_plain(const struct report *r)
+{
+    const struct postbag_status *s = &r->status;
+    const struct postbag_status shown = report_shown_status(r);
+    int64_t unsaved = report_unsaved(r);
+
+    if (unsaved == 0)
+        line("pending", "%jd (%s)", s->pending, AS_BYTES(s->pending_bytes));
+    else if (out_is_for_terminal(r->args))
+        line("pending", "%jd; %jd more delivered and saved within ack_delay_ms",
+            s->pending - unsaved, unsaved);
+    else
+        line("pending",
+            "%jd (%s), %jd of them delivered and saved within ack_delay_ms",
+            s->pending, AS_BYTES(s->pending_bytes), unsaved);
+    if (shown.oldest_ms != 0)
+        line("oldest", "%s (%s)", AS_SPAN(shown.oldest_age_ms),
+            AS_TIME(shown.oldest_ms));
+    if (!s->receipts)
+        return;
+    if (s->unconfirmed == 0)
+        line("unconfirmed", "0");
+    else
+        line("unconfirmed", "%jd, oldest %s", s->unconfirmed,
+            AS_SPAN(s->unconfirmed_age_ms));
+    if (report_link_is_known(r) && r->live.stats.connected &&
+        r->live.unanswered_ms != 0)
+        line("",
+            "waiting for receipts: no answer on receipt_topic for %s;"
+            " check the back end and the ACL",
+            AS_SPAN(when_boot_ms() - r->live.unanswered_ms));
+}
+
+/* Print the held and dead messages, and the likely cause. */
 static void held_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
-    struct words w;
+    const char *refusal = report_refusal(r);
+    int64_t refusal_age_ms = when_boot_ms() - r->live.refusal_ms;
+    int is_recent = refusal_age_ms / 1000 < POSTBAG_PROBLEM_RECENT_S;
+    int has_refused_or_dead = report_has_refused(r) || s->dead != 0;
 
-    label("held");
-    (void)fprintf(text.to,
-        "%lld (%s): %lld retry, %lld behind, %lld suspect%s\n",
-        (long long)s->held, words_bytes(&w, s->held_bytes),
-        (long long)s->held_retry, (long long)s->held_behind,
-        (long long)s->held_suspect,
+    line("held", "%jd (%s): %jd retry, %jd behind, %jd suspect%s", s->held,
+        AS_BYTES(s->held_bytes), s->held_retry, s->held_behind, s->held_suspect,
         r->live.held_full && report_link_is_known(r)
             ? "; FULL: new messages wait until there are fewer"
             : "");
-    if (s->on_trial != 0) {
-        label("on trial");
-        (void)fprintf(text.to,
-            "%lld in flight when the relay crashed, no answer yet\n",
-            (long long)s->on_trial);
-    }
-    label_alarm(r, "dead", s->dead);
-    (void)fprintf(text.to, " (%s)\n", words_bytes(&w, s->dead_bytes));
+    if (s->on_trial != 0)
+        line("on trial", "%jd in flight when the relay crashed, no answer yet",
+            s->on_trial);
+    begin_alarm(r, "dead", s->dead);
+    out_line(text.to, " (%s)", AS_BYTES(s->dead_bytes));
+    if (report_link_is_known(r) && r->live.wrong_name[0] != '\0')
+        line("NAME", "%s", r->live.wrong_name);
+    if (refusal != NULL && (has_refused_or_dead || is_recent))
+        line(has_refused_or_dead ? "REFUSED" : "note",
+            "last refusal %s ago, on %s", AS_SPAN(refusal_age_ms), refusal);
 }
 
-/* The last refusal is shown while it is recent, or while refused or dead
- * messages exist. */
-static void refusal_plain(const struct report *r)
+static void totals_plain(const struct report *r)
 {
-    const char *refusal = report_refusal(r);
-    int64_t age_ms = when_boot_ms() - r->live.refusal_ms;
-    int has_rows = report_has_refused(r) || r->status.dead != 0;
-    struct words w;
+    const struct postbag_status s = report_shown_status(r);
 
-    if (report_link_is_known(r) && r->live.wrong_name[0] != '\0') {
-        label("NAME");
-        out_plain(text.to, r->live.wrong_name, strlen(r->live.wrong_name));
-        (void)fputc('\n', text.to);
-    }
-    if (refusal == NULL ||
-        (!has_rows && age_ms / 1000 >= POSTBAG_PROBLEM_RECENT_S))
-        return;
-    label(has_rows ? "REFUSED" : "note");
-    (void)fprintf(text.to, "last refusal %s ago, on ", words_span(&w, age_ms));
-    out_plain(text.to, refusal, strlen(refusal));
+    begin("so far");
+    out_text(text.to, "%jd put, %jd delivered, %jd dropped, %jd passed", s.put,
+        s.delivered, s.dropped, s.passed);
+    if (s.replayed != 0)
+        out_text(text.to, ", %jd replayed", s.replayed);
     (void)fputc('\n', text.to);
-}
-
-static void pending_plain(const struct report *r)
-{
-    int64_t unsaved = report_unsaved(r);
-    struct words w;
-
-    label("pending");
-    if (unsaved != 0 && out_is_for_terminal(r->args)) {
-        (void)fprintf(text.to,
-            "%lld; %lld more delivered and saved within ack_delay_ms\n",
-            (long long)(r->status.pending - unsaved), (long long)unsaved);
-        return;
-    }
-    (void)fprintf(text.to, "%lld (%s)", (long long)r->status.pending,
-        words_bytes(&w, r->status.pending_bytes));
-    if (unsaved != 0)
-        (void)fprintf(text.to,
-            ", %lld of them delivered and saved within ack_delay_ms",
-            (long long)unsaved);
-    (void)fputc('\n', text.to);
-}
-
-static void unconfirmed_plain(const struct report *r)
-{
-    const struct postbag_status *s = &r->status;
-    struct words w;
-
-    label("unconfirmed");
-    (void)fprintf(text.to, "%lld", (long long)s->unconfirmed);
-    if (s->unconfirmed != 0)
-        (void)fprintf(
-            text.to, ", oldest %s", words_span(&w, s->unconfirmed_age_ms));
-    (void)fputc('\n', text.to);
-    if (!report_link_is_known(r) || !r->live.stats.connected ||
-        r->live.unanswered_ms == 0)
-        return;
-    label("");
-    (void)fprintf(text.to,
-        "waiting for receipts: no answer on receipt_topic for %s;"
-        " check the back end and the ACL\n",
-        words_span(&w, when_boot_ms() - r->live.unanswered_ms));
-}
-
-static void ledger_plain(const struct report *r)
-{
-    const struct postbag_status shown = report_shown_status(r);
-    const struct postbag_status *s = &shown;
-    struct words w;
-    struct words at;
-
-    pending_plain(r);
-    if (s->oldest_ms != 0) {
-        label("oldest");
-        (void)fprintf(text.to, "%s (%s)\n", words_span(&w, s->oldest_age_ms),
-            words_time(&at, s->oldest_ms));
-    }
-    if (s->receipts)
-        unconfirmed_plain(r);
-    held_plain(r);
-    refusal_plain(r);
-    label("so far");
-    (void)fprintf(text.to,
-        "%lld put, %lld delivered, %lld dropped, %lld passed",
-        (long long)s->put, (long long)s->delivered, (long long)s->dropped,
-        (long long)s->passed);
-    if (s->replayed != 0)
-        (void)fprintf(text.to, ", %lld replayed", (long long)s->replayed);
-    (void)fputc('\n', text.to);
-    if (s->dropped != 0) {
-        label("dropped");
-        (void)fprintf(text.to,
-            "%lld ttl, %lld limit, %lld coalesced, %lld discarded,"
-            " %lld other\n",
-            (long long)s->dropped_ttl, (long long)s->dropped_limit,
-            (long long)s->dropped_coalesced, (long long)s->dropped_discarded,
-            (long long)s->dropped_other);
-    }
-    if (s->ledger_gap != 0) {
-        label_alarm(r, "LEDGER", s->ledger_gap);
-        put_line(" rows are not accounted for: please report this");
+    if (s.dropped != 0)
+        line("dropped",
+            "%jd ttl, %jd limit, %jd coalesced, %jd discarded, %jd other",
+            s.dropped_ttl, s.dropped_limit, s.dropped_coalesced,
+            s.dropped_discarded, s.dropped_other);
+    if (s.ledger_gap != 0) {
+        begin_alarm(r, "LEDGER", s.ledger_gap);
+        out_line(text.to, " rows are not accounted for: please report this");
     }
 }
 
 static void rates_plain(const struct report *r)
 {
-    int64_t empty = report_empty_in_ms(r);
-    struct words put;
-    struct words drain;
-    struct words w;
+    int64_t empty_ms = report_empty_in_ms(r);
 
-    label("rates");
-    (void)fprintf(text.to, "put %s, drain %s; ",
-        words_rate(&put, r->status.put_rate_milli),
-        words_rate(&drain, report_drain_rate(r)));
+    begin("rates");
+    out_text(text.to, "put %s, drain %s; ", AS_RATE(r->status.put_rate_milli),
+        AS_RATE(report_drain_rate(r)));
     if (r->status.pending == report_unsaved(r))
-        put_line(r->status.held == 0 ? "no backlog" : "held messages wait");
+        out_line(
+            text.to, r->status.held == 0 ? "no backlog" : "held messages wait");
     else if (report_waiting_for(r) != NULL)
-        (void)fprintf(text.to, "waiting for %s\n", report_waiting_for(r));
+        out_line(text.to, "waiting for %s", report_waiting_for(r));
     else if (report_has_refused(r))
-        put_line("no estimate while refused messages wait");
+        out_line(text.to, "no estimate while refused messages wait");
     else if (report_is_all_in_flight(r))
-        put_line("nothing waits to be sent");
-    else if (empty >= 0)
-        (void)fprintf(text.to, "empty in %s\n", words_span(&w, empty));
+        out_line(text.to, "nothing waits to be sent");
+    else if (empty_ms >= 0)
+        out_line(text.to, "empty in %s", AS_SPAN(empty_ms));
     else if (report_drain_rate(r) > 0 && r->status.put_rate_milli >= 0)
-        put_line("never empty at this rate");
+        out_line(text.to, "never empty at this rate");
     else
-        put_line("time to empty unknown");
+        out_line(text.to, "time to empty unknown");
 }
 
-static void pace_plain(const struct report *r)
+static void pace_plain(const struct live *l)
 {
-    const struct live *l = &r->live;
-    const char *between = "";
-    struct words w;
+    const char *lanes = l->pace_all ? "all lanes" : "priority 0";
+    const char *bytes = AS_BYTES(l->bulk_bytes_rate);
 
-    if (!report_link_is_known(r) ||
-        (l->bulk_rate == 0 && l->bulk_bytes_rate == 0))
-        return;
-    label("pace");
-    (void)fputs(l->pace_all ? "all lanes " : "priority 0 ", text.to);
-    if (l->bulk_rate != 0) {
-        (void)fprintf(text.to, "%lld/s", (long long)l->bulk_rate);
-        between = ", ";
-    }
-    if (l->bulk_bytes_rate != 0)
-        (void)fprintf(
-            text.to, "%s%s/s", between, words_bytes(&w, l->bulk_bytes_rate));
-    (void)fputs(" at most\n", text.to);
-}
-
-static void session_plain(const struct live *l)
-{
-    struct words w;
-
-    if (l->inbound_error[0] != '\0') {
-        label("");
-        out_plain(text.to, l->inbound_error, strlen(l->inbound_error));
-        (void)fputc('\n', text.to);
-    }
-    if (l->session_expiry_s >= 0) {
-        label("session");
-        (void)fprintf(text.to, "the broker keeps commands for %s\n",
-            words_span(&w, l->session_expiry_s * 1000));
-    }
-}
-
-static void next_try_plain(const struct live *l)
-{
-    int64_t left = l->next_try_ms - when_boot_ms();
-    struct words w;
-    const char *span = words_span(&w, left < 0 ? 0 : left);
-
-    if (l->jitter) {
-        (void)fprintf(text.to,
-            "; waiting for the start jitter (start_jitter_ms), first try in %s",
-            span);
-        return;
-    }
-    (void)fprintf(text.to, "; next try in %s\n", span);
-    label("");
-    (void)fputs("waiting to reconnect (reconnect_cap_ms); postbag relay tries"
-                " at once on SIGUSR1",
-        text.to);
-}
-
-static void traffic_plain(const struct live *l)
-{
-    struct words w;
-
-    if (l->bytes_sent == 0)
-        return;
-    label("traffic");
-    (void)fprintf(text.to, "%s sent, ", words_bytes(&w, l->bytes_sent));
-    (void)fprintf(text.to, "%s received\n", words_bytes(&w, l->bytes_received));
-}
-
-static void link_plain(const struct report *r)
-{
-    const struct live *l = &r->live;
-    struct words w;
-
-    label("link");
-    (void)fputs(report_link_name(r), text.to);
-    if (report_link_is_known(r) && l->server > 1)
-        (void)fprintf(
-            text.to, ", server %lld of the list", (long long)l->server);
-    if (r->relay == RELAY_STOPPED)
-        (void)fputs(" (no relay is running)", text.to);
-    else if (!l->is_known)
-        (void)fprintf(text.to, " (no relay state in %s)", report_run_dir(r));
-    else if (l->error[0] != '\0') {
-        if (l->link_attempts == 1)
-            (void)fputs(", failed once: ", text.to);
-        else
-            (void)fprintf(
-                text.to, ", failed %lld times: ", (long long)l->link_attempts);
-        out_plain(text.to, l->error, strlen(l->error));
-    }
-    if (report_link_is_known(r) && l->next_try_ms != 0)
-        next_try_plain(l);
-    (void)fputc('\n', text.to);
-    if (!l->is_known)
-        return;
-    label("last PUBACK");
-    (void)fprintf(text.to, "%s; %lld in flight\n",
-        words_time(&w, l->last_puback_ms),
-        (long long)(report_link_is_known(r) ? l->stats.in_flight : 0));
-    if (report_link_is_known(r) && strcmp(l->inbound, "off") != 0) {
-        label("inbound");
-        (void)fprintf(text.to,
-            "%s; %lld accepted, %lld duplicates, %lld refused\n",
-            strcmp(l->inbound, "subscribing") == 0
-                ? "connected, not subscribed yet"
-                : l->inbound,
-            (long long)l->stats.accepted, (long long)l->stats.duplicates,
-            (long long)l->stats.nacks);
-        session_plain(l);
-    }
-    if (report_link_is_known(r)) {
-        traffic_plain(l);
-        certificate_print(text.to, "ours", l->own_certificate_end_s);
-        certificate_print(text.to, "the broker's", l->server_certificate_end_s);
-    }
-}
-
-/* A relay can be stalled while its link is up. */
-static void stalled_plain(const struct report *r)
-{
-    static const struct {
-        const char *name, *text;
-    } all[] = {
-        {"locked",
-            "nothing is sent: another process keeps the database locked"},
-        {"full", "nothing is sent: there is no free space to save the cursor"},
-        {"failing", "nothing is sent: the database cannot be written: see the"
-                    " relay's log"},
-        {"replaced", "nothing is sent: its database file was moved, deleted or"
-                     " replaced: restart the relay"},
-        {"corrupt", "the database is damaged, only readable messages are sent:"
-                    " run postbag doctor"},
-    };
-
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-        if (report_link_is_known(r) &&
-            strcmp(r->live.stalled, all[i].name) == 0) {
-            label("STALLED");
-            (void)fprintf(text.to, "%s\n", all[i].text);
-        }
-}
-
-static void problems_plain(const struct report *r)
-{
-    if (r->is_hung) {
-        label("STALLED");
-        put_line("the relay does not react: see its log, or restart it");
-    }
-    for (const struct problem *p = problems; p->name != NULL; p++) {
-        char line[PROBLEM_TEXT_BYTES];
-
-        if (problem_count(p, r) == 0)
-            continue;
-        label(problem_is_active(p, r) ? "PROBLEM" : "note");
-        put_line(problem_text(p, r, line));
-    }
+    if (l->bulk_rate != 0 && l->bulk_bytes_rate != 0)
+        line("pace", "%s %jd/s, %s/s at most", lanes, l->bulk_rate, bytes);
+    else if (l->bulk_rate != 0)
+        line("pace", "%s %jd/s at most", lanes, l->bulk_rate);
+    else if (l->bulk_bytes_rate != 0)
+        line("pace", "%s %s/s at most", lanes, bytes);
 }
 
 static void lease_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
-    struct words w;
+    const char *relay = relay_names[r->relay];
 
-    label("relay");
-    if (!r->has_status) {
-        (void)fprintf(
-            text.to, "%s; lease unknown\n", report_relay_name(r->relay));
-        return;
+    /* A running relay's lease may be expired, because the owner renews it only
+       while a standby relay waits. */
+    if (!r->has_status)
+        line("relay", "%s; lease unknown", relay);
+    else if (s->lease == POSTBAG_LEASE_EXPIRED && r->relay == RELAY_RUNS)
+        line("relay", "running, epoch %jd", s->epoch);
+    else if (s->lease == POSTBAG_LEASE_EXPIRED)
+        line("relay", "%s; lease expired %s ago, epoch %jd", relay,
+            AS_SPAN(-s->lease_left_ms), s->epoch);
+    else if (s->lease == POSTBAG_LEASE_VALID)
+        line("relay", "%s; lease valid for %s, epoch %jd", relay,
+            AS_SPAN(s->lease_left_ms), s->epoch);
+    else
+        line("relay", "%s; lease %s, epoch %jd", relay, lease_names[s->lease],
+            s->epoch);
+}
+
+/* A relay can be stalled while its link is up. */
+static void stalled_plain(const char *cause)
+{
+    if (strcmp(cause, "locked") == 0)
+        line("STALLED",
+            "nothing is sent: another process keeps the database locked");
+    else if (strcmp(cause, "full") == 0)
+        line("STALLED",
+            "nothing is sent: there is no free space to save the cursor");
+    else if (strcmp(cause, "failing") == 0)
+        line("STALLED", "nothing is sent: the database cannot be written: see"
+                        " the relay's log");
+    else if (strcmp(cause, "replaced") == 0)
+        line("STALLED", "nothing is sent: its database file was moved, deleted"
+                        " or replaced: restart the relay");
+    else if (strcmp(cause, "corrupt") == 0)
+        line("STALLED", "the database is damaged, only readable messages are"
+                        " sent: run postbag doctor");
+}
+
+static void link_plain(const struct report *r)
+{
+    const struct live *l = &r->live;
+    int is_current = report_link_is_known(r);
+    const char *left = AS_SPAN(greater(l->next_try_ms - when_boot_ms(), 0));
+
+    begin("link");
+    (void)fputs(report_link_name(r), text.to);
+    if (is_current && l->server > 1)
+        out_text(text.to, ", server %jd of the list", l->server);
+    if (r->relay == RELAY_STOPPED)
+        out_text(text.to, " (no relay is running)");
+    else if (!l->is_known)
+        (void)fprintf(text.to, " (no relay state in %s)", report_run_dir(r));
+    else if (l->error[0] != '\0' && l->link_attempts == 1)
+        out_text(text.to, ", failed once: %s", l->error);
+    else if (l->error[0] != '\0')
+        out_text(text.to, ", failed %jd times: %s", l->link_attempts, l->error);
+    if (!is_current || l->next_try_ms == 0) {
+        (void)fputc('\n', text.to);
+    } else if (l->jitter) {
+        out_line(text.to,
+            "; waiting for the start jitter (start_jitter_ms), first try in %s",
+            left);
+    } else {
+        out_line(text.to, "; next try in %s", left);
+        line("", "waiting to reconnect (reconnect_cap_ms); postbag relay tries"
+                 " at once on SIGUSR1");
     }
-    /* an owner renews its lease only while a standby relay waits */
-    if (r->relay == RELAY_RUNS && s->lease == POSTBAG_LEASE_EXPIRED) {
-        (void)fprintf(text.to, "running, epoch %lld\n", (long long)s->epoch);
-        return;
+    if (l->is_known)
+        line("last PUBACK", "%s; %u in flight", AS_TIME(l->last_puback_ms),
+            is_current ? l->stats.in_flight : 0);
+}
+
+/* Print the inbound link, the traffic and the certificates of a running relay. */
+static void connections_plain(const struct live *l)
+{
+    if (strcmp(l->inbound, "off") != 0) {
+        begin("inbound");
+        (void)fprintf(text.to, "%s; %u accepted, %u duplicates, %u refused\n",
+            strcmp(l->inbound, "subscribing") == 0
+                ? "connected, not subscribed yet"
+                : l->inbound,
+            l->stats.accepted, l->stats.duplicates, l->stats.nacks);
+        if (l->inbound_error[0] != '\0')
+            line("", "%s", l->inbound_error);
+        if (l->session_expiry_s >= 0)
+            line("session", "the broker keeps commands for %s",
+                AS_SPAN(l->session_expiry_s * 1000));
     }
-    (void)fprintf(text.to, "%s; lease %s", report_relay_name(r->relay),
-        report_lease_name(s->lease));
-    if (s->lease == POSTBAG_LEASE_VALID)
-        (void)fprintf(text.to, " for %s", words_span(&w, s->lease_left_ms));
-    if (s->lease == POSTBAG_LEASE_EXPIRED)
-        (void)fprintf(text.to, " %s ago", words_span(&w, -s->lease_left_ms));
-    (void)fprintf(text.to, ", epoch %lld\n", (long long)s->epoch);
+    if (l->bytes_sent != 0)
+        line("traffic", "%s sent, %s received", AS_BYTES(l->bytes_sent),
+            AS_BYTES(l->bytes_received));
+    certificate_print(text.to, "ours", l->own_certificate_end_s);
+    certificate_print(text.to, "the broker's", l->server_certificate_end_s);
 }
 
 static void dest_plain(const struct report *r)
 {
+    char about[PROBLEM_TEXT_BYTES];
+
     (void)fputc('\n', text.to);
-    label("destination");
-    out_plain(text.to, r->dest, strlen(r->dest));
-    (void)fputc('\n', text.to);
-    if (r->status.profile[0] != '\0') {
-        label("profile");
-        out_plain(text.to, r->status.profile, strlen(r->status.profile));
-        (void)fputc('\n', text.to);
-    }
-    if (r->status.paused) {
-        label("PAUSED");
-        put_line("nothing is sent until postbag resume");
-    }
-    if (report_bulk_waits(r)) {
-        label("bulk");
-        put_line("waits for its window; urgent messages are still sent");
-    }
+    line("destination", "%s", r->dest);
+    if (r->status.profile[0] != '\0')
+        line("profile", "%s", r->status.profile);
+    if (r->status.paused)
+        line("PAUSED", "nothing is sent until postbag resume");
+    if (report_bulk_waits(r))
+        line("bulk", "waits for its window; urgent messages are still sent");
     if (r->has_status) {
-        ledger_plain(r);
+        backlog_plain(r);
+        held_plain(r);
+        totals_plain(r);
         rates_plain(r);
     } else {
-        label("pending");
-        put_line("unknown, as are held and dead: the database is damaged");
+        line("pending",
+            "unknown, as are held and dead: the database is damaged");
     }
-    pace_plain(r);
+    if (report_link_is_known(r))
+        pace_plain(&r->live);
     lease_plain(r);
-    stalled_plain(r);
+    if (report_link_is_known(r))
+        stalled_plain(r->live.stalled);
     link_plain(r);
-    problems_plain(r);
-}
-
-static void skip_finding(
-    void *ctx, const char *check, const char *dest, int code)
-{
-    (void)ctx;
-    (void)check;
-    (void)dest;
-    (void)code;
-}
-
-static void verdict_plain(const struct survey *s)
-{
-    static const struct {
-        const char *name, *color;
-    } verdicts[] = {
-        [CHECK_OK] = {"OK", "done"},
-        [CHECK_WARNING] = {"WARNING", "retry"},
-        [CHECK_CRITICAL] = {"CRITICAL", "dead"},
-        [CHECK_UNKNOWN] = {"UNKNOWN", "retry"},
-    };
-    int has_color = out_has_color(s->args);
-    int code = check_list(s, skip_finding, NULL);
-
-    (void)printf("%s%s%s\n", out_color(has_color, verdicts[code].color),
-        verdicts[code].name, out_color_end(has_color));
-    check_repeat(NULL);
-    (void)putchar('\n');
+    if (report_link_is_known(r))
+        connections_plain(&r->live);
+    if (r->is_hung)
+        line("STALLED", "the relay does not react: see its log, or restart it");
+    for (const struct problem *p = problems; p->name != NULL; p++)
+        if (problem_count(p, r) != 0)
+            line(problem_is_active(p, r) ? "PROBLEM" : "note", "%s",
+                problem_text(p, r, about));
 }
 
 static void survey_plain(const struct survey *s)
 {
     if (out_is_for_terminal(s->args))
-        verdict_plain(s);
+        check_print_verdict(s);
     folded_begin(&text);
     database_plain(s);
     for (int i = 0; i < s->count; i++)
@@ -628,41 +436,13 @@ static void database_json(struct json *j, const struct survey *s)
     json_number(j, "bytes", d->inbox_bytes);
     json_number(j, "max_bytes", d->inbox_max_bytes);
     json_number(j, "forgotten", d->inbox_forgotten);
-    json_maybe(j, "oldest_due_age_ms", s->database.oldest_due_age_ms,
-        d->inbox_due > 0);
+    json_maybe(j, "oldest_due_age_ms", d->oldest_due_age_ms, d->inbox_due > 0);
     json_text(j, "oldest_due_consumer",
-        d->inbox_due > 0 ? s->database.oldest_due_consumer : NULL);
+        d->inbox_due > 0 ? d->oldest_due_consumer : NULL);
     json_number(j, "kept_replies", d->kept_replies);
     json_number(j, "kept_reply_age_ms", d->kept_reply_age_ms);
     j->is_unknown = 0;
     json_close(j, '}');
-}
-
-static void ledger_json(struct json *j, const struct postbag_status *s)
-{
-    json_number(j, "put", s->put);
-    json_number(j, "pending", s->pending);
-    json_number(j, "sending", s->sending);
-    json_number(j, "delivered", s->delivered);
-    json_number(j, "held", s->held);
-    json_number(j, "held_retry", s->held_retry);
-    json_number(j, "held_behind", s->held_behind);
-    json_number(j, "held_suspect", s->held_suspect);
-    json_number(j, "on_trial", s->on_trial);
-    json_number(j, "dead", s->dead);
-    json_number(j, "dropped", s->dropped);
-    json_number(j, "dropped_ttl", s->dropped_ttl);
-    json_number(j, "dropped_limit", s->dropped_limit);
-    json_number(j, "dropped_coalesced", s->dropped_coalesced);
-    json_number(j, "dropped_discarded", s->dropped_discarded);
-    json_number(j, "dropped_other", s->dropped_other);
-    json_number(j, "passed", s->passed);
-    json_number(j, "replayed", s->replayed);
-    json_number(j, "ledger_gap", s->ledger_gap);
-    json_number(j, "put_bytes", s->put_bytes);
-    json_number(j, "pending_bytes", s->pending_bytes);
-    json_number(j, "held_bytes", s->held_bytes);
-    json_number(j, "dead_bytes", s->dead_bytes);
 }
 
 static void relay_json(struct json *j, const struct report *r)
@@ -672,9 +452,8 @@ static void relay_json(struct json *j, const struct report *r)
     int is_known = report_link_is_known(r);
     char owner[33];
 
-    json_text(j, "relay", report_relay_name(r->relay));
-    json_text(
-        j, "lease", r->has_status ? report_lease_name(s->lease) : "unknown");
+    json_text(j, "relay", relay_names[r->relay]);
+    json_text(j, "lease", r->has_status ? lease_names[s->lease] : "unknown");
     json_text(j, "lease_owner",
         s->lease == POSTBAG_LEASE_NONE
             ? NULL
@@ -727,7 +506,29 @@ static void dest_json(struct json *j, const struct report *r)
     json_text(j, "profile", s->profile[0] == '\0' ? NULL : s->profile);
     j->is_unknown = !r->has_status;
     json_number(j, "paused", s->paused);
-    ledger_json(j, s);
+    json_number(j, "put", s->put);
+    json_number(j, "pending", s->pending);
+    json_number(j, "sending", s->sending);
+    json_number(j, "delivered", s->delivered);
+    json_number(j, "held", s->held);
+    json_number(j, "held_retry", s->held_retry);
+    json_number(j, "held_behind", s->held_behind);
+    json_number(j, "held_suspect", s->held_suspect);
+    json_number(j, "on_trial", s->on_trial);
+    json_number(j, "dead", s->dead);
+    json_number(j, "dropped", s->dropped);
+    json_number(j, "dropped_ttl", s->dropped_ttl);
+    json_number(j, "dropped_limit", s->dropped_limit);
+    json_number(j, "dropped_coalesced", s->dropped_coalesced);
+    json_number(j, "dropped_discarded", s->dropped_discarded);
+    json_number(j, "dropped_other", s->dropped_other);
+    json_number(j, "passed", s->passed);
+    json_number(j, "replayed", s->replayed);
+    json_number(j, "ledger_gap", s->ledger_gap);
+    json_number(j, "put_bytes", s->put_bytes);
+    json_number(j, "pending_bytes", s->pending_bytes);
+    json_number(j, "held_bytes", s->held_bytes);
+    json_number(j, "dead_bytes", s->dead_bytes);
     json_time(j, "oldest", s->oldest_ms);
     json_maybe(j, "oldest_age_ms", s->oldest_age_ms, s->oldest_ms != 0);
     json_maybe(j, "due_age_ms", r->due_age_ms, s->oldest_ms != 0);

@@ -8,6 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/lesser.h"
 #include "cmd/cmd.h"
 #include "common/rows.h"
 #include "common/terminal.h"
@@ -16,7 +17,7 @@
 
 /* ---- the terminal, in plain ANSI; without one, frames are appended ------ */
 
-static struct termios found;
+static struct termios original;
 static int has_keys;
 static volatile sig_atomic_t is_over;
 
@@ -28,41 +29,19 @@ static void note_signal(int number)
 
 static void screen_begin(void)
 {
-    static char picture[16384]; /* one write avoids flicker */
+    static char frame[16384]; /* One write per frame avoids flicker. */
     struct termios keys;
 
-    (void)setvbuf(stdout, picture, _IOFBF, sizeof(picture));
+    (void)setvbuf(stdout, frame, _IOFBF, sizeof(frame));
     (void)signal(SIGINT, note_signal);
     (void)signal(SIGTERM, note_signal);
-    has_keys = isatty(STDOUT_FILENO) && tcgetattr(STDIN_FILENO, &found) == 0;
+    has_keys = isatty(STDOUT_FILENO) && tcgetattr(STDIN_FILENO, &original) == 0;
     if (!has_keys)
         return;
-    keys = found;
+    keys = original;
     keys.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
     keys.c_cc[VMIN] = 1;
     (void)tcsetattr(STDIN_FILENO, TCSANOW, &keys);
-}
-
-/* Restore the terminal; the last frame stays on it. */
-static void screen_end(void)
-{
-    if (has_keys)
-        (void)tcsetattr(STDIN_FILENO, TCSANOW, &found);
-}
-
-/* Move the cursor home and erase the screen. */
-static void screen_clear(void)
-{
-    if (isatty(STDOUT_FILENO))
-        (void)fputs("\033[H\033[J", stdout);
-}
-
-/* Write the frame.  Returns 0 on failure. */
-static int screen_show(void)
-{
-    if (!isatty(STDOUT_FILENO))
-        (void)putchar('\n');
-    return fflush(stdout) == 0;
 }
 
 /* Wait for the next update.  Returns 0 after q, SIGINT or SIGTERM. */
@@ -84,26 +63,26 @@ struct top {
     struct survey now, before;
     /* These include the deliveries that the relay has not saved yet. */
     int64_t delivered[SURVEY_DESTS], delivered_before[SURVEY_DESTS];
-    int64_t at_ms, span_ms; /* this update; time since the last */
+    int64_t at_ms, span_ms; /* the time of this update, and since the last */
 };
 
-static void put_head(FILE *to, const struct survey *s)
+static void put_head(const struct survey *s)
 {
     const struct postbag_database *d = &s->database;
-    struct words a;
-    struct words b;
+    struct folded text;
 
-    (void)fprintf(to, "postbag top  %.19sZ  ", words_time(&a, when_wall_ms()));
-    out_plain(to, s->args->words[0], strlen(s->args->words[0]));
+    folded_begin(&text);
+    out_line(text.to, "postbag top  %.19sZ  %s", AS_TIME(when_wall_ms()),
+        s->args->words[0]);
     if (s->damage[0] != '\0')
-        (void)fputs(
-            "\nDAMAGED: some figures are missing; run postbag doctor", to);
-    (void)fprintf(to,
-        "\nfile %s, WAL in use %s, %lld %% full; commands: %lld due,"
-        " %lld done, %lld dead\n\n",
-        words_bytes(&a, d->db_bytes), words_bytes(&b, d->wal_used_bytes),
-        (long long)(survey_fill(s) / 10), (long long)d->inbox_due,
-        (long long)d->inbox_done, (long long)d->inbox_dead);
+        out_line(
+            text.to, "DAMAGED: some figures are missing; run postbag doctor");
+    (void)fprintf(text.to,
+        "file %s, WAL in use %s, %jd %% full; commands: %jd due, %jd done,"
+        " %jd dead\n\n",
+        AS_BYTES(d->db_bytes), AS_BYTES(d->wal_used_bytes), survey_fill(s) / 10,
+        d->inbox_due, d->inbox_done, d->inbox_dead);
+    folded_end(&text, INDENT);
 }
 
 /* ---- destinations ------------------------------------------------------ */
@@ -133,7 +112,7 @@ static void add_dest(struct rows *rows, const struct report *r)
 {
     const struct postbag_status s = report_shown_status(r);
     int64_t reported = report_link_is_known(r) ? r->live.stats.in_flight : 0;
-    struct words w;
+    const char *oldest = s.oldest_ms == 0 ? NULL : AS_SPAN(s.oldest_age_ms);
     const struct cell cells[DEST_COLUMNS] = {
         {.text = r->dest},
         {.text = link_of(r)},
@@ -142,7 +121,7 @@ static void add_dest(struct rows *rows, const struct report *r)
         {.number = s.held},
         {.number = s.dead},
         {.number = s.delivered},
-        {.text = s.oldest_ms == 0 ? NULL : words_span(&w, s.oldest_age_ms)},
+        {.text = oldest},
     };
 
     (void)rows_add(rows, cells);
@@ -150,56 +129,44 @@ static void add_dest(struct rows *rows, const struct report *r)
 
 static void put_latency(FILE *to, const struct postbag_stats *s)
 {
-    int64_t mean_ms;
-    struct words w;
+    int64_t mean_ms = (int64_t)(s->put_to_puback.sum_ms / s->delivered);
 
-    if (s->delivered == 0)
-        return;
-    mean_ms = (int64_t)(s->put_to_puback.sum_ms / s->delivered);
-    (void)fprintf(
+    out_text(
         to, "; per delivery: %.2f attempts, ", (double)s->sent / s->delivered);
     if (mean_ms < 1000)
-        (void)fprintf(to, "%lld ms to PUBACK", (long long)mean_ms);
+        out_text(to, "%jd ms to PUBACK", mean_ms);
     else
-        (void)fprintf(to, "%s to PUBACK", words_span(&w, mean_ms));
+        out_text(to, "%s to PUBACK", AS_SPAN(mean_ms));
 }
 
-static void put_unconfirmed(FILE *to, const struct report *r)
-{
-    const struct postbag_status *s = &r->status;
-    struct words w;
-
-    if (!s->receipts)
-        return;
-    (void)fprintf(to, "  %lld unconfirmed", (long long)s->unconfirmed);
-    if (s->unconfirmed != 0)
-        (void)fprintf(to, ", oldest %s", words_span(&w, s->unconfirmed_age_ms));
-    (void)fputc('\n', to);
-}
-
+/* Print the rates of destination i since the last update, its link error and its
+ * unconfirmed messages. */
 static void put_rates(FILE *to, const struct top *t, int i)
 {
     const struct report *r = &t->now.dests[i];
     const struct report *was = &t->before.dests[i];
+    const struct postbag_status *s = &r->status;
     double span_s = (double)t->span_ms / 1000;
-    int64_t drained = t->delivered[i] - t->delivered_before[i];
+    int64_t drained = greater(t->delivered[i] - t->delivered_before[i], 0);
 
-    out_plain(to, r->dest, strlen(r->dest));
     if (strcmp(was->dest, r->dest) == 0)
-        (void)fprintf(to, ": put %.1f/s, drain %.1f/s",
-            (double)(r->status.put - was->status.put) / span_s,
-            drained < 0 ? 0 : (double)drained / span_s);
+        out_text(to, "%s: put %.1f/s, drain %.1f/s", r->dest,
+            (double)(s->put - was->status.put) / span_s,
+            (double)drained / span_s);
     else
-        (void)fputs(": put -, drain -", to);
-    if (report_link_is_known(r)) {
+        out_text(to, "%s: put -, drain -", r->dest);
+    if (report_link_is_known(r) && r->live.stats.delivered != 0)
         put_latency(to, &r->live.stats);
-        (void)fputs(r->live.error[0] == '\0' ? "" : "\n  ", to);
-        out_plain(to, r->live.error, strlen(r->live.error));
-    } else if (r->relay != RELAY_STOPPED) {
-        (void)fputs("; no relay state: see --run-dir", to);
-    }
+    if (!r->live.is_known && r->relay != RELAY_STOPPED)
+        out_text(to, "; no relay state: see --run-dir");
     (void)fputc('\n', to);
-    put_unconfirmed(to, r);
+    if (report_link_is_known(r) && r->live.error[0] != '\0')
+        out_line(to, "  %s", r->live.error);
+    if (s->receipts && s->unconfirmed == 0)
+        out_line(to, "  0 unconfirmed");
+    else if (s->receipts)
+        out_line(to, "  %jd unconfirmed, oldest %s", s->unconfirmed,
+            AS_SPAN(s->unconfirmed_age_ms));
 }
 
 static void put_dests(const struct top *t)
@@ -272,10 +239,10 @@ static int put_newest(struct survey *s)
 
 /* ---- the command ------------------------------------------------------- */
 
-static int look(struct top *t, const struct args *args)
+/* Survey the database and print one frame.  Returns an exit code. */
+static int refresh(struct top *t, const struct args *args)
 {
     int64_t now_ms = when_boot_ms();
-    struct folded text;
     int code;
 
     t->before = t->now;
@@ -292,27 +259,30 @@ static int look(struct top *t, const struct args *args)
         t->delivered_before[i] = t->delivered[i];
         t->delivered[i] = r->status.delivered + report_unsaved(r);
     }
-    screen_clear();
-    folded_begin(&text);
-    put_head(text.to, &t->now);
-    folded_end(&text, INDENT);
+    if (isatty(STDOUT_FILENO)) /* Move the cursor home and erase the screen. */
+        (void)fputs("\033[H\033[J", stdout);
+    put_head(&t->now);
     put_dests(t);
     code = put_newest(&t->now);
     survey_end(&t->now);
-    return screen_show() ? code : cli_errno(CLI_ERROR, "output");
+    if (!isatty(STDOUT_FILENO))
+        (void)putchar('\n');
+    return fflush(stdout) == 0 ? code : cli_errno(CLI_ERROR, "output");
 }
 
 int cli_top(const struct args *args)
 {
     static struct top t;
     int wait_ms = args->interval_ms == 0 ? INTERVAL_MS : (int)args->interval_ms;
-    int64_t looks = 0;
+    int64_t frames = 0;
     int code;
 
     screen_begin();
     do
-        code = look(&t, args);
-    while (code == CLI_OK && ++looks != args->count && screen_wait(wait_ms));
-    screen_end();
+        code = refresh(&t, args);
+    while (code == CLI_OK && ++frames != args->count && screen_wait(wait_ms));
+    /* Restore the terminal.  The last frame stays on it. */
+    if (has_keys)
+        (void)tcsetattr(STDIN_FILENO, TCSANOW, &original);
     return code;
 }

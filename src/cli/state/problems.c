@@ -66,7 +66,6 @@ const char *problem_text(const struct problem *p, const struct report *r,
 {
     unsigned long count = problem_count(p, r);
     char refusal[sizeof(r->local_refusal)];
-    struct words w;
 
     postbag__printable(refusal, sizeof(refusal), r->local_refusal);
     if (p - problems == PROBLEM_forwards_blocked && refusal[0] != '\0')
@@ -76,7 +75,7 @@ const char *problem_text(const struct problem *p, const struct report *r,
         (void)snprintf(text, PROBLEM_TEXT_BYTES, "%s: %lu", p->meaning, count);
     else
         (void)snprintf(text, PROBLEM_TEXT_BYTES, "%s: %lu, the last %s ago",
-            p->meaning, count, words_span(&w, age_s(p, r) * 1000));
+            p->meaning, count, AS_SPAN(age_s(p, r) * 1000));
     return text;
 }
 

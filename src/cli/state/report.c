@@ -11,29 +11,6 @@
 #include "common/when.h"
 #include "run_dir.h"
 
-const char *report_lease_name(int lease)
-{
-    static const char *const names[] = {
-        [POSTBAG_LEASE_NONE] = "none",
-        [POSTBAG_LEASE_VALID] = "valid",
-        [POSTBAG_LEASE_EXPIRED] = "expired",
-        [POSTBAG_LEASE_OLD_BOOT] = "old boot",
-    };
-
-    return names[lease];
-}
-
-const char *report_relay_name(int relay)
-{
-    static const char *const names[] = {
-        [RELAY_UNKNOWN] = "unknown",
-        [RELAY_STOPPED] = "stopped",
-        [RELAY_RUNS] = "running",
-    };
-
-    return names[relay];
-}
-
 const char *report_run_dir(const struct report *r)
 {
     return r->args->run_dir == NULL ? RUN_DIR_DEFAULT : r->args->run_dir;
@@ -227,17 +204,15 @@ int64_t survey_fill(const struct survey *s)
 void certificate_print(FILE *to, const char *whose, int64_t end_s)
 {
     int64_t left_ms = end_s * 1000 - when_wall_ms();
-    struct words at;
-    struct words w;
+    const char *end = AS_TIME(end_s * 1000);
 
     if (end_s == 0)
         return;
-    (void)fprintf(to, "certificate  %s, expires %s", whose,
-        words_time(&at, end_s * 1000));
     if (left_ms > 0)
-        (void)fprintf(to, " (in %s)\n", words_span(&w, left_ms));
+        out_line(to, "certificate  %s, expires %s (in %s)", whose, end,
+            AS_SPAN(left_ms));
     else
-        (void)fputs(" (EXPIRED)\n", to);
+        out_line(to, "certificate  %s, expires %s (EXPIRED)", whose, end);
 }
 
 void certificate_plain(const char *whose, int64_t end_s)

@@ -82,8 +82,6 @@ const char *report_row_state(
 int64_t report_row_attempts(
     const struct report *r, const struct postbag_row *row);
 
-const char *report_lease_name(int lease);
-const char *report_relay_name(int relay);
 const char *report_run_dir(const struct report *r);
 /* Whether the live state is current.  The file of a killed relay is stale. */
 int report_link_is_known(const struct report *r);
