@@ -7,6 +7,7 @@
 
 #include "base/backoff.h"
 #include "base/error.h"
+#include "base/hex.h"
 #include "base/side_file.h"
 #include "db/write_turn.h"
 #include "recovery/recreate.h"
@@ -299,7 +300,9 @@ static void report(struct engine *e, int64_t now_us)
         is_inbound_starting ? 0 : facts.inbound_down_ms;
     if (!e->lease.is_owner || e->live.is_off || now_us < e->live.next_us)
         return;
-    memcpy(facts.lease_owner, e->lease.owner, sizeof(facts.lease_owner));
+    char owner[2 * sizeof(e->lease.owner) + 1];
+    facts.lease_owner =
+        postbag__hex_encode(owner, e->lease.owner, sizeof(e->lease.owner));
     facts.is_ram_chosen = postbag__findings_is_ram_chosen(&e->ctx);
     postbag__losses_stats(&e->losses, &facts.stats);
     report_traffic(&e->out.link, now_us, &facts);

@@ -2,6 +2,7 @@
 /* See live.h.  Engine thread. */
 #include "engine/live.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -44,111 +45,74 @@ static void measure_rate(struct live *l, int64_t now_us, uint32_t delivered)
     l->rate_from = delivered;
 }
 
-/* The text has no timestamp, so that it changes only when the facts do. */
-static void describe(struct live *l, const struct live_facts *f)
-{
-    (void)snprintf(l->text, sizeof(l->text),
-        "boot=%s\nrole=%s\nlink=%s\nlink_attempts=%lu\nnext_try_ms=%lld\n"
-        "last_puback_ms=%lld\nput_seq=%lld\n"
-        "rate_delivered_milli=%lld\nerror=%s\ninbound=%s\nwal_frames=%lld\n"
-        "server=%lu\n"
-        "own_certificate_end_s=%lld\nserver_certificate_end_s=%lld\n"
-        "held_full=%d\nstalled=%s\n"
-        "bulk_rate=%lu\nbulk_bytes_rate=%lu\npace_all=%lu\n",
-        l->boot, f->is_owner ? "owner" : "standby", f->link,
-        (unsigned long)f->link_attempts, (long long)f->next_try_ms,
-        (long long)f->last_puback_ms, (long long)f->put_seq,
-        (long long)l->rate_milli, f->error, f->inbound,
-        (long long)f->wal_frames, (unsigned long)f->server,
-        (long long)f->own_certificate_end_s,
-        (long long)f->server_certificate_end_s, f->is_held_full != 0,
-        f->stalled, (unsigned long)f->bulk_rate,
-        (unsigned long)f->bulk_bytes_rate, (unsigned long)f->pace_all);
-}
-
-static void describe_inbound(struct live *l, const struct live_facts *f)
+__attribute__((format(printf, 2, 3))) static void append(
+    struct live *l, const char *format, ...)
 {
     size_t len = strlen(l->text);
+    va_list args;
 
-    (void)snprintf(l->text + len, sizeof(l->text) - len,
-        "inbound_error=%s\ninbound_down_ms=%lld\nsession_expiry_s=%lld\n",
-        f->inbound_error == NULL ? "" : f->inbound_error,
-        (long long)f->inbound_down_ms, (long long)f->session_expiry_s);
-}
-
-static void describe_waits(struct live *l, const struct live_facts *f)
-{
-    size_t len = strlen(l->text);
-
-    (void)snprintf(l->text + len, sizeof(l->text) - len,
-        "jitter=%d\nrefusal=%s\nrefusal_ms=%lld\nneeds_receipts=%d\n"
-        "unanswered_ms=%lld\nunsaved=%lld\nsave_ms=%lld\nbatch_wait_ms=%lu\n"
-        "asked_ms=%lld\nquestion=%s\nhealth=%s\nhas_refused=%d\nwrong_name=%"
-        "s\n",
-        f->is_jitter, f->refusal == NULL ? "" : f->refusal,
-        (long long)f->refusal_ms, f->needs_receipts,
-        (long long)f->unanswered_ms, (long long)f->unsaved,
-        (long long)f->save_ms, (unsigned long)f->batch_wait_ms,
-        (long long)f->asked_ms, f->question == NULL ? "" : f->question,
-        f->health == NULL ? "" : f->health, f->has_refused,
-        f->wrong_name == NULL ? "" : f->wrong_name);
-}
-
-/* For a tool that sees the database at another path. */
-static void describe_owner(struct live *l, const struct live_facts *f)
-{
-    size_t len = strlen(l->text);
-    char hex[2 * sizeof(f->lease_owner) + 1];
-
-    (void)postbag__hex_encode(hex, f->lease_owner, sizeof(f->lease_owner));
-    (void)snprintf(l->text + len, sizeof(l->text) - len,
-        "lease_owner=%s\nram_chosen=%d\n", hex, f->is_ram_chosen);
-}
-
-static void append(
-    struct live *l, const char *before, uint64_t number, const char *behind)
-{
-    size_t len = strlen(l->text);
-
-    (void)snprintf(l->text + len, sizeof(l->text) - len, "%s%llu%s", before,
-        (unsigned long long)number, behind);
+    va_start(args, format);
+    (void)vsnprintf(l->text + len, sizeof(l->text) - len, format, args);
+    va_end(args);
 }
 
 static void append_histogram(
-    struct live *l, const char *before, const struct postbag_histogram *h)
+    struct live *l, const char *name, const struct postbag_histogram *h)
 {
-    append(l, before, h->sum_ms, "");
+    append(l, "%s=%llu", name, (unsigned long long)h->sum_ms);
     for (int i = 0; i < POSTBAG_BUCKETS; i++)
-        append(l, " ", h->buckets[i], i == POSTBAG_BUCKETS - 1 ? "\n" : "");
+        append(l, " %lu", (unsigned long)h->buckets[i]);
+    append(l, "\n");
 }
 
-static void describe_stats(struct live *l, struct postbag_stats s)
+static const char *or_empty(const char *text)
 {
-#define KEY(name, meaning) #name "=\0"
+    return text == NULL ? "" : text;
+}
+
+/* A list of live_values.h expands to a format with the first two macros, and to
+ * its arguments with the other three. */
+#define NUMBER_FORMAT(name) #name "=%lld\n"
+#define TEXT_FORMAT(name, size) #name "=%s\n"
+#define NUMBER_ARG(name) , (long long)f->name
+#define FLAG_ARG(name) , (long long)(f->is_##name != 0)
+#define TEXT_ARG(name, size) , or_empty(f->name)
+#define FORMAT_AND_ARGS(LIST) \
+    LIST(NUMBER_FORMAT, NUMBER_FORMAT, TEXT_FORMAT) \
+    LIST(NUMBER_ARG, FLAG_ARG, TEXT_ARG)
+
+/* Fills l->text.  It has no timestamp, so it changes only when the facts do. */
+static void describe(struct live *l, struct live_facts *f)
+{
+#define KEY(name, meaning) #name "\0"
 #define OFFSET(name, meaning) offsetof(struct postbag_stats, name),
-#define HISTOGRAM(name, meaning) append_histogram(l, #name "=", &s.name);
+#define HISTOGRAM(name, meaning) append_histogram(l, #name, &f->stats.name);
     static const uint16_t offsets[] = {POSTBAG_STATS_MAP(OFFSET)};
     const char *name = POSTBAG_STATS_MAP(KEY);
 
+    l->text[0] = '\0';
+    append(l, "boot=%s\nrole=%s\n", l->boot, f->is_owner ? "owner" : "standby");
+    append(l, FORMAT_AND_ARGS(LIVE_FIRST_VALUES));
     for (size_t i = 0; i < sizeof(offsets) / sizeof(offsets[0]); i++) {
-        const uint32_t *number = (void *)((char *)&s + offsets[i]);
+        const uint32_t *number = (void *)((char *)&f->stats + offsets[i]);
 
-        append(l, name, *number, "\n");
+        append(l, "%s=%lu\n", name, (unsigned long)*number);
         name += strlen(name) + 1;
     }
     POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
     name = postbag__problem_names;
     for (size_t id = 0; id < METER_PROBLEMS; id++) {
-        const struct postbag_problem *p = stats_problem(&s, id);
-        size_t len = strlen(l->text);
+        const struct postbag_problem *p = stats_problem(&f->stats, id);
 
-        (void)snprintf(l->text + len, sizeof(l->text) - len, "%s=%lu %lu\n",
-            name, (unsigned long)p->count, (unsigned long)p->last_s);
+        append(l, "%s=%lu %lu\n", name, (unsigned long)p->count,
+            (unsigned long)p->last_s);
         name += strlen(name) + 1;
     }
+    append(l, FORMAT_AND_ARGS(LIVE_LAST_VALUES));
 }
 
-/* Runs on the writer thread if there is one, since the file system may hang. */
+/* Creates the file's folder, and returns whether it is in RAM.  This runs on the
+ * writer thread if there is one, since the file system may hang. */
 static int is_in_ram(const struct live *l)
 {
     const struct postbag_port *port = l->port;
@@ -232,7 +196,7 @@ static int report_failure(struct live *l, const struct log *log, int64_t now_us)
 }
 
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
-    const struct live_facts *facts)
+    struct live_facts *facts)
 {
     if (l->is_off || now_us < l->next_us)
         return;
@@ -243,11 +207,8 @@ void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     if (report_failure(l, log, now_us))
         return;
     measure_rate(l, now_us, facts->stats.delivered);
+    facts->rate_delivered_milli = l->rate_milli;
     describe(l, facts);
-    describe_stats(l, facts->stats);
-    describe_owner(l, facts);
-    describe_inbound(l, facts);
-    describe_waits(l, facts);
     if (strcmp(l->text, l->last) == 0 &&
         (!l->has_heartbeat || now_us < l->heartbeat_us))
         return;

@@ -10,10 +10,9 @@
  * that the engine takes anyway.
  *
  * The file (base/live_path.h) is valid only if its `boot` is current and the
- * relay's lock is held.  It has the values of struct live_facts, and then those
- * of stats.h.  A histogram is its sum in milliseconds and its buckets, and a
- * problem is its count and last_s.  Times in ms are boot times, except for
- * last_puback_ms, which is the wall clock.
+ * relay's lock is held.  It has the values of live_values.h and of stats.h.  A
+ * histogram is its sum in milliseconds and its buckets, and a problem is its
+ * count and last_s.
  */
 #ifndef POSTBAG_SRC_LIVE_H
 #define POSTBAG_SRC_LIVE_H
@@ -21,34 +20,19 @@
 #include <stdatomic.h>
 
 #include "base/log.h"
+#include "engine/live_values.h"
 #include "postbag/port.h"
 #include "postbag/stats.h"
 
+/* The engine fills these for each step.  A text may be NULL, which means "". */
 struct live_facts {
+#define LIVE_FACT_NUMBER(name) int64_t name;
+#define LIVE_FACT_FLAG(name) int is_##name;
+#define LIVE_FACT_TEXT(name, size) const char *name;
+    LIVE_FIRST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
+    LIVE_LAST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
     int is_owner;
-    uint8_t lease_owner[16]; /* this relay's id in outbox_dest */
-    int is_ram_chosen; /* the configured path asks for a database in RAM */
-    int is_held_full;  /* held_max_rows or held_max_bytes is reached */
-    const char *link, *inbound; /* names of states */
-    const char *error;          /* the outbound link's error; "" for none */
-    const char *stalled;        /* why nothing can be saved; "": it can */
-    const char *inbound_error;  /* the inbound link's error; NULL: none */
-    int64_t inbound_down_ms;  /* when the subscription was lost; 0: up or off */
-    int64_t session_expiry_s; /* inbound, as granted; -1: unknown */
-    uint32_t link_attempts;
-    uint32_t bulk_rate, bulk_bytes_rate, pace_all,
-        batch_wait_ms; /* the options */
-    uint32_t server;   /* the connected server, from 1; 0: the link is not up */
-    int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
-    int64_t next_try_ms, last_puback_ms, put_seq, wal_frames;
-    int is_jitter;          /* the link waits for start_jitter_ms */
-    const char *wrong_name; /* see device_name.h; may be NULL */
-    const char *health;     /* see postbag__health_state; may be NULL */
-    /* As in struct sender_waits; the texts may be NULL. */
-    const char *refusal, *question;
-    int needs_receipts, has_refused;
-    int64_t refusal_ms, unanswered_ms, asked_ms, unsaved, save_ms;
-    uint64_t bytes_sent, bytes_received; /* a ping alone causes no write */
+    uint64_t bytes_sent, bytes_received; /* These alone cause no write. */
     struct postbag_stats stats;
 };
 
@@ -92,9 +76,9 @@ void postbag__live_start(struct live *l);
 void postbag__live_stop(struct live *l);
 /* Writes the file if a write is due and the facts have changed.  After an
  * error, it logs a warning and does not write for a minute.  A read-only /run
- * must not stop the relay. */
+ * must not stop the relay.  The step sets facts->rate_delivered_milli itself. */
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
-    const struct live_facts *facts);
+    struct live_facts *facts);
 /* Let the next step write at once. */
 void postbag__live_hurry(struct live *l);
 /* Returns when the pause between writes ends, or INT64_MAX if no pause is

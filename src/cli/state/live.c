@@ -19,116 +19,58 @@
 #include "common/out.h"
 #include "postbag/linux.h"
 
-static const struct {
+/* How a value is stored in struct live. */
+enum type { INT64, STRING, UINT32, PROBLEM, HISTOGRAM };
+
+/* clang-format off */
+#define NUMBER_ROW(name) {#name, INT64, offsetof(struct live, name), 0},
+#define TEXT_ROW(name, size) {#name, STRING, offsetof(struct live, name), size},
+#define STATS_ROW(name, type) {#name, type, offsetof(struct live, stats.name), 0},
+#define UINT32_ROW(name, meaning) STATS_ROW(name, UINT32)
+#define HISTOGRAM_ROW(name, meaning) STATS_ROW(name, HISTOGRAM)
+#define PROBLEM_ROW(name, kind, severity, meaning) STATS_ROW(name, PROBLEM)
+
+static const struct field {
     const char *key;
+    enum type type;
     size_t offset;
-    size_t size; /* size of a text field; 0: a number */
+    size_t size; /* of a STRING */
 } fields[] = {
-#define NUMBER(key, name) \
-    { \
-        key, offsetof(struct live, name), 0 \
-    }
-#define TEXT(key, name) \
-    { \
-        key, offsetof(struct live, name), sizeof(((struct live *)0)->name) \
-    }
-    TEXT("boot", boot),
-    TEXT("lease_owner", lease_owner),
-    TEXT("link", link),
-    TEXT("inbound", inbound),
-    TEXT("error", error),
-    TEXT("stalled", stalled),
-    TEXT("inbound_error", inbound_error),
-    NUMBER("inbound_down_ms", inbound_down_ms),
-    NUMBER("session_expiry_s", session_expiry_s),
-    NUMBER("link_attempts", link_attempts),
-    NUMBER("bytes_sent", bytes_sent),
-    NUMBER("bytes_received", bytes_received),
-    NUMBER("put_seq", put_seq),
-    NUMBER("next_try_ms", next_try_ms),
-    NUMBER("last_puback_ms", last_puback_ms),
-    NUMBER("rate_delivered_milli", rate_milli),
-    NUMBER("mono_ms", written_ms),
-    NUMBER("heartbeat_ms", heartbeat_ms),
-    NUMBER("server", server),
-    NUMBER("ram_chosen", ram_chosen),
-    TEXT("refusal", refusal),
-    TEXT("wrong_name", wrong_name),
-    NUMBER("refusal_ms", refusal_ms),
-    NUMBER("has_refused", has_refused),
-    NUMBER("jitter", jitter),
-    NUMBER("needs_receipts", needs_receipts),
-    NUMBER("unanswered_ms", unanswered_ms),
-    NUMBER("asked_ms", asked_ms),
-    TEXT("question", question),
-    TEXT("health", health),
-    NUMBER("unsaved", unsaved),
-    NUMBER("save_ms", save_ms),
-    NUMBER("held_full", held_full),
-    NUMBER("bulk_rate", bulk_rate),
-    NUMBER("bulk_bytes_rate", bulk_bytes_rate),
-    NUMBER("batch_wait_ms", batch_wait_ms),
-    NUMBER("pace_all", pace_all),
-    NUMBER("own_certificate_end_s", own_certificate_end_s),
-    NUMBER("server_certificate_end_s", server_certificate_end_s),
+    {"mono_ms", INT64, offsetof(struct live, written_ms), 0},
+    TEXT_ROW(boot, 33)
+    LIVE_FIRST_VALUES(NUMBER_ROW, NUMBER_ROW, TEXT_ROW)
+    POSTBAG_STATS_MAP(UINT32_ROW)
+    POSTBAG_HISTOGRAM_MAP(HISTOGRAM_ROW)
+    POSTBAG_PROBLEM_MAP(PROBLEM_ROW)
+    LIVE_LAST_VALUES(NUMBER_ROW, NUMBER_ROW, TEXT_ROW)
+    NUMBER_ROW(bytes_sent)
+    NUMBER_ROW(bytes_received)
+    NUMBER_ROW(heartbeat_ms)
 };
+/* clang-format on */
 
-static void take_number(void *field, const char *value)
+/* Parse the value of one line into its field. */
+static void take(struct live *out, const struct field *f, char *value)
 {
-    *(uint32_t *)field = (uint32_t)strtoul(value, NULL, 10);
-}
+    void *to = (char *)out + f->offset;
 
-static void take_problem(void *field, const char *value)
-{
-    struct postbag_problem *out = field;
-    char *rest;
+    if (f->type == INT64) {
+        *(int64_t *)to = strtoll(value, NULL, 10);
+    } else if (f->type == STRING) {
+        (void)snprintf(to, f->size, "%s", value);
+    } else if (f->type == UINT32) {
+        *(uint32_t *)to = (uint32_t)strtoul(value, NULL, 10);
+    } else if (f->type == PROBLEM) {
+        struct postbag_problem *problem = to;
 
-    out->count = (uint32_t)strtoul(value, &rest, 10);
-    out->last_s = (uint32_t)strtoul(rest, NULL, 10);
-}
+        problem->count = (uint32_t)strtoul(value, &value, 10);
+        problem->last_s = (uint32_t)strtoul(value, NULL, 10);
+    } else {
+        struct postbag_histogram *histogram = to;
 
-static void take_histogram(void *field, const char *value)
-{
-    struct postbag_histogram *out = field;
-    char *rest;
-
-    out->sum_ms = strtoull(value, &rest, 10);
-    for (int i = 0; i < POSTBAG_BUCKETS; i++)
-        out->buckets[i] = (uint32_t)strtoul(rest, &rest, 10);
-}
-
-static const struct {
-    const char *key;
-    size_t offset;
-    void (*take)(void *field, const char *value);
-} figures[] = {
-#define ROW(name, take) {#name, offsetof(struct live, stats.name), take},
-#define FIGURE(name, meaning) ROW(name, take_number)
-#define HISTOGRAM(name, meaning) ROW(name, take_histogram)
-#define PROBLEM(name, kind, severity, meaning) ROW(name, take_problem)
-    POSTBAG_STATS_MAP(FIGURE) POSTBAG_HISTOGRAM_MAP(HISTOGRAM)
-        POSTBAG_PROBLEM_MAP(PROBLEM)};
-
-static void take_figure(struct live *out, const char *key, const char *value)
-{
-    for (size_t i = 0; i < sizeof(figures) / sizeof(figures[0]); i++) {
-        if (strcmp(key, figures[i].key) == 0)
-            figures[i].take((char *)out + figures[i].offset, value);
-    }
-}
-
-static void take(struct live *out, const char *key, const char *value)
-{
-    take_figure(out, key, value);
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        char *field = (char *)out + fields[i].offset;
-
-        if (strcmp(key, fields[i].key) != 0)
-            continue;
-        if (fields[i].size > 0)
-            (void)snprintf(field, fields[i].size, "%s", value);
-        else
-            *(int64_t *)(void *)field = strtoll(value, NULL, 10);
+        histogram->sum_ms = strtoull(value, &value, 10);
+        for (int i = 0; i < POSTBAG_BUCKETS; i++)
+            histogram->buckets[i] = (uint32_t)strtoul(value, &value, 10);
     }
 }
 
@@ -171,24 +113,17 @@ int live_adopt_boot(const char *boot)
     return 1;
 }
 
-/* O_NONBLOCK, here and below, keeps open from blocking if the path is a FIFO. */
-static FILE *open_state(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
-
-    if (fd >= 0 && file == NULL)
-        (void)close(fd);
-    return file;
-}
-
 void live_read(struct live *out, const char *path)
 {
-    FILE *file = open_state(path);
+    /* O_NONBLOCK keeps open from blocking if the path is a FIFO. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
     char line[512];
     int is_owner = 0;
 
     *out = (struct live){LIVE_UNKNOWN};
+    if (fd >= 0 && file == NULL)
+        (void)close(fd);
     if (file == NULL)
         return;
     while (fgets(line, sizeof(line), file) != NULL) {
@@ -200,8 +135,9 @@ void live_read(struct live *out, const char *path)
         *value++ = '\0';
         if (strcmp(line, "role") == 0)
             is_owner = strcmp(value, "owner") == 0;
-        else
-            take(out, line, value);
+        for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+            if (strcmp(line, fields[i].key) == 0)
+                take(out, &fields[i], value);
     }
     (void)fclose(file);
     out->is_known = is_owner && is_this_boot(out->boot);
@@ -234,6 +170,7 @@ int live_find(const char *folder, const char *lease_owner, char *path,
     return is_found;
 }
 
+/* Return the enum relay_life for the lock file whose path joins the arguments. */
 static int state_of_lock(const char *db, const char *middle, const char *dest)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

@@ -10,12 +10,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "engine/live_values.h"
 #include "postbag/port.h"
 #include "postbag/stats.h"
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
-/* Relays up to release 0.4.0 do not write asked_ms. */
+/* Relays up to release 0.4.0 write neither asked_ms nor lease_owner. */
 #define LIVE_ASKED_UNKNOWN INT64_MIN
 /* An initializer of struct live. */
 #define LIVE_UNKNOWN .session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN
@@ -24,43 +25,12 @@ struct live {
     /* The file exists, and the lease owner wrote it during this boot. */
     int is_known;
     char boot[33];        /* boot id, in hex */
-    char lease_owner[33]; /* in hex; "": relay of 0.4.0 or older */
-    /* The relay's database path is in a folder known to be volatile, such as
-     * /run. */
-    int64_t ram_chosen;
-    int64_t written_ms;
-    int64_t heartbeat_ms;     /* longest time between rewrites; 0: unknown */
-    int64_t put_seq;          /* the newest message that the relay has seen */
-    char link[16];            /* "up", "connecting", "down" */
-    char inbound[16];         /* the same, "subscribing" or "off" */
-    char error[280];          /* why the link is down */
-    char stalled[16];         /* cause of a write stall; "": none */
-    char inbound_error[280];  /* why the inbound link is down */
-    int64_t inbound_down_ms;  /* when the subscription ended; 0: up or off */
-    int64_t session_expiry_s; /* as the broker granted it; -1: unknown */
-    int64_t link_attempts, next_try_ms, last_puback_ms;
-    int64_t rate_milli; /* delivered per 1000 s */
-    int64_t server;     /* position in the server list, from 1; 0: not up */
-    int64_t held_full;  /* the limit of held messages is reached */
-    int64_t bulk_rate, bulk_bytes_rate, pace_all, batch_wait_ms; /* options */
-    int64_t own_certificate_end_s, server_certificate_end_s; /* 0: unknown */
-    int64_t jitter;    /* the link waits for start_jitter_ms */
-    char refusal[200]; /* topic and reason of the last refusal; "": none */
-    /* Why the device's name may be the cause of refusals; "" if it is not. */
-    char wrong_name[256];
-    int64_t refusal_ms;     /* time of the last refusal */
-    int64_t has_refused;    /* some pending messages were refused */
-    int64_t needs_receipts; /* a lane's receipt window is full */
-    /* When the wait for a receipt began; 0 if none is overdue. */
-    int64_t unanswered_ms;
-    char question[16]; /* last receipt question: "none", "open", "answered" */
-    char health[16];   /* "off", "waiting", "accepted" or "refused" */
-    /* When the relay first asked about a message that is still unconfirmed; 0
-     * if there is no such message. */
-    int64_t asked_ms;
-    /* The number of delivered messages that the database still shows as
-     * pending, and the time by which the relay will save them. */
-    int64_t unsaved, save_ms;
+    int64_t written_ms;   /* when the file was written */
+    int64_t heartbeat_ms; /* longest time between rewrites; 0: unknown */
+#define LIVE_NUMBER(name) int64_t name;
+#define LIVE_TEXT(name, size) char name[size];
+    LIVE_FIRST_VALUES(LIVE_NUMBER, LIVE_NUMBER, LIVE_TEXT)
+    LIVE_LAST_VALUES(LIVE_NUMBER, LIVE_NUMBER, LIVE_TEXT)
     int64_t bytes_sent, bytes_received; /* IP bytes; 0: none, or unknown */
     struct postbag_stats stats;
 };

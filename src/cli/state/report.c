@@ -176,7 +176,7 @@ int64_t report_row_attempts(
 
 int64_t report_drain_rate(const struct report *r)
 {
-    return report_link_is_known(r) ? r->live.rate_milli : -1;
+    return report_link_is_known(r) ? r->live.rate_delivered_milli : -1;
 }
 
 int64_t report_empty_in_ms(const struct report *r)

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * The relay's own values in the state file, in the file's order.  The engine
+ * writes them (live.h), and the command reads them.  Each name is a released key.
+ *
+ *     NUMBER(name)      an int64_t
+ *     FLAG(name)        0 or 1; the field in struct live_facts is is_<name>
+ *     TEXT(name, size)  one line, of which the command keeps size - 1 bytes
+ *
+ * Times in ms count from boot, except for last_puback_ms.
+ */
+#ifndef POSTBAG_SRC_LIVE_VALUES_H
+#define POSTBAG_SRC_LIVE_VALUES_H
+
+/* clang-format off */
+/* These come before the values of stats.h. */
+#define LIVE_FIRST_VALUES(NUMBER, FLAG, TEXT) \
+    TEXT(link, 16)         /* "up", "connecting" or "down" */ \
+    NUMBER(link_attempts)  /* failed attempts to connect */ \
+    NUMBER(next_try_ms)    /* the next attempt; 0: the link does not wait */ \
+    NUMBER(last_puback_ms) /* by the wall clock */ \
+    NUMBER(put_seq)        /* the newest message that the relay has seen */ \
+    NUMBER(rate_delivered_milli) /* messages per 1000 s; -1: not measured yet */ \
+    TEXT(error, 280)       /* why the link is down; "": no error */ \
+    TEXT(inbound, 16)      /* as `link`, or "subscribing" or "off" */ \
+    NUMBER(wal_frames) \
+    NUMBER(server)         /* position in the server list, from 1; 0: not up */ \
+    NUMBER(own_certificate_end_s)    /* 0: unknown */ \
+    NUMBER(server_certificate_end_s) /* 0: unknown */ \
+    FLAG(held_full)        /* held_max_rows or held_max_bytes is reached */ \
+    TEXT(stalled, 16)      /* the cause of a write stall; "": none */ \
+    NUMBER(bulk_rate)      /* the option of this name, as are the next two */ \
+    NUMBER(bulk_bytes_rate) \
+    NUMBER(pace_all)
+
+/* These come after the values of stats.h.  Older relays omit some of them. */
+#define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
+    TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
+    FLAG(ram_chosen)       /* the database's path asks for a database in RAM */ \
+    TEXT(inbound_error, 280) /* why the inbound link is down */ \
+    NUMBER(inbound_down_ms)  /* when the subscription ended; 0: up or off */ \
+    NUMBER(session_expiry_s) /* as the broker granted it; -1: unknown */ \
+    FLAG(jitter)           /* the link waits for start_jitter_ms */ \
+    TEXT(refusal, 200)     /* topic and reason of the last refusal; "": none */ \
+    NUMBER(refusal_ms)     /* the time of that refusal */ \
+    NUMBER(needs_receipts) /* a lane's receipt window is full */ \
+    NUMBER(unanswered_ms)  /* since when a receipt question is repeated, or 0 */ \
+    NUMBER(unsaved)        /* delivered, but still pending in the database */ \
+    NUMBER(save_ms)        /* the time by which the relay will save those */ \
+    NUMBER(batch_wait_ms)  /* the option of this name */ \
+    NUMBER(asked_ms)       /* first question about an unconfirmed row, or 0 */ \
+    TEXT(question, 16)     /* the last question: "none", "open" or "answered" */ \
+    TEXT(health, 16)       /* "off", "waiting", "accepted" or "refused" */ \
+    NUMBER(has_refused)    /* some pending messages were refused */ \
+    TEXT(wrong_name, 256)  /* why the device's name may cause refusals, or "" */
+/* clang-format on */
+
+#endif
