@@ -1,88 +1,63 @@
 /* SPDX-License-Identifier: MIT */
 #include "engine/findings.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/abi.h"
 #include "base/chosen_ram.h"
-#include "base/lesser.h"
 #include "db/db.h"
-#include "outbox/gauge.h"
 #include "outbox/row.h"
 #include "query/finding_store.h"
 #include "query/report_store.h"
 #include "query/status_store.h"
-
-enum { GRADE_OK, GRADE_WARNING, GRADE_CRITICAL, GRADE_MASK };
-enum { KIND_COUNTER = 0, KIND_STATE = 4 };
 
 void postbag__findings_set(struct findings *f, int id, int64_t value)
 {
 #define BOUNDS(name, warning, critical) {warning, critical},
     static const int32_t bounds[][2] = {POSTBAG_FINDING_MAP(BOUNDS)};
 
-    f->grades[id] = GRADE_OK;
-    for (int i = 0; i < 2; i++)
-        if (bounds[id][i] != 0 && value >= bounds[id][i])
-            f->grades[id] = (uint8_t)(GRADE_WARNING + i);
-}
-
-static int is_loss(size_t id)
-{
-    return memchr(postbag__loss_ids, (int)id, LOSS_TOTALS) != NULL;
+    assert(id >= 0 && id < FINDING_KINDS);
+    f->grades[id] = (uint8_t)grade_of(value, bounds[id][0], bounds[id][1]);
 }
 
 void postbag__findings_take_stats(
     struct findings *f, struct postbag_stats *stats, uint32_t now_s)
 {
-#define TRAITS(name, kind, severity, meaning) KIND_##kind + GRADE_##severity,
-    static const uint8_t traits[] = {POSTBAG_PROBLEM_MAP(TRAITS)};
     const struct postbag_problem takeovers = {
         stats->takeovers, stats->takeover_s};
 
-    for (size_t id = 0; id < METER_PROBLEMS; id++) {
-        int32_t span_s =
-            is_loss(id) ? POSTBAG_LOSS_RECENT_S : POSTBAG_PROBLEM_RECENT_S;
-
-        if (traits[id] & KIND_STATE)
-            span_s = INT32_MAX;
+    for (size_t id = 0; id < METER_PROBLEMS; id++)
         f->grades[FINDING_KINDS + id] =
-            is_recent(stats_problem(stats, id), now_s, span_s)
-                ? traits[id] & GRADE_MASK
-                : GRADE_OK;
-    }
+            (uint8_t)problem_grade(id, stats_problem(stats, id), now_s);
     postbag__findings_set(f, FINDING_lease,
         is_recent(&takeovers, now_s, POSTBAG_PROBLEM_RECENT_S));
 }
 
 /* ---- from the database ---- */
 
-/* The age of bulk messages counts from when their sending window opens.  It
- * keeps counting if the window closes before they are sent.  The wait for a
- * fuller batch does not count. */
+/* Urgent messages are due from their put.  So if bulk may have had to wait, the
+ * age of the oldest urgent message is read too. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {
     const struct meter *m = &ctx->shared->meter;
-    int64_t began_ms = m->bulk_began_s * INT64_C(1000);
-    int64_t open_ms = began_ms == 0 ? INT64_MAX : now->mono_ms - began_ms;
-    int64_t due_ms = lesser(s->oldest_age_ms, open_ms);
+    const struct postbag_config *c = ctx->config;
+    int64_t bulk_ms = bulk_due_ms(s->oldest_age_ms, now->mono_ms,
+        m->bulk_began_s, m->bulk_waits != 0, c->batch_wait_ms);
+    int may_have_waited = bulk_ms != s->oldest_age_ms || c->batch_wait_ms != 0;
     int64_t urgent_ms = 0;
-    int err = postbag__refused_read(ctx->db, ctx->config->dest, 1, s);
+    int err = postbag__refused_read(ctx->db, c->dest, 1, s);
 
-    if (due_ms == s->oldest_age_ms && m->bulk_waits)
-        due_ms = 0;
-    due_ms = lesser(due_ms, s->oldest_age_ms - ctx->config->batch_wait_ms);
-    if (err == POSTBAG_OK && due_ms != s->oldest_age_ms)
-        err = postbag__urgent_age_read(
-            ctx->db, ctx->config->dest, now, &urgent_ms);
-    postbag__findings_set(f, FINDING_age, greater(due_ms, urgent_ms) / 1000);
+    if (err == POSTBAG_OK && may_have_waited)
+        err = postbag__urgent_age_read(ctx->db, c->dest, now, &urgent_ms);
+    postbag__findings_set(f, FINDING_age, greater(bulk_ms, urgent_ms) / 1000);
     postbag__findings_set(f, FINDING_refused, s->held_refused);
     return err;
 }
 
-/* Without a due command, a time in the future gives the age 0. */
+/* If no command is due, the query returns a time in the future, whose age is 0. */
 static int read_inbox(
     struct findings *f, struct db *db, const struct moment *now)
 {
@@ -125,28 +100,23 @@ static int is_in_ram_by_mistake(const struct engine_context *ctx)
 static int read_file(struct findings *f, const struct engine_context *ctx,
     const struct moment *now)
 {
-    enum { FRAME_HEADER = 24 };
     struct db *db = ctx->db;
     struct postbag_database d = {0};
-    struct postbag_pressure p = {0};
-    int64_t frames = 0;
-    int err = postbag__pressure_read(db, &p);
+    int err = postbag__waiting_read(db, &d);
 
     if (err == POSTBAG_OK)
         err = postbag__disk_read(db, ctx->port, &d);
     if (err == POSTBAG_OK)
-        err = postbag__wal_frames(db, &frames);
+        err = postbag__wal_used_read(db, &d);
     if (err == POSTBAG_OK)
         err = postbag__dropped_tables_read(db, now, &d);
     if (err == POSTBAG_OK)
         err = postbag__kept_replies_read(db, now, &d);
     postbag__findings_set(f, FINDING_schema, d.missing[0] != '\0');
     postbag__findings_set(f, FINDING_recreated, d.recreated[0] != '\0');
-    postbag__findings_set(
-        f, FINDING_wal, frames * (d.page_bytes + FRAME_HEADER));
-    postbag__findings_set(f, FINDING_pressure,
-        greater(d.disk_fill, greater(p.rows_fill, p.bytes_fill)));
-    postbag__findings_set(f, FINDING_room, d.lacks_room && d.disk_fill < 1000);
+    postbag__findings_set(f, FINDING_wal, d.wal_used_bytes);
+    postbag__findings_set(f, FINDING_pressure, database_fill(&d));
+    postbag__findings_set(f, FINDING_room, database_is_short_of_room(&d));
     postbag__findings_set(f, FINDING_ram, is_in_ram_by_mistake(ctx));
     postbag__findings_set(f, FINDING_replies, d.kept_reply_age_ms / 1000);
     return err;
@@ -179,7 +149,7 @@ static char *describe_losses(struct postbag_stats *stats, char *out)
     for (size_t id = 0; id < METER_PROBLEMS; id++) {
         unsigned long count = stats_problem(stats, id)->count;
 
-        if (count != 0 && is_loss(id))
+        if (count != 0 && problem_is_loss(id))
             at += snprintf(at, MEMBER_BYTES, ",%s\"%s\":%lu",
                 at == out ? "\"losses\":{" : "", name, count);
         name += strlen(name) + 1;

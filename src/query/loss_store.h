@@ -6,6 +6,7 @@
 #include "base/meter.h"
 #include "base/moment.h"
 #include "db/db.h"
+#include "query/finding_rules.h"
 
 #define LOSS_INDEX(name) LOSS_##name,
 enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
@@ -19,12 +20,5 @@ POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);
 POSTBAG_CHECK int postbag__losses_write(struct db *db, const char *dest,
     const struct moment *now, const struct postbag_problem totals[LOSS_TOTALS]);
-
-/* Another thread may have counted after now_s was read. */
-static inline int is_recent(
-    const struct postbag_problem *p, uint32_t now_s, int32_t span_s)
-{
-    return p->count != 0 && (int32_t)(now_s - p->last_s) < span_s;
-}
 
 #endif

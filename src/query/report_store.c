@@ -101,7 +101,7 @@ static int read_meta(struct db *db, const char *key, int64_t *out)
     return err < 0 ? err : POSTBAG_OK;
 }
 
-static int read_waiting(struct db *db, struct postbag_database *out)
+int postbag__waiting_read(struct db *db, struct postbag_database *out)
 {
     struct postbag_pressure fill = {.struct_size = sizeof(fill)};
     int err = postbag__pressure_read(db, &fill);
@@ -139,15 +139,14 @@ static int read_slowest(struct db *db, struct postbag_database *out)
     return take_name(&s, found, out->bytes_dest);
 }
 
-static int read_wal(struct db *db, struct postbag_database *out)
+int postbag__wal_used_read(struct db *db, struct postbag_database *out)
 {
     enum { FRAME_HEADER = 24 };
     int64_t frames = 0;
     int err = postbag__wal_frames(db, &frames);
 
-    out->is_wal = postbag__db_says_wal(db);
     out->wal_used_bytes = frames * (out->page_bytes + FRAME_HEADER);
-    return err == POSTBAG_OK ? postbag__wal_bytes(db, &out->wal_bytes) : err;
+    return err;
 }
 
 int postbag__database_read(struct db *db, struct postbag_database *out)
@@ -172,14 +171,18 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
         err = postbag__db_pragma(db, "main.auto_vacuum", &out->auto_vacuum);
     if (err == POSTBAG_OK)
         err = read_meta(db, META_DAMAGE_FOUND, &out->repairs);
+    if (err == POSTBAG_OK) {
+        err = postbag__wal_used_read(db, out);
+        out->is_wal = postbag__db_says_wal(db);
+    }
     if (err == POSTBAG_OK)
-        err = read_wal(db, out);
+        err = postbag__wal_bytes(db, &out->wal_bytes);
     if (err == POSTBAG_OK)
         err = read_inbox(db, out);
     if (err == POSTBAG_OK)
         err = read_inbox_fill(db, out);
     if (err == POSTBAG_OK)
-        err = read_waiting(db, out);
+        err = postbag__waiting_read(db, out);
     if (err == POSTBAG_OK)
         err = read_slowest(db, out);
     out->db_bytes = pages * out->page_bytes;

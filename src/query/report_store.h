@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The numbers that only tools read; the engine needs just status_store.h.  Call
- * these within one read transaction, so that the numbers are consistent. */
+/* The statistics for tools and for the health message, beyond status_store.h.
+ * Call these within one read transaction, so that the numbers are consistent. */
 #ifndef POSTBAG_SRC_REPORT_STORE_H
 #define POSTBAG_SRC_REPORT_STORE_H
 
@@ -12,9 +12,16 @@
 /* Reads the statistics of the database file and the inbox. */
 POSTBAG_CHECK int postbag__database_read(
     struct db *db, struct postbag_database *out);
+/* Fills the waiting rows and bytes, and their usage of the limits. */
+POSTBAG_CHECK int postbag__waiting_read(
+    struct db *db, struct postbag_database *out);
+/* Fills wal_used_bytes.  page_bytes must be set. */
+POSTBAG_CHECK int postbag__wal_used_read(
+    struct db *db, struct postbag_database *out);
 /* Fills kept_replies and kept_reply_age_ms. */
 POSTBAG_CHECK int postbag__kept_replies_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
+/* Fills oldest_due_age_ms and oldest_due_consumer.  inbox_due must be set. */
 POSTBAG_CHECK int postbag__oldest_due_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
 

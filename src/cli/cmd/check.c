@@ -25,23 +25,20 @@
 #include "postbag/port.h"
 #include "state/problems.h"
 
-/* In order of increasing severity. */
-enum grade { FINE, UNKNOWN, WARNING, CRITICAL };
-
 static const struct {
     const char *name, *color;
     int code;
 } grades[] = {
-    [FINE] = {"OK", "done", CHECK_OK},
-    [UNKNOWN] = {"UNKNOWN", "retry", CHECK_UNKNOWN},
-    [WARNING] = {"WARNING", "retry", CHECK_WARNING},
-    [CRITICAL] = {"CRITICAL", "dead", CHECK_CRITICAL},
+    [GRADE_OK] = {"OK", "done", CHECK_OK},
+    [GRADE_UNKNOWN] = {"UNKNOWN", "retry", CHECK_UNKNOWN},
+    [GRADE_WARNING] = {"WARNING", "retry", CHECK_WARNING},
+    [GRADE_CRITICAL] = {"CRITICAL", "dead", CHECK_CRITICAL},
 };
 
 #define HUNG_TEXT \
     "stalled (the relay does not react: see its log, or restart it)"
 
-/* The thresholds: a value at or above one is a warning, or critical. */
+/* The thresholds of one check, as grade_of takes them. */
 struct bounds {
     int64_t warn, crit;
 };
@@ -51,8 +48,7 @@ struct all_bounds {
     POSTBAG_FINDING_MAP(FIELD)
 };
 
-#define BOUND(value) ((value) == 0 ? INT64_MAX : (value))
-#define DEFAULT(name, warning, critical) {BOUND(warning), BOUND(critical)},
+#define DEFAULT(name, warning, critical) {warning, critical},
 static const struct all_bounds defaults = {POSTBAG_FINDING_MAP(DEFAULT)};
 
 struct finding {
@@ -78,13 +74,6 @@ struct check {
 
 /* ---- findings ---------------------------------------------------------- */
 
-static enum grade grade_of(int64_t value, const struct bounds *b)
-{
-    if (value >= b->crit)
-        return CRITICAL;
-    return value >= b->warn ? WARNING : FINE;
-}
-
 OUT_FORMAT(4, 5)
 static void find(struct check *c, enum grade grade, const char *check,
     const char *format, ...)
@@ -92,7 +81,7 @@ static void find(struct check *c, enum grade grade, const char *check,
     struct finding *f = &c->found[c->count];
     va_list args;
 
-    if (grade == FINE)
+    if (grade == GRADE_OK)
         return;
     assert(c->count < (int)(sizeof(c->found) / sizeof(c->found[0])));
     c->count++;
@@ -106,7 +95,8 @@ static void find(struct check *c, enum grade grade, const char *check,
 /* Record a finding if the value reaches a threshold of the check `name`, which is
  * a row of POSTBAG_FINDING_MAP. */
 #define GRADE(c, name, value, ...) \
-    find(c, grade_of(value, &(c)->bounds.name), #name, __VA_ARGS__)
+    find(c, grade_of(value, (c)->bounds.name.warn, (c)->bounds.name.crit), \
+        #name, __VA_ARGS__)
 
 /* Check a destination's waiting, dead, refused and unconfirmed messages. */
 static void check_messages(struct check *c, const struct report *r)
@@ -189,7 +179,7 @@ static void check_live(struct check *c, const struct report *r)
             AS_SPAN(inbound_down_s * 1000),
             l->inbound_error[0] == '\0' ? l->inbound : l->inbound_error);
     if (l->wrong_name[0] != '\0')
-        find(c, WARNING, "name", "%s", l->wrong_name);
+        find(c, GRADE_WARNING, "name", "%s", l->wrong_name);
     if (l->stalled[0] != '\0')
         GRADE(c, stalled, 1, "stalled (%s)", l->stalled);
     else if (r->is_hung)
@@ -208,16 +198,15 @@ static void check_dest(struct check *c, const struct report *r)
 
     c->dest = r->dest;
     if (r->relay == RELAY_STOPPED)
-        find(c, CRITICAL, "lease", "no relay is running");
+        find(c, GRADE_CRITICAL, "lease", "no relay is running");
     else if (!r->live.is_known)
-        find(c, UNKNOWN, "connection", "no relay state in %s (see --run-dir)",
-            report_run_dir(r));
+        find(c, GRADE_UNKNOWN, "connection",
+            "no relay state in %s (see --run-dir)", report_run_dir(r));
     else
         check_live(c, r);
     for (const struct problem *p = problems; p->name != NULL; p++)
         if (problem_is_active(p, r))
-            find(c, p->severity == SEVERITY_CRITICAL ? CRITICAL : WARNING,
-                p->name, "%s", problem_text(p, r, text));
+            find(c, p->severity, p->name, "%s", problem_text(p, r, text));
     check_messages(c, r);
 }
 
@@ -254,8 +243,8 @@ static void check_all(struct check *c)
         GRADE(c, recreated, 1, "%s", d->recreated);
     GRADE(c, wal, d->wal_used_bytes, "the WAL holds %s",
         AS_BYTES(d->wal_used_bytes));
-    GRADE(c, pressure, survey_fill(s), "%jd %% full", survey_fill(s) / 10);
-    GRADE(c, room, d->lacks_room && d->disk_fill < 1000,
+    GRADE(c, pressure, database_fill(d), "%jd %% full", database_fill(d) / 10);
+    GRADE(c, room, database_is_short_of_room(d),
         "the disk has no room for a message of max_payload (%s)",
         AS_BYTES(d->max_payload));
     GRADE(c, ram, is_in_ram_by_mistake(s->dests),
@@ -268,7 +257,7 @@ static void check_all(struct check *c)
         "replies that wait to enter the outbox: %jd, the oldest for %s",
         d->kept_replies, AS_SPAN(d->kept_reply_age_ms));
     if (s->has_more)
-        find(c, UNKNOWN, "destinations", "%s", cli_last_complaint());
+        find(c, GRADE_UNKNOWN, "destinations", "%s", cli_last_complaint());
     for (int i = 0; i < s->count; i++)
         check_dest(c, &s->dests[i]);
 }
@@ -387,8 +376,8 @@ int cli_check(const struct args *args)
         check_all(&c);
     } else {
         c.survey.has_database = 0;
-        find(&c, c.survey.is_full ? CRITICAL : UNKNOWN, "database", "%s",
-            cli_last_complaint());
+        find(&c, c.survey.is_full ? GRADE_CRITICAL : GRADE_UNKNOWN, "database",
+            "%s", cli_last_complaint());
     }
     survey_end(&c.survey);
     if (args->format == FORMAT_TABLE)
@@ -532,7 +521,7 @@ void check_repeat(struct json *j)
     for (int i = 0; i < diagnosis.count; i++) {
         const struct finding *f = &diagnosis.found[i];
 
-        mark_line(f->grade == CRITICAL ? MARK_FAIL : MARK_WARN);
+        mark_line(f->grade == GRADE_CRITICAL ? MARK_FAIL : MARK_WARN);
         (void)printf("check %s: ", grades[f->grade].name);
         put_finding(f);
         (void)fputc('\n', stdout);

@@ -356,11 +356,11 @@ static void put_problems(struct metrics *m)
         "Whether postbag check currently reports this problem");
     for (const struct problem *p = problems; p->name != NULL; p++) {
         (void)snprintf(labels, sizeof(labels), "problem=\"%s\",severity=\"%s\"",
-            p->name, p->severity == SEVERITY_CRITICAL ? "critical" : "warning");
+            p->name, p->severity == GRADE_CRITICAL ? "critical" : "warning");
         for (int i = 0; i < m->survey.count; i++) {
             const struct report *r = turn_to(m, i);
 
-            if (p->severity != SEVERITY_OK && problem_is_known(p, r))
+            if (p->severity != GRADE_OK && problem_is_known(p, r))
                 expose(&m->x, labels, problem_is_active(p, r));
         }
     }
@@ -452,7 +452,7 @@ static void put_files(struct metrics *m)
     expose_family(&m->x, "fill_ratio",
         "Highest usage of the row, byte and free-space limits; at 1, puts of "
         "priority 0 are refused");
-    expose(&m->x, NULL, (double)survey_fill(&m->survey) / 1000);
+    expose(&m->x, NULL, (double)database_fill(d) / 1000);
 }
 
 static void put_all(struct metrics *m, FILE *to)

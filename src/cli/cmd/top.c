@@ -80,8 +80,8 @@ static void put_head(const struct survey *s)
     (void)fprintf(text.to,
         "file %s, WAL in use %s, %jd %% full; commands: %jd due, %jd done,"
         " %jd dead\n\n",
-        AS_BYTES(d->db_bytes), AS_BYTES(d->wal_used_bytes), survey_fill(s) / 10,
-        d->inbox_due, d->inbox_done, d->inbox_dead);
+        AS_BYTES(d->db_bytes), AS_BYTES(d->wal_used_bytes),
+        database_fill(d) / 10, d->inbox_due, d->inbox_done, d->inbox_dead);
     folded_end(&text, INDENT);
 }
 

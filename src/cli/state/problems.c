@@ -9,18 +9,9 @@
 #define SUFFIX_STATE ""
 #define ROW(name, kind, severity, meaning) \
     {#name, #name SUFFIX_##kind, meaning, \
-        offsetof(struct postbag_stats, name), KIND_##kind, \
-        SEVERITY_##severity},
+        offsetof(struct postbag_stats, name), KIND_##kind, GRADE_##severity},
 
 const struct problem problems[PROBLEM_COUNT + 1] = {POSTBAG_PROBLEM_MAP(ROW)};
-
-static int is_loss(const struct problem *p)
-{
-#define LOSS(name) [PROBLEM_##name] = 1,
-    static const char losses[PROBLEM_COUNT] = {POSTBAG_LOSS_MAP(LOSS)};
-
-    return losses[p - problems];
-}
 
 /* Return the relay's count or the stored one, whichever is higher.  Either may
  * be the newer one. */
@@ -36,12 +27,6 @@ static const struct postbag_problem *value_of(
                                                                    : stored;
 }
 
-static int64_t age_s(const struct problem *p, const struct report *r)
-{
-    return (
-        int32_t)((uint32_t)(when_boot_ms() / 1000) - value_of(p, r)->last_s);
-}
-
 uint32_t problem_count(const struct problem *p, const struct report *r)
 {
     return value_of(p, r)->count;
@@ -54,28 +39,27 @@ int problem_is_known(const struct problem *p, const struct report *r)
 
 int problem_is_active(const struct problem *p, const struct report *r)
 {
-    if (p->severity == SEVERITY_OK || problem_count(p, r) == 0)
-        return 0;
-    return p->kind == KIND_STATE ||
-           age_s(p, r) <
-               (is_loss(p) ? POSTBAG_LOSS_RECENT_S : POSTBAG_PROBLEM_RECENT_S);
+    return problem_grade((size_t)(p - problems), value_of(p, r),
+               (uint32_t)(when_boot_ms() / 1000)) != GRADE_OK;
 }
 
 const char *problem_text(const struct problem *p, const struct report *r,
     char text[PROBLEM_TEXT_BYTES])
 {
     unsigned long count = problem_count(p, r);
+    uint32_t now_s = (uint32_t)(when_boot_ms() / 1000);
+    int64_t age_s = (int32_t)(now_s - value_of(p, r)->last_s);
     char refusal[sizeof(r->local_refusal)];
 
     postbag__printable(refusal, sizeof(refusal), r->local_refusal);
-    if (p - problems == PROBLEM_forwards_blocked && refusal[0] != '\0')
+    if (p - problems == POSTBAG_PROBLEM_forwards_blocked && refusal[0] != '\0')
         (void)snprintf(text, PROBLEM_TEXT_BYTES,
             "%s: %lu; the local broker refuses %s", p->meaning, count, refusal);
     else if (p->kind == KIND_STATE)
         (void)snprintf(text, PROBLEM_TEXT_BYTES, "%s: %lu", p->meaning, count);
     else
         (void)snprintf(text, PROBLEM_TEXT_BYTES, "%s: %lu, the last %s ago",
-            p->meaning, count, AS_SPAN(age_s(p, r) * 1000));
+            p->meaning, count, AS_SPAN(age_s * 1000));
     return text;
 }
 

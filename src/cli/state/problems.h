@@ -5,14 +5,11 @@
 
 #include "state/report.h"
 
-enum problem_kind { KIND_COUNTER, KIND_STATE };
-enum problem_severity { SEVERITY_OK, SEVERITY_WARNING, SEVERITY_CRITICAL };
-
 struct problem {
     const char *name, *metric, *meaning;
     size_t offset; /* in struct postbag_stats */
     enum problem_kind kind;
-    enum problem_severity severity;
+    enum grade severity;
 };
 
 #define PROBLEM_INDEX(name, kind, severity, meaning) PROBLEM_##name,

@@ -193,14 +193,6 @@ int64_t report_empty_in_ms(const struct report *r)
     return undelivered(r) * 1000000 / gain;
 }
 
-int64_t survey_fill(const struct survey *s)
-{
-    const struct postbag_database *d = &s->database;
-    int64_t fill = d->rows_fill > d->bytes_fill ? d->rows_fill : d->bytes_fill;
-
-    return d->disk_fill > fill ? d->disk_fill : fill;
-}
-
 void certificate_print(FILE *to, const char *whose, int64_t end_s)
 {
     int64_t left_ms = end_s * 1000 - when_wall_ms();
@@ -246,48 +238,27 @@ int survey_note(struct survey *s, int err)
     return note(s, err, postbag_admin_fault(s->admin));
 }
 
-/* Limit age_ms to the time since the bulk window opened, when bulk became due.
- * Messages that a whole window did not send stay due after it closes: the
- * window is too short, or the link was down. */
-static int64_t since_window_ms(const struct report *r, int64_t age_ms)
+/* Fill r->due_age_ms and r->unconfirmed_due_ms.  Without the relay's state, they
+ * are the times since the put. */
+static int read_due_ages(struct survey *s, struct report *r)
 {
-    const struct postbag_stats *s = &r->live.stats;
-    int64_t opened_ms = when_boot_ms() - (int64_t)s->bulk_began_s * 1000;
-
-    return s->bulk_began_s != 0 && opened_ms < age_ms ? opened_ms : age_ms;
-}
-
-/* Like since_window_ms, but also exclude the wait for a fuller batch. */
-static int64_t since_due_ms(const struct report *r, int64_t age_ms)
-{
-    int64_t wait_ms = r->live.batch_wait_ms;
-
-    return since_window_ms(r, age_ms > wait_ms ? age_ms - wait_ms : 0);
-}
-
-static int64_t bulk_due_ms(const struct report *r)
-{
-    int64_t age_ms = r->status.oldest_age_ms;
-
-    if (since_window_ms(r, age_ms) == age_ms && r->live.stats.bulk_waits)
-        return 0;
-    return since_due_ms(r, age_ms);
-}
-
-static int read_due_age(struct survey *s, struct report *r)
-{
+    const struct live *l = &r->live;
     struct postbag_backlog b = {.struct_size = sizeof(b)};
-    int64_t bulk_ms = bulk_due_ms(r);
-    int err;
 
-    r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
-    if (report_link_is_known(r))
-        r->unconfirmed_due_ms = since_due_ms(r, r->unconfirmed_due_ms);
     r->due_age_ms = r->status.oldest_age_ms;
-    if (!report_link_is_known(r) || bulk_ms == r->due_age_ms)
+    r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
+    if (!report_link_is_known(r))
         return POSTBAG_OK;
-    err = postbag_admin_backlog(s->admin, r->dest, &b);
-    r->due_age_ms = b.urgent_age_ms > bulk_ms ? b.urgent_age_ms : bulk_ms;
+    /* An unconfirmed message has been sent, so a closed window does not matter. */
+    r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
+        when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
+    int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
+        l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
+    if (bulk_ms == r->status.oldest_age_ms)
+        return POSTBAG_OK;
+    /* Urgent messages are due from their put, so one may have been due longer. */
+    int err = postbag_admin_backlog(s->admin, r->dest, &b);
+    r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;
 }
 
@@ -497,7 +468,7 @@ static int read_report(struct survey *s, struct report *r)
     r->is_hung = is_hung(r);
     r->has_status = err == POSTBAG_OK;
     if (r->has_status)
-        err = read_due_age(s, r);
+        err = read_due_ages(s, r);
     if (err != POSTBAG_OK)
         return err;
     read_reserved(s, r);

@@ -6,6 +6,7 @@
 
 #include "common/cli.h"
 #include "common/out.h"
+#include "query/finding_rules.h"
 #include "state/live.h"
 
 enum { REPORT_LANES = 4 };
@@ -107,9 +108,6 @@ int64_t report_drain_rate(const struct report *r);
 /* Time until nothing is pending, at the current put and drain rates; -1 if
  * unknown or never. */
 int64_t report_empty_in_ms(const struct report *r);
-/* The highest usage of the row, byte and free-space limits, per mille.  At 1000
- * or more, puts of priority 0 are refused. */
-int64_t survey_fill(const struct survey *s);
 
 /* Print a certificate's expiry line; nothing if end_s is 0. */
 void certificate_print(FILE *to, const char *whose, int64_t end_s);
