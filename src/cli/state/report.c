@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* See report.h. */
+/*
+ * The database lags behind the relay.  The relay reserves messages before it sends
+ * them, and saves their delivery up to ack_delay_ms after the PUBACK.  All that
+ * time, the database calls them "sending" and counts them as pending.  The relay's
+ * state file says how many are in flight and how many are delivered, but not
+ * which ones, and it can be a second older than the database.
+ *
+ * The first part of this file combines the two sources.  The second reads them.
+ */
 #include "state/report.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +19,8 @@
 #include "bridge/refusal.h"
 #include "common/when.h"
 #include "run_dir.h"
+
+/* ---- what a report means ------------------------------------------------ */
 
 const char *report_run_dir(const struct report *r)
 {
@@ -43,18 +54,25 @@ const char *report_refusal(const struct report *r)
 int64_t report_unsaved(const struct report *r)
 {
     const struct live *l = &r->live;
-    int64_t newer = r->reserved.new_bulk + r->reserved.new_urgent;
+    int64_t put_since = r->reserved.new_bulk + r->reserved.new_urgent;
+    /* The relay's count is stale once it has saved those messages.  It has if the
+       deadline has passed, or if fewer of the older messages are pending. */
+    int is_stale = when_boot_ms() >= l->save_ms ||
+                   l->unsaved > r->status.pending - put_since;
 
-    /* The state file can be a second older than the database. */
-    if (!report_link_is_known(r) || when_boot_ms() >= l->save_ms ||
-        l->unsaved > r->status.pending - newer)
-        return 0;
-    return l->unsaved;
+    return report_link_is_known(r) && !is_stale ? l->unsaved : 0;
 }
 
+/* The pending messages that the broker has not acknowledged. */
 static int64_t undelivered(const struct report *r)
 {
     return r->status.pending - report_unsaved(r);
+}
+
+/* Whether the relay has reserved every pending message. */
+static int is_all_reserved(const struct report *r)
+{
+    return r->status.sending == r->status.pending;
 }
 
 int report_has_refused(const struct report *r)
@@ -64,6 +82,7 @@ int report_has_refused(const struct report *r)
                r->status.pending > 0);
 }
 
+/* Whether the relay is connected, and nothing keeps it from sending. */
 static int can_send(const struct report *r)
 {
     return report_link_is_known(r) && strcmp(r->live.link, "up") == 0 &&
@@ -71,36 +90,44 @@ static int can_send(const struct report *r)
            !r->live.needs_receipts;
 }
 
-/* Whether bulk waits for a fuller batch.  Urgent messages may pass meanwhile. */
+/* Whether the relay holds bulk messages back to fill a batch (batch_wait_ms).
+ * Its state does not say so.  It follows if the relay could send, only bulk
+ * messages are unsent, and they are not overdue. */
 static int waits_for_batch(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t urgent = r->reserved.urgent;
+    int64_t new_urgent = r->reserved.new_urgent;
     int64_t unsaved = report_unsaved(r);
     int64_t in_flight = l->stats.in_flight;
-    /* If so, the oldest pending message belongs to a batch that is delivered
-     * but not saved, so its age means nothing. */
-    int has_sent_batch =
-        unsaved > urgent && r->status.sending == r->status.pending;
+    int has_bulk_in_flight = in_flight > urgent;
+    int has_unsent_urgent = urgent > unsaved + in_flight;
+    int has_unsent_bulk = undelivered(r) > in_flight + new_urgent;
 
-    if (!can_send(r) || l->batch_wait_ms == 0 || l->stats.bulk_waits ||
-        in_flight > urgent || urgent > unsaved + in_flight ||
-        undelivered(r) <= in_flight + r->reserved.new_urgent)
+    if (!can_send(r) || l->batch_wait_ms == 0 || l->stats.bulk_waits)
         return 0;
-    return r->due_age_ms == 0 || has_sent_batch ||
-           (urgent + r->reserved.new_urgent > 0 &&
-               r->status.oldest_age_ms <= l->batch_wait_ms);
+    if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
+        return 0;
+    /* Nothing is overdue if the due age is 0.  In two cases that age belongs to a
+       message that is already sent: the previous batch is delivered but not
+       saved, or an urgent message has passed the waiting ones. */
+    int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
+    int is_age_of_urgent =
+        urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
+    return r->due_age_ms == 0 || is_age_of_last_batch || is_age_of_urgent;
 }
 
 int64_t report_in_flight(const struct report *r)
 {
-    int64_t sent = report_link_is_known(r) ? r->live.stats.in_flight : 0;
+    int64_t reported = report_link_is_known(r) ? r->live.stats.in_flight : 0;
+    int keeps_up = can_send(r) && r->status.sending >= r->status.pending;
+    int may_delay_bulk = r->live.batch_wait_ms != 0 || r->live.stats.bulk_waits;
 
-    if (!can_send(r) || r->status.sending < r->status.pending)
-        return sent;
-    if (r->live.batch_wait_ms == 0 && !r->live.stats.bulk_waits)
-        sent += r->reserved.new_bulk;
-    return sent + r->reserved.new_urgent;
+    /* A relay that keeps up has also sent what was put since it wrote its state. */
+    if (!keeps_up)
+        return reported;
+    return reported + r->reserved.new_urgent +
+           (may_delay_bulk ? 0 : r->reserved.new_bulk);
 }
 
 int report_is_all_in_flight(const struct report *r)
@@ -113,19 +140,21 @@ struct postbag_status report_shown_status(const struct report *r)
 {
     struct postbag_status s = r->status;
     int64_t unsaved = out_is_for_terminal(r->args) ? report_unsaved(r) : 0;
-    int64_t oldest_ms = r->reserved.oldest_ms;
+    int64_t undelivered_ms = r->reserved.oldest_undelivered_ms;
 
     s.pending -= unsaved;
     s.delivered += unsaved;
+    /* The oldest message may be a delivered one, unless it may be a held one. */
     if (unsaved == 0 || s.held > 0)
         return s;
+    /* Show the oldest undelivered message instead, if its put time is plausible. */
+    int is_plausible = s.oldest_ms > 0 && undelivered_ms > s.oldest_ms &&
+                       undelivered_ms - s.oldest_ms <= s.oldest_age_ms;
     if (s.pending == 0) {
         s.oldest_ms = s.oldest_age_ms = 0;
-    } else if (r->status.sending == r->status.pending &&
-               oldest_ms > s.oldest_ms && s.oldest_ms > 0 &&
-               oldest_ms - s.oldest_ms <= s.oldest_age_ms) {
-        s.oldest_age_ms -= oldest_ms - s.oldest_ms;
-        s.oldest_ms = oldest_ms;
+    } else if (is_all_reserved(r) && is_plausible) {
+        s.oldest_age_ms -= undelivered_ms - s.oldest_ms;
+        s.oldest_ms = undelivered_ms;
     }
     return s;
 }
@@ -147,12 +176,14 @@ const char *report_waiting_for(const struct report *r)
     return waits_for_batch(r) ? "a fuller batch" : NULL;
 }
 
+/* Whether a reserved message is known to be delivered. */
 static int is_delivered(const struct report *r, const struct postbag_row *row)
 {
     return row->state == POSTBAG_ROW_SENDING && row->priority < REPORT_LANES &&
            row->seq <= r->reserved.delivered_to[row->priority];
 }
 
+/* Whether a reserved message is known to wait for its batch. */
 static int is_unsent(const struct report *r, const struct postbag_row *row)
 {
     return row->state == POSTBAG_ROW_SENDING && row->priority == 0 &&
@@ -181,16 +212,19 @@ int64_t report_drain_rate(const struct report *r)
 
 int64_t report_empty_in_ms(const struct report *r)
 {
-    int64_t gain = report_drain_rate(r) - r->status.put_rate_milli;
+    int64_t put_rate = r->status.put_rate_milli;
+    int64_t drain_rate = report_drain_rate(r);
 
     if (undelivered(r) == 0)
         return 0;
+    /* In these cases, the drain rate does not determine the time. */
     if (r->status.paused || report_bulk_waits(r) || waits_for_batch(r) ||
         report_is_all_in_flight(r) || report_has_refused(r))
         return -1;
-    if (report_drain_rate(r) < 0 || r->status.put_rate_milli < 0 || gain <= 0)
+    /* The rates are per 1000 s, and negative if they are unknown. */
+    if (put_rate < 0 || drain_rate <= put_rate)
         return -1;
-    return undelivered(r) * 1000000 / gain;
+    return undelivered(r) * 1000000 / (drain_rate - put_rate);
 }
 
 void certificate_print(FILE *to, const char *whose, int64_t end_s)
@@ -212,17 +246,21 @@ void certificate_plain(const char *whose, int64_t end_s)
     certificate_print(stdout, whose, end_s);
 }
 
-/* ---- gathering --------------------------------------------------------- */
+/* ---- taking a survey --------------------------------------------------- */
 
-static int note(struct survey *s, int err, const struct postbag_fault *why)
+/* Handle a library call's result.  Damage is recorded, and the survey goes on.
+ * Any other error is printed.  Returns an exit code. */
+static int note_result(
+    struct survey *s, int err, const struct postbag_fault *why)
 {
     if (err == POSTBAG_OK)
         return CLI_OK;
-    s->is_full = err == POSTBAG_ENOSPC;
     /* If the outbox could be opened, ESCHEMA means that one of its tables has
-     * changed.  That counts as damage. */
-    if (err != POSTBAG_ECORRUPT && !cli_is_no_database(why) &&
-        (err != POSTBAG_ESCHEMA || s->admin == NULL))
+       changed. */
+    int is_damage = err == POSTBAG_ECORRUPT || cli_is_no_database(why) ||
+                    (err == POSTBAG_ESCHEMA && s->admin != NULL);
+    s->is_full = err == POSTBAG_ENOSPC;
+    if (!is_damage)
         return cli_fail(s->args->words[0], why);
     s->may_be_encrypted = err == POSTBAG_ESQLITE;
     if (s->damage[0] == '\0')
@@ -235,7 +273,7 @@ int survey_note(struct survey *s, int err)
 {
     if (err == POSTBAG_OK)
         return CLI_OK;
-    return note(s, err, postbag_admin_fault(s->admin));
+    return note_result(s, err, postbag_admin_fault(s->admin));
 }
 
 /* Fill r->due_age_ms and r->unconfirmed_due_ms.  Without the relay's state, they
@@ -262,9 +300,9 @@ static int read_due_ages(struct survey *s, struct report *r)
     return err;
 }
 
-/* Read the state file of this lease owner in `folder`. If owner is NULL, read
- * the file that is named after the database's path.  An earlier relay may have
- * left a file in another folder, so the newest file wins. */
+/* Read the state file of this lease owner in `folder`.  If owner is NULL, read
+ * the file that is named after the database's path.  It replaces r->live unless
+ * that is valid and newer: an earlier relay may have left a file behind. */
 static int read_live_in(
     struct survey *s, struct report *r, const char *owner, const char *folder)
 {
@@ -291,7 +329,8 @@ static int read_live_in(
     return POSTBAG_OK;
 }
 
-static int read_live_of(
+/* Call read_live_in for each folder that a relay of this user may use. */
+static int read_live_of_user(
     struct survey *s, struct report *r, const char *owner, uid_t user)
 {
     char folder[RUN_DIR_BYTES];
@@ -303,6 +342,8 @@ static int read_live_of(
     return err;
 }
 
+/* Fill r->live from --run-dir.  Without that flag, search the default folder, and
+ * the folders of this user and of the user who owns the database. */
 static int read_live(struct survey *s, struct report *r, const char *owner)
 {
     struct stat db;
@@ -310,20 +351,17 @@ static int read_live(struct survey *s, struct report *r, const char *owner)
 
     if (err != POSTBAG_OK || s->args->run_dir != NULL)
         return err;
-    err = read_live_of(s, r, owner, geteuid());
+    err = read_live_of_user(s, r, owner, geteuid());
     if (err == POSTBAG_OK && stat(s->args->words[0], &db) == 0 &&
         db.st_uid != geteuid())
-        err = read_live_of(s, r, owner, db.st_uid);
+        err = read_live_of_user(s, r, owner, db.st_uid);
     return err;
 }
 
-/* Read the live state first, so that the status is never older than it.  A
- * relay in another container may know the database by another path, and our
- * path may name another relay's database.  So the state file must match the
- * lease owner. */
+/* The live state is read first, so that the status is never older than it. */
 static int read_live_and_status(struct survey *s, struct report *r)
 {
-    const char *found = r->live.lease_owner;
+    const char *writer = r->live.lease_owner; /* "" for an old relay */
     char owner[sizeof(r->live.lease_owner)];
     int err = read_live(s, r, NULL);
 
@@ -334,85 +372,107 @@ static int read_live_and_status(struct survey *s, struct report *r)
         return err;
     (void)hex_of(
         owner, sizeof(owner), r->status.owner, sizeof(r->status.owner));
-    if (r->live.is_known && (found[0] == '\0' || strcmp(found, owner) == 0))
+    if (r->live.is_known && (writer[0] == '\0' || strcmp(writer, owner) == 0))
         return POSTBAG_OK;
+    /* The file is missing, or belongs to another relay.  That happens if a relay
+       in a container knows the database by another path.  So search for the file
+       of the lease owner. */
     r->live = (struct live){LIVE_UNKNOWN};
     err = read_live(s, r, owner);
-    return err == POSTBAG_OK && r->live.is_known
-               ? postbag_admin_status(s->admin, r->dest, &r->status)
-               : err;
+    if (err != POSTBAG_OK || !r->live.is_known)
+        return err;
+    return postbag_admin_status(s->admin, r->dest, &r->status);
 }
 
+/* Whether the relay's heartbeat is later than a slow step can explain. */
 static int is_hung(const struct report *r)
 {
     enum { SLOW_STEP_MS = 15000 };
     const struct live *l = &r->live;
+    int64_t now_ms = when_boot_ms();
+    int is_time_valid = l->written_ms >= 0 && l->written_ms < now_ms;
 
-    return report_link_is_known(r) && l->heartbeat_ms > 0 &&
-           l->written_ms >= 0 && l->written_ms < when_boot_ms() &&
-           when_boot_ms() - l->written_ms - SLOW_STEP_MS > l->heartbeat_ms;
+    return report_link_is_known(r) && l->heartbeat_ms > 0 && is_time_valid &&
+           now_ms - l->written_ms - SLOW_STEP_MS > l->heartbeat_ms;
 }
 
+enum { RESERVED_ROWS = 2048 };
+
+/* The reserved messages that the relay's state covers, oldest first. */
 struct reserved_rows {
     struct report *report;
     int count;
-    struct {
+    struct reserved_row {
         int64_t seq, created_ms;
         unsigned lane;
-    } seen[2048];
+    } at[RESERVED_ROWS];
 };
 
+/* Count one reserved message, and keep it if the relay's state covers it.  Returns
+ * 1, which ends the listing, if it cannot be kept. */
 static int add_reserved(void *ctx, const struct postbag_row *row)
 {
-    enum { NEW_MS = 3000 }; /* the relay writes its state each second */
+    enum { NEW_MS = 3000 }; /* The relay writes its state each second. */
     struct reserved_rows *rows = ctx;
     struct reserved *out = &rows->report->reserved;
+    int is_bulk = row->priority == 0;
+    int is_newer_than_state = row->seq > rows->report->live.put_seq;
 
-    if (row->seq > rows->report->live.put_seq) {
-        if (out->oldest_ms == 0)
-            out->oldest_ms = row->created_ms;
-        if (row->created_ms > when_wall_ms() - NEW_MS)
-            ++*(row->priority == 0 ? &out->new_bulk : &out->new_urgent);
+    if (is_newer_than_state) {
+        int is_recent_put = row->created_ms > when_wall_ms() - NEW_MS;
+
+        if (out->oldest_undelivered_ms == 0)
+            out->oldest_undelivered_ms = row->created_ms;
+        out->new_bulk += is_recent_put && is_bulk;
+        out->new_urgent += is_recent_put && !is_bulk;
         return 0;
     }
-    if (rows->count == sizeof(rows->seen) / sizeof(rows->seen[0]) ||
-        row->priority >= REPORT_LANES)
+    if (rows->count == RESERVED_ROWS || row->priority >= REPORT_LANES)
         return 1;
-    ++*(row->priority == 0 ? &out->bulk : &out->urgent);
-    rows->seen[rows->count].seq = row->seq;
-    rows->seen[rows->count].created_ms = row->created_ms;
-    rows->seen[rows->count++].lane = row->priority;
+    out->bulk += is_bulk;
+    out->urgent += !is_bulk;
+    rows->at[rows->count++] =
+        (struct reserved_row){row->seq, row->created_ms, row->priority};
     return 0;
 }
 
-/* Work out which reserved messages are delivered.  The relay's state has only
- * their number.  They are the oldest of their lanes, but the undelivered ones
- * may be in any lane.  During a drain the number is stale at once, so it is
- * used only if the other messages are in flight or wait for a batch. */
+/*
+ * Work out which reserved messages are certainly delivered, and which is the
+ * oldest of the others.  The relay's state has only the number of delivered ones.
+ *
+ * Each lane is delivered in order, so its undelivered messages are its newest.
+ * But all the undelivered messages might be in one lane.  So that many of each
+ * lane's newest messages are in doubt, and the older ones are delivered.
+ */
 static void find_delivered(struct report *r, const struct reserved_rows *rows)
 {
-    int64_t unsaved = report_unsaved(r);
+    int64_t delivered = report_unsaved(r);
+    int64_t others = rows->count - delivered;
     int64_t in_flight = r->live.stats.in_flight;
-    int64_t rest = rows->count - unsaved;
+    /* While a backlog drains, the number is stale at once.  So it is used only if
+       the other messages are few and in flight, or if they wait for a batch. */
+    int has_bulk_backlog = !is_all_reserved(r) && r->reserved.bulk != 0;
     int keeps_up =
-        rest <= in_flight && in_flight < unsaved &&
-        (r->status.sending == r->status.pending || r->reserved.bulk == 0);
-    int64_t later[REPORT_LANES] = {0};
-    int is_explained =
-        unsaved > 0 && rest >= 0 && (keeps_up || waits_for_batch(r));
+        others <= in_flight && in_flight < delivered && !has_bulk_backlog;
+    int is_number_usable =
+        delivered > 0 && others >= 0 && (keeps_up || waits_for_batch(r));
+    int64_t newer_in_lane[REPORT_LANES] = {0};
 
     for (int i = rows->count - 1; i >= 0; i--) {
-        unsigned lane = rows->seen[i].lane;
-        int64_t unsure = lane > 0 && in_flight < rest ? in_flight : rest;
+        const struct reserved_row *row = &rows->at[i];
+        /* An undelivered urgent message never waits, so it is in flight. */
+        int64_t in_doubt = row->lane == 0 ? others : lesser(others, in_flight);
 
-        if (is_explained && later[lane]++ == unsure)
-            r->reserved.delivered_to[lane] = rows->seen[i].seq;
-        if (r->reserved.delivered_to[lane] == 0)
-            r->reserved.oldest_ms = rows->seen[i].created_ms;
+        assert(row->lane < REPORT_LANES);
+        if (is_number_usable && newer_in_lane[row->lane] == in_doubt)
+            r->reserved.delivered_to[row->lane] = row->seq;
+        newer_in_lane[row->lane]++;
+        if (r->reserved.delivered_to[row->lane] == 0)
+            r->reserved.oldest_undelivered_ms = row->created_ms;
     }
 }
 
-/* Fill r->reserved.  After an error it is all zero. */
+/* Fill r->reserved.  It is all zero if the messages cannot all be listed. */
 static void read_reserved(struct survey *s, struct report *r)
 {
     const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
@@ -429,6 +489,7 @@ static void read_reserved(struct survey *s, struct report *r)
         r->reserved = (struct reserved){0};
 }
 
+/* Record the command and return 1 if it is a forward that was refused. */
 static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
 {
     struct report *r = ctx;
@@ -442,29 +503,18 @@ static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
     return 1;
 }
 
-/* Find a forward that the local broker refused.  Other forwards leave the
- * inbox, so a refused one is soon among the oldest. */
-static int read_local_refusal(struct survey *s, struct report *r)
-{
-    const struct postbag_inbox_filter filter = {
-        .struct_size = sizeof(filter), .state = "due", .limit = 1000};
-    int err;
-
-    if (!report_link_is_known(r) || r->live.stats.forwards_blocked.count == 0)
-        return POSTBAG_OK;
-    err = postbag_admin_inbox_list(s->admin, &filter, note_local_refusal, r);
-    return err < 0 ? err : POSTBAG_OK;
-}
-
-/* Returns the library's error. */
+/* Fill a report whose `dest` is set.  Returns the library's error. */
 static int read_report(struct survey *s, struct report *r)
 {
-    int err;
+    /* Forwards that are accepted leave the inbox, so one that the local broker
+       refuses is soon among the oldest. */
+    const struct postbag_inbox_filter oldest_due = {
+        .struct_size = sizeof(oldest_due), .state = "due", .limit = 1000};
 
     r->relay = live_relay(s->args->words[0], r->dest);
     if (s->admin == NULL)
         return POSTBAG_OK;
-    err = read_live_and_status(s, r);
+    int err = read_live_and_status(s, r);
     r->is_hung = is_hung(r);
     r->has_status = err == POSTBAG_OK;
     if (r->has_status)
@@ -473,10 +523,16 @@ static int read_report(struct survey *s, struct report *r)
         return err;
     read_reserved(s, r);
     err = postbag_admin_losses(s->admin, r->dest, &r->losses);
-    return err == POSTBAG_OK ? read_local_refusal(s, r) : err;
+    if (err != POSTBAG_OK || !report_link_is_known(r) ||
+        r->live.stats.forwards_blocked.count == 0)
+        return err;
+    int found =
+        postbag_admin_inbox_list(s->admin, &oldest_due, note_local_refusal, r);
+    return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Record only the name, because an admin callback must not call the admin. */
+/* Add an empty report for a destination.  It is filled later, because an admin
+ * callback must not call the admin.  Returns 1 if the survey is full. */
 static int add_dest(void *ctx, const char *dest)
 {
     struct survey *s = ctx;
@@ -494,6 +550,8 @@ static int add_dest(void *ctx, const char *dest)
     return 0;
 }
 
+/* Read the figures of the whole database, and the names of its destinations unless
+ * --dest names one.  Returns an exit code. */
 static int read_database(struct survey *s)
 {
     int err = postbag_admin_database(s->admin, &s->database);
@@ -502,8 +560,8 @@ static int read_database(struct survey *s)
     s->has_database = err == POSTBAG_OK;
     if (code != CLI_OK || s->args->dest != NULL)
         return code;
-    err = postbag_admin_destinations(s->admin, add_dest, s);
-    return err < 0 ? survey_note(s, err) : CLI_OK;
+    int stopped = postbag_admin_destinations(s->admin, add_dest, s);
+    return stopped < 0 ? survey_note(s, stopped) : CLI_OK;
 }
 
 static int take_once(struct survey *s, const struct args *args)
@@ -517,7 +575,8 @@ static int take_once(struct survey *s, const struct args *args)
     s->args = args;
     s->database.struct_size = sizeof(s->database);
     if (code == CLI_OK)
-        code = note(s, postbag_admin_open(&s->admin, &config, &why), &why);
+        code =
+            note_result(s, postbag_admin_open(&s->admin, &config, &why), &why);
     if (s->admin != NULL)
         code = read_database(s);
     if (s->count == 0)
@@ -533,6 +592,7 @@ int survey_take(struct survey *s, const struct args *args)
 
     if (code != CLI_OK || !s->has_adopted_boot)
         return code;
+    /* The ages and the lease were computed with the wrong boot id, so start again. */
     survey_end(s);
     return take_once(s, args);
 }
@@ -549,6 +609,7 @@ void report_take(
         *r = (struct report){.args = args};
 }
 
+/* Record the command if it has an error and is the newest such command so far. */
 static int note_failed(void *ctx, const struct postbag_inbox_row *row)
 {
     struct survey *s = ctx;

@@ -17,7 +17,7 @@ struct reserved {
     int64_t bulk, urgent;         /* messages that the relay's state covers */
     int64_t new_bulk, new_urgent; /* messages put just after it was written */
     int64_t delivered_to[REPORT_LANES]; /* last delivered seq of each lane */
-    int64_t oldest_ms; /* put time of the first undelivered message */
+    int64_t oldest_undelivered_ms; /* the put time of that message; 0: none */
 };
 
 /* The state of one destination and its relay. */
@@ -87,11 +87,11 @@ const char *report_run_dir(const struct report *r);
 /* Whether the live state is current.  The file of a killed relay is stale. */
 int report_link_is_known(const struct report *r);
 const char *report_link_name(const struct report *r);
-/* A relay runs, and says that the window for bulk is closed. */
+/* Whether a relay runs and says that the window for bulk is closed. */
 int report_bulk_waits(const struct report *r);
 /* Topic and reason of the relay's latest refusal; NULL: none is known. */
 const char *report_refusal(const struct report *r);
-/* Do refused messages wait, as held or as pending ones? */
+/* Whether refused messages wait, as held or as pending ones. */
 int report_has_refused(const struct report *r);
 /* What the pending messages wait for, such as "receipts"; NULL if unknown. */
 const char *report_waiting_for(const struct report *r);
@@ -101,7 +101,7 @@ int64_t report_unsaved(const struct report *r);
 struct postbag_status report_shown_status(const struct report *r);
 /* Messages in flight, including those too new for the relay's state. */
 int64_t report_in_flight(const struct report *r);
-/* Some messages are not delivered yet, but the relay has sent them all. */
+/* Whether some messages are not delivered yet, but the relay has sent them all. */
 int report_is_all_in_flight(const struct report *r);
 /* Messages delivered per 1000 s; -1 if unknown. */
 int64_t report_drain_rate(const struct report *r);
