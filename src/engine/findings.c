@@ -177,5 +177,7 @@ char *postbag__findings_describe(
     }
     if (at != out)
         *at++ = '}';
-    return describe_losses(stats, at);
+    at = describe_losses(stats, at);
+    assert(at - out < FINDINGS_BYTES);
+    return at;
 }

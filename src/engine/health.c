@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "base/rfc3339.h"
 
-/* The minimum pause between messages.  Each failure doubles it, up to 43
- * min. */
+/* The minimum pause between messages.  Each failure doubles it, up to 43 min. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 enum { READ_US = 60 * 1000000 };
 /* After an outage, the inbound link usually comes up just after the outbound
@@ -118,8 +118,8 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* if this connection has accepted a health message before, the rows ahead
-       are the likelier cause */
+    /* The health message may have ended the connection.  But if this connection
+       has accepted one before, the messages ahead of it are the likelier cause. */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;
@@ -149,17 +149,17 @@ static int is_on(const struct health *h)
            postbag__link_may_send(h->link);
 }
 
-static int is_same(const struct health_news *a, const struct health_news *b)
+/* When the next message is sent. */
+static int64_t next_us(const struct health *h)
 {
-    return a->connects == b->connects && a->is_paused == b->is_paused &&
-           a->has_held == b->has_held && a->dead == b->dead &&
-           a->bulk_waits == b->bulk_waits &&
-           strcmp(a->stalled, b->stalled) == 0;
+    return greater(h->due_us, h->rest_us);
 }
 
+/* Makes a message due at once if the relay's state has changed. */
 static void take_news(struct health *h, const char *stalled)
 {
     const struct sender_status s = postbag__sender_status(h->sender);
+    const struct health_news *was = &h->reported;
     const struct health_news news = {.connects = h->link->connects,
         .is_paused = s.is_paused,
         .bulk_waits = s.bulk_waits,
@@ -167,17 +167,15 @@ static void take_news(struct health *h, const char *stalled)
         .dead = s.dead,
         .stalled = stalled};
 
-    if (!is_same(&news, &h->reported))
+    if (news.connects != was->connects || news.is_paused != was->is_paused ||
+        news.has_held != was->has_held || news.dead != was->dead ||
+        news.bulk_waits != was->bulk_waits ||
+        strcmp(news.stalled, was->stalled) != 0)
         h->due_us = 0;
     h->reported = news;
     postbag__findings_set(&h->findings, FINDING_stalled, stalled[0] != '\0');
     postbag__findings_set(&h->findings, FINDING_paused, s.is_paused);
     postbag__findings_set(&h->findings, FINDING_dead, s.dead);
-}
-
-static int64_t next_us(const struct health *h)
-{
-    return h->due_us > h->rest_us ? h->due_us : h->rest_us;
 }
 
 void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)

@@ -2,8 +2,6 @@
 /* See inspect_store.h.  Any thread, on its own connection. */
 #include "query/inspect_store.h"
 
-#include <string.h>
-
 #include "base/error.h"
 #include "db/db.h"
 #include "outbox/lost_store.h"
@@ -67,28 +65,11 @@ static const void *read_bytes(
     return postbag__col_bytes(s, col, len);
 }
 
-static void read_detail(struct stmt *s, struct postbag_inbox_detail *c)
-{
-    int col = INBOX_COLUMNS;
-
-    memset(c, 0, sizeof(*c));
-    read_inbox(s, &c->row);
-    c->payload = read_bytes(s, col++, &c->row.payload_len, &c->is_text);
-    c->content_type = postbag__col_text(s, col++);
-    c->headers = postbag__col_text(s, col++);
-    c->key_version = postbag__col_i64(s, col++);
-    c->response_topic = postbag__col_text(s, col++);
-    c->correlation = read_bytes(s, col++, &c->correlation_len, NULL);
-    c->result = read_bytes(s, col, &c->result_len, &c->result_is_text);
-}
-
 int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
     size_t id_len,
     int (*each)(void *ctx, const struct postbag_inbox_detail *command),
     void *ctx)
 {
-    struct postbag_inbox_detail command;
-    int64_t count = 0;
     struct stmt s;
     int err = SQL_SELECT(db, &s,
         "SELECT " INBOX_LIST ", payload, content_type, headers,"
@@ -96,16 +77,26 @@ int postbag__show_commands(struct db *db, int64_t arrival, const void *id,
         " WHERE CASE ?1 WHEN 0 THEN CAST(id AS BLOB) = ?2 ELSE arrival = ?1 END"
         " ORDER BY arrival",
         SQL_INT(arrival), SQL_BLOB(id, id_len));
+    int is_missing = err == 0;
 
     for (; err == 1; err = postbag__row(&s)) {
-        read_detail(&s, &command);
-        count++;
-        err = each(ctx, &command);
+        struct postbag_inbox_detail c = {0};
+        int col = INBOX_COLUMNS;
+
+        read_inbox(&s, &c.row);
+        c.payload = read_bytes(&s, col++, &c.row.payload_len, &c.is_text);
+        c.content_type = postbag__col_text(&s, col++);
+        c.headers = postbag__col_text(&s, col++);
+        c.key_version = postbag__col_i64(&s, col++);
+        c.response_topic = postbag__col_text(&s, col++);
+        c.correlation = read_bytes(&s, col++, &c.correlation_len, NULL);
+        c.result = read_bytes(&s, col, &c.result_len, &c.result_is_text);
+        err = each(ctx, &c);
         if (err != 0)
             break;
     }
     postbag__finish(&s);
-    if (err == POSTBAG_OK && count == 0)
+    if (is_missing)
         return postbag__fail(
             &db->fault, POSTBAG_ENOTFOUND, "there is no such command");
     return err;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "schema/schema.h"
@@ -128,6 +129,7 @@ static int read_unconfirmed(struct list *l, int64_t after, int64_t upto)
     return err;
 }
 
+/* Passes the row to `each`, marked if it is unconfirmed. */
 static int call(const struct list *l, const struct postbag_row *row,
     postbag__each_row each, void *ctx)
 {
@@ -142,21 +144,15 @@ static int call(const struct list *l, const struct postbag_row *row,
 
 /* ---- reading a row ---- */
 
-static void read_id(struct stmt *s, int col, struct postbag_id *out)
-{
-    size_t len;
-    const void *bytes = postbag__col_bytes(s, col, &len);
-
-    memset(out, 0, sizeof(*out));
-    if (len == sizeof(out->b))
-        memcpy(out->b, bytes, len);
-}
-
 static void read_row(struct stmt *s, struct postbag_row *row)
 {
+    size_t id_len;
+    const void *id = postbag__col_bytes(s, 1, &id_len);
+
     memset(row, 0, sizeof(*row));
     row->seq = postbag__col_i64(s, 0);
-    read_id(s, 1, &row->id);
+    if (id_len == sizeof(row->id.b))
+        memcpy(row->id.b, id, id_len);
     row->topic = postbag__col_string(s, 2);
     row->key = postbag__col_text(s, 3);
     row->priority = (unsigned)postbag__col_i64(s, 4);
@@ -173,14 +169,14 @@ static void read_row(struct stmt *s, struct postbag_row *row)
 
 static int read_first_seq(struct list *l)
 {
-    int err =
+    int found =
         SQL_FIND(l->db, "SELECT first_seq FROM outbox_dest WHERE name = ?1",
             SQL_TEXT(l->filter->dest), SQL_TO(&l->first_seq));
 
-    if (err == 0)
+    if (found == 0)
         return postbag__fail(&l->db->fault, POSTBAG_ENOTFOUND,
             "there is no destination of that name");
-    return err < 0 ? err : POSTBAG_OK;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 static int read_cursors(struct list *l)
@@ -202,34 +198,10 @@ static int read_cursors(struct list *l)
     return err;
 }
 
+/* Whether rows of the log can be in this state.  The others are in outbox_held. */
 static int is_of_log(int state)
 {
     return state < POSTBAG_ROW_RETRY || state > POSTBAG_ROW_DEAD;
-}
-
-static int64_t max_i64(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
-/* The rows of a lane in one state are among (*lo, *hi]. */
-static void bounds(const struct list *l, int lane, int64_t *lo, int64_t *hi)
-{
-    const struct cursor *c = &l->cursors[lane];
-    int state = l->filter->state;
-
-    *lo = l->filter->after_seq;
-    *hi = INT64_MAX;
-    if (state != POSTBAG_ROW_PASSED)
-        *lo = max_i64(*lo, l->first_seq - 1);
-    if (state == POSTBAG_ROW_PENDING)
-        *lo = max_i64(*lo, max_i64(c->sent_hi, c->acked));
-    if (state == POSTBAG_ROW_SENDING) {
-        *lo = max_i64(*lo, c->acked);
-        *hi = c->sent_hi;
-    }
-    if (state == POSTBAG_ROW_PUBLISHED || state == POSTBAG_ROW_DROPPED)
-        *hi = c->acked;
 }
 
 /* The name of the state to list; NULL for any state. */
@@ -248,10 +220,22 @@ static const char *wanted(const struct list *l)
 /* The index of urgent rows is used only with a literal "priority > 0". */
 static int select_lane(struct list *l, int lane)
 {
-    int64_t lo;
-    int64_t hi;
+    const struct cursor *c = &l->cursors[lane];
+    int state = l->filter->state;
+    /* The lane's rows in the wanted state are among (lo, hi]. */
+    int64_t lo = l->filter->after_seq;
+    int64_t hi = INT64_MAX;
 
-    bounds(l, lane, &lo, &hi);
+    if (state != POSTBAG_ROW_PASSED)
+        lo = greater(lo, l->first_seq - 1);
+    if (state == POSTBAG_ROW_PENDING)
+        lo = greater(lo, greater(c->sent_hi, c->acked));
+    if (state == POSTBAG_ROW_SENDING) {
+        lo = greater(lo, c->acked);
+        hi = c->sent_hi;
+    }
+    if (state == POSTBAG_ROW_PUBLISHED || state == POSTBAG_ROW_DROPPED)
+        hi = c->acked;
     return SQL_SELECT(l->db, &l->sources[lane],
         lane == 0 ? LANE("o.priority = ?5")
                   : LANE("o.priority = ?5 AND o.priority > 0"),
@@ -286,13 +270,14 @@ static int select_source(struct list *l, int source)
 
 /* ---- merge ---- */
 
+/* Records whether a step of the source found a row.  Returns OK or its error. */
 static int note_step(struct list *l, int source, int found)
 {
     l->has_row[source] = found == 1;
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* The source with the lowest seq; -1: all are at their end. */
+/* Returns the source with the lowest seq, or -1 if all are at their end. */
 static int lowest(struct list *l)
 {
     int best = -1;
@@ -305,36 +290,27 @@ static int lowest(struct list *l)
     return best;
 }
 
-static int walk(struct list *l, postbag__each_row each, void *ctx)
-{
-    int64_t left = l->filter->limit > 0 ? l->filter->limit : INT64_MAX;
-    struct postbag_row row;
-    int err = POSTBAG_OK;
-    int i;
-
-    for (i = 0; i < SOURCES && err == POSTBAG_OK; i++)
-        err = note_step(l, i, select_source(l, i));
-    while (err == POSTBAG_OK && left-- > 0 && (i = lowest(l)) >= 0) {
-        read_row(&l->sources[i], &row);
-        err = call(l, &row, each, ctx);
-        if (err == 0)
-            err = note_step(l, i, postbag__row(&l->sources[i]));
-    }
-    return err;
-}
-
 int postbag__list_rows(struct db *db, const struct postbag_row_filter *filter,
     postbag__each_row each, void *ctx)
 {
     struct list l = {.db = db, .filter = filter};
+    int64_t left = filter->limit > 0 ? filter->limit : INT64_MAX;
+    struct postbag_row row;
+    int next;
     int err = read_first_seq(&l);
 
     if (err == POSTBAG_OK)
         err = read_cursors(&l);
     if (err == POSTBAG_OK)
         err = read_unconfirmed(&l, filter->after_seq, INT64_MAX);
-    if (err == POSTBAG_OK)
-        err = walk(&l, each, ctx);
+    for (int i = 0; i < SOURCES && err == POSTBAG_OK; i++)
+        err = note_step(&l, i, select_source(&l, i));
+    while (err == POSTBAG_OK && left-- > 0 && (next = lowest(&l)) >= 0) {
+        read_row(&l.sources[next], &row);
+        err = call(&l, &row, each, ctx);
+        if (err == 0)
+            err = note_step(&l, next, postbag__row(&l.sources[next]));
+    }
     for (int i = 0; i < SOURCES; i++)
         postbag__finish(&l.sources[i]);
     postbag__arena_free(&l.unconfirmed);
@@ -400,46 +376,33 @@ static int select_message(struct list *l, struct stmt *s, int64_t seq)
         SQL_TEXT(l->filter->dest), SQL_INT(seq));
 }
 
-/* Returns 1 after passing the message to `each`, 0 if there is no such message,
- * an error, or the nonzero result of `each`. */
-static int show(struct list *l, int64_t seq, postbag__each_row each, void *ctx)
-{
-    struct postbag_row row;
-    struct stmt s;
-    int err = select_message(l, &s, seq);
-
-    if (err == 1) {
-        int result;
-
-        read_row(&s, &row);
-        read_details(&s, &row);
-        result = call(l, &row, each, ctx);
-        err = result == 0 ? 1 : result;
-    }
-    postbag__finish(&s);
-    return err;
-}
-
 int postbag__show_row(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, postbag__each_row each, void *ctx)
 {
     const struct postbag_row_filter filter = {.dest = dest};
     struct list l = {.db = db, .filter = &filter};
-    int found = id == NULL;
+    struct postbag_row row;
+    struct stmt s = {0};
     int err = read_first_seq(&l);
 
-    if (err == POSTBAG_OK && id != NULL) {
-        err = seq_of_id(db, dest, id, &seq);
-        found = err == 1;
-        err = found ? POSTBAG_OK : err;
-    }
-    if (err == POSTBAG_OK && found && seq > 0)
+    if (err != POSTBAG_OK)
+        return err;
+    int found = id == NULL ? 1 : seq_of_id(db, dest, id, &seq);
+    if (found == 1 && seq > 0)
         err = read_unconfirmed(&l, seq - 1, seq);
-    if (err == POSTBAG_OK && found)
-        err = show(&l, seq, each, ctx);
+    if (found == 1 && err == POSTBAG_OK)
+        found = select_message(&l, &s, seq);
+    if (found == 1 && err == POSTBAG_OK) {
+        read_row(&s, &row);
+        read_details(&s, &row);
+        err = call(&l, &row, each, ctx);
+    }
+    postbag__finish(&s);
     postbag__arena_free(&l.unconfirmed);
-    if (err == POSTBAG_OK)
+    if (found == 0)
         return postbag__fail(
             &db->fault, POSTBAG_ENOTFOUND, "there is no such message");
-    return err == 1 ? POSTBAG_OK : err;
+    if (found < 0)
+        return found;
+    return err == 1 ? POSTBAG_OK : err; /* 1 from `each` means only "stop". */
 }

@@ -21,6 +21,7 @@
 
 static int read_inbox(struct db *db, struct postbag_database *out)
 {
+    struct inbox_fill fill = {0};
     int found = SQL_FIND(db,
         "SELECT u - w, w, done_rows, dead, open_rows - u, expired"
         " FROM (SELECT count(*) AS u" UNFINISHED "),"
@@ -30,14 +31,9 @@ static int read_inbox(struct db *db, struct postbag_database *out)
         SQL_TO(&out->inbox_done), SQL_TO(&out->inbox_dead),
         SQL_TO(&out->inbox_claimed), SQL_TO(&out->inbox_expired));
 
-    return found < 0 ? found : POSTBAG_OK;
-}
-
-static int read_inbox_fill(struct db *db, struct postbag_database *out)
-{
-    struct inbox_fill fill = {0};
+    if (found < 0)
+        return found;
     int err = postbag__inbox_fill(db, &fill);
-
     out->inbox_bytes = fill.bytes;
     out->inbox_max_rows = fill.max_rows;
     out->inbox_max_bytes = fill.max_bytes;
@@ -180,8 +176,6 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
     if (err == POSTBAG_OK)
         err = read_inbox(db, out);
     if (err == POSTBAG_OK)
-        err = read_inbox_fill(db, out);
-    if (err == POSTBAG_OK)
         err = postbag__waiting_read(db, out);
     if (err == POSTBAG_OK)
         err = read_slowest(db, out);
@@ -275,23 +269,6 @@ int postbag__urgent_age_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-static struct postbag_consumer consumer_of(
-    struct stmt *s, const struct moment *now)
-{
-    struct postbag_consumer c = {
-        .name = postbag__col_string(s, 0),
-        .due = postbag__col_i64(s, 1),
-        .deferred = postbag__col_i64(s, 2),
-        .done = postbag__col_i64(s, 3),
-        .dead = postbag__col_i64(s, 4),
-        .claimed = postbag__col_i64(s, 5),
-    };
-
-    if (c.due > 0)
-        c.oldest_due_age_ms = postbag__row_age_ms(s, 6, now);
-    return c;
-}
-
 /* No done row is read: a consumer's total comes from the index of ids.  Claims
  * have no index, and are searched for from the newest row until all are found. */
 int postbag__consumers_read(struct db *db, const struct moment *now,
@@ -317,8 +294,15 @@ int postbag__consumers_read(struct db *db, const struct moment *now,
         "  AND +state = 'due' AND consumer = name) ORDER BY 1");
 
     for (; err == 1; err = postbag__row(&s)) {
-        const struct postbag_consumer c = consumer_of(&s, now);
+        struct postbag_consumer c = {.name = postbag__col_string(&s, 0),
+            .due = postbag__col_i64(&s, 1),
+            .deferred = postbag__col_i64(&s, 2),
+            .done = postbag__col_i64(&s, 3),
+            .dead = postbag__col_i64(&s, 4),
+            .claimed = postbag__col_i64(&s, 5)};
 
+        if (c.due > 0)
+            c.oldest_due_age_ms = postbag__row_age_ms(&s, 6, now);
         err = each(ctx, &c);
         if (err != POSTBAG_OK)
             break;

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/lesser.h"
 #include "db/db.h"
 #include "outbox/receipt_store.h"
 #include "outbox/row.h"
@@ -26,75 +27,69 @@ enum {
     RATE_LEAST_MS = 100
 };
 
-static void copy_profile(struct postbag_status *out, struct stmt *s, int col)
-{
-    if (!postbag__col_is_null(s, col))
-        (void)snprintf(out->profile, sizeof(out->profile), "%s",
-            postbag__col_string(s, col));
-}
-
-static int read_lease(struct db *db, const char *dest, const struct moment *now,
+/* Reads the destination's own row: its profile, its pause and its lease. */
+static int read_dest(struct db *db, const char *dest, const struct moment *now,
     struct postbag_status *out)
 {
     struct stmt s;
-    const void *bytes;
-    size_t len;
-    int err = SQL_SELECT(db, &s,
+    size_t owner_len;
+    size_t boot_len;
+    int found = SQL_SELECT(db, &s,
         "SELECT epoch, owner, boot, lease_until, profile, paused <> 0"
         " FROM outbox_dest WHERE name = ?1",
         SQL_TEXT(dest));
 
-    if (err == POSTBAG_OK)
-        err = postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
-            "there is no destination of that name");
-    if (err != 1)
-        goto out;
-    err = POSTBAG_OK;
-    copy_profile(out, &s, 4);
-    out->paused = postbag__col_i64(&s, 5);
+    if (found != 1) {
+        postbag__finish(&s);
+        return found < 0 ? found
+                         : postbag__fail(&db->fault, POSTBAG_ENOTFOUND,
+                               "there is no destination of that name");
+    }
+    const void *owner = postbag__col_bytes(&s, 1, &owner_len);
+    const void *boot = postbag__col_bytes(&s, 2, &boot_len);
     out->epoch = postbag__col_i64(&s, 0);
-    bytes = postbag__col_bytes(&s, 1, &len);
-    if (len == 0)
-        goto out;
-    memcpy(out->owner, bytes, len < sizeof(out->owner) ? len : 16);
-    bytes = postbag__col_bytes(&s, 2, &len);
-    out->lease = POSTBAG_LEASE_OLD_BOOT;
-    if (len != sizeof(now->boot) || memcmp(bytes, now->boot, len) != 0)
-        goto out;
-    out->lease_left_ms = postbag__col_i64(&s, 3) - now->mono_ms;
-    out->lease =
-        out->lease_left_ms > 0 ? POSTBAG_LEASE_VALID : POSTBAG_LEASE_EXPIRED;
-out:
+    out->paused = postbag__col_i64(&s, 5);
+    if (!postbag__col_is_null(&s, 4))
+        (void)snprintf(out->profile, sizeof(out->profile), "%s",
+            postbag__col_string(&s, 4));
+    if (owner_len != 0) {
+        memcpy(
+            out->owner, owner, owner_len < sizeof(out->owner) ? owner_len : 16);
+        out->lease = POSTBAG_LEASE_OLD_BOOT;
+    }
+    if (owner_len != 0 && boot_len == sizeof(now->boot) &&
+        memcmp(boot, now->boot, boot_len) == 0) {
+        out->lease_left_ms = postbag__col_i64(&s, 3) - now->mono_ms;
+        out->lease = out->lease_left_ms > 0 ? POSTBAG_LEASE_VALID
+                                            : POSTBAG_LEASE_EXPIRED;
+    }
     postbag__finish(&s);
-    return err;
+    return POSTBAG_OK;
 }
 
-static int read_put(struct db *db, struct postbag_status *out)
-{
-    int err = SQL_GET(
-        db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&out->put));
-
-    /* no running total means that no row was put */
-    if (err == POSTBAG_OK)
-        err = SQL_GET(db,
-            "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
-            SQL_TO(&out->put_bytes));
-    return err;
-}
-
-static int read_settled(
+/* Reads what was put and what is settled.  The difference is pending. */
+static int read_totals(
     struct db *db, const char *dest, struct postbag_status *out)
 {
     int64_t rows = 0;
     int64_t bytes = 0;
-    int err = SQL_GET(db,
+    int err = SQL_GET(
+        db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&out->put));
+
+    /* No running total means that no row was put. */
+    if (err == POSTBAG_OK)
+        err = SQL_GET(db,
+            "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
+            SQL_TO(&out->put_bytes));
+    if (err != POSTBAG_OK)
+        return err;
+    err = SQL_GET(db,
         "SELECT sum(settled_rows), sum(settled_bytes), sum(delivered),"
         " sum(dropped), sum(passed), sum(replayed), sum(held_bytes),"
         " sum(dead_bytes) FROM outbox_cursor WHERE dest = ?1",
         SQL_TEXT(dest), SQL_TO(&rows), SQL_TO(&bytes), SQL_TO(&out->delivered),
         SQL_TO(&out->dropped), SQL_TO(&out->passed), SQL_TO(&out->replayed),
         SQL_TO(&out->held_bytes), SQL_TO(&out->dead_bytes));
-
     out->pending = out->put - rows;
     out->pending_bytes = out->put_bytes > bytes ? out->put_bytes - bytes : 0;
     return err;
@@ -171,57 +166,57 @@ static int read_trial(
     "SELECT count(*) FROM outbox WHERE seq > " CURSOR( \
         acked) " AND seq <= " CURSOR(sent_hi) lane " AND" OURS
 
-static int take_oldest(struct stmt *s, int err, const struct moment *now,
+/* Takes the row that `s` has found, if any, as the oldest unless an older one is
+ * known.  Finishes the statement. */
+static int take_oldest(struct stmt *s, int found, const struct moment *now,
     struct postbag_status *out)
 {
-    int64_t age = err == 1 ? postbag__row_age_ms(s, 0, now) : 0;
+    int64_t age = found == 1 ? postbag__row_age_ms(s, 0, now) : 0;
 
-    if (err == 1 && (out->oldest_ms == 0 || age > out->oldest_age_ms)) {
+    if (found == 1 && (out->oldest_ms == 0 || age > out->oldest_age_ms)) {
         out->oldest_ms = postbag__col_i64(s, 0);
         out->oldest_age_ms = age;
     }
     postbag__finish(s);
-    return err < 0 ? err : POSTBAG_OK;
+    return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Bulk rows have no index, so the search for the oldest stops at *bulk_end.
- * Each urgent lane lowers that bound, since bulk rows far after a pending urgent
- * row are newer than it. */
-static int read_oldest(struct db *db, const char *dest, int lane,
-    int64_t *bulk_end, const struct moment *now, struct postbag_status *out)
-{
-    struct stmt s;
-    int err = SQL_SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
-        SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS),
-        SQL_INT(lane == 0 ? *bulk_end : INT64_MAX));
-
-    if (err == 1 && postbag__col_i64(&s, 3) < *bulk_end - LOOK_PAST_URGENT)
-        *bulk_end = postbag__col_i64(&s, 3) + LOOK_PAST_URGENT;
-    return take_oldest(&s, err, now, out);
-}
-
-/* Replays are skipped: they have not been waiting since their put. */
-static int read_oldest_held(struct db *db, const char *dest,
+/* Finds the oldest pending or held row, and counts the reserved rows.
+ *
+ * Bulk rows have no index, so the search for the oldest stops at bulk_end.  Each
+ * urgent lane lowers that bound, since bulk rows far after a pending urgent row
+ * are newer than it. */
+static int read_waiting_rows(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
+    int64_t bulk_end = INT64_MAX;
     struct stmt s;
-    int err = SQL_SELECT(db, &s,
+    int found;
+
+    for (int lane = LANES - 1; lane >= 0; lane--) {
+        int64_t reserved = 0;
+
+        found = SQL_SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
+            SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS),
+            SQL_INT(lane == 0 ? bulk_end : INT64_MAX));
+        if (found == 1 && postbag__col_i64(&s, 3) < bulk_end - LOOK_PAST_URGENT)
+            bulk_end = postbag__col_i64(&s, 3) + LOOK_PAST_URGENT;
+        int err = take_oldest(&s, found, now, out);
+        if (err == POSTBAG_OK)
+            err = SQL_GET(db, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT),
+                SQL_TEXT(dest), SQL_INT(lane), SQL_TO(&reserved));
+        if (err != POSTBAG_OK)
+            return err;
+        out->sending += reserved;
+    }
+    if (out->held <= 0)
+        return POSTBAG_OK;
+    /* Replays are skipped: they have not been waiting since their put. */
+    found = SQL_SELECT(db, &s,
         "SELECT created_ms, boot, mono_ms FROM outbox_held WHERE dest = ?1"
         " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1",
         SQL_TEXT(dest));
-
-    return take_oldest(&s, err, now, out);
-}
-
-static int read_reserved(
-    struct db *db, const char *dest, int lane, struct postbag_status *out)
-{
-    int64_t n = 0;
-    int err = SQL_GET(db, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT),
-        SQL_TEXT(dest), SQL_INT(lane), SQL_TO(&n));
-
-    out->sending += n;
-    return err;
+    return take_oldest(&s, found, now, out);
 }
 
 /* ---- rate of puts ---- */
@@ -230,26 +225,8 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
 {
     enum { SECONDS = 1000000 };
 
-    /* a damaged log may give any count */
+    /* A damaged log may give any count. */
     return rows > INT64_MAX / SECONDS ? INT64_MAX : rows * SECONDS / ms;
-}
-
-/* Finds the newest row up to `upto` and its age.  Returns 1, 0 or an error. */
-static int read_age(struct db *db, int64_t upto, const struct moment *now,
-    int64_t *seq, int64_t *age_ms)
-{
-    struct stmt s;
-    int found = SQL_SELECT(db, &s,
-        "SELECT seq, created_ms, boot, mono_ms FROM outbox"
-        " WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1",
-        SQL_INT(upto));
-
-    if (found == 1) {
-        *seq = postbag__col_i64(&s, 0);
-        *age_ms = postbag__row_age_ms(&s, 1, now);
-    }
-    postbag__finish(&s);
-    return found;
 }
 
 /* The log is dense, so a row's seq and age give the rate since then.  Step back
@@ -258,57 +235,50 @@ static int read_age(struct db *db, int64_t upto, const struct moment *now,
 static int read_rate(
     struct db *db, const struct moment *now, int64_t put, int64_t *rate)
 {
-    int64_t young = 0;
+    int64_t young_rows = 0;
     int64_t young_age = 0;
-    int err = POSTBAG_OK;
+    int found = 1;
 
     for (int64_t back = 0; back < put; back = back == 0 ? 1 : 2 * back) {
-        int64_t seq = 0;
-        int64_t age = 0;
-        int64_t rows;
+        struct stmt s;
 
-        err = read_age(db, put - back, now, &seq, &age);
-        if (err != 1)
+        found = SQL_SELECT(db, &s,
+            "SELECT seq, created_ms, boot, mono_ms FROM outbox"
+            " WHERE seq <= ?1 ORDER BY seq DESC LIMIT 1",
+            SQL_INT(put - back));
+        int64_t rows = found == 1 ? put - postbag__col_i64(&s, 0) : 0;
+        int64_t age = found == 1 ? postbag__row_age_ms(&s, 1, now) : 0;
+        postbag__finish(&s);
+        if (found != 1)
             break;
-        rows = put - seq;
         if (age >= RATE_WINDOW_MS) {
-            int64_t least = per_1000_s(young, RATE_WINDOW_MS);
-
-            *rate = per_1000_s(rows, age);
-            *rate = *rate < least ? least : *rate;
+            *rate = greater(
+                per_1000_s(rows, age), per_1000_s(young_rows, RATE_WINDOW_MS));
             return POSTBAG_OK;
         }
-        young = rows;
+        young_rows = rows;
         young_age = age;
     }
-    *rate = young_age < RATE_LEAST_MS ? -1 : per_1000_s(young, young_age);
-    return err < 0 ? err : POSTBAG_OK;
+    *rate = young_age < RATE_LEAST_MS ? -1 : per_1000_s(young_rows, young_age);
+    return found < 0 ? found : POSTBAG_OK;
 }
 
 int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out)
 {
     const struct dest d = {.db = db, .name = dest};
-    int64_t bulk_end = INT64_MAX;
-    int err = read_lease(db, dest, now, out);
+    int err = read_dest(db, dest, now, out);
 
     if (err == POSTBAG_OK)
-        err = read_put(db, out);
-    if (err == POSTBAG_OK)
-        err = read_settled(db, dest, out);
+        err = read_totals(db, dest, out);
     if (err == POSTBAG_OK)
         err = read_held(db, dest, out);
     if (err == POSTBAG_OK)
         err = read_trial(db, dest, out);
     if (err == POSTBAG_OK)
         err = read_lost(db, dest, out);
-    for (int lane = LANES - 1; lane >= 0 && err == POSTBAG_OK; lane--) {
-        err = read_oldest(db, dest, lane, &bulk_end, now, out);
-        if (err == POSTBAG_OK)
-            err = read_reserved(db, dest, lane, out);
-    }
-    if (err == POSTBAG_OK && out->held > 0)
-        err = read_oldest_held(db, dest, now, out);
+    if (err == POSTBAG_OK)
+        err = read_waiting_rows(db, dest, now, out);
     if (err == POSTBAG_OK && out->put != 0)
         err = read_rate(db, now, out->put, &out->put_rate_milli);
     if (err == POSTBAG_OK)
