@@ -17,32 +17,9 @@ enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
 
-/* If the database cannot be read, the message is still sent, with the error. */
-static void describe_ledger(
-    struct health *h, const struct moment *now, char *out, size_t size)
-{
-    struct postbag_status status = {0};
-    int err = postbag__findings_read(&h->findings, h->ctx, now, &status);
-
-    if (err != POSTBAG_OK) {
-        (void)snprintf(out, size, "\"error\":\"%s\"", postbag_error_name(err));
-        return;
-    }
-    (void)snprintf(out, size,
-        "\"pending\":%lld,\"pending_bytes\":%lld,\"oldest_age_s\":%lld,"
-        "\"delivered\":%lld,\"dropped\":%lld",
-        (long long)status.pending, (long long)status.pending_bytes,
-        (long long)(status.oldest_age_ms / 1000), (long long)status.delivered,
-        (long long)status.dropped);
-    if (status.receipts) {
-        size_t len = strlen(out);
-
-        (void)snprintf(out + len, size - len, ",\"unconfirmed\":%lld",
-            (long long)status.unconfirmed);
-    }
-}
-
-/* None of the values needs JSON escaping. */
+/* Refreshes the findings, writes the payload to h->text and returns its length.
+ * If the database cannot be read, the payload has the error in place of the
+ * counts.  None of the values needs JSON escaping. */
 static size_t describe(
     struct health *h, int64_t now_us, struct postbag_stats *stats)
 {
@@ -50,12 +27,27 @@ static size_t describe(
     struct moment now =
         postbag__moment_at(h->ctx->port, h->ctx->lease->boot, now_us);
     char at[RFC3339_SIZE];
+    struct postbag_status status = {0};
     char ledger[208];
-    char *end;
+    char unconfirmed[40] = "";
 
     h->read_us = now_us + READ_US;
     postbag__rfc3339(now.wall_ms, at);
-    describe_ledger(h, &now, ledger, sizeof(ledger));
+    int err = postbag__findings_read(&h->findings, h->ctx, &now, &status);
+    if (status.receipts)
+        (void)snprintf(unconfirmed, sizeof(unconfirmed),
+            ",\"unconfirmed\":%lld", (long long)status.unconfirmed);
+    if (err != POSTBAG_OK)
+        (void)snprintf(ledger, sizeof(ledger), "\"error\":\"%s\"",
+            postbag_error_name(err));
+    else
+        (void)snprintf(ledger, sizeof(ledger),
+            "\"pending\":%lld,\"pending_bytes\":%lld,\"oldest_age_s\":%lld,"
+            "\"delivered\":%lld,\"dropped\":%lld%s",
+            (long long)status.pending, (long long)status.pending_bytes,
+            (long long)(status.oldest_age_ms / 1000),
+            (long long)status.delivered, (long long)status.dropped,
+            unconfirmed);
     (void)snprintf(h->text, HEALTH_BASE_BYTES,
         "{\"state\":\"online\",\"dest\":\"%s\",\"time\":\"%s\","
         "\"interval_s\":%lu,\"paused\":%s,\"stalled\":\"%s\",\"held\":%lld,"
@@ -64,7 +56,7 @@ static size_t describe(
         (unsigned long)h->ctx->config->health_interval_s,
         s.is_paused ? "true" : "false", h->reported.stalled, (long long)s.held,
         (long long)s.dead, ledger, s.bulk_waits ? ",\"bulk_waits\":true" : "");
-    end = postbag__findings_describe(
+    char *end = postbag__findings_describe(
         &h->findings, stats, h->text + strlen(h->text));
     *end++ = '}';
     *end = '\0';

@@ -111,26 +111,20 @@ static void describe(struct live *l, struct live_facts *f)
     append(l, FORMAT_AND_ARGS(LIVE_LAST_VALUES));
 }
 
-/* Creates the file's folder, and returns whether it is in RAM.  This runs on the
- * writer thread if there is one, since the file system may hang. */
-static int is_in_ram(const struct live *l)
+/* Runs on the writer thread if there is one, since the file system may hang. */
+static void write_file(struct live *l)
 {
     const struct postbag_port *port = l->port;
     struct postbag_room room = {0};
-
-    if (POSTBAG__PORT_HAS(port, make_directory))
-        port->make_directory(port->ctx, l->path, l->db_path);
-    return POSTBAG__PORT_HAS(port, room) &&
-           port->room(port->ctx, l->path, &room) == POSTBAG_OK &&
-           room.is_in_ram;
-}
-
-static void write_file(struct live *l)
-{
     size_t len = strlen(l->file);
 
+    if (!l->has_file && POSTBAG__PORT_HAS(port, make_directory))
+        port->make_directory(port->ctx, l->path, l->db_path);
     if (!l->has_file)
-        l->has_heartbeat = is_in_ram(l);
+        l->has_heartbeat =
+            POSTBAG__PORT_HAS(port, room) &&
+            port->room(port->ctx, l->path, &room) == POSTBAG_OK &&
+            room.is_in_ram;
     if (l->has_heartbeat)
         (void)snprintf(l->file + len, sizeof(l->file) - len,
             "heartbeat_ms=%lu\n",

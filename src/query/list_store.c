@@ -79,7 +79,7 @@ static int state_of(const char *name)
     "NULL, o.state, o.attempts, o.error, o.dead_ms"
 #define SELECT_OWED SELECT_MESSAGE \
     "NULL, 'published', max(o.attempts, 1), NULL, NULL"
-/* The further columns that read_details expects, except for the reason. */
+/* The further columns that postbag__show_row reads, except for the reason. */
 #define DETAILS \
     ", o.payload, o.type, o.content_type, o.headers, o.key_version," \
     " o.ttl_ms, o.retain"
@@ -338,19 +338,6 @@ static int seq_of_id(
     return found;
 }
 
-static void read_details(struct stmt *s, struct postbag_row *row)
-{
-    row->payload = postbag__col_bytes(s, 12, &row->payload_len);
-    row->is_text = postbag__col_is_text(s, 12) != 0;
-    row->type = postbag__col_text(s, 13);
-    row->content_type = postbag__col_text(s, 14);
-    row->headers = postbag__col_text(s, 15);
-    row->key_version = postbag__col_i64(s, 16);
-    row->ttl_ms = postbag__col_i64(s, 17);
-    row->retain = postbag__col_i64(s, 18) != 0;
-    row->reason = postbag__col_text(s, 19);
-}
-
 /* Steps to the message in the table that has it: 1, 0 or an error. */
 static int select_message(struct list *l, struct stmt *s, int64_t seq)
 {
@@ -394,7 +381,15 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
         found = select_message(&l, &s, seq);
     if (found == 1 && err == POSTBAG_OK) {
         read_row(&s, &row);
-        read_details(&s, &row);
+        row.payload = postbag__col_bytes(&s, 12, &row.payload_len);
+        row.is_text = postbag__col_is_text(&s, 12) != 0;
+        row.type = postbag__col_text(&s, 13);
+        row.content_type = postbag__col_text(&s, 14);
+        row.headers = postbag__col_text(&s, 15);
+        row.key_version = postbag__col_i64(&s, 16);
+        row.ttl_ms = postbag__col_i64(&s, 17);
+        row.retain = postbag__col_i64(&s, 18) != 0;
+        row.reason = postbag__col_text(&s, 19);
         err = call(&l, &row, each, ctx);
     }
     postbag__finish(&s);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/lesser.h"
 #include "cmd/check.h"
 #include "cmd/cmd.h"
 #include "common/when.h"
@@ -81,24 +82,6 @@ static void expose(const struct exposition *x, const char *labels, double value)
     put_sample(x, "", labels, value);
 }
 
-static void expose_histogram(
-    const struct exposition *x, const struct postbag_histogram *h)
-{
-    static const double bounds_ms[] = {POSTBAG_BUCKET_BOUNDS_MS};
-    double count = 0;
-
-    for (int i = 0; i < POSTBAG_BUCKETS; i++) {
-        char le[32] = "le=\"+Inf\"";
-
-        if (i < POSTBAG_BUCKETS - 1)
-            (void)snprintf(le, sizeof(le), "le=\"%g\"", bounds_ms[i] / 1000);
-        count += h->buckets[i];
-        put_sample(x, "_bucket", le, count);
-    }
-    put_sample(x, "_sum", NULL, (double)h->sum_ms / 1000);
-    put_sample(x, "_count", NULL, count);
-}
-
 /* ---- the collected values ----------------------------------------------- */
 
 /* Clients that claim commands choose their own names, so limit the series. */
@@ -116,19 +99,52 @@ struct metrics {
 
 /* ---- per-destination metrics from a table ------------------------------ */
 
-/* Where a value comes from.  An OF_LIVE value of 0 is unknown. */
-enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS };
+/* The values that are computed from a report.  A negative one is unknown. */
+struct computed {
+    int64_t relay_up, state_missing, connected, inbound_connected;
+    int64_t session_expiry_s, stalled, takeover_age_s;
+};
+
+static struct computed compute(const struct report *r)
+{
+    const struct live *l = &r->live;
+    struct computed c = {-1, -1, -1, -1, -1, -1, -1};
+
+    if (r->relay != RELAY_UNKNOWN)
+        c.relay_up = r->relay == RELAY_RUNS;
+    /* Without the relay's state, an outage cannot be detected. */
+    c.state_missing = r->relay != RELAY_STOPPED && !l->is_known;
+    if (r->relay == RELAY_STOPPED)
+        c.connected = 0;
+    if (!report_link_is_known(r))
+        return c;
+    c.connected = l->stats.connected;
+    if (strcmp(l->inbound, "off") != 0)
+        c.inbound_connected = strcmp(l->inbound, "up") == 0;
+    c.session_expiry_s = l->session_expiry_s;
+    c.stalled = r->is_hung || l->stalled[0] != '\0';
+    /* A takeover is reported as an age, because the relay's counter restarts at 1
+       and so would show no increase. */
+    if (l->stats.takeovers != 0)
+        c.takeover_age_s = when_boot_ms() / 1000 - l->stats.takeover_s;
+    return c;
+}
+
+/* Where a value comes from. */
+enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS, OF_COMPUTED };
 
 static const struct series {
     const char *name, *help; /* NULL: continues the previous family */
     const char *labels;
-    size_t offset; /* in struct report */
+    size_t
+        offset; /* in struct computed for OF_COMPUTED, else in struct report */
     enum source source;
     int per; /* divisor to get the base unit */
 } series[] = {
 #define STATUS(field, per) offsetof(struct report, status.field), OF_STATUS, per
 #define STATS(field) offsetof(struct report, live.stats.field), OF_STATS, 1
 #define LIVE(field, per) offsetof(struct report, live.field), OF_LIVE, per
+#define COMPUTED(field) offsetof(struct computed, field), OF_COMPUTED, 1
 #define ALSO NULL, NULL
 #define REASON(word) "reason=\"" #word "\""
 #define STATE(word) "state=\"" #word "\""
@@ -208,6 +224,23 @@ static const struct series {
     {"inbox_nacks_total",
         "Commands not acknowledged, so that the broker keeps them", NULL,
         STATS(nacks)},
+    {"relay_up", "Whether a relay is running for the destination", NULL,
+        COMPUTED(relay_up)},
+    {"relay_state_missing",
+        "Whether a relay may be running but has no state file in --run-dir",
+        NULL, COMPUTED(state_missing)},
+    {"connected", "Whether the relay is connected to the broker", NULL,
+        COMPUTED(connected)},
+    {"inbound_connected",
+        "Whether the connection for commands is up and subscribed", NULL,
+        COMPUTED(inbound_connected)},
+    {"inbound_session_expiry_seconds",
+        "How long the broker keeps commands while the device is offline", NULL,
+        COMPUTED(session_expiry_s)},
+    {"stalled", "Whether a storage problem or a hang prevents sending", NULL,
+        COMPUTED(stalled)},
+    {"lease_takeover_age_seconds", "Time since the last lease takeover", NULL,
+        COMPUTED(takeover_age_s)},
 };
 
 /* Label the following samples with destination i. */
@@ -218,121 +251,70 @@ static const struct report *turn_to(struct metrics *m, int i)
     return &m->survey.dests[i];
 }
 
-/* Print the sample of one series for one destination, if its value is known. */
-static void put_series(
-    struct exposition *x, const struct series *s, const struct report *r)
+/* Read one destination's value of a series.  Returns whether it is known. */
+static int read_value(
+    const struct series *s, const struct report *r, int64_t *value)
 {
-    const void *field = (const char *)r + s->offset;
+    const struct computed computed = compute(r);
+    const void *base = s->source == OF_COMPUTED ? (const void *)&computed : r;
+    const void *field = (const char *)base + s->offset;
 
-    if (s->source == OF_STATUS && r->has_status)
-        expose(x, s->labels, (double)*(const int64_t *)field / s->per);
-    else if (s->source == OF_RECEIPTS && r->has_status)
-        expose(x, s->labels, (double)problem_unconfirmed_ms(r) / s->per);
-    else if (s->source == OF_STATS && report_link_is_known(r))
-        expose(x, s->labels, *(const uint32_t *)field);
-    else if (s->source == OF_LIVE && report_link_is_known(r) &&
-             *(const int64_t *)field != 0)
-        expose(x, s->labels, (double)*(const int64_t *)field / s->per);
+    if (s->source == OF_RECEIPTS)
+        *value = problem_unconfirmed_ms(r);
+    else if (s->source == OF_STATS)
+        *value = *(const uint32_t *)field;
+    else
+        *value = *(const int64_t *)field;
+    if (s->source == OF_COMPUTED)
+        return *value >= 0;
+    if (s->source == OF_STATUS || s->source == OF_RECEIPTS)
+        return r->has_status;
+    /* A live value of 0 is unknown. */
+    return report_link_is_known(r) && (s->source == OF_STATS || *value != 0);
 }
 
+/* Print the histogram at `offset` in the report of each destination. */
 static void put_histogram(
     struct metrics *m, const char *name, const char *help, size_t offset)
 {
+    static const double bounds_ms[] = {POSTBAG_BUCKET_BOUNDS_MS};
+
     expose_typed_family(&m->x, name, help, "histogram");
     for (int i = 0; i < m->survey.count; i++) {
         const struct report *r = turn_to(m, i);
+        const struct postbag_histogram *h =
+            (const void *)((const char *)r + offset);
+        double count = 0;
 
-        if (report_link_is_known(r))
-            expose_histogram(&m->x, (const void *)((const char *)r + offset));
-    }
-}
+        if (!report_link_is_known(r))
+            continue;
+        for (int k = 0; k < POSTBAG_BUCKETS; k++) {
+            char le[32] = "le=\"+Inf\"";
 
-/* ---- computed per-destination metrics; negative means unknown ---------- */
-
-static double relay_up(const struct report *r)
-{
-    return r->relay == RELAY_UNKNOWN ? -1 : r->relay == RELAY_RUNS;
-}
-
-/* Without the relay's state, an outage cannot be detected. */
-static double is_missing(const struct report *r)
-{
-    return r->relay != RELAY_STOPPED && !r->live.is_known;
-}
-
-static double connected(const struct report *r)
-{
-    if (r->relay == RELAY_STOPPED)
-        return 0;
-    return r->live.is_known ? (double)r->live.stats.connected : -1;
-}
-
-static double inbound_connected(const struct report *r)
-{
-    if (!report_link_is_known(r) || strcmp(r->live.inbound, "off") == 0)
-        return -1;
-    return strcmp(r->live.inbound, "up") == 0;
-}
-
-static double session_expiry(const struct report *r)
-{
-    return report_link_is_known(r) ? (double)r->live.session_expiry_s : -1;
-}
-
-static double stalled(const struct report *r)
-{
-    return report_link_is_known(r) ? r->is_hung || r->live.stalled[0] != '\0'
-                                   : -1;
-}
-
-/* A takeover is reported as an age, because the relay's counter restarts at 1 and
- * so would show no increase. */
-static double takeover_age(const struct report *r)
-{
-    int64_t now_s = when_boot_ms() / 1000;
-
-    if (!report_link_is_known(r) || r->live.stats.takeovers == 0)
-        return -1;
-    return (double)(now_s - r->live.stats.takeover_s);
-}
-
-static void put_rule(struct metrics *m, const char *name, const char *help,
-    double (*rule)(const struct report *r))
-{
-    expose_family(&m->x, name, help);
-    for (int i = 0; i < m->survey.count; i++) {
-        double value = rule(turn_to(m, i));
-
-        if (value >= 0)
-            expose(&m->x, NULL, value);
+            if (k < POSTBAG_BUCKETS - 1)
+                (void)snprintf(
+                    le, sizeof(le), "le=\"%g\"", bounds_ms[k] / 1000);
+            count += h->buckets[k];
+            put_sample(&m->x, "_bucket", le, count);
+        }
+        put_sample(&m->x, "_sum", NULL, (double)h->sum_ms / 1000);
+        put_sample(&m->x, "_count", NULL, count);
     }
 }
 
 static void put_dests(struct metrics *m)
 {
+    int64_t value;
+
     for (size_t k = 0; k < sizeof(series) / sizeof(series[0]); k++) {
-        if (series[k].name != NULL)
-            expose_family(&m->x, series[k].name, series[k].help);
+        const struct series *s = &series[k];
+
+        if (s->name != NULL)
+            expose_family(&m->x, s->name, s->help);
         for (int i = 0; i < m->survey.count; i++)
-            put_series(&m->x, &series[k], turn_to(m, i));
+            if (read_value(s, turn_to(m, i), &value))
+                expose(&m->x, s->labels, (double)value / s->per);
     }
-    put_rule(m, "relay_up", "Whether a relay is running for the destination",
-        relay_up);
-    put_rule(m, "relay_state_missing",
-        "Whether a relay may be running but has no state file in --run-dir",
-        is_missing);
-    put_rule(m, "connected", "Whether the relay is connected to the broker",
-        connected);
-    put_rule(m, "inbound_connected",
-        "Whether the connection for commands is up and subscribed",
-        inbound_connected);
-    put_rule(m, "inbound_session_expiry_seconds",
-        "How long the broker keeps commands while the device is offline",
-        session_expiry);
-    put_rule(m, "stalled",
-        "Whether a storage problem or a hang prevents sending", stalled);
-    put_rule(m, "lease_takeover_age_seconds",
-        "Time since the last lease takeover", takeover_age);
 #define HISTOGRAM(name, meaning) \
     put_histogram(m, #name "_seconds", meaning, \
         offsetof(struct report, live.stats.name));
@@ -516,8 +498,8 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     sum->done += c->done;
     sum->dead += c->dead;
     sum->claimed += c->claimed;
-    if (c->oldest_due_age_ms > sum->oldest_due_age_ms)
-        sum->oldest_due_age_ms = c->oldest_due_age_ms;
+    sum->oldest_due_age_ms =
+        greater(sum->oldest_due_age_ms, c->oldest_due_age_ms);
     return 0;
 }
 

@@ -61,18 +61,13 @@ int locate_config(struct args *args, const char *words)
     return code;
 }
 
-/* Whether the command takes its destination from the configuration.  A put is
- * for all destinations, and init needs a destination only for a profile. */
-static int takes_dest(const struct args *args)
-{
-    if (strcmp(args->command, "init") == 0)
-        return args->profile != NULL;
-    return strcmp(args->command, "put") != 0;
-}
-
 int locate_database(struct args *args)
 {
     static struct config c; /* args points into it */
+    /* A put is for all destinations, and init needs one only for a profile. */
+    int takes_dest = strcmp(args->command, "init") == 0
+                         ? args->profile != NULL
+                         : strcmp(args->command, "put") != 0;
     int code = config_read_location(&c, args->config, 0);
 
     if (code != CLI_OK)
@@ -84,7 +79,7 @@ int locate_database(struct args *args)
     args->words[0] = c.engine.db_path;
     if (args->run_dir == NULL)
         args->run_dir = c.engine.run_dir;
-    if (args->dest == NULL && takes_dest(args))
+    if (args->dest == NULL && takes_dest)
         args->dest = c.engine.dest;
     args->single_process |= c.engine.single_process != 0;
     args->sector_padding |= c.engine.sector_padding != 0;

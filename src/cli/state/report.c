@@ -592,7 +592,7 @@ int survey_take(struct survey *s, const struct args *args)
 
     if (code != CLI_OK || !s->has_adopted_boot)
         return code;
-    /* The ages and the lease were computed with the wrong boot id, so start again. */
+    /* The ages and the lease were computed with the wrong boot id: start again. */
     survey_end(s);
     return take_once(s, args);
 }
