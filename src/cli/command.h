@@ -11,9 +11,9 @@ struct command {
     const char *words; /* positional arguments, for the usage line */
     int min_words, max_words;
     const char *flags; /* flag names, with a space on both sides */
-    const char
-        *exits; /* possible exit codes besides 0, 1 and 2, as digits; NULL: enum
-     * check_code */
+    /* The possible exit codes besides 0, 1 and 2, as digits.  NULL means that
+     * the command uses enum check_code. */
+    const char *exits;
     const char *example; /* a shell command line */
     const char *help;    /* the first line is the summary */
     int (*run)(const struct args *args);

@@ -8,64 +8,68 @@
 #include "common/error.h"
 #include "flags.h"
 
-/* What the shell offers for a flag's value or a positional argument. */
-enum completed_by { BY_NOTHING, BY_FILES, BY_FOLDERS, BY_LIST };
-
-struct completion {
-    enum completed_by by;
-    char list[128]; /* BY_LIST: separated by spaces */
+/* What to offer for a flag's value or a positional argument, in the syntax of
+ * each shell. */
+struct offer {
+    const char *noun; /* what zsh calls such an argument; NULL: no offer */
+    char bash[128], zsh[160], fish[160];
 };
 
-/* "a, b" becomes "a b". */
-static void set_list(struct completion *out, const char *values)
+static const struct offer nothing = {NULL, "NOTHING", " ", "-f"};
+static const struct offer files = {"database", "FILES", "_files", "-F"};
+static const struct offer folders = {"database", "FOLDERS", "_files -/",
+    "-f -a '(__fish_complete_directories)'"};
+
+/* Offer the words of "a, b, c". */
+static struct offer offer_list(const char *values)
 {
+    struct offer o = {.noun = "word"};
     size_t len = 0;
 
-    out->by = BY_LIST;
-    for (; *values != '\0' && len < sizeof(out->list) - 1; values++)
+    for (; *values != '\0' && len < sizeof(o.bash) - 1; values++)
         if (*values != ',')
-            out->list[len++] = *values;
-    out->list[len] = '\0';
+            o.bash[len++] = *values;
+    (void)snprintf(o.zsh, sizeof(o.zsh), "(%.*s)", (int)len, o.bash);
+    (void)snprintf(o.fish, sizeof(o.fish), "-f -a '%.*s'", (int)len, o.bash);
+    return o;
 }
 
-static struct completion completion_of_flag(const struct flag_use *use)
+static struct offer offer_for_flag(const struct flag_use *use)
 {
-    struct completion c = {.by = BY_NOTHING};
-
     if (use->values != NULL)
-        set_list(&c, use->values);
-    else if (strcmp(use->value, "FILE") == 0 || strcmp(use->value, "OUT") == 0)
-        c.by = BY_FILES;
-    else if (strcmp(use->value, "DIR") == 0)
-        c.by = BY_FOLDERS;
-    return c;
+        return offer_list(use->values);
+    if (strcmp(use->value, "FILE") == 0 || strcmp(use->value, "OUT") == 0)
+        return files;
+    return strcmp(use->value, "DIR") == 0 ? folders : nothing;
 }
 
-/* For the first positional argument. */
-static struct completion completion_of_word(const struct command *command)
+/* Only the first positional argument is completed. */
+static struct offer offer_for_word(const struct command *command)
 {
-    struct completion c = {.by = BY_NOTHING};
-
     if (strcmp(command->words, "SHELL") == 0)
-        set_list(&c, SHELLS);
-    else if (strcmp(command->words, "DIR") == 0)
-        c.by = BY_FOLDERS;
-    else if (strstr(command->words, "DB") != NULL)
-        c.by = BY_FILES;
-    return c;
+        return offer_list(SHELLS);
+    if (strcmp(command->words, "DIR") == 0)
+        return folders;
+    return strstr(command->words, "DB") != NULL ? files : nothing;
 }
 
-/* Print the first line of text, with the given escapes for ' and ]. */
-static void completion_text(
+/* The first line of text, with the given escapes for ' and ].  The result is
+ * valid until the next call. */
+static const char *escaped(
     const char *text, const char *quote, const char *bracket)
 {
-    for (; *text != '\0' && *text != '\n'; text++)
-        if (*text == '\'')
-            (void)fputs(quote, stdout);
-        else if (*text == ']')
-            (void)fputs(bracket, stdout);
+    enum { MAX_LEN = 500, MAX_ESCAPE = 4 };
+    static char line[MAX_LEN + MAX_ESCAPE];
+    size_t len = 0;
+
+    for (; *text != '\0' && *text != '\n' && len < MAX_LEN; text++)
+        if (*text == '\'' || *text == ']')
+            len += (size_t)snprintf(line + len, sizeof(line) - len, "%s",
+                *text == ']' ? bracket : quote);
         else
-            (void)putchar(*text);
+            line[len++] = *text;
+    line[len] = '\0';
+    return line;
 }
 
 /* ---- bash 4 or later; needs no other scripts ---------------------------- */
@@ -119,204 +123,110 @@ static const char bash_tail[] =
     "\n"
     "complete -F _postbag postbag\n";
 
-static void bash_completion(const struct completion *c)
-{
-    static const char *const names[] = {[BY_NOTHING] = "NOTHING",
-        [BY_FILES] = "FILES",
-        [BY_FOLDERS] = "FOLDERS"};
-
-    (void)printf("'%s'", c->by == BY_LIST ? c->list : names[c->by]);
-}
-
 /* The commands of a group, or with NULL the top-level commands and groups. */
 static void bash_names(const struct command *commands, const char *group)
 {
     const char *before = "";
 
-    (void)printf("words='");
-    for (int i = 0; commands[i].name != NULL; i++) {
-        const char *word = command_word(&commands[i], group);
-
-        if (word == NULL)
-            continue;
-        (void)printf("%s%s", before, word);
-        before = " ";
-    }
+    (void)printf("    %s) words='", group == NULL ? "''" : group);
+    for (const struct command *c = commands; c->name != NULL; c++)
+        if (command_word(c, group) != NULL) {
+            (void)printf("%s%s", before, command_word(c, group));
+            before = " ";
+        }
     for (int i = 0; i < group_count && group == NULL; i++)
         (void)printf(" %s", groups[i].name);
-    (void)printf("'");
-}
-
-static void bash_groups(void)
-{
-    (void)printf("\n_postbag_group() {\n    case $1 in\n");
-    for (int i = 0; i < group_count; i++)
-        (void)printf("    %s) ;;\n", groups[i].name);
-    (void)printf("    *) return 1 ;;\n    esac\n}\n");
-}
-
-static void bash_options(const struct command *c)
-{
-    (void)printf("options='");
-    for (int i = 0; i < flag_count; i++) {
-        if (!flag_is_of(&flags[i], c))
-            continue;
-        if (flags[i].letter != 0)
-            (void)printf("-%c ", flags[i].letter);
-        (void)printf("--%s ", flags[i].name);
-    }
-    (void)printf("'");
-}
-
-static void bash_values(const struct command *c)
-{
-    for (int i = 0; i < flag_count; i++) {
-        const struct flag_use use = flag_use(&flags[i], c);
-        const struct completion by = completion_of_flag(&use);
-
-        if (!flag_is_of(&flags[i], c) || flags[i].kind == FLAG_SWITCH)
-            continue;
-        (void)printf("        ");
-        if (flags[i].letter != 0)
-            (void)printf("-%c | ", flags[i].letter);
-        (void)printf("--%s) values=", flags[i].name);
-        bash_completion(&by);
-        (void)printf(" ;;\n");
-    }
+    (void)puts("' options='-h --help' ;;");
 }
 
 static void bash_command(const struct command *c)
 {
-    const struct completion first = completion_of_word(c);
+    const struct flag *f = NULL;
 
-    (void)printf("    '%s')\n        ", c->name);
-    bash_options(c);
-    (void)printf(" words=");
-    bash_completion(&first);
-    (void)printf("\n        case $2 in\n");
-    bash_values(c);
-    (void)printf("        esac\n        ;;\n");
+    (void)printf("    '%s')\n        options='", c->name);
+    while ((f = flag_next(c, f)) != NULL) {
+        if (f->letter != 0)
+            (void)printf("-%c ", f->letter);
+        (void)printf("--%s ", f->name);
+    }
+    (void)printf("' words='%s'\n        case $2 in\n", offer_for_word(c).bash);
+    while ((f = flag_next(c, f)) != NULL) {
+        const struct flag_use use = flag_use(f, c);
+        const char letter[] = {'-', f->letter, ' ', '|', ' ', '\0'};
+
+        if (f->kind != FLAG_SWITCH)
+            (void)printf("        %s--%s) values='%s' ;;\n",
+                f->letter != 0 ? letter : "", f->name,
+                offer_for_flag(&use).bash);
+    }
+    (void)puts("        esac\n        ;;");
 }
 
 static void bash_script(const struct command *commands)
 {
-    (void)fputs(bash_head, stdout);
-    bash_groups();
-    (void)printf("\n# $1: a command; $2: the option before, if it has one\n"
-                 "_postbag_command() {\n"
-                 "    case $1 in\n    '') ");
+    (void)printf("%s\n_postbag_group() {\n    case $1 in\n", bash_head);
+    for (int i = 0; i < group_count; i++)
+        (void)printf("    %s) ;;\n", groups[i].name);
+    (void)puts("    *) return 1 ;;\n    esac\n}\n\n"
+               "# $1: a command; $2: the option before, if it has one\n"
+               "_postbag_command() {\n"
+               "    case $1 in");
     bash_names(commands, NULL);
-    (void)printf(" options='-h --help' ;;\n");
-    for (int i = 0; i < group_count; i++) {
-        (void)printf("    %s) ", groups[i].name);
+    for (int i = 0; i < group_count; i++)
         bash_names(commands, groups[i].name);
-        (void)printf(" options='-h --help' ;;\n");
-    }
-    for (int i = 0; commands[i].name != NULL; i++)
-        bash_command(&commands[i]);
-    (void)printf("    esac\n}\n\n");
-    (void)fputs(bash_tail, stdout);
+    for (const struct command *c = commands; c->name != NULL; c++)
+        bash_command(c);
+    (void)printf("    esac\n}\n\n%s", bash_tail);
 }
 
 /* ---- zsh: a file in $fpath, or a script to source ----------------------- */
 
-static void zsh_text(const char *text)
+static const char *zsh_text(const char *text)
 {
-    completion_text(text, "'\\''", "\\]");
+    return escaped(text, "'\\''", "\\]");
 }
 
-static void zsh_completion(const struct completion *c)
-{
-    switch (c->by) {
-    case BY_FILES:
-        (void)printf("_files");
-        break;
-    case BY_FOLDERS:
-        (void)printf("_files -/");
-        break;
-    case BY_LIST:
-        (void)printf("(%s)", c->list);
-        break;
-    case BY_NOTHING:
-    default:
-        (void)printf(" ");
-    }
-}
-
-/* '(-o --output)'{-o+,--output=}'[help]:FORMAT:(a b)' */
-static void zsh_flag(const struct flag *f, const struct command *c)
-{
-    const struct flag_use use = flag_use(f, c);
-    const struct completion by = completion_of_flag(&use);
-    const char *letter_end = f->kind == FLAG_SWITCH ? "" : "+";
-    const char *end = f->kind == FLAG_SWITCH ? "" : "=";
-
-    (void)printf(" \\\n            ");
-    if (f->letter == 0)
-        (void)printf("'--%s%s[", f->name, end);
-    else
-        (void)printf("'(-%c --%s)'{-%c%s,--%s%s}'[", f->letter, f->name,
-            f->letter, letter_end, f->name, end);
-    zsh_text(use.help);
-    (void)putchar(']');
-    if (f->kind != FLAG_SWITCH) {
-        (void)printf(":%s:", use.value);
-        zsh_completion(&by);
-    }
-    (void)putchar('\'');
-}
-
+/* A flag's line looks like '(-o --output)'{-o+,--output=}'[help]:FORMAT:(a b)'. */
 static void zsh_command(const struct command *c)
 {
-    const struct completion first = completion_of_word(c);
+    const struct offer first = offer_for_word(c);
+    const struct flag *f = NULL;
 
     (void)printf("    '%s')\n        _arguments -s -S", c->name);
-    for (int i = 0; i < flag_count; i++)
-        if (flag_is_of(&flags[i], c))
-            zsh_flag(&flags[i], c);
-    if (first.by != BY_NOTHING) {
-        (void)printf(" \\\n            '1:%s:",
-            first.by == BY_LIST ? "word" : "database");
-        zsh_completion(&first);
-        (void)putchar('\'');
-    }
-    (void)printf("\n        ;;\n");
-}
+    while ((f = flag_next(c, f)) != NULL) {
+        const struct flag_use use = flag_use(f, c);
+        const char *letter_end = f->kind == FLAG_SWITCH ? "" : "+";
+        const char *end = f->kind == FLAG_SWITCH ? "" : "=";
 
-static void zsh_name(const char *name, const char *help)
-{
-    (void)printf("            '%s:", name);
-    zsh_text(help);
-    (void)printf("'\n");
+        (void)printf(" \\\n            ");
+        if (f->letter == 0)
+            (void)printf("'--%s%s", f->name, end);
+        else
+            (void)printf("'(-%c --%s)'{-%c%s,--%s%s}'", f->letter, f->name,
+                f->letter, letter_end, f->name, end);
+        if (f->kind == FLAG_SWITCH)
+            (void)printf("[%s]'", zsh_text(use.help));
+        else
+            (void)printf("[%s]:%s:%s'", zsh_text(use.help), use.value,
+                offer_for_flag(&use).zsh);
+    }
+    if (first.noun != NULL)
+        (void)printf(" \\\n            '1:%s:%s'", first.noun, first.zsh);
+    (void)puts("\n        ;;");
 }
 
 /* The commands of a group, or with NULL the top-level commands and groups. */
 static void zsh_names(const struct command *commands, const char *group)
 {
-    (void)printf("        commands=(\n");
-    for (int i = 0; commands[i].name != NULL; i++) {
-        const char *word = command_word(&commands[i], group);
-
-        if (word != NULL)
-            zsh_name(word, commands[i].help);
-    }
+    (void)puts("        commands=(");
+    for (const struct command *c = commands; c->name != NULL; c++)
+        if (command_word(c, group) != NULL)
+            (void)printf("            '%s:%s'\n", command_word(c, group),
+                zsh_text(c->help));
     for (int i = 0; i < group_count && group == NULL; i++)
-        zsh_name(groups[i].name, groups[i].help);
-    (void)printf("        )\n");
-}
-
-static void zsh_group(const struct command *commands, const struct group *g)
-{
-    (void)printf("    %s)\n", g->name);
-    zsh_names(commands, g->name);
-    (void)printf("        if (( CURRENT == 3 )); then\n"
-                 "            _describe command commands\n"
-                 "            return\n"
-                 "        fi\n"
-                 "        command+=\" $words[3]\"\n"
-                 "        shift words\n"
-                 "        (( CURRENT-- ))\n"
-                 "        ;;\n");
+        (void)printf(
+            "            '%s:%s'\n", groups[i].name, zsh_text(groups[i].help));
+    (void)puts("        )");
 }
 
 static void zsh_script(const struct command *commands)
@@ -332,14 +242,24 @@ static void zsh_script(const struct command *commands)
                  "        return\n"
                  "    fi\n"
                  "    case $command in\n");
-    for (int i = 0; i < group_count; i++)
-        zsh_group(commands, &groups[i]);
+    for (int i = 0; i < group_count; i++) {
+        (void)printf("    %s)\n", groups[i].name);
+        zsh_names(commands, groups[i].name);
+        (void)printf("        if (( CURRENT == 3 )); then\n"
+                     "            _describe command commands\n"
+                     "            return\n"
+                     "        fi\n"
+                     "        command+=\" $words[3]\"\n"
+                     "        shift words\n"
+                     "        (( CURRENT-- ))\n"
+                     "        ;;\n");
+    }
     (void)printf("    esac\n"
                  "    shift words\n"
                  "    (( CURRENT-- ))\n"
                  "    case $command in\n");
-    for (int i = 0; commands[i].name != NULL; i++)
-        zsh_command(&commands[i]);
+    for (const struct command *c = commands; c->name != NULL; c++)
+        zsh_command(c);
     (void)printf("    esac\n"
                  "}\n\n"
                  "if [[ $funcstack[1] == _postbag ]]; then\n"
@@ -368,76 +288,45 @@ static const char fish_head[] =
     "\n"
     "complete -c postbag -f\n";
 
-static void fish_help(const char *help)
+static const char *fish_text(const char *text)
 {
-    (void)printf(" -d '");
-    completion_text(help, "\\'", "]");
-    (void)printf("'\n");
-}
-
-static void fish_completion(const struct completion *c)
-{
-    switch (c->by) {
-    case BY_FILES:
-        (void)printf(" -F");
-        break;
-    case BY_FOLDERS:
-        (void)printf(" -f -a '(__fish_complete_directories)'");
-        break;
-    case BY_LIST:
-        (void)printf(" -f -a '%s'", c->list);
-        break;
-    case BY_NOTHING:
-    default:
-        (void)printf(" -f");
-    }
-}
-
-static void fish_flag(const struct flag *f, const struct command *c)
-{
-    const struct flag_use use = flag_use(f, c);
-    const struct completion by = completion_of_flag(&use);
-
-    (void)printf("complete -c postbag -n '__postbag_begins %s'", c->name);
-    if (f->letter != 0)
-        (void)printf(" -s %c", f->letter);
-    (void)printf(" -l %s", f->name);
-    if (f->kind != FLAG_SWITCH) {
-        (void)printf(" -r");
-        fish_completion(&by);
-    }
-    fish_help(use.help);
+    return escaped(text, "\\'", "]");
 }
 
 static void fish_command(const struct command *c)
 {
-    const struct completion first = completion_of_word(c);
+    const struct offer first = offer_for_word(c);
     const char *space = strchr(c->name, ' ');
+    const struct flag *f = NULL;
 
-    (void)printf("\ncomplete -c postbag -n '__postbag_is%s%.*s' -a %s",
+    (void)printf(
+        "\ncomplete -c postbag -n '__postbag_is%s%.*s' -a %s -d '%s'\n",
         space == NULL ? "" : " ", space == NULL ? 0 : (int)(space - c->name),
-        c->name, space == NULL ? c->name : space + 1);
-    fish_help(c->help);
-    for (int i = 0; i < flag_count; i++)
-        if (flag_is_of(&flags[i], c))
-            fish_flag(&flags[i], c);
-    if (first.by == BY_NOTHING)
-        return;
-    (void)printf("complete -c postbag -n '__postbag_begins %s'", c->name);
-    fish_completion(&first);
-    (void)putchar('\n');
+        c->name, space == NULL ? c->name : space + 1, fish_text(c->help));
+    while ((f = flag_next(c, f)) != NULL) {
+        const struct flag_use use = flag_use(f, c);
+
+        (void)printf("complete -c postbag -n '__postbag_begins %s'", c->name);
+        if (f->letter != 0)
+            (void)printf(" -s %c", f->letter);
+        (void)printf(" -l %s", f->name);
+        if (f->kind != FLAG_SWITCH)
+            (void)printf(" -r %s", offer_for_flag(&use).fish);
+        (void)printf(" -d '%s'\n", fish_text(use.help));
+    }
+    if (first.noun != NULL)
+        (void)printf("complete -c postbag -n '__postbag_begins %s' %s\n",
+            c->name, first.fish);
 }
 
 static void fish_script(const struct command *commands)
 {
     (void)fputs(fish_head, stdout);
-    for (int i = 0; i < group_count; i++) {
-        (void)printf(
-            "complete -c postbag -n '__postbag_is' -a %s", groups[i].name);
-        fish_help(groups[i].help);
-    }
-    for (int i = 0; commands[i].name != NULL; i++)
-        fish_command(&commands[i]);
+    for (int i = 0; i < group_count; i++)
+        (void)printf("complete -c postbag -n '__postbag_is' -a %s -d '%s'\n",
+            groups[i].name, fish_text(groups[i].help));
+    for (const struct command *c = commands; c->name != NULL; c++)
+        fish_command(c);
 }
 
 int completion_print(const struct command *commands, const char *shell)

@@ -2,6 +2,7 @@
 /* See flags.h. */
 #include "flags.h"
 
+#include <assert.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +16,7 @@
     "pending, sending, published, dropped, passed, retry, behind, suspect, " \
     "dead"
 
-const struct flag flags[] = {
+static const struct flag flags[] = {
 #define SWITCH(name) FLAG_SWITCH, offsetof(struct args, name), 0, 0
 #define TEXT(name) FLAG_TEXT, offsetof(struct args, name), 0, 0
 #define NUMBER(name) FLAG_NUMBER, offsetof(struct args, name)
@@ -174,7 +175,6 @@ const struct flag flags[] = {
     {"help", 'h', SWITCH(help), {"", NULL, "show this help"}},
 };
 enum { FLAG_COUNT = sizeof(flags) / sizeof(flags[0]) };
-const int flag_count = FLAG_COUNT;
 
 /* Flags that have a different meaning for one command. */
 static const struct meaning {
@@ -245,14 +245,21 @@ static int has_word(const char *list, const char *word)
 }
 
 /* A switch may share its name with a flag that takes a value.  The command's row
- * in `meanings` then selects one. */
-int flag_is_of(const struct flag *flag, const struct command *command)
+ * in `meanings` then selects between them. */
+const struct flag *flag_next(
+    const struct command *command, const struct flag *previous)
 {
-    int takes_value = flag_use(flag, command).value[0] != '\0';
+    const struct flag *f = previous == NULL ? flags : previous + 1;
 
-    return strcmp(flag->name, "help") == 0 ||
-           (has_word(command->flags, flag->name) &&
-               takes_value == (flag->kind != FLAG_SWITCH));
+    for (; f < flags + FLAG_COUNT; f++) {
+        int takes_value = flag_use(f, command).value[0] != '\0';
+
+        if (strcmp(f->name, "help") == 0 ||
+            (has_word(command->flags, f->name) &&
+                takes_value == (f->kind != FLAG_SWITCH)))
+            return f;
+    }
+    return NULL;
 }
 
 struct flag_use flag_use(const struct flag *flag, const struct command *command)
@@ -288,43 +295,43 @@ static int flag_value(const char *values, const char *text)
     }
 }
 
-/* "a, b, c" becomes "a, b or c".  Fills and returns out. */
-static const char *flag_choices(char *out, size_t size, const char *values)
+/* "a, b, c" becomes "a, b or c".  The result is valid until the next call. */
+static const char *choices(const char *values)
 {
+    static char text[128];
     const char *last = strrchr(values, ',');
 
-    (void)snprintf(
-        out, size, "%.*s or%s", (int)(last - values), values, last + 1);
-    return out;
+    (void)snprintf(text, sizeof(text), "%.*s or%s", (int)(last - values),
+        values, last + 1);
+    return text;
 }
 
-const char *flag_help(char *out, size_t size, const struct flag_use *use)
+const char *flag_help(const struct flag_use *use)
 {
-    char choices[128];
+    static char text[256];
 
     if (use->values == NULL)
-        (void)snprintf(out, size, "%s", use->help);
-    else
-        (void)snprintf(out, size, "%s: %s", use->help,
-            flag_choices(choices, sizeof(choices), use->values));
-    return out;
+        return use->help;
+    (void)snprintf(
+        text, sizeof(text), "%s: %s", use->help, choices(use->values));
+    return text;
 }
 
 /* ---- parsing ------------------------------------------------------------ */
 
-enum { LONG_ONLY = 256 };
+/* For a long option, getopt_long returns this plus the index in `flags`. */
+enum { FIRST_LONG = 256 };
 
+/* Fill the two tables that getopt_long needs. */
 static void list_options(
     const struct command *command, struct option *longs, char *letters)
 {
-    for (int i = 0; i < flag_count; i++) {
-        const struct flag *f = &flags[i];
+    const struct flag *f = NULL;
 
-        if (!flag_is_of(f, command))
-            continue;
+    while ((f = flag_next(command, f)) != NULL) {
         *longs++ = (struct option){.name = f->name,
             .has_arg = f->kind == FLAG_SWITCH ? no_argument : required_argument,
-            .val = LONG_ONLY + i};
+            .val = FIRST_LONG + (int)(f - flags)};
         if (f->letter == 0)
             continue;
         *letters++ = f->letter;
@@ -338,26 +345,25 @@ static void list_options(
 /* code is a value that list_options gave to getopt_long. */
 static const struct flag *flag_of(const struct command *command, int code)
 {
-    int i = 0;
+    const struct flag *f = flag_next(command, NULL);
 
-    if (code >= LONG_ONLY)
-        return &flags[code - LONG_ONLY];
-    while (i < flag_count - 1 &&
-           (flags[i].letter != code || !flag_is_of(&flags[i], command)))
-        i++;
-    return &flags[i];
+    if (code >= FIRST_LONG)
+        return &flags[code - FIRST_LONG];
+    while (f->letter != code)
+        f = flag_next(command, f);
+    return f;
 }
 
 static int set_number(int64_t *field, const struct flag *f, const char *text)
 {
     static const struct {
         enum quantity kind;
-        const char *what, *unit;
+        const char *unit;
     } kinds[] = {
-        [FLAG_NUMBER] = {QUANTITY_COUNT, "a number", ""},
-        [FLAG_MS] = {QUANTITY_MS, "a number", " ms"},
-        [FLAG_SPAN] = {QUANTITY_SECONDS, "a number", " s"},
-        [FLAG_SIZE] = {QUANTITY_BYTES, "a number", " bytes"},
+        [FLAG_NUMBER] = {QUANTITY_COUNT, ""},
+        [FLAG_MS] = {QUANTITY_MS, " ms"},
+        [FLAG_SPAN] = {QUANTITY_SECONDS, " s"},
+        [FLAG_SIZE] = {QUANTITY_BYTES, " bytes"},
     };
     enum quantity kind = kinds[f->kind].kind;
     char range[64];
@@ -366,46 +372,30 @@ static int set_number(int64_t *field, const struct flag *f, const char *text)
         *field <= f->max)
         return 0;
     if (f->max > UINT32_MAX)
-        (void)snprintf(range, sizeof(range), "%s, at least %lld",
-            kinds[f->kind].what, (long long)f->min);
+        (void)snprintf(range, sizeof(range), "a number, at least %jd", f->min);
     else
-        (void)snprintf(range, sizeof(range), "%lld to %lld", (long long)f->min,
-            (long long)f->max);
+        (void)snprintf(range, sizeof(range), "%jd to %jd", f->min, f->max);
     return cli_complain(CLI_USAGE, "--%s must be %s%s%s, not \"%s\"", f->name,
         range, kinds[f->kind].unit, quantity_forms(kind), text);
-}
-
-static int set_text(const char **field, const struct flag *f,
-    const struct command *command, const char *text)
-{
-    const struct flag_use use = flag_use(f, command);
-    char choices[128];
-
-    *field = text;
-    if (use.values == NULL || flag_value(use.values, text) >= 0)
-        return 0;
-    return cli_complain(CLI_USAGE, "--%s must be %s, not \"%s\"", f->name,
-        flag_choices(choices, sizeof(choices), use.values), text);
 }
 
 static int set_flag(struct args *out, const struct flag *f,
     const struct command *command, const char *text)
 {
-    char *field = (char *)out + f->offset;
+    void *field = (char *)out + f->offset;
+    const char *values = flag_use(f, command).values;
 
-    switch (f->kind) {
-    case FLAG_SWITCH:
-        *(int *)(void *)field = 1;
+    if (f->kind == FLAG_SWITCH) {
+        *(int *)field = 1;
         return 0;
-    case FLAG_TEXT:
-        return set_text((const char **)(void *)field, f, command, text);
-    case FLAG_MS:
-    case FLAG_SPAN:
-    case FLAG_SIZE:
-    case FLAG_NUMBER:
-    default:
-        return set_number((int64_t *)(void *)field, f, text);
     }
+    if (f->kind != FLAG_TEXT)
+        return set_number(field, f, text);
+    *(const char **)field = text;
+    if (values == NULL || flag_value(values, text) >= 0)
+        return 0;
+    return cli_complain(CLI_USAGE, "--%s must be %s, not \"%s\"", f->name,
+        choices(values), text);
 }
 
 /* Whether DB was omitted.  A single word is taken for the database, unless it
@@ -430,16 +420,17 @@ static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
     int count = argc - optind;
-    /* --config stands for DB, but doctor also takes both */
+    /* --config stands for DB and becomes the first word.  Only doctor also
+     * takes both. */
     int first = out->config != NULL && strncmp(command->words, "DB", 2) == 0 &&
                 (count == 0 || strcmp(command->name, "doctor") != 0);
 
     count += first;
+    if (out->sql && count != 0)
+        return cli_complain(
+            CLI_USAGE, "--sql only prints: it takes no DB or --config");
     if (out->sql)
-        return count == 0
-                   ? 0
-                   : cli_complain(CLI_USAGE,
-                         "--sql only prints: it takes no DB or --config");
+        return 0;
     if (first && count > command->max_words)
         return cli_complain(CLI_USAGE,
             "too many arguments: --config stands for DB in postbag %s %s",
@@ -451,6 +442,7 @@ static int take_words(
         return cli_complain(CLI_USAGE,
             "unexpected argument \"%s\": postbag %s %s",
             argv[optind + command->max_words], command->name, command->words);
+    assert((size_t)count <= sizeof(out->words) / sizeof(out->words[0]));
     for (int i = 0; i < count; i++)
         out->words[i] = i < first ? out->config : argv[optind + i - first];
     out->is_db_in_config = first;
@@ -463,27 +455,22 @@ int args_parse(
 {
     struct option longs[FLAG_COUNT + 1];
     char letters[2 * FLAG_COUNT + 1];
-    int code;
-    int bad = 0;
+    int code = CLI_OK;
+    int found;
 
     *out = (struct args){.command = command->name};
     list_options(command, longs, letters);
     opterr = 1;
-    while (!bad) {
-        /* No other thread runs yet. */
-        code = getopt_long(/* NOLINT(concurrency-mt-unsafe) */
-            argc, argv, letters, longs, NULL);
-        if (code == -1)
-            break;
-        bad = code == '?'
-                  ? CLI_USAGE
-                  : set_flag(out, flag_of(command, code), command, optarg);
-    }
-    if (bad || out->help)
-        return bad;
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet */
+    while ((found = getopt_long(argc, argv, letters, longs, NULL)) != -1)
+        if (found == '?' ||
+            set_flag(out, flag_of(command, found), command, optarg) != 0)
+            return CLI_USAGE;
+    if (out->help)
+        return CLI_OK;
     if (out->output != NULL)
         out->format = flag_value(FORMATS, out->output);
     if (lacks_database(out, command, argc - optind, argv[optind]))
-        bad = locate_config(out, command->words);
-    return bad ? bad : take_words(out, command, argc, argv);
+        code = locate_config(out, command->words);
+    return code != CLI_OK ? code : take_words(out, command, argc, argv);
 }

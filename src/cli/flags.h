@@ -36,16 +36,17 @@ struct flag {
     struct flag_use use; /* unless the command overrides it */
 };
 
-extern const struct flag flags[];
-extern const int flag_count;
-
-/* Whether the command accepts the flag. */
-int flag_is_of(const struct flag *flag, const struct command *command);
+/* Step through the flags that the command accepts.  Pass NULL to get the first.
+ * Returns NULL after the last. */
+const struct flag *flag_next(
+    const struct command *command, const struct flag *previous);
+/* The flag's description for this command. */
 struct flag_use flag_use(
     const struct flag *flag, const struct command *command);
 
-/* The help text followed by the allowed values.  Fills and returns out. */
-const char *flag_help(char *out, size_t size, const struct flag_use *use);
+/* The help text followed by the allowed values.  The result is valid until the
+ * next call. */
+const char *flag_help(const struct flag_use *use);
 
 /* Parse a command's arguments; argv[0] is the last word of its name.  Returns
  * 0, or prints an error and returns an exit code. */

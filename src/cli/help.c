@@ -11,7 +11,7 @@ enum { WIDTH = 80, LEFT = 26 };
 enum { TITLE_WIDTH = 9, NAME_WIDTH = 20, GROUP_NAME_WIDTH = 24 };
 
 /* Print text from column `at`, and wrap further lines to the same column. */
-static void put_wrapped(FILE *to, const char *text, int at)
+static void put_wrapped(const char *text, int at)
 {
     int column = at;
 
@@ -19,44 +19,38 @@ static void put_wrapped(FILE *to, const char *text, int at)
         int len = (int)strcspn(text, " ");
 
         if (column > at && column + 1 + len > WIDTH) {
-            (void)fprintf(to, "\n%*s", at, "");
+            (void)printf("\n%*s", at, "");
             column = at;
         } else if (column > at) {
-            (void)fputc(' ', to);
+            (void)putchar(' ');
             column++;
         }
-        (void)fprintf(to, "%.*s", len, text);
+        (void)printf("%.*s", len, text);
         column += len;
         text += len;
         text += strspn(text, " ");
     }
-    (void)fputc('\n', to);
+    (void)putchar('\n');
 }
 
 /* ---- one command ------------------------------------------------------- */
 
-static void put_flag(const struct flag *f, const struct flag_use *use)
-{
-    char left[48];
-    char text[256];
-
-    (void)snprintf(left, sizeof(left), "%c%c%s--%s %s", f->letter ? '-' : ' ',
-        f->letter ? f->letter : ' ', f->letter ? ", " : "  ", f->name,
-        use->value);
-    (void)printf("  %-*s ", LEFT, left);
-    put_wrapped(stdout, flag_help(text, sizeof(text), use), 2 + LEFT + 1);
-}
-
 void help_command(const struct command *command)
 {
+    const struct flag *f = NULL;
+
     (void)printf("Usage: postbag %s%s%s [options]\nExample: %s\n\n%s\n\n",
         command->name, command->words[0] == '\0' ? "" : " ", command->words,
         command->example, command->help);
-    for (int i = 0; i < flag_count; i++) {
-        const struct flag_use use = flag_use(&flags[i], command);
+    while ((f = flag_next(command, f)) != NULL) {
+        const struct flag_use use = flag_use(f, command);
+        const char letter[] = {'-', f->letter, ',', '\0'};
+        char left[48];
 
-        if (flag_is_of(&flags[i], command))
-            put_flag(&flags[i], &use);
+        (void)snprintf(left, sizeof(left), "%-3s --%s %s",
+            f->letter != 0 ? letter : "", f->name, use.value);
+        (void)printf("  %-*s ", LEFT, left);
+        put_wrapped(flag_help(&use), 2 + LEFT + 1);
     }
 }
 
@@ -126,15 +120,6 @@ static void put_section(FILE *to, const struct section *section)
     }
 }
 
-/* Without commas, the codes fit into one line. */
-static void put_exits(FILE *to)
-{
-    (void)fputs("Exit:", to);
-    for (int i = 0; i < EXITS; i++)
-        (void)fprintf(to, " %d=%s", i, exit_rows[i].name);
-    (void)fputc('\n', to);
-}
-
 void help_usage(FILE *to, const char *group)
 {
     (void)fprintf(to,
@@ -148,5 +133,9 @@ void help_usage(FILE *to, const char *group)
             (void)fputs("  ", to);
             put_command(to, &command_table[i], GROUP_NAME_WIDTH);
         }
-    put_exits(to);
+    /* Without commas, the codes fit into one line. */
+    (void)fputs("Exit:", to);
+    for (int i = 0; i < EXITS; i++)
+        (void)fprintf(to, " %d=%s", i, exit_rows[i].name);
+    (void)fputc('\n', to);
 }

@@ -14,23 +14,6 @@
 
 /* ---- running a command ------------------------------------------------- */
 
-/* Whether an error is already on stderr.  verify's findings go to stdout. */
-static int is_reported(int code)
-{
-    return code != CLI_OK && code != CLI_UNSOUND;
-}
-
-static int finish_output(int code)
-{
-    if (fflush(stdout) != 0)
-        return cli_errno(CLI_ERROR, "output");
-    /* errno is stale by now */
-    if (ferror(stdout))
-        return cli_complain(
-            CLI_ERROR, "output: the write failed, so it is incomplete");
-    return code;
-}
-
 static int run(
     const struct command *command, int wants_help, int argc, char **argv)
 {
@@ -50,7 +33,17 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    return is_reported(code) ? code : finish_output(code);
+    /* A failed command has already printed its error.  CLI_UNSOUND is different:
+     * its findings are on stdout, which must be checked too. */
+    if (code != CLI_OK && code != CLI_UNSOUND)
+        return code;
+    if (fflush(stdout) != 0)
+        return cli_errno(CLI_ERROR, "output");
+    /* The errno of an earlier write is stale by now. */
+    if (ferror(stdout))
+        return cli_complain(
+            CLI_ERROR, "output: the write failed, so it is incomplete");
+    return code;
 }
 
 /* ---- an unknown command ------------------------------------------------ */
@@ -118,49 +111,40 @@ static int score(const char *name, const char *first, const char *second)
     return is_group ? FAR : 2 * distance(first, space + 1) + 2;
 }
 
+/* The names with the lowest score so far, as `"a" or "b"`. */
 struct closest {
-    char *out;
-    size_t size;
+    char names[160];
     int score;
 };
 
 static void consider(struct closest *c, const char *name, int points)
 {
-    size_t len = points < c->score ? 0 : strlen(c->out);
+    size_t len = points < c->score ? 0 : strlen(c->names);
 
     if (points >= FAR || points > c->score)
         return;
     c->score = points;
-    (void)snprintf(
-        c->out + len, c->size - len, "%s\"%s\"", len == 0 ? "" : " or ", name);
+    (void)snprintf(c->names + len, sizeof(c->names) - len, "%s\"%s\"",
+        len == 0 ? "" : " or ", name);
 }
 
-/* first and second are the words that were typed; second may be "".  Fills out
- * with the closest names, as `"a" or "b"`.  Returns 0 if none is close. */
-static int suggest_commands(
-    char *out, size_t size, const char *first, const char *second)
-{
-    struct closest c = {out, size, FAR};
-
-    out[0] = '\0';
-    for (const struct command *k = command_table; k->name != NULL; k++)
-        consider(&c, k->name, score(k->name, first, second));
-    for (int i = 0; i < group_count; i++)
-        consider(&c, groups[i].name, score(groups[i].name, first, second));
-    return c.score < FAR;
-}
-
-/* A second word belongs to the name only after a group. */
+/* Report an unknown command, and suggest the closest names.  first and second
+ * are the words that were typed; second may be "".  The second word belongs to
+ * the name only after a group. */
 static int reject_command(
     const char *group, const char *first, const char *second)
 {
     const char *space = group == NULL ? "" : " ";
-    char names[160];
+    struct closest c = {.score = FAR};
 
-    if (suggest_commands(names, sizeof(names), first, second))
+    for (const struct command *k = command_table; k->name != NULL; k++)
+        consider(&c, k->name, score(k->name, first, second));
+    for (int i = 0; i < group_count; i++)
+        consider(&c, groups[i].name, score(groups[i].name, first, second));
+    if (c.score < FAR)
         return cli_complain(CLI_USAGE,
             "unknown command \"%s%s%s\"; did you mean %s?", first, space,
-            group == NULL ? "" : second, names);
+            group == NULL ? "" : second, c.names);
     return cli_complain(CLI_USAGE,
         "unknown command \"%s%s%s\"; see postbag %s%s--help", first, space,
         group == NULL ? "" : second, group == NULL ? "" : group, space);

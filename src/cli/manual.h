@@ -7,7 +7,7 @@
 
 #include "command.h"
 
-/* page NULL: list the page names.  Returns an exit code. */
+/* Print a page, or all page names if page is NULL.  Returns an exit code. */
 int manual_print(const struct command *commands, const char *page);
 
 #endif
