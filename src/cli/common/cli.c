@@ -18,8 +18,8 @@ static void warn(void *ctx, const struct postbag_log_line *line)
 struct postbag_admin_config cli_config(
     const struct args *args, unsigned writable)
 {
-    const struct postbag_admin_config config = {
-        .struct_size = sizeof(config),
+    return (struct postbag_admin_config){
+        .struct_size = sizeof(struct postbag_admin_config),
         .db_path = args->words[0],
         .port = postbag_linux_port(),
         .writable = writable,
@@ -30,28 +30,25 @@ struct postbag_admin_config cli_config(
         .sector_padding = (uint32_t)args->sector_padding,
         .log = warn,
     };
-
-    return config;
 }
 
 int cli_find(const struct args *args)
 {
+    const char *path = args->words[0];
     char point[PATH_MAX];
     struct stat s;
 
-    if (stat(args->words[0], &s) == 0)
-        return S_ISREG(s.st_mode) ? CLI_OK
-                                  : cli_complain(CLI_ERROR, "%s: is not a file",
-                                        args->words[0]);
+    if (stat(path, &s) == 0)
+        return S_ISREG(s.st_mode)
+                   ? CLI_OK
+                   : cli_complain(CLI_ERROR, "%s: is not a file", path);
     if (errno != ENOENT)
-        return cli_errno(CLI_ERROR, args->words[0]);
-    if (fstab_is_unmounted(args->words[0], point))
+        return cli_errno(CLI_ERROR, path);
+    if (fstab_is_unmounted(path, point))
         return cli_complain(CLI_NOT_FOUND,
-            "%s: No such file or directory; %s is not mounted", args->words[0],
-            point);
+            "%s: No such file or directory; %s is not mounted", path, point);
     return cli_complain(CLI_NOT_FOUND,
-        "%s: No such file or directory; postbag init creates a database",
-        args->words[0]);
+        "%s: No such file or directory; postbag init creates a database", path);
 }
 
 int cli_open(

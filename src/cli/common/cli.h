@@ -16,8 +16,8 @@ int cli_find(const struct args *args);
 int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 
-/* Close the database after a write that returned err.  Returns CLI_OK, or
- * reports the failure with cli_undone. */
+/* Close the database after a call that returned err.  Returns CLI_OK, or reports
+ * the failure with cli_undone.  hint is NULL if the call only read. */
 int cli_finish(
     struct postbag_admin *a, int err, const char *what, const char *hint);
 

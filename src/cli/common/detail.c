@@ -4,24 +4,13 @@
 
 #include <string.h>
 
-enum form { FORM_NONE, FORM_TEXT, FORM_HEX, FORM_BASE64 };
-
-static int form_of(const char *name)
-{
-    if (name == NULL)
-        return FORM_NONE;
-    if (strcmp(name, "text") == 0)
-        return FORM_TEXT;
-    return strcmp(name, "hex") == 0 ? FORM_HEX : FORM_BASE64;
-}
-
 void detail_init(struct detail *d, const struct args *args)
 {
     *d = (struct detail){
         .json = {.to = stdout, .is_first = 1},
         .is_json = args->format != FORMAT_TABLE,
         .has_color = out_has_color(args),
-        .form = form_of(args->payload),
+        .payload_form = args->payload,
     };
 }
 
@@ -63,8 +52,7 @@ void detail_text(struct detail *d, const char *name, const char *text)
         json_text(&d->json, name, text);
     } else if (text != NULL) {
         put_name(name);
-        out_plain(stdout, text, strlen(text));
-        (void)fputc('\n', stdout);
+        out_line(stdout, "%s", text);
     }
 }
 
@@ -87,7 +75,7 @@ void detail_number(struct detail *d, const char *name, int64_t n)
         return;
     }
     put_name(name);
-    (void)printf("%lld\n", (long long)n);
+    out_line(stdout, "%jd", n);
 }
 
 void detail_some(struct detail *d, const char *name, int64_t n)
@@ -100,12 +88,10 @@ void detail_some(struct detail *d, const char *name, int64_t n)
 
 void detail_time(struct detail *d, const char *name, int64_t ms)
 {
-    struct words w;
-
     if (d->is_json)
         json_time(&d->json, name, ms);
     else if (ms != 0)
-        detail_text(d, name, words_time(&w, ms));
+        detail_text(d, name, AS_TIME(ms));
 }
 
 void detail_flag(struct detail *d, const char *name, int is_true)
@@ -168,16 +154,17 @@ static void put_lines(const char *text, size_t len)
 
 void detail_payload(struct detail *d, const void *bytes, size_t len)
 {
-    void (*print)(FILE *, const void *, size_t) =
-        d->form == FORM_HEX ? hex_print : base64_print;
-
-    if (d->form == FORM_NONE)
+    if (d->payload_form == NULL)
         return;
-    if (d->is_json && d->form == FORM_TEXT) {
+    int is_text = strcmp(d->payload_form, "text") == 0;
+    void (*print)(FILE *, const void *, size_t) =
+        strcmp(d->payload_form, "hex") == 0 ? hex_print : base64_print;
+
+    if (d->is_json && is_text) {
         json_text_n(&d->json, "payload", bytes == NULL ? "" : bytes, len);
     } else if (d->is_json) {
         json_bytes(&d->json, "payload", print, bytes, len);
-    } else if (d->form == FORM_TEXT) {
+    } else if (is_text) {
         (void)fputc('\n', stdout);
         put_lines(bytes, len);
     } else {

@@ -16,8 +16,8 @@
 struct detail {
     struct json json;
     int is_json, has_color;
-    int is_begun; /* a record has been printed */
-    int form;     /* how payloads are shown */
+    int is_begun;             /* a record has been printed */
+    const char *payload_form; /* text, hex or base64; NULL: not shown */
 };
 
 void detail_init(struct detail *d, const struct args *args);

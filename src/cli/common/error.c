@@ -38,7 +38,7 @@ const char *cli_last_complaint(void)
 
 int cli_errno(int exit_code, const char *what)
 {
-    /* only the main thread calls this */
+    /* Only the main thread calls this. */
     const char *why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
 
     return cli_complain(exit_code, "%s: %s", what, why);
@@ -91,19 +91,10 @@ int cli_fail(const char *what, const struct postbag_fault *fault)
 int cli_undone(
     const char *what, const char *hint, const struct postbag_fault *fault)
 {
-    if (fault->code != POSTBAG_EIO)
+    if (fault->code != POSTBAG_EIO || hint == NULL)
         return cli_fail(what, fault);
     return cli_complain(
         CLI_UNKNOWN, "unknown whether it was done: %s; %s", fault->text, hint);
-}
-
-/* Anything but y or yes means no, including the end of the input. */
-static int says_yes(void)
-{
-    char answer[8] = "";
-
-    return fgets(answer, sizeof(answer), stdin) != NULL &&
-           (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0);
 }
 
 int cli_can_ask(void)
@@ -113,11 +104,17 @@ int cli_can_ask(void)
 
 int cli_agree(const struct args *args, const char *what)
 {
+    char answer[8] = "";
+
     if (args->yes)
         return CLI_OK;
     if (!cli_can_ask())
         return cli_complain(CLI_USAGE, "%s: add --yes", what);
     (void)fprintf(stderr, "%s: %s.  Continue? [y/N] ", running, what);
     (void)fflush(stderr);
-    return says_yes() ? CLI_OK : cli_complain(CLI_ERROR, "nothing was done");
+    /* Anything but y or yes means no, including the end of the input. */
+    if (fgets(answer, sizeof(answer), stdin) != NULL &&
+        (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0))
+        return CLI_OK;
+    return cli_complain(CLI_ERROR, "nothing was done");
 }

@@ -37,7 +37,8 @@ const char *cli_advice(const struct postbag_fault *fault);
 int cli_fail(const char *what, const struct postbag_fault *fault);
 
 /* Like cli_fail, for a failed write.  After an I/O error the commit may or may
- * not have happened; hint then says how to find out. */
+ * not have happened; hint then says how to find out.  If hint is NULL, nothing
+ * was written, and this is the same as cli_fail. */
 int cli_undone(
     const char *what, const char *hint, const struct postbag_fault *fault);
 

@@ -42,7 +42,7 @@ int out_is_utf8(const char *text, size_t len)
     return 1;
 }
 
-/* C0, DEL or C1 */
+/* The control characters are those of C0 and C1, and DEL. */
 static int is_control(unsigned code)
 {
     return code < 0x20 || (code >= 0x7f && code < 0xa0);
@@ -184,7 +184,7 @@ void json_number(struct json *j, const char *name, int64_t n)
         return;
     }
     put_name(j, name);
-    (void)fprintf(j->to, "%lld", (long long)n);
+    (void)fprintf(j->to, "%jd", n);
 }
 
 void json_maybe(struct json *j, const char *name, int64_t n, int is_known)
@@ -203,8 +203,7 @@ void json_bool(struct json *j, const char *name, int is_true)
 
 void json_time(struct json *j, const char *name, int64_t ms)
 {
-    struct words w;
-    const char *text = words_time(&w, ms);
+    const char *text = AS_TIME(ms);
 
     json_text(j, name, strcmp(text, "-") == 0 ? NULL : text);
 }
@@ -218,9 +217,8 @@ int out_is_for_terminal(const struct args *args)
 
 int out_has_color(const struct args *args)
 {
-    /* no other thread changes the environment */
-    const char *unwanted =
-        getenv("NO_COLOR"); /* NOLINT(concurrency-mt-unsafe) */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): no thread changes the environment */
+    const char *unwanted = getenv("NO_COLOR");
 
     return !args->no_color && (unwanted == NULL || unwanted[0] == '\0') &&
            isatty(STDOUT_FILENO);
@@ -249,11 +247,22 @@ const char *out_color_end(int has_color)
     return has_color ? "\033[0m" : "";
 }
 
-/* ---- times, sizes and rates ---- */
+/* ---- times, sizes, rates and ids ---- */
+
+OUT_FORMAT(2, 3)
+static const char *fill(struct words *buf, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(buf->text, sizeof(buf->text), format, args);
+    va_end(args);
+    return buf->text;
+}
 
 const char *words_time(struct words *buf, int64_t ms)
 {
-    /* rounded down, also before 1970 */
+    /* The seconds are rounded down, also before 1970. */
     const time_t seconds = (time_t)(ms / 1000 - (ms % 1000 < 0));
     const int rest = (int)((ms % 1000 + 1000) % 1000);
     struct tm parts;
@@ -261,10 +270,8 @@ const char *words_time(struct words *buf, int64_t ms)
 
     if (ms == 0 || gmtime_r(&seconds, &parts) == NULL ||
         strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts) == 0)
-        (void)snprintf(buf->text, sizeof(buf->text), "-");
-    else
-        (void)snprintf(buf->text, sizeof(buf->text), "%s.%03dZ", date, rest);
-    return buf->text;
+        return fill(buf, "-");
+    return fill(buf, "%s.%03dZ", date, rest);
 }
 
 const char *words_span(struct words *buf, int64_t ms)
@@ -281,16 +288,11 @@ const char *words_span(struct words *buf, int64_t ms)
     int64_t s = ms / 1000;
 
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
-        if (s >= units[i].seconds) {
-            (void)snprintf(buf->text, sizeof(buf->text), "%lld %s %lld %s",
-                (long long)(s / units[i].seconds), units[i].name,
-                (long long)(s % units[i].seconds / units[i].per),
+        if (s >= units[i].seconds)
+            return fill(buf, "%jd %s %jd %s", s / units[i].seconds,
+                units[i].name, s % units[i].seconds / units[i].per,
                 units[i].small);
-            return buf->text;
-        }
-    (void)snprintf(buf->text, sizeof(buf->text), "%lld.%lld s", (long long)s,
-        (long long)(ms % 1000 / 100));
-    return buf->text;
+    return fill(buf, "%jd.%jd s", s, ms % 1000 / 100);
 }
 
 const char *words_bytes(struct words *buf, int64_t n)
@@ -299,23 +301,23 @@ const char *words_bytes(struct words *buf, int64_t n)
     double value = (double)n / 1024;
     size_t i = 0;
 
-    if (n < 1024) {
-        (void)snprintf(buf->text, sizeof(buf->text), "%lld B", (long long)n);
-        return buf->text;
-    }
+    if (n < 1024)
+        return fill(buf, "%jd B", n);
     for (; value >= 1024 && i < 3; i++)
         value /= 1024;
-    (void)snprintf(buf->text, sizeof(buf->text), "%.1f %s", value, units[i]);
-    return buf->text;
+    return fill(buf, "%.1f %s", value, units[i]);
 }
 
 const char *words_rate(struct words *buf, int64_t per_1000_s)
 {
     if (per_1000_s < 0)
-        (void)snprintf(buf->text, sizeof(buf->text), "unknown");
-    else
-        (void)snprintf(
-            buf->text, sizeof(buf->text), "%.1f/s", (double)per_1000_s / 1000);
+        return fill(buf, "unknown");
+    return fill(buf, "%.1f/s", (double)per_1000_s / 1000);
+}
+
+const char *words_id(struct words *buf, const struct postbag_id *id)
+{
+    postbag_id_format(id, buf->text);
     return buf->text;
 }
 

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "common/args.h"
+#include "postbag/postbag.h"
 
 /* Print text, with control characters and invalid UTF-8 as \xNN. */
 void out_plain(FILE *to, const char *text, size_t len);
@@ -26,7 +27,7 @@ OUT_FORMAT(2, 0) void out_vtext(FILE *to, const char *format, va_list args);
 /* Is it valid UTF-8, which json_text_n prints without loss? */
 int out_is_utf8(const char *text, size_t len);
 
-/* Hex digits for as many bytes as fit; fills and returns out. */
+/* Fill out with the hex digits of as many bytes as fit, and return it. */
 const char *hex_of(char *out, size_t size, const void *bytes, size_t len);
 
 /* Print the encoded bytes, without a newline. */
@@ -56,26 +57,28 @@ void json_number(struct json *j, const char *name, int64_t n);
 /* A number, or null if it is not known. */
 void json_maybe(struct json *j, const char *name, int64_t n, int is_known);
 void json_bool(struct json *j, const char *name, int is_true);
-/* RFC 3339, UTC; null for 0. */
+/* Prints the time in UTC, as in RFC 3339, or null for 0. */
 void json_time(struct json *j, const char *name, int64_t ms);
 
-/* ---- times, sizes, rates ------------------------------------------------ */
+/* ---- times, sizes, rates and ids ---------------------------------------- */
 
 /* Each words_* function fills a struct words and returns its text. */
 struct words {
     char text[48];
 };
-/* "-" for 0 or a time out of range */
+/* Returns "-" for 0, and for a time that is out of range. */
 const char *words_time(struct words *buf, int64_t ms);
 const char *words_span(struct words *buf, int64_t ms);         /* "3 h 12 m" */
 const char *words_bytes(struct words *buf, int64_t n);         /* "1.2 MiB" */
 const char *words_rate(struct words *buf, int64_t per_1000_s); /* "2.5/s" */
+const char *words_id(struct words *buf, const struct postbag_id *id);
 
 /* The same texts, valid until the end of the enclosing block. */
-#define AS_TIME(ms) words_time(&(struct words){0}, ms)
-#define AS_SPAN(ms) words_span(&(struct words){0}, ms)
-#define AS_BYTES(n) words_bytes(&(struct words){0}, n)
-#define AS_RATE(n) words_rate(&(struct words){0}, n)
+#define AS_TIME(ms) words_time(&(struct words){""}, ms)
+#define AS_SPAN(ms) words_span(&(struct words){""}, ms)
+#define AS_BYTES(n) words_bytes(&(struct words){""}, n)
+#define AS_RATE(n) words_rate(&(struct words){""}, n)
+#define AS_ID(id) words_id(&(struct words){""}, id)
 
 /* Whether stdout is a terminal and the format is not for scripts. */
 int out_is_for_terminal(const struct args *args);

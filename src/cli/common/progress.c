@@ -41,40 +41,30 @@ static int can_draw(void)
            poll(&out, 1, 0) == 1 && out.revents == POLLOUT;
 }
 
-/* Returns -1 if the total is unknown. */
-static int percent_done(void)
-{
-    return bar.total <= 0 ? -1
-                          : (int)(100 * (double)bar.done / (double)bar.total);
-}
-
-static void describe(char *out, size_t size, int64_t taken_us)
-{
-    long long taken_s = taken_us / 1000000;
-
-    if (bar.total > 0)
-        (void)snprintf(out, size, "%d %%, %lld of %lld, %lld s", percent_done(),
-            (long long)bar.done, (long long)bar.total, taken_s);
-    else if (bar.done > 0)
-        (void)snprintf(out, size, "%lld, %lld s", (long long)bar.done, taken_s);
-    else
-        (void)snprintf(out, size, "%lld s", taken_s);
-}
-
 /* A wrapped line could not be redrawn, so a narrow terminal gets a shorter bar,
  * only the figures, or nothing. */
 static void draw(int64_t taken_us)
 {
-    int percent = percent_done();
+    int is_total_known = bar.total > 0;
+    int percent =
+        is_total_known ? (int)(100 * (double)bar.done / (double)bar.total) : -1;
+    int64_t taken_s = taken_us / 1000000;
     char cells[MOST_CELLS + 1] = "";
     char figures[96];
-    int room;
 
-    describe(figures, sizeof(figures), taken_us);
-    room = terminal_width(STDERR_FILENO) - 1 - terminal_text_width(figures);
+    if (is_total_known)
+        (void)snprintf(figures, sizeof(figures), "%d %%, %jd of %jd, %jd s",
+            percent, bar.done, bar.total, taken_s);
+    else if (bar.done > 0)
+        (void)snprintf(
+            figures, sizeof(figures), "%jd, %jd s", bar.done, taken_s);
+    else
+        (void)snprintf(figures, sizeof(figures), "%jd s", taken_s);
+    int room = terminal_width(STDERR_FILENO) - 1 - terminal_text_width(figures);
     int count = room - terminal_text_width(bar.what) - (int)sizeof(" []");
     if (count > MOST_CELLS)
         count = MOST_CELLS;
+    /* Without a total, a single filled cell moves along the bar. */
     for (int i = 0; i < count; i++)
         cells[i] = ".#"[percent < 0 ? i == taken_us / EVERY_US % count
                                     : i < percent * count / 100];
@@ -156,13 +146,12 @@ void progress_end(void)
 
 void progress_total(int64_t count, const char *done)
 {
-    struct words taken;
     char text[128];
 
     progress_end();
     if (!isatty(STDERR_FILENO))
         return;
-    (void)snprintf(text, sizeof(text), "%lld %s in %s", (long long)count, done,
-        words_span(&taken, (when_boot_us() - bar.begun_us) / 1000));
+    (void)snprintf(text, sizeof(text), "%jd %s in %s", count, done,
+        AS_SPAN((when_boot_us() - bar.begun_us) / 1000));
     journal_plain("", text);
 }

@@ -8,50 +8,26 @@ enum { ROWS = 50 };
 
 /* ---- a table in a pipe or file ----------------------------------------- */
 
-static void put_heading(const struct column *c, int is_last)
+/* Print the text of column i, padded to its width; numbers are aligned right.
+ * Counting a byte as a column is good enough, since the text is mostly ASCII. */
+static void put_padded(const struct rows *r, int i, const char *text)
 {
-    char name[32];
+    const struct column *c = &r->columns[i];
 
-    (void)table_heading(name, c);
-    if (is_last)
-        (void)printf("%s\n", name);
+    if (i + 1 == r->count)
+        out_line(stdout, "%s", text);
     else if (c->kind == CELL_NUMBER)
-        (void)printf("%*s  ", c->width, name);
+        out_text(stdout, "%*s  ", c->width, text);
     else
-        (void)printf("%-*s  ", c->width, name);
-}
-
-/* Print the text, padded with blanks to the width.  Counting a byte as a column
- * is good enough, since the text is mostly ASCII. */
-static void put_padded(const char *text, int width)
-{
-    size_t len = strlen(text);
-
-    out_plain(stdout, text, len);
-    for (; (int)len < width; len++)
-        (void)fputc(' ', stdout);
-}
-
-static void put_cell(const struct column *c, const struct cell *v, int width)
-{
-    struct words w;
-
-    if (c->kind == CELL_NUMBER)
-        (void)printf("%*lld", width, (long long)v->number);
-    else if (c->kind == CELL_TIME)
-        put_padded(words_time(&w, v->number), width);
-    else
-        put_padded(v->text == NULL ? "-" : v->text, width);
+        out_text(stdout, "%-*s  ", c->width, text);
 }
 
 static void put_line(const struct rows *r, const struct cell *cells)
 {
-    for (int i = 0; i < r->count; i++) {
-        int is_last = i + 1 == r->count;
+    struct words w;
 
-        put_cell(&r->columns[i], &cells[i], is_last ? 0 : r->columns[i].width);
-        (void)fputs(is_last ? "\n" : "  ", stdout);
-    }
+    for (int i = 0; i < r->count; i++)
+        put_padded(r, i, table_cell_text(&w, &r->columns[i], &cells[i]));
 }
 
 /* ---- JSON -------------------------------------------------------------- */
@@ -87,52 +63,30 @@ static void put_csv_text(const char *text)
     const char *prefix = is_formula ? "'" : "";
 
     if (strpbrk(text, "\",;") == NULL) {
-        (void)fputs(prefix, stdout);
-        out_plain(stdout, text, strlen(text));
+        out_text(stdout, "%s%s", prefix, text);
         return;
     }
     (void)printf("\"%s", prefix);
-    for (;;) {
-        size_t len = strcspn(text, "\"");
-
-        out_plain(stdout, text, len);
-        text += len;
-        if (*text == '\0')
-            break;
-        (void)fputs("\"\"", stdout);
-        text++;
-    }
-    (void)fputc('"', stdout);
+    for (const char *quote; (quote = strchr(text, '"')) != NULL;
+         text = quote + 1)
+        out_text(stdout, "%.*s\"\"", (int)(quote - text), text);
+    out_text(stdout, "%s\"", text);
 }
 
-static void put_csv_cell(const struct column *c, const struct cell *v)
-{
-    struct words w;
-    const char *text = v->text;
-
-    if (c->kind == CELL_NUMBER) {
-        (void)printf("%lld", (long long)v->number);
-        return;
-    }
-    if (c->kind == CELL_TIME)
-        text = words_time(&w, v->number);
-    if (text != NULL && !(c->kind == CELL_TIME && strcmp(text, "-") == 0))
-        put_csv_text(text);
-}
-
+/* A cell without a value stays empty. */
 static void put_csv(const struct rows *r, const struct cell *cells)
 {
     for (int i = 0; i < r->count; i++) {
-        put_csv_cell(&r->columns[i], &cells[i]);
+        enum cell_kind kind = r->columns[i].kind;
+        const char *text =
+            kind == CELL_TIME ? AS_TIME(cells[i].number) : cells[i].text;
+
+        if (kind == CELL_NUMBER)
+            (void)printf("%jd", cells[i].number);
+        else if (text != NULL && !(kind == CELL_TIME && strcmp(text, "-") == 0))
+            put_csv_text(text);
         (void)fputc(i + 1 == r->count ? '\n' : ',', stdout);
     }
-}
-
-static void put_csv_names(const struct rows *r)
-{
-    for (int i = 0; i < r->count; i++)
-        (void)printf(
-            "%s%c", r->columns[i].name, i + 1 == r->count ? '\n' : ',');
 }
 
 /* ---- all formats ------------------------------------------------------- */
@@ -158,19 +112,22 @@ void rows_limit(struct rows *r, const struct args *args)
     r->left = args->limit == 0 ? ROWS : args->limit;
 }
 
+/* Print what precedes the first row, unless that has been done. */
 static void begin(struct rows *r)
 {
+    char heading[32];
+
     if (r->is_begun)
         return;
     r->is_begun = 1;
     if (r->format == FORMAT_JSON)
         json_open(&r->json, NULL, '[');
-    if (r->format == FORMAT_CSV)
-        put_csv_names(r);
-    if (r->format != FORMAT_TABLE || r->is_fitted)
-        return;
     for (int i = 0; i < r->count; i++)
-        put_heading(&r->columns[i], i + 1 == r->count);
+        if (r->format == FORMAT_CSV)
+            (void)printf(
+                "%s%c", r->columns[i].name, i + 1 == r->count ? '\n' : ',');
+        else if (r->format == FORMAT_TABLE && !r->is_fitted)
+            put_padded(r, i, table_heading(heading, &r->columns[i]));
 }
 
 int rows_add(struct rows *r, const struct cell *cells)

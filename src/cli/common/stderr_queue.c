@@ -3,6 +3,7 @@
  * other, so only a backlog touches more than their first pages. */
 #include "common/stderr_queue.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
@@ -45,25 +46,21 @@ static void write_line(const char *text, size_t len)
     }
 }
 
-static void note_written(size_t len)
+/* Each line gets its own write, so that other processes' lines do not split it. */
+static void write_lines(const char *text, size_t len)
 {
     const struct postbag_port *port = postbag_linux_port();
 
-    if (atomic_fetch_sub(&unwritten, (unsigned)len) != len)
-        return;
-    is_behind = false;
-    port->wake(port->ctx, progress);
-}
-
-/* One write for each line, so that other processes' lines do not split it. */
-static void write_lines(const char *text, size_t len)
-{
     while (len > 0) {
         const char *end = memchr(text, '\n', len);
         size_t line_len = (size_t)(end - text) + 1;
 
         write_line(text, line_len);
-        note_written(line_len);
+        if (atomic_fetch_sub(&unwritten, (unsigned)line_len) == line_len) {
+            /* The queue is now empty. */
+            is_behind = false;
+            port->wake(port->ctx, progress);
+        }
         text += line_len;
         len -= line_len;
     }
@@ -161,14 +158,13 @@ void stderr_queue_sync(void)
 
 bool stderr_queue_add(const char *text, size_t len)
 {
-    bool fits;
-
+    assert(len > 0 && text[len - 1] == '\n');
     if (writer == NULL) {
         write_line(text, len);
         return true;
     }
     (void)pthread_mutex_lock(&lock);
-    fits = len <= BUFFER_BYTES - used;
+    bool fits = len <= BUFFER_BYTES - used;
     if (fits) {
         memcpy(buffers[filling] + used, text, len);
         used += len;

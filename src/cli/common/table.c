@@ -2,13 +2,13 @@
 /* See table.h. */
 #include "common/table.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/lesser.h"
-#include "common/out.h"
 #include "common/terminal.h"
 #include "common/when.h"
 
@@ -24,6 +24,17 @@ const char *table_heading(char out[32], const struct column *c)
         out[n] = (char)toupper((unsigned char)c->name[n]);
     out[n] = '\0';
     return out;
+}
+
+const char *table_cell_text(
+    struct words *buf, const struct column *c, const struct cell *v)
+{
+    if (c->kind == CELL_TIME)
+        return words_time(buf, v->number);
+    if (c->kind != CELL_NUMBER)
+        return v->text == NULL ? "-" : v->text;
+    (void)snprintf(buf->text, sizeof(buf->text), "%jd", v->number);
+    return buf->text;
 }
 
 /* ---- the layout ---- */
@@ -156,17 +167,15 @@ static int put_short_time(const struct cell *v)
 static int put_shortened(
     const struct column *c, const struct cell *v, int width)
 {
-    const char *end;
-    int len;
-
     if (c->kind == CELL_TIME)
         return put_short_time(v);
     if (c->kind == CELL_TOPIC) {
-        end = terminal_suffix(v->text, width - CUT_WIDTH);
+        const char *end = terminal_suffix(v->text, width - CUT_WIDTH);
+
         (void)printf(CUT "%s", end);
         return CUT_WIDTH + terminal_text_width(end);
     }
-    len = (int)terminal_prefix(v->text, width - CUT_WIDTH);
+    int len = (int)terminal_prefix(v->text, width - CUT_WIDTH);
     (void)printf("%.*s" CUT, len, v->text);
     return CUT_WIDTH + terminal_text_width(v->text) -
            terminal_text_width(v->text + len);
@@ -244,7 +253,7 @@ void table_flush(struct table *t)
 
 /* ---- collecting ---- */
 
-/* The cell as it is printed.  The caller frees it; NULL: out of memory. */
+/* The escaped text of a cell, which the caller frees, or NULL without memory. */
 static char *text_of(const struct column *c, const struct cell *v)
 {
     char *text = NULL;
@@ -254,20 +263,14 @@ static char *text_of(const struct column *c, const struct cell *v)
 
     if (to == NULL)
         return NULL;
-    if (c->kind == CELL_NUMBER)
-        (void)fprintf(to, "%lld", (long long)v->number);
-    else if (c->kind == CELL_TIME)
-        (void)fputs(words_time(&w, v->number), to);
-    else if (v->text == NULL)
-        (void)fputc('-', to);
-    else
-        out_plain(to, v->text, strlen(v->text));
+    out_text(to, "%s", table_cell_text(&w, c, v));
     (void)fclose(to);
     return text;
 }
 
 void table_add(struct table *t, const struct cell *cells)
 {
+    assert(t->count <= TABLE_COLUMNS && t->page_rows < TABLE_PAGE_ROWS);
     for (int i = 0; i < t->count; i++) {
         char *text = text_of(&t->columns[i], &cells[i]);
 

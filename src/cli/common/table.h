@@ -6,6 +6,8 @@
 
 #include <stdint.h>
 
+#include "common/out.h"
+
 /* If a column is too wide, TEXT loses its end, TOPIC its start and TIME its
  * date or its time of day.  The other kinds are never shortened. */
 enum cell_kind {
@@ -54,7 +56,11 @@ struct table {
 /* The column's name in capitals.  Fills and returns out. */
 const char *table_heading(char out[32], const struct column *c);
 
-/* Copies the cells. */
+/* The cell as text, not yet escaped; "-" if it has no value.  May use buf. */
+const char *table_cell_text(
+    struct words *buf, const struct column *c, const struct cell *v);
+
+/* Add a row.  The cells are copied. */
 void table_add(struct table *t, const struct cell *cells);
 /* Print the collected rows.  The heading is printed the first time, and again
  * whenever the columns move. */

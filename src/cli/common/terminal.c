@@ -14,7 +14,7 @@ enum { DEFAULT_WIDTH = 80, MAX_WIDTH = 65535 };
 int terminal_width(int fd)
 {
     struct winsize size = {0};
-    /* no thread changes the environment */
+    /* No thread changes the environment. */
     const char *columns = getenv("COLUMNS"); /* NOLINT(concurrency-mt-unsafe) */
     char *end;
     long width;

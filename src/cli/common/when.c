@@ -158,6 +158,6 @@ int when_is_synchronized(void)
     const struct postbag_port *port = postbag_linux_port();
     struct timex state = {0};
 
-    /* the port also returns 0 if the state cannot be read */
+    /* The port also reports a synchronized clock if it cannot read the state. */
     return adjtimex(&state) >= 0 && !port->is_clock_unsynced(port->ctx);
 }
