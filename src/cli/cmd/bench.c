@@ -18,35 +18,36 @@
 #include "common/progress.h"
 #include "postbag/linux.h"
 
-struct wear_plan {
-    struct postbag_admin_config database; /* the database to create */
-    const char *folder; /* the working directory, as the user named it */
-    const volatile sig_atomic_t *is_interrupted;
-    int64_t commits, per_day, payload_bytes, ack_delay_ms;
-};
-
-/* Averages per commit.  -1: the kernel does not report it. */
+/* The cost of a commit, on average.  The byte counts are -1 if the kernel does
+ * not report them. */
 struct wear {
     int64_t file_bytes;
     int64_t device_bytes; /* includes other processes' writes */
+    int64_t year_bytes;   /* a year of device_bytes, or else of file_bytes */
     int64_t commit_us, slowest_us;
 };
 
 /* After WARM_COMMITS the WAL has its final size and is overwritten in place. */
 enum { WARM_COMMITS = 600, SECTOR = 512 };
 
-struct firmware {
-    const struct wear_plan *plan;
+struct bench {
+    struct postbag_admin_config database; /* the database to create */
+    const char *folder; /* the working directory, as the user named it */
+    int64_t commits, per_day, payload_bytes, ack_delay_ms;
     struct sink sink;
     struct postbag *relay;
     sqlite3 *db;
     struct postbag_writer *writer;
-    int64_t commits; /* so far, in all runs */
+    int64_t commits_done; /* in all runs */
+    struct wear alone;    /* each commit updates a row of application state */
+    struct wear both;     /* each commit also queues a message */
 };
+
+static volatile sig_atomic_t is_interrupted;
 
 /* ---- kernel counters ---- */
 
-/* The n-th number in the file; -1: there is no such file. */
+/* Returns the n-th number in the file, or -1 if the file cannot be opened. */
 static int64_t number_in(const char *path, int n)
 {
     char text[256] = "";
@@ -89,189 +90,173 @@ static int64_t sectors_written(void)
 
 /* ---- the firmware ---- */
 
-static int run_sql(struct firmware *f, const char *sql)
+static int run_sql(struct bench *b, const char *sql)
 {
-    if (sqlite3_exec(f->db, sql, NULL, NULL, NULL) == 0)
+    if (sqlite3_exec(b->db, sql, NULL, NULL, NULL) == 0)
         return CLI_OK;
-    return cli_complain(
-        CLI_ERROR, "%s: %s", f->plan->folder, sqlite3_errmsg(f->db));
+    return cli_complain(CLI_ERROR, "%s: %s", b->folder, sqlite3_errmsg(b->db));
 }
 
-static int open_relay(struct firmware *f)
+static int open_relay(struct bench *b)
 {
-    const struct postbag_admin_config *database = &f->plan->database;
     const struct postbag_config options = {.struct_size = sizeof(options),
-        .db_path = database->db_path,
-        .port = &f->sink.port,
-        .transport = &f->sink.transport,
+        .db_path = b->database.db_path,
+        .port = &b->sink.port,
+        .transport = &b->sink.transport,
         .run_dir = "none",
-        .ack_delay_ms = (uint32_t)f->plan->ack_delay_ms,
-        .single_process = database->single_process,
-        .sector_padding = database->sector_padding};
+        .ack_delay_ms = (uint32_t)b->ack_delay_ms,
+        .single_process = b->database.single_process,
+        .sector_padding = b->database.sector_padding};
     struct postbag_fault why = {0};
 
-    sink_init(&f->sink);
-    if (postbag_admin_init(database, 0, &why) != POSTBAG_OK ||
-        postbag_open(&f->relay, &options, &why) != POSTBAG_OK)
-        return cli_fail(f->plan->folder, &why);
+    sink_init(&b->sink);
+    if (postbag_admin_init(&b->database, 0, &why) != POSTBAG_OK ||
+        postbag_open(&b->relay, &options, &why) != POSTBAG_OK)
+        return cli_fail(b->folder, &why);
     return CLI_OK;
 }
 
-static int open_writer(struct firmware *f)
+static int open_writer(struct bench *b)
 {
     struct postbag_writer_config config = {.struct_size = sizeof(config),
-        .port = &f->sink.port,
-        .engine = f->relay,
+        .port = &b->sink.port,
+        .engine = b->relay,
         .allow_no_busy_timeout = 1};
     struct postbag_fault why = {0};
-    const struct postbag_admin_config *database = &f->plan->database;
     char uri[80];
-    int code;
 
-    (void)snprintf(uri, sizeof(uri), "file:%s?psow=%d", database->db_path,
-        !database->sector_padding);
-    /* run_sql reports a failure to open */
-    (void)sqlite3_open_v2(uri, &f->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
-        database->single_process ? "unix-excl" : NULL);
-    config.db = f->db;
-    code =
-        run_sql(f, "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
+    (void)snprintf(uri, sizeof(uri), "file:%s?psow=%d", b->database.db_path,
+        !b->database.sector_padding);
+    /* If this fails, run_sql reports it. */
+    (void)sqlite3_open_v2(uri, &b->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
+        b->database.single_process ? "unix-excl" : NULL);
+    config.db = b->db;
+    int code =
+        run_sql(b, "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0;"
                    "CREATE TABLE state AS SELECT 0 AS readings");
     if (code == CLI_OK &&
-        postbag_writer_open(&f->writer, &config, &why) != POSTBAG_OK)
-        return cli_fail(f->plan->folder, &why);
+        postbag_writer_open(&b->writer, &config, &why) != POSTBAG_OK)
+        return cli_fail(b->folder, &why);
     return code;
 }
 
-static int commit(struct firmware *f, const struct postbag_message *m)
+static int commit(struct bench *b, const struct postbag_message *m)
 {
-    int err = postbag_begin(f->writer);
+    int err = postbag_begin(b->writer);
 
     if (err == POSTBAG_OK &&
-        run_sql(f, "UPDATE state SET readings = readings + 1") != CLI_OK)
+        run_sql(b, "UPDATE state SET readings = readings + 1") != CLI_OK)
         return CLI_ERROR;
     if (err == POSTBAG_OK && m != NULL)
-        err = postbag_put(f->writer, m, NULL);
+        err = postbag_put(b->writer, m, NULL);
     if (err == POSTBAG_OK)
-        err = postbag_commit(f->writer);
+        err = postbag_commit(b->writer);
     return err == POSTBAG_OK
                ? CLI_OK
-               : cli_fail(f->plan->folder, postbag_writer_fault(f->writer));
+               : cli_fail(b->folder, postbag_writer_fault(b->writer));
 }
 
 /* Let the relay send and take the PUBACK, then advance the clock to the next
  * commit.  At a lower message rate, fewer messages share one cursor write. */
-static int step_relay(struct firmware *f)
+static int step_relay(struct bench *b)
 {
-    int64_t then_us = f->sink.now_us + INT64_C(86400000000) / f->plan->per_day;
+    int64_t then_us = b->sink.now_us + INT64_C(86400000000) / b->per_day;
     int64_t next_us;
     int err = POSTBAG_OK;
 
     for (int i = 0; i < 3 && err == POSTBAG_OK; i++) {
         if (i == 2) /* the interval is longer than the first two steps */
-            f->sink.now_us = then_us;
-        err = postbag_step(f->relay, &next_us);
+            b->sink.now_us = then_us;
+        err = postbag_step(b->relay, &next_us);
     }
     return err == POSTBAG_OK ? CLI_OK
-                             : cli_complain(CLI_ERROR, "%s: %s",
-                                   f->plan->folder, postbag_error_text(err));
+                             : cli_complain(CLI_ERROR, "%s: %s", b->folder,
+                                   postbag_error_text(err));
 }
 
-static int run_commits(struct firmware *f, const struct postbag_message *m,
+static int run_commits(struct bench *b, const struct postbag_message *m,
     int64_t commits, struct wear *out)
 {
     const struct postbag_port *real = postbag_linux_port();
     int64_t sectors = sectors_written();
     int64_t bytes = bytes_written();
     /* --count has no upper limit, so a huge one leaves the total unknown. */
-    int64_t total =
-        f->plan->commits > INT32_MAX ? 0 : WARM_COMMITS + 2 * f->plan->commits;
+    int64_t total = b->commits > INT32_MAX ? 0 : WARM_COMMITS + 2 * b->commits;
     int code = CLI_OK;
 
     *out = (struct wear){.file_bytes = -1, .device_bytes = -1};
     for (int64_t i = 0; i < commits && code == CLI_OK; i++) {
         int64_t took_us = -real->mono_us(real->ctx);
 
-        if (*f->plan->is_interrupted)
+        if (is_interrupted)
             return cli_complain(CLI_ERROR, "interrupted");
-        code = commit(f, m);
+        code = commit(b, m);
         took_us += real->mono_us(real->ctx);
         out->commit_us += took_us;
         if (took_us > out->slowest_us)
             out->slowest_us = took_us;
         if (code == CLI_OK)
-            code = step_relay(f);
-        progress_set(++f->commits, total);
+            code = step_relay(b);
+        progress_set(++b->commits_done, total);
     }
     out->commit_us /= commits;
     if (bytes >= 0)
         out->file_bytes = (bytes_written() - bytes) / commits;
     if (sectors >= 0)
         out->device_bytes = (sectors_written() - sectors) * SECTOR / commits;
+    int64_t per_commit =
+        out->device_bytes >= 0 ? out->device_bytes : out->file_bytes;
+    out->year_bytes = per_commit < 0 ? -1 : per_commit * b->per_day * 365;
     return code;
 }
 
-/* Measure two cases.  For `alone`, each commit updates a row of application
- * state.  For `both`, it also queues a message.  Returns an exit code. */
-static int wear_measure(
-    const struct wear_plan *plan, struct wear *alone, struct wear *both)
+/* Fill b->alone and b->both.  Returns an exit code. */
+static int measure(struct bench *b)
 {
     static char payload[BENCH_MAX_PAYLOAD];
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "gw/gw1/evt/readings",
         .payload = payload,
-        .payload_len = (size_t)plan->payload_bytes};
-    struct firmware f = {.plan = plan};
-    int code = open_relay(&f);
+        .payload_len = (size_t)b->payload_bytes};
+    int code = open_relay(b);
 
     sqlite3_randomness(sizeof(payload), payload);
     if (code == CLI_OK)
-        code = open_writer(&f);
+        code = open_writer(b);
     if (code == CLI_OK)
-        code = run_commits(&f, &m, WARM_COMMITS, both);
+        code = run_commits(b, &m, WARM_COMMITS, &b->both);
     if (code == CLI_OK)
-        code = run_commits(&f, &m, plan->commits, both);
+        code = run_commits(b, &m, b->commits, &b->both);
     if (code == CLI_OK)
-        code = run_commits(&f, NULL, plan->commits, alone);
-    postbag_writer_close(f.writer);
-    (void)sqlite3_close(f.db);
-    postbag_close(f.relay);
+        code = run_commits(b, NULL, b->commits, &b->alone);
+    postbag_writer_close(b->writer);
+    (void)sqlite3_close(b->db);
+    postbag_close(b->relay);
     return code;
 }
 
 /* ---- output ---- */
 
-/* Bytes per year: the device's if known, else the files'.  -1: unknown. */
-static int64_t in_a_year(const struct wear_plan *plan, const struct wear *w)
-{
-    int64_t bytes = w->device_bytes >= 0 ? w->device_bytes : w->file_bytes;
-
-    return bytes < 0 ? -1 : bytes * plan->per_day * 365;
-}
-
-static void json_wear(struct json *j, const char *name,
-    const struct wear_plan *plan, const struct wear *w)
+static void json_wear(struct json *j, const char *name, const struct wear *w)
 {
     json_open(j, name, '{');
     json_number(j, "commit_us", w->commit_us);
     json_number(j, "slowest_us", w->slowest_us);
     json_maybe(j, "file_bytes", w->file_bytes, w->file_bytes >= 0);
     json_maybe(j, "device_bytes", w->device_bytes, w->device_bytes >= 0);
-    json_maybe(
-        j, "bytes_per_year", in_a_year(plan, w), in_a_year(plan, w) >= 0);
+    json_maybe(j, "bytes_per_year", w->year_bytes, w->year_bytes >= 0);
     json_close(j, '}');
 }
 
-static void print_json(const struct wear_plan *plan, const struct wear *alone,
-    const struct wear *both)
+static void print_json(const struct bench *b)
 {
     struct json j = {.to = stdout, .is_first = 1};
 
     json_open(&j, NULL, '{');
-    json_number(&j, "payload_bytes", plan->payload_bytes);
-    json_number(&j, "per_day", plan->per_day);
-    json_wear(&j, "state_alone", plan, alone);
-    json_wear(&j, "with_message", plan, both);
+    json_number(&j, "payload_bytes", b->payload_bytes);
+    json_number(&j, "per_day", b->per_day);
+    json_wear(&j, "state_alone", &b->alone);
+    json_wear(&j, "with_message", &b->both);
     json_close(&j, '}');
     (void)putchar('\n');
 }
@@ -288,20 +273,19 @@ static void print_line(
             digits, (double)both / unit);
 }
 
-static void print_table(const struct wear_plan *plan, const struct wear *alone,
-    const struct wear *both)
+static void print_table(const struct bench *b)
 {
-    (void)printf("%lld commits a day with messages of %lld bytes, measured "
+    (void)printf("%jd commits a day with messages of %jd bytes, measured "
                  "from put to purge\n\n%34s%16s\n",
-        (long long)plan->per_day, (long long)plan->payload_bytes, "state alone",
-        "with a message");
-    print_line("mean commit, ms", alone->commit_us, both->commit_us, 1e3);
-    print_line("slowest commit, ms", alone->slowest_us, both->slowest_us, 1e3);
-    print_line("bytes to files", alone->file_bytes, both->file_bytes, 1);
+        b->per_day, b->payload_bytes, "state alone", "with a message");
+    print_line("mean commit, ms", b->alone.commit_us, b->both.commit_us, 1e3);
     print_line(
-        "bytes to the device", alone->device_bytes, both->device_bytes, 1);
-    print_line("terabytes a year", in_a_year(plan, alone),
-        in_a_year(plan, both), 1e12);
+        "slowest commit, ms", b->alone.slowest_us, b->both.slowest_us, 1e3);
+    print_line("bytes to files", b->alone.file_bytes, b->both.file_bytes, 1);
+    print_line(
+        "bytes to the device", b->alone.device_bytes, b->both.device_bytes, 1);
+    print_line(
+        "terabytes a year", b->alone.year_bytes, b->both.year_bytes, 1e12);
     (void)puts("\nTo get the lifetime in years, divide the data sheet's TBW "
                "for small random\n"
                "writes by the last line. Device bytes include other programs' "
@@ -317,59 +301,41 @@ static int remove_one(
     return remove(path);
 }
 
-static volatile sig_atomic_t is_interrupted;
-
 static void note_signal(int number)
 {
     is_interrupted = number;
 }
 
-/* Catch signals to remove the scratch directory.  Ignored ones (nohup) stay
- * ignored. */
-static void catch_signals(void)
-{
-    static const int ends[] = {SIGINT, SIGTERM, SIGHUP};
-
-    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
-        if (signal(ends[i], note_signal) == SIG_IGN)
-            (void)signal(ends[i], SIG_IGN);
-}
-
-static int64_t or_default(int64_t given, int64_t otherwise)
-{
-    return given != 0 ? given : otherwise;
-}
-
 int cli_bench(const struct args *args)
 {
+    static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
     char folder[] = "postbag-bench-XXXXXX";
     char path[sizeof(folder) + sizeof("/db")];
-    struct wear_plan plan = {
+    struct bench b = {
         .database = cli_config(args, 1),
-        .is_interrupted = &is_interrupted,
         .folder = args->words[0],
-        .commits = or_default(args->count, 1024),
-        .per_day = or_default(args->per_day, 86400),
-        .payload_bytes = or_default(args->size, 256),
+        .commits = args->count != 0 ? args->count : 1024,
+        .per_day = args->per_day != 0 ? args->per_day : 86400,
+        .payload_bytes = args->size != 0 ? args->size : 256,
         .ack_delay_ms = args->ack_delay_ms,
     };
-    struct wear alone;
-    struct wear both;
-    int code;
 
-    catch_signals();
-    if (chdir(plan.folder) != 0 || mkdtemp(folder) == NULL)
-        return cli_errno(CLI_ERROR, plan.folder);
+    /* Catch signals, so that the scratch directory is removed.  Ignored signals
+     * stay ignored, as nohup needs. */
+    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+        if (signal(signals[i], note_signal) == SIG_IGN)
+            (void)signal(signals[i], SIG_IGN);
+    if (chdir(b.folder) != 0 || mkdtemp(folder) == NULL)
+        return cli_errno(CLI_ERROR, b.folder);
     (void)snprintf(path, sizeof(path), "%s/db", folder);
-    plan.database.db_path = path;
+    b.database.db_path = path;
     progress_begin("bench");
-    code = wear_measure(&plan, &alone, &both);
+    int code = measure(&b);
     progress_end();
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): there is one thread */
     if (nftw(folder, remove_one, 1, FTW_DEPTH | FTW_PHYS) != 0)
         return cli_errno(CLI_ERROR, folder);
     if (code == CLI_OK)
-        (args->format == FORMAT_TABLE ? print_table : print_json)(
-            &plan, &alone, &both);
+        (args->format == FORMAT_TABLE ? print_table : print_json)(&b);
     return code;
 }

@@ -22,7 +22,7 @@ enum delivery {
 int cli_findings(const struct args *args, struct json *j, const char *name,
     enum delivery delivery);
 
-/* The commands; each returns an exit code. */
+/* Each command returns an exit code. */
 int cli_print_config(const struct args *args);
 int cli_init(const struct args *args);
 int cli_put(const struct args *args);

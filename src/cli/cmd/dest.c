@@ -26,7 +26,7 @@ enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 /* Destinations are fetched one at a time, because an admin callback must not
  * call the admin. */
 struct next {
-    int done, seen; /* rows printed; names seen in this pass */
+    int to_skip; /* the number of names that are already printed */
     char name[NAME_SIZE];
 };
 
@@ -34,60 +34,51 @@ static int pick(void *ctx, const char *name)
 {
     struct next *n = ctx;
 
-    if (n->seen++ < n->done)
+    if (n->to_skip-- > 0)
         return 0;
     (void)snprintf(n->name, sizeof(n->name), "%s", name);
     return 1;
 }
 
-/* Fetch the next name.  Returns 1 if found, 0 at the end, or a negative error. */
-static int find_next(struct postbag_admin *a, struct next *n)
+static int add_rows(struct postbag_admin *a, struct rows *rows)
 {
-    n->seen = 0;
-    return postbag_admin_destinations(a, pick, n);
-}
+    for (int printed = 0;; printed++) {
+        struct next next = {.to_skip = printed};
+        struct postbag_status s = {.struct_size = sizeof(s)};
+        /* This is pick's 1, or POSTBAG_OK after the last name, or an error. */
+        int result = postbag_admin_destinations(a, pick, &next);
 
-static int add_row(struct postbag_admin *a, struct rows *rows, const char *name)
-{
-    struct postbag_status s = {.struct_size = sizeof(s)};
-    int err = postbag_admin_status(a, name, &s);
-    const struct cell cells[COLUMNS] = {
-        {.text = name},
-        {.number = s.pending},
-        {.number = s.pending_bytes},
-        {.number = s.oldest_ms},
-        {.number = s.held},
-        {.number = s.dead},
-        {.number = s.dropped},
-        {.text = s.profile[0] == '\0' ? NULL : s.profile},
-    };
-
-    if (err == POSTBAG_OK)
+        if (result != 1)
+            return result;
+        int err = postbag_admin_status(a, next.name, &s);
+        if (err != POSTBAG_OK)
+            return err;
+        const struct cell cells[COLUMNS] = {
+            {.text = next.name},
+            {.number = s.pending},
+            {.number = s.pending_bytes},
+            {.number = s.oldest_ms},
+            {.number = s.held},
+            {.number = s.dead},
+            {.number = s.dropped},
+            {.text = s.profile[0] == '\0' ? NULL : s.profile},
+        };
         rows_add(rows, cells);
-    return err;
+    }
 }
 
 int cli_dest_ls(const struct args *args)
 {
-    struct next next = {.done = 0};
     struct postbag_admin *a;
     struct rows rows;
-    int err;
     int code = cli_open(&a, args, 0);
 
     if (code != CLI_OK)
         return code;
     rows_begin(&rows, args, columns, COLUMNS);
-    for (; (err = find_next(a, &next)) == 1; next.done++) {
-        err = add_row(a, &rows, next.name);
-        if (err != POSTBAG_OK)
-            break;
-    }
+    int err = add_rows(a, &rows);
     rows_end(&rows, err == POSTBAG_OK);
-    if (err != POSTBAG_OK)
-        code = cli_fail(args->words[0], postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    return cli_finish(a, err, args->words[0], NULL);
 }
 
 /* ---- add and remove ---------------------------------------------------- */
@@ -106,27 +97,9 @@ int cli_dest_add(const struct args *args)
 }
 
 /* Remove the destination, and print the counts that it had just before. */
-static int remove_dest(struct postbag_admin *a, const char *name)
-{
-    struct postbag_status s = {.struct_size = sizeof(s)};
-    int err = postbag_admin_status(a, name, &s);
-
-    if (err == POSTBAG_OK)
-        err = postbag_admin_dest_remove(a, name);
-    if (err != POSTBAG_OK)
-        return cli_undone("not removed", "check with postbag dest ls",
-            postbag_admin_fault(a));
-    (void)printf("removed, with %lld pending, %lld held and %lld dead\n",
-        (long long)s.pending, (long long)s.held, (long long)s.dead);
-    if (s.unconfirmed > 0)
-        (void)printf(
-            "%lld unconfirmed messages may not have reached the consumer\n",
-            (long long)s.unconfirmed);
-    return CLI_OK;
-}
-
 int cli_dest_remove(const struct args *args)
 {
+    struct postbag_status s = {.struct_size = sizeof(s)};
     struct postbag_admin *a;
     int code = cli_agree(
         args, "this drops the destination's backlog and unconfirmed messages");
@@ -135,9 +108,17 @@ int cli_dest_remove(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    code = remove_dest(a, args->words[1]);
-    postbag_admin_close(a);
-    return code;
+    int err = postbag_admin_status(a, args->words[1], &s);
+    if (err == POSTBAG_OK)
+        err = postbag_admin_dest_remove(a, args->words[1]);
+    if (err == POSTBAG_OK)
+        (void)printf("removed, with %jd pending, %jd held and %jd dead\n",
+            s.pending, s.held, s.dead);
+    if (err == POSTBAG_OK && s.unconfirmed > 0)
+        (void)printf(
+            "%jd unconfirmed messages may not have reached the consumer\n",
+            s.unconfirmed);
+    return cli_finish(a, err, "not removed", "check with postbag dest ls");
 }
 
 static int set_paused(const struct args *args, unsigned is_paused)

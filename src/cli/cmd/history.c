@@ -35,12 +35,10 @@ static int archive_row(void *ctx, const struct postbag_row *row)
     struct archive *x = ctx;
     struct detail d = {.json = {.to = x->to}, .is_json = 1};
     struct json *j = &d.json;
-    char id[37];
 
-    postbag_id_format(&row->id, id);
     detail_begin(&d);
     json_number(j, "seq", row->seq);
-    json_text(j, "id", id);
+    json_text(j, "id", AS_ID(&row->id));
     json_text(j, "dest", x->dest);
     detail_state(&d, postbag_row_state_name(row->state));
     detail_message(&d, row);
@@ -81,18 +79,17 @@ static int archive_to(
     };
     int64_t count = 0;
     int64_t gone = 0;
-    int err;
 
     progress_begin("archive");
     if (isatty(fileno(x->to)))
         progress_end();
-    err = postbag_admin_archive(a, &archive, &count, &gone);
+    int err = postbag_admin_archive(a, &archive, &count, &gone);
     progress_end();
     if (gone > 0)
         (void)cli_complain(CLI_OK,
-            "%lld rows were deleted before they could be archived: raise "
+            "%jd rows were deleted before they could be archived: raise "
             "keep_s or keep_rows",
-            (long long)gone);
+            gone);
     errno = x->cause;
     if (errno != 0)
         return cli_errno(CLI_ERROR, x->name);
@@ -101,7 +98,7 @@ static int archive_to(
             "run archive again; the last rows may then appear twice",
             postbag_admin_fault(a));
     if (x->to != stdout)
-        (void)printf("%lld archived\n", (long long)count);
+        (void)printf("%jd archived\n", count);
     else
         progress_total(count, "archived");
     return CLI_OK;
@@ -113,11 +110,10 @@ int cli_archive(const struct args *args)
         .name = args->to,
         .to = stdout};
     struct postbag_admin *a;
-    int code;
 
     if (args->to == NULL)
         return cli_complain(CLI_USAGE, "missing option: --to FILE or --to -");
-    code = cli_open(&a, args, 1);
+    int code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
     if (strcmp(args->to, "-") == 0)
@@ -136,24 +132,21 @@ int cli_archive(const struct args *args)
 
 #define TIME_FORMS "2026-11-30, 2026-11-30T08:15:00Z or ...+01:00"
 
-/* Parse a sequence number or a time.  -1: it is neither. */
-static int read_bound(const char *text, int64_t *seq, int64_t *ms)
+/* Parse the value of the flag `name` into *seq or *ms, which the caller has set
+ * to 0.  Returns an exit code. */
+static int read_bound(
+    const char *name, const char *text, int64_t *seq, int64_t *ms)
 {
     char *end;
+    int64_t number = strtoll(text, &end, 10);
 
-    *ms = 0;
-    *seq = strtoll(text, &end, 10);
-    if (end != text && *end == '\0' && *seq > 0)
-        return 0;
-    *seq = 0;
-    return when_read(text, ms);
-}
-
-static int reject_bound(const char *name, const char *text)
-{
-    return cli_complain(CLI_USAGE,
-        "%s must be a sequence number or a time (" TIME_FORMS "), not \"%s\"",
-        name, text);
+    if (*end == '\0' && number > 0)
+        *seq = number;
+    else if (when_read(text, ms) != 0)
+        return cli_complain(CLI_USAGE,
+            "%s must be a sequence number or a time (%s), not \"%s\"", name,
+            TIME_FORMS, text);
+    return CLI_OK;
 }
 
 static int stop_at_row(void *ctx, const struct postbag_row *row)
@@ -180,9 +173,9 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
         return CLI_OK;
     return cli_complain(CLI_USAGE,
-        "%s %lld is far beyond the last row (%lld were put); write a time "
+        "%s %jd is far beyond the last row (%jd were put); write a time "
         "as " TIME_FORMS,
-        name, (long long)seq, (long long)s.put);
+        name, seq, s.put);
 }
 
 int cli_replay(const struct args *args)
@@ -192,22 +185,21 @@ int cli_replay(const struct args *args)
         .dest = args->dest,
         .max_rows = args->limit,
     };
-    struct postbag_admin *a;
+    struct postbag_admin *a = NULL;
     int64_t count = 0;
     int64_t next = 0;
-    int code;
 
     if (args->from == NULL)
         return cli_complain(CLI_USAGE, "missing option: --from SEQ or TIME");
-    if (read_bound(args->from, &which.from_seq, &which.from_ms) != 0)
-        return reject_bound("--from", args->from);
-    if (args->to != NULL &&
-        read_bound(args->to, &which.to_seq, &which.to_ms) != 0)
-        return reject_bound("--to", args->to);
+    int code =
+        read_bound("--from", args->from, &which.from_seq, &which.from_ms);
+    if (code == CLI_OK && args->to != NULL)
+        code = read_bound("--to", args->to, &which.to_seq, &which.to_ms);
     /* 0 means no bound, but --to 1970-01-01 must match nothing. */
     if (args->to != NULL && which.to_seq == 0 && which.to_ms == 0)
         which.to_ms = -1;
-    code = cli_open(&a, args, 1);
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 1);
     if (code == CLI_OK)
         code = check_seq(a, args, "--from", which.from_seq);
     if (code == CLI_OK)
@@ -219,46 +211,27 @@ int cli_replay(const struct args *args)
     progress_begin("replay");
     int err = postbag_admin_replay(a, &which, &count, &next);
     progress_end();
-    if (err != POSTBAG_OK)
-        code = cli_undone("nothing replayed",
-            "check the replayed count in postbag status",
-            postbag_admin_fault(a));
-    else if (next == 0)
-        (void)printf("%lld queued once more\n", (long long)count);
-    else
-        (void)printf("%lld queued once more; there are more: --from %lld\n",
-            (long long)count, (long long)next);
-    postbag_admin_close(a);
-    return code;
+    if (err == POSTBAG_OK && next == 0)
+        (void)printf("%jd queued once more\n", count);
+    else if (err == POSTBAG_OK)
+        (void)printf(
+            "%jd queued once more; there are more: --from %jd\n", count, next);
+    return cli_finish(a, err, "nothing replayed",
+        "check the replayed count in postbag status");
 }
 
 /* ---- purge -------------------------------------------------------------- */
 
 /* Purge in batches to show progress.  The total is only an estimate for the
  * progress bar, which also works without it. */
-static int purge(struct postbag_admin *a, int64_t *count)
+int cli_purge(const struct args *args)
 {
     enum { PART = 8192 };
     struct postbag_backlog b = {.struct_size = sizeof(b)};
-    int is_known = postbag_admin_backlog(a, NULL, &b) == POSTBAG_OK;
-    int64_t deleted;
-    int err;
-
-    progress_begin("purge");
-    do {
-        progress_set(*count, is_known ? b.purge_lag : 0);
-        deleted = 0;
-        err = postbag_admin_purge(a, PART, &deleted);
-        *count += deleted;
-    } while (err == POSTBAG_OK && deleted >= PART);
-    progress_end();
-    return err;
-}
-
-int cli_purge(const struct args *args)
-{
     struct postbag_admin *a;
     int64_t count = 0;
+    int64_t deleted;
+    int err;
     int code =
         cli_agree(args, "this deletes the history of delivered messages");
 
@@ -266,10 +239,19 @@ int cli_purge(const struct args *args)
         code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
-    if (purge(a, &count) != POSTBAG_OK)
+    int is_known = postbag_admin_backlog(a, NULL, &b) == POSTBAG_OK;
+    progress_begin("purge");
+    do {
+        progress_set(count, is_known ? b.purge_lag : 0);
+        deleted = 0;
+        err = postbag_admin_purge(a, PART, &deleted);
+        count += deleted;
+    } while (err == POSTBAG_OK && deleted >= PART);
+    progress_end();
+    if (err != POSTBAG_OK)
         code = cli_undone("stopped", "run purge again to delete the rest",
             postbag_admin_fault(a));
-    (void)printf("%lld deleted\n", (long long)count);
+    (void)printf("%jd deleted\n", count);
     postbag_admin_close(a);
     return code;
 }
@@ -308,8 +290,6 @@ int cli_vacuum(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 1);
     struct postbag_fault why = {0};
-    struct words was;
-    struct words is;
     int64_t before = 0;
     int64_t after = 0;
     int code = cli_find(args);
@@ -323,7 +303,7 @@ int cli_vacuum(const struct args *args)
         return cli_complain(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
             "%s: %s", config.db_path, why.text);
     progress_end();
-    (void)printf("%lld bytes (%s) before, %lld (%s) after\n", (long long)before,
-        words_bytes(&was, before), (long long)after, words_bytes(&is, after));
+    (void)printf("%jd bytes (%s) before, %jd (%s) after\n", before,
+        AS_BYTES(before), after, AS_BYTES(after));
     return CLI_OK;
 }

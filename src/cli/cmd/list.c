@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <string.h>
 
+#include "base/lesser.h"
 #include "cmd/cmd.h"
 #include "common/rows.h"
 #include "postbag/admin.h"
@@ -51,10 +52,9 @@ struct messages {
 static int add_row(void *ctx, const struct postbag_row *row)
 {
     struct messages *m = ctx;
-    char id[37];
     const struct cell cells[ROW_COLUMNS] = {
         {.number = row->seq},
-        {.text = id},
+        {.text = AS_ID(&row->id)},
         {.text = report_row_state(&m->report, row)},
         {.number = row->priority},
         {.number = row->created_ms},
@@ -66,7 +66,6 @@ static int add_row(void *ctx, const struct postbag_row *row)
         {.number = postbag_row_is_unconfirmed(row)},
     };
 
-    postbag_id_format(&row->id, id);
     return rows_add(&m->rows, cells);
 }
 
@@ -116,15 +115,15 @@ int cli_dead_ls(const struct args *args)
 
 /* ---- the newest messages ----------------------------------------------- */
 
-enum { TAIL_ROWS = 10, TAIL_PAGE = 64, TAIL_LOOK_MS = 100 };
+enum { TAIL_ROWS = 10, TAIL_PAGE = 64, TAIL_POLL_MS = 100 };
 
 struct tail {
     const struct args *args;
     struct messages messages;
     struct postbag_row_filter filter;
-    int64_t begun;  /* the newest seq at the start */
-    int64_t missed; /* newer messages that this page skipped */
-    int read;       /* rows read in this page */
+    int64_t start_seq; /* the newest seq at the start */
+    int64_t missed;    /* newer messages that this page skipped */
+    int read;          /* rows read in this page */
 };
 
 /* The log has consecutive numbers, so a gap counts the messages not shown. */
@@ -132,8 +131,7 @@ static int add_new_row(void *ctx, const struct postbag_row *row)
 {
     struct tail *t = ctx;
     const char *prefix = t->args->topic == NULL ? "" : t->args->topic;
-    int64_t last =
-        t->filter.after_seq > t->begun ? t->filter.after_seq : t->begun;
+    int64_t last = greater(t->filter.after_seq, t->start_seq);
 
     t->missed += row->seq > last ? row->seq - last - 1 : 0;
     t->filter.after_seq = row->seq;
@@ -150,23 +148,21 @@ static int follow(struct tail *t, struct postbag_admin *a)
     struct pollfd reader = {.fd = fileno(stdout)};
 
     for (;;) {
-        int err;
-
         t->read = 0;
         t->missed = 0;
         report_take(&t->messages.report, a, t->args);
-        err = postbag_admin_list(a, &t->filter, add_new_row, t);
+        int err = postbag_admin_list(a, &t->filter, add_new_row, t);
         rows_flush(&t->messages.rows);
         if (err != POSTBAG_OK || fflush(stdout) != 0)
             return err;
         if (t->missed > 0)
             (void)cli_complain(CLI_OK,
-                "%lld not shown: already purged, or for another destination",
-                (long long)t->missed);
+                "%jd not shown: already purged, or for another destination",
+                t->missed);
         if (!t->args->follow &&
-            (t->read < TAIL_PAGE || t->filter.after_seq >= t->begun))
+            (t->read < TAIL_PAGE || t->filter.after_seq >= t->start_seq))
             return POSTBAG_OK;
-        if (t->read < TAIL_PAGE && poll(&reader, 1, TAIL_LOOK_MS) > 0)
+        if (t->read < TAIL_PAGE && poll(&reader, 1, TAIL_POLL_MS) > 0)
             return POSTBAG_OK; /* the reader has closed the output */
     }
 }
@@ -181,19 +177,17 @@ int cli_tail(const struct args *args)
             .dest = args->dest,
             .limit = TAIL_PAGE}};
     struct postbag_admin *a;
-    int code;
-    int err;
 
     if (args->follow && args->format == FORMAT_JSON)
         return cli_complain(
             CLI_USAGE, "-f cannot print a JSON array: use -o jsonl");
-    code = cli_open(&a, args, 0);
+    int code = cli_open(&a, args, 0);
     if (code != CLI_OK)
         return code;
     (void)setvbuf(stdout, page, _IOFBF, sizeof(page));
     rows_begin(&t.messages.rows, args, row_columns, ROW_COLUMNS);
-    err = postbag_admin_status(a, args->dest, &s);
-    t.begun = s.put;
+    int err = postbag_admin_status(a, args->dest, &s);
+    t.start_seq = s.put;
     t.filter.after_seq = s.put > back ? s.put - back : 0;
     return finish(
         &t.messages.rows, a, args, err == POSTBAG_OK ? follow(&t, a) : err);

@@ -14,7 +14,7 @@
 #include "postbag/linux.h"
 #include "postbag/transport.h"
 
-enum { BUSY_MS = 5000, LOOK_MS = 100, MOST_BYTES = 16777216 };
+enum { BUSY_MS = 5000, POLL_MS = 100, MOST_BYTES = 16777216 };
 
 /* ---- the writer -------------------------------------------------------- */
 
@@ -160,13 +160,13 @@ static int print_next(struct puller *p, int64_t deadline_ms)
     while ((err = postbag_inbox_next(p->writer, args->words[1], &cmd)) ==
                POSTBAG_ENOTFOUND &&
            when_boot_ms() < deadline_ms)
-        (void)poll(NULL, 0, LOOK_MS);
+        (void)poll(NULL, 0, POLL_MS);
     if (err != POSTBAG_OK)
         return cli_fail(args->words[1], postbag_writer_fault(p->writer));
     if (args->out != NULL && save_payload(args->out, &cmd) != CLI_OK)
         return CLI_ERROR;
     if (args->format == FORMAT_TABLE)
-        (void)printf("%lld\n", (long long)cmd.arrival);
+        (void)printf("%jd\n", cmd.arrival);
     else
         print_json(&cmd);
     return CLI_OK;

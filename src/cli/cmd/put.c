@@ -51,73 +51,45 @@ static int compare(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* After a put with --id: fail if another message is stored under that id. */
-static int check_stored(
-    struct postbag_admin *a, const struct postbag_message *m)
-{
-    struct comparison c = {.message = m};
-    char id[37];
-
-    /* A relay may have delivered and purged it since. */
-    if (postbag_admin_show(a, m->dest, 0, m->id, compare, &c) != POSTBAG_OK ||
-        c.difference == NULL)
-        return CLI_OK;
-    postbag_id_format(m->id, id);
-    return cli_complain(CLI_ERROR,
-        "not queued: the id %s is already stored with a different %s", id,
-        c.difference);
-}
-
-/* The id is nonzero if the put got as far as its COMMIT. */
-static int is_id(const struct postbag_id *id)
+/* Report a failed put, and return the exit code. */
+static int refuse(
+    struct postbag_admin *a, const char *dest, const struct postbag_id *id)
 {
     static const struct postbag_id none;
-
-    return memcmp(id, &none, sizeof(none)) != 0;
-}
-
-static int report_unknown(
-    const struct postbag_fault *why, const struct postbag_id *id)
-{
-    char text[37];
-
-    postbag_id_format(id, text);
-    return cli_complain(CLI_UNKNOWN,
-        "unknown whether it was queued: %s; retry with --id %s: that cannot "
-        "queue it twice; or check with postbag show",
-        why->text, text);
-}
-
-/* An invalid message is an error, but not a usage error. */
-static int refuse(struct postbag_admin *a, const struct args *args,
-    const struct postbag_id *id)
-{
     const struct postbag_fault *why = postbag_admin_fault(a);
     struct postbag_status s = {.struct_size = sizeof(s)};
 
-    if (why->code == POSTBAG_EIO && is_id(id))
-        return report_unknown(why, id);
+    /* The id is nonzero if the put got as far as its COMMIT. */
+    if (why->code == POSTBAG_EIO && memcmp(id, &none, sizeof(none)) != 0)
+        return cli_complain(CLI_UNKNOWN,
+            "unknown whether it was queued: %s; retry with --id %s: that "
+            "cannot queue it twice; or check with postbag show",
+            why->text, AS_ID(id));
     if (why->code != POSTBAG_EINVAL)
         return cli_fail("not queued", why);
+    /* An invalid message is an error, but not a usage error. */
     (void)cli_complain(CLI_ERROR, "not queued: %s", why->text);
-    return args->dest != NULL &&
-                   postbag_admin_status(a, args->dest, &s) == POSTBAG_ENOTFOUND
-               ? CLI_NOT_FOUND
-               : CLI_ERROR;
+    if (dest != NULL && postbag_admin_status(a, dest, &s) == POSTBAG_ENOTFOUND)
+        return CLI_NOT_FOUND;
+    return CLI_ERROR;
 }
 
-static int put(struct postbag_admin *a, const struct args *args,
-    const struct postbag_message *m)
+static int put(struct postbag_admin *a, const struct postbag_message *m)
 {
     struct postbag_id id = {{0}};
-    char text[37];
+    struct comparison c = {.message = m};
 
     if (postbag_admin_put(a, m, &id) != POSTBAG_OK)
-        return refuse(a, args, &id);
-    if (m->id != NULL && check_stored(a, m) != CLI_OK)
-        return CLI_ERROR;
-    postbag_id_format(&id, text);
-    (void)puts(text);
+        return refuse(a, m->dest, &id);
+    /* With --id, fail if another message is stored under that id.  The lookup may
+     * find nothing, since a relay may have delivered and purged the message. */
+    if (m->id != NULL &&
+        postbag_admin_show(a, m->dest, 0, m->id, compare, &c) == POSTBAG_OK &&
+        c.difference != NULL)
+        return cli_complain(CLI_ERROR,
+            "not queued: the id %s is already stored with a different %s",
+            AS_ID(m->id), c.difference);
+    (void)puts(AS_ID(&id));
     (void)fflush(stdout); /* a write error is reported at exit */
     return CLI_OK;
 }
@@ -203,13 +175,20 @@ static int read_payload(
 
 /* Commit each line as it arrives: a pipe may be silent for hours.  Skip blank
  * lines, because an empty retained message clears its topic. */
-static int put_lines(struct postbag_admin *a, const struct args *args,
-    struct source *s, struct postbag_message *m, int64_t *queued)
+static int put_lines(
+    struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {
+    progress_begin("put");
+    /* There is no progress bar if the input or the output is a terminal.  It would
+     * disturb typing, and the printed ids already show progress. */
+    if (isatty(fileno(s->from)) || isatty(STDOUT_FILENO))
+        progress_end();
+
     struct text_file f = {.from = s->from,
         .line = payload_buffer,
         .size = bytes_to_keep(a) + BOM_BYTES};
-    enum text_result result;
+    enum text_result result = TEXT_END;
+    int64_t queued = 0;
     int code = CLI_OK;
 
     (void)signal(SIGPIPE, SIG_IGN);
@@ -217,69 +196,32 @@ static int put_lines(struct postbag_admin *a, const struct args *args,
         m->payload = f.line;
         m->payload_len = f.len;
         m->is_text = postbag_is_mqtt_text(f.line, f.len) != 0;
-        if (result == TEXT_REFUSED)
-            return cli_complain(CLI_ERROR, "%s: %s", s->name, f.objection);
         if (result == TEXT_LINE)
-            code = put(a, args, m);
+            code = put(a, m);
         else if (result == TEXT_LONG_LINE)
             code = refuse_size();
+        else if (result == TEXT_REFUSED)
+            code = cli_complain(CLI_ERROR, "%s: %s", s->name, f.objection);
         else
             code = cli_errno(CLI_ERROR, s->name);
-        *queued += code == CLI_OK;
-        progress_set(*queued, 0);
+        queued += code == CLI_OK;
+        progress_set(queued, 0);
     }
-    if (code == CLI_OK)
-        return CLI_OK;
-    return cli_complain(
-        code, "stopped at line %lld; earlier lines are queued", f.number);
-}
-
-/* There is no progress bar if the input or the output is a terminal.  It would
- * disturb typing, and the printed ids already show progress. */
-static int put_lines_with_progress(struct postbag_admin *a,
-    const struct args *args, struct source *s, struct postbag_message *m)
-{
-    int64_t queued = 0;
-    int code;
-
-    progress_begin("put");
-    if (isatty(fileno(s->from)) || isatty(STDOUT_FILENO))
-        progress_end();
-    code = put_lines(a, args, s, m, &queued);
+    if (code != CLI_OK && result != TEXT_REFUSED)
+        (void)cli_complain(
+            code, "stopped at line %lld; earlier lines are queued", f.number);
     progress_total(queued, "queued");
-    return code;
-}
-
-static int put_from(
-    const struct args *args, struct source *s, struct postbag_message *m)
-{
-    struct postbag_admin *a = NULL;
-    int code = cli_open(&a, args, 1);
-
-    if (code == CLI_OK && s->from != NULL && !args->lines)
-        code = read_payload(a, s, m);
-    if (code == CLI_OK)
-        code = args->lines ? put_lines_with_progress(a, args, s, m)
-                           : put(a, args, m);
-    postbag_admin_close(a);
     return code;
 }
 
 /* ---- the command ------------------------------------------------------- */
 
-static int read_id(
-    const struct args *args, struct postbag_message *m, struct postbag_id *id)
-{
-    if (args->id == NULL)
-        return CLI_OK;
-    m->id = id;
-    return cli_parse_id(id, args->id);
-}
-
 int cli_put(const struct args *args)
 {
+    struct postbag_id id;
     struct postbag_message m = {
         .struct_size = sizeof(m),
+        .id = args->id == NULL ? NULL : &id,
         .topic = args->words[1],
         .payload = args->message,
         .payload_len = args->message == NULL ? 0 : strlen(args->message),
@@ -296,13 +238,18 @@ int cli_put(const struct args *args)
         .retain = args->retain != 0,
     };
     struct source source = {0};
-    struct postbag_id given;
-    int code = read_id(args, &m, &given);
+    struct postbag_admin *a = NULL;
+    int code = args->id == NULL ? CLI_OK : cli_parse_id(&id, args->id);
 
     if (code == CLI_OK)
         code = open_source(&source, args);
     if (code == CLI_OK)
-        code = put_from(args, &source, &m);
+        code = cli_open(&a, args, 1);
+    if (code == CLI_OK && source.from != NULL && !args->lines)
+        code = read_payload(a, &source, &m);
+    if (code == CLI_OK)
+        code = args->lines ? put_lines(a, &source, &m) : put(a, &m);
+    postbag_admin_close(a);
     if (source.from != NULL)
         (void)fclose(source.from);
     return code;

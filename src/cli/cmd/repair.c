@@ -20,8 +20,7 @@ static int check_selection(const struct args *args, struct postbag_id *id)
         (args->topic[0] == '\0' || strpbrk(args->topic, "+#") != NULL))
         return cli_complain(CLI_USAGE,
             "--topic needs a topic or its first levels, without + or #");
-    return args->id != NULL && cli_parse_id(id, args->id) != CLI_OK ? CLI_USAGE
-                                                                    : CLI_OK;
+    return args->id == NULL ? CLI_OK : cli_parse_id(id, args->id);
 }
 
 struct next_dead {
@@ -40,8 +39,8 @@ static int take_next(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Discards or requeues dead messages one at a time, oldest first.  Those that
- * die meanwhile may be included. */
+/* Discards or requeues dead messages one at a time, oldest first.  Messages that
+ * are dead-lettered meanwhile may be included. */
 static int repair_each(struct postbag_admin *a, const struct args *args,
     int discards, int64_t *count)
 {
@@ -79,8 +78,8 @@ static void explain_topic(
             " levels, as postbag ls shows them",
             args->topic);
     else if (err == POSTBAG_OK)
-        (void)cli_complain(CLI_OK, "%s has %lld waiting, but none is dead%s",
-            args->topic, (long long)t.waiting,
+        (void)cli_complain(CLI_OK, "%s has %jd waiting, but none is dead%s",
+            args->topic, t.waiting,
             discards ? " or held as refused; if it was refused just now, try"
                        " again after ack_delay_ms"
                      : "; they leave by themselves once the broker accepts"
@@ -123,7 +122,7 @@ int cli_dead_requeue(const struct args *args)
                         args->id == NULL ? NULL : &id, &count);
     progress_end();
     if (err == POSTBAG_OK || count > 0)
-        (void)printf("%lld requeued\n", (long long)count);
+        (void)printf("%jd requeued\n", count);
     if (err == POSTBAG_OK && count == 0)
         explain_none(a, args, 0);
     return cli_finish(a, err,
@@ -152,34 +151,16 @@ static int name_topics(const struct args *args)
         return code;
     int err = topic_counts_read(&t, a, args);
     for (int i = 0; i < t.count && err == POSTBAG_OK; i++)
-        (void)cli_complain(CLI_OK, "%s: %lld dead, %lld waiting",
-            t.topics[i].name, (long long)t.topics[i].dead,
-            (long long)(t.topics[i].is_refused ? t.topics[i].waiting : 0));
+        (void)cli_complain(CLI_OK, "%s: %jd dead, %jd waiting",
+            t.topics[i].name, t.topics[i].dead,
+            t.topics[i].is_refused ? t.topics[i].waiting : 0);
     if (err == POSTBAG_OK && t.has_more)
         (void)cli_complain(CLI_OK, "and more topics");
     if (err == POSTBAG_OK && t.count == 0)
         (void)cli_complain(
             CLI_OK, "%s has no dead or refused message now", args->topic);
     topic_counts_free(&t);
-    if (err != POSTBAG_OK)
-        code = cli_fail("nothing discarded", postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
-}
-
-static int discard(struct postbag_admin *a, const struct args *args,
-    const struct postbag_id *id, int64_t *count)
-{
-    int err;
-
-    if (args->topic != NULL)
-        return postbag_admin_discard_topic(a, args->dest, args->topic, count);
-    if (args->all)
-        return repair_each(a, args, 1, count);
-    err = postbag_admin_discard(
-        a, args->dest, args->seq, args->id == NULL ? NULL : id);
-    *count = err == POSTBAG_OK;
-    return err;
+    return cli_finish(a, err, "nothing discarded", NULL);
 }
 
 int cli_dead_discard(const struct args *args)
@@ -188,6 +169,7 @@ int cli_dead_discard(const struct args *args)
     struct postbag_id id;
     int64_t count = 0;
     int code = check_selection(args, &id);
+    int err;
 
     if (code == CLI_OK && args->topic != NULL && !args->yes)
         code = name_topics(args);
@@ -198,10 +180,18 @@ int cli_dead_discard(const struct args *args)
     if (code != CLI_OK)
         return code;
     progress_begin("discard");
-    int err = discard(a, args, &id, &count);
+    if (args->topic != NULL) {
+        err = postbag_admin_discard_topic(a, args->dest, args->topic, &count);
+    } else if (args->all) {
+        err = repair_each(a, args, 1, &count);
+    } else {
+        err = postbag_admin_discard(
+            a, args->dest, args->seq, args->id == NULL ? NULL : &id);
+        count = err == POSTBAG_OK;
+    }
     progress_end();
     if (err == POSTBAG_OK || count > 0)
-        (void)printf("%lld discarded\n", (long long)count);
+        (void)printf("%jd discarded\n", count);
     if (err == POSTBAG_OK && count == 0)
         explain_none(a, args, 1);
     return cli_finish(a, err,
@@ -209,59 +199,44 @@ int cli_dead_discard(const struct args *args)
         "check with postbag show");
 }
 
-static int choose(const struct args *args, struct postbag_inbox_choice *out)
+/* Discards or requeues the commands that the flags select. */
+static int repair_commands(const struct args *args, int discards)
 {
-    int choices = (args->id != NULL) + (args->arrival != 0) + (args->all != 0);
-
-    if (choices != 1)
-        return cli_complain(
-            CLI_USAGE, "choose one of --id ID, --arrival N or --all");
-    *out = (struct postbag_inbox_choice){
-        .struct_size = sizeof(*out),
+    const struct postbag_inbox_choice which = {
+        .struct_size = sizeof(which),
         .arrival = args->arrival,
         .id = args->id,
         .id_len = args->id == NULL ? 0 : strlen(args->id),
         .consumer = args->consumer,
     };
-    return CLI_OK;
+    struct postbag_admin *a;
+    int64_t count = 0;
+
+    if ((args->id != NULL) + (args->arrival != 0) + (args->all != 0) != 1)
+        return cli_complain(
+            CLI_USAGE, "choose one of --id ID, --arrival N or --all");
+    int code =
+        discards ? cli_agree(args, "this drops commands permanently") : CLI_OK;
+    if (code == CLI_OK)
+        code = cli_open(&a, args, 1);
+    if (code != CLI_OK)
+        return code;
+    cli_warn_of_consumer(a, args->consumer);
+    int err = discards ? postbag_admin_inbox_discard(a, &which, &count)
+                       : postbag_admin_inbox_requeue(a, &which, &count);
+    if (err == POSTBAG_OK)
+        (void)printf("%jd %s\n", count, discards ? "discarded" : "requeued");
+    return cli_finish(a, err,
+        discards ? "nothing discarded" : "nothing requeued",
+        "check with postbag inbox ls");
 }
 
 int cli_inbox_requeue(const struct args *args)
 {
-    struct postbag_inbox_choice which;
-    struct postbag_admin *a;
-    int64_t count = 0;
-    int code = choose(args, &which);
-
-    if (code == CLI_OK)
-        code = cli_open(&a, args, 1);
-    if (code != CLI_OK)
-        return code;
-    cli_warn_of_consumer(a, args->consumer);
-    int err = postbag_admin_inbox_requeue(a, &which, &count);
-    if (err == POSTBAG_OK)
-        (void)printf("%lld requeued\n", (long long)count);
-    return cli_finish(
-        a, err, "nothing requeued", "check with postbag inbox ls");
+    return repair_commands(args, 0);
 }
 
 int cli_inbox_discard(const struct args *args)
 {
-    struct postbag_inbox_choice which;
-    struct postbag_admin *a;
-    int64_t count = 0;
-    int code = choose(args, &which);
-
-    if (code == CLI_OK)
-        code = cli_agree(args, "this drops commands permanently");
-    if (code == CLI_OK)
-        code = cli_open(&a, args, 1);
-    if (code != CLI_OK)
-        return code;
-    cli_warn_of_consumer(a, args->consumer);
-    int err = postbag_admin_inbox_discard(a, &which, &count);
-    if (err == POSTBAG_OK)
-        (void)printf("%lld discarded\n", (long long)count);
-    return cli_finish(
-        a, err, "nothing discarded", "check with postbag inbox ls");
+    return repair_commands(args, 1);
 }

@@ -16,18 +16,14 @@ static int table_plain(void *ctx, const char *name, int64_t rows,
 {
     (void)ctx;
     progress_hide();
-    out_plain(stdout, name, strlen(name));
-    (void)printf(": %lld rows", (long long)rows);
+    out_text(stdout, "%s: %jd rows", name, rows);
     if (damaged != 0)
-        (void)printf(", %lld damaged", (long long)damaged);
+        out_text(stdout, ", %jd damaged", damaged);
     if (holes != 0)
-        (void)printf(", %lld holes", (long long)holes);
-    if (why != NULL) {
-        (void)fputs(" (", stdout);
-        out_plain(stdout, why, strlen(why));
-        (void)fputc(')', stdout);
-    }
-    (void)fputc('\n', stdout);
+        out_text(stdout, ", %jd holes", holes);
+    if (why != NULL)
+        out_text(stdout, " (%s)", why);
+    (void)putchar('\n');
     return 0;
 }
 
@@ -35,15 +31,13 @@ static int lost_plain(void *ctx, const char *table, int64_t lo, int64_t hi)
 {
     (void)ctx;
     progress_hide();
-    (void)fputs("  lost from ", stdout);
-    out_plain(stdout, table, strlen(table));
+    out_text(stdout, "  lost from %s: ", table);
     if (lo == 0 && hi == 0)
-        (void)puts(": some rows");
+        out_line(stdout, "some rows");
     else if (hi == INT64_MAX)
-        (void)printf(
-            ": an unknown number of rows, starting at %lld\n", (long long)lo);
+        out_line(stdout, "an unknown number of rows, starting at %jd", lo);
     else
-        (void)printf(": rows %lld to %lld\n", (long long)lo, (long long)hi);
+        out_line(stdout, "rows %jd to %jd", lo, hi);
     return 0;
 }
 
@@ -52,11 +46,7 @@ static int left_out_plain(
 {
     (void)ctx;
     progress_hide();
-    (void)printf("left out: %s ", kind);
-    out_plain(stdout, name, strlen(name));
-    (void)fputs(": ", stdout);
-    out_plain(stdout, why, strlen(why));
-    (void)fputc('\n', stdout);
+    out_line(stdout, "left out: %s %s: %s", kind, name, why);
     return 0;
 }
 
@@ -105,14 +95,13 @@ static void sum_plain(const struct postbag_salvaged *s)
 {
     if (s->without_wal)
         (void)puts("read without its WAL: the latest commits are missing");
-    (void)printf("salvaged: %lld messages to be sent, %lld held or dead, %lld"
-                 " commands; %lld rows in all\n",
-        (long long)s->messages, (long long)s->held, (long long)s->commands,
-        (long long)s->rows);
+    (void)printf("salvaged: %jd messages to be sent, %jd held or dead, %jd"
+                 " commands; %jd rows in all\n",
+        s->messages, s->held, s->commands, s->rows);
     if (s->damaged > 0)
-        (void)printf("%lld damaged row%s left out; run lost ls on the new "
+        (void)printf("%jd damaged row%s left out; run lost ls on the new "
                      "database to list those of the outbox\n",
-            (long long)s->damaged, s->damaged == 1 ? " is" : "s are");
+            s->damaged, s->damaged == 1 ? " is" : "s are");
     (void)puts(is_whole(s) ? "nothing is lost" : "some data could not be read");
 }
 
@@ -129,51 +118,44 @@ static void sum_json(struct json *j, const struct postbag_salvaged *s)
     json_bool(j, "whole", is_whole(s));
 }
 
-static int salvage_plain(const struct postbag_admin_config *config,
-    const char *to, struct postbag_salvaged *s, struct postbag_fault *why)
+/* Copy the database, and print what was found.  Returns the library's error. */
+static int salvage(const struct args *args, struct postbag_salvaged *s,
+    struct postbag_fault *why)
 {
-    const struct postbag_salvage how = {.struct_size = sizeof(how),
-        .to = to,
-        .table = table_plain,
-        .lost = lost_plain,
-        .left_out = left_out_plain};
-    int err;
-
-    progress_begin("salvage");
-    err = postbag_admin_salvage(config, &how, s, why);
-    progress_end();
-    if (err == POSTBAG_OK)
-        sum_plain(s);
-    return err;
-}
-
-static int salvage_json(const struct postbag_admin_config *config,
-    const char *to, struct postbag_salvaged *s, struct postbag_fault *why)
-{
+    const struct postbag_admin_config config = cli_config(args, 0);
+    int is_json = args->format != FORMAT_TABLE;
     struct json j = {.to = stdout, .is_first = 1};
     const struct postbag_salvage how = {.struct_size = sizeof(how),
-        .to = to,
+        .to = args->salvage,
         .ctx = &j,
-        .table = table_json,
-        .lost = lost_json,
-        .left_out = left_out_json};
-    int err;
+        .table = is_json ? table_json : table_plain,
+        .lost = is_json ? lost_json : lost_plain,
+        .left_out = is_json ? left_out_json : left_out_plain};
 
-    json_open(&j, NULL, '{');
-    json_open(&j, "found", '[');
-    err = postbag_admin_salvage(config, &how, s, why);
-    json_close(&j, ']');
-    if (err == POSTBAG_OK)
-        sum_json(&j, s);
-    else
-        json_text(&j, "error", why->text);
-    json_close(&j, '}');
-    (void)fputc('\n', stdout);
+    if (is_json) {
+        json_open(&j, NULL, '{');
+        json_open(&j, "found", '[');
+    } else {
+        progress_begin("salvage");
+    }
+    int err = postbag_admin_salvage(&config, &how, s, why);
+    progress_end();
+    if (is_json) {
+        json_close(&j, ']');
+        if (err == POSTBAG_OK)
+            sum_json(&j, s);
+        else
+            json_text(&j, "error", why->text);
+        json_close(&j, '}');
+        (void)putchar('\n');
+    } else if (err == POSTBAG_OK) {
+        sum_plain(s);
+    }
     return err;
 }
 
 /* Delete the output of a failed salvage, since it would look complete. */
-static void remove_half(const char *to)
+static void remove_output(const char *to)
 {
     static const char *const ends[] = {"", "-wal", "-shm", "-journal"};
     char path[4096];
@@ -186,29 +168,25 @@ static void remove_half(const char *to)
 
 int cli_salvage(const struct args *args)
 {
-    const struct postbag_admin_config config = cli_config(args, 0);
+    const char *db = args->words[0];
     struct postbag_salvaged s = {.struct_size = sizeof(s)};
     struct postbag_fault why = {0};
     struct stat there;
-    int code;
-    int err;
 
     if (lstat(args->salvage, &there) == 0)
         return cli_complain(CLI_ERROR, "%s: already exists", args->salvage);
     if (errno != ENOENT)
         return cli_errno(CLI_ERROR, args->salvage);
-    if (live_any_relay(config.db_path) == RELAY_RUNS)
+    if (live_any_relay(db) == RELAY_RUNS)
         (void)cli_complain(CLI_OK,
             "%s: a relay is running: messages that it sends now will be sent "
             "again from %s; stop it and salvage again",
-            config.db_path, args->salvage);
-    err = args->format == FORMAT_TABLE
-              ? salvage_plain(&config, args->salvage, &s, &why)
-              : salvage_json(&config, args->salvage, &s, &why);
+            db, args->salvage);
+    int err = salvage(args, &s, &why);
     if (err == POSTBAG_OK)
         return is_whole(&s) ? CLI_OK : CLI_UNSOUND;
-    remove_half(args->salvage);
-    code = cli_fail(config.db_path, &why);
+    remove_output(args->salvage);
+    int code = cli_fail(db, &why);
     return err == POSTBAG_ECORRUPT || cli_is_no_database(&why) ? CLI_UNSOUND
                                                                : code;
 }

@@ -7,17 +7,6 @@
 #include "postbag/admin.h"
 #include "postbag/stats.h"
 
-static int set_profile(const struct args *args)
-{
-    struct postbag_admin *a;
-    int code = cli_open(&a, args, 1);
-
-    if (code != CLI_OK)
-        return code;
-    int err = postbag_admin_set_profile(a, args->dest, args->profile);
-    return cli_finish(a, err, "no profile set", "run the command again");
-}
-
 static int print_statement(void *ctx, const char *sql)
 {
     (void)ctx;
@@ -48,6 +37,7 @@ int cli_init(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 1);
     struct postbag_fault why = {0};
+    struct postbag_admin *a;
     char point[PATH_MAX];
 
     if (args->sql)
@@ -55,7 +45,8 @@ int cli_init(const struct args *args)
     if (args->dest != NULL && args->profile == NULL)
         return cli_complain(CLI_USAGE, "--dest needs --profile; to add a "
                                        "destination, use postbag dest add");
-    /* Only a warning: an image may be built before its partitions exist. */
+    /* This is only a warning, since an image may be built before its partitions
+     * exist. */
     if (fstab_is_unmounted(config.db_path, point))
         (void)cli_complain(CLI_OK,
             "warning: %s is not mounted, and its mount will hide this database",
@@ -67,7 +58,13 @@ int cli_init(const struct args *args)
         postbag_prepare(&config, args->prepare, 0, &why) != POSTBAG_OK)
         return cli_complain(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
             "%s: %s", config.db_path, why.text);
-    return args->profile == NULL ? CLI_OK : set_profile(args);
+    if (args->profile == NULL)
+        return CLI_OK;
+    int code = cli_open(&a, args, 1);
+    if (code != CLI_OK)
+        return code;
+    int err = postbag_admin_set_profile(a, args->dest, args->profile);
+    return cli_finish(a, err, "no profile set", "run the command again");
 }
 
 static int print_schema(const struct args *args, const char *done)
@@ -78,34 +75,19 @@ static int print_schema(const struct args *args, const char *done)
 
     if (code != CLI_OK)
         return code;
+    int err = postbag_admin_schema(a, &s);
     /* A higher version, such as the one for receipts, is left unchanged. */
-    if (postbag_admin_schema(a, &s) == POSTBAG_OK)
-        (void)printf("schema %lld: %s\n", (long long)s.version,
+    if (err == POSTBAG_OK)
+        (void)printf("schema %jd: %s\n", s.version,
             s.version > s.known ? "nothing to do" : done);
-    else
-        code = cli_fail(args->words[0], postbag_admin_fault(a));
-    postbag_admin_close(a);
+    code = cli_finish(a, err, args->words[0], NULL);
     if (s.filled < s.version)
         (void)puts("the backfill is not finished: a relay of that version will "
                    "finish it");
     if (s.oldest < s.version)
-        (void)printf("programs of schema %lld can use it%s\n",
-            (long long)s.oldest,
+        (void)printf("programs of schema %jd can use it%s\n", s.oldest,
             s.version > s.known ? "" : ", until --contract");
     return code;
-}
-
-static int contract(
-    const struct args *args, const struct postbag_admin_config *config)
-{
-    struct postbag_fault why = {0};
-
-    if (postbag_admin_contract(config, &why) == POSTBAG_OK)
-        return print_schema(args, "older versions can no longer use it");
-    if (why.code == POSTBAG_EBUSY)
-        return cli_complain(
-            CLI_LOCKED, "%s: %s: stop it first", config->db_path, why.text);
-    return cli_fail(config->db_path, &why);
 }
 
 int cli_migrate(const struct args *args)
@@ -114,17 +96,23 @@ int cli_migrate(const struct args *args)
     struct postbag_fault why = {0};
     struct postbag_admin *a;
     int code = cli_find(args);
-    int found;
 
     if (code != CLI_OK)
         return code;
-    if (args->contract)
-        return contract(args, &config);
-    found = postbag_admin_open(&a, &config, &why);
-    postbag_admin_close(a);
-    if ((found == POSTBAG_ESCHEMA ? postbag_admin_init(&config, 0, &why)
-                                  : found) != POSTBAG_OK)
+    if (args->contract) {
+        if (postbag_admin_contract(&config, &why) == POSTBAG_OK)
+            return print_schema(args, "older versions can no longer use it");
+        if (why.code == POSTBAG_EBUSY)
+            return cli_complain(
+                CLI_LOCKED, "%s: %s: stop it first", config.db_path, why.text);
         return cli_fail(config.db_path, &why);
-    return print_schema(
-        args, found == POSTBAG_OK ? "nothing to do" : "migrated");
+    }
+    int err = postbag_admin_open(&a, &config, &why);
+    postbag_admin_close(a);
+    if (err == POSTBAG_OK)
+        return print_schema(args, "nothing to do");
+    if (err == POSTBAG_ESCHEMA &&
+        postbag_admin_init(&config, 0, &why) == POSTBAG_OK)
+        return print_schema(args, "migrated");
+    return cli_fail(config.db_path, &why);
 }

@@ -20,12 +20,10 @@ static int print_message(void *ctx, const struct postbag_row *row)
 {
     struct message *m = ctx;
     struct detail *d = &m->detail;
-    char id[37];
 
-    postbag_id_format(&row->id, id);
     detail_begin(d);
     detail_number(d, "seq", row->seq);
-    detail_text(d, "id", id);
+    detail_text(d, "id", AS_ID(&row->id));
     detail_state(d, report_row_state(&m->report, row));
     detail_message(d, row);
     detail_time(d, "published", row->published_ms);
@@ -61,22 +59,18 @@ int cli_show(const struct args *args)
     struct postbag_id id;
     int is_id = postbag_id_parse(&id, name) == POSTBAG_OK;
     int64_t seq = is_id ? 0 : number_of(name);
-    int code = CLI_OK;
 
-    detail_init(&m.detail, args);
     if (!is_id && seq == 0)
-        code = cli_complain(
+        return cli_complain(
             CLI_USAGE, "\"%s\" is neither an id nor a number", name);
-    if (code == CLI_OK)
-        code = cli_open(&a, args, 0);
+    int code = cli_open(&a, args, 0);
     if (code != CLI_OK)
         return code;
+    detail_init(&m.detail, args);
     report_take(&m.report, a, args);
-    if (postbag_admin_show(a, args->dest, seq, is_id ? &id : NULL,
-            print_message, &m) != POSTBAG_OK)
-        code = cli_fail(name, postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    int err = postbag_admin_show(
+        a, args->dest, seq, is_id ? &id : NULL, print_message, &m);
+    return cli_finish(a, err, name, NULL);
 }
 
 /* ---- a command --------------------------------------------------------- */
@@ -118,24 +112,18 @@ int cli_inbox_show(const struct args *args)
     int64_t arrival = args->id == NULL && name != NULL ? number_of(name) : 0;
     struct detail d;
     struct postbag_admin *a;
-    int code = CLI_OK;
 
-    detail_init(&d, args);
     if ((args->id == NULL) == (name == NULL))
-        code =
-            cli_complain(CLI_USAGE, "give either an arrival number or --id ID");
-    if (code == CLI_OK && args->id == NULL && arrival == 0)
-        code =
-            cli_complain(CLI_USAGE, "\"%s\" is not a number (see --id)", name);
-    if (code == CLI_OK)
-        code = cli_open(&a, args, 0);
+        return cli_complain(
+            CLI_USAGE, "give either an arrival number or --id ID");
+    if (args->id == NULL && arrival == 0)
+        return cli_complain(
+            CLI_USAGE, "\"%s\" is not a number (see --id)", name);
+    int code = cli_open(&a, args, 0);
     if (code != CLI_OK)
         return code;
-    if (postbag_admin_inbox_show(a, arrival, args->id,
-            args->id == NULL ? 0 : strlen(args->id), print_command,
-            &d) != POSTBAG_OK)
-        code = cli_fail(
-            args->id == NULL ? name : args->id, postbag_admin_fault(a));
-    postbag_admin_close(a);
-    return code;
+    detail_init(&d, args);
+    int err = postbag_admin_inbox_show(a, arrival, args->id,
+        args->id == NULL ? 0 : strlen(args->id), print_command, &d);
+    return cli_finish(a, err, args->id == NULL ? name : args->id, NULL);
 }
