@@ -2,6 +2,7 @@
 /* See served.h. */
 #include "relay/served.h"
 
+#include <assert.h>
 #include <limits.h>
 #include <signal.h>
 #include <sqlite3.h>
@@ -49,12 +50,11 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
     }
 }
 
-/* ---- once -------------------------------------------------------------- */
+/* ---- --once ------------------------------------------------------------ */
 
-static int look(struct served *d, struct postbag_status *out)
+static int read_status(struct served *d, struct postbag_status *out)
 {
-    memset(out, 0, sizeof(*out));
-    out->struct_size = sizeof(*out);
+    *out = (struct postbag_status){.struct_size = sizeof(*out)};
     if (postbag_admin_status(d->admin, d->config.engine.dest, out) !=
         POSTBAG_OK)
         return cli_fail("status", postbag_admin_fault(d->admin));
@@ -80,60 +80,82 @@ struct served_count served_count(struct served *d)
     return d->count;
 }
 
-/* Find out whether the bulk window is closed, and whether only bulk is pending.
- * --once does not wait for bulk while its window is closed. */
-static int look_at_window(
-    struct served *d, unsigned *waits_out, int *only_bulk_out)
-{
-    struct postbag_stats stats = {.struct_size = sizeof(stats)};
-    struct postbag_backlog b = {.struct_size = sizeof(b)};
-
-    if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "cannot read the relay's statistics");
-    *waits_out = stats.bulk_waits;
-    if (!stats.bulk_waits)
-        return CLI_OK;
-    if (postbag_admin_backlog(d->admin, d->config.engine.dest, &b) !=
-        POSTBAG_OK)
-        return cli_fail("status", postbag_admin_fault(d->admin));
-    *only_bulk_out = b.rows[1] + b.rows[2] + b.rows[3] == 0;
-    return CLI_OK;
-}
-
-struct untried {
-    unsigned bulk_waits;
-    int count;
+/* The facts from which served_outcome decides. */
+struct backlog {
+    struct postbag_status status;
+    int is_bulk_blocked;  /* the window for bulk is closed */
+    int has_only_blocked; /* no message is pending, except for blocked bulk */
+    int untried_count;    /* see count_untried */
+    int were_held_all_tried; /* no held message is worth waiting for */
 };
 
+/* Count the held messages that could be sent, but have had no attempt since they
+ * were last requeued. */
 static int count_untried(void *ctx, const struct postbag_row *row)
 {
-    struct untried *u = ctx;
+    struct backlog *b = ctx;
+    int is_blocked = b->is_bulk_blocked && row->priority == 0;
 
-    u->count += row->attempts == 0 && (row->priority > 0 || !u->bulk_waits);
+    b->untried_count += row->attempts == 0 && !is_blocked;
     return 0;
 }
 
-/* Whether each held row was tried since it was last requeued.  A row that the
- * broker then refused waits for its backoff, and --once does not wait for
- * it. */
-static int held_rows_were_tried(struct served *d, unsigned bulk_waits, int *out)
+/* Whether the engine may still deliver messages that were held at the start.  It
+ * sends due retries and the probe at the start of a connection.  So this is true
+ * while a message is in flight, and for PROBE_WAIT_MS after the first connection
+ * or the last delivery. */
+static int is_retrying_held(struct served *d)
 {
-    const struct postbag_row_filter filter = {
-        .struct_size = sizeof(filter),
-        .dest = d->config.engine.dest,
-        .state = POSTBAG_ROW_RETRY,
-    };
-    struct untried untried = {.bulk_waits = bulk_waits};
-    int err = postbag_admin_list(d->admin, &filter, count_untried, &untried);
+    struct postbag_stats s = {.struct_size = sizeof(s)};
 
-    *out = untried.count == 0;
-    if (err != POSTBAG_OK)
+    if (!d->had_held || postbag_stats(d->postbag, &s) != POSTBAG_OK)
+        return 0;
+    if (s.connects == 0 || s.delivered != d->delivered) {
+        d->delivered = s.delivered;
+        d->quiet_since_ms = when_boot_ms();
+    }
+    return s.in_flight > 0 ||
+           when_boot_ms() - d->quiet_since_ms < PROBE_WAIT_MS;
+}
+
+/* The caller sets b->is_bulk_blocked and zeroes the rest.  Returns an exit code. */
+static int read_backlog(struct served *d, struct backlog *b)
+{
+    const char *dest = d->config.engine.dest;
+
+    if (b->is_bulk_blocked) {
+        struct postbag_backlog lanes = {.struct_size = sizeof(lanes)};
+
+        if (postbag_admin_backlog(d->admin, dest, &lanes) != POSTBAG_OK)
+            return cli_fail("status", postbag_admin_fault(d->admin));
+        b->has_only_blocked =
+            lanes.rows[1] + lanes.rows[2] + lanes.rows[3] == 0;
+    }
+    int code = read_status(d, &b->status);
+    if (code != CLI_OK)
+        return code;
+
+    /* Each held message gets one attempt.  If the broker refuses it, --once does
+     * not wait for its backoff. */
+    int64_t held_before = b->status.held;
+    if (held_before != 0 && !b->status.paused && is_retrying_held(d))
+        return CLI_OK;
+    const struct postbag_row_filter held = {
+        .struct_size = sizeof(held), .dest = dest, .state = POSTBAG_ROW_RETRY};
+    if (postbag_admin_list(d->admin, &held, count_untried, b) != POSTBAG_OK)
         return cli_fail("held messages", postbag_admin_fault(d->admin));
-    return CLI_OK;
+    if (b->untried_count > 0)
+        return CLI_OK;
+
+    /* A held message may have been delivered while the list was read.  So the
+     * list counts only if the number of held messages is still the same. */
+    code = read_status(d, &b->status);
+    b->were_held_all_tried = b->status.held == held_before;
+    return code;
 }
 
 /* Log how many messages are in this state, and the command that lists them. */
-static void say_which(
+static void log_count(
     struct served *d, int64_t count, const char *state, const char *command)
 {
     const struct postbag_config *c = &d->config.engine;
@@ -148,74 +170,47 @@ static void say_which(
     say(d, POSTBAG_LOG_WARNING, text);
 }
 
-static int report_refusal(struct served *d, const struct postbag_status *s)
-{
-    say_which(d, s->dead - d->dead_before, "dead", "dead ls");
-    say_which(d, s->held, "held", "ls");
-    say_which(d, s->pending, "not sent", "ls");
-    return CLI_REFUSED;
-}
-
-/* The engine connects only after it has loaded the destination, which ends a
- * pause that the database began for a relay without receipts. */
-static int has_tried_to_connect(struct served *d)
-{
-    struct postbag_stats s = {.struct_size = sizeof(s)};
-
-    return postbag_stats(d->postbag, &s) != POSTBAG_OK || s.connects > 0 ||
-           s.lost_network > 0 || s.lost_refused > 0 || s.lost_timeout > 0;
-}
-
-/* Due retries and the probe are sent at the start of a connection.  Wait for
- * their answers, and then for as long as messages are delivered. */
-static int may_send_held(struct served *d)
-{
-    struct postbag_stats s = {.struct_size = sizeof(s)};
-
-    if (!d->had_held || postbag_stats(d->postbag, &s) != POSTBAG_OK)
-        return 0;
-    if (s.connects == 0 || s.delivered != d->delivered) {
-        d->delivered = s.delivered;
-        d->quiet_since_ms = when_boot_ms();
-    }
-    return s.in_flight > 0 ||
-           when_boot_ms() - d->quiet_since_ms < PROBE_WAIT_MS;
-}
-
 int served_outcome(struct served *d)
 {
-    struct postbag_status s;
-    int tried = 0;
-    unsigned bulk_waits = 0;
-    int only_bulk = 0;
-    int is_loaded = has_tried_to_connect(d);
-    int code = look_at_window(d, &bulk_waits, &only_bulk);
+    struct postbag_stats stats = {.struct_size = sizeof(stats)};
 
-    if (code == CLI_OK)
-        code = look(d, &s);
-    if (code == CLI_OK && (s.held == 0 || s.paused || !may_send_held(d)))
-        code = held_rows_were_tried(d, bulk_waits, &tried);
-    /* Held messages may have been delivered meanwhile, so read the status
-     * again. */
-    if (code == CLI_OK && tried) {
-        int64_t held = s.held;
-
-        code = look(d, &s);
-        tried = s.held == held;
-    }
+    assert(d->postbag != NULL && d->admin != NULL);
+    if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
+        return cli_complain(CLI_ERROR, "cannot read the relay's statistics");
+    struct backlog b = {.is_bulk_blocked = stats.bulk_waits != 0};
+    int code = read_backlog(d, &b);
     if (code != CLI_OK)
         return code;
-    if (atomic_load(&d->is_refused))
-        return report_refusal(d, &s);
-    /* lost bulk could not be resent while its window is closed */
-    if ((s.pending == 0 || only_bulk) && tried &&
-        (s.unconfirmed == 0 || bulk_waits))
-        return s.held > 0 || s.dead > d->dead_before ? report_refusal(d, &s)
-                                                     : CLI_OK;
-    if (s.paused && (is_loaded || !s.receipts))
+    const struct postbag_status *s = &b.status;
+
+    /* The run is over when nothing is left to wait for, or when the engine has
+     * logged a refusal by the broker.  While bulk is blocked, receipts are not
+     * awaited, because lost bulk could not be sent again. */
+    int awaits_pending = s->pending != 0 && !b.has_only_blocked;
+    int awaits_receipts = s->unconfirmed != 0 && !b.is_bulk_blocked;
+    int is_finished =
+        !awaits_pending && !awaits_receipts && b.were_held_all_tried;
+    int has_undelivered = s->held > 0 || s->dead > d->dead_before;
+    if (atomic_load(&d->is_refused) || (is_finished && has_undelivered)) {
+        log_count(d, s->dead - d->dead_before, "dead", "dead ls");
+        log_count(d, s->held, "held", "ls");
+        log_count(d, s->pending, "not sent", "ls");
+        return CLI_REFUSED;
+    }
+    if (is_finished)
+        return CLI_OK;
+
+    /* A paused destination would never finish.  But with receipts, the database
+     * may have begun the pause, to stop an older relay that knows no receipts.
+     * Our engine ends such a pause before its first attempt to connect. */
+    int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
+                               stats.lost_refused > 0 || stats.lost_timeout > 0;
+    int may_resume_itself = s->receipts && !has_tried_to_connect;
+    if (s->paused && !may_resume_itself)
         return cli_complain(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
-    /* this ends the batch_wait_ms of the relay that has the lease */
+
+    /* If another relay has the lease, a drain ends that relay's batch_wait_ms. */
     if (!postbag_is_owner(d->postbag) &&
         postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
         return cli_complain(CLI_ERROR, "out of memory");
@@ -400,7 +395,7 @@ static int open_admin(struct served *d)
     int code = cli_open(&d->admin, &args, 0);
 
     if (code == CLI_OK)
-        code = look(d, &s);
+        code = read_status(d, &s);
     d->dead_before = s.dead;
     d->delivered_before = s.delivered;
     d->had_held = s.held > 0;

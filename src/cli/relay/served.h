@@ -50,8 +50,8 @@ void served_share_disk(struct served *d, unsigned neighbors);
 void served_stop(struct served *d);
 
 enum { SERVED_NOT_YET = -1 };
-/* For --once: the exit code once everything is sent or the broker has refused
- * something, and SERVED_NOT_YET until then. */
+/* For --once, while the engine runs: the exit code once everything is sent or the
+ * broker has refused something, and SERVED_NOT_YET until then. */
 int served_outcome(struct served *d);
 /* For --once: the current counts, or those at the time of the stop. */
 struct served_count served_count(struct served *d);
