@@ -62,13 +62,6 @@ void config_warn_of_programs(const struct config *c, const char *name)
     }
 }
 
-static int check_options(const struct config *c)
-{
-    no_proxy_apply(c->mqtt.uri);
-    int err = ini_check_options(c);
-    return err == POSTBAG_OK ? forwards_check(c) : config_exit_code(err);
-}
-
 int config_check(const struct config *c)
 {
     static struct config one;
@@ -77,8 +70,12 @@ int config_check(const struct config *c)
 
     if (code == CLI_OK)
         code = config_for(c, is_pattern ? "x" : "", &one);
+    if (code == CLI_OK) {
+        no_proxy_apply(one.mqtt.uri);
+        code = config_exit_code(ini_check_options(&one));
+    }
     if (code == CLI_OK)
-        code = check_options(&one);
+        code = forwards_check(&one);
     config_wipe(&one);
     if (code != CLI_OK)
         return code;

@@ -69,37 +69,30 @@ static int add(struct databases *out, const struct config *c, const char *path)
     return 1;
 }
 
-static void add_all(
-    struct databases *out, const struct config *c, const glob_t *found)
-{
-    dev_t disks[DATABASES_MOST] = {0};
-    struct stat info;
-
-    for (size_t i = 0; i < found->gl_pathc; i++)
-        if (add(out, c, found->gl_pathv[i]) &&
-            stat(found->gl_pathv[i], &info) == 0)
-            disks[out->count - 1] = info.st_dev;
-    for (int i = 0; i < out->count; i++)
-        for (int j = 0; j < out->count; j++)
-            out->neighbors[i] += i != j && disks[i] == disks[j];
-}
-
 int databases_find(const struct config *c, struct databases *out)
 {
     const char *pattern = c->engine.db_path;
-    const char *star = strchr(pattern, '*');
+    dev_t disks[DATABASES_MOST] = {0};
     glob_t found = {0};
+    struct stat info;
 
     memset(out, 0, sizeof(*out));
-    out->count = star == NULL;
-    if (star == NULL)
+    if (strchr(pattern, '*') == NULL) {
+        out->count = 1;
         return CLI_OK;
+    }
     if (databases_check(c) != CLI_OK)
         return CLI_USAGE;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no ~ is looked up */
     if (glob(pattern, GLOB_NOESCAPE, NULL, &found) == 0)
-        add_all(out, c, &found);
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            if (add(out, c, found.gl_pathv[i]) &&
+                stat(found.gl_pathv[i], &info) == 0)
+                disks[out->count - 1] = info.st_dev;
     globfree(&found);
+    for (int i = 0; i < out->count; i++)
+        for (int j = 0; j < out->count; j++)
+            out->neighbors[i] += i != j && disks[i] == disks[j];
     if (out->count == 0)
         return cli_complain(
             CLI_NOT_FOUND, "%s: no Postbag database matches", pattern);

@@ -173,24 +173,25 @@ static int check_rules(const struct config *c, struct placed a, struct placed b)
 
 /* ---- advice ------------------------------------------------------------ */
 
-static void describe(struct placed p, char *out, size_t size)
-{
-    const struct rule *r = p.rule;
+enum { RULE_TEXT_BYTES = 420 };
 
-    (void)snprintf(out, size, "%.200s %s %.200s", r->filter[LOCAL],
-        !r->is_source[REMOTE] ? "out to"
-        : r->is_source[LOCAL] ? "both with"
-                              : "in from",
-        r->filter[REMOTE]);
+/* Fills and returns out. */
+static const char *describe(const struct rule *r, char out[RULE_TEXT_BYTES])
+{
+    const char *incoming = r->is_source[LOCAL] ? "both with" : "in from";
+
+    (void)snprintf(out, RULE_TEXT_BYTES, "%.200s %s %.200s", r->filter[LOCAL],
+        r->is_source[REMOTE] ? incoming : "out to", r->filter[REMOTE]);
+    return out;
 }
 
 static void warn(const struct config *c, struct placed p, const char *text)
 {
-    char rule[420];
+    char rule[RULE_TEXT_BYTES];
 
-    describe(p, rule, sizeof(rule));
     (void)cli_complain(CLI_OK, "%s:%d: warning: [forward %s]: the rule %s %s",
-        c->path, p.in->section->line, p.in->section->name, rule, text);
+        c->path, p.in->section->line, p.in->section->name,
+        describe(p.rule, rule), text);
 }
 
 /* Do b's prefixes only extend a's, both by the same text? */
@@ -225,7 +226,7 @@ static int is_chained(struct placed sender, enum side at, struct placed taker)
 static void advise_on_chains(
     const struct config *c, struct placed taker, const struct checked *other)
 {
-    char rule[420];
+    char rule[RULE_TEXT_BYTES];
     char text[640];
 
     for (size_t i = 0; i < 2 * other->rules.count; i++) {
@@ -233,11 +234,11 @@ static void advise_on_chains(
 
         if (!is_chained(sender, (enum side)(i % 2), taker))
             continue;
-        describe(sender, rule, sizeof(rule));
         (void)snprintf(text, sizeof(text),
             "does not get the messages of the rule %s of [forward %s]: the "
             "relay takes none of its own back from the %s broker",
-            rule, other->section->name, i % 2 == LOCAL ? "local" : "remote");
+            describe(sender.rule, rule), other->section->name,
+            i % 2 == LOCAL ? "local" : "remote");
         warn(c, taker, text);
     }
 }

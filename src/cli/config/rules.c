@@ -81,7 +81,7 @@ static int looks_like_prefix(struct span word)
 
 /* Detect likely typing mistakes.  mosquitto would take them as part of a
  * topic. */
-static const char *slip_in(const struct span *words, int count)
+static const char *typing_mistake(const struct span *words, int count)
 {
     static const char *const quotes[] = {
         "\"", "'", "\xE2\x80\x98", "\xE2\x80\x9C", "\xE2\x80\x9E"};
@@ -109,8 +109,9 @@ static const char *parse(struct span line, struct parsed *out)
         .is_source = {[LOCAL] = 1}};
     if (count == 0 || count > WORDS_MAX)
         return "must be " FORM;
-    if (slip_in(words, count) != NULL)
-        return slip_in(words, count);
+    const char *mistake = typing_mistake(words, count);
+    if (mistake != NULL)
+        return mistake;
     out->pattern = words[0];
     at += at < count && read_direction(words[at], out->is_source);
     int has_qos = at < count && is_number(words[at]);

@@ -26,9 +26,8 @@ enum { LOGGED_LINES = 8 };
 struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
-    const char *db_path, *db_name;
     char **argv;
-    struct run_lock lock;
+    struct run_lock lock; /* also has the database's path and name */
     char *output; /* the last run's stdout, until its result is recorded */
     size_t output_len;
     char error[1024]; /* why the last run failed */
@@ -41,12 +40,12 @@ __attribute__((format(printf, 4, 5))) static void say(
     char text[1280];
     va_list args;
     int len = snprintf(text, sizeof(text),
-        "consumer %s, command %lld: ", cmd->consumer, (long long)cmd->arrival);
+        "consumer %s, command %jd: ", cmd->consumer, cmd->arrival);
 
     va_start(args, format);
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
     va_end(args);
-    journal_say(level, h->db_name, text);
+    journal_say(level, h->lock.db_name, text);
 }
 
 /* ---- the program's environment ----------------------------------------- */
@@ -58,12 +57,6 @@ struct environment {
     char *text; /* holds the variables; must be freed */
 };
 
-/* No thread adds to the environment, so it is never reallocated. */
-static const char *inherit(const char *name)
-{
-    return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
-}
-
 static void put_text(FILE *to, const char *name, const char *value)
 {
     if (value != NULL)
@@ -72,7 +65,7 @@ static void put_text(FILE *to, const char *name, const char *value)
 
 static void put_number(FILE *to, const char *name, int64_t value)
 {
-    (void)fprintf(to, "%s=%lld%c", name, (long long)value, '\0');
+    (void)fprintf(to, "%s=%jd%c", name, value, '\0');
 }
 
 static void put_id(
@@ -86,8 +79,19 @@ static void put_id(
     (void)fputc('\0', to);
 }
 
-static void put_command(FILE *to, const struct postbag_command *cmd)
+/* The command's attributes, and the few variables of the relay that cannot hold a
+ * secret.  Returns 0, or ENOMEM. */
+static int make_environment(struct environment *out,
+    const struct postbag_command *cmd, const char *db_path, const char *run_id)
 {
+    static const char *const inherited[] = {"PATH", "HOME", "USER", "LOGNAME",
+        "LANG", "LC_ALL", "LC_CTYPE", "TZ", "TMPDIR"};
+    size_t len = 0;
+
+    *out = (struct environment){0};
+    FILE *to = open_memstream(&out->text, &len);
+    if (to == NULL)
+        return ENOMEM;
     put_id(to, "POSTBAG_ID", cmd, postbag_is_mqtt_text(cmd->id, cmd->id_len));
     put_id(to, "POSTBAG_ID_HEX", cmd, 0);
     put_text(to, "POSTBAG_SOURCE", cmd->source);
@@ -104,26 +108,11 @@ static void put_command(FILE *to, const struct postbag_command *cmd)
         put_number(to, "POSTBAG_KEY_VERSION", cmd->key_version);
     if (cmd->order != POSTBAG_ORDER_NONE && cmd->order != POSTBAG_ORDER_FIRST)
         put_number(to, "POSTBAG_PREVIOUS_VERSION", cmd->previous_version);
-}
-
-/* The command's attributes, and the few variables of the relay that cannot hold a
- * secret.  Returns 0, or ENOMEM. */
-static int make_environment(struct environment *out,
-    const struct postbag_command *cmd, const char *db_path, const char *run_id)
-{
-    static const char *const inherited[] = {"PATH", "HOME", "USER", "LOGNAME",
-        "LANG", "LC_ALL", "LC_CTYPE", "TZ", "TMPDIR"};
-    size_t len = 0;
-
-    *out = (struct environment){0};
-    FILE *to = open_memstream(&out->text, &len);
-    if (to == NULL)
-        return ENOMEM;
-    put_command(to, cmd);
     put_text(to, "POSTBAG_DB", db_path);
     put_text(to, RUN_VARIABLE, run_id);
     for (size_t i = 0; i < sizeof(inherited) / sizeof(inherited[0]); i++)
-        put_text(to, inherited[i], inherit(inherited[i]));
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): no thread adds a variable */
+        put_text(to, inherited[i], getenv(inherited[i]));
     int has_failed = ferror(to);
     if (fclose(to) != 0 || has_failed || out->text == NULL)
         return ENOMEM;
@@ -156,6 +145,7 @@ static void log_errors(const struct exec_handler *h,
     }
 }
 
+/* The outcome of a run.  Unless it is POSTBAG_DONE, h->error gets the reason. */
 static enum postbag_outcome judge(
     struct exec_handler *h, const struct program_result *r)
 {
@@ -207,28 +197,24 @@ static const char *last_error(void *ctx)
     return h->error;
 }
 
-static uint32_t given_or(uint32_t given, uint32_t standard)
-{
-    return given != 0 ? given : standard;
-}
-
 static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
 {
     struct exec_handler *h = ctx;
+    const struct consumer_keys *k = h->keys;
     struct environment env;
     struct program_result r = {.end = PROGRAM_NOT_STARTED, .number = ENOMEM};
     struct program p = {.argv = h->argv,
         .env = env.variables,
         .input = cmd->payload,
         .input_len = cmd->payload_len,
-        .output_max = given_or(h->keys->exec_max_output, EXEC_MAX_OUTPUT),
-        .timeout_ms = given_or(h->keys->exec_timeout_ms, EXEC_TIMEOUT_MS),
+        .output_max = k->exec_max_output ? k->exec_max_output : EXEC_MAX_OUTPUT,
+        .timeout_ms = k->exec_timeout_ms ? k->exec_timeout_ms : EXEC_TIMEOUT_MS,
         .on_start = run_lock_note_start,
         .ctx = &h->lock};
     const char *run_id = run_lock_prepare(&h->lock, p.timeout_ms);
 
     p.output = h->output = malloc(p.output_max + 1);
-    if (make_environment(&env, cmd, h->db_path, run_id) == 0 &&
+    if (make_environment(&env, cmd, h->lock.db_path, run_id) == 0 &&
         p.output != NULL)
         program_run(&p, &r);
     if (r.end == PROGRAM_EXITED)
@@ -291,21 +277,21 @@ static enum postbag_outcome reply(
 
 /* ---- subscribing ------------------------------------------------------- */
 
+/* Returns NULL if memory runs out. */
 static struct exec_handler *add_handler(struct exec_handler **list,
     const struct section *s, const char *db_path, const char *name)
 {
-    const struct consumer_keys *keys = &s->keys.consumer;
-    struct exec_handler *h = calloc(1, sizeof(*h));
+    struct exec_handler *h = malloc(sizeof(*h));
 
     if (h == NULL)
         return NULL;
-    h->next = *list;
-    h->keys = keys;
-    h->db_path = db_path;
-    h->db_name = name;
-    h->lock = (struct run_lock){
-        .db_path = db_path, .db_name = name, .consumer = s->name, .fd = -1};
-    h->argv = command_line_split(keys->exec, name);
+    *h = (struct exec_handler){.next = *list,
+        .keys = &s->keys.consumer,
+        .argv = command_line_split(s->keys.consumer.exec, name),
+        .lock = {.db_path = db_path,
+            .db_name = name,
+            .consumer = s->name,
+            .fd = -1}};
     *list = h;
     return h->argv != NULL ? h : NULL;
 }

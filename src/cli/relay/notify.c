@@ -17,67 +17,47 @@ static pthread_mutex_t feed_lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t next_feed_ms = INT64_MAX;
 
 /* No other thread changes the environment. */
-static const char *told(const char *name)
+static const char *variable(const char *name)
 {
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
 }
 
-/* NOTIFY_SOCKET is a path, or a name in Linux's abstract namespace with "@" for
- * the leading NUL.  Returns 1, 0 if it is unset, or -1 with errno set. */
-static int address_of(struct sockaddr_un *out, socklen_t *len_out)
+int notify(const char *text)
 {
-    const char *name = told("NOTIFY_SOCKET");
-    size_t len = name == NULL ? 0 : strlen(name);
+    const char *name = variable("NOTIFY_SOCKET");
+    size_t name_len = name == NULL ? 0 : strlen(name);
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
 
-    if (len == 0)
+    if (name_len == 0)
         return 0;
-    if (len >= sizeof(out->sun_path)) {
+    if (name_len >= sizeof(to.sun_path)) {
         errno = ENAMETOOLONG;
         return -1;
     }
-    memset(out, 0, sizeof(*out));
-    out->sun_family = AF_UNIX;
-    memcpy(out->sun_path, name, len);
+    /* The name is a path, or it is in Linux's abstract namespace and has "@" for
+     * the leading NUL. */
+    memcpy(to.sun_path, name, name_len);
     if (name[0] == '@')
-        out->sun_path[0] = '\0';
-    *len_out = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
-    return 1;
-}
-
-int notify(const char *text)
-{
-    struct sockaddr_un to;
-    socklen_t len = 0;
-    int is_wanted = address_of(&to, &len);
-    int s;
-    int err;
-
-    if (is_wanted <= 0)
-        return is_wanted;
-    s = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+        to.sun_path[0] = '\0';
+    int s = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (s < 0)
         return -1;
-    err = sendto(s, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT,
-              (const struct sockaddr *)&to, len) < 0
-              ? errno
-              : 0;
+    ssize_t sent = sendto(s, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT,
+        (const struct sockaddr *)&to,
+        (socklen_t)(offsetof(struct sockaddr_un, sun_path) + name_len));
+    int cause = errno;
     (void)close(s);
-    errno = err;
-    return err == 0 ? 0 : -1;
-}
-
-/* The watchdog applies to the process in WATCHDOG_PID, not to its children. */
-static int is_for_us(void)
-{
-    const char *pid = told("WATCHDOG_PID");
-
-    return pid == NULL || strtol(pid, NULL, 10) == (long)getpid();
+    errno = cause;
+    return sent < 0 ? -1 : 0;
 }
 
 int notify_watchdog_ms(void)
 {
-    const char *text = told("WATCHDOG_USEC");
-    long long us = text == NULL || !is_for_us() ? 0 : strtoll(text, NULL, 10);
+    const char *text = variable("WATCHDOG_USEC");
+    const char *pid = variable("WATCHDOG_PID");
+    /* The watchdog applies to that process, not to its children. */
+    int is_for_us = pid == NULL || strtol(pid, NULL, 10) == (long)getpid();
+    long long us = text != NULL && is_for_us ? strtoll(text, NULL, 10) : 0;
 
     if (us < 2000)
         return -1;

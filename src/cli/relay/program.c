@@ -17,7 +17,7 @@
 #include "common/when.h"
 #include "relay/notify.h"
 
-enum { STOP_GRACE_MS = 3000, KILL_AFTER_MS = 1000, LOOK_MS = 100 };
+enum { STOP_GRACE_MS = 3000, KILL_AFTER_MS = 1000, POLL_MAX_MS = 100 };
 
 /* The child's descriptors.  REPORT closes at exec, or carries the errno of a
  * failed start. */
@@ -53,19 +53,11 @@ static void close_from(int first, long limit)
         (void)close(fd);
 }
 
-static void reset_signals(void)
-{
-    sigset_t none;
-
-    for (int number = 1; number < NSIG; number++)
-        (void)signal(number, SIG_DFL);
-    (void)sigemptyset(&none);
-    (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
-}
-
 /* Returns only on failure, with errno set. */
 static void become_program(struct child *c, pid_t parent, long fd_limit)
 {
+    sigset_t none;
+
     if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 ||
         getppid() != parent || c->program->on_start(c->program->ctx) != 0)
         return;
@@ -74,7 +66,11 @@ static void become_program(struct child *c, pid_t parent, long fd_limit)
             return;
     c->theirs[REPORT] = REPORT;
     close_from(PIPES, fd_limit);
-    reset_signals();
+
+    for (int number = 1; number < NSIG; number++)
+        (void)signal(number, SIG_DFL);
+    (void)sigemptyset(&none);
+    (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
     (void)execvpe(c->program->argv[0], c->program->argv, c->program->env);
 }
 
@@ -110,17 +106,6 @@ static int fork_child(struct child *c)
     _exit(write(c->theirs[REPORT], &err, sizeof(err)) < 0 ? 126 : 127);
 }
 
-/* The errno that the child sends if it cannot exec, or 0. */
-static int read_report(const struct child *c)
-{
-    int err = 0;
-
-    while (read(c->ours[REPORT].fd, &err, sizeof(err)) < 0)
-        if (errno != EINTR)
-            return errno;
-    return err;
-}
-
 /* Returns 0 or an errno. */
 static int start(struct child *c)
 {
@@ -134,8 +119,10 @@ static int start(struct child *c)
         err = fork_child(c);
     for (int i = 0; i < PIPES; i++)
         close_fd(&c->theirs[i]);
-    if (err == 0)
-        err = read_report(c);
+    /* The child sends its errno if it cannot exec, and otherwise nothing. */
+    while (err == 0 && read(c->ours[REPORT].fd, &err, sizeof(err)) < 0)
+        if (errno != EINTR)
+            err = errno;
     close_fd(&c->ours[REPORT].fd);
     return err;
 }
@@ -151,10 +138,12 @@ static size_t moved(struct child *c, int i, ssize_t n)
     return n > 0 ? (size_t)n : 0;
 }
 
-/* The program need not read all of its input. */
-static void write_input(struct child *c)
+/* Write to standard input and read standard output, as far as they are ready.
+ * The program need not read all of its input. */
+static void exchange(struct child *c)
 {
     const struct program *p = c->program;
+    size_t *len = &c->result->output_len;
 
     if (c->ours[INPUT].fd >= 0 && c->written < p->input_len)
         c->written += moved(c, INPUT,
@@ -162,13 +151,6 @@ static void write_input(struct child *c)
                 p->input_len - c->written));
     if (c->written == p->input_len)
         close_fd(&c->ours[INPUT].fd);
-}
-
-static void read_output(struct child *c)
-{
-    const struct program *p = c->program;
-    size_t *len = &c->result->output_len;
-
     if (c->ours[OUTPUT].fd >= 0)
         *len += moved(c, OUTPUT,
             read(c->ours[OUTPUT].fd, p->output + *len,
@@ -176,7 +158,7 @@ static void read_output(struct child *c)
 }
 
 /* Read standard error and keep its end.  The reads are limited, since the
- * program may refill the pipe as fast. */
+ * program may refill the pipe as fast as it is read. */
 static void read_errors(struct child *c)
 {
     enum { MOST_READS = 1024 };
@@ -222,7 +204,7 @@ static int next_pause_ms(struct child *c, int pause_ms)
 {
     if (poll(c->ours, PIPES, pause_ms) > 0)
         return 1;
-    return pause_ms < LOOK_MS / 2 ? 2 * pause_ms : LOOK_MS;
+    return pause_ms < POLL_MAX_MS / 2 ? 2 * pause_ms : POLL_MAX_MS;
 }
 
 static enum program_end serve(struct child *c)
@@ -235,8 +217,7 @@ static enum program_end serve(struct child *c)
         int is_over = has_ended(c);
         int64_t now_ms = when_boot_ms();
 
-        write_input(c);
-        read_output(c);
+        exchange(c);
         read_errors(c);
         notify_program_runs();
         if (stop_ms == INT64_MAX && program_is_stop_pending())

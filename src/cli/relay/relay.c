@@ -6,6 +6,7 @@
  */
 #include "relay/relay.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -15,6 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/lesser.h"
 #include "common/journal.h"
 #include "common/progress.h"
 #include "common/stderr_queue.h"
@@ -29,7 +31,7 @@
 #include "relay/notify.h"
 #include "relay/served.h"
 
-enum { ONCE_LOOK_MS = 200, LOCKED_LOOK_MS = 200 };
+enum { ONCE_POLL_MS = 200, LOCKED_RETRY_MS = 200 };
 
 /* The configuration, and the databases that matched it when it was read. */
 struct plan {
@@ -48,62 +50,37 @@ struct relay {
     int count;
     int signals; /* the signalfd */
     int must_reload, must_end;
-    int is_silent; /* the stuck thread has been logged */
+    int was_stuck; /* a stuck thread has been logged */
 };
-
-static void say(int level, const char *text)
-{
-    progress_hide();
-    journal_say(level, "", text);
-}
 
 /* ---- the service manager ----------------------------------------------- */
 
-static void tell(const char *state)
+static void notify_or_warn(const char *state)
 {
-    char text[128];
-    const char *why;
-
-    if (notify(state) == 0)
-        return;
-    why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
-    (void)snprintf(text, sizeof(text), "NOTIFY_SOCKET: %s: %s", state, why);
-    say(POSTBAG_LOG_WARNING, text);
-}
-
-static uint32_t latest_s(const struct relay *r)
-{
-    uint32_t most = 0;
-
-    for (int i = 0; i < r->count; i++) {
-        uint32_t late_s = postbag_late_s(r->served[i]->postbag);
-
-        most = late_s > most ? late_s : most;
-    }
-    return most;
+    if (notify(state) != 0)
+        relay_log("", POSTBAG_LOG_WARNING, "NOTIFY_SOCKET: %s: %s", state,
+            strerror(errno)); /* NOLINT(concurrency-mt-unsafe) */
 }
 
 /* Send WATCHDOG=1, unless a relay's thread is stuck.  Without it, the service
  * manager restarts this process. */
 static void feed_watchdog(struct relay *r, int interval_ms)
 {
-    uint32_t late_s = latest_s(r);
-    char text[128];
+    int64_t late_s = 0;
 
     if (interval_ms < 0)
         return;
-    if ((int64_t)late_s * 1000 < 2 * (int64_t)interval_ms) {
-        tell("WATCHDOG=1");
-        r->is_silent = 0;
-        return;
-    }
-    (void)snprintf(text, sizeof(text),
-        "the relay's thread has been stuck for %u s: no longer notifying the "
-        "watchdog",
-        (unsigned)late_s);
-    if (!r->is_silent)
-        say(POSTBAG_LOG_ERROR, text);
-    r->is_silent = 1;
+    for (int i = 0; i < r->count; i++)
+        late_s = greater(late_s, postbag_late_s(r->served[i]->postbag));
+    int is_stuck = late_s * 1000 >= 2 * (int64_t)interval_ms;
+    if (!is_stuck)
+        notify_or_warn("WATCHDOG=1");
+    else if (!r->was_stuck)
+        relay_log("", POSTBAG_LOG_ERROR,
+            "the relay's thread has been stuck for %jd s: no longer notifying "
+            "the watchdog",
+            late_s);
+    r->was_stuck = is_stuck;
 }
 
 /* ---- wait -------------------------------------------------------------- */
@@ -149,55 +126,40 @@ static int catch_signals(struct relay *r)
     return CLI_OK;
 }
 
-static int has_come(const sigset_t *came, int signal)
-{
-    return sigismember(came, signal) == 1;
-}
-
-/* Read all pending signals together, since they do not arrive in the order in
- * which they were sent.  If both SIGUSR1 (network up) and SIGUSR2 (down) came,
- * SIGUSR1 wins.  A wrong "up" costs one attempt, but a wrong "down" a long
- * wait. */
-static void take_signals(struct relay *r, sigset_t *came)
-{
-    struct signalfd_siginfo info;
-
-    (void)sigemptyset(came);
-    while (read(r->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
-        (void)sigaddset(came, (int)info.ssi_signo);
-}
-
-/* As a container's first process, or as a subreaper, the relay adopts the
- * processes whose parents have ended.  The kernel gives them to the main thread.
- * __WNOTHREAD leaves the children of other threads alone, so programs keep their
- * exit codes. */
-static void reap_orphans(void)
-{
-    while (waitpid(-1, NULL, WNOHANG | __WNOTHREAD) > 0)
-        continue;
-}
-
 /* Returns 1 after SIGTERM or SIGINT, and 0 after a timeout or another signal. */
 static int wait_for_signal(struct relay *r, int timeout_ms)
 {
     struct pollfd p = {.fd = r->signals, .events = POLLIN};
-    sigset_t came;
+    struct signalfd_siginfo info;
+    int has_come[NSIG] = {0};
 
     if (poll(&p, 1, timeout_ms) <= 0)
         return 0;
-    take_signals(r, &came);
-    reap_orphans();
-    r->must_end = has_come(&came, SIGTERM) || has_come(&came, SIGINT);
+    /* Read all pending signals together, since they do not arrive in the order in
+     * which they were sent. */
+    while (read(r->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
+        has_come[info.ssi_signo] = 1;
+
+    /* As a container's first process, or as a subreaper, the relay adopts the
+     * processes whose parents have ended.  The kernel gives them to the main
+     * thread.  __WNOTHREAD leaves the children of other threads alone, so programs
+     * keep their exit codes. */
+    while (waitpid(-1, NULL, WNOHANG | __WNOTHREAD) > 0)
+        continue;
+
+    r->must_end = has_come[SIGTERM] || has_come[SIGINT];
     if (r->must_end) {
         /* Leave SIGTERM pending, so that running programs are stopped
          * (program.h). */
         (void)kill(getpid(), SIGTERM);
         return 1;
     }
-    if (has_come(&came, SIGUSR1) || has_come(&came, SIGUSR2))
+    /* If both SIGUSR1 (network up) and SIGUSR2 (down) came, SIGUSR1 wins.  A wrong
+     * "up" costs one attempt, but a wrong "down" a long wait. */
+    if (has_come[SIGUSR1] || has_come[SIGUSR2])
         for (int i = 0; i < r->count; i++)
-            postbag_link_hint(r->served[i]->postbag, has_come(&came, SIGUSR1));
-    r->must_reload |= has_come(&came, SIGHUP);
+            postbag_link_hint(r->served[i]->postbag, has_come[SIGUSR1]);
+    r->must_reload |= has_come[SIGHUP];
     return 0;
 }
 
@@ -246,15 +208,33 @@ static struct served *slot_for(struct relay *r, const char *name)
         else if (strcmp(r->slots[i].name, name) == 0)
             return &r->slots[i];
     }
+    assert(unused != NULL); /* start releases the surplus slots first */
     unused->args = r->args;
     (void)snprintf(unused->name, sizeof(unused->name), "%s", name);
     return unused;
 }
 
-static void follow_plan(struct relay *r)
+/* Like wait_for_signal, but also retry the databases that were locked.  Retries
+ * never give up, since the application may be running a long migration. */
+static int wait_and_retry(struct relay *r, int timeout_ms)
 {
-    const struct databases *all = &r->plan->databases;
+    if (wait_for_signal(
+            r, count_of(r, CLI_LOCKED) > 0 ? LOCKED_RETRY_MS : timeout_ms))
+        return 1;
+    for (int i = 0; i < r->count; i++)
+        if (r->codes[i] == CLI_LOCKED)
+            r->codes[i] = served_retry(r->served[i]);
+    return 0;
+}
 
+/* Stop the databases that the plan lacks, start or update its own, and wait until
+ * at least one runs.  A database that fails has logged the cause, and does not
+ * stop the others. */
+static int start(struct relay *r, struct plan *plan)
+{
+    const struct databases *all = &plan->databases;
+
+    r->plan = plan;
     notify_set_waiting(1);
     for (int i = 0; i < r->count; i++)
         if (!has_database(all, r->served[i]->name))
@@ -263,57 +243,17 @@ static void follow_plan(struct relay *r)
     for (int i = 0; i < r->count; i++) {
         r->served[i] = slot_for(r, all->names[i]);
         served_share_disk(r->served[i], all->neighbors[i]);
-        r->codes[i] = served_apply(r->served[i], &r->plan->config);
+        r->codes[i] = served_apply(r->served[i], &plan->config);
     }
     notify_set_waiting(0);
-}
 
-/* Like wait_for_signal, but also retry the databases that were locked.  Retries
- * never give up, since the application may be running a long migration. */
-static int wait_and_retry(struct relay *r, int timeout_ms)
-{
-    if (wait_for_signal(
-            r, count_of(r, CLI_LOCKED) > 0 ? LOCKED_LOOK_MS : timeout_ms))
-        return 1;
-    for (int i = 0; i < r->count; i++)
-        if (r->codes[i] == CLI_LOCKED)
-            r->codes[i] = served_retry(r->served[i]);
-    return 0;
-}
-
-/* Start the databases, and wait until at least one runs.  A database that fails
- * has logged the cause, and does not stop the others. */
-static int start(struct relay *r)
-{
-    follow_plan(r);
     while (count_of(r, CLI_OK) == 0 && count_of(r, CLI_LOCKED) > 0)
         if (wait_and_retry(r, -1))
             return CLI_OK;
     return count_of(r, CLI_OK) > 0 ? CLI_OK : r->codes[0];
 }
 
-static void stop(struct relay *r)
-{
-    journal_flush();
-    for (int i = 0; i < r->count; i++)
-        release(r->served[i]);
-    r->count = 0;
-}
-
 /* ---- reload ------------------------------------------------------------ */
-
-static struct plan *other_plan(struct relay *r)
-{
-    return r->plan == &r->plans[0] ? &r->plans[1] : &r->plans[0];
-}
-
-/* Return to the old plan.  The error in the new one has already been logged. */
-static int go_back(struct relay *r, struct plan *old)
-{
-    r->plan = old;
-    say(POSTBAG_LOG_ERROR, "continuing with the old configuration");
-    return start(r);
-}
 
 static int has_consumer(const struct config *c, const char *name)
 {
@@ -326,61 +266,53 @@ static int has_consumer(const struct config *c, const char *name)
 
 static void warn_of_removed(const struct config *old, const struct config *now)
 {
-    char text[256];
-
     for (int i = 0; i < old->section_count; i++) {
         const struct section *s = &old->sections[i];
 
-        if (s->type != SECTION_CONSUMER || has_consumer(now, s->name))
-            continue;
-        (void)snprintf(text, sizeof(text),
-            "consumer %s was removed; its stored commands stay: see postbag "
-            "inbox ls",
-            s->name);
-        say(POSTBAG_LOG_WARNING, text);
+        if (s->type == SECTION_CONSUMER && !has_consumer(now, s->name))
+            relay_log("", POSTBAG_LOG_WARNING,
+                "consumer %s was removed; its stored commands stay: see "
+                "postbag inbox ls",
+                s->name);
     }
 }
 
-static int change_plan(struct relay *r, struct plan *next)
+static int is_unchanged(const struct plan *old, const struct plan *next)
 {
-    struct plan *old = r->plan;
-    int code;
-
-    journal_flush();
-    r->plan = next;
-    code = start(r);
-    if (code != CLI_OK)
-        return go_back(r, old);
-    warn_of_removed(&old->config, &next->config);
-    return CLI_OK;
-}
-
-static int runs_already(const struct relay *r, const struct plan *next)
-{
-    return count_of(r, CLI_OK) == r->count &&
-           config_digest(&next->config) == config_digest(&r->plan->config) &&
-           memcmp(next->databases.names, r->plan->databases.names,
+    return config_digest(&next->config) == config_digest(&old->config) &&
+           memcmp(next->databases.names, old->databases.names,
                sizeof(next->databases.names)) == 0;
 }
 
-/* Reload the configuration.  If it is unchanged, only reconnect: certificates
- * and passwords in separate files may be new. */
+/* Reload the configuration.  If the new one fails, its error has been logged, and
+ * the old one continues. */
 static int reload(struct relay *r)
 {
-    struct plan *next = other_plan(r);
+    struct plan *old = r->plan;
+    struct plan *next = old == &r->plans[0] ? &r->plans[1] : &r->plans[0];
     int code = CLI_OK;
 
     r->must_reload = 0;
-    tell("RELOADING=1");
-    if (read_plan(r, next) != CLI_OK)
-        say(POSTBAG_LOG_ERROR, "continuing with the old configuration");
-    else if (!runs_already(r, next))
-        code = change_plan(r, next);
-    else
+    notify_or_warn("RELOADING=1");
+    if (read_plan(r, next) != CLI_OK) {
+        relay_log(
+            "", POSTBAG_LOG_ERROR, "continuing with the old configuration");
+    } else if (count_of(r, CLI_OK) == r->count && is_unchanged(old, next)) {
+        /* Certificates and passwords in separate files may be new. */
         for (int i = 0; i < r->count; i++)
             postbag_reconnect(r->served[i]->postbag);
-    config_wipe(&other_plan(r)->config);
-    tell("READY=1");
+    } else {
+        journal_flush();
+        if (start(r, next) == CLI_OK) {
+            warn_of_removed(&old->config, &next->config);
+        } else {
+            relay_log(
+                "", POSTBAG_LOG_ERROR, "continuing with the old configuration");
+            code = start(r, old);
+        }
+    }
+    config_wipe(r->plan == old ? &next->config : &old->config);
+    notify_or_warn("READY=1");
     return code;
 }
 
@@ -419,11 +351,9 @@ static struct served_count count_all(struct relay *r)
 
 static void show_progress(struct relay *r)
 {
-    struct served_count sum;
-
     if (!isatty(STDERR_FILENO))
         return;
-    sum = count_all(r);
+    const struct served_count sum = count_all(r);
     if (sum.left > 0)
         progress_rename("relay");
     else if (sum.unconfirmed > 0)
@@ -443,7 +373,7 @@ static int wait_till_sent(struct relay *r)
 
         while ((code = outcome_of(r, i)) == SERVED_NOT_YET) {
             show_progress(r);
-            if (wait_and_retry(r, ONCE_LOOK_MS))
+            if (wait_and_retry(r, ONCE_POLL_MS))
                 return CLI_ERROR;
         }
         if (first == CLI_OK)
@@ -469,16 +399,18 @@ static int wait_for_end(struct relay *r)
 
 static int relay(struct relay *r)
 {
-    int code = start(r);
+    int code = start(r, r->plan);
     int has_started = code == CLI_OK && !r->must_end;
 
     if (has_started) {
-        tell("READY=1");
+        notify_or_warn("READY=1");
         code = r->args->once ? wait_till_sent(r) : wait_for_end(r);
         progress_end();
-        tell("STOPPING=1");
+        notify_or_warn("STOPPING=1");
     }
-    stop(r);
+    journal_flush();
+    for (int i = 0; i < r->count; i++)
+        release(r->served[i]);
     if (has_started && r->args->once)
         progress_total(count_all(r).delivered, "delivered");
     return code;
@@ -486,43 +418,22 @@ static int relay(struct relay *r)
 
 /* ---- --options and --check --------------------------------------------- */
 
-static void print_row(const struct option_row *o)
-{
-    const char *quote = o->is_text ? "" : "`";
-
-    (void)printf("| `%s` | ", o->name);
-    if (o->standard[0] != '\0')
-        (void)printf("`%s`", o->standard);
-    (void)printf(" | %s%lu..%lu%s%s%s | %s |\n", quote, (unsigned long)o->min,
-        (unsigned long)o->max, quote, o->is_text ? " bytes" : " ",
-        o->is_text ? "" : o->unit, o->help);
-}
-
+/* Print the keys as Markdown tables, for docs/configuration.md. */
 static void print_rows(const struct option_row *rows, int count)
 {
-    const char *section = "";
-
     for (int i = 0; i < count; i++) {
         const struct option_row *o = &rows[i];
+        const char *quote = o->standard[0] != '\0' ? "`" : "";
 
-        if (strcmp(section, o->section) != 0) {
+        if (i == 0 || strcmp(o->section, rows[i - 1].section) != 0)
             (void)printf("%s`[%s]`\n\n"
                          "| key | default | range | meaning |\n"
                          "| --- | --- | --- | --- |\n",
-                section[0] == '\0' ? "" : "\n", o->section);
-            section = o->section;
-        }
-        print_row(o);
-    }
-}
-
-/* The keys as Markdown tables, for docs/configuration.md. */
-static void print_options(void)
-{
-    print_rows(option_rows, OPTION_COUNT);
-    for (int type = 0; type < SECTION_TYPES; type++) {
-        (void)putchar('\n');
-        print_rows(section_kinds[type].rows, section_kinds[type].row_count);
+                i == 0 ? "" : "\n", o->section);
+        (void)printf(o->is_text ? "| `%s` | %s%s%s | %lu..%lu %s | %s |\n"
+                                : "| `%s` | %s%s%s | `%lu..%lu` %s | %s |\n",
+            o->name, quote, o->standard, quote, (unsigned long)o->min,
+            (unsigned long)o->max, o->is_text ? "bytes" : o->unit, o->help);
     }
 }
 
@@ -532,12 +443,12 @@ static int check(struct config *c, const struct args *args)
 
     if (code == CLI_OK)
         code = config_check(c);
-    if (code == CLI_OK && args->config != NULL)
-        production_warn(c);
-    if (code == CLI_OK)
+    if (code == CLI_OK) {
+        if (args->config != NULL)
+            production_warn(c);
         forwards_advise(c);
-    if (code == CLI_OK)
         (void)puts("the configuration is valid");
+    }
     config_wipe(c);
     return code;
 }
@@ -547,10 +458,13 @@ static int check(struct config *c, const struct args *args)
 int cli_relay(const struct args *args)
 {
     static struct relay r;
-    int code;
 
     if (args->options) {
-        print_options();
+        print_rows(option_rows, OPTION_COUNT);
+        for (int type = 0; type < SECTION_TYPES; type++) {
+            (void)putchar('\n');
+            print_rows(section_kinds[type].rows, section_kinds[type].row_count);
+        }
         return CLI_OK;
     }
     if (args->check)
@@ -559,7 +473,7 @@ int cli_relay(const struct args *args)
     r.args = args;
     r.signals = -1;
     r.plan = &r.plans[0];
-    code = read_plan(&r, r.plan);
+    int code = read_plan(&r, r.plan);
     if (code == CLI_OK)
         code = catch_signals(&r);
     if (code == CLI_OK)

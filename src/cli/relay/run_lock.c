@@ -289,20 +289,6 @@ static int end_survivors(struct run_lock *l, const struct run *old)
     return 0;
 }
 
-static void log_error(struct run_lock *l, int err)
-{
-    char text[PATH_MAX + 256];
-
-    if (err != 0 && err != EAGAIN && err != l->logged_error) {
-        (void)snprintf(text, sizeof(text),
-            "consumer %s waits: cannot use its file %s-exec-%016llx: %s",
-            l->consumer, l->db_path, hash_of(l->consumer),
-            strerror(err)); /* NOLINT(concurrency-mt-unsafe) */
-        journal_say(POSTBAG_LOG_ERROR, l->db_name, text);
-    }
-    l->logged_error = err;
-}
-
 int run_lock_try(struct run_lock *l)
 {
     struct run old = {0};
@@ -313,7 +299,16 @@ int run_lock_try(struct run_lock *l)
     if (err == 0 && read_pid_space(&l->run.space) && old.session > 0 &&
         memcmp(&old.space, &l->run.space, sizeof(old.space)) == 0)
         err = end_survivors(l, &old);
-    log_error(l, err);
+    if (err != 0 && err != EAGAIN && err != l->logged_error) {
+        char text[PATH_MAX + 256];
+
+        (void)snprintf(text, sizeof(text),
+            "consumer %s waits: cannot use its file %s-exec-%016llx: %s",
+            l->consumer, l->db_path, hash_of(l->consumer),
+            strerror(err)); /* NOLINT(concurrency-mt-unsafe) */
+        journal_say(POSTBAG_LOG_ERROR, l->db_name, text);
+    }
+    l->logged_error = err;
     if (err == 0)
         l->waiting_since_ms = 0;
     else

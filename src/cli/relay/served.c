@@ -6,11 +6,13 @@
 #include <limits.h>
 #include <signal.h>
 #include <sqlite3.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/lesser.h"
 #include "base/mem.h"
 #include "common/error.h"
 #include "common/journal.h"
@@ -19,20 +21,27 @@
 #include "config/config_check.h"
 #include "config/config_read.h"
 #include "config/forward_check.h"
+#include "config/no_proxy.h"
 #include "config/rules.h"
-#include "config/transports.h"
 #include "engine/postbag.h"
 #include "ini/production.h"
+#include "ini/transports.h"
 #include "postbag/linux.h"
 #include "postbag/stats.h"
 #include "run_dir.h"
 
 enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, HURRY_MS = 10 };
 
-static void say(const struct served *d, int level, const char *text)
+void relay_log(const char *name, int level, const char *format, ...)
 {
+    char text[4096]; /* the journal cuts a longer line anyway */
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
     progress_hide();
-    journal_say(level, d->name, text);
+    journal_say(level, name, text);
 }
 
 /* Any thread may call this. */
@@ -43,7 +52,7 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
     if (line->code == POSTBAG_EREFUSED)
         atomic_store(&d->is_refused, 1);
     if (line->level <= POSTBAG_LOG_NOTICE || d->config.engine.log_attempts)
-        say(d, line->level, line->text);
+        relay_log(d->name, line->level, "%s", line->text);
     if (line->code == POSTBAG_ESTORAGE && line->level == POSTBAG_LOG_ERROR) {
         atomic_store(&d->needs_restart, 1);
         (void)kill(getpid(), SIGCHLD); /* only wakes the main thread */
@@ -73,8 +82,7 @@ struct served_count served_count(struct served *d)
         return d->count;
     int64_t saved = s.delivered - d->delivered_before;
     int64_t total = saved + s.pending + s.held;
-    int64_t delivered = own.delivered > saved ? own.delivered : saved;
-    d->count.delivered = delivered < total ? delivered : total;
+    d->count.delivered = lesser(greater(own.delivered, saved), total);
     d->count.left = total - d->count.delivered;
     d->count.unconfirmed = s.unconfirmed;
     return d->count;
@@ -164,10 +172,10 @@ static void log_count(
     if (count == 0)
         return;
     (void)snprintf(text, sizeof(text),
-        "%lld message%s %s: see postbag %s %s%s%s", (long long)count,
+        "%jd message%s %s: see postbag %s %s%s%s", count,
         count == 1 ? " is" : "s are", state, command, c->db_path,
         c->dest == NULL ? "" : " --dest ", c->dest == NULL ? "" : c->dest);
-    say(d, POSTBAG_LOG_WARNING, text);
+    relay_log(d->name, POSTBAG_LOG_WARNING, "%s", text);
 }
 
 int served_outcome(struct served *d)
@@ -292,34 +300,7 @@ static int configure_forwarding(
     return code;
 }
 
-static int start_forwarding(struct served *d)
-{
-    if (d->bridge == NULL)
-        d->bridge = bridge_new(postbag_linux_port(), (struct log){log_line, d});
-    if (d->bridge == NULL)
-        return cli_complain(CLI_ERROR, "out of memory");
-    struct postbag_fault why;
-    int err = bridge_attach(d->bridge, d->postbag, d->config.mqtt.uri, &why);
-    if (err != POSTBAG_OK)
-        return err == POSTBAG_EBUSY ? CLI_LOCKED
-                                    : cli_fail(d->config.engine.db_path, &why);
-    return configure_forwarding(d->bridge, &d->config, d->args->once);
-}
-
 /* ---- start and stop ---------------------------------------------------- */
-
-/* Services rely on the relay creating the database.  It is still worth a
- * warning, since a mistyped path has the same effect. */
-static void warn_if_created(const struct served *d)
-{
-    char path[PATH_MAX];
-    char text[PATH_MAX + 64];
-
-    if (realpath(d->config.engine.db_path, path) == NULL)
-        return;
-    (void)snprintf(text, sizeof(text), "created a new database: %s", path);
-    say(d, POSTBAG_LOG_WARNING, text);
-}
 
 /* The start is retried repeatedly, so only a new reason is logged. */
 static int wait_because(struct served *d, const char *reason)
@@ -328,62 +309,55 @@ static int wait_because(struct served *d, const char *reason)
 
     (void)snprintf(text, sizeof(text), "%s: waiting for it", reason);
     if (strcmp(text, d->waits_for) != 0)
-        say(d, POSTBAG_LOG_WARNING, text);
+        relay_log(d->name, POSTBAG_LOG_WARNING, "%s", text);
     memcpy(d->waits_for, text, sizeof(text));
     return CLI_LOCKED;
 }
 
-/* The fallback run_dir is not stored in d->config, because a reload would take
- * it for a changed option. */
-static int open_with_run_dir(struct served *d, struct postbag_fault *why)
+/* Open the engine, but do not start it. */
+static int open_engine(struct served *d)
 {
-    struct postbag_config c = d->config.engine;
+    int has_consumers = config_count(&d->config, SECTION_CONSUMER) > 0;
+    struct postbag_fault why = {0};
     char folder[RUN_DIR_BYTES];
-    const char *own =
-        c.run_dir == NULL ? postbag__run_dir_fallback(folder) : NULL;
-    char text[160];
-    int err;
+    char path[PATH_MAX];
 
-    if (own != NULL)
-        c.run_dir = own;
+    /* Change a copy, or a reload would take the changes for changed options. */
+    struct postbag_config c = d->config.engine;
+    no_proxy_apply(d->config.mqtt.uri);
+    if (ini_transports_new(&c, &d->config, has_consumers, &why) != POSTBAG_OK)
+        return config_fail(&d->config, d->config.path, &why);
+    c.port = postbag_linux_port();
+    c.log = log_line;
+    c.log_ctx = d;
+    if (c.run_dir == NULL)
+        c.run_dir = postbag__run_dir_fallback(folder);
     if (d->args->once && c.batch_max > 1)
         c.batch_wait_ms = 0;
     if (d->has_run) /* the jitter is for a power-up, not a reload */
         c.start_jitter_ms = 1;
-    err = postbag_open(&d->postbag, &c, why);
-    if (err != POSTBAG_OK || own == NULL)
-        return err;
-    (void)snprintf(text, sizeof(text),
-        RUN_DIR_DEFAULT " is not writable, so the live state is in %s", own);
-    say(d, POSTBAG_LOG_NOTICE, text);
-    return POSTBAG_OK;
-}
 
-static int open_engine(struct served *d)
-{
-    struct postbag_config *c = &d->config.engine;
-    struct postbag_fault why = {0};
-    int err;
-
-    err = transports_new(c, &d->config, &why);
-    if (err != POSTBAG_OK)
-        return config_fail(&d->config, d->config.path, &why);
-    c->port = postbag_linux_port();
-    c->log = log_line;
-    c->log_ctx = d;
     atomic_store(&d->needs_restart, 0);
-    int is_new = access(c->db_path, F_OK) != 0;
-    err = open_with_run_dir(d, &why);
-    if (is_new)
-        warn_if_created(d);
+    int is_new = access(c.db_path, F_OK) != 0;
+    int err = postbag_open(&d->postbag, &c, &why);
+    if (err == POSTBAG_OK && c.run_dir == folder)
+        relay_log(d->name, POSTBAG_LOG_NOTICE,
+            RUN_DIR_DEFAULT " is not writable, so the live state is in %s",
+            folder);
+    /* Services rely on the relay creating the database.  It is still worth a
+     * warning, since a mistyped path has the same effect. */
+    if (is_new && realpath(c.db_path, path) != NULL)
+        relay_log(
+            d->name, POSTBAG_LOG_WARNING, "created a new database: %s", path);
+
     if (err == POSTBAG_EBUSY)
         return wait_because(d, "another process keeps the database locked");
-    /* the database is writable, but its -wal or -shm file is not */
+    /* The database is writable, but its -wal or -shm file is not. */
     if (err == POSTBAG_EIO && (why.cause & 0xff) == SQLITE_READONLY &&
         !d->args->once)
         return wait_because(d, why.text);
     return err == POSTBAG_OK ? CLI_OK
-                             : config_fail(&d->config, c->db_path, &why);
+                             : config_fail(&d->config, c.db_path, &why);
 }
 
 /* Open the admin after the engine, which may have created the tables. */
@@ -420,29 +394,49 @@ void served_share_disk(struct served *d, unsigned neighbors)
         atomic_store(&postbag__engine_shared(d->postbag)->neighbors, neighbors);
 }
 
-int served_retry(struct served *d)
+/* After a failure, the caller closes what has been opened. */
+static int start_engine(struct served *d)
 {
+    const struct config *c = &d->config;
+    struct postbag_fault why;
     int code = open_engine(d);
 
-    if (code == CLI_OK) {
-        served_share_disk(d, d->neighbors);
-        config_warn_of_programs(&d->config, d->name);
-        production_warn_of_replies(&d->config);
-        code =
-            consumers_subscribe(&d->handlers, d->postbag, &d->config, d->name);
-    }
+    if (code != CLI_OK)
+        return code;
+    served_share_disk(d, d->neighbors);
+    config_warn_of_programs(c, d->name);
+    production_warn_of_replies(c);
+    code = consumers_subscribe(&d->handlers, d->postbag, c, d->name);
     if (code == CLI_OK && d->args->once)
         code = open_admin(d);
-    if (code == CLI_OK)
-        code = start_forwarding(d);
+    if (code != CLI_OK)
+        return code;
+
+    if (d->bridge == NULL)
+        d->bridge = bridge_new(postbag_linux_port(), (struct log){log_line, d});
+    if (d->bridge == NULL)
+        return cli_complain(CLI_ERROR, "out of memory");
+    int err = bridge_attach(d->bridge, d->postbag, c->mqtt.uri, &why);
+    if (err != POSTBAG_OK)
+        return err == POSTBAG_EBUSY ? CLI_LOCKED
+                                    : cli_fail(c->engine.db_path, &why);
+    code = configure_forwarding(d->bridge, c, d->args->once);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
-        code = cli_complain(CLI_ERROR, "cannot start the relay's thread");
-    d->has_run |= code == CLI_OK;
-    if (code == CLI_OK)
-        say(d, POSTBAG_LOG_NOTICE, "relaying");
-    else
-        close_engine(d);
-    if (code != CLI_OK && code != CLI_LOCKED)
+        return cli_complain(CLI_ERROR, "cannot start the relay's thread");
+    return code;
+}
+
+int served_retry(struct served *d)
+{
+    int code = start_engine(d);
+
+    if (code == CLI_OK) {
+        d->has_run = 1;
+        relay_log(d->name, POSTBAG_LOG_NOTICE, "relaying");
+        return CLI_OK;
+    }
+    close_engine(d);
+    if (code != CLI_LOCKED)
         served_stop(d);
     return code;
 }
@@ -453,9 +447,9 @@ static void stop_engine(struct served *d)
     if (d->postbag == NULL)
         return;
     if (postbag_stop(d->postbag, GRACE_MS) != POSTBAG_OK)
-        say(d, POSTBAG_LOG_WARNING,
+        relay_log(d->name, POSTBAG_LOG_WARNING,
             "stopped with messages in flight; they will be sent again");
-    say(d, POSTBAG_LOG_NOTICE, "stopped");
+    relay_log(d->name, POSTBAG_LOG_NOTICE, "stopped");
     (void)served_count(d);
     close_engine(d);
 }
@@ -468,19 +462,16 @@ void served_stop(struct served *d)
     d->bridge = NULL;
 }
 
-/* Can forwarding keep its connection to the database? */
-static int is_same_file(const struct config *a, const struct config *b)
-{
-    return strcmp(a->engine.db_path, b->engine.db_path) == 0 &&
-           a->engine.single_process == b->engine.single_process &&
-           a->engine.sector_padding == b->engine.sector_padding;
-}
-
 /* Returns 1 if the running engine can stay, and otherwise stops it.  Forwarding
  * changes first, since the engine may have to wait for a program. */
 static int change_in_place(struct served *d, const struct config *c)
 {
-    if (d->postbag == NULL || !is_same_file(c, &d->config)) {
+    const struct postbag_config *old = &d->config.engine;
+
+    /* Forwarding cannot keep its database connection if one of these differs. */
+    if (d->postbag == NULL || strcmp(c->engine.db_path, old->db_path) != 0 ||
+        c->engine.single_process != old->single_process ||
+        c->engine.sector_padding != old->sector_padding) {
         served_stop(d);
         return 0;
     }

@@ -26,7 +26,7 @@ struct served {
     struct postbag *postbag;     /* NULL: the engine is not running */
     struct postbag_admin *admin; /* open only with --once */
     unsigned neighbors;          /* see served_share_disk */
-    int has_run;                 /* its next start is a reload */
+    int has_run;                 /* so the next start is a reload */
     struct exec_handler *handlers;
     struct bridge *bridge; /* stays while the engine restarts */
     int64_t dead_before, delivered_before;
@@ -38,6 +38,11 @@ struct served {
     atomic_int needs_restart; /* its files were replaced, or its locks lost */
     char waits_for[256];      /* why the last start failed, as it was logged */
 };
+
+/* Log a line, and hide the progress bar for it.  `name` is the database's name, or
+ * "" for the whole relay.  Any thread may call this. */
+__attribute__((format(printf, 3, 4))) void relay_log(
+    const char *name, int level, const char *format, ...);
 
 /* Start the engine, or change only what differs from its configuration.  `c` is
  * copied.  CLI_LOCKED means that the database cannot be written now.  That has
