@@ -37,6 +37,17 @@ void config_drop_will(struct postbag_paho_config *mqtt)
     mqtt->will_delay_s = 0;
 }
 
+struct postbag_paho_config config_inbound_mqtt(
+    const struct config *c, char id[INBOUND_ID_BYTES])
+{
+    struct postbag_paho_config mqtt = c->mqtt;
+
+    (void)snprintf(id, INBOUND_ID_BYTES, "%s-commands", mqtt.client_id);
+    mqtt.client_id = c->inbound_client_id != NULL ? c->inbound_client_id : id;
+    config_drop_will(&mqtt); /* it belongs to the connection that sends */
+    return mqtt;
+}
+
 void config_wipe(struct config *c)
 {
     explicit_bzero(c->texts, c->used);

@@ -41,7 +41,12 @@ int config_append(struct config *c, const char *text, size_t len);
 /* Clear all options of the will. */
 void config_drop_will(struct postbag_paho_config *mqtt);
 
-/* How many sections of this kind it has. */
+/* The options of the connection for commands.  They may point into `id`. */
+enum { INBOUND_ID_BYTES = 512 }; /* the library refuses an id this long */
+struct postbag_paho_config config_inbound_mqtt(
+    const struct config *c, char id[INBOUND_ID_BYTES]);
+
+/* The number of sections of this kind. */
 int config_count(const struct config *c, enum section_type type);
 
 /* Does the value of this option contain a ${NAME}? */

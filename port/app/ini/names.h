@@ -13,6 +13,7 @@
 #define config_drop_will postbag__config_drop_will
 #define config_field postbag__config_field
 #define config_has_single_connection postbag__config_has_single_connection
+#define config_inbound_mqtt postbag__config_inbound_mqtt
 #define config_line_of postbag__config_line_of
 #define config_report postbag__config_report
 #define config_report_fault postbag__config_report_fault

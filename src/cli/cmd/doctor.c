@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,31 +42,16 @@ static int by_size(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* Overwrite in place, as a commit does in a reused WAL.  Returns errno or 0. */
-static int measure(int fd, int64_t *median_us)
-{
-    static const char page[4096] = "postbag doctor";
-    int64_t took_us[SYNCS];
-
-    for (int i = 0; i < SYNCS; i++) {
-        int64_t begun_us = when_boot_us();
-
-        if (pwrite(fd, page, sizeof(page), 0) < 0 || fdatasync(fd) != 0)
-            return errno;
-        took_us[i] = when_boot_us() - begun_us;
-    }
-    qsort(took_us, SYNCS, sizeof(took_us[0]), by_size);
-    *median_us = took_us[SYNCS / 2];
-    return 0;
-}
-
-/* Time fsync on a temporary file beside the database. */
+/* Time fsync on a temporary file beside the database.  Each write overwrites in
+ * place, as a commit does in a reused WAL. */
 static void probe_storage(const char *db_path, struct storage_probe *out)
 {
+    static const char page[4096] = "postbag doctor";
     char real[PATH_MAX];
     char path[PATH_MAX + 16];
     const struct postbag_port *port = postbag_linux_port();
     struct postbag_room room = {0};
+    int64_t took_us[SYNCS];
     int fd = -1;
 
     if (realpath(db_path, real) != NULL &&
@@ -73,12 +59,23 @@ static void probe_storage(const char *db_path, struct storage_probe *out)
         (void)snprintf(path, sizeof(path), "%s-doctor-XXXXXX", real);
         fd = mkostemp(path, O_CLOEXEC);
     }
-    *out = (struct storage_probe){.is_in_ram = room.is_in_ram, .cause = errno};
+    *out = (struct storage_probe){
+        .is_in_ram = room.is_in_ram, .cause = fd < 0 ? errno : 0};
     if (fd < 0)
         return;
     (void)unlink(path);
-    out->cause = measure(fd, &out->sync_us);
+    for (int i = 0; i < SYNCS && out->cause == 0; i++) {
+        int64_t begun_us = when_boot_us();
+
+        if (pwrite(fd, page, sizeof(page), 0) < 0 || fdatasync(fd) != 0)
+            out->cause = errno;
+        took_us[i] = when_boot_us() - begun_us;
+    }
     (void)close(fd);
+    if (out->cause != 0)
+        return;
+    qsort(took_us, SYNCS, sizeof(took_us[0]), by_size);
+    out->sync_us = took_us[SYNCS / 2];
 }
 
 /* ---- examination -------------------------------------------------------- */
@@ -117,18 +114,6 @@ static void ask_relay(const struct report *r, struct login *out)
         out->path_warning = steps_path_warning(r->live.inbound_error);
 }
 
-/* Never probe while a relay may be running: the broker would disconnect it. */
-static void ask_broker(struct doctor *d, const struct config *c)
-{
-    const struct report *r = &d->survey.dests[0];
-
-    if (r->relay == RELAY_STOPPED)
-        probe_login(c, d->brokers);
-    else if (!r->live.is_known)
-        return;
-    d->is_refused = d->brokers[0].link.mqtt_version == 0;
-}
-
 static int examine(struct doctor *d, const struct args *args)
 {
     int code = survey_take(&d->survey, args);
@@ -149,6 +134,7 @@ static int examine_configured(struct doctor *d, const struct args *args)
     static struct config read;
     static struct args its;
     struct config *c = &d->config;
+    const struct report *r = &d->survey.dests[0];
     int code = config_read(&read, args->config);
 
     if (code == CLI_OK)
@@ -159,10 +145,15 @@ static int examine_configured(struct doctor *d, const struct args *args)
         its.run_dir = c->engine.run_dir;
     if (code == CLI_OK)
         code = examine(d, &its);
-    if (code == CLI_OK)
-        ask_broker(d, c);
     config_wipe(&read);
-    return code;
+    if (code != CLI_OK)
+        return code;
+    /* Never probe while a relay may be running: the broker would disconnect it. */
+    if (r->relay == RELAY_STOPPED)
+        probe_login(c, d->brokers);
+    if (r->relay == RELAY_STOPPED || r->live.is_known)
+        d->is_refused = d->brokers[0].link.mqtt_version == 0;
+    return CLI_OK;
 }
 
 /* Run the steps of --end-to-end.  With d->steps.prints, each prints its line. */
@@ -186,34 +177,38 @@ static enum delivery delivery_of(const struct doctor *d)
 
 /* ---- plain text -------------------------------------------------------- */
 
-static void files_plain(const struct postbag_database *d)
+/* Print a line; on a terminal, it begins with the mark. */
+OUT_FORMAT(2, 3) static void line(enum mark mark, const char *format, ...)
 {
-    struct words disk;
-    struct words room;
-    struct words least;
+    va_list args;
 
-    mark_line(MARK_OK);
-    (void)printf("schema %lld, %lld bytes (%lld free) in pages of %lld,"
-                 " WAL %lld bytes\n",
-        (long long)d->schema_version, (long long)d->db_bytes,
-        (long long)d->free_bytes, (long long)d->page_bytes,
-        (long long)d->wal_bytes);
-    mark_line(d->is_wal && d->auto_vacuum == 0 ? MARK_OK : MARK_WARN);
-    (void)printf("pragmas: journal_mode %s; auto_vacuum %s\n",
-        d->is_wal ? "wal" : "is NOT wal: a relay sets it",
-        d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
-    if (d->room_bytes < 0)
-        return;
-    mark_line(d->room_bytes <= d->min_free_bytes ? MARK_FAIL : MARK_OK);
-    (void)printf(
-        "disk: %s available; %s of room for puts, min_free_bytes %s%s\n",
-        words_bytes(&disk, d->disk_free_bytes),
-        words_bytes(&room, d->room_bytes),
-        words_bytes(&least, d->min_free_bytes),
-        d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
+    mark_line(mark);
+    va_start(args, format);
+    out_vtext(stdout, format, args);
+    va_end(args);
+    (void)putchar('\n');
 }
 
-static const char *why_not(const struct storage_probe *s)
+static void files_plain(const struct postbag_database *d)
+{
+    int is_full = d->room_bytes <= d->min_free_bytes;
+
+    line(MARK_OK,
+        "schema %jd, %jd bytes (%jd free) in pages of %jd, WAL %jd bytes",
+        d->schema_version, d->db_bytes, d->free_bytes, d->page_bytes,
+        d->wal_bytes);
+    line(d->is_wal && d->auto_vacuum == 0 ? MARK_OK : MARK_WARN,
+        "pragmas: journal_mode %s; auto_vacuum %s",
+        d->is_wal ? "wal" : "is NOT wal: a relay sets it",
+        d->auto_vacuum == 0 ? "none" : "is on, and writes more to flash");
+    if (d->room_bytes >= 0)
+        line(is_full ? MARK_FAIL : MARK_OK,
+            "disk: %s available; %s of room for puts, min_free_bytes %s%s",
+            AS_BYTES(d->disk_free_bytes), AS_BYTES(d->room_bytes),
+            AS_BYTES(d->min_free_bytes), is_full ? "; FULL" : "");
+}
+
+static const char *sync_error(const struct storage_probe *s)
 {
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
     return s->cause == 0 ? NULL : strerror(s->cause);
@@ -221,22 +216,23 @@ static const char *why_not(const struct storage_probe *s)
 
 static void machine_plain(const struct storage_probe *s)
 {
-    static const char *const kept[] = {"not synchronized", "synchronized"};
-    struct words w;
+    const char *now = AS_TIME(when_wall_ms());
 
-    mark_line(s->is_in_ram || s->cause != 0 ? MARK_WARN : MARK_OK);
     if (s->is_in_ram)
-        (void)puts("fsync: no effect: the database is in RAM, so a "
-                   "power cut loses ALL data");
+        line(MARK_WARN, "fsync: no effect: the database is in RAM, so a power "
+                        "cut loses ALL data");
     else if (s->cause != 0)
-        (void)printf("fsync: not measured: %s\n", why_not(s));
+        line(MARK_WARN, "fsync: not measured: %s", sync_error(s));
     else
-        (void)printf("fsync: %.2f ms per commit with synchronous=FULL\n",
+        line(MARK_OK, "fsync: %.2f ms per commit with synchronous=FULL",
             (double)s->sync_us / 1000);
-    mark_line(when_is_set() && when_is_synchronized() ? MARK_OK : MARK_WARN);
-    (void)printf("clock: %s, %s\n", words_time(&w, when_wall_ms()),
-        when_is_set() ? kept[when_is_synchronized()]
-                      : "NOT SET: certificates will be rejected");
+    if (!when_is_set())
+        line(MARK_WARN, "clock: %s, NOT SET: certificates will be rejected",
+            now);
+    else if (!when_is_synchronized())
+        line(MARK_WARN, "clock: %s, not synchronized", now);
+    else
+        line(MARK_OK, "clock: %s, synchronized", now);
 }
 
 static void limit_plain(const char *name, uint32_t value)
@@ -261,43 +257,41 @@ static void certificate_marked(const char *whose, int64_t end_s)
 
 static void broker_plain(const char *dest, const struct login *b)
 {
-    if (b->link.mqtt_version != 0)
-        mark_line(MARK_OK);
-    else
-        mark_line(strstr(b->error, NOT_TESTED) ? MARK_NONE : MARK_FAIL);
-    (void)fputs("broker of ", stdout);
-    out_plain(stdout, dest, strlen(dest));
-    (void)fputs(": ", stdout);
-    if (b->link.mqtt_version == 0)
-        out_plain(stdout, b->error, strlen(b->error));
-    else
-        (void)fputs(
-            b->link.mqtt_version == 5 ? "MQTT 5" : "MQTT 3.1.1", stdout);
+    const char *version = b->link.mqtt_version == 5 ? "MQTT 5" : "MQTT 3.1.1";
+    enum mark failure = strstr(b->error, NOT_TESTED) ? MARK_NONE : MARK_FAIL;
+    int is_up = b->link.mqtt_version != 0;
+
+    mark_line(is_up ? MARK_OK : failure);
+    out_text(stdout, "broker of %s: %s", dest, is_up ? version : b->error);
     limit_plain("Receive Maximum", b->link.receive_max);
     limit_plain("Maximum Packet Size", b->link.max_packet);
     limit_plain("Server Keep Alive", b->link.keepalive_s);
     (void)fputc('\n', stdout);
-    if (b->path_warning != NULL) {
-        mark_line(MARK_WARN);
-        (void)printf("path: %s\n", b->path_warning);
-    }
+    if (b->path_warning != NULL)
+        line(MARK_WARN, "path: %s", b->path_warning);
     certificate_marked("ours", b->link.own_certificate_end_s);
     certificate_marked("the broker's", b->link.server_certificate_end_s);
 }
 
-static void paho_plain(void)
+static void libraries_plain(void)
 {
+    unsigned has_bug;
     unsigned is_high_performance;
-    const char *version = postbag_paho_version(&is_high_performance);
+    const char *sqlite = postbag_sqlite_version(&has_bug);
+    const char *paho = postbag_paho_version(&is_high_performance);
+    int is_too_old = strverscmp(paho, "1.3.10") < 0;
+    const char *remark = "";
 
-    mark_line(strverscmp(version, "1.3.10") < 0 ? MARK_WARN : MARK_OK);
-    (void)printf("Paho %s%s%s\n", version,
-        strcmp(version, "1.3.11") == 0
-            ? " (Debian's 1.3.12 reports this number too)"
-        : strverscmp(version, "1.3.10") < 0
-            ? " (it loses commands, so subscribing is refused; install 1.3.12"
-              " or later)"
-            : "",
+    line(MARK_OK, "SQLite %s%s", sqlite,
+        has_bug ? ": has the WAL-reset bug, which a running relay works around "
+                  "for all writers"
+                : "");
+    if (is_too_old)
+        remark = " (it loses commands, so subscribing is refused; install "
+                 "1.3.12 or later)";
+    else if (strcmp(paho, "1.3.11") == 0)
+        remark = " (Debian's 1.3.12 reports this number too)";
+    line(is_too_old ? MARK_WARN : MARK_OK, "Paho %s%s%s", paho, remark,
         is_high_performance
             ? ": built with PAHO_HIGH_PERFORMANCE; this command is safe, but"
               " over tcp:// a connection reset can abort a program that uses"
@@ -305,74 +299,36 @@ static void paho_plain(void)
             : "");
 }
 
-static void sqlite_plain(void)
+/* On a terminal, the database comes before the library versions.  In a pipe,
+ * the versions come first. */
+static int print_plain(struct doctor *d, const struct args *args)
 {
-    unsigned has_bug;
-    const char *version = postbag_sqlite_version(&has_bug);
+    struct json unused = {.to = stdout, .is_first = 1};
 
-    mark_line(MARK_OK);
-    (void)printf("SQLite %s%s\n", version,
-        has_bug ? ": has the WAL-reset bug, which a running relay works around "
-                  "for all writers"
-                : "");
-}
-
-static void sending_plain(struct doctor *d, const struct args *args)
-{
+    mark_lines(args);
+    if (!mark_is_shown())
+        libraries_plain();
+    if (d->survey.has_database)
+        files_plain(&d->survey.database);
+    lazytime_advise(args->words[0]);
+    machine_plain(&d->storage);
+    if (mark_is_shown())
+        libraries_plain();
+    for (int i = 0; i < d->survey.count; i++)
+        broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
     if (args->end_to_end) {
         d->steps.prints = 1;
         d->steps.has_color = out_has_color(args);
         test_end_to_end(d);
     } else if (mark_is_shown()) {
-        mark_line(MARK_NONE);
-        (void)puts("sending: " NOT_TESTED "use --config FILE --end-to-end");
+        line(
+            MARK_NONE, "sending: " NOT_TESTED "use --config FILE --end-to-end");
     }
-}
-
-/* On a terminal, the database comes before the library versions.  In a pipe,
- * the versions come first. */
-static int tell_plain(struct doctor *d, const struct args *args)
-{
-    struct json unused = {.to = stdout, .is_first = 1};
-
-    mark_lines(args);
-    if (!mark_is_shown()) {
-        sqlite_plain();
-        paho_plain();
-    }
-    if (d->survey.has_database)
-        files_plain(&d->survey.database);
-    lazytime_advise(args->words[0]);
-    machine_plain(&d->storage);
-    if (mark_is_shown()) {
-        sqlite_plain();
-        paho_plain();
-    }
-    for (int i = 0; i < d->survey.count; i++)
-        broker_plain(d->survey.dests[i].dest, &d->brokers[i]);
-    sending_plain(d, args);
     check_repeat(NULL);
     return cli_findings(args, &unused, NULL, delivery_of(d));
 }
 
 /* ---- JSON -------------------------------------------------------------- */
-
-static void files_json(struct json *j, const struct survey *s)
-{
-    const struct postbag_database *d = &s->database;
-
-    j->is_unknown = !s->has_database;
-    json_number(j, "schema", d->schema_version);
-    json_number(j, "page_bytes", d->page_bytes);
-    json_number(j, "db_bytes", d->db_bytes);
-    json_number(j, "free_bytes", d->free_bytes);
-    json_number(j, "wal_bytes", d->wal_bytes);
-    json_number(j, "journal_mode_wal", d->is_wal);
-    json_number(j, "auto_vacuum", d->auto_vacuum);
-    json_maybe(j, "room_bytes", d->room_bytes, d->room_bytes >= 0);
-    json_maybe(j, "disk_free_bytes", d->disk_free_bytes, d->room_bytes >= 0);
-    j->is_unknown = 0;
-}
 
 static void broker_json(struct json *j, const char *dest, const struct login *b)
 {
@@ -391,22 +347,32 @@ static void broker_json(struct json *j, const char *dest, const struct login *b)
     json_close(j, '}');
 }
 
-static int tell_json(struct doctor *d, const struct args *args)
+static int print_json(struct doctor *d, const struct args *args)
 {
+    const struct postbag_database *db = &d->survey.database;
     struct json j = {.to = stdout, .is_first = 1};
     unsigned has_bug;
     unsigned is_high_performance;
-    int code;
 
     json_open(&j, NULL, '{');
     json_text(&j, "sqlite", postbag_sqlite_version(&has_bug));
     json_bool(&j, "wal_reset_bug", has_bug != 0);
     json_text(&j, "paho", postbag_paho_version(&is_high_performance));
     json_bool(&j, "paho_high_performance", is_high_performance != 0);
-    files_json(&j, &d->survey);
+    j.is_unknown = !d->survey.has_database;
+    json_number(&j, "schema", db->schema_version);
+    json_number(&j, "page_bytes", db->page_bytes);
+    json_number(&j, "db_bytes", db->db_bytes);
+    json_number(&j, "free_bytes", db->free_bytes);
+    json_number(&j, "wal_bytes", db->wal_bytes);
+    json_number(&j, "journal_mode_wal", db->is_wal);
+    json_number(&j, "auto_vacuum", db->auto_vacuum);
+    json_maybe(&j, "room_bytes", db->room_bytes, db->room_bytes >= 0);
+    json_maybe(&j, "disk_free_bytes", db->disk_free_bytes, db->room_bytes >= 0);
+    j.is_unknown = 0;
     json_bool(&j, "in_ram", d->storage.is_in_ram);
     json_maybe(&j, "fsync_us", d->storage.sync_us, d->storage.cause == 0);
-    json_text(&j, "fsync_error", why_not(&d->storage));
+    json_text(&j, "fsync_error", sync_error(&d->storage));
     json_bool(&j, "clock_set", when_is_set());
     json_bool(&j, "clock_synchronized", when_is_synchronized());
     json_open(&j, "brokers", '[');
@@ -418,7 +384,7 @@ static int tell_json(struct doctor *d, const struct args *args)
         steps_json(&d->steps, &j);
     }
     check_repeat(&j);
-    code = cli_findings(args, &j, "verify", delivery_of(d));
+    int code = cli_findings(args, &j, "verify", delivery_of(d));
     json_close(&j, '}');
     (void)fputc('\n', stdout);
     return code;
@@ -431,35 +397,18 @@ static int diagnose(struct doctor *d, const struct args *args)
 
     if (code != CLI_OK)
         return code;
-    code =
-        args->format == FORMAT_TABLE ? tell_plain(d, args) : tell_json(d, args);
+    code = args->format == FORMAT_TABLE ? print_plain(d, args)
+                                        : print_json(d, args);
     (void)fflush(stdout);
     if (code == CLI_OK)
         code = steps_exit_code(&d->steps);
-    if (code == CLI_OK && !d->is_refused && d->delivery == DELIVERY_STALLED)
-        return CLI_UNSOUND;
-    if (code != CLI_OK || !d->is_refused)
+    if (code != CLI_OK)
         return code;
-    if (args->format == FORMAT_TABLE) {
-        mark_line(MARK_FAIL);
-        (void)puts("the broker test FAILED");
-    }
+    if (!d->is_refused)
+        return d->delivery == DELIVERY_STALLED ? CLI_UNSOUND : CLI_OK;
+    if (args->format == FORMAT_TABLE)
+        line(MARK_FAIL, "the broker test FAILED");
     return cli_complain(CLI_REFUSED, "%s", d->brokers[0].error);
-}
-
-/* A missing folder is only a warning, since the systemd unit creates it when it
- * starts. */
-static void no_database_plain(const struct args *args)
-{
-    char path[PATH_MAX];
-
-    (void)snprintf(path, sizeof(path), "%s", args->words[0]);
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
-    int can_create = access(dirname(path), W_OK | X_OK) == 0;
-    mark_print(can_create ? MARK_NONE : MARK_WARN, out_has_color(args));
-    (void)printf("database: there is none yet; %s\n",
-        can_create ? "the relay will create it"
-                   : "the relay needs a folder for it that it can write to");
 }
 
 /* A device from a fleet's image has no database before its first start. */
@@ -474,8 +423,19 @@ static int test_without_database(struct doctor *d, const struct args *args)
     d->steps = (struct steps){.config = &d->config,
         .prints = args->format == FORMAT_TABLE,
         .has_color = out_has_color(args)};
-    if (d->steps.prints)
-        no_database_plain(args);
+    if (d->steps.prints) {
+        char path[PATH_MAX];
+
+        /* A missing folder is only a warning, since the systemd unit creates it
+         * when it starts. */
+        (void)snprintf(path, sizeof(path), "%s", args->words[0]);
+        /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
+        int can_create = access(dirname(path), W_OK | X_OK) == 0;
+        mark_print(can_create ? MARK_NONE : MARK_WARN, d->steps.has_color);
+        out_line(stdout, "database: there is none yet; the relay %s",
+            can_create ? "will create it"
+                       : "needs a folder for it that it can write to");
+    }
     probe_login(&d->config, d->brokers);
     probe_steps(&d->steps, d->brokers, 1);
     if (!d->steps.prints) {

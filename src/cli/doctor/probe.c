@@ -64,28 +64,6 @@ void probe_login(const struct config *c, struct login *out)
     client_close(&client);
 }
 
-static int connect_outbound(struct probe *p)
-{
-    struct postbag_paho_config mqtt = p->config->mqtt;
-
-    config_drop_will(&mqtt);
-    p->client.awaited = p->nonce;
-    return client_connect(&p->client, &mqtt, outbound_options(p->config));
-}
-
-static int connect_inbound(const struct config *c, struct client *client)
-{
-    struct postbag_paho_config mqtt = c->mqtt;
-    char id[512];
-
-    (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
-    mqtt.client_id = c->inbound_client_id != NULL ? c->inbound_client_id : id;
-    config_drop_will(&mqtt);
-    return client_connect(client, &mqtt,
-        (struct postbag_connect){.timeout_ms = c->engine.connect_timeout_ms,
-            .session_expiry_s = config_session_expiry_s(&c->engine)});
-}
-
 /* Returns whether the broker granted a request on this topic, and otherwise
  * fails the step.  Many brokers refuse by closing the connection. */
 static int is_granted(struct probe *p, const struct client *client,
@@ -257,14 +235,20 @@ static int subscribe_consumers(struct probe *p, struct client *client)
 
 static int test_subscription(struct probe *p)
 {
+    const struct config *c = p->config;
     struct client inbound = {0};
+    char id[INBOUND_ID_BYTES];
     int has_passed = 0;
 
-    if (config_count(p->config, SECTION_CONSUMER) == 0)
+    if (config_count(c, SECTION_CONSUMER) == 0)
         return 1;
-    if (config_has_single_connection(p->config))
+    if (config_has_single_connection(c))
         return subscribe_consumers(p, &p->client);
-    if (connect_inbound(p->config, &inbound) == 0)
+    const struct postbag_paho_config mqtt = config_inbound_mqtt(c, id);
+    const struct postbag_connect options = {
+        .timeout_ms = c->engine.connect_timeout_ms,
+        .session_expiry_s = config_session_expiry_s(&c->engine)};
+    if (client_connect(&inbound, &mqtt, options) == 0)
         has_passed = subscribe_consumers(p, &inbound);
     else
         steps_set(p->steps, STEP_SUBSCRIBE, MARK_FAIL,
@@ -278,6 +262,7 @@ static int test_subscription(struct probe *p)
 void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
 {
     struct probe p = {.steps = s, .config = s->config};
+    struct postbag_paho_config mqtt = s->config->mqtt;
     struct postbag_id id = {0};
 
     if (login->link.mqtt_version == 0) {
@@ -289,7 +274,10 @@ void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
     if (postbag_id_new(postbag_linux_port(), &id) != POSTBAG_OK)
         id = (struct postbag_id){0};
     (void)hex_of(p.nonce, sizeof(p.nonce), &id, sizeof(id));
-    int is_up = connect_outbound(&p) == 0;
+    p.client.awaited = p.nonce;
+    config_drop_will(&mqtt);
+    int is_up =
+        client_connect(&p.client, &mqtt, outbound_options(p.config)) == 0;
     steps_set_connection(
         s, is_up ? NULL : p.client.error, is_up ? p.client.stall : NULL);
     if (is_up && test_publish(&p) && test_subscription(&p) &&

@@ -12,34 +12,16 @@
 /* The wait is a little longer than the relay's for a silent broker. */
 enum { WAIT_MS = 15000, JITTER_MAX_MS = 60000, PAUSE_MS = 50 };
 
-static int has_consumers(const struct config *c)
-{
-    return config_count(c, SECTION_CONSUMER) > 0;
-}
-
 /* Is the relay waiting for the result of a step? */
 static int is_undecided(const struct config *c, const struct live *l)
 {
     if (!l->stats.connected)
         return l->error[0] == '\0';
-    if (has_consumers(c) && l->inbound_down_ms != 0 &&
+    if (config_count(c, SECTION_CONSUMER) > 0 && l->inbound_down_ms != 0 &&
         l->inbound_error[0] == '\0' && l->stats.filters_refused.count == 0)
         return 1;
     return strcmp(l->health, "waiting") == 0 ||
            (strcmp(l->question, "open") == 0 && l->unanswered_ms == 0);
-}
-
-static void wait_for_results(
-    const struct config *c, const struct report *r, struct live *l)
-{
-    int64_t end_ms = when_boot_ms() + WAIT_MS;
-
-    if (l->jitter)
-        end_ms += lesser(c->engine.start_jitter_ms, JITTER_MAX_MS);
-    while (l->is_known && is_undecided(c, l) && when_boot_ms() < end_ms) {
-        (void)poll(NULL, 0, PAUSE_MS);
-        live_read(l, r->live_path);
-    }
 }
 
 /* The steps' texts quote nothing from the configuration file, since the relay
@@ -58,20 +40,6 @@ static int has_hung_up(const struct live *l)
                (strcmp(l->health, "refused") == 0 && l->stats.delivered == 0));
 }
 
-static void fail_connection(struct steps *s, const struct live *l)
-{
-    const char *error = l->error[0] != '\0' ? l->error : "it is not connected";
-    const char *remedy;
-    enum step step = steps_find_cause(error, &remedy);
-
-    if (has_hung_up(l))
-        steps_refuse(s, STEP_PUBLISH,
-            "the broker refuses a message and closes the connection",
-            l->refusal[0] != '\0' ? l->refusal : "see the relay's log");
-    else
-        steps_set(s, step, MARK_FAIL, "the running relay: %s%s", error, remedy);
-}
-
 /* Whether the configuration file changed after the relay connected.  A reload
  * would have made a new connection. */
 static int is_file_newer(const struct config *c, const struct live *l)
@@ -85,19 +53,34 @@ static int is_file_newer(const struct config *c, const struct live *l)
     return file_age_s >= 0 && file_age_s + 1 < connected_for_s;
 }
 
-static void pass_connection(struct steps *s, const struct live *l)
+/* Set the steps up to the login, or the one that ended the connection. */
+static void set_connection(struct steps *s, const struct live *l)
 {
-    steps_set(
-        s, STEP_LOOKUP, MARK_OK, "the running relay has found its broker");
-    if (is_file_newer(s->config, l))
-        steps_set(s, STEP_CONNECT, MARK_WARN,
-            "the relay connected before the file was changed; to test the "
-            "change, reload or stop the relay");
-    else
-        steps_set(s, STEP_CONNECT, MARK_OK, "the relay is connected");
-    if (l->server_certificate_end_s != 0)
-        steps_set(s, STEP_TLS, MARK_OK, "it trusts the broker's certificate");
-    steps_set(s, STEP_LOGIN, MARK_OK, "the broker accepts it");
+    if (l->stats.connected) {
+        steps_set(
+            s, STEP_LOOKUP, MARK_OK, "the running relay has found its broker");
+        if (is_file_newer(s->config, l))
+            steps_set(s, STEP_CONNECT, MARK_WARN,
+                "the relay connected before the file was changed; to test the "
+                "change, reload or stop the relay");
+        else
+            steps_set(s, STEP_CONNECT, MARK_OK, "the relay is connected");
+        if (l->server_certificate_end_s != 0)
+            steps_set(
+                s, STEP_TLS, MARK_OK, "it trusts the broker's certificate");
+        steps_set(s, STEP_LOGIN, MARK_OK, "the broker accepts it");
+    } else if (has_hung_up(l)) {
+        steps_refuse(s, STEP_PUBLISH,
+            "the broker refuses a message and closes the connection",
+            l->refusal[0] != '\0' ? l->refusal : "see the relay's log");
+    } else {
+        const char *error =
+            l->error[0] != '\0' ? l->error : "it is not connected";
+        const struct cause cause = steps_find_cause(error);
+
+        steps_set(s, cause.step, MARK_FAIL, "the running relay: %s%s", error,
+            cause.remedy);
+    }
 }
 
 static void set_publish(
@@ -142,13 +125,11 @@ static void set_subscription(struct steps *s, const struct live *l)
 
 static void set_receipt(struct steps *s, const struct live *l)
 {
-    struct words w;
-
     if (l->unanswered_ms != 0)
         steps_set(s, STEP_RECEIPT, MARK_FAIL,
             "no back end has answered on %s for %s; " STEPS_BACK_END_REMEDY,
             s->config->engine.receipt_topic,
-            words_span(&w, when_boot_ms() - l->unanswered_ms));
+            AS_SPAN(when_boot_ms() - l->unanswered_ms));
     else if (strcmp(l->question, "answered") == 0)
         steps_set(s, STEP_RECEIPT, MARK_OK,
             "the back end answered the relay's last question");
@@ -162,8 +143,14 @@ void relay_steps(struct steps *s, const struct report *r)
 {
     const struct config *c = s->config;
     struct live l = r->live;
+    int64_t end_ms = when_boot_ms() + WAIT_MS;
 
-    wait_for_results(c, r, &l);
+    if (l.jitter)
+        end_ms += lesser(c->engine.start_jitter_ms, JITTER_MAX_MS);
+    while (l.is_known && is_undecided(c, &l) && when_boot_ms() < end_ms) {
+        (void)poll(NULL, 0, PAUSE_MS);
+        live_read(&l, r->live_path);
+    }
     if (!l.is_known) {
         steps_set(s, STEP_CONNECT, MARK_FAIL,
             "a relay is running, but its state is not in %s; give --run-dir, "
@@ -171,13 +158,11 @@ void relay_steps(struct steps *s, const struct report *r)
             report_run_dir(r));
         return;
     }
-    if (!l.stats.connected) {
-        fail_connection(s, &l);
+    set_connection(s, &l);
+    if (!l.stats.connected)
         return;
-    }
-    pass_connection(s, &l);
     set_publish(s, r, &l);
-    if (has_consumers(c))
+    if (config_count(c, SECTION_CONSUMER) > 0)
         set_subscription(s, &l);
     if (c->engine.receipt_topic != NULL)
         set_receipt(s, &l);

@@ -37,9 +37,7 @@ void steps_set(
     if (!s->prints)
         return;
     mark_print(mark, s->has_color);
-    (void)printf("%s: ", names[step].label);
-    out_plain(stdout, r->text, strlen(r->text));
-    (void)fputc('\n', stdout);
+    out_line(stdout, "%s: %s", names[step].label, r->text);
     (void)fflush(stdout);
 }
 
@@ -81,20 +79,11 @@ void steps_refuse(
     else
         steps_set(s, step, MARK_FAIL,
             "%s: %s; allow this topic for %s in the broker's ACL, or correct "
-            "the "
-            "device's name",
+            "the device's name",
             what, why, identity(s->config, who, sizeof(who)));
 }
 
 /* ---- the steps of a connection ------------------------------------------ */
-
-/* What a transport's error means. */
-struct cause {
-    const char *words; /* part of the error's text */
-    enum step step;
-    int proves_earlier; /* the steps before it have passed */
-    const char *remedy; /* "": the error's text already has a remedy */
-};
 
 #define MTU_ADVICE \
     "if this repeats, the path probably drops large packets: check the " \
@@ -108,7 +97,7 @@ const char *steps_path_warning(const char *error)
                : NULL;
 }
 
-static struct cause cause_of(const char *error)
+struct cause steps_find_cause(const char *error)
 {
     static const char dns[] = "; check the host name and this device's DNS";
     const char *file =
@@ -142,14 +131,6 @@ static struct cause cause_of(const char *error)
         if (strstr(error, causes[i].words) != NULL)
             return causes[i];
     return (struct cause){"", STEP_CONNECT, 0, network};
-}
-
-enum step steps_find_cause(const char *error, const char **remedy)
-{
-    const struct cause cause = cause_of(error);
-
-    *remedy = cause.remedy;
-    return cause.step;
 }
 
 /* All brokers of a list have TLS or none. */
@@ -193,7 +174,7 @@ void steps_set_connection(
         pass_connection_steps(s, STEP_PUBLISH, path_warning);
         return;
     }
-    const struct cause cause = cause_of(error);
+    const struct cause cause = steps_find_cause(error);
     if (cause.proves_earlier)
         pass_connection_steps(s, cause.step, NULL);
     /* Drop the prefixes that repeat the step's label. */

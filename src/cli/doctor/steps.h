@@ -37,8 +37,15 @@ struct steps {
 __attribute__((format(printf, 4, 5))) void steps_set(
     struct steps *s, enum step step, enum mark mark, const char *format, ...);
 
-/* The step that a transport's error belongs to.  Sets the remedy to append. */
-enum step steps_find_cause(const char *error, const char **remedy);
+/* What a transport's error means. */
+struct cause {
+    const char *words; /* part of the error's text */
+    enum step step;
+    int proves_earlier; /* the steps before it have passed */
+    const char *remedy; /* to append; "": the error's text already has one */
+};
+
+struct cause steps_find_cause(const char *error);
 
 /* Sets the steps up to the login.  error is the transport's text, or NULL if the
  * broker has accepted the connection.  path_warning may be NULL. */

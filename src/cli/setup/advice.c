@@ -2,6 +2,7 @@
 /* See advice.h.  plan_make has refused control characters in all texts. */
 #include "setup/advice.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -31,17 +32,22 @@ static int is_below(const char *path, const char *folder)
            path[strlen(folder)] == '/';
 }
 
-/* Print the text as one word of a shell command, quoted if necessary. */
-static void put_word(const char *text)
+/* Room for a quoted path, in which each ' becomes four characters. */
+enum { WORD_BYTES = 4 * PATH_MAX + 3 };
+
+/* The text as one word of a shell command, quoted if necessary.  The result is
+ * valid until the end of the enclosing block. */
+#define AS_WORD(text) shell_word((char[WORD_BYTES]){0}, text)
+static const char *shell_word(char out[WORD_BYTES], const char *text)
 {
-    if (is_plain(text)) {
-        (void)fputs(text, stdout);
-        return;
-    }
-    (void)putchar('\'');
+    if (is_plain(text))
+        return text;
+    assert(strlen(text) < PATH_MAX);
+    char *end = stpcpy(out, "'");
     for (; *text != '\0'; text++)
-        (void)(*text == '\'' ? fputs("'\\''", stdout) : putchar(*text));
-    (void)putchar('\'');
+        end = *text == '\'' ? stpcpy(end, "'\\''") : mempcpy(end, text, 1);
+    (void)stpcpy(end, "'");
+    return out;
 }
 
 void advice_acl(const struct plan *p)
@@ -49,8 +55,8 @@ void advice_acl(const struct plan *p)
     if (p->acl_user[0] != '\0' && strcmp(p->acl_user, p->name) != 0)
         (void)printf(
             "\nThe login \"%s\" is not the device's name \"%s\". The usual "
-            "ACL, one "
-            "rule with %%u\nfor all devices, needs the two to be equal.\n",
+            "ACL, one rule with %%u\nfor all devices, needs the two to be "
+            "equal.\n",
             p->acl_user, p->name);
     (void)puts(
         "\nThese lines in mosquitto's acl_file allow the device's topics:\n");
@@ -66,21 +72,6 @@ void advice_acl(const struct plan *p)
     (void)puts("    # The login of your back end.\n"
                "    user backend\n"
                "    topic readwrite gw/#");
-}
-
-static void advise_of_receipts(const struct plan *p)
-{
-    (void)printf("\nThe device's topics begin with gw/%s/.\n", p->name);
-    if (p->has_receipts) {
-        (void)puts("Receipts are on: each message on them stays in the "
-                   "database until the back end\nhas committed it.");
-        return;
-    }
-    (void)printf(
-        "Receipts are OFF: messages are safe only as far as the broker, which "
-        "can lose\nthem. To change that, start postbag-backend, remove the # "
-        "before the three\nreceipt options in %s, and restart the relay.\n",
-        p->config);
 }
 
 /* ---- the service -------------------------------------------------------- */
@@ -133,13 +124,9 @@ static void put_drop_in(const struct plan *p, int len, const char *name)
         len, name);
 }
 
-static void advise_of_systemd(const struct plan *p)
+/* The unit's instance is the first len bytes of name. */
+static void advise_of_systemd(const struct plan *p, int len, const char *name)
 {
-    int len = instance_len(p->config);
-    const char *name = p->config + (len == 0 ? 0 : sizeof(PLAN_CONFIG_FOLDER));
-
-    if (len == 0)
-        return;
     if (hidden_file(p) != NULL) {
         (void)printf("\nThe systemd service cannot see %s.\n"
                      "To use it, run setup again with files outside /home, "
@@ -169,12 +156,9 @@ static void advise_of_script(const struct plan *p)
     (void)printf("    cp %s %s\n",
         p->init == INIT_PROCD ? "openwrt/postbag.init" : "busybox/S60postbag",
         script);
-    if (p->owner.name[0] != '\0') {
-        (void)fputs("    echo ", stdout);
-        put_word(p->owner.name);
-        (void)printf(" >%.*suser\n", (int)(strlen(p->config) - strlen("ini")),
-            p->config);
-    }
+    if (p->owner.name[0] != '\0')
+        (void)printf("    echo %s >%.*suser\n", AS_WORD(p->owner.name),
+            (int)(strlen(p->config) - strlen("ini")), p->config);
     if (p->init == INIT_PROCD)
         (void)printf("    %s enable\n", script);
     if (p->init == INIT_SYSV)
@@ -192,28 +176,24 @@ static void advise_of_start(const struct plan *p)
 {
     int is_other_user =
         p->owner.name[0] != '\0' && (p->is_fleet || p->owner.uid != geteuid());
+    const char *user = AS_WORD(p->owner.name);
+    const char *config = AS_WORD(p->config);
+    int len = instance_len(p->config);
 
-    (void)fputs("\nFirmware that calls postbag_app_open_file runs the relay "
-                "itself.\nOtherwise, start the relay:\n\n    ",
-        stdout);
-    if (is_other_user) { /* BusyBox has no runuser, and OpenWrt no su */
-        (void)fputs(p->init == INIT_SYSTEMD
-                        ? "runuser -u "
-                        : "start-stop-daemon -S -p /dev/null -c ",
-            stdout);
-        put_word(p->owner.name);
-        (void)fputs(
-            p->init == INIT_SYSTEMD ? " -- postbag" : " -x /usr/bin/postbag --",
-            stdout);
-    } else {
-        (void)fputs("postbag", stdout);
-    }
-    (void)fputs(" relay --config ", stdout);
-    put_word(p->config);
-    (void)putchar('\n');
-    if (p->init == INIT_SYSTEMD)
-        advise_of_systemd(p);
-    else if (instance_len(p->config) > 0)
+    (void)puts("\nFirmware that calls postbag_app_open_file runs the relay "
+               "itself.\nOtherwise, start the relay:\n");
+    if (!is_other_user)
+        (void)printf("    postbag relay --config %s\n", config);
+    else if (p->init == INIT_SYSTEMD)
+        (void)printf(
+            "    runuser -u %s -- postbag relay --config %s\n", user, config);
+    else /* BusyBox has no runuser, and OpenWrt no su */
+        (void)printf("    start-stop-daemon -S -p /dev/null -c %s "
+                     "-x /usr/bin/postbag -- relay --config %s\n",
+            user, config);
+    if (len > 0 && p->init == INIT_SYSTEMD)
+        advise_of_systemd(p, len, p->config + sizeof(PLAN_CONFIG_FOLDER));
+    else if (len > 0)
         advise_of_script(p);
 }
 
@@ -234,17 +214,14 @@ static void advise_of_image(const struct plan *p)
             "name. To take the name\nfrom the certificate, give --name "
             "'" PLAN_CERTIFIED_NAME "'.");
     (void)printf("\nSet max_bytes in the file to suit the devices' disk. %s, "
-                 "and let the "
-                 "relay's user read the file. Each device\ncreates its own "
-                 "database, and "
-                 "needs a private folder for it:\n\n    install -d -m 700 -o ",
+                 "and let the relay's user read the file. Each device\n"
+                 "creates its own database, and needs a private folder for it:"
+                 "\n\n    install -d -m 700 -o %s %s\n",
         p->name_source == NAME_FILE
             ? "Write each device's name\nto " PLAN_NAME_FILE
-            : "In the image, leave\n/etc/machine-id empty");
-    put_word(p->owner.name[0] != '\0' ? p->owner.name : "root");
-    (void)putchar(' ');
-    put_word(folder);
-    (void)putchar('\n');
+            : "In the image, leave\n/etc/machine-id empty",
+        AS_WORD(p->owner.name[0] != '\0' ? p->owner.name : "root"),
+        AS_WORD(folder));
 }
 
 void advice_all(const struct plan *p)
@@ -253,7 +230,17 @@ void advice_all(const struct plan *p)
         advise_of_image(p);
     if (p->is_mqtt_311)
         (void)puts(cost_of_mqtt_311);
-    advise_of_receipts(p);
+    (void)printf("\nThe device's topics begin with gw/%s/.\n", p->name);
+    if (p->has_receipts)
+        (void)puts("Receipts are on: each message on them stays in the "
+                   "database until the back end\nhas committed it.");
+    else
+        (void)printf(
+            "Receipts are OFF: messages are safe only as far as the broker, "
+            "which can lose\nthem. To change that, start postbag-backend, "
+            "remove the # before the three\nreceipt options in %s, and restart "
+            "the relay.\n",
+            p->config);
     advice_acl(p);
     advise_of_start(p);
 }

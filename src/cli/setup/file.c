@@ -91,9 +91,10 @@ static void put_size(FILE *to, const char *key, int64_t bytes)
 {
     enum { K = 1024, M = K * K, ROUND_TO_M_FROM = 10 * M };
 
-    (void)fprintf(to, "%s = %lld%c\n", key,
-        (long long)(bytes >= ROUND_TO_M_FROM ? bytes / M : bytes / K),
-        bytes >= ROUND_TO_M_FROM ? 'M' : 'K');
+    if (bytes >= ROUND_TO_M_FROM)
+        (void)fprintf(to, "%s = %jdM\n", key, bytes / M);
+    else
+        (void)fprintf(to, "%s = %jdK\n", key, bytes / K);
 }
 
 /* ---- sections ----------------------------------------------------------- */
@@ -149,8 +150,9 @@ static void put_head(FILE *to, const struct plan *p)
             to);
 }
 
-static void put_storage(FILE *to, const struct plan *p)
+static void put_postbag_section(FILE *to, const struct plan *p)
 {
+    const char *off = p->has_receipts ? "" : "# ";
     char source[sizeof(p->name) + 16];
 
     (void)snprintf(source, sizeof(source), "/gateways/%s", p->name);
@@ -167,10 +169,7 @@ static void put_storage(FILE *to, const struct plan *p)
                 "# Commands that wait to be handled.\n",
         to);
     put_size(to, "inbox_max_bytes", p->inbox_max_bytes);
-}
 
-static void put_sending(FILE *to, const struct plan *p)
-{
     (void)fputs(
         "\n# Messages per second.  A faster drain can overflow the broker.\n"
         "bulk_rate = 100\n"
@@ -199,11 +198,6 @@ static void put_sending(FILE *to, const struct plan *p)
                     "not missed.\n"
                     "outage_retry_ms = 10s\n",
             to);
-}
-
-static void put_topics(FILE *to, const struct plan *p)
-{
-    const char *off = p->has_receipts ? "" : "# ";
 
     (void)fputs(
         "\n# A retained report for the back end, and the last will.\n", to);
@@ -227,7 +221,7 @@ static void put_topics(FILE *to, const struct plan *p)
     (void)fprintf(to, "%sreceipt_s = %s\n", off, p->is_metered ? "10m" : "1m");
 }
 
-static void put_broker(FILE *to, const struct plan *p)
+static void put_mqtt_section(FILE *to, const struct plan *p)
 {
     (void)fputs("\n[mqtt]\n", to);
     put(to, p, "uri", PATH, p->url);
@@ -255,8 +249,13 @@ static void put_broker(FILE *to, const struct plan *p)
         (void)fputs("keepalive_s = 230s\n", to);
 }
 
-static void put_commands(FILE *to, const struct plan *p)
+/* The file has the settings of port/dist/production.ini and cellular.ini; a test
+ * compares them. */
+static void put_file(FILE *to, const struct plan *p)
 {
+    put_head(to, p);
+    put_postbag_section(to, p);
+    put_mqtt_section(to, p);
     (void)fputs("\n# Commands wait in the inbox until your program handles or "
                 "pulls them.\n"
                 "[consumer commands]\n",
@@ -268,18 +267,6 @@ static void put_commands(FILE *to, const struct plan *p)
                 "# Replies overtake a backlog.\n"
                 "reply_priority = 1\n",
         to);
-}
-
-/* The file has the settings of port/dist/production.ini and cellular.ini; a test
- * compares them. */
-static void put_file(FILE *to, const struct plan *p)
-{
-    put_head(to, p);
-    put_storage(to, p);
-    put_sending(to, p);
-    put_topics(to, p);
-    put_broker(to, p);
-    put_commands(to, p);
 }
 
 /* ---- the draft ---------------------------------------------------------- */
@@ -389,39 +376,28 @@ int file_try(const struct plan *p, struct config *out)
 
 /* ---- creating ----------------------------------------------------------- */
 
-/* Unlike rename, link replaces no file.  FAT has no links. */
-static int move_into_place(const char *draft, const char *path)
-{
-    struct stat info;
-
-    if (link(draft, path) == 0)
-        return 0;
-    return errno == EPERM && lstat(path, &info) != 0 ? rename(draft, path) : -1;
-}
-
-static void sync_folder(const char *path)
-{
-    char copy[PATH_MAX];
-
-    (void)snprintf(copy, sizeof(copy), "%s", path);
-    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    (void)fsync(fd);
-    (void)close(fd);
-}
-
 int file_create(const struct plan *p)
 {
     char draft[DRAFT_BYTES];
+    struct stat info;
     int code = write_draft(p, draft);
 
     if (code != CLI_OK)
         return code;
-    if (move_into_place(draft, p->config) != 0)
+    /* Unlike rename, link replaces no file.  But FAT has no links. */
+    int result = link(draft, p->config);
+    if (result != 0 && errno == EPERM && lstat(p->config, &info) != 0)
+        result = rename(draft, p->config);
+    if (result != 0)
         code = cli_errno(CLI_ERROR, p->config);
     (void)unlink(draft);
-    sync_folder(p->config);
+
+    /* Sync the folder, so that the new name survives a power cut. */
+    /* NOLINTNEXTLINE(concurrency-mt-unsafe): only the main thread comes here */
+    int fd = open(dirname(draft), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)fsync(fd);
+        (void)close(fd);
+    }
     return code;
 }

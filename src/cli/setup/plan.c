@@ -171,21 +171,12 @@ static int ask_for_name(struct plan *p)
     return set_name(p, "the name", line);
 }
 
-static int set_machine_name(struct plan *p)
-{
-    uint8_t id[16];
-
-    if (!read_machine_id(id))
-        return ask_for_name(p);
-    (void)hex_of(p->name, sizeof(p->name), id, sizeof(id));
-    return CLI_OK;
-}
-
-/* Never the host name, which all devices of one image share.  With --offline,
+/* The name is never the host name, which all devices of one image share.  With --offline,
  * this machine may only be building that image. */
 static int choose_name(struct plan *p, const struct args *args)
 {
     struct postbag_fault why;
+    uint8_t id[16];
     int is_unreadable =
         p->cert_file[0] != '\0' && postbag_paho_certificate_name(p->cert_file,
                                        p->acl_user, &why) != POSTBAG_OK;
@@ -209,8 +200,12 @@ static int choose_name(struct plan *p, const struct args *args)
         return set_name(p, "the certificate's name", p->acl_user);
     if (args->username != NULL)
         return set_name(p, "--username", args->username);
-    return args->offline ? set_name(p, "", PLAN_FLEET_NAME)
-                         : set_machine_name(p);
+    if (args->offline)
+        return set_name(p, "", PLAN_FLEET_NAME);
+    if (!read_machine_id(id))
+        return ask_for_name(p);
+    (void)hex_of(p->name, sizeof(p->name), id, sizeof(id));
+    return CLI_OK;
 }
 
 static int set_identity(struct plan *p, const struct args *args)

@@ -31,28 +31,22 @@ struct setup {
 
 /* ---- the owner's work --------------------------------------------------- */
 
-static int become(const struct owner *owner)
-{
-    if (initgroups(owner->name, owner->gid) != 0 || setgid(owner->gid) != 0 ||
-        setuid(owner->uid) != 0)
-        return cli_errno(CLI_ERROR, "cannot become the user of --owner");
-    return CLI_OK;
-}
-
 /* Runs the work as the relay's user, so that it fails where the relay would.
  * It may run in a child process, so only its exit code comes back. */
 static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
 {
+    const struct owner *owner = &s->plan.owner;
     int status = 0;
 
-    if (s->plan.owner.uid == geteuid())
+    if (owner->uid == geteuid())
         return work(s);
     (void)fflush(stdout);
     pid_t child = fork();
     if (child == 0) {
-        int code = become(&s->plan.owner);
-
-        code = code == CLI_OK ? work(s) : code;
+        if (initgroups(owner->name, owner->gid) != 0 ||
+            setgid(owner->gid) != 0 || setuid(owner->uid) != 0)
+            _exit(cli_errno(CLI_ERROR, "cannot become the user of --owner"));
+        int code = work(s);
         (void)fflush(stdout);
         _exit(code);
     }
@@ -130,35 +124,32 @@ static int check_places(const struct plan *p, const struct args *args)
     return code == CLI_OK && !p->is_fleet ? storage_check(p->db, "--db") : code;
 }
 
-/* The database's folder must belong to the owner, even if the configuration
- * file goes into it too. */
-static int make_config_folder(const struct plan *p)
-{
-    size_t len = (size_t)(strrchr(p->db, '/') + 1 - p->db);
-    int code = !p->is_fleet && strncmp(p->config, p->db, len) == 0
-                   ? storage_make_folders(p->db, &p->owner)
-                   : CLI_OK;
-
-    return code == CLI_OK ? storage_make_folders(p->config, NULL) : code;
-}
-
 static int prepare(struct setup *s, const struct args *args)
 {
-    int code = plan_make(&s->plan, args);
+    struct plan *p = &s->plan;
+    int code = plan_make(p, args);
 
-    if (code == CLI_OK && s->plan.may_move_db)
-        storage_choose_lasting(s->plan.db);
+    if (code == CLI_OK && p->may_move_db)
+        storage_choose_lasting(p->db);
     if (code == CLI_OK)
-        code = check_places(&s->plan, args);
+        code = check_places(p, args);
+    if (code != CLI_OK)
+        return code;
     /* Without receipts, a relay would stop keeping the unconfirmed messages. */
-    if (code == CLI_OK && !s->plan.is_fleet && storage_has_receipts(s->plan.db))
-        s->plan.has_receipts = 1;
+    if (!p->is_fleet && storage_has_receipts(p->db))
+        p->has_receipts = 1;
+    code = storage_set_limits(p);
+
+    /* The database's folder must belong to the owner, even if the configuration
+     * file goes into it too. */
+    size_t folder_len = (size_t)(strrchr(p->db, '/') + 1 - p->db);
+    if (code == CLI_OK && !p->is_fleet &&
+        strncmp(p->config, p->db, folder_len) == 0)
+        code = storage_make_folders(p->db, &p->owner);
     if (code == CLI_OK)
-        code = storage_set_limits(&s->plan);
+        code = storage_make_folders(p->config, NULL);
     if (code == CLI_OK)
-        code = make_config_folder(&s->plan);
-    if (code == CLI_OK)
-        code = file_try(&s->plan, &s->config);
+        code = file_try(p, &s->config);
     return code == CLI_OK ? config_exit_code(ini_check_options(&s->config))
                           : code;
 }
@@ -184,7 +175,6 @@ static int create_database(const struct setup *s)
     const struct plan *p = &s->plan;
     int is_new = access(p->db, F_OK) != 0;
     int code = storage_make_folders(p->db, &p->owner);
-    struct words w;
 
     if (code == CLI_OK)
         code = as_owner(s, make_database);
@@ -192,7 +182,7 @@ static int create_database(const struct setup *s)
         return code;
     mark_print(MARK_OK, s->has_color);
     (void)printf("database: %s %s, with room for a backlog of %s\n",
-        is_new ? "created" : "kept", p->db, words_bytes(&w, p->max_bytes));
+        is_new ? "created" : "kept", p->db, AS_BYTES(p->max_bytes));
     return CLI_OK;
 }
 

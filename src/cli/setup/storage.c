@@ -11,6 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/lesser.h"
 #include "common/cli.h"
 #include "postbag/linux.h"
 #include "postbag/port.h"
@@ -27,14 +28,6 @@ enum { FLEET_OUTBOX_BYTES = 100 * MIB };
 /* A commit writes whole pages, so small ones wear the flash less. */
 enum { NEW_PAGE_BYTES = KIB };
 
-/* Cuts the last level off an absolute path. */
-static void go_up(char *path)
-{
-    char *slash = strrchr(path, '/');
-
-    slash[slash == path] = '\0';
-}
-
 /* The nearest existing path above the file.  It may be something other than a
  * folder. */
 static void nearest_folder(const char *path, char out[PATH_MAX])
@@ -42,9 +35,11 @@ static void nearest_folder(const char *path, char out[PATH_MAX])
     struct stat info;
 
     (void)snprintf(out, PATH_MAX, "%s", path);
-    do
-        go_up(out);
-    while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
+    do {
+        char *slash = strrchr(out, '/');
+
+        slash[slash == out] = '\0'; /* cut the last level, but keep the root */
+    } while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
 }
 
 /* get_access is the remedy if only permission is lacking. */
@@ -84,25 +79,19 @@ static int is_lasting(const char *path)
            !room.is_in_ram;
 }
 
-/* Whether /data is mounted.  In an empty mount point, a later mount would hide
- * the database. */
-static int has_data_partition(void)
-{
-    struct stat root;
-    struct stat data;
-
-    return stat("/", &root) == 0 && stat("/data", &data) == 0 &&
-           root.st_dev != data.st_dev;
-}
-
 void storage_choose_lasting(char db[PATH_MAX])
 {
     static const char in_data[] = "/data/postbag/gateway.db";
     static const char in_srv[] = "/srv/postbag/gateway.db";
+    struct stat root;
+    struct stat data;
 
     if (access(db, F_OK) == 0 || is_lasting(db))
         return;
-    if (has_data_partition() && is_lasting(in_data))
+    /* In an empty mount point, a later mount would hide the database. */
+    int is_data_mounted = stat("/", &root) == 0 && stat("/data", &data) == 0 &&
+                          root.st_dev != data.st_dev;
+    if (is_data_mounted && is_lasting(in_data))
         memcpy(db, in_data, sizeof(in_data));
     else if (is_lasting(in_srv))
         memcpy(db, in_srv, sizeof(in_srv));
@@ -126,13 +115,6 @@ int storage_has_receipts(const char *db)
 
 /* ---- limits ------------------------------------------------------------- */
 
-static int64_t clamp(int64_t value, int64_t min, int64_t max)
-{
-    if (value < min)
-        return min;
-    return value > max ? max : value;
-}
-
 int storage_set_limits(struct plan *p)
 {
     char folder[PATH_MAX];
@@ -151,8 +133,9 @@ int storage_set_limits(struct plan *p)
     /* The existing database's backlog and free pages count as room. */
     if (stat(p->db, &db) == 0)
         room += db.st_size;
-    p->max_bytes = clamp(room / OUTBOX_SHARE, OUTBOX_MIN, OUTBOX_MAX);
-    p->inbox_max_bytes = clamp(room / INBOX_SHARE, INBOX_MIN, INBOX_MAX);
+    p->max_bytes = lesser(greater(room / OUTBOX_SHARE, OUTBOX_MIN), OUTBOX_MAX);
+    p->inbox_max_bytes =
+        lesser(greater(room / INBOX_SHARE, INBOX_MIN), INBOX_MAX);
     return CLI_OK;
 }
 
@@ -215,30 +198,6 @@ static int has_application_tables(const char *path)
     return has_tables;
 }
 
-static void warn_of_database(const char *path)
-{
-    const struct postbag_port *port = postbag_linux_port();
-    struct postbag_room room = {0};
-    struct stat info;
-
-    if (stat(path, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
-        (void)cli_complain(CLI_OK,
-            "warning: all users can read the existing database; to change "
-            "that, run chmod o= on %s and its -wal and -shm files",
-            path);
-    if (has_application_tables(path))
-        (void)cli_complain(CLI_OK,
-            "warning: %s has an application's tables, and the relay is a "
-            "second "
-            "writer. Without a busy timeout and BEGIN IMMEDIATE, that "
-            "application's writes can fail with \"database is locked\"; see "
-            "docs/guides/existing-application.md",
-            path);
-    if (port->room(port->ctx, path, &room) == POSTBAG_OK && room.is_in_ram)
-        (void)cli_complain(CLI_OK,
-            "warning: %s is in RAM, so a power cut loses all its data", path);
-}
-
 int storage_make_database(const struct plan *p)
 {
     struct stat info;
@@ -262,6 +221,23 @@ int storage_make_database(const struct plan *p)
     (void)umask(mask);
     if (err != POSTBAG_OK)
         return cli_fail(p->db, &why);
-    warn_of_database(p->db);
+
+    if (stat(p->db, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
+        (void)cli_complain(CLI_OK,
+            "warning: all users can read the existing database; to change "
+            "that, run chmod o= on %s and its -wal and -shm files",
+            p->db);
+    if (has_application_tables(p->db))
+        (void)cli_complain(CLI_OK,
+            "warning: %s has an application's tables, and the relay is a "
+            "second writer. Without a busy timeout and BEGIN IMMEDIATE, that "
+            "application's writes can fail with \"database is locked\"; see "
+            "docs/guides/existing-application.md",
+            p->db);
+    const struct postbag_port *port = postbag_linux_port();
+    struct postbag_room room = {0};
+    if (port->room(port->ctx, p->db, &room) == POSTBAG_OK && room.is_in_ram)
+        (void)cli_complain(CLI_OK,
+            "warning: %s is in RAM, so a power cut loses all its data", p->db);
     return CLI_OK;
 }
