@@ -101,22 +101,16 @@ int postbag__app_prepare(
 }
 
 /* The database is opened by URI, because SQLite's parameter psow needs one. */
-static char *uri_of(const struct postbag_config *c)
-{
-    sqlite3_str *uri = sqlite3_str_new(NULL);
-
-    sqlite3_str_appendall(uri, "file:");
-    for (const char *at = c->db_path; *at != '\0'; at++)
-        sqlite3_str_appendf(uri, "%%%02x", (unsigned char)*at);
-    sqlite3_str_appendall(uri, c->sector_padding ? "?psow=0" : "");
-    return sqlite3_str_finish(uri);
-}
-
 static int open_connection(struct app *a, const struct postbag_config *c)
 {
-    char *uri = uri_of(c);
+    sqlite3_str *text = sqlite3_str_new(NULL);
     int rc = SQLITE_NOMEM;
 
+    sqlite3_str_appendall(text, "file:");
+    for (const char *at = c->db_path; *at != '\0'; at++)
+        sqlite3_str_appendf(text, "%%%02x", (unsigned char)*at);
+    sqlite3_str_appendall(text, c->sector_padding ? "?psow=0" : "");
+    char *uri = sqlite3_str_finish(text);
     if (uri != NULL)
         rc = sqlite3_open_v2(uri, &a->parts.db,
             SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
@@ -135,33 +129,29 @@ static int open_connection(struct app *a, const struct postbag_config *c)
         sqlite3_errmsg(a->parts.db));
 }
 
-static int open_writer(struct app *a, const struct postbag_config *c)
+int postbag__app_set_up(struct app *a, const struct app_settings *s)
 {
-    struct postbag_writer_config config = {.struct_size = sizeof(config),
-        .db = a->parts.db,
-        .port = c->port,
-        .engine = a->parts.engine};
+    const struct postbag_config *c = &s->engine;
     struct postbag_fault why = {0};
+    int err = open_connection(a, c);
 
+    if (err != POSTBAG_OK)
+        return err;
     if (c->reply_topics != NULL && c->reply_topics[0] != '\0') {
-        config.reply_topics = a->reply_topics = strdup(c->reply_topics);
+        a->reply_topics = strdup(c->reply_topics);
         if (a->reply_topics == NULL)
             return postbag__app_report(a, POSTBAG_ENOMEM, "out of memory");
     }
-    return postbag__app_report(
-        a, postbag_writer_open(&a->parts.writer, &config, &why), why.text);
-}
-
-int postbag__app_set_up(struct app *a, const struct app_settings *s)
-{
-    int err = open_connection(a, &s->engine);
-
-    if (err == POSTBAG_OK)
-        err = open_writer(a, &s->engine);
-    if (err == POSTBAG_OK && s->app.setup != NULL)
-        err = postbag__app_report(a, s->app.setup(s->app.setup_ctx, &a->parts),
-            "the setup function failed");
-    return err;
+    const struct postbag_writer_config config = {.struct_size = sizeof(config),
+        .db = a->parts.db,
+        .port = c->port,
+        .engine = a->parts.engine,
+        .reply_topics = a->reply_topics};
+    err = postbag_writer_open(&a->parts.writer, &config, &why);
+    if (err != POSTBAG_OK || s->app.setup == NULL)
+        return postbag__app_report(a, err, why.text);
+    return postbag__app_report(a, s->app.setup(s->app.setup_ctx, &a->parts),
+        "the setup function failed");
 }
 
 /* The engine's connection closes last, so that the WAL keeps its blocks. */
@@ -189,28 +179,23 @@ int postbag__app_finish(struct postbag_app **out, struct app *a, int err)
 
 /* ---- opening without a file ---- */
 
-/* Creates the transport for commands, which connects only if there is a consumer.
- * The will belongs to the connection that sends. */
-static int new_inbound(struct app_settings *s, struct postbag_fault *why)
-{
-    struct postbag_paho_config mqtt = s->mqtt;
-    char id[NAME_BYTES];
-
-    (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
-    mqtt.client_id = id;
-    mqtt.will_topic = mqtt.will_payload = NULL;
-    mqtt.will_retain = mqtt.will_delay_s = 0;
-    return postbag_paho_new(&s->engine.inbound, &mqtt, why);
-}
-
 static int open_engine(struct app *a, struct app_settings *s)
 {
     struct postbag_config *c = &s->engine;
     struct postbag_fault why = {0};
     int err = postbag_paho_new(&c->transport, &s->mqtt, &why);
 
+    /* The transport for commands connects only if there is a consumer.  The will
+     * belongs to the connection that sends. */
     if (err == POSTBAG_OK && s->app.setup != NULL && !c->single_connection) {
-        err = new_inbound(s, &why);
+        struct postbag_paho_config mqtt = s->mqtt;
+        char id[NAME_BYTES];
+
+        (void)snprintf(id, sizeof(id), "%s-commands", mqtt.client_id);
+        mqtt.client_id = id;
+        mqtt.will_topic = mqtt.will_payload = NULL;
+        mqtt.will_retain = mqtt.will_delay_s = 0;
+        err = postbag_paho_new(&c->inbound, &mqtt, &why);
         if (err != POSTBAG_OK)
             c->transport->ops->destroy(c->transport);
     }
@@ -225,16 +210,14 @@ int postbag_app_open(struct postbag_app **out, const char *db_path,
 {
     struct app_settings s = {0};
     char source[NAME_BYTES]; /* a truncated source is too long anyway */
-    struct app *a;
-    int err;
 
     if (out == NULL)
         return POSTBAG_EINVAL;
     *out = NULL;
-    a = postbag__app_new();
+    struct app *a = postbag__app_new();
     if (a == NULL)
         return POSTBAG_ENOMEM;
-    err = postbag__app_read_settings(a, &s, config);
+    int err = postbag__app_read_settings(a, &s, config);
     if (err == POSTBAG_OK && (device == NULL || device[0] == '\0'))
         err = postbag__app_report(a, POSTBAG_EINVAL, "the device has no name");
     if (err != POSTBAG_OK)
@@ -268,18 +251,16 @@ static const char *drain_text(int err)
 int postbag_app_close(struct postbag_app *app, uint32_t timeout_ms)
 {
     struct app *a = (struct app *)app;
-    int was_open;
-    int err;
 
     if (a == NULL)
         return POSTBAG_OK;
     if (getpid() != a->process)
         return postbag__app_report(
             a, POSTBAG_ESTATE, "this handle was opened before a fork");
-    was_open = !sqlite3_get_autocommit(app->db) ||
-               sqlite3_txn_state(app->db, NULL) == SQLITE_TXN_WRITE;
+    int was_open = !sqlite3_get_autocommit(app->db) ||
+                   sqlite3_txn_state(app->db, NULL) == SQLITE_TXN_WRITE;
     postbag_rollback(app->writer);
-    err = postbag_drain(app->engine, timeout_ms);
+    int err = postbag_drain(app->engine, timeout_ms);
     (void)postbag__app_report(a, err, drain_text(err));
     (void)postbag__app_report(a, postbag_stop(app->engine, GRACE_MS),
         "messages in flight will be sent again");

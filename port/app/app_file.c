@@ -34,18 +34,6 @@ static int is_set(const struct app_settings *s, const struct option_row *o)
                       : *(const uint32_t *)field != 0;
 }
 
-static int refuse_options(const struct config *c, const struct app_settings *s)
-{
-    for (const struct option_row *o = option_rows;
-         o < option_rows + OPTION_COUNT; o++)
-        if (is_set(s, o))
-            return config_report(c, POSTBAG_EINVAL,
-                "%s: options come from this file alone, but the program sets "
-                "%s: move it to [%s]",
-                c->path, o->name, o->section);
-    return POSTBAG_OK;
-}
-
 /* Makes the same checks as `postbag relay --check`. */
 static int read_and_check(
     struct config *c, const char *path, const struct app_settings *s)
@@ -56,27 +44,21 @@ static int read_and_check(
 
     c->mqtt.credentials = s->mqtt.credentials;
     c->mqtt.credentials_ctx = s->mqtt.credentials_ctx;
-    if (err == POSTBAG_OK)
-        err = refuse_options(c, s);
-    if (err == POSTBAG_OK)
-        err = ini_check_options(c);
+    if (err != POSTBAG_OK)
+        return err;
+    for (const struct option_row *o = option_rows;
+         o < option_rows + OPTION_COUNT; o++)
+        if (is_set(s, o))
+            return config_report(c, POSTBAG_EINVAL,
+                "%s: options come from this file alone, but the program sets "
+                "%s: move it to [%s]",
+                c->path, o->name, o->section);
+    err = ini_check_options(c);
     if (err != POSTBAG_OK)
         return err;
     ini_warn_of_files(c);
     production_warn(c);
     return POSTBAG_OK;
-}
-
-static void take_options(struct postbag_config *engine, const struct config *c)
-{
-    const struct postbag_config given = *engine;
-
-    *engine = c->engine;
-    engine->port = given.port;
-    engine->log = given.log;
-    engine->log_ctx = given.log_ctx;
-    engine->on_pressure = given.on_pressure;
-    engine->pressure_ctx = given.pressure_ctx;
 }
 
 /* ---- consumers ---- */
@@ -99,19 +81,6 @@ static int subscribe(
     return POSTBAG_OK;
 }
 
-static int refuse_name(const struct config *c, const char *consumer)
-{
-    char names[400] = "none";
-    size_t len = 0;
-
-    for (int i = 0; i < c->section_count && len < sizeof(names); i++)
-        len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s",
-            i > 0 ? ", " : "", c->sections[i].name);
-    return config_report(c, POSTBAG_ENOTFOUND,
-        "%s: there is no [consumer %s]; the file's consumers: %s", c->path,
-        consumer, names);
-}
-
 int postbag_app_on(struct postbag_app *app, const char *consumer,
     postbag_handler handler, void *ctx)
 {
@@ -130,7 +99,15 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
     for (int i = 0; i < c->section_count; i++)
         if (strcmp(c->sections[i].name, consumer) == 0)
             return subscribe(a, i, handler, ctx);
-    return refuse_name(c, consumer);
+
+    char names[400] = "none";
+    size_t len = 0;
+    for (int i = 0; i < c->section_count && len < sizeof(names); i++)
+        len += (size_t)snprintf(names + len, sizeof(names) - len, "%s%s",
+            i > 0 ? ", " : "", c->sections[i].name);
+    return config_report(c, POSTBAG_ENOTFOUND,
+        "%s: there is no [consumer %s]; the file's consumers: %s", c->path,
+        consumer, names);
 }
 
 /* Each consumer gets its own copy of a command.  Beside the firmware's own
@@ -178,11 +155,29 @@ static int open_engine(
     return postbag_queue_kept_replies(a->parts.engine);
 }
 
-static int set_up(struct app *a, const struct app_settings *s)
+static int open_parts(struct app *a, struct app_settings *s, const char *path)
 {
-    const struct config *c = &a->file->config;
-    int err = postbag__app_set_up(a, s);
+    struct config *c = &a->file->config;
+    const struct postbag_config given = s->engine;
+    int err = read_and_check(c, path, s);
 
+    if (err != POSTBAG_OK)
+        return err;
+    /* The options are the file's; only the port and the callbacks are kept. */
+    s->engine = c->engine;
+    s->engine.port = given.port;
+    s->engine.log = given.log;
+    s->engine.log_ctx = given.log_ctx;
+    s->engine.on_pressure = given.on_pressure;
+    s->engine.pressure_ctx = given.pressure_ctx;
+    err = postbag__app_prepare(
+        a, &s->engine, c->mqtt.client_id != NULL ? c->mqtt.client_id : "");
+    if (err == POSTBAG_OK)
+        err = open_engine(a, s, c);
+    if (err != POSTBAG_OK)
+        return err;
+
+    err = postbag__app_set_up(a, s);
     /* postbag_on returns ESTATE if there is no connection for commands. */
     if (c->mqtt.client_id == NULL &&
         (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
@@ -191,35 +186,18 @@ static int set_up(struct app *a, const struct app_settings *s)
     return err == POSTBAG_OK ? subscribe_rest(a) : err;
 }
 
-static int open_parts(struct app *a, struct app_settings *s, const char *path)
-{
-    struct config *c = &a->file->config;
-    int err = read_and_check(c, path, s);
-
-    if (err != POSTBAG_OK)
-        return err;
-    take_options(&s->engine, c);
-    err = postbag__app_prepare(
-        a, &s->engine, c->mqtt.client_id != NULL ? c->mqtt.client_id : "");
-    if (err == POSTBAG_OK)
-        err = open_engine(a, s, c);
-    return err == POSTBAG_OK ? set_up(a, s) : err;
-}
-
 /* The engine and the transports copy their options, so the file's contents are
  * freed afterwards. */
 static int open_with_file(
     struct app *a, struct app_settings *s, const char *path)
 {
-    int err;
-
     if (path == NULL)
         return postbag__app_report(
             a, POSTBAG_EINVAL, "the configuration file has no path");
     a->file = calloc(1, sizeof(*a->file));
     if (a->file == NULL)
         return postbag__app_report(a, POSTBAG_ENOMEM, "out of memory");
-    err = open_parts(a, s, path);
+    int err = open_parts(a, s, path);
     config_wipe(&a->file->config);
     free(a->file);
     a->file = NULL;
@@ -230,16 +208,14 @@ int postbag_app_open_file(struct postbag_app **out, const char *path,
     const struct postbag_app_config *config)
 {
     struct app_settings s = {0};
-    struct app *a;
-    int err;
 
     if (out == NULL)
         return POSTBAG_EINVAL;
     *out = NULL;
-    a = postbag__app_new();
+    struct app *a = postbag__app_new();
     if (a == NULL)
         return POSTBAG_ENOMEM;
-    err = postbag__app_read_settings(a, &s, config);
+    int err = postbag__app_read_settings(a, &s, config);
     if (err == POSTBAG_OK)
         err = open_with_file(a, &s, path);
     return postbag__app_finish(out, a, err);

@@ -22,16 +22,16 @@ static int no_storage(void *ctx, const char *path)
     return POSTBAG_ESTORAGE;
 }
 
+/* Returns 1 if the engine accepts the options, and otherwise 0 with *why set. */
 static int try_engine(const struct config *c, struct postbag_config engine,
     struct postbag_fault *why)
 {
     struct postbag_port port = *postbag_linux_port();
     struct postbag *p = NULL;
-    int err;
 
     port.storage_check = no_storage;
     engine.port = &port;
-    err = ini_transports_new(
+    int err = ini_transports_new(
         &engine, c, config_count(c, SECTION_CONSUMER) > 0, why);
     if (err == POSTBAG_OK)
         err = postbag_open(&p, &engine, why);
@@ -39,20 +39,11 @@ static int try_engine(const struct config *c, struct postbag_config engine,
     return err == POSTBAG_ESTORAGE;
 }
 
-/* A consumer's own values are tried as the engine's options. */
-static struct postbag_config with_overrides(
-    struct postbag_config engine, const struct consumer_keys *keys)
-{
-    engine.version_gap = keys->versions.gap;
-    engine.version_repeat = keys->versions.repeat;
-    engine.version_back = keys->versions.back;
-    return engine;
-}
-
 static int try_consumer(const struct config *c,
     const struct consumer_keys *keys, struct postbag_fault *why)
 {
     struct postbag_consumer_options options = keys->options;
+    struct postbag_config engine = c->engine;
 
     options.struct_size = sizeof(options);
     if (options.max_attempts != 0 && keys->exec == NULL) {
@@ -61,8 +52,12 @@ static int try_consumer(const struct config *c,
         why->code = POSTBAG_EINVAL;
         return 0;
     }
+    /* The consumer's own values are tried as the engine's options. */
+    engine.version_gap = keys->versions.gap;
+    engine.version_repeat = keys->versions.repeat;
+    engine.version_back = keys->versions.back;
     return postbag_consumer_options_check(&options, why) == POSTBAG_OK &&
-           try_engine(c, with_overrides(c->engine, keys), why);
+           try_engine(c, engine, why);
 }
 
 int ini_check_options(const struct config *c)

@@ -145,12 +145,10 @@ const char *config_value_doubt(const struct option_row *o, const char *text)
 {
     if (option_is_filter(o) && strchr(text, ',') != NULL)
         return "is one topic filter, and the comma is part of it; use a "
-               "section "
-               "for each filter";
+               "section for each filter";
     if (option_is_filter(o) && strchr(text, ' ') != NULL)
         return "is one topic filter, and the space is part of it; use a "
-               "section "
-               "for each filter";
+               "section for each filter";
     if (option_is_filter(o) && strchr(text, '*') != NULL)
         return "has a *, which is no wildcard in MQTT: + is one level, # all";
     if (strcmp(o->name, "prefix") == 0 && !ends_with(text, "/"))
@@ -159,7 +157,6 @@ const char *config_value_doubt(const struct option_row *o, const char *text)
         (strstr(text, "\\\"") != NULL || strstr(text, "\\ ") != NULL) &&
         strchr(text, '\'') == NULL)
         return "has no escapes: a backslash is part of its argument; use ' "
-               "around "
-               "an argument with \" or a space";
+               "around an argument with \" or a space";
     return NULL;
 }

@@ -107,14 +107,6 @@ static int expand(struct reading *r, const char *key, struct span *value)
     return 0;
 }
 
-static void begin_variables(struct reading *r)
-{
-    r->variables = &r->buffers->variables;
-    if (r->literal_use_line != 0)
-        refuse(r, "[variables] must come before line %d, which uses one",
-            r->literal_use_line);
-}
-
 static void take_variable(struct reading *r, const struct ini_line *pair)
 {
     int is_quoted;
@@ -124,16 +116,6 @@ static void take_variable(struct reading *r, const struct ini_line *pair)
         variables_try(r->variables, pair->name, source);
     else if (variables_define(r->variables, pair->name, source) != 0)
         refuse(r, "%s", r->variables->objection);
-}
-
-/* Wipes the buffers only if they were used, because pages that are never written
- * cost no memory. */
-static void forget_variables(const struct reading *r)
-{
-    if (r->variables == NULL)
-        return;
-    explicit_bzero(r->variables, sizeof(*r->variables));
-    explicit_bzero(r->buffers->expanded, LINE_BYTES);
 }
 
 /* ---- values ------------------------------------------------------------ */
@@ -156,12 +138,12 @@ static void set_number(
     enum quantity kind = option_quantity(o);
     char text[NAME_BYTES];
     int64_t n = 0;
-    int is_number;
 
     if (span_is(value, "unlimited") && option_unlimited(o, current_field(r, o)))
         return;
     copy_span(text, value);
-    is_number = value.len < sizeof(text) && quantity_read(kind, text, &n) == 0;
+    int is_number =
+        value.len < sizeof(text) && quantity_read(kind, text, &n) == 0;
     if (!is_number || n < o->min || n > o->max) {
         const char *hint = quantity_forms(kind);
         char excess[2 * NAME_BYTES];
@@ -233,29 +215,21 @@ static void set_text(
             *text = (char)tolower((unsigned char)*text);
 }
 
-static const struct section_kind *kind_with_key(const char *name)
-{
-    for (int type = 0; type < SECTION_TYPES; type++) {
-        const struct section_kind *kind = &section_kinds[type];
-
-        if (option_among(kind->rows, kind->row_count, name) != NULL)
-            return kind;
-    }
-    return NULL;
-}
-
 static void refuse_key(struct reading *r, const char *name)
 {
     const char *dot = strrchr(name, '.'); /* section.key */
     const struct option_row *near = option_nearest(dot ? dot + 1 : name);
-    const struct section_kind *owner = kind_with_key(name);
+    const struct section_kind *owner = NULL;
     const struct option_row *own = NULL;
     char hint[2 * NAME_BYTES] = "; postbag relay --options lists the keys";
 
-    if (r->named != NULL) {
-        const struct section_kind *kind = &section_kinds[r->named->type];
+    for (int type = 0; type < SECTION_TYPES; type++) {
+        const struct section_kind *kind = &section_kinds[type];
 
-        own = option_nearest_among(kind->rows, kind->row_count, name);
+        if (owner == NULL && option_among(kind->rows, kind->row_count, name))
+            owner = kind;
+        if (r->named != NULL && (int)r->named->type == type)
+            own = option_nearest_among(kind->rows, kind->row_count, name);
     }
     if (near != NULL && option_find(near->section, name) != NULL)
         (void)snprintf(
@@ -307,11 +281,6 @@ static void take_value(
         set_text(r, o, value.span);
     else
         set_number(r, o, value.span);
-}
-
-static int is_in_forward(const struct reading *r)
-{
-    return r->named != NULL && r->named->type == SECTION_FORWARD;
 }
 
 /* `topic` may repeat, and has its own syntax.  Its lines form one text. */
@@ -424,8 +393,12 @@ static void take_header(struct reading *r, struct span header)
 
     copy_span(r->section, header);
     r->named = NULL;
-    if (span_is(header, "variables"))
-        begin_variables(r);
+    if (span_is(header, "variables")) {
+        r->variables = &r->buffers->variables;
+        if (r->literal_use_line != 0)
+            refuse(r, "[variables] must come before line %d, which uses one",
+                r->literal_use_line);
+    }
     if (type < 0 &&
         (strncasecmp(r->section, "consumer", strlen("consumer")) == 0 ||
             strncasecmp(r->section, "forward", strlen("forward")) == 0))
@@ -448,13 +421,14 @@ static void take_header(struct reading *r, struct span header)
 static void take_line(struct reading *r, const char *text, size_t len)
 {
     struct ini_line line = ini_line_read(text);
+    int is_in_forward = r->named != NULL && r->named->type == SECTION_FORWARD;
 
     if (strlen(text) != len)
         refuse(r, "not a text file: the line contains a zero byte");
     else if (r->reader->is_location && r->named != NULL &&
              line.kind != INI_SECTION)
         return;
-    else if (is_in_forward(r) && pasted_rule(text) != NULL)
+    else if (is_in_forward && pasted_rule(text) != NULL)
         take_rule(r, pasted_rule(text));
     else if (line.kind == INI_INVALID)
         refuse(r, "expected [section] or key = value");
@@ -493,54 +467,6 @@ static void take_lines(struct reading *r)
         fail_with_errno(r, POSTBAG_EIO);
 }
 
-static void check_required(struct reading *r)
-{
-    if (r->err == POSTBAG_OK && r->out->engine.db_path == NULL)
-        r->err = config_report(
-            r->out, POSTBAG_EINVAL, "%s: db is missing in [postbag]", r->path);
-    if (r->err == POSTBAG_OK && r->out->mqtt.uri == NULL &&
-        !r->reader->is_location)
-        r->err = config_report(
-            r->out, POSTBAG_EINVAL, "%s: uri is missing in [mqtt]", r->path);
-}
-
-static void check_inbound_id(struct reading *r)
-{
-    const char *outbound = r->out->mqtt.client_id;
-    const char *inbound = r->out->inbound_client_id;
-
-    if (outbound == NULL)
-        refuse(r, CONSUMER_NEEDS_CLIENT_ID);
-    else if (inbound != NULL && strcmp(outbound, inbound) == 0)
-        refuse(r, "inbound_client_id must differ from client_id");
-}
-
-static void check_will(struct reading *r)
-{
-    const char *health = r->out->engine.health_topic;
-
-    if (r->err == POSTBAG_OK && health != NULL && health[0] != '\0' &&
-        r->out->mqtt.will_topic != NULL)
-        r->err = config_report(r->out, POSTBAG_EINVAL,
-            "%s: a connection has only one will: set health_topic or "
-            "will_topic, not both",
-            r->path);
-}
-
-static void check_mode(struct reading *r)
-{
-    struct stat info;
-
-    if (!r->has_secret || r->err != POSTBAG_OK)
-        return;
-    if (fstat(fileno(r->file), &info) != 0)
-        fail_with_errno(r, POSTBAG_EIO);
-    else if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0)
-        r->err = config_report(r->out, POSTBAG_EINVAL,
-            "%s: holds a password, but its mode is %03o: chmod 600", r->path,
-            (unsigned)info.st_mode & 0777u);
-}
-
 /* Refuses a secret file that all users can access.  A missing file is no error,
  * because the relay waits for it.  Group access is allowed, because a group may
  * exist to share the file. */
@@ -556,32 +482,11 @@ static void check_file(struct reading *r, const char *option, const char *path)
         r->path, option, path, (unsigned)info.st_mode & 0777u);
 }
 
-/* Without key_file the private key is in cert_file.  Only a warning, since
- * such a file has always been accepted. */
-static void check_combined_file(const struct reading *r)
-{
-    const char *path = r->out->mqtt.cert_file;
-    struct stat info;
-
-    if (r->err == POSTBAG_OK && path != NULL && r->out->mqtt.key_file == NULL &&
-        stat(path, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
-        (void)config_report(r->out, POSTBAG_OK,
-            "%s: warning: cert_file: without key_file it holds the private key,"
-            " but all users can read or write %s, its mode is %03o: chmod o=",
-            r->path, path, (unsigned)info.st_mode & 0777u);
-}
-
-static void check_files(struct reading *r)
-{
-    check_file(r, "password_file", r->out->mqtt.password_file);
-    check_file(r, "key_file", r->out->mqtt.key_file);
-    check_file(r, "psk_file", r->out->mqtt.psk_file);
-    check_combined_file(r);
-}
-
 static void check_section(struct reading *r, const struct section *s)
 {
     const struct section_kind *kind = &section_kinds[s->type];
+    const char *id = r->out->mqtt.client_id;
+    const char *inbound_id = r->out->inbound_client_id;
 
     r->line = s->line;
     for (int i = 0; i < kind->row_count; i++) {
@@ -596,21 +501,56 @@ static void check_section(struct reading *r, const struct section *s)
             strcmp(o->name, "psk_file") == 0)
             check_file(r, o->name, text);
     }
-    if (s->type == SECTION_CONSUMER)
-        check_inbound_id(r);
-    else if (s->keys.forward.topics == NULL && s->keys.forward.filter == NULL)
-        refuse(r, "topic or filter is missing in [forward %s]", s->name);
+    if (s->type == SECTION_FORWARD) {
+        if (s->keys.forward.topics == NULL && s->keys.forward.filter == NULL)
+            refuse(r, "topic or filter is missing in [forward %s]", s->name);
+    } else if (id == NULL) {
+        refuse(r, CONSUMER_NEEDS_CLIENT_ID);
+    } else if (inbound_id != NULL && strcmp(id, inbound_id) == 0) {
+        refuse(r, "inbound_client_id must differ from client_id");
+    }
 }
 
+/* Check the options that depend on each other, and who can read the secrets. */
 static void check_values(struct reading *r)
 {
+    struct config *c = r->out;
+    const char *health = c->engine.health_topic;
+    struct stat info;
+
     if (r->has_no_will)
-        config_drop_will(&r->out->mqtt);
-    check_will(r);
-    check_mode(r);
-    check_files(r);
-    for (int i = 0; i < r->out->section_count; i++)
-        check_section(r, &r->out->sections[i]);
+        config_drop_will(&c->mqtt);
+    if (r->err != POSTBAG_OK)
+        return;
+    if (c->mqtt.uri == NULL)
+        r->err = config_report(
+            c, POSTBAG_EINVAL, "%s: uri is missing in [mqtt]", r->path);
+    else if (health != NULL && health[0] != '\0' && c->mqtt.will_topic != NULL)
+        r->err = config_report(c, POSTBAG_EINVAL,
+            "%s: a connection has only one will: set health_topic or "
+            "will_topic, not both",
+            r->path);
+    else if (r->has_secret && fstat(fileno(r->file), &info) != 0)
+        fail_with_errno(r, POSTBAG_EIO);
+    else if (r->has_secret && (info.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+        r->err = config_report(c, POSTBAG_EINVAL,
+            "%s: holds a password, but its mode is %03o: chmod 600", r->path,
+            (unsigned)info.st_mode & 0777u);
+
+    check_file(r, "password_file", c->mqtt.password_file);
+    check_file(r, "key_file", c->mqtt.key_file);
+    check_file(r, "psk_file", c->mqtt.psk_file);
+    /* Without key_file, the private key is in cert_file.  This is only a warning,
+     * since such a file has always been accepted. */
+    const char *combined = c->mqtt.key_file == NULL ? c->mqtt.cert_file : NULL;
+    if (r->err == POSTBAG_OK && combined != NULL &&
+        stat(combined, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
+        (void)config_report(c, POSTBAG_OK,
+            "%s: warning: cert_file: without key_file it holds the private key,"
+            " but all users can read or write %s, its mode is %03o: chmod o=",
+            r->path, combined, (unsigned)info.st_mode & 0777u);
+    for (int i = 0; i < c->section_count; i++)
+        check_section(r, &c->sections[i]);
 }
 
 static void read_file(struct reading *r)
@@ -623,8 +563,15 @@ static void read_file(struct reading *r)
     /* The stream's own buffer would be freed with the passwords in it. */
     (void)setvbuf(r->file, r->buffers->stream, _IOFBF, BUFSIZ);
     take_lines(r);
-    forget_variables(r);
-    check_required(r);
+    /* Wipe these only if they were used, because pages that are never written
+     * cost no memory. */
+    if (r->variables != NULL) {
+        explicit_bzero(r->variables, sizeof(*r->variables));
+        explicit_bzero(r->buffers->expanded, LINE_BYTES);
+    }
+    if (r->err == POSTBAG_OK && r->out->engine.db_path == NULL)
+        r->err = config_report(
+            r->out, POSTBAG_EINVAL, "%s: db is missing in [postbag]", r->path);
     if (!r->reader->is_location)
         check_values(r);
     (void)fclose(r->file);

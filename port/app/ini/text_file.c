@@ -47,7 +47,6 @@ static enum text_result read_line(struct text_file *f)
 enum text_result text_file_next(struct text_file *f)
 {
     enum text_result result;
-    size_t bom;
 
     if (f->number == 0)
         f->objection = peek(f->from);
@@ -62,7 +61,7 @@ enum text_result text_file_next(struct text_file *f)
     } while (f->objection != NULL ||
              (result == TEXT_LINE && text_blanks(f->line, f->len) == f->len));
     /* Skip a byte order mark on any line, because files get concatenated. */
-    bom = text_bom(f->line, f->len);
+    size_t bom = text_bom(f->line, f->len);
     f->len -= bom;
     memmove(f->line, f->line + bom, f->len + 1);
     return result;
