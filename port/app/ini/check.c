@@ -105,7 +105,7 @@ static void warn_of_files(
         {"ca_file", mqtt->ca_file, PEM},
         {"ca_path", mqtt->ca_path, FOLDER},
         {"cert_file", mqtt->cert_file, PEM},
-        /* a URI names no file, and may hold the PIN */
+        /* A URI names no file, and may hold the PIN. */
         {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file,
             PEM},
         {"key_file: pin-source", pin_file(mqtt->key_file, pin_path), SECRET},

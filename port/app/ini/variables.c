@@ -97,7 +97,7 @@ static int set_value(
 static int read_file(struct variables *v, struct variable *to, const char *path)
 {
     char text[FILE_BYTES];
-    /* a FIFO must not stop the relay */
+    /* O_NONBLOCK keeps a FIFO from blocking the relay. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     ssize_t len = fd < 0 ? -1 : read(fd, text, sizeof(text));
     const char *why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
@@ -153,7 +153,7 @@ static int read_source(struct variables *v, struct variable *to, char *source)
         char name[256] = "";
 
         (void)gethostname(name, sizeof(name) - 1);
-        /* the kernel reports "(none)" if no name is set */
+        /* The kernel reports "(none)" if no name is set. */
         return set_value(
             v, to, name, strcmp(name, "(none)") == 0 ? 0 : strlen(name));
     }

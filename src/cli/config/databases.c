@@ -35,7 +35,7 @@ int databases_check(const struct config *c)
     return CLI_OK;
 }
 
-/* A locked or damaged file may have an outbox, so that is left to its engine. */
+/* A locked or damaged file counts too.  Its engine will report the problem. */
 static int has_outbox(const struct config *c, const char *path)
 {
     const struct args args = {

@@ -36,7 +36,7 @@ static int has_journal(dev_t device)
     FILE *file = fopen(path, "re");
     if (file == NULL)
         return 0;
-    /* first character of a process id, or of "<none>" */
+    /* The file holds a process id, or "<none>". */
     int first = fgetc(file);
     (void)fclose(file);
     return first != EOF && first != '<';

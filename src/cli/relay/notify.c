@@ -55,7 +55,7 @@ int notify_watchdog_ms(void)
 {
     const char *text = variable("WATCHDOG_USEC");
     const char *pid = variable("WATCHDOG_PID");
-    /* The watchdog applies to that process, not to its children. */
+    /* The watchdog applies only to the named process, not to its children. */
     int is_for_us = pid == NULL || strtol(pid, NULL, 10) == (long)getpid();
     long long us = text != NULL && is_for_us ? strtoll(text, NULL, 10) : 0;
 

@@ -93,7 +93,7 @@ struct backlog {
     struct postbag_status status;
     int is_bulk_blocked;  /* the window for bulk is closed */
     int has_only_blocked; /* no message is pending, except for blocked bulk */
-    int untried_count;    /* see count_untried */
+    int untried_count;    /* held messages that await their first attempt */
     int were_held_all_tried; /* no held message is worth waiting for */
 };
 
@@ -322,7 +322,7 @@ static int open_engine(struct served *d)
     char folder[RUN_DIR_BYTES];
     char path[PATH_MAX];
 
-    /* Change a copy, or a reload would take the changes for changed options. */
+    /* Adjust a copy, or a reload would take the adjustments for changed options. */
     struct postbag_config c = d->config.engine;
     no_proxy_apply(d->config.mqtt.uri);
     if (ini_transports_new(&c, &d->config, has_consumers, &why) != POSTBAG_OK)

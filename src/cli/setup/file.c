@@ -353,7 +353,7 @@ static void print_line(void *ctx, const struct postbag_log_line *line)
 int file_try(const struct plan *p, struct config *out)
 {
     static struct plan draft;
-    /* setup writes nothing that firmware refuses */
+    /* Setup must write nothing that firmware would refuse. */
     const struct ini_reader reader = {
         .log = print_line, .log_ctx = &draft, .is_firmware = 1};
     char path[DRAFT_BYTES];

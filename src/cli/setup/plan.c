@@ -171,8 +171,8 @@ static int ask_for_name(struct plan *p)
     return set_name(p, "the name", line);
 }
 
-/* The name is never the host name, which all devices of one image share.  With --offline,
- * this machine may only be building that image. */
+/* The name is never the host name, which all devices of one image share.  With
+ * --offline, this machine may only be building that image. */
 static int choose_name(struct plan *p, const struct args *args)
 {
     struct postbag_fault why;

@@ -21,7 +21,7 @@ enum { KIB = 1024, MIB = KIB * KIB };
 /* A backlog takes up to 2.3 times its bytes in the file, if messages have 50
  * bytes or more, so a quarter of the free space leaves room for the rest. */
 enum { OUTBOX_SHARE = 4, OUTBOX_MIN = 256 * KIB, OUTBOX_MAX = 1024 * MIB };
-/* At most the option's default. */
+/* INBOX_MAX is the option's default. */
 enum { INBOX_SHARE = 16, INBOX_MIN = 128 * KIB, INBOX_MAX = 64 * MIB };
 /* The disk of a fleet's devices is unknown; this is production.ini's value. */
 enum { FLEET_OUTBOX_BYTES = 100 * MIB };
