@@ -63,6 +63,7 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
 
 static int read_status(struct served *d, struct postbag_status *out)
 {
+    assert(d->admin != NULL); /* --once, and the engine is open */
     *out = (struct postbag_status){.struct_size = sizeof(*out)};
     if (postbag_admin_status(d->admin, d->config.engine.dest, out) !=
         POSTBAG_OK)
@@ -182,7 +183,6 @@ int served_outcome(struct served *d)
 {
     struct postbag_stats stats = {.struct_size = sizeof(stats)};
 
-    assert(d->postbag != NULL && d->admin != NULL);
     if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
         return cli_complain(CLI_ERROR, "cannot read the relay's statistics");
     struct backlog b = {.is_bulk_blocked = stats.bulk_waits != 0};
