@@ -359,7 +359,7 @@ static int step_lease(struct engine *e, int64_t now_us)
     }
     if (err == POSTBAG_OK)
         err = postbag__lease_step(
-            &e->lease, now_us, postbag__sender_has_work(&e->sender));
+            &e->lease, now_us, postbag__held_queue_has_work(&e->sender.held));
     /* the link is off after acquiring the lease, and after a stop and start */
     if (err == POSTBAG_OK && e->lease.is_owner && e->out.link.state == LINK_OFF)
         return start_serving(e, now_us);
@@ -424,13 +424,13 @@ static int serve(struct engine *e, int64_t now_us)
         (void)postbag__link_step(&e->out.link, now_us);
         (void)postbag__link_step(&e->in.link, now_us);
         return e->is_awaited && e->lease.is_standby
-                   ? postbag__sender_hurry_owner(&e->sender)
+                   ? postbag__batch_end_owners_wait(&e->sender.ctx)
                    : POSTBAG_OK;
     }
     postbag__worst_note(
         &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);
     /* also after an error: frames that the transport holds back must leave */
-    postbag__sender_cork(&e->sender, now_us);
+    postbag__flow_cork(&e->sender.flow, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
         return postbag__worst(&worst);
     if (e->is_awaited)
@@ -493,7 +493,7 @@ static int maintain(
 
     handle_error(e, now_us, "repair the database",
         postbag__repair_step(&e->repair, now_us));
-    postbag__sender_log_losses(&e->sender, now_us, 0);
+    postbag__delivery_log_flush(&e->sender.log, now_us, 0);
     postbag__inbound_flush(&e->inbound, now_us);
     if (changed)
         postbag__housekeeper_note_commit(
@@ -521,7 +521,7 @@ static int maintain(
 
 static int64_t next_deadline(struct engine *e, int64_t now_us)
 {
-    int has_work = postbag__sender_has_work(&e->sender);
+    int has_work = postbag__held_queue_has_work(&e->sender.held);
     int64_t at = postbag__watch_deadline(&e->watch);
 
     if (must_reload(e))
@@ -531,7 +531,7 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
     at = earlier(at, postbag__live_deadline(&e->live, now_us));
     at = earlier(at, postbag__alarm_deadline(&e->alarm));
     at = earlier(at, postbag__repair_deadline(&e->repair));
-    at = earlier(at, postbag__sender_log_deadline(&e->sender));
+    at = earlier(at, postbag__delivery_log_deadline(&e->sender.log));
     at = earlier(at, postbag__inbound_deadline(&e->inbound));
     if (!e->lease.is_owner)
         return at;
@@ -627,7 +627,7 @@ void postbag__engine_shut(struct engine *e)
 
     postbag__set_lock_wait(&e->db, TURN_POLL_MS);
     stop_links(e, now_us, 1);
-    postbag__sender_log_losses(&e->sender, now_us, 1);
+    postbag__delivery_log_flush(&e->sender.log, now_us, 1);
     postbag__repair_count_restore(&e->repair, now_us);
     if (!e->storage.has_moved)
         postbag__losses_step(&e->losses, now_us, 0, 1);

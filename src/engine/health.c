@@ -85,7 +85,7 @@ static void publish(struct health *h, int64_t now_us, size_t len)
         .payload = h->text,
         .payload_len = len,
         .retain = 1};
-    int err = postbag__sender_send_aside(h->sender, &frame);
+    int err = postbag__transmit_aside(&h->sender->transmit, &frame);
 
     if (err != POSTBAG_OK) {
         fail(h, now_us,
@@ -93,7 +93,7 @@ static void publish(struct health *h, int64_t now_us, size_t len)
                                   : postbag_error_text(err));
         return;
     }
-    h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+    h->answer_us = now_us + postbag__flow_ack_timeout_us(&h->sender->flow);
     h->sent = h->findings;
     h->behind = s.in_flight > 0 ? s.sends : 0;
     h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
@@ -191,7 +191,7 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
         (void)describe(h, now_us, &stats); /* to refresh the findings */
     if (memcmp(&h->findings, &h->sent, sizeof(h->sent)) != 0)
         h->due_us = 0;
-    if (now_us >= next_us(h) && postbag__sender_can_send_aside(h->sender))
+    if (now_us >= next_us(h) && postbag__flow_has_room_aside(&h->sender->flow))
         publish(h, now_us, describe(h, now_us, &stats));
 }
 
@@ -201,7 +201,7 @@ const char *postbag__health_gives_up(struct health *h, int64_t now_us)
     if (h->answer_us == 0)
         return NULL;
     if (h->behind != 0)
-        h->answer_us = now_us + postbag__sender_ack_timeout_us(h->sender);
+        h->answer_us = now_us + postbag__flow_ack_timeout_us(&h->sender->flow);
     if (!postbag__sender_awaits(h->sender, h->behind))
         h->behind = 0;
     if (now_us < h->answer_us)
@@ -214,6 +214,7 @@ int64_t postbag__health_deadline(const struct health *h)
 {
     if (h->answer_us != 0)
         return h->answer_us;
-    return is_on(h) && postbag__sender_can_send_aside(h->sender) ? next_us(h)
-                                                                 : INT64_MAX;
+    return is_on(h) && postbag__flow_has_room_aside(&h->sender->flow)
+               ? next_us(h)
+               : INT64_MAX;
 }

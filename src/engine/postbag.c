@@ -319,7 +319,8 @@ void postbag_allow_bulk(struct postbag *p, int is_allowed, uint32_t for_s)
 {
     if (p == NULL)
         return;
-    postbag__sender_allow_bulk(&p->engine.sender, is_allowed, for_s);
+    postbag__schedule_overrule(
+        &p->engine.sender.pauses.schedule, is_allowed, for_s);
     postbag_wake(p);
 }
 

@@ -23,7 +23,7 @@ static int check_limits(struct reclaim *r, int64_t now_us)
     if (now_us < r->limit_us)
         return POSTBAG_OK;
     r->limit_us = now_us + PAUSE_US;
-    if (postbag__sender_has_work(r->sender))
+    if (postbag__held_queue_has_work(&r->sender->held))
         err = SQL_FIND(db,
             "SELECT 1 FROM outbox_meta"
             " WHERE key IN ('" META_MAX_ROWS "', '" META_MAX_BYTES "') "

@@ -101,7 +101,7 @@ int postbag__repair_reload(struct repair *r, int64_t now_us)
     postbag__housekeeper_rewind(r->housekeeper);
     postbag__anchor_reset(&r->ctx->lease->anchor);
     postbag__lease_freed(r->ctx->lease);
-    postbag__sender_invalidate(r->sender);
+    postbag__held_queue_invalidate(&r->sender->held);
     r->is_reload_logged = 0;
     return POSTBAG_OK;
 }

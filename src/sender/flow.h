@@ -119,6 +119,7 @@ void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
 /* A result could not be recorded: do not resend its row in a loop. */
 void postbag__flow_back_off(struct flow *f, int64_t now_us);
 
+/* Corks or uncorks the transport.  Call it also in steps that send nothing. */
 void postbag__flow_cork(struct flow *f, int64_t now_us);
 int64_t postbag__flow_ack_timeout_us(const struct flow *f);
 /* Why the connection must be closed, or NULL. */

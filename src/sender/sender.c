@@ -240,11 +240,6 @@ void postbag__sender_refresh_after_commit(struct sender *s)
     postbag__expiry_plan(&s->expiry);
 }
 
-void postbag__sender_invalidate(struct sender *s)
-{
-    postbag__held_queue_invalidate(&s->held);
-}
-
 /* ---- the connection ---- */
 
 void postbag__sender_link_up(struct sender *s, int64_t now_us)
@@ -298,11 +293,6 @@ void postbag__sender_follow_schedule(struct sender *s, int64_t now_us)
         postbag__held_queue_invalidate(&s->held); /* other rows are due */
 }
 
-void postbag__sender_cork(struct sender *s, int64_t now_us)
-{
-    postbag__flow_cork(&s->flow, now_us);
-}
-
 int postbag__sender_step(struct sender *s, int64_t now_us)
 {
     struct worst worst = {.last = &s->ctx.db->fault};
@@ -319,11 +309,6 @@ void postbag__sender_hurry(struct sender *s)
 {
     postbag__receipts_hurry(&s->receipts);
     postbag__batch_end_wait(&s->batch);
-}
-
-int postbag__sender_hurry_owner(struct sender *s)
-{
-    return postbag__batch_end_owners_wait(&s->ctx);
 }
 
 int postbag__sender_save(struct sender *s, int64_t now_us, int force)
@@ -344,11 +329,6 @@ int postbag__sender_save(struct sender *s, int64_t now_us, int force)
     return postbag__worst(&worst);
 }
 
-void postbag__sender_log_losses(struct sender *s, int64_t now_us, int is_final)
-{
-    postbag__delivery_log_flush(&s->log, now_us, is_final);
-}
-
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
 {
     int64_t probe_us;
@@ -365,11 +345,6 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us)
     at = lesser(at, s->expiry.due_us);
     at = lesser(at, s->batch.wait.due_us);
     return lesser(at, send_us);
-}
-
-int64_t postbag__sender_log_deadline(const struct sender *s)
-{
-    return postbag__delivery_log_deadline(&s->log);
 }
 
 /* ---- status ---- */
@@ -426,11 +401,6 @@ struct sender_status postbag__sender_status(const struct sender *s)
         .has_id_conflict = s->flow.has_id_conflict};
 }
 
-int postbag__sender_has_work(const struct sender *s)
-{
-    return postbag__held_queue_has_work(&s->held);
-}
-
 int postbag__sender_keeps_up(const struct sender *s)
 {
     uint32_t unsettled = 0;
@@ -439,30 +409,6 @@ int postbag__sender_keeps_up(const struct sender *s)
         unsettled += s->cursor.lanes[i].count;
     return s->ctx.link->state == LINK_UP && !s->flow.has_more &&
            unsettled <= s->flow.window.used + s->flow.window.more;
-}
-
-void postbag__sender_allow_bulk(
-    struct sender *s, int is_allowed, uint32_t for_s)
-{
-    postbag__schedule_overrule(&s->pauses.schedule, is_allowed, for_s);
-}
-
-/* ---- frames that are not rows ---- */
-
-int postbag__sender_can_send_aside(const struct sender *s)
-{
-    return postbag__flow_has_room_aside(&s->flow);
-}
-
-int postbag__sender_send_aside(
-    struct sender *s, const struct postbag_frame *frame)
-{
-    return postbag__transmit_aside(&s->transmit, frame);
-}
-
-int64_t postbag__sender_ack_timeout_us(const struct sender *s)
-{
-    return postbag__flow_ack_timeout_us(&s->flow);
 }
 
 int postbag__sender_awaits(const struct sender *s, uint64_t sends)

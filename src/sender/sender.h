@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The sender delivers one destination's outbox.  This is the engine's interface
- * to it; sender.c only connects the parts.  Engine thread only.
+ * to it; sender.c only connects the parts.  The engine calls a part directly if no
+ * other part is involved.  Engine thread only.
  *
  *   cursor --> dispatch --> attempt --> transmit --> broker
  *     ^  ^        ^                                    |
@@ -64,8 +65,6 @@ POSTBAG_CHECK int postbag__sender_release(struct sender *s);
 POSTBAG_CHECK int postbag__sender_refresh(struct sender *s, int has_changed);
 /* Read the database again now.  After a failure the refresh stays pending. */
 void postbag__sender_refresh_after_commit(struct sender *s);
-/* Make the next refresh read the database. */
-void postbag__sender_invalidate(struct sender *s);
 
 void postbag__sender_link_up(struct sender *s, int64_t now_us);
 /* Apply one send result.  After an error that postbag__puback_is_retryable
@@ -82,45 +81,26 @@ void postbag__sender_link_down(struct sender *s);
 
 /* The calls of a step, in their order. */
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
-/* Corks or uncorks the transport (flow.h).  Call it also in steps that send
- * nothing. */
-void postbag__sender_cork(struct sender *s, int64_t now_us);
 /* A caller waits for the backlog: send partial batches and ask for receipts
  * early. */
 void postbag__sender_hurry(struct sender *s);
-/* On a standby: ask the lease owner to send its partial batches. */
-POSTBAG_CHECK int postbag__sender_hurry_owner(struct sender *s);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
 /* Save the cursors if that is due, or at once if force. */
 POSTBAG_CHECK int postbag__sender_save(
     struct sender *s, int64_t now_us, int force);
-/* Log dead and dropped messages; rate-limited unless is_final. */
-void postbag__sender_log_losses(struct sender *s, int64_t now_us, int is_final);
 
-/* When _step or _save, and when _log_losses must be called next. */
+/* When _step or _save must be called next. */
 int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
-int64_t postbag__sender_log_deadline(const struct sender *s);
 
 struct sender_status postbag__sender_status(const struct sender *s);
 struct sender_waits postbag__sender_waits(const struct sender *s);
-/* Do rows wait to be sent or settled, or cursors to be saved? */
-int postbag__sender_has_work(const struct sender *s);
 /* Is every unsettled row of the look-ahead in flight? */
 int postbag__sender_keeps_up(const struct sender *s);
-/* See postbag_allow_bulk.  Any thread. */
-void postbag__sender_allow_bulk(
-    struct sender *s, int is_allowed, uint32_t for_s);
 
 /* A frame that is not a row, such as the health message, is sent *aside*.  Only
  * one of them is in flight at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT
-int postbag__sender_can_send_aside(const struct sender *s);
-/* Returns the errors of a transport's send, and EINVAL if the frame breaks the
- * broker's limits. */
-POSTBAG_CHECK int postbag__sender_send_aside(
-    struct sender *s, const struct postbag_frame *frame);
-int64_t postbag__sender_ack_timeout_us(const struct sender *s);
 /* Is one of this connection's first `sends` messages still in flight? */
 int postbag__sender_awaits(const struct sender *s, uint64_t sends);
 

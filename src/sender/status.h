@@ -27,7 +27,7 @@ struct sender_status {
     int is_paused;           /* by an operator */
     int bulk_waits;          /* the bulk window is closed */
     int has_unsaved;         /* a cursor has moved since it was saved */
-    int has_dropped_damaged; /* since postbag__sender_log_losses */
+    int has_dropped_damaged; /* since postbag__delivery_log_flush */
     int has_id_conflict;     /* the broker says that a packet id is in use */
 };
 

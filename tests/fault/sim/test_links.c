@@ -113,7 +113,7 @@ static void a_moving_transfer_is_not_given_up(struct radio *r)
     r->is_cut = 0;
     radio_run(r, 250000 / r->rate * 1000 + MINUTE_MS);
     assert_int_equal(r->connects, 1);
-    assert_false(postbag__sender_has_work(r->bench.r.sender));
+    assert_false(postbag__held_queue_has_work(&r->bench.r.sender->held));
 }
 
 static void a_timeout_that_is_set_does_not_grow(struct radio *r)

@@ -303,7 +303,7 @@ CASE(test_idle_new_owner_locks_the_first_file_once_it_is_free)
     relay_put(&p->a, "t", 1);
     replace_hung_owner(p);
     assert_true(is_locked(&p->w, LEASE_SECOND));
-    assert_false(postbag__sender_has_work(p->b.sender));
+    assert_false(postbag__held_queue_has_work(&p->b.sender->held));
     relay_step(&p->a);
     assert_false(is_locked(&p->w, LEASE_FIRST));
     relay_idle_ms(&p->b, NEXT_CHECK_MS);

@@ -36,7 +36,7 @@ static struct relay *close_in_flight(struct bench *b)
 
     relay_put(r, "a", 2);
     relay_step(r);
-    postbag__sender_allow_bulk(r->sender, 0, 300);
+    postbag__schedule_overrule(&r->sender->pauses.schedule, 0, 300);
     relay_put(r, "b", 1);
     fake_settle(r->out, 0, 0);
     fake_settle(r->out, 1, 0x87);
@@ -84,7 +84,7 @@ CASE(test_bulk_that_waits_gives_way_at_the_limit)
         relay_put(r, "a", 10);
         relay_run_ms(r, 100);
     }
-    postbag__sender_allow_bulk(r->sender, 1, 60);
+    postbag__schedule_overrule(&r->sender->pauses.schedule, 1, 60);
     relay_run_ms(r, 5000);
     assert_in_range(r->out->count, 1, 16);
     assert_int_equal(sql_get(b->w.t.app,

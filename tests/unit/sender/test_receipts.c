@@ -62,7 +62,7 @@ static struct relay *options(void **state)
 static void sql(struct relay *r, const char *text)
 {
     assert_int_equal(postbag__exec(&r->e.db, text), POSTBAG_OK);
-    postbag__sender_invalidate(r->sender);
+    postbag__held_queue_invalidate(&r->sender->held);
 }
 
 static int64_t number(struct relay *r, const char *text)

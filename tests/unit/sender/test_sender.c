@@ -234,16 +234,16 @@ CASE(test_sender_has_work_while_a_row_is_unsettled)
 {
     struct relay *r = bench_up(b);
 
-    assert_int_equal(postbag__sender_has_work(r->sender), 0);
+    assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 0);
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
-    assert_int_equal(postbag__sender_has_work(r->sender), 1);
+    assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 1);
     fake_settle(r->out, 0, 0x87);
     relay_run_ms(r, 1);
-    assert_int_equal(postbag__sender_has_work(r->sender), 1);
+    assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 1);
     r->out->auto_settle = 1;
     relay_run_ms(r, 3000);
-    assert_int_equal(postbag__sender_has_work(r->sender), 0);
+    assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 0);
 }
 
 CASE(test_sender_has_work_until_the_cursor_is_saved)
@@ -255,9 +255,9 @@ CASE(test_sender_has_work_until_the_cursor_is_saved)
     relay_run_ms(r, 1);
     assert_int_equal(r->sender->cursor.lanes[0].count, 0);
     assert_int_not_equal(postbag__sender_status(r->sender).has_unsaved, 0);
-    assert_int_equal(postbag__sender_has_work(r->sender), 1);
+    assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 1);
     relay_run_ms(r, 3000);
-    assert_int_equal(postbag__sender_has_work(r->sender), 0);
+    assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 0);
 }
 
 /* The application has a trigger that calls a function unknown to the relay. */
