@@ -181,9 +181,12 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     if (result == ATTEMPT_SKIPPED)
         add_to(p->stuck, key);
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
-        remove_from(p->seen, key);   /* the attempt checks its followers */
-    if (result == ATTEMPT_SETTLED) { /* the next row of its key may go */
-        remove_from(p->seen, key);
+        remove_from(p->seen, key); /* the attempt checks its followers */
+    if (result == ATTEMPT_SETTLED) {
+        /* The next row of its key may go.  A stuck bucket may also stand for
+           other keys, which must go on waiting. */
+        if (key != 0 && !is_in(p->stuck, key))
+            remove_from(p->seen, key);
         p->at -= count - l->count; /* entries that left the look-ahead */
         postbag__flow_note_more(&s->flow);
     }

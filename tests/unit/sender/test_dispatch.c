@@ -8,6 +8,7 @@
 #include <sqlite3.h>
 #include <stdlib.h>
 
+#include "outbox/outbox_store.h"
 #include "relay.h"
 #include "unit.h"
 
@@ -216,6 +217,40 @@ CASE(test_fill_one_message_of_a_key_is_in_flight)
     fake_settle(r->out, 3, 0);
     relay_run_ms(r, 10);
     assert_string_equal(fake_topics(r->out, 3), "a2 a3");
+}
+
+/* Dispatch sorts keys into hash buckets, and a row without a key has the hash 0. */
+static void find_key_of_bucket_0(char *key, size_t size)
+{
+    for (int i = 0;; i++) {
+        (void)snprintf(key, size, "k%d", i);
+        uint32_t hash = postbag__outbox_hash(key);
+        if ((hash ^ hash >> 16) % 1024 == 0)
+            return;
+    }
+}
+
+CASE(test_fill_deleted_row_without_a_key_releases_no_key)
+{
+    struct relay *r;
+    char key[16];
+
+    find_key_of_bucket_0(key, sizeof(key));
+    b->r.window = 4;
+    r = bench_up(b);
+    relay_put(r, "first", 3);
+    relay_put_key(r, "a1", key);
+    relay_put(r, "deleted", 1);
+    relay_put_key(r, "a2", key);
+    relay_run_ms(r, 10);
+    assert_int_equal(r->out->count, 3);
+    sql_run(b->w.t.app, "DELETE FROM outbox WHERE topic = 'deleted1'");
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 10);
+    assert_string_equal(fake_topics(r->out, 3), "a1");
+    (void)fake_settle_all(r->out, 0);
+    relay_run_ms(r, 10);
+    assert_string_equal(fake_topics(r->out, 3), "a1 a2");
 }
 
 /*
