@@ -254,7 +254,7 @@ int postbag_admin_show(struct postbag_admin *a, const char *dest, int64_t seq,
     err = postbag__show_row(
         &a->db, postbag__admin_dest(dest), seq, id, each, ctx);
     postbag__rollback(&a->db);
-    return err;
+    return err == 1 ? POSTBAG_OK : err; /* 1 from `each` means only "stop". */
 }
 
 int postbag_admin_inbox_list(struct postbag_admin *a,

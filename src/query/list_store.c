@@ -397,7 +397,5 @@ int postbag__show_row(struct db *db, const char *dest, int64_t seq,
     if (found == 0)
         return postbag__fail(
             &db->fault, POSTBAG_ENOTFOUND, "there is no such message");
-    if (found < 0)
-        return found;
-    return err == 1 ? POSTBAG_OK : err; /* 1 from `each` means only "stop". */
+    return found < 0 ? found : err;
 }

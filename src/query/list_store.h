@@ -16,7 +16,7 @@ POSTBAG_CHECK int postbag__list_rows(struct db *db,
     const struct postbag_row_filter *filter, postbag__each_row each, void *ctx);
 
 /* Selects by id, or by seq if id is NULL.  ENOTFOUND: no such message or
- * destination. */
+ * destination.  Otherwise returns the result of `each`. */
 POSTBAG_CHECK int postbag__show_row(struct db *db, const char *dest,
     int64_t seq, const struct postbag_id *id, postbag__each_row each,
     void *ctx);

@@ -109,6 +109,19 @@ CASE(test_archive_returns_lookup_and_callback_errors)
         postbag__archive_next(&w->db, "main", 9, note, w, &w->batch), 5);
 }
 
+static int fail_with_1(void *ctx, const struct postbag_row *row)
+{
+    (void)ctx;
+    (void)row;
+    return 1;
+}
+
+CASE(test_archive_takes_a_callbacks_1_for_a_failure)
+{
+    assert_int_equal(
+        postbag__archive_next(&w->db, "main", 9, fail_with_1, w, &w->batch), 1);
+}
+
 CASE(test_archive_counts_rows_that_were_already_purged)
 {
     sql_run(w->t.app, "DELETE FROM outbox WHERE seq <= 2");
