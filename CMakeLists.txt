@@ -50,8 +50,10 @@ endif()
 # What every target of ours is compiled with; not exported.
 add_library(postbag_build INTERFACE)
 target_compile_features(postbag_build INTERFACE c_std_11)
+# Only a Debug build has assertions.  Distributions and parent projects often set
+# no build type, or replace its flags.
 target_compile_definitions(postbag_build INTERFACE
-  _GNU_SOURCE _FILE_OFFSET_BITS=64 _TIME_BITS=64)
+  _GNU_SOURCE _FILE_OFFSET_BITS=64 _TIME_BITS=64 $<$<NOT:$<CONFIG:Debug>>:NDEBUG>)
 target_compile_options(postbag_build INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion
   -Wstrict-prototypes -Wmissing-prototypes -Wold-style-definition -Wundef
