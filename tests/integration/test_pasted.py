@@ -130,12 +130,15 @@ class Handlers(Case):
         self.server.wait_err("gw/gw1/data/level")
         self.assertEqual(self.send("dose", '{"litres":2.5}', *flags),
                          (ANSWERED, "dosed"))
+        self.assertEqual(self.send("dose", '{"litres":2.5,"data":1}', *flags),
+                         (ANSWERED, "dosed"))
         for payload in '{"litres":300}', '{"litres":true}', "');--", "":
             self.assertEqual(self.send("dose", payload)[0], REJECTED)
             self.assertIn("litres must be 0.1 to 100", self.said)
         self.assertEqual(self.send("drain", "")[0], REJECTED)
         self.assertIn("unknown command", self.said)
-        self.assertEqual(self.database().rows("SELECT * FROM dose"), [(2.5,)])
+        self.assertEqual(self.database().rows("SELECT * FROM dose"),
+                         [(2.5,), (2.5,)])
 
     def test_gateway_gives_its_reasons_on_mqtt_5(self):
         self.check_gateway("5")

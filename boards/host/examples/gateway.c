@@ -53,8 +53,9 @@ static int report(struct postbag_app *app, const char *sql,
 /* Inserts a row if ?1 is like {"litres":5}.  On MQTT 3.1.1, those arguments are
  * the member "data" of an event. */
 static const char dose[] =
-    "WITH args(text) AS (SELECT iif(json_valid(?1),"
-    "  ifnull(json_extract(?1, '$.data'), ?1), NULL))"
+    "WITH args(text) AS (SELECT CASE WHEN NOT json_valid(?1) THEN NULL"
+    "  WHEN json_type(?1, '$.specversion') IS NULL THEN ?1"
+    "  ELSE json_extract(?1, '$.data') END)"
     " INSERT INTO dose SELECT value"
     " FROM args, json_each(iif(json_valid(text), text, NULL))"
     " WHERE key = 'litres' AND type IN ('integer', 'real')"
