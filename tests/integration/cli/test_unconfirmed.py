@@ -106,7 +106,10 @@ class Unconfirmed(RelayCase):
         self.assertEqual(self.status()["unconfirmed"], 3)
 
     def test_receipts_off_resends_once_and_returns_to_schema_1(self):
-        self.assertEqual(self.once(self.config(self.port)).returncode, OK)
+        # A relay that has connected has created all the tables that it needs.
+        relay = self.relay(self.port)
+        self.wait_for_status(link="up")
+        self.assertEqual(relay.stop(), OK)
         before = self.sql(SCHEMA)
         self.assertEqual(self.deliver_three().stop(), OK)
         result = self.once(self.config(self.port))
