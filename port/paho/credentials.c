@@ -30,11 +30,11 @@ static int copy(
 }
 
 static int ask(const struct postbag_paho_config *c,
-    struct postbag_paho_credentials *said, struct postbag_fault *why)
+    struct postbag_paho_credentials *given, struct postbag_fault *why)
 {
     if (c->credentials == NULL)
         return POSTBAG_OK;
-    int err = c->credentials(c->credentials_ctx, said);
+    int err = c->credentials(c->credentials_ctx, given);
     if (err >= 0)
         return POSTBAG_OK;
     return postbag__paho_refuse(why, POSTBAG_ELINK,
@@ -57,12 +57,14 @@ static unsigned is_padded(const char *text)
 int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
 {
     const struct postbag_paho_config *c = &t->config;
-    struct postbag_paho_credentials said = {.struct_size = sizeof(said)};
+    struct postbag_paho_credentials given = {.struct_size = sizeof(given)};
     struct bytes file = {0};
-    int err = ask(c, &said, why);
-    const char *username = said.username != NULL ? said.username : c->username;
-    const char *password = said.password != NULL ? said.password : c->password;
-    if (err == POSTBAG_OK && said.password == NULL &&
+    int err = ask(c, &given, why);
+    const char *username =
+        given.username != NULL ? given.username : c->username;
+    const char *password =
+        given.password != NULL ? given.password : c->password;
+    if (err == POSTBAG_OK && given.password == NULL &&
         c->password_file != NULL) {
         err = postbag__paho_secret_read(
             &file, "password_file", c->password_file, why);

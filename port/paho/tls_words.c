@@ -96,7 +96,8 @@ static void names_text(char *out, size_t size, X509 *certificate)
 
 /* ---- a chain that was not accepted --------------------------------------- */
 
-static void whose(char *out, size_t size, int depth, X509 *certificate)
+static void describe_subject(
+    char *out, size_t size, int depth, X509 *certificate)
 {
     char name[NAMES_BYTES];
     name_text(name, sizeof(name), X509_get_subject_name(certificate));
@@ -133,8 +134,8 @@ static void unknown_ca(
             issuer);
 }
 
-static void not_now(char *out, size_t size, unsigned is_over, const char *who,
-    const ASN1_TIME *t)
+static void not_now(char *out, size_t size, unsigned is_over,
+    const char *subject, const ASN1_TIME *t)
 {
     char limit[DATE_BYTES];
     char clock[DATE_BYTES];
@@ -145,18 +146,18 @@ static void not_now(char *out, size_t size, unsigned is_over, const char *who,
     date(clock, now);
     if (is_over && now >= CLOCK_IS_SET_S)
         (void)snprintf(out, size, "%s expired on %s; our clock says %s (UTC)",
-            who, limit, clock);
+            subject, limit, clock);
     else
         (void)snprintf(out, size,
-            "%s is valid %s %s: is the clock set? it says %s (UTC)", who,
+            "%s is valid %s %s: is the clock set? it says %s (UTC)", subject,
             is_over ? "until" : "from", limit, clock);
 }
 
 void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
     X509 *certificate, const struct tls *s)
 {
-    char who[NAMES_BYTES + 32];
-    whose(who, sizeof(who), depth, certificate);
+    char subject[NAMES_BYTES + 32];
+    describe_subject(subject, sizeof(subject), depth, certificate);
     switch (code) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
@@ -171,13 +172,13 @@ void postbag__paho_tls_verify_text(char *out, size_t size, int code, int depth,
         unknown_ca(out, size, certificate, s);
         return;
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        not_now(out, size, 0, who, X509_get0_notBefore(certificate));
+        not_now(out, size, 0, subject, X509_get0_notBefore(certificate));
         return;
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        not_now(out, size, 1, who, X509_get0_notAfter(certificate));
+        not_now(out, size, 1, subject, X509_get0_notAfter(certificate));
         return;
     default:
-        (void)snprintf(out, size, "%s is not accepted: %s", who,
+        (void)snprintf(out, size, "%s is not accepted: %s", subject,
             X509_verify_cert_error_string(code));
         return;
     }

@@ -17,7 +17,7 @@
 
 /* ---- verify ---- */
 
-static int tell_dropped(
+static int report_dropped(
     struct db *db, const char *dest, const struct postbag_verify *v)
 {
     struct stmt s;
@@ -39,7 +39,7 @@ static int tell_dropped(
                    : result;
 }
 
-static int tell_ledger(
+static int report_ledger(
     struct postbag_admin *a, const char *dest, const struct postbag_verify *v)
 {
     struct postbag_status status = {.struct_size = sizeof(status)};
@@ -51,11 +51,12 @@ static int tell_ledger(
     if (err == POSTBAG_OK && v->ledger != NULL)
         err = v->ledger(v->ctx, dest, &status);
     if (err == POSTBAG_OK && v->dropped != NULL)
-        err = tell_dropped(&a->db, dest, v);
+        err = report_dropped(&a->db, dest, v);
     return err;
 }
 
-static int tell_ledgers(struct postbag_admin *a, const struct postbag_verify *v)
+static int report_ledgers(
+    struct postbag_admin *a, const struct postbag_verify *v)
 {
     struct stmt s;
     int result = 0;
@@ -63,7 +64,7 @@ static int tell_ledgers(struct postbag_admin *a, const struct postbag_verify *v)
         SQL_SELECT(&a->db, &s, "SELECT name FROM outbox_dest ORDER BY name");
 
     for (; err == 1; err = postbag__row(&s)) {
-        result = tell_ledger(a, postbag__col_string(&s, 0), v);
+        result = report_ledger(a, postbag__col_string(&s, 0), v);
         if (result != 0)
             break;
     }
@@ -86,7 +87,7 @@ int postbag_admin_verify(
         return postbag__verify_unreadable(&a->db, &v, "file", NULL, err);
     err = postbag__verify(&a->db, &v);
     if (err == POSTBAG_OK)
-        err = tell_ledgers(a, &v);
+        err = report_ledgers(a, &v);
     postbag__rollback(&a->db);
     return err;
 }

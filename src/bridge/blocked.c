@@ -63,7 +63,7 @@ enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     if ((t->needs_probe && b->is_probing) ||
         (now_ms < t->second_until_ms && arrival > t->tried))
         return BLOCKED_SEND_ALONE;
-    return is_inbox_full && b->accepts > t->accepts ? BLOCKED_GIVE_WAY
+    return is_inbox_full && b->accepts > t->accepts ? BLOCKED_DISPLACE
                                                     : BLOCKED_WAIT;
 }
 

@@ -40,7 +40,7 @@ enum blocked_action {
     BLOCKED_SEND,
     BLOCKED_SEND_ALONE,
     BLOCKED_WAIT,
-    BLOCKED_GIVE_WAY /* dead-letter it, to free space for other topics */
+    BLOCKED_DISPLACE /* dead-letter it, to free space for other topics */
 };
 
 /* In all calls, `topic` is the hash of its name. */

@@ -27,7 +27,7 @@ enum {
 };
 
 /* Results of a slot, in addition to the transport's error codes. */
-enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, GIVES_WAY };
+enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, DISPLACED };
 
 enum {
     UNSPECIFIED_ERROR = 0x80,
@@ -69,7 +69,7 @@ static void rewind_to(struct delivery *d, int64_t arrival)
 {
     d->scanned = lesser(d->scanned, arrival - 1);
     d->must_empty = 1;
-    d->look_ms = 0;
+    d->next_check_ms = 0;
 }
 
 void delivery_settled(struct delivery *d, uint32_t token, int err, int reason)
@@ -119,7 +119,7 @@ static int describe(const struct delivery_slot *slot, char *out, size_t size)
 {
     const char *text =
         slot->result == EXPIRED ? INBOX_EXPIRED
-        : slot->result == GIVES_WAY
+        : slot->result == DISPLACED
             ? "the local broker refuses its topic, and the inbox is full"
         : slot->result == BREAKS_LINK
             ? "the local broker closes the connection after it"
@@ -156,7 +156,7 @@ static int count_attempt(
     if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         return err;
     if (is_dead && throttle_allows(&d->ctx->host, &d->failures, why))
-        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
+        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->log_name,
             "incoming message %lld is dead: %s; see postbag inbox ls",
             (long long)slot->arrival, why);
     if (!is_dead && !is_blocked)
@@ -195,7 +195,7 @@ static void log_refusal(struct delivery *d, int64_t arrival)
     postbag__printable(
         topic, sizeof(topic), found == 1 ? postbag__col_string(&row, 0) : "?");
     postbag__finish(&row);
-    host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
+    host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->log_name,
         "the local broker refused incoming message %lld on %s: not authorized; "
         "the messages of its topic wait; check that broker's ACL",
         (long long)arrival, topic);
@@ -255,7 +255,7 @@ static int record(struct delivery *d)
     }
     if (err != POSTBAG_OK &&
         throttle_allows(&d->ctx->host, &d->failures, s->db.fault.text))
-        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
+        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->log_name,
             "cannot record a delivery: %s", s->db.fault.text);
     store_unlock(s);
     return err;
@@ -304,7 +304,7 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
     int is_alone = m->is_retry || action == BLOCKED_SEND_ALONE ||
                    m->arrival <= d->alone_upto;
     int result = m->is_expired                ? EXPIRED
-                 : action == BLOCKED_GIVE_WAY ? GIVES_WAY
+                 : action == BLOCKED_DISPLACE ? DISPLACED
                  : m->frame.topic == NULL     ? POSTBAG_EINVAL
                                               : POSTBAG_OK;
 
@@ -347,7 +347,7 @@ static int64_t send_next(struct delivery *d)
         err = incoming_load(d->ctx, d->route, d->scanned, &m);
     if (err != POSTBAG_OK &&
         throttle_allows(&d->ctx->host, &d->failures, s->db.fault.text))
-        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->who,
+        host_log(&d->ctx->host, POSTBAG_LOG_WARNING, d->log_name,
             "cannot read the inbox: %s", s->db.fault.text);
     store_unlock(s);
     if (has_more == 1)
@@ -413,25 +413,26 @@ int64_t delivery_step(struct delivery *d, int has_new_rows)
     size_t settled = count_settled(d);
 
     if (has_new_rows || settled > 0)
-        d->look_ms = 0;
+        d->next_check_ms = 0;
     if ((settled >= WINDOW || (settled > 0 && settled == d->count)) &&
         record(d) != POSTBAG_OK)
         return host_ms(&d->ctx->host) + (d->full_retries++ < FULL_RETRIES_MAX
                                                 ? CHECKPOINT_WAIT_MS
                                                 : STORAGE_RETRY_MS);
     step_blocked(d);
-    while (host_ms(&d->ctx->host) >= d->look_ms && may_send(d)) {
+    while (host_ms(&d->ctx->host) >= d->next_check_ms && may_send(d)) {
         int64_t wait_ms = send_next(d);
 
         if (wait_ms > 0)
-            d->look_ms = host_ms(&d->ctx->host) + wait_ms;
+            d->next_check_ms = host_ms(&d->ctx->host) + wait_ms;
     }
     step_blocked(d); /* the scan may have ended a round */
     if (d->count > 0 && count_settled(d) == d->count)
         return 0;
     if (!may_send(d))
         return INT64_MAX;
-    return d->probe_ms != 0 ? lesser(d->look_ms, d->probe_ms) : d->look_ms;
+    return d->probe_ms != 0 ? lesser(d->next_check_ms, d->probe_ms)
+                            : d->next_check_ms;
 }
 
 /* ---- connections ------------------------------------------------------- */
@@ -443,7 +444,7 @@ void delivery_connected(struct delivery *d, struct postbag_transport *t,
     d->window = link->receive_max > 0 && link->receive_max < WINDOW
                     ? link->receive_max
                     : WINDOW;
-    d->look_ms = d->hang_up_until_ms = 0;
+    d->next_check_ms = d->hang_up_until_ms = 0;
 }
 
 static void note_break(struct delivery *d)

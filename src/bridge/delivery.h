@@ -29,7 +29,7 @@ struct delivery_slot {
 struct delivery {
     struct bridge_context *ctx;
     struct route *route;
-    const char *who; /* for the log */
+    const char *log_name; /* for the log */
 
     struct postbag_transport *transport; /* NULL: disconnected */
     size_t window;
@@ -37,7 +37,7 @@ struct delivery {
     struct delivery_slot slots[DELIVERY_SLOTS]; /* a ring */
     size_t first, count, bytes;
     atomic_int must_empty; /* send nothing more until the ring is empty */
-    int64_t look_ms;       /* when to check the inbox for rows again */
+    int64_t next_check_ms; /* when to check the inbox for rows again */
     int64_t kept;          /* for incoming_finish */
     size_t record_max;     /* rows per commit, once a WAL was full; else 0 */
     int64_t full_retries;  /* since the last commit */

@@ -13,11 +13,11 @@ enum {
 };
 
 int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
-    struct route *broker, const char *who)
+    struct route *broker, const char *log_name)
 {
     e->subscriptions = (struct subscriptions){.ctx = ctx,
         .broker = broker,
-        .who = who,
+        .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
     /* A section that only reads from its broker disconnects while the outbox is
        full.  All others stay connected. */
@@ -66,7 +66,7 @@ static int prepare_session(struct endpoint *e, const struct postbag_link *info)
     if (result >= 0)
         e->prepared = s->filters.link->generation;
     else if (throttle_allows(&s->ctx->host, &e->failures, store->db.fault.text))
-        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "cannot subscribe: %s", store->db.fault.text);
     store_unlock(store);
     s->is_announced &= result != 1;
@@ -232,7 +232,7 @@ static void report_refusal(struct endpoint *e, const char *why)
 
     host_count(&s->ctx->host, POSTBAG_PROBLEM_forward_lost, 1);
     if (postbag__meter_count(&e->refusals, host_us(&s->ctx->host)))
-        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "the %s broker refused a message of drop_qos0: %s",
             s->broker != NULL ? "local" : "remote", why);
 }
@@ -271,7 +271,7 @@ void endpoint_settled(struct endpoint *e, uint32_t token, int err, int reason)
 
     direct_settled(&peer_of(s->ctx, s->broker)->direct, token);
     if (err == POSTBAG_EREFUSED && token >= DIRECT_STATE_TOKEN)
-        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "the %sstate_topic: %s",
             s->broker != NULL ? "local broker refused "
                               : "remote broker refused remote_",

@@ -26,7 +26,7 @@ struct endpoint {
 };
 
 int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
-    struct route *broker, const char *who);
+    struct route *broker, const char *log_name);
 void endpoint_close(struct endpoint *e);
 
 /* From the link's observer.  may_defer: PUBACKs may wait for a group. */

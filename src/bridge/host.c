@@ -72,12 +72,12 @@ void host_set_blocked(struct host *h, int *is_blocked, int value)
     *is_blocked = value != 0;
 }
 
-void host_log(
-    const struct host *h, int level, const char *who, const char *format, ...)
+void host_log(const struct host *h, int level, const char *log_name,
+    const char *format, ...)
 {
     char text[1024];
     va_list args;
-    int len = snprintf(text, sizeof(text), "%.100s: ", who);
+    int len = snprintf(text, sizeof(text), "%.100s: ", log_name);
 
     va_start(args, format);
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);

@@ -42,9 +42,9 @@ void host_count(struct host *h, enum postbag_problem_id id, int change);
 /* *is_blocked is the caller's own record of what it has reported. */
 void host_set_blocked(struct host *h, int *is_blocked, int value);
 
-/* `who` is the line's prefix, such as "forward site". */
-__attribute__((format(printf, 4, 5))) void host_log(
-    const struct host *h, int level, const char *who, const char *format, ...);
+/* `log_name` is the line's prefix, such as "forward site". */
+__attribute__((format(printf, 4, 5))) void host_log(const struct host *h,
+    int level, const char *log_name, const char *format, ...);
 
 /* The same cause is logged once in ten minutes.  Start with zeros. */
 struct throttle {

@@ -93,7 +93,7 @@ static void log_drop(const struct intake *in, struct throttle *t,
     const struct arrival *a, const char *cause)
 {
     if (throttle_allows(&in->setup.ctx->host, t, cause))
-        host_log(&in->setup.ctx->host, POSTBAG_LOG_WARNING, in->setup.who,
+        host_log(&in->setup.ctx->host, POSTBAG_LOG_WARNING, in->setup.log_name,
             "dropped a message on %.200s: %s", a->frame.topic, cause);
 }
 
@@ -105,14 +105,14 @@ static void report_stored(struct intake *in, const struct arrival *a)
     if (a->result == STORED_AGAIN) {
         host_count(host, POSTBAG_PROBLEM_forward_duplicates, 1);
         if (throttle_allows(host, &in->duplicates, ""))
-            host_log(host, POSTBAG_LOG_NOTICE, in->setup.who,
+            host_log(host, POSTBAG_LOG_NOTICE, in->setup.log_name,
                 "a lost PUBACK caused a duplicate on %.200s", a->frame.topic);
     }
     if (!loop_watch_note(&in->loops, a->hash, a->at_us / 1000))
         return;
     host_count(host, POSTBAG_PROBLEM_forward_repeats, 1);
     if (throttle_allows(host, &in->repeats, ""))
-        host_log(host, POSTBAG_LOG_WARNING, in->setup.who,
+        host_log(host, POSTBAG_LOG_WARNING, in->setup.log_name,
             "the same message has come on %.200s over %d times a second for %d "
             "s: is there a loop through another bridge or a program?",
             a->frame.topic, LOOP_RATE, LOOP_SECONDS);

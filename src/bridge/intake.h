@@ -51,7 +51,7 @@ int intake_is_permanent(int err);
 
 struct intake_setup {
     struct bridge_context *ctx;
-    const char *who; /* for the log */
+    const char *log_name; /* for the log */
     struct route *broker;
     /* Sees each message once, before any transaction.  Sets its origin, and
        returns 0 if the sink need not see it. */

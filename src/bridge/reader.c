@@ -39,7 +39,7 @@ int reader_open(
     struct reader *r, const struct subscriptions *s, int stays_connected)
 {
     const struct intake_setup setup = {.ctx = s->ctx,
-        .who = s->who,
+        .log_name = s->log_name,
         .broker = s->broker,
         .screen = screen,
         .sink = store_arrival,
@@ -70,7 +70,7 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
 
         peer->is_store_full = why.code == POSTBAG_EFULL;
         if (throttle_allows(&s->ctx->host, &r->refusals, why.text))
-            host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+            host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
                 "leaving messages at the %s broker: %s",
                 side == LOCAL ? "local" : "remote", why.text);
         if (r->intake.has_stored || r->pause_us == 0)

@@ -55,7 +55,7 @@ struct record {
 
 /* What has become of a carrier.  SQL_FIND returns the first two directly, if it
  * looks for a row that still waits. */
-enum fate { ARRIVED = 0, UNDER_WAY = 1, LOST };
+enum carrier_state { ARRIVED = 0, UNDER_WAY = 1, LOST };
 
 /* ---- one record ---- */
 
@@ -175,9 +175,10 @@ static int save(struct bridge_context *ctx, struct route *broker,
         SQL_INT(r->carrier), SQL_INT(r->replaced[0]), SQL_INT(r->replaced[1]));
 }
 
-/* Returns the carrier's enum fate, or an error.  `delivered` has the cursors to
+/* Returns an enum carrier_state, or an error.  `delivered` has the cursors to
  * judge by; NULL means the current cursors. */
-static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
+static int carrier_state(
+    struct store *s, int64_t carrier, const int64_t *delivered)
 {
     int64_t seq = carrier / LANES;
 
@@ -203,9 +204,9 @@ static int fate_of(struct store *s, int64_t carrier, const int64_t *delivered)
 
 /* ---- comparing ---- */
 
-/* Loads a record, and returns the fate that its outbox row had before the replay
- * was requested, or an error.  Without such a row, the fate is ARRIVED. */
-static int load_with_fate(struct bridge_context *ctx,
+/* Loads a record, and returns the state that its outbox row had before the replay
+ * was requested, or an error.  Without such a row, the state is ARRIVED. */
+static int load_with_state(struct bridge_context *ctx,
     const struct route *broker, const char *topic, struct record *out)
 {
     int err = load(ctx, broker, topic, out);
@@ -213,7 +214,7 @@ static int load_with_fate(struct bridge_context *ctx,
     if (err != POSTBAG_OK)
         return err;
     return out->carrier > 0
-               ? fate_of(&ctx->store, out->carrier, ctx->remote.delivered)
+               ? carrier_state(&ctx->store, out->carrier, ctx->remote.delivered)
                : ARRIVED;
 }
 
@@ -224,10 +225,10 @@ static struct route *broker_at(const struct crossing *c, enum side side)
 
 /* Without a record, as after a new rule, a row may still be on its way here. */
 static int has_unrecorded_row(
-    struct bridge_context *ctx, const struct crossing *c, int target_fate)
+    struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
     if (c->from == REMOTE)
-        return target_fate == UNDER_WAY;
+        return target_state == UNDER_WAY;
     return SQL_FIND(&ctx->store.db,
         "SELECT 1 FROM outbox_meta m, inbox i WHERE m.key = " IN_KEY
         " AND arrival = m.value AND state = 'due' AND topic = ?3",
@@ -244,12 +245,12 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     struct route *target = broker_at(c, to);
     const struct peer *peer = peer_of(ctx, target);
     struct record r;
-    int fate = load_with_fate(ctx, target, c->topic[to], &r);
+    int state = load_with_state(ctx, target, c->topic[to], &r);
 
-    if (fate < 0)
-        return fate;
+    if (state < 0)
+        return state;
     if (f->value == VALUE_UNKNOWN) {
-        int found = has_unrecorded_row(ctx, c, fate);
+        int found = has_unrecorded_row(ctx, c, state);
 
         if (found < 0)
             return found;
@@ -265,7 +266,7 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     int is_missing_from_replay =
         r.carrier >= 0 &&
         replay_lacks(&peer->replay, hash_text(HASH_START, c->topic[to]));
-    int has_missed_our_value = to == REMOTE && fate == LOST;
+    int has_missed_our_value = to == REMOTE && state == LOST;
     if (!peer->is_read)
         f->target = TARGET_UNREAD;
     else if (!r.exists || is_missing_from_replay)
@@ -273,7 +274,7 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     else if (r.payload == payload && !has_missed_our_value)
         f->target = TARGET_SAME;
     else if (to == LOCAL && has_own_value &&
-             (stays_local || fate == LOST || f->value == VALUE_SAME))
+             (stays_local || state == LOST || f->value == VALUE_SAME))
         f->target = TARGET_NEWER;
     return POSTBAG_OK;
 }
@@ -324,22 +325,22 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
     const struct record now =
         record_of(ctx, broker, c->topic[c->from], c->frame);
     struct record r;
-    int fate = load_with_fate(ctx, broker, c->topic[c->from], &r);
+    int state = load_with_state(ctx, broker, c->topic[c->from], &r);
 
-    if (fate < 0)
-        return fate;
+    if (state < 0)
+        return state;
     /* Our value was dropped, and its own broker may have lost it too. */
-    int is_void = broker == NULL && fate == LOST && r.way == 0;
+    int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
     facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
     /* records_prepare has cleared each carrier that had left the inbox. */
     facts->is_awaited =
-        broker != NULL ? r.carrier < 0 : fate != ARRIVED && !is_void;
+        broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
     facts->has_crossed =
-        fate != LOST &&
+        state != LOST &&
         (facts->value == VALUE_SAME ? r.way == now.way : r.way != 0);
     return compare_target(ctx, c, now.payload, facts);
 }
@@ -400,16 +401,16 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
 /* ---- noting ---- */
 
 /* A replay that is under way shows the values from the time of its request. */
-static int fate_for_replay(
+static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
     const struct replay *replay = &peer_of(ctx, broker)->replay;
 
     if (replay->asked_us == 0 || replay_end_us(replay) <= host_us(&ctx->host))
-        return fate_of(&ctx->store, carrier, NULL);
+        return carrier_state(&ctx->store, carrier, NULL);
     return broker != NULL
                ? UNDER_WAY
-               : fate_of(&ctx->store, carrier, ctx->remote.delivered);
+               : carrier_state(&ctx->store, carrier, ctx->remote.delivered);
 }
 
 /* Records the value at the broker to which `carrier` takes it. */
@@ -421,19 +422,19 @@ static int note_sent(
     struct record r = record_of(ctx, broker, c->topic[to], c->frame);
     struct record old = {0};
     int err = r.exists ? load(ctx, broker, c->topic[to], &old) : POSTBAG_OK;
-    int old_fate = err == POSTBAG_OK && goes_to(broker, old.carrier)
-                       ? fate_for_replay(ctx, broker, old.carrier)
-                       : ARRIVED;
+    int old_state = err == POSTBAG_OK && goes_to(broker, old.carrier)
+                        ? state_for_replay(ctx, broker, old.carrier)
+                        : ARRIVED;
 
     if (r.exists && !old.exists)
         replay_rule_out(
             &peer_of(ctx, broker)->replay, hash_text(HASH_START, c->topic[to]));
     if (err != POSTBAG_OK)
         return err;
-    if (old_fate < 0)
-        return old_fate;
+    if (old_state < 0)
+        return old_state;
     /* Until the old value arrives, the broker has the one before it. */
-    int has_older_value = old_fate != ARRIVED && old.replaced[0] != 0;
+    int has_older_value = old_state != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
     r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
     r.replaced[1] = old.payload;
@@ -651,19 +652,19 @@ static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     const struct record r = parse(postbag__col_string(row, 0));
     int is_lacking = replay_lacks(&peer_of(ctx, broker)->replay,
         strtoull(postbag__col_string(row, 1), NULL, 16));
-    int fate;
+    int state;
 
     if (!goes_to(broker, r.carrier))
         return is_lacking || is_clear(&r);
     if (is_clear(&r)) {
-        fate = fate_of(&ctx->store, r.carrier, NULL);
-        *has_more |= fate == UNDER_WAY;
+        state = carrier_state(&ctx->store, r.carrier, NULL);
+        *has_more |= state == UNDER_WAY;
     } else if (is_lacking && broker == NULL) {
-        fate = fate_of(&ctx->store, r.carrier, ctx->remote.delivered);
+        state = carrier_state(&ctx->store, r.carrier, ctx->remote.delivered);
     } else {
         return 0;
     }
-    return fate == ARRIVED || (fate == LOST && is_lacking);
+    return state == ARRIVED || (state == LOST && is_lacking);
 }
 
 /* Sweeps the next records after *last.  Returns 1 if there are more, 0 or an

@@ -30,7 +30,7 @@ static const struct link_options link_options = {.name = "local",
 struct site {
     struct bridge_context *ctx;
     struct route *route;
-    char who[ROUTE_NAME_MAX + 9];
+    char log_name[ROUTE_NAME_MAX + 9];
     struct postbag_thread *thread;
     atomic_int must_stop;
     struct link link;
@@ -141,7 +141,7 @@ static void step_link(struct site *s, int64_t now_us)
         postbag__link_ease(l, now_us, 1, "a message was refused");
     if (!throttle_allows(&s->ctx->host, &s->failures, l->error))
         return;
-    host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who, "%s", l->error);
+    host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name, "%s", l->error);
     s->endpoint.subscriptions.is_announced = 0;
 }
 
@@ -244,15 +244,16 @@ int site_start(struct site **out, struct bridge_context *ctx, struct route *r,
             .settled = on_settled,
             .arrived = on_arrived,
             .subscribed = on_subscribed},
-        .delivery = {.ctx = ctx, .route = r, .who = s->who}};
-    (void)snprintf(s->who, sizeof(s->who), "forward %s", r->options.name);
+        .delivery = {.ctx = ctx, .route = r, .log_name = s->log_name}};
+    (void)snprintf(
+        s->log_name, sizeof(s->log_name), "forward %s", r->options.name);
     (void)snprintf(
         s->endpoint.session, sizeof(s->endpoint.session), "%s", client_id);
     postbag__link_init(&s->link, port, &silent, t, &s->events, &link_options);
     s->link.options.will_topic = r->options.state_topic[LOCAL];
     s->link.observe = observe;
     s->link.observer = s;
-    int err = endpoint_open(&s->endpoint, ctx, r, s->who);
+    int err = endpoint_open(&s->endpoint, ctx, r, s->log_name);
     s->endpoint.subscriptions.filters.link = &s->link;
     if (err == POSTBAG_OK && port->thread_start != NULL)
         err = port->thread_start(

@@ -191,7 +191,7 @@ static void report_moved_filter(
                     &s->ctx->routes, NULL, LOCAL, RULE_EQUALS, filter))) != 1)
             continue;
         host_count(&s->ctx->host, POSTBAG_PROBLEM_forward_sessions_lost, 1);
-        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "%.200s was taken by another session before: messages since that "
             "one ended may be lost",
             filter);
@@ -210,12 +210,12 @@ int subscriptions_prepare(
     report_moved_filter(s, session);
     /* Without the record, a stale filter costs traffic but leaks nothing. */
     if (save(s, session) != POSTBAG_OK)
-        host_log(&ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "cannot record the subscriptions: %s", ctx->store.db.fault.text);
     if (found && !is_present && s->wanted > 0 &&
         (s->broker != NULL || s->earlier[0] != '\0')) {
         host_count(&ctx->host, POSTBAG_PROBLEM_forward_sessions_lost, 1);
-        host_log(&ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "the %s broker reports no session: messages may be lost",
             name_of(s));
     }
@@ -251,7 +251,7 @@ void subscriptions_check_expiry(struct subscriptions *s)
 
     if (s->wanted > 0 && granted_s < l->options.session_expiry_s &&
         throttle_allows(&s->ctx->host, &s->short_sessions, ""))
-        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->who,
+        host_log(&s->ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "the %s broker keeps the session for only %lu s: messages are lost "
             "in a longer outage",
             name_of(s), (unsigned long)granted_s);
@@ -265,18 +265,18 @@ static void take_answer(void *arg, struct session_filter *f, int reason)
     int is_news = !f->is_stale && reason != f->reason;
 
     if (reason == POSTBAG_UNANSWERED) {
-        host_log(host, POSTBAG_LOG_ERROR, s->who,
+        host_log(host, POSTBAG_LOG_ERROR, s->log_name,
             "going on without subscribing to %.200s: the %s broker repeatedly "
             "did not answer; does it allow that filter?",
             f->text, name_of(s));
         return;
     }
     if (is_news && reason >= FILTER_FIRST_ERROR)
-        host_log(host, POSTBAG_LOG_WARNING, s->who,
+        host_log(host, POSTBAG_LOG_WARNING, s->log_name,
             "the %s broker refused the filter %.200s: %s", name_of(s), f->text,
             postbag_reason_text(reason, 0));
     if (is_news && reason == 0 && !f->qos0)
-        host_log(host, POSTBAG_LOG_WARNING, s->who,
+        host_log(host, POSTBAG_LOG_WARNING, s->log_name,
             "the %s broker grants only QoS 0 for %.200s, so messages can be "
             "lost",
             name_of(s), f->text);
@@ -302,7 +302,7 @@ unsigned subscriptions_judge(struct subscriptions *s, int64_t now_us)
     for (size_t i = 0; i < s->wanted; i++)
         (void)snprintf(list + strlen(list), sizeof(list) - strlen(list), "%s%s",
             i > 0 ? ", " : "", s->filters.list[i].text);
-    host_log(&s->ctx->host, POSTBAG_LOG_NOTICE, s->who,
+    host_log(&s->ctx->host, POSTBAG_LOG_NOTICE, s->log_name,
         "subscribed to %s at the %s broker", list, name_of(s));
     s->is_announced = 1;
     return 0;

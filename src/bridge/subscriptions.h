@@ -14,7 +14,7 @@
 struct subscriptions {
     struct bridge_context *ctx;
     struct route *broker;
-    const char *who;                /* for the log */
+    const char *log_name;           /* for the log */
     struct session_filters filters; /* the wanted ones first */
 
     size_t wanted;

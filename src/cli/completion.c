@@ -338,7 +338,7 @@ int completion_print(const struct command *commands, const char *shell)
     else if (strcmp(shell, "fish") == 0)
         fish_script(commands);
     else
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "unknown shell \"%s\": choose one of " SHELLS, shell);
     return CLI_OK;
 }

@@ -375,7 +375,7 @@ static int set_number(int64_t *field, const struct flag *f, const char *text)
         (void)snprintf(range, sizeof(range), "a number, at least %jd", f->min);
     else
         (void)snprintf(range, sizeof(range), "%jd to %jd", f->min, f->max);
-    return cli_complain(CLI_USAGE, "--%s must be %s%s%s, not \"%s\"", f->name,
+    return cli_error(CLI_USAGE, "--%s must be %s%s%s, not \"%s\"", f->name,
         range, kinds[f->kind].unit, quantity_forms(kind), text);
 }
 
@@ -394,7 +394,7 @@ static int set_flag(struct args *out, const struct flag *f,
     *(const char **)field = text;
     if (values == NULL || flag_value(values, text) >= 0)
         return 0;
-    return cli_complain(CLI_USAGE, "--%s must be %s, not \"%s\"", f->name,
+    return cli_error(CLI_USAGE, "--%s must be %s, not \"%s\"", f->name,
         choices(values), text);
 }
 
@@ -427,20 +427,19 @@ static int take_words(
 
     count += first;
     if (out->sql && count != 0)
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "--sql only prints: it takes no DB or --config");
     if (out->sql)
         return 0;
     if (first && count > command->max_words)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "too many arguments: --config stands for DB in postbag %s %s",
             command->name, command->words);
     if (count < command->min_words)
-        return cli_complain(CLI_USAGE, "missing argument: postbag %s %s",
+        return cli_error(CLI_USAGE, "missing argument: postbag %s %s",
             command->name, command->words);
     if (count > command->max_words)
-        return cli_complain(CLI_USAGE,
-            "unexpected argument \"%s\": postbag %s %s",
+        return cli_error(CLI_USAGE, "unexpected argument \"%s\": postbag %s %s",
             argv[optind + command->max_words], command->name, command->words);
     assert((size_t)count <= sizeof(out->words) / sizeof(out->words[0]));
     for (int i = 0; i < count; i++)

@@ -41,7 +41,7 @@ static int run(
         return cli_errno(CLI_ERROR, "output");
     /* The errno of an earlier write is stale by now. */
     if (ferror(stdout))
-        return cli_complain(
+        return cli_error(
             CLI_ERROR, "output: the write failed, so it is incomplete");
     return code;
 }
@@ -142,10 +142,10 @@ static int reject_command(
     for (int i = 0; i < group_count; i++)
         consider(&c, groups[i].name, score(groups[i].name, first, second));
     if (c.score < FAR)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "unknown command \"%s%s%s\"; did you mean %s?", first, space,
             group == NULL ? "" : second, c.names);
-    return cli_complain(CLI_USAGE,
+    return cli_error(CLI_USAGE,
         "unknown command \"%s%s%s\"; see postbag %s%s--help", first, space,
         group == NULL ? "" : second, group == NULL ? "" : group, space);
 }
@@ -163,7 +163,7 @@ static int explain(int wants_help, int argc, char **argv)
         return CLI_OK;
     }
     if (group != NULL)
-        (void)cli_complain(
+        (void)cli_error(
             CLI_USAGE, "missing argument: postbag %s COMMAND", group);
     help_usage(stderr, group);
     return CLI_USAGE;

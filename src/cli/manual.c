@@ -246,7 +246,7 @@ int manual_print(const struct command *commands, const char *page)
     else if (command != NULL)
         put_command_page(command);
     else
-        return cli_complain(CLI_NOT_FOUND,
+        return cli_error(CLI_NOT_FOUND,
             "there is no page \"%s\": run postbag manual for a list", page);
     return CLI_OK;
 }

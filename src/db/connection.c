@@ -240,7 +240,7 @@ static int enter_wal(struct db *db, const struct postbag_port *port)
 {
     int err = POSTBAG_OK;
 
-    if (port != NULL && !postbag__db_says_wal(db)) {
+    if (port != NULL && !postbag__db_is_wal(db)) {
         if (may_prepare_shm(db, port))
             port->prepare_shm(port->ctx, postbag__db_path(db), 0);
         err = postbag__shm_back(db, port, 0);
@@ -339,7 +339,7 @@ static int configure(struct db *db, const struct postbag_port *port,
                            : POSTBAG_OK;
     /* Allocate the -shm file before the first read, which may have to rebuild
      * the WAL index. */
-    if (err == POSTBAG_OK && port != NULL && postbag__db_says_wal(db))
+    if (err == POSTBAG_OK && port != NULL && postbag__db_is_wal(db))
         err = join_wal(db, port);
     /* An untrusted schema is "malformed" if it calls a function of the
        application or, in some versions of SQLite, a JSON function.
@@ -533,7 +533,7 @@ static const char *query_of_copy(const char *path)
     const char *query = NULL;
 
     if (connect_reader(&probe, path, "?immutable=1") == POSTBAG_OK &&
-        postbag__db_says_wal(&probe)) {
+        postbag__db_is_wal(&probe)) {
         if (lacks_side_file(&probe, "-wal"))
             query = "?immutable=1";
         else if (lacks_side_file(&probe, "-shm"))

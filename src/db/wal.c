@@ -546,7 +546,7 @@ void postbag__shm_forget(struct db *db)
         (void)file->pMethods->xShmUnmap(file, 0);
 }
 
-int postbag__db_says_wal(struct db *db)
+int postbag__db_is_wal(struct db *db)
 {
     unsigned char header[20] = {0};
     sqlite3_file *file = postbag__db_file(db);

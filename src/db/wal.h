@@ -10,7 +10,7 @@
 #include "db/handle.h"
 
 /* Is the database in WAL mode, by its header? */
-int postbag__db_says_wal(struct db *db);
+int postbag__db_is_wal(struct db *db);
 /* Size of the -wal file; 0 before the first read of the connection. */
 POSTBAG_CHECK int postbag__wal_bytes(struct db *db, int64_t *out);
 

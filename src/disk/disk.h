@@ -98,7 +98,7 @@ int64_t postbag__resize_spare(
     const struct postbag_port *port, struct db *db, int64_t bytes);
 /* Measures and sizes the spare file once, outside a transaction. */
 POSTBAG_CHECK int postbag__spare_adjust(
-    struct db *db, const struct postbag_port *port, int gives_all);
+    struct db *db, const struct postbag_port *port, int releases_all);
 
 /* ---- the housekeeper's jobs ---- */
 
@@ -117,7 +117,7 @@ struct spare {
     int has_no_share;
     /* For an operator's command: release all of the rest (see spare.h) at once,
        if it is needed. */
-    int gives_all;
+    int releases_all;
     int64_t release_us; /* earliest release of the next part of the rest */
     int64_t pause_us;
     int is_deleted;  /* deleted, and not needed since */

@@ -85,7 +85,7 @@ static int64_t wanted_size(
     int64_t lack = -r->ahead_bytes - r->disk_free_bytes;
 
     if (is_exhausted(r))
-        return s->gives_all ? 0 : size_when_exhausted(s, r, now_us);
+        return s->releases_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
     /* after rows are deleted, the checkpoint can use their free pages */
@@ -156,9 +156,9 @@ int64_t postbag__spare_growth_limit(const struct room *r)
 }
 
 int postbag__spare_adjust(
-    struct db *db, const struct postbag_port *port, int gives_all)
+    struct db *db, const struct postbag_port *port, int releases_all)
 {
-    struct spare s = {.gives_all = gives_all};
+    struct spare s = {.releases_all = releases_all};
     struct room r;
     int err;
 

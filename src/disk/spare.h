@@ -15,7 +15,7 @@
  *   itself, except for what the next checkpoint needs.
  * - A put never frees the rest.  A step frees it only if a checkpoint lacks
  *   space or the WAL has almost none.  While the pages fill the disk, it does
- *   so in parts and keeps half for `postbag purge`, unless gives_all is set.
+ *   so in parts and keeps half for `postbag purge`, unless releases_all is set.
  *
  * The housekeeper takes a step after a measurement.  Without a relay, only
  * administrative calls such as setup and purge do, so the size can be stale.

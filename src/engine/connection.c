@@ -74,7 +74,7 @@ static void on_settled(
                 : ", but those that need a receipt are kept until it comes");
     if (text != NULL)
         postbag__printable(result.text, sizeof(result.text), text);
-    if (postbag__mailbox_post(c->results, &result) != POSTBAG_OK)
+    if (postbag__result_queue_post(c->results, &result) != POSTBAG_OK)
         postbag__log(c->ctx->log, POSTBAG_LOG_ERROR, POSTBAG_EPROTO,
             "the transport settled more sends than it accepted");
     wake_engine(c);
@@ -165,7 +165,8 @@ void postbag__connection_init(struct connection *c,
 }
 
 void postbag__connection_attach_outbound(struct connection *c,
-    struct mailbox *results, const char *will_topic, const char *will_payload)
+    struct result_queue *results, const char *will_topic,
+    const char *will_payload)
 {
     c->results = results;
     c->link.options.will_topic = will_topic;

@@ -9,7 +9,7 @@
 
 #include "engine/context.h"
 #include "mqtt/link.h"
-#include "mqtt/mailbox.h"
+#include "mqtt/result_queue.h"
 
 /* Returns OK to acknowledge the message. */
 typedef int connection_receiver(
@@ -54,7 +54,7 @@ struct connection {
     const struct engine_context *ctx;
     struct link link;
     struct postbag_transport_events events;
-    struct mailbox *results;      /* NULL: nothing is published here */
+    struct result_queue *results; /* NULL: nothing is published here */
     connection_receiver *receive; /* NULL: no command is accepted here */
     void *receive_arg;
     struct listener listener;
@@ -72,7 +72,8 @@ void postbag__connection_init(struct connection *c,
     struct postbag_transport *transport, uint32_t max_payload);
 /* Queue the results of sends in `results`.  will_topic may be NULL. */
 void postbag__connection_attach_outbound(struct connection *c,
-    struct mailbox *results, const char *will_topic, const char *will_payload);
+    struct result_queue *results, const char *will_topic,
+    const char *will_payload);
 /* Ask for a persistent session, and pass incoming messages to `receive`. */
 void postbag__connection_attach_inbound(
     struct connection *c, connection_receiver *receive, void *arg);

@@ -10,7 +10,7 @@ int postbag__outbound_open(struct outbound *o, const struct engine_context *ctx,
     struct connection *connection, struct sender *sender)
 {
     const char *topic = ctx->config->health_topic;
-    int err = postbag__mailbox_init(&o->results, ctx->config->window);
+    int err = postbag__result_queue_init(&o->results, ctx->config->window);
 
     if (err != POSTBAG_OK)
         return postbag__fail(&ctx->db->fault, err, "no memory for the window");
@@ -26,7 +26,7 @@ int postbag__outbound_open(struct outbound *o, const struct engine_context *ctx,
 
 void postbag__outbound_close(struct outbound *o)
 {
-    postbag__mailbox_free(&o->results);
+    postbag__result_queue_free(&o->results);
 }
 
 /* Returns the first error.  While storage cannot record a result, it and those
@@ -37,7 +37,7 @@ static int record_results(struct outbound *o, int64_t now_us, int has_ended)
     int first = POSTBAG_OK;
 
     while (o->is_result_pending ||
-           postbag__mailbox_take(&o->results, &o->result)) {
+           postbag__result_queue_take(&o->results, &o->result)) {
         int err = postbag__sender_settle(o->sender, &o->result, now_us);
 
         postbag__health_settle(&o->health, &o->result, now_us);

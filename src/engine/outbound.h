@@ -18,7 +18,7 @@ struct outbound {
     struct sender *sender;
     struct health health;
     struct device_name name;
-    struct mailbox results;
+    struct result_queue results;
     struct settled result; /* the last result taken from `results` */
     int is_result_pending; /* it is not yet recorded in the database */
     int is_up;             /* the link state last passed to the sender */

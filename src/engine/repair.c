@@ -139,7 +139,7 @@ static int is_unbalanced(const struct lease *lease)
  * That is also briefly true after another connection has dropped rows.  So the
  * gap is confirmed only when a save, which reads the counters again, has passed
  * it.  Returns whether it is confirmed. */
-static int look_for_gap(struct repair *r)
+static int check_for_gap(struct repair *r)
 {
     const struct anchor *anchor = &r->ctx->lease->anchor;
     int64_t settled = anchor->settled;
@@ -201,7 +201,7 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
     postbag__repair_count_restore(r, now_us);
     postbag__recovery_note(check,
         postbag__sender_status(r->sender).has_dropped_damaged,
-        look_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);
+        check_for_gap(r) || is_unbalanced(r->ctx->lease), now_us);
     if (check->due_us == 0 || now_us < check->due_us)
         return POSTBAG_OK;
     /* Save first, so that delivered messages do not count as lost.  The damage

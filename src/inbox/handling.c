@@ -42,7 +42,7 @@ static void hook(const struct handling *h, const char *point)
         port->hook(port->ctx, point);
 }
 
-static void tell_port(const struct handling *h, int is_in_handler)
+static void set_in_handler(const struct handling *h, int is_in_handler)
 {
     const struct postbag_port *port = h->config.port;
 
@@ -320,9 +320,9 @@ static struct outcome call_handler(struct handling *h,
     memset(&h->writer->db.fault, 0, sizeof(h->writer->db.fault));
     postbag__guard_note_write_lock(&h->writer->db);
     h->in_handler = 1;
-    tell_port(h, 1);
+    set_in_handler(h, 1);
     o.is = consumer->handler(consumer->ctx, &command, h->writer);
-    tell_port(h, 0);
+    set_in_handler(h, 0);
     h->in_handler = 0;
     fault = handler_fault(h);
     if (fault->code == POSTBAG_ENOSPC)
@@ -453,9 +453,9 @@ static int handle_slow(
     assert(!postbag__in_transaction(&h->db));
     /* An attempt with an outside effect is always counted first. */
     assert(row->is_counted || !consumer->has_outside_effect);
-    tell_port(h, 1);
+    set_in_handler(h, 1);
     o.is = consumer->slow(consumer->ctx, &copy);
-    tell_port(h, 0);
+    set_in_handler(h, 0);
     if (o.is != POSTBAG_DONE)
         explain_slow(consumer, &o);
     if (!consumer->has_outside_effect)

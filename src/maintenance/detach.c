@@ -13,8 +13,8 @@
 
 enum {
     GRACE_US = 60 * 1000 * 1000,
-    LOOK_US = 10 * 1000 * 1000,
-    LAG_LOOK_US = 200 * 1000, /* short, since puts may soon be refused */
+    CHECK_US = 10 * 1000 * 1000,
+    LAG_CHECK_US = 200 * 1000, /* short, since puts may soon be refused */
     BATCH_ROWS = 1024
 };
 
@@ -358,7 +358,7 @@ static int follow_limits(struct detach *d, int64_t now_us)
     int result = detach_some(d, 1, now_us);
     d->is_lag_due = result != 0 && d->lag.can_occur;
     if (result != 1)
-        d->lag_us = now_us + (d->lag.can_occur ? LAG_LOOK_US : LOOK_US);
+        d->lag_us = now_us + (d->lag.can_occur ? LAG_CHECK_US : CHECK_US);
     return result < 0 ? result : POSTBAG_OK;
 }
 
@@ -370,7 +370,7 @@ int postbag__detach_step(struct detach *d, int64_t now_us)
         store_options(d);
     int result = detach_some(d, 0, now_us);
     if (result >= 0)
-        d->next_us = result == 1 ? now_us : now_us + at_most_after(d, LOOK_US);
+        d->next_us = result == 1 ? now_us : now_us + at_most_after(d, CHECK_US);
     d->is_lag_due = d->lag.can_occur;
     return result < 0 ? result : POSTBAG_OK;
 }

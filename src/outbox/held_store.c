@@ -168,8 +168,8 @@ static int release_next(const struct dest *d, struct stmt *row)
         SQL_TEXT(d->name), SQL_TEXT(key), SQL_INT(postbag__col_i64(row, LANE)));
 }
 
-int postbag__held_bury(const struct dest *d, int64_t seq, const char *error,
-    int64_t wall_ms, const struct due *again)
+int postbag__held_dead_letter(const struct dest *d, int64_t seq,
+    const char *error, int64_t wall_ms, const struct due *again)
 {
     char text[HELD_ERROR_MAX + 1];
     struct stmt row;

@@ -82,7 +82,7 @@ POSTBAG_CHECK int postbag__held_reschedule(const struct dest *d, int64_t seq,
  * operator has removed the row. */
 /* Dead-letters the row.  `again` is when to requeue it, or NULL for never.  A
  * row is requeued in this way only once. */
-POSTBAG_CHECK int postbag__held_bury(const struct dest *d, int64_t seq,
+POSTBAG_CHECK int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     const char *error, int64_t wall_ms, const struct due *again);
 /* Removes the row and counts it.  `loss` is the reason for outbox_lost.  If it
  * is NULL, the row was delivered, and the time goes to outbox_late. */

@@ -57,7 +57,7 @@ struct entry {
     unsigned batch : 10;    /* in flight: its batch's slot, from 1; or 0 */
     union {
         /* if turned_down: the flow's `delivered` at the last refusal */
-        uint32_t taken_then;
+        uint32_t delivered_at_refusal;
         uint32_t reason; /* if ENTRY_REFUSED: the PUBACK's code */
         uint32_t topic;  /* otherwise: see sender/key_order.h */
     };

@@ -169,7 +169,7 @@ int postbag__database_read(struct db *db, struct postbag_database *out)
         err = read_meta(db, META_DAMAGE_FOUND, &out->repairs);
     if (err == POSTBAG_OK) {
         err = postbag__wal_used_read(db, out);
-        out->is_wal = postbag__db_says_wal(db);
+        out->is_wal = postbag__db_is_wal(db);
     }
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &out->wal_bytes);

@@ -20,9 +20,9 @@
 enum {
     LANES = 4,
     /* most rows scanned for the destination's oldest pending row */
-    LOOK_ROWS = 10000,
+    SCAN_ROWS = 10000,
     /* how far after the first urgent row an older bulk row is searched for */
-    LOOK_PAST_URGENT = 64,
+    SCAN_PAST_URGENT = 64,
     RATE_WINDOW_MS = 10000,
     RATE_LEAST_MS = 100
 };
@@ -197,10 +197,10 @@ static int read_waiting_rows(struct db *db, const char *dest,
         int64_t reserved = 0;
 
         found = SQL_SELECT(db, &s, lane == 0 ? OLDEST(BULK) : OLDEST(URGENT),
-            SQL_TEXT(dest), SQL_INT(lane), SQL_INT(LOOK_ROWS),
+            SQL_TEXT(dest), SQL_INT(lane), SQL_INT(SCAN_ROWS),
             SQL_INT(lane == 0 ? bulk_end : INT64_MAX));
-        if (found == 1 && postbag__col_i64(&s, 3) < bulk_end - LOOK_PAST_URGENT)
-            bulk_end = postbag__col_i64(&s, 3) + LOOK_PAST_URGENT;
+        if (found == 1 && postbag__col_i64(&s, 3) < bulk_end - SCAN_PAST_URGENT)
+            bulk_end = postbag__col_i64(&s, 3) + SCAN_PAST_URGENT;
         int err = take_oldest(&s, found, now, out);
         if (err == POSTBAG_OK)
             err = SQL_GET(db, lane == 0 ? RESERVED(BULK) : RESERVED(URGENT),

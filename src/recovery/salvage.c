@@ -13,8 +13,8 @@
 #include "outbox/limit_store.h"
 #include "outbox/profile_store.h"
 #include "outbox/row.h"
+#include "recovery/salvage_application.h"
 #include "recovery/salvage_ledger.h"
-#include "recovery/salvage_theirs.h"
 #include "schema/meta_keys.h"
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
@@ -152,7 +152,7 @@ static int remove_receipts(struct salvage *s)
 
 /* Options are read by key, which can miss damage elsewhere in outbox_meta.  This
  * scans the whole table in order to report such damage. */
-static int look_at_options(struct salvage *s)
+static int scan_options(struct salvage *s)
 {
     return postbag__salvage_aside(s, "outbox_meta", "options");
 }
@@ -268,8 +268,8 @@ static int limit_overtaken(struct salvage *s)
 static int (*const steps[])(struct salvage *s) = {open_lines, step_aside,
     drop_triggers, copy_ours, copy_discards, copy_receipts,
     postbag__salvage_ledger, restore_triggers, postbag__salvage_note_lost,
-    keep_stream, sweep, postbag__salvage_theirs, limit_overtaken,
-    remove_receipts, look_at_options, set_max_payload};
+    keep_stream, sweep, postbag__salvage_application, limit_overtaken,
+    remove_receipts, scan_options, set_max_payload};
 
 static int copy_all(struct salvage *s)
 {

@@ -5,7 +5,7 @@
  * The damaged database is only read.  Runs on the caller's thread.
  *
  * salvage.c orders the steps, salvage_ledger.c makes our tables consistent
- * again, and salvage_theirs.c copies the application's schema and rows.
+ * again, and salvage_application.c copies the application's schema and rows.
  */
 #ifndef POSTBAG_SRC_SALVAGE_H
 #define POSTBAG_SRC_SALVAGE_H

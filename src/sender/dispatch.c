@@ -85,7 +85,7 @@ static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
  * rows can then show whether the rate or this row is the cause. */
 static int was_just_turned_down(const struct flow *f, const struct entry *e)
 {
-    return e->turned_down != 0 && e->taken_then == f->delivered;
+    return e->turned_down != 0 && e->delivered_at_refusal == f->delivered;
 }
 
 /* Continues the walk through the lane's look-ahead.  Returns the next row that may

@@ -419,7 +419,7 @@ int postbag__held_queue_dead_letter(
 
     if (err != POSTBAG_OK)
         return err;
-    err = postbag__held_bury(&ctx->dest, seq, error, sender_wall_ms(ctx),
+    err = postbag__held_dead_letter(&ctx->dest, seq, error, sender_wall_ms(ctx),
         requeue_time(ctx, is_retryable, &due));
     err = postbag__lease_end(ctx->lease, err);
     if (err == POSTBAG_OK)

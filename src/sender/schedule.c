@@ -12,7 +12,7 @@ enum { DAY = 24 * 60, YEAR_S = 365 * 86400 };
 enum { CLOCK_WAIT = 5 };
 /* schedule.word has these flags in its low WORD_BITS, and the duration in seconds
  * above them. */
-enum { WORD_SAID = 1, WORD_ALLOWS = 2, WORD_BITS = 2 };
+enum { WORD_IS_SET = 1, WORD_ALLOWS = 2, WORD_BITS = 2 };
 
 /* ---- the option ---- */
 
@@ -73,7 +73,8 @@ int postbag__schedule_read(
 void postbag__schedule_overrule(
     struct schedule *s, int is_allowed, uint32_t for_s)
 {
-    unsigned word = (for_s < YEAR_S ? for_s : YEAR_S) << WORD_BITS | WORD_SAID;
+    unsigned word =
+        (for_s < YEAR_S ? for_s : YEAR_S) << WORD_BITS | WORD_IS_SET;
 
     atomic_store(&s->word, is_allowed ? word | WORD_ALLOWS : word);
 }

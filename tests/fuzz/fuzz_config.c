@@ -21,7 +21,7 @@
 
 static unsigned complaints;
 
-int cli_complain(int exit_code, const char *format, ...)
+int cli_error(int exit_code, const char *format, ...)
 {
     char text[512];
     va_list args;
@@ -35,12 +35,12 @@ int cli_complain(int exit_code, const char *format, ...)
 
 int cli_errno(int exit_code, const char *what)
 {
-    return cli_complain(exit_code, "%s", what);
+    return cli_error(exit_code, "%s", what);
 }
 
 int cli_fail(const char *what, const struct postbag_fault *fault)
 {
-    return cli_complain(CLI_ERROR, "%s: %s", what, fault->text);
+    return cli_error(CLI_ERROR, "%s: %s", what, fault->text);
 }
 
 /* ---- the target -------------------------------------------------------- */

@@ -123,10 +123,10 @@ struct config_value config_value_read(
         &is_quoted);
     struct span literal = ini_literal(rest);
     const char *extra = surplus(literal, plain, is_quoted);
-    int says_none = o->is_text && !is_quoted && span_is(plain, "none");
+    int is_word_none = o->is_text && !is_quoted && span_is(plain, "none");
     /* For an option with a default, such as dest or run_dir, "none" is a
        value. */
-    int is_none = says_none && o->standard[0] == '\0';
+    int is_none = is_word_none && o->standard[0] == '\0';
 
     if (strcmp(o->name, "exec") == 0 && !is_none)
         return exec_value(rest);
@@ -134,7 +134,7 @@ struct config_value config_value_read(
         (is_path(o) && (extra != NULL || is_none) && exists(literal)))
         return (struct config_value){
             .span = literal, .warning = literal_warning(o, literal, extra)};
-    if (says_none && is_path(o) && !is_none)
+    if (is_word_none && is_path(o) && !is_none)
         plain.text = "none";
     if (is_none)
         plain.len = 0;

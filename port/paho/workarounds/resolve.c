@@ -73,7 +73,7 @@ void postbag__paho_resolver_free(struct resolver *r)
 
 /* ---- the thread ---------------------------------------------------------- */
 
-static void say(int error, int cause, char *out, size_t size)
+static void describe_error(int error, int cause, char *out, size_t size)
 {
     char number[24] = "";
     if (error == EAI_SYSTEM)
@@ -95,7 +95,7 @@ static void *look_up(void *arg)
     struct addrinfo *list = NULL;
     char why[TEXT_BYTES];
     int error = query(r->host, AF_UNSPEC, &list);
-    say(error, errno, why, sizeof(why));
+    describe_error(error, errno, why, sizeof(why));
 #ifndef __GLIBC__
     /* musl discards a good A answer if the AAAA query fails. */
     if (error != 0)

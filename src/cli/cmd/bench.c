@@ -94,7 +94,7 @@ static int run_sql(struct bench *b, const char *sql)
 {
     if (sqlite3_exec(b->db, sql, NULL, NULL, NULL) == 0)
         return CLI_OK;
-    return cli_complain(CLI_ERROR, "%s: %s", b->folder, sqlite3_errmsg(b->db));
+    return cli_error(CLI_ERROR, "%s: %s", b->folder, sqlite3_errmsg(b->db));
 }
 
 static int open_relay(struct bench *b)
@@ -170,7 +170,7 @@ static int step_relay(struct bench *b)
         err = postbag_step(b->relay, &next_us);
     }
     return err == POSTBAG_OK ? CLI_OK
-                             : cli_complain(CLI_ERROR, "%s: %s", b->folder,
+                             : cli_error(CLI_ERROR, "%s: %s", b->folder,
                                    postbag_error_text(err));
 }
 
@@ -189,7 +189,7 @@ static int run_commits(struct bench *b, const struct postbag_message *m,
         int64_t took_us = -real->mono_us(real->ctx);
 
         if (is_interrupted)
-            return cli_complain(CLI_ERROR, "interrupted");
+            return cli_error(CLI_ERROR, "interrupted");
         code = commit(b, m);
         took_us += real->mono_us(real->ctx);
         out->commit_us += took_us;

@@ -257,7 +257,7 @@ static void check_all(struct check *c)
         "replies that wait to enter the outbox: %jd, the oldest for %s",
         d->kept_replies, AS_SPAN(d->kept_reply_age_ms));
     if (s->has_more)
-        find(c, GRADE_UNKNOWN, "destinations", "%s", cli_last_complaint());
+        find(c, GRADE_UNKNOWN, "destinations", "%s", cli_last_error());
     for (int i = 0; i < s->count; i++)
         check_dest(c, &s->dests[i]);
 }
@@ -377,7 +377,7 @@ int cli_check(const struct args *args)
     } else {
         c.survey.has_database = 0;
         find(&c, c.survey.is_full ? GRADE_CRITICAL : GRADE_UNKNOWN, "database",
-            "%s", cli_last_complaint());
+            "%s", cli_last_error());
     }
     survey_end(&c.survey);
     if (args->format == FORMAT_TABLE)

@@ -16,7 +16,7 @@ int cli_print_config(const struct args *args)
     int wants_db = strcmp(key, "name") != 0;
 
     if (wants_name && wants_db && args->word_count > 0)
-        return cli_complain(CLI_USAGE, "give name or db, not \"%s\"", key);
+        return cli_error(CLI_USAGE, "give name or db, not \"%s\"", key);
     int code =
         located.config == NULL ? locate_config(&located, "[name|db]") : CLI_OK;
     if (code == CLI_OK)
@@ -26,11 +26,11 @@ int cli_print_config(const struct args *args)
     const char *name = c.mqtt.client_id;
     const char *db = c.engine.db_path;
     if (strchr(db, '*') != NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s: db has a *, so the file is for several devices",
             located.config);
     if (wants_name && name == NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s: client_id is missing in [mqtt], so the device has no name",
             located.config);
     if (args->format != FORMAT_TABLE) {

@@ -408,7 +408,7 @@ static int diagnose(struct doctor *d, const struct args *args)
         return d->delivery == DELIVERY_STALLED ? CLI_UNSOUND : CLI_OK;
     if (args->format == FORMAT_TABLE)
         line(MARK_FAIL, "the broker test FAILED");
-    return cli_complain(CLI_REFUSED, "%s", d->brokers[0].error);
+    return cli_error(CLI_REFUSED, "%s", d->brokers[0].error);
 }
 
 /* A device from a fleet's image has no database before its first start. */
@@ -453,7 +453,7 @@ int cli_doctor(const struct args *args)
     int code;
 
     if (args->end_to_end && (args->config == NULL || args->salvage != NULL))
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "--end-to-end needs --config FILE, and no --salvage");
     if (args->end_to_end && args->is_db_in_config &&
         access(args->words[0], F_OK) != 0 && errno == ENOENT)

@@ -86,7 +86,7 @@ static int archive_to(
     int err = postbag_admin_archive(a, &archive, &count, &gone);
     progress_end();
     if (gone > 0)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "%jd rows were deleted before they could be archived: raise "
             "keep_s or keep_rows",
             gone);
@@ -112,7 +112,7 @@ int cli_archive(const struct args *args)
     struct postbag_admin *a;
 
     if (args->to == NULL)
-        return cli_complain(CLI_USAGE, "missing option: --to FILE or --to -");
+        return cli_error(CLI_USAGE, "missing option: --to FILE or --to -");
     int code = cli_open(&a, args, 1);
     if (code != CLI_OK)
         return code;
@@ -143,7 +143,7 @@ static int read_bound(
     if (*end == '\0' && number > 0)
         *seq = number;
     else if (when_read(text, ms) != 0)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s must be a sequence number or a time (%s), not \"%s\"", name,
             TIME_FORMS, text);
     return CLI_OK;
@@ -172,7 +172,7 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
         return CLI_OK;
-    return cli_complain(CLI_USAGE,
+    return cli_error(CLI_USAGE,
         "%s %jd is far beyond the last row (%jd were put); write a time "
         "as " TIME_FORMS,
         name, seq, s.put);
@@ -190,7 +190,7 @@ int cli_replay(const struct args *args)
     int64_t next = 0;
 
     if (args->from == NULL)
-        return cli_complain(CLI_USAGE, "missing option: --from SEQ or TIME");
+        return cli_error(CLI_USAGE, "missing option: --from SEQ or TIME");
     int code =
         read_bound("--from", args->from, &which.from_seq, &which.from_ms);
     if (code == CLI_OK && args->to != NULL)
@@ -272,13 +272,13 @@ static int warn_of_repairs(const struct args *args)
         err = postbag_admin_database(a, &d);
     postbag_admin_close(a);
     if (err == POSTBAG_EBUSY)
-        return cli_complain(CLI_LOCKED,
+        return cli_error(CLI_LOCKED,
             "%s: the database is in use: stop the relay and the application"
             " first",
             config.db_path);
     if (d.repairs == 0)
         return CLI_OK;
-    (void)cli_complain(CLI_OK,
+    (void)cli_error(CLI_OK,
         "warning: %s was repaired after damage and may still hold messages"
         " that the rebuild could not reach; vacuum destroys them. To keep them,"
         " copy the file and its -wal with cp first",
@@ -300,7 +300,7 @@ int cli_vacuum(const struct args *args)
         return code;
     progress_begin("vacuum");
     if (postbag_admin_vacuum(&config, &before, &after, &why) != POSTBAG_OK)
-        return cli_complain(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
+        return cli_error(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
             "%s: %s", config.db_path, why.text);
     progress_end();
     (void)printf("%jd bytes (%s) before, %jd (%s) after\n", before,

@@ -22,7 +22,7 @@ static int finish(struct rows *rows, struct postbag_admin *a,
     rows_end(rows, code == CLI_OK);
     if (code == CLI_OK && rows->is_cut && args->limit == 0 &&
         fflush(stdout) == 0)
-        (void)cli_complain(CLI_OK, "more rows follow: use --limit or --after");
+        (void)cli_error(CLI_OK, "more rows follow: use --limit or --after");
     postbag_admin_close(a);
     return code;
 }
@@ -156,7 +156,7 @@ static int follow(struct tail *t, struct postbag_admin *a)
         if (err != POSTBAG_OK || fflush(stdout) != 0)
             return err;
         if (t->missed > 0)
-            (void)cli_complain(CLI_OK,
+            (void)cli_error(CLI_OK,
                 "%jd not shown: already purged, or for another destination",
                 t->missed);
         if (!t->args->follow &&
@@ -179,7 +179,7 @@ int cli_tail(const struct args *args)
     struct postbag_admin *a;
 
     if (args->follow && args->format == FORMAT_JSON)
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "-f cannot print a JSON array: use -o jsonl");
     int code = cli_open(&a, args, 0);
     if (code != CLI_OK)

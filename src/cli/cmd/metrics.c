@@ -542,9 +542,9 @@ static int replace(struct metrics *m, const char *path)
     int is_bad;
 
     if (lstat(path, &there) == 0 && !S_ISREG(there.st_mode))
-        return cli_complain(CLI_ERROR, "%s: is not a file", path);
+        return cli_error(CLI_ERROR, "%s: is not a file", path);
     if (is_the_database(m->x.db, path))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s: would overwrite the database or one of its files", path);
     (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
     (void)unlink(fresh); /* A killed run may have left it. */

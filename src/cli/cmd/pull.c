@@ -59,8 +59,8 @@ static int open_writer(struct puller *p)
             "PRAGMA synchronous = FULL; PRAGMA wal_autocheckpoint = 0", NULL,
             NULL, NULL);
     if (rc != SQLITE_OK)
-        return cli_complain(rc == SQLITE_BUSY ? CLI_LOCKED : CLI_ERROR,
-            "%s: %s", args->words[0], sqlite3_errstr(rc));
+        return cli_error(rc == SQLITE_BUSY ? CLI_LOCKED : CLI_ERROR, "%s: %s",
+            args->words[0], sqlite3_errstr(rc));
 
     const struct postbag_writer_config config = {.struct_size = sizeof(config),
         .db = p->db,
@@ -139,7 +139,7 @@ static void warn_of_exec(sqlite3 *db, const char *consumer)
     if (s != NULL &&
         sqlite3_bind_text(s, 1, consumer, -1, SQLITE_STATIC) == SQLITE_OK &&
         sqlite3_step(s) == SQLITE_ROW && sqlite3_column_int(s, 0) != 0)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: consumer %s has exec, so a command that you pull may act"
             " twice",
             consumer);
@@ -178,7 +178,7 @@ int cli_inbox_next(const struct args *args)
     struct puller p = {.args = args};
 
     if (args->out != NULL && strcmp(args->out, "-") == 0)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "--out needs a file; -o json prints the command with its payload");
     int code = open_writer(&p);
 
@@ -192,7 +192,7 @@ static int read_arrival(const struct args *args, int64_t *out)
 {
     if (quantity_read(QUANTITY_COUNT, args->words[1], out) == 0 && *out > 0)
         return CLI_OK;
-    return cli_complain(
+    return cli_error(
         CLI_USAGE, "\"%s\" is not an arrival number", args->words[1]);
 }
 
@@ -204,7 +204,7 @@ static int report(const struct puller *p, int err)
     if (err == POSTBAG_OK)
         return CLI_OK;
     if (err == POSTBAG_ENOTFOUND)
-        return cli_complain(CLI_NOT_FOUND,
+        return cli_error(CLI_NOT_FOUND,
             "command %s is not due: another process may have finished it",
             arrival);
     return cli_undone(arrival, "check with postbag inbox show", why);
@@ -235,7 +235,7 @@ static int queue_reply(struct postbag_writer *w,
     int err = postbag_reply_or_keep(w, &cmd, m);
 
     if (err == POSTBAG_EREFUSED)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: no reply: --reply-topics does not allow %s",
             d->response_topic);
     return err == POSTBAG_EREFUSED || err == POSTBAG_ENOTFOUND ? POSTBAG_OK
@@ -302,9 +302,9 @@ int cli_inbox_done(const struct args *args)
     int64_t arrival = 0;
 
     if (replies > 1)
-        return cli_complain(CLI_USAGE, "give the reply once: -m or -f");
+        return cli_error(CLI_USAGE, "give the reply once: -m or -f");
     if (replies == 1 && args->reply_topics == NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "a reply needs --reply-topics, since the sender chooses its topic");
     int code = read_arrival(args, &arrival);
     if (code == CLI_OK && args->file != NULL)

@@ -61,14 +61,14 @@ static int refuse(
 
     /* The id is nonzero if the put got as far as its COMMIT. */
     if (why->code == POSTBAG_EIO && memcmp(id, &none, sizeof(none)) != 0)
-        return cli_complain(CLI_UNKNOWN,
+        return cli_error(CLI_UNKNOWN,
             "unknown whether it was queued: %s; retry with --id %s: that "
             "cannot queue it twice; or check with postbag show",
             why->text, AS_ID(id));
     if (why->code != POSTBAG_EINVAL)
         return cli_fail("not queued", why);
     /* An invalid message is an error, but not a usage error. */
-    (void)cli_complain(CLI_ERROR, "not queued: %s", why->text);
+    (void)cli_error(CLI_ERROR, "not queued: %s", why->text);
     if (dest != NULL && postbag_admin_status(a, dest, &s) == POSTBAG_ENOTFOUND)
         return CLI_NOT_FOUND;
     return CLI_ERROR;
@@ -86,7 +86,7 @@ static int put(struct postbag_admin *a, const struct postbag_message *m)
     if (m->id != NULL &&
         postbag_admin_show(a, m->dest, 0, m->id, compare, &c) == POSTBAG_OK &&
         c.difference != NULL)
-        return cli_complain(CLI_ERROR,
+        return cli_error(CLI_ERROR,
             "not queued: the id %s is already stored with a different %s",
             AS_ID(m->id), c.difference);
     (void)puts(AS_ID(&id));
@@ -108,11 +108,11 @@ static int open_source(struct source *s, const struct args *args)
 
     if (given > 1 || (given == 0 && !args->lines) ||
         (dash != NULL && strcmp(dash, "-") != 0))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "give the payload once: -m TEXT, -f FILE or - (standard input)");
     if (args->lines &&
         (args->message != NULL || args->id != NULL || args->key_version != 0))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "-m, --id and --key-version describe one message and "
             "cannot be used with --lines");
     if (args->message != NULL)
@@ -139,7 +139,7 @@ static size_t bytes_to_keep(struct postbag_admin *a)
 
 static int refuse_size(void)
 {
-    return cli_complain(
+    return cli_error(
         CLI_ERROR, "not queued: payload is larger than max_payload");
 }
 
@@ -164,7 +164,7 @@ static int read_payload(
     if (ferror(s->from))
         return cli_errno(CLI_ERROR, s->name);
     if (len == MOST_BYTES)
-        return cli_complain(CLI_ERROR,
+        return cli_error(CLI_ERROR,
             "%s: larger than the 16 MiB limit for payloads", s->name);
     if (len > keep) {
         m->payload_len = 0;
@@ -201,14 +201,14 @@ static int put_lines(
         else if (result == TEXT_LONG_LINE)
             code = refuse_size();
         else if (result == TEXT_REFUSED)
-            code = cli_complain(CLI_ERROR, "%s: %s", s->name, f.objection);
+            code = cli_error(CLI_ERROR, "%s: %s", s->name, f.objection);
         else
             code = cli_errno(CLI_ERROR, s->name);
         queued += code == CLI_OK;
         progress_set(queued, 0);
     }
     if (code != CLI_OK && result != TEXT_REFUSED)
-        (void)cli_complain(
+        (void)cli_error(
             code, "stopped at line %lld; earlier lines are queued", f.number);
     progress_total(queued, "queued");
     return code;

@@ -14,11 +14,11 @@ static int check_selection(const struct args *args, struct postbag_id *id)
                   (args->topic != NULL) + (args->all != 0);
 
     if (choices != 1)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "choose one of --id ID, --seq N, --topic TOPIC or --all");
     if (args->topic != NULL &&
         (args->topic[0] == '\0' || strpbrk(args->topic, "+#") != NULL))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "--topic needs a topic or its first levels, without + or #");
     return args->id == NULL ? CLI_OK : cli_parse_id(id, args->id);
 }
@@ -73,12 +73,12 @@ static void explain_topic(
     int err = topic_counts_read(&t, a, args);
 
     if (err == POSTBAG_OK && t.waiting == 0)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "no dead or waiting message is on %s or below it; give whole topic"
             " levels, as postbag ls shows them",
             args->topic);
     else if (err == POSTBAG_OK)
-        (void)cli_complain(CLI_OK, "%s has %jd waiting, but none is dead%s",
+        (void)cli_error(CLI_OK, "%s has %jd waiting, but none is dead%s",
             args->topic, t.waiting,
             discards ? " or held as refused; if it was refused just now, try"
                        " again after ack_delay_ms"
@@ -98,7 +98,7 @@ static void explain_none(
         explain_topic(a, args, discards);
     else if (postbag_admin_status(a, args->dest, &s) == POSTBAG_OK &&
              s.held_refused != 0)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "--all takes only dead messages, and refused ones still wait; %s",
             discards ? "to drop those, use --topic"
                      : "they leave by themselves once the broker accepts them");
@@ -151,13 +151,12 @@ static int name_topics(const struct args *args)
         return code;
     int err = topic_counts_read(&t, a, args);
     for (int i = 0; i < t.count && err == POSTBAG_OK; i++)
-        (void)cli_complain(CLI_OK, "%s: %jd dead, %jd waiting",
-            t.topics[i].name, t.topics[i].dead,
-            t.topics[i].is_refused ? t.topics[i].waiting : 0);
+        (void)cli_error(CLI_OK, "%s: %jd dead, %jd waiting", t.topics[i].name,
+            t.topics[i].dead, t.topics[i].is_refused ? t.topics[i].waiting : 0);
     if (err == POSTBAG_OK && t.has_more)
-        (void)cli_complain(CLI_OK, "and more topics");
+        (void)cli_error(CLI_OK, "and more topics");
     if (err == POSTBAG_OK && t.count == 0)
-        (void)cli_complain(
+        (void)cli_error(
             CLI_OK, "%s has no dead or refused message now", args->topic);
     topic_counts_free(&t);
     return cli_finish(a, err, "nothing discarded", NULL);
@@ -213,7 +212,7 @@ static int repair_commands(const struct args *args, int discards)
     int64_t count = 0;
 
     if ((args->id != NULL) + (args->arrival != 0) + (args->all != 0) != 1)
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "choose one of --id ID, --arrival N or --all");
     int code =
         discards ? cli_agree(args, "this drops commands permanently") : CLI_OK;

@@ -174,11 +174,11 @@ int cli_salvage(const struct args *args)
     struct stat there;
 
     if (lstat(args->salvage, &there) == 0)
-        return cli_complain(CLI_ERROR, "%s: already exists", args->salvage);
+        return cli_error(CLI_ERROR, "%s: already exists", args->salvage);
     if (errno != ENOENT)
         return cli_errno(CLI_ERROR, args->salvage);
     if (live_any_relay(db) == RELAY_RUNS)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "%s: a relay is running: messages that it sends now will be sent "
             "again from %s; stop it and salvage again",
             db, args->salvage);

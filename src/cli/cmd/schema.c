@@ -19,12 +19,12 @@ static int print_sql(const struct args *args)
     struct postbag_fault why = {0};
 
     if (args->profile != NULL || args->dest != NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "--sql takes no --profile or --dest: set the relay's option"
             " profile, or run postbag init DB --profile afterwards");
     if (args->page_size != 0 || args->prepare != 0 || args->auto_vacuum ||
         args->wait_ms != 0 || args->single_process || args->sector_padding)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "--sql opens no database, so it takes no --page-size, --prepare,"
             " --auto-vacuum, --wait, --single-process or --sector-padding");
     if (postbag_admin_init_sql((uint32_t)args->max_payload, print_statement,
@@ -43,12 +43,12 @@ int cli_init(const struct args *args)
     if (args->sql)
         return print_sql(args);
     if (args->dest != NULL && args->profile == NULL)
-        return cli_complain(CLI_USAGE, "--dest needs --profile; to add a "
-                                       "destination, use postbag dest add");
+        return cli_error(CLI_USAGE, "--dest needs --profile; to add a "
+                                    "destination, use postbag dest add");
     /* This is only a warning, since an image may be built before its partitions
      * exist. */
     if (fstab_is_unmounted(config.db_path, point))
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: %s is not mounted, and its mount will hide this database",
             point);
     if (postbag_admin_init(&config, (uint32_t)args->max_payload, &why) !=
@@ -56,7 +56,7 @@ int cli_init(const struct args *args)
         return cli_fail(config.db_path, &why);
     if (args->prepare != 0 &&
         postbag_prepare(&config, args->prepare, 0, &why) != POSTBAG_OK)
-        return cli_complain(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
+        return cli_error(why.code == POSTBAG_EBUSY ? CLI_LOCKED : CLI_ERROR,
             "%s: %s", config.db_path, why.text);
     if (args->profile == NULL)
         return CLI_OK;
@@ -103,7 +103,7 @@ int cli_migrate(const struct args *args)
         if (postbag_admin_contract(&config, &why) == POSTBAG_OK)
             return print_schema(args, "older versions can no longer use it");
         if (why.code == POSTBAG_EBUSY)
-            return cli_complain(
+            return cli_error(
                 CLI_LOCKED, "%s: %s: stop it first", config.db_path, why.text);
         return cli_fail(config.db_path, &why);
     }

@@ -61,7 +61,7 @@ int cli_show(const struct args *args)
     int64_t seq = is_id ? 0 : number_of(name);
 
     if (!is_id && seq == 0)
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "\"%s\" is neither an id nor a number", name);
     int code = cli_open(&a, args, 0);
     if (code != CLI_OK)
@@ -114,11 +114,9 @@ int cli_inbox_show(const struct args *args)
     struct postbag_admin *a;
 
     if ((args->id == NULL) == (name == NULL))
-        return cli_complain(
-            CLI_USAGE, "give either an arrival number or --id ID");
+        return cli_error(CLI_USAGE, "give either an arrival number or --id ID");
     if (args->id == NULL && arrival == 0)
-        return cli_complain(
-            CLI_USAGE, "\"%s\" is not a number (see --id)", name);
+        return cli_error(CLI_USAGE, "\"%s\" is not a number (see --id)", name);
     int code = cli_open(&a, args, 0);
     if (code != CLI_OK)
         return code;

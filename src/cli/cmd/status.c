@@ -570,13 +570,13 @@ int cli_status(const struct args *args)
     if (code != CLI_OK)
         return code;
     if (s.may_be_encrypted && args->format == FORMAT_TABLE)
-        return cli_complain(CLI_ERROR, "%s: %s", args->words[0], s.damage);
+        return cli_error(CLI_ERROR, "%s: %s", args->words[0], s.damage);
     if (args->format == FORMAT_TABLE)
         survey_plain(&s);
     else
         survey_json(&s);
     if (s.damage[0] == '\0')
         return CLI_OK;
-    return cli_complain(
+    return cli_error(
         CLI_ERROR, "%s: %s: run postbag doctor", args->words[0], s.damage);
 }

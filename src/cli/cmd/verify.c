@@ -190,7 +190,7 @@ int cli_findings(const struct args *args, struct json *j, const char *name,
     else if (c.findings != 0)
         code = CLI_UNSOUND;
     if (c.is_damaged && why.code != POSTBAG_ESQLITE)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "%s: copy the readable data to a new database with postbag doctor "
             "--salvage",
             config.db_path);

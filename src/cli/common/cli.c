@@ -12,7 +12,7 @@
 static void warn(void *ctx, const struct postbag_log_line *line)
 {
     (void)ctx;
-    (void)cli_complain(CLI_OK, "warning: %s", line->text);
+    (void)cli_error(CLI_OK, "warning: %s", line->text);
 }
 
 struct postbag_admin_config cli_config(
@@ -41,13 +41,13 @@ int cli_find(const struct args *args)
     if (stat(path, &s) == 0)
         return S_ISREG(s.st_mode)
                    ? CLI_OK
-                   : cli_complain(CLI_ERROR, "%s: is not a file", path);
+                   : cli_error(CLI_ERROR, "%s: is not a file", path);
     if (errno != ENOENT)
         return cli_errno(CLI_ERROR, path);
     if (fstab_is_unmounted(path, point))
-        return cli_complain(CLI_NOT_FOUND,
+        return cli_error(CLI_NOT_FOUND,
             "%s: No such file or directory; %s is not mounted", path, point);
-    return cli_complain(CLI_NOT_FOUND,
+    return cli_error(CLI_NOT_FOUND,
         "%s: No such file or directory; postbag init creates a database", path);
 }
 
@@ -81,7 +81,7 @@ void cli_warn_of_consumer(struct postbag_admin *a, const char *name)
 {
     if (name != NULL &&
         postbag_admin_consumer_known(a, name) == POSTBAG_ENOTFOUND)
-        (void)cli_complain(
+        (void)cli_error(
             CLI_OK, "warning: %s: %s", name, postbag_admin_fault(a)->text);
 }
 
@@ -89,7 +89,7 @@ int cli_parse_id(struct postbag_id *out, const char *text)
 {
     if (postbag_id_parse(out, text) == POSTBAG_OK)
         return CLI_OK;
-    return cli_complain(CLI_USAGE,
+    return cli_error(CLI_USAGE,
         "\"%s\" is not an id: an id is a UUID, such as"
         " 0193e5a2-7c41-7b3e-9f10-5d2c8a6b4e07",
         text);

@@ -12,28 +12,28 @@
 #include "common/progress.h"
 
 static const char *running = "postbag";
-static char complaint[512];
+static char last_error[512];
 
 void cli_set_name(const char *name)
 {
     running = name;
 }
 
-int cli_complain(int exit_code, const char *format, ...)
+int cli_error(int exit_code, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    (void)vsnprintf(complaint, sizeof(complaint), format, args);
+    (void)vsnprintf(last_error, sizeof(last_error), format, args);
     va_end(args);
     progress_end();
-    journal_plain(running, complaint);
+    journal_plain(running, last_error);
     return exit_code;
 }
 
-const char *cli_last_complaint(void)
+const char *cli_last_error(void)
 {
-    return complaint;
+    return last_error;
 }
 
 int cli_errno(int exit_code, const char *what)
@@ -41,7 +41,7 @@ int cli_errno(int exit_code, const char *what)
     /* Only the main thread calls this. */
     const char *why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
 
-    return cli_complain(exit_code, "%s: %s", what, why);
+    return cli_error(exit_code, "%s: %s", what, why);
 }
 
 static int exit_of(int err)
@@ -80,11 +80,11 @@ const char *cli_advice(const struct postbag_fault *fault)
 int cli_fail(const char *what, const struct postbag_fault *fault)
 {
     if (fault->code == POSTBAG_EBUSY)
-        return cli_complain(CLI_LOCKED,
+        return cli_error(CLI_LOCKED,
             "%s: locked by another process: try a longer --wait, or stop a "
             "process that uses option single_process",
             what);
-    return cli_complain(
+    return cli_error(
         exit_of(fault->code), "%s: %s%s", what, fault->text, cli_advice(fault));
 }
 
@@ -93,7 +93,7 @@ int cli_undone(
 {
     if (fault->code != POSTBAG_EIO || hint == NULL)
         return cli_fail(what, fault);
-    return cli_complain(
+    return cli_error(
         CLI_UNKNOWN, "unknown whether it was done: %s; %s", fault->text, hint);
 }
 
@@ -109,12 +109,12 @@ int cli_agree(const struct args *args, const char *what)
     if (args->yes)
         return CLI_OK;
     if (!cli_can_ask())
-        return cli_complain(CLI_USAGE, "%s: add --yes", what);
+        return cli_error(CLI_USAGE, "%s: add --yes", what);
     (void)fprintf(stderr, "%s: %s.  Continue? [y/N] ", running, what);
     (void)fflush(stderr);
     /* Anything but y or yes means no, including the end of the input. */
     if (fgets(answer, sizeof(answer), stdin) != NULL &&
         (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0))
         return CLI_OK;
-    return cli_complain(CLI_ERROR, "nothing was done");
+    return cli_error(CLI_ERROR, "nothing was done");
 }

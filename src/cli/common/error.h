@@ -25,10 +25,10 @@ enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 void cli_set_name(const char *name);
 
 /* Print one line to stderr and return exit_code. */
-__attribute__((format(printf, 2, 3))) int cli_complain(
+__attribute__((format(printf, 2, 3))) int cli_error(
     int exit_code, const char *format, ...);
-/* The text of the last line that cli_complain printed. */
-const char *cli_last_complaint(void);
+/* The text of the last line that cli_error printed. */
+const char *cli_last_error(void);
 /* Print "what: strerror(errno)" and return exit_code. */
 int cli_errno(int exit_code, const char *what);
 /* What to append to the text of a library error, or "". */

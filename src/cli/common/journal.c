@@ -94,7 +94,7 @@ static void begin_anew(void)
     until_ms = when_boot_ms() + WITHIN_MS;
 }
 
-void journal_say(int level, const char *name, const char *text)
+void journal_write(int level, const char *name, const char *text)
 {
     int is_limited = level > POSTBAG_LOG_ERROR && level < POSTBAG_LOG_DEBUG;
 

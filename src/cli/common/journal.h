@@ -11,7 +11,7 @@
 
 /* Log a line.  `name` is the database's name if there are several, and
  * otherwise "".  Any thread may call this. */
-void journal_say(int level, const char *name, const char *text);
+void journal_write(int level, const char *name, const char *text);
 /* Print "name: text", with no level and no rate limit.  Any thread may call
  * this. */
 void journal_plain(const char *name, const char *text);

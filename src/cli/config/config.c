@@ -62,7 +62,7 @@ int config_for(const struct config *c, const char *name, struct config *out)
                     fill_in(out, o, config_section_field(s, o), name);
     }
     if (!fits)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s: the options are too long after %%n is replaced", name);
     return CLI_OK;
 }

@@ -55,7 +55,7 @@ void config_warn_of_programs(const struct config *c, const char *name)
         char **words = command_line_split(s->keys.consumer.exec, name);
         if (words != NULL && strstr(words[0], "%n") == NULL &&
             !program_exists(words[0]))
-            (void)cli_complain(CLI_OK,
+            (void)cli_error(CLI_OK,
                 "%s:%d: warning: exec: %s is missing or not executable",
                 c->path, s->line, words[0]);
         free((void *)words);

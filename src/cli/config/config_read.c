@@ -23,7 +23,7 @@ int config_exit_code(int err)
 static void print_line(void *ctx, const struct postbag_log_line *line)
 {
     (void)ctx;
-    (void)cli_complain(config_exit_code(line->code), "%s", line->text);
+    (void)cli_error(config_exit_code(line->code), "%s", line->text);
 }
 
 static const struct ini_reader for_relay = {.log = print_line,
@@ -48,16 +48,15 @@ int config_of_args(struct config *out, const struct args *args)
     const char *db = args->words[0];
 
     if (args->config != NULL && (db != NULL || args->uri != NULL))
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "--config FILE cannot be combined with DB or --uri");
     if (args->config != NULL && (args->single_process || args->sector_padding))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "with --config, set single_process and sector_padding in the file");
     if (args->config != NULL)
         return config_read(out, args->config);
     if (db == NULL || args->uri == NULL)
-        return cli_complain(
-            CLI_USAGE, "give --config FILE, or DB and --uri URI");
+        return cli_error(CLI_USAGE, "give --config FILE, or DB and --uri URI");
     ini_begin(out, "command line", &for_relay);
     out->engine.db_path = db;
     out->engine.receipt_inherit = 1; /* only a file switches receipts off */

@@ -22,15 +22,15 @@ int databases_check(const struct config *c)
         return CLI_OK;
     if (star[1] == '\0' || strchr(star + 1, '*') != NULL ||
         strpbrk(c->engine.db_path, "?[") != NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "a pattern in db needs exactly one *, not at the end "
             "(it would match -wal files), and no ? or [");
     if (lacks_name(c->mqtt.client_id) || lacks_name(c->engine.health_topic))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "with a * in db, client_id and health_topic need %%n: "
             "each database needs its own value");
     if (lacks_name(c->inbound_client_id))
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "with a * in db, inbound_client_id needs %%n");
     return CLI_OK;
 }
@@ -48,7 +48,7 @@ static int has_outbox(const struct config *c, const char *path)
     postbag_admin_close(a);
     if (err != POSTBAG_ESCHEMA)
         return 1;
-    return cli_complain(0, "%s: skipped: %s", path, why.text);
+    return cli_error(0, "%s: skipped: %s", path, why.text);
 }
 
 /* Returns 1 if the database was added. */
@@ -59,7 +59,7 @@ static int add(struct databases *out, const struct config *c, const char *path)
     size_t len = strlen(path) + 1 - strlen(pattern);
 
     if (len == 0 || len >= DATABASE_NAME || out->count == DATABASES_MOST)
-        return cli_complain(0,
+        return cli_error(0,
             "%s: skipped: a * must match 1 to %d bytes, and at most %d "
             "databases",
             path, DATABASE_NAME - 1, DATABASES_MOST);
@@ -94,7 +94,7 @@ int databases_find(const struct config *c, struct databases *out)
         for (int j = 0; j < out->count; j++)
             out->neighbors[i] += i != j && disks[i] == disks[j];
     if (out->count == 0)
-        return cli_complain(
+        return cli_error(
             CLI_NOT_FOUND, "%s: no Postbag database matches", pattern);
     return CLI_OK;
 }
@@ -120,6 +120,6 @@ int databases_pick(const struct config *c, const char *path, struct config *out)
     }
     if (code != CLI_OK)
         return code;
-    return cli_complain(CLI_USAGE, "the configuration is for %s, not for %s",
+    return cli_error(CLI_USAGE, "the configuration is for %s, not for %s",
         c->engine.db_path, path);
 }

@@ -15,7 +15,7 @@
 static int refuse(
     const struct config *c, const struct section *s, const char *text)
 {
-    return cli_complain(
+    return cli_error(
         CLI_USAGE, "%s:%d: [forward %s]: %s", c->path, s->line, s->name, text);
 }
 
@@ -189,7 +189,7 @@ static void warn(const struct config *c, struct placed p, const char *text)
 {
     char rule[RULE_TEXT_BYTES];
 
-    (void)cli_complain(CLI_OK, "%s:%d: warning: [forward %s]: the rule %s %s",
+    (void)cli_error(CLI_OK, "%s:%d: warning: [forward %s]: the rule %s %s",
         c->path, p.in->section->line, p.in->section->name,
         describe(p.rule, rule), text);
 }
@@ -304,7 +304,7 @@ static int check_pair(
         }
     }
     if (has_duplicates)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "%s:%d: warning: [forward %s]: topics that also match [forward %s] "
             "are forwarded twice",
             c->path, a->section->line, a->section->name, b->section->name);

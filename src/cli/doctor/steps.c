@@ -203,9 +203,9 @@ int steps_exit_code(const struct steps *s)
     /* A terminal already shows the step's line, but a script may keep only
      * stderr. */
     if (s->prints && mark_is_shown())
-        return cli_complain(
+        return cli_error(
             CLI_REFUSED, "the step \"%s\" failed", names[step].label);
-    return cli_complain(
+    return cli_error(
         CLI_REFUSED, "%s: %s", names[step].label, s->results[step].text);
 }
 

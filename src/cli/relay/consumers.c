@@ -33,7 +33,7 @@ struct exec_handler {
     char error[1024]; /* why the last run failed */
 };
 
-__attribute__((format(printf, 4, 5))) static void say(
+__attribute__((format(printf, 4, 5))) static void log_line(
     const struct exec_handler *h, const struct postbag_command *cmd, int level,
     const char *format, ...)
 {
@@ -45,7 +45,7 @@ __attribute__((format(printf, 4, 5))) static void say(
     va_start(args, format);
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
     va_end(args);
-    journal_say(level, h->lock.db_name, text);
+    journal_write(level, h->lock.db_name, text);
 }
 
 /* ---- the program's environment ----------------------------------------- */
@@ -140,7 +140,7 @@ static void log_errors(const struct exec_handler *h,
         int len = (int)((stop != NULL ? stop : end) - at);
 
         if (len > 0)
-            say(h, cmd, POSTBAG_LOG_NOTICE, "%.*s", len, at);
+            log_line(h, cmd, POSTBAG_LOG_NOTICE, "%.*s", len, at);
         at += len + (stop != NULL);
     }
 }
@@ -223,7 +223,7 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     log_errors(h, cmd, &r);
     enum postbag_outcome outcome = judge(h, &r);
     if (outcome != POSTBAG_DONE)
-        say(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
+        log_line(h, cmd, POSTBAG_LOG_WARNING, "%s", h->error);
     h->output_len = r.output_len;
     if (r.end != PROGRAM_EXITED || outcome != POSTBAG_REJECT)
         return outcome;
@@ -268,7 +268,7 @@ static enum postbag_outcome reply(
     /* The program has acted, so an impossible reply does not fail the command. */
     if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
         err == POSTBAG_EINVAL)
-        say(h, cmd, POSTBAG_LOG_WARNING, "done without a reply: %s",
+        log_line(h, cmd, POSTBAG_LOG_WARNING, "done without a reply: %s",
             postbag_writer_fault(w)->text);
     else if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         return POSTBAG_RETRY;
@@ -320,7 +320,7 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
 {
     /* Replies of a section that has been removed may still wait to be queued. */
     if (postbag_queue_kept_replies(p) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "the engine is running already");
+        return cli_error(CLI_ERROR, "the engine is running already");
     for (int i = 0; i < c->section_count; i++) {
         const struct section *s = &c->sections[i];
         struct exec_handler *h = NULL;
@@ -330,12 +330,12 @@ int consumers_subscribe(struct exec_handler **list, struct postbag *p,
         if (s->keys.consumer.exec != NULL) {
             h = add_handler(list, s, c->engine.db_path, name);
             if (h == NULL)
-                return cli_complain(CLI_ERROR, "out of memory");
+                return cli_error(CLI_ERROR, "out of memory");
         }
         int err = subscribe(p, s, h);
         /* The library has logged the cause. */
         if (err != POSTBAG_OK)
-            return cli_complain(err == POSTBAG_EINVAL ? CLI_USAGE : CLI_ERROR,
+            return cli_error(err == POSTBAG_EINVAL ? CLI_USAGE : CLI_ERROR,
                 "%s:%d: cannot use [consumer %s]", c->path, s->line, s->name);
     }
     return CLI_OK;

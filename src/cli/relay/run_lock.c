@@ -258,7 +258,7 @@ static void warn(const struct run_lock *l, const char *what, int pid)
     (void)snprintf(text, sizeof(text),
         "consumer %s: process %d is left of a run that was cut short: %s",
         l->consumer, pid, what);
-    journal_say(POSTBAG_LOG_WARNING, l->db_name, text);
+    journal_write(POSTBAG_LOG_WARNING, l->db_name, text);
 }
 
 /* Returns 0 once no survivor blocks the next run, EAGAIN until then, or another
@@ -306,7 +306,7 @@ int run_lock_try(struct run_lock *l)
             "consumer %s waits: cannot use its file %s-exec-%016llx: %s",
             l->consumer, l->db_path, hash_of(l->consumer),
             strerror(err)); /* NOLINT(concurrency-mt-unsafe) */
-        journal_say(POSTBAG_LOG_ERROR, l->db_name, text);
+        journal_write(POSTBAG_LOG_ERROR, l->db_name, text);
     }
     l->logged_error = err;
     if (err == 0)

@@ -41,7 +41,7 @@ void relay_log(const char *name, int level, const char *format, ...)
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     progress_hide();
-    journal_say(level, name, text);
+    journal_write(level, name, text);
 }
 
 /* Any thread may call this. */
@@ -184,7 +184,7 @@ int served_outcome(struct served *d)
     struct postbag_stats stats = {.struct_size = sizeof(stats)};
 
     if (postbag_stats(d->postbag, &stats) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "cannot read the relay's statistics");
+        return cli_error(CLI_ERROR, "cannot read the relay's statistics");
     struct backlog b = {.is_bulk_blocked = stats.bulk_waits != 0};
     int code = read_backlog(d, &b);
     if (code != CLI_OK)
@@ -215,13 +215,13 @@ int served_outcome(struct served *d)
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;
     if (s->paused && !may_resume_itself)
-        return cli_complain(CLI_ERROR, "%s: paused: see postbag resume",
+        return cli_error(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
 
     /* If another relay has the lease, a drain ends that relay's batch_wait_ms. */
     if (!postbag_is_owner(d->postbag) &&
         postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
-        return cli_complain(CLI_ERROR, "out of memory");
+        return cli_error(CLI_ERROR, "out of memory");
     return SERVED_NOT_YET;
 }
 
@@ -264,7 +264,7 @@ static int start_section(
     id = id != NULL ? id : standard;
     int code = forward_transport(c, s, id, &t);
     if (code == CLI_OK && bridge_start_section(b, s->name, t, id) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "cannot start a forward's thread");
+        return cli_error(CLI_ERROR, "cannot start a forward's thread");
     return code;
 }
 
@@ -284,7 +284,7 @@ static int configure_forwarding(
             continue;
         while (count > 0)
             route_options_free(&list[--count]);
-        return cli_complain(CLI_ERROR, "out of memory");
+        return cli_error(CLI_ERROR, "out of memory");
     }
     for (size_t i = 0; i < count; i++)
         list[i].keeps_session = list[i].retain && c->mqtt.client_id != NULL;
@@ -415,14 +415,14 @@ static int start_engine(struct served *d)
     if (d->bridge == NULL)
         d->bridge = bridge_new(postbag_linux_port(), (struct log){log_line, d});
     if (d->bridge == NULL)
-        return cli_complain(CLI_ERROR, "out of memory");
+        return cli_error(CLI_ERROR, "out of memory");
     int err = bridge_attach(d->bridge, d->postbag, c->mqtt.uri, &why);
     if (err != POSTBAG_OK)
         return err == POSTBAG_EBUSY ? CLI_LOCKED
                                     : cli_fail(c->engine.db_path, &why);
     code = configure_forwarding(d->bridge, c, d->args->once);
     if (code == CLI_OK && postbag_start(d->postbag) != POSTBAG_OK)
-        return cli_complain(CLI_ERROR, "cannot start the relay's thread");
+        return cli_error(CLI_ERROR, "cannot start the relay's thread");
     return code;
 }
 

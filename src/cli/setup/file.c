@@ -65,7 +65,7 @@ static void put(FILE *to, const struct plan *p, const char *key,
         return;
     escape(p, text, value);
     if (p->is_fleet && strstr(value, "$${") != NULL)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: %s has a ${ that stays as it is: only " PLAN_FLEET_NAME
             " stands for the device's name",
             key);
@@ -331,7 +331,7 @@ static int check_values(const struct plan *p, const struct config *c)
 
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
         if (strcmp(values[i][1], values[i][2] ? values[i][2] : "") != 0)
-            return cli_complain(CLI_USAGE,
+            return cli_error(CLI_USAGE,
                 "%s cannot be written to the file: leave out blanks at its "
                 "ends, and a ; after a blank",
                 values[i][0]);
@@ -347,7 +347,7 @@ static void print_line(void *ctx, const struct postbag_log_line *line)
     if (strncmp(text, p->config, strlen(p->config)) == 0 &&
         strstr(text + strlen(p->config), ": ") != NULL)
         text = strstr(text + strlen(p->config), ": ") + strlen(": ");
-    (void)cli_complain(CLI_OK, "%s", text);
+    (void)cli_error(CLI_OK, "%s", text);
 }
 
 int file_try(const struct plan *p, struct config *out)

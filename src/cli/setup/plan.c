@@ -20,12 +20,12 @@ enum { NAME_MAX_BYTES = 200 };
 static int check_text(const char *flag, const char *text, size_t size)
 {
     if (text[0] == '\0')
-        return cli_complain(CLI_USAGE, "%s is empty", flag);
+        return cli_error(CLI_USAGE, "%s is empty", flag);
     if (strlen(text) >= size)
-        return cli_complain(
+        return cli_error(
             CLI_USAGE, "%s is longer than %zu bytes", flag, size - 1);
     if (!postbag_is_mqtt_text(text, strlen(text)))
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s must be one line of UTF-8 without control characters", flag);
     return CLI_OK;
 }
@@ -100,7 +100,7 @@ static int check_is_file_name(const char *flag, const char *path)
 
     if (path[0] != '/' || path[strlen(path) - 1] == '/' ||
         (stat(path, &info) == 0 && !S_ISREG(info.st_mode)))
-        return cli_complain(CLI_USAGE, "%s must name a file: %s", flag, path);
+        return cli_error(CLI_USAGE, "%s must name a file: %s", flag, path);
     return CLI_OK;
 }
 
@@ -126,10 +126,10 @@ static int set_paths(struct plan *p, const struct args *args)
             return code;
     }
     if (strchr(p->db, '*') != NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "--db must not contain *, which the relay reads as a pattern");
     if (strcmp(p->db, p->config) == 0)
-        return cli_complain(CLI_USAGE, "--db and --config name the same file");
+        return cli_error(CLI_USAGE, "--db and --config name the same file");
     int code = check_is_file_name("--config", p->config);
     return code == CLI_OK ? check_is_file_name("--db", p->db) : code;
 }
@@ -143,12 +143,12 @@ static int set_name(struct plan *p, const char *origin, const char *name)
 
     if (code == CLI_OK && strstr(name, "${") != NULL &&
         strcmp(name, PLAN_FLEET_NAME) != 0)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s contains ${, but only the whole names " PLAN_CERTIFIED_NAME
             " and " PLAN_FLEET_NAME " differ between devices",
             origin);
     if (code == CLI_OK && bad != NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s contains \"%c\", so it cannot be a level of the device's "
             "topics; choose another name with --name",
             origin, *bad);
@@ -162,8 +162,8 @@ static int ask_for_name(struct plan *p)
     char line[2 * NAME_MAX_BYTES];
 
     if (!cli_can_ask())
-        return cli_complain(CLI_USAGE, "%s; give it a unique --name", why);
-    (void)cli_complain(CLI_OK, "%s", why);
+        return cli_error(CLI_USAGE, "%s; give it a unique --name", why);
+    (void)cli_error(CLI_OK, "%s", why);
     (void)fputs("A name that no other device has: ", stderr);
     if (fgets(line, sizeof(line), stdin) == NULL)
         line[0] = '\0';
@@ -184,15 +184,15 @@ static int choose_name(struct plan *p, const struct args *args)
     if (args->name != NULL && strcmp(args->name, PLAN_CERTIFIED_NAME) == 0) {
         p->name_source = NAME_CERTIFICATE;
         if (p->cert_file[0] == '\0' || strstr(p->cert_file, "${") != NULL)
-            return cli_complain(CLI_USAGE, "--name " PLAN_CERTIFIED_NAME
-                                           " needs a --cert-file that has the "
-                                           "same path on all devices");
+            return cli_error(CLI_USAGE, "--name " PLAN_CERTIFIED_NAME
+                                        " needs a --cert-file that has the "
+                                        "same path on all devices");
         return set_name(p, "", PLAN_FLEET_NAME);
     }
     if (args->name != NULL)
         return set_name(p, "--name", args->name);
     if (is_unreadable)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "cannot take the device's name from the %s; correct that, or give "
             "--name",
             why.text);
@@ -220,7 +220,7 @@ static int set_identity(struct plan *p, const struct args *args)
         !read_machine_id(id))
         p->name_source = NAME_FILE;
     if (p->is_fleet && !args->offline)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "the name %s is for a fleet's image, and needs --offline",
             args->name != NULL ? args->name : p->name);
     if (args->username != NULL || args->password_file != NULL)
@@ -246,14 +246,14 @@ static int set_owner(struct plan *p, const char *name)
     if (name != NULL && p->is_fleet) /* the user may exist only in the image */
         return set_text(p->owner.name, sizeof(p->owner.name), "--owner", name);
     if (name != NULL && (user = getpwnam(name)) == NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "--owner: there is no user \"%s\"; create it with useradd --system",
             name);
     if (name == NULL && !p->is_fleet)
         user = getpwuid(
             geteuid() == 0 && stat(p->db, &db) == 0 ? db.st_uid : geteuid());
     if (user != NULL && geteuid() != 0 && user->pw_uid != geteuid())
-        return cli_complain(CLI_USAGE, "--owner %s needs root", user->pw_name);
+        return cli_error(CLI_USAGE, "--owner %s needs root", user->pw_name);
     if (user == NULL || user->pw_uid == 0)
         return CLI_OK;
     p->owner.uid = user->pw_uid;

@@ -53,7 +53,7 @@ static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
     if (child < 0 || waitpid(child, &status, 0) < 0)
         return cli_errno(CLI_ERROR, "cannot run as the user of --owner");
     if (!WIFEXITED(status))
-        return cli_complain(CLI_ERROR, "ended by signal %d", WTERMSIG(status));
+        return cli_error(CLI_ERROR, "ended by signal %d", WTERMSIG(status));
     return WEXITSTATUS(status);
 }
 
@@ -106,17 +106,17 @@ static int check_places(const struct plan *p, const struct args *args)
     struct stat info;
 
     if (lstat(p->config, &info) == 0)
-        return cli_complain(CLI_ERROR,
+        return cli_error(CLI_ERROR,
             "%s exists, and setup overwrites no file; remove it, or choose "
             "another with --config",
             p->config);
     if (!args->offline && live_any_relay(p->db) == RELAY_RUNS)
-        return cli_complain(CLI_LOCKED,
+        return cli_error(CLI_LOCKED,
             "a relay is running on %s, and the test could disconnect it; stop "
             "it, or add --offline",
             p->db);
     if (!p->is_fleet && fstab_is_unmounted(p->db, point))
-        return cli_complain(CLI_ERROR,
+        return cli_error(CLI_ERROR,
             "%s is not mounted, and its mount would hide the database; mount "
             "it, or choose another folder with --db",
             point);

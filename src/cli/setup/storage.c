@@ -55,7 +55,7 @@ static int check_folder(
     else if (access(folder, W_OK | X_OK) == 0)
         return CLI_OK;
     int cause = errno;
-    return cli_complain(CLI_ERROR,
+    return cli_error(CLI_ERROR,
         "cannot write to the folder %s: %s; %schoose another with %s", folder,
         strerror(cause), /* NOLINT(concurrency-mt-unsafe) */
         cause == EACCES ? get_access : "", flag);
@@ -212,7 +212,7 @@ int storage_make_database(const struct plan *p)
     if (code != CLI_OK)
         return code;
     if (access(p->db, R_OK | W_OK) != 0 && errno != ENOENT)
-        return cli_complain(CLI_ERROR,
+        return cli_error(CLI_ERROR,
             "cannot write the existing database %s: %s; give it to the relay's "
             "user with chown, or name its user with --owner",
             p->db, strerror(errno)); /* NOLINT(concurrency-mt-unsafe) */
@@ -223,12 +223,12 @@ int storage_make_database(const struct plan *p)
         return cli_fail(p->db, &why);
 
     if (stat(p->db, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: all users can read the existing database; to change "
             "that, run chmod o= on %s and its -wal and -shm files",
             p->db);
     if (has_application_tables(p->db))
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: %s has an application's tables, and the relay is a "
             "second writer. Without a busy timeout and BEGIN IMMEDIATE, that "
             "application's writes can fail with \"database is locked\"; see "
@@ -237,7 +237,7 @@ int storage_make_database(const struct plan *p)
     const struct postbag_port *port = postbag_linux_port();
     struct postbag_room room = {0};
     if (port->room(port->ctx, p->db, &room) == POSTBAG_OK && room.is_in_ram)
-        (void)cli_complain(CLI_OK,
+        (void)cli_error(CLI_OK,
             "warning: %s is in RAM, so a power cut loses all its data", p->db);
     return CLI_OK;
 }

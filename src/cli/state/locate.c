@@ -51,7 +51,7 @@ int locate_config(struct args *args, const char *words)
         args->config = path;
     } else {
         explain(why, sizeof(why), &found);
-        code = cli_complain(CLI_USAGE,
+        code = cli_error(CLI_USAGE,
             "missing argument: postbag %s %s; give %s--config FILE, "
             "because " PLAN_CONFIG_FOLDER " %s",
             args->command, words, strstr(words, "DB") != NULL ? "DB or " : "",
@@ -73,7 +73,7 @@ int locate_database(struct args *args)
     if (code != CLI_OK)
         return code;
     if (strchr(c.engine.db_path, '*') != NULL)
-        return cli_complain(CLI_USAGE,
+        return cli_error(CLI_USAGE,
             "%s: db has a *, so give the database in place of --config",
             args->config);
     args->words[0] = c.engine.db_path;

@@ -540,7 +540,7 @@ static int add_dest(void *ctx, const char *dest)
 
     s->has_more = s->count == SURVEY_DESTS;
     if (s->has_more)
-        return cli_complain(
+        return cli_error(
             1, "more than %d destinations: see --dest", SURVEY_DESTS);
     s->count++;
     r->args = s->args;

@@ -16,7 +16,7 @@
 #define POSTBAG_SRC_SENDER_BATCH_H
 
 #include "base/arena.h"
-#include "mqtt/mailbox.h"
+#include "mqtt/result_queue.h"
 #include "outbox/detach_store.h"
 #include "outbox/lane.h"
 #include "outbox/row.h"

@@ -11,7 +11,7 @@
 #ifndef POSTBAG_SRC_SENDER_QUESTION_H
 #define POSTBAG_SRC_SENDER_QUESTION_H
 
-#include "mqtt/mailbox.h"
+#include "mqtt/result_queue.h"
 #include "outbox/streams.h"
 #include "sender/context.h"
 #include "sender/receipts/unconfirmed.h"

@@ -25,7 +25,7 @@
 #define POSTBAG_SRC_SENDER_RECEIPTS_H
 
 #include "base/arena.h"
-#include "mqtt/mailbox.h"
+#include "mqtt/result_queue.h"
 #include "outbox/lane.h"
 #include "outbox/receipt_store.h"
 #include "outbox/row.h"

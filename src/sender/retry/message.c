@@ -193,9 +193,9 @@ static enum hold_kind hold_kind_of(struct retry *r, const struct slot *slot,
  * accepts others, the message is the cause, and not the rate. */
 static int is_the_cause(const struct flow *f, struct entry *e)
 {
-    if (e->turned_down == 0 || e->taken_then != f->delivered)
+    if (e->turned_down == 0 || e->delivered_at_refusal != f->delivered)
         e->turned_down++;
-    e->taken_then = f->delivered;
+    e->delivered_at_refusal = f->delivered;
     return e->turned_down >= SUSPICION_FAILURES;
 }
 

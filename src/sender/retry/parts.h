@@ -4,7 +4,7 @@
 #ifndef POSTBAG_SRC_SENDER_RETRY_PARTS_H
 #define POSTBAG_SRC_SENDER_RETRY_PARTS_H
 
-#include "mqtt/mailbox.h"
+#include "mqtt/result_queue.h"
 #include "sender/expiry/expiry.h"
 #include "sender/retry/suspicion.h"
 #include "sender/transmit.h"

@@ -213,17 +213,17 @@ static int is_refusal(struct retry *r, enum suspicion_end end)
 {
     const struct link *l = r->ctx->link;
     const struct poison *p = &r->poison;
-    int says_so =
+    int has_reason_code =
         end == SUSPICION_BLAME && l->lost.reason == REASON_NOT_AUTHORIZED;
     int follows_denial = p->denied_us != 0 && p->denied.more == 0 &&
                          sender_now_us(r->ctx) < p->denied_us + HANG_UP_US &&
                          postbag__probe_is_waiting(r, &p->denied);
 
-    if ((end != SUSPICION_HANG_UP && !says_so) || l->is_outage ||
+    if ((end != SUSPICION_HANG_UP && !has_reason_code) || l->is_outage ||
         !p->suspicion.is_up)
         return 0;
     if (!follows_denial && p->lost_probe.seq == 0)
-        return says_so ? park_lost(r) : 0;
+        return has_reason_code ? park_lost(r) : 0;
     postbag__probe_note_hang_up(
         r, follows_denial ? &p->denied : &p->lost_probe);
     return 1;

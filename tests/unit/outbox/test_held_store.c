@@ -81,7 +81,7 @@ CASE(test_held_key_holds_back_later_rows_of_its_lane_only)
     assert_int_equal(before(s, 3), 0); /* key b */
     assert_int_equal(before(s, 4), 0); /* lane 1 */
     assert_int_equal(before(s, 5), 0); /* no key */
-    assert_ok(postbag__held_bury(&s->h, 2, "no", 88, NULL));
+    assert_ok(postbag__held_dead_letter(&s->h, 2, "no", 88, NULL));
     assert_int_equal(before(s, 6), 0); /* dead */
 }
 
@@ -186,7 +186,7 @@ CASE(test_held_reschedule_counts_an_attempt_and_sets_the_time)
  * 2 waits behind it, and then row 6. */
 static int bury(struct shelf *s, int64_t seq)
 {
-    return postbag__held_bury(&s->h, seq, "no", 88, NULL);
+    return postbag__held_dead_letter(&s->h, seq, "no", 88, NULL);
 }
 
 static int deliver(struct shelf *s, int64_t seq)

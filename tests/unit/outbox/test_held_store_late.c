@@ -71,7 +71,7 @@ CASE(test_late_omits_dead_and_dropped_rows)
 {
     hold(s, 1);
     hold(s, 2);
-    assert_ok(postbag__held_bury(&s->h, 1, "no", 70, NULL));
+    assert_ok(postbag__held_dead_letter(&s->h, 1, "no", 70, NULL));
     assert_ok(postbag__held_remove(&s->h, 2, "ttl", 70));
     assert_string_equal(late(s), "");
 }

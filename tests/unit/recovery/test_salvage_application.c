@@ -28,7 +28,7 @@ static int64_t leaves_of_the_schema(struct world *w)
 
 /* Every leaf is readable, but the tables of the overwritten leaf are
  * missing. */
-CASE(test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place)
+CASE(test_salvage_application_leaf_of_the_schema_in_a_wrong_place)
 {
     int64_t last;
 
@@ -41,7 +41,7 @@ CASE(test_salvage_theirs_leaf_of_the_schema_in_a_wrong_place)
     assert_true(w->s.holes > 0);
 }
 
-CASE(test_salvage_theirs_leaf_of_the_schema_cannot_be_read)
+CASE(test_salvage_application_leaf_of_the_schema_cannot_be_read)
 {
     int64_t last;
 
@@ -55,7 +55,7 @@ CASE(test_salvage_theirs_leaf_of_the_schema_cannot_be_read)
 
 /* Such a row appears if a leaf of another table lands in the schema and its
  * rowids happen to be in order. */
-CASE(test_salvage_theirs_invalid_schema_row_is_left_out)
+CASE(test_salvage_application_invalid_schema_row_is_left_out)
 {
     sql_run(w->t.app, "CREATE TABLE x(a); PRAGMA writable_schema=ON;"
                       "INSERT INTO sqlite_schema VALUES (1, 2, 3, 4, 5)");
@@ -65,7 +65,7 @@ CASE(test_salvage_theirs_invalid_schema_row_is_left_out)
     assert_int_equal(w->s.left_out, 1);
 }
 
-CASE(test_salvage_theirs_autoincrement_values_are_not_reused)
+CASE(test_salvage_application_autoincrement_values_are_not_reused)
 {
     sql_run(w->t.app,
         "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
@@ -83,7 +83,7 @@ CASE(test_salvage_theirs_autoincrement_values_are_not_reused)
         "x|99 y|7 z|30");
 }
 
-CASE(test_salvage_theirs_lost_sqlite_sequence_is_reported)
+CASE(test_salvage_application_lost_sqlite_sequence_is_reported)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
                       "INSERT INTO x VALUES (10, 1)");
@@ -93,7 +93,7 @@ CASE(test_salvage_theirs_lost_sqlite_sequence_is_reported)
 }
 
 /* The application may use any name that the salvage's own statements use. */
-CASE(test_salvage_theirs_names_do_not_clash_with_ours)
+CASE(test_salvage_application_names_do_not_clash_with_ours)
 {
     static const char *const names[] = {"gone", "ours", "aside", "lanes",
         "known", "merged", "lines", "spoilt", "numbers", "options", "stored",
@@ -145,7 +145,7 @@ static void make_index(struct world *w)
 
 static const char red[] = "SELECT title FROM notes WHERE notes MATCH 'red'";
 
-CASE(test_salvage_theirs_virtual_table_works)
+CASE(test_salvage_application_virtual_table_works)
 {
     make_index(w);
     settle_file(w);
@@ -161,7 +161,7 @@ CASE(test_salvage_theirs_virtual_table_works)
 }
 
 /* The readable rows of its shadow tables are kept. */
-CASE(test_salvage_theirs_damaged_virtual_table_becomes_plain)
+CASE(test_salvage_application_damaged_virtual_table_becomes_plain)
 {
     make_index(w);
     sql_run(w->t.app, "CREATE TABLE not_spoilt(x)");
@@ -176,7 +176,7 @@ CASE(test_salvage_theirs_damaged_virtual_table_becomes_plain)
 }
 
 /* The salvage does not need the table's module. */
-CASE(test_salvage_theirs_virtual_table_of_another_module)
+CASE(test_salvage_application_virtual_table_of_another_module)
 {
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"
@@ -191,7 +191,7 @@ CASE(test_salvage_theirs_virtual_table_of_another_module)
     assert_saved_is_sound(w);
 }
 
-CASE(test_salvage_theirs_damaged_definition_is_left_out)
+CASE(test_salvage_application_damaged_definition_is_left_out)
 {
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"

@@ -5,8 +5,8 @@
  * (armel and mipsel have no wider ones).  It cannot overflow: it has a cell for
  * every slot of the window, and each send has one result.
  */
-#ifndef POSTBAG_SRC_MAILBOX_H
-#define POSTBAG_SRC_MAILBOX_H
+#ifndef POSTBAG_SRC_RESULT_QUEUE_H
+#define POSTBAG_SRC_RESULT_QUEUE_H
 
 #include <stdatomic.h>
 #include <stdint.h>
@@ -20,27 +20,28 @@ struct settled {
     char text[128]; /* the broker's reason, made printable, or "" */
 };
 
-struct mailbox_cell {
+struct result_queue_cell {
     atomic_uint turn;
     struct settled result;
 };
 
-struct mailbox {
-    struct mailbox_cell *cells;
+struct result_queue {
+    struct result_queue_cell *cells;
     uint32_t mask;
     atomic_uint tail; /* next position to write */
     uint32_t head;    /* next position to read; consumer only */
 };
 
 /* Allocates a queue for at least `room` results. */
-POSTBAG_CHECK int postbag__mailbox_init(struct mailbox *m, uint32_t room);
-void postbag__mailbox_free(struct mailbox *m);
+POSTBAG_CHECK int postbag__result_queue_init(
+    struct result_queue *q, uint32_t room);
+void postbag__result_queue_free(struct result_queue *q);
 /* Any thread; never blocks.  Returns EAGAIN if the queue is full, which the
  * window should prevent. */
-POSTBAG_CHECK int postbag__mailbox_post(
-    struct mailbox *m, const struct settled *result);
+POSTBAG_CHECK int postbag__result_queue_post(
+    struct result_queue *q, const struct settled *result);
 /* Consumer thread only.  Returns 1 and the oldest result, or 0 if there is
  * none. */
-int postbag__mailbox_take(struct mailbox *m, struct settled *out);
+int postbag__result_queue_take(struct result_queue *q, struct settled *out);
 
 #endif

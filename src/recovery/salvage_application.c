@@ -6,7 +6,7 @@
  * tables are copied first.  Virtual tables follow, since they store their rows
  * in ordinary ones.  Indexes, triggers and views come last.
  */
-#include "recovery/salvage_theirs.h"
+#include "recovery/salvage_application.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -270,7 +270,7 @@ static int copy_header(struct salvage *s, const char *pragma)
     return postbag__exec(s->to, sql);
 }
 
-int postbag__salvage_theirs(struct salvage *s)
+int postbag__salvage_application(struct salvage *s)
 {
     int err = SQL_GET(s->to, "SELECT max(rowid) FROM main.sqlite_schema",
         SQL_TO(&s->ours_upto));

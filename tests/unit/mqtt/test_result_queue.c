@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Send results from many threads reach the single reader exactly once. */
-#include "mqtt/mailbox.h"
+#include "mqtt/result_queue.h"
 
 #include <pthread.h>
 #include <sched.h>
@@ -9,73 +9,73 @@
 
 enum { THREADS = 4, LETTERS = 50000, ROOM = 64 };
 
-static int post(struct mailbox *m, uint32_t token)
+static int post(struct result_queue *m, uint32_t token)
 {
     const struct settled letter = {.token = token, .err = -1, .reason = 2};
 
-    return postbag__mailbox_post(m, &letter);
+    return postbag__result_queue_post(m, &letter);
 }
 
-PLAIN_CASE(test_mailbox_keeps_the_order_of_one_poster)
+PLAIN_CASE(test_result_queue_keeps_the_order_of_one_poster)
 {
-    struct mailbox m;
+    struct result_queue m;
     struct settled letter = {0};
 
-    assert_ok(postbag__mailbox_init(&m, 5));
+    assert_ok(postbag__result_queue_init(&m, 5));
     for (uint32_t round = 0; round < 100; round++) {
         for (uint32_t i = 0; i < 5; i++)
             assert_ok(post(&m, round * 5 + i));
         for (uint32_t i = 0; i < 5; i++) {
-            assert_int_equal(postbag__mailbox_take(&m, &letter), 1);
+            assert_int_equal(postbag__result_queue_take(&m, &letter), 1);
             assert_int_equal(letter.token, round * 5 + i);
         }
     }
     assert_int_equal(letter.err, -1);
     assert_int_equal(letter.reason, 2);
-    assert_int_equal(postbag__mailbox_take(&m, &letter), 0);
-    postbag__mailbox_free(&m);
+    assert_int_equal(postbag__result_queue_take(&m, &letter), 0);
+    postbag__result_queue_free(&m);
 }
 
-PLAIN_CASE(test_mailbox_that_is_full_refuses_and_loses_nothing)
+PLAIN_CASE(test_result_queue_that_is_full_refuses_and_loses_nothing)
 {
-    struct mailbox m;
+    struct result_queue m;
     struct settled letter;
     uint32_t room = 0;
 
-    assert_ok(postbag__mailbox_init(&m, 3));
+    assert_ok(postbag__result_queue_init(&m, 3));
     while (post(&m, room) == POSTBAG_OK)
         room++;
     assert_in_range(room, 3, 4);
     assert_int_equal(post(&m, 99), POSTBAG_EAGAIN);
     for (uint32_t i = 0; i < room; i++) {
-        assert_int_equal(postbag__mailbox_take(&m, &letter), 1);
+        assert_int_equal(postbag__result_queue_take(&m, &letter), 1);
         assert_int_equal(letter.token, i);
     }
-    assert_int_equal(postbag__mailbox_take(&m, &letter), 0);
-    postbag__mailbox_free(&m);
+    assert_int_equal(postbag__result_queue_take(&m, &letter), 0);
+    postbag__result_queue_free(&m);
 }
 
-PLAIN_CASE(test_mailbox_counters_may_wrap)
+PLAIN_CASE(test_result_queue_counters_may_wrap)
 {
-    struct mailbox m;
+    struct result_queue m;
     struct settled letter;
 
-    assert_ok(postbag__mailbox_init(&m, 4));
+    assert_ok(postbag__result_queue_init(&m, 4));
     m.head = 0xfffffffcu;
     atomic_init(&m.tail, 0xfffffffcu);
     for (uint32_t i = 0; i < 4; i++)
         atomic_init(&m.cells[i].turn, 0xfffffffcu + i);
     for (uint32_t i = 0; i < 20; i++) {
         assert_ok(post(&m, i));
-        assert_int_equal(postbag__mailbox_take(&m, &letter), 1);
+        assert_int_equal(postbag__result_queue_take(&m, &letter), 1);
         assert_int_equal(letter.token, i);
     }
-    postbag__mailbox_free(&m);
+    postbag__result_queue_free(&m);
 }
 
 struct poster {
     pthread_t thread;
-    struct mailbox *m;
+    struct result_queue *m;
     uint32_t number;
     uint32_t refused;
 };
@@ -94,7 +94,7 @@ static void *run(void *arg)
     return NULL;
 }
 
-static void take_all(struct mailbox *m)
+static void take_all(struct result_queue *m)
 {
     uint32_t next[THREADS] = {0};
     struct settled letter;
@@ -102,7 +102,7 @@ static void take_all(struct mailbox *m)
     for (uint32_t got = 0; got < THREADS * LETTERS;) {
         uint32_t who;
 
-        if (!postbag__mailbox_take(m, &letter)) {
+        if (!postbag__result_queue_take(m, &letter)) {
             (void)sched_yield();
             continue;
         }
@@ -114,13 +114,13 @@ static void take_all(struct mailbox *m)
     }
 }
 
-PLAIN_CASE(test_mailbox_four_threads_post_and_none_is_lost)
+PLAIN_CASE(test_result_queue_four_threads_post_and_none_is_lost)
 {
-    struct mailbox m;
+    struct result_queue m;
     struct settled letter;
     struct poster all[THREADS];
 
-    assert_ok(postbag__mailbox_init(&m, ROOM));
+    assert_ok(postbag__result_queue_init(&m, ROOM));
     for (uint32_t i = 0; i < THREADS; i++) {
         all[i] = (struct poster){.m = &m, .number = i};
         assert_int_equal(pthread_create(&all[i].thread, NULL, run, &all[i]), 0);
@@ -128,8 +128,8 @@ PLAIN_CASE(test_mailbox_four_threads_post_and_none_is_lost)
     take_all(&m);
     for (uint32_t i = 0; i < THREADS; i++)
         assert_int_equal(pthread_join(all[i].thread, NULL), 0);
-    assert_int_equal(postbag__mailbox_take(&m, &letter), 0);
-    postbag__mailbox_free(&m);
+    assert_int_equal(postbag__result_queue_take(&m, &letter), 0);
+    postbag__result_queue_free(&m);
 }
 
 int main(void)
