@@ -14,14 +14,19 @@ enum {
     SLOW_MS = 60000,    /* minimum backoff base if quick retries are futile */
     STEP_MS = 60000,    /* a larger change of the wall clock means it was set */
     LEAVE_US = 5000000, /* wait for PUBACKs before a planned disconnect */
-    BLIND_ATTEMPT_MS = 10000, /* if the transport reports no progress */
+    /* The time limit of an attempt if the transport reports no progress. */
+    BLIND_ATTEMPT_MS = 10000,
     LONGEST_ATTEMPT_MS = 600000,
     SUBACK_MS = 30000,
-    PING_MS_PER_BYTE = 16, /* a slower inflow may be just ping replies */
+    /* If fewer bytes arrive than one in this many ms, they may be only ping
+     * replies. */
+    PING_MS_PER_BYTE = 16,
     INSPECT_US = 2000000,
-    SETTLE_US = 250000, /* changes of the network come in groups */
+    /* The wait before acting on a network change, since such changes come in
+     * groups. */
+    SETTLE_US = 250000,
     DAY_S = 86400,
-    WARN_DAYS = 30 /* before a certificate expires */
+    WARN_DAYS = 30 /* warn this many days before a certificate expires */
 };
 
 void postbag__link_init(struct link *l, const struct postbag_port *port,
@@ -89,7 +94,8 @@ static uint32_t quiet_limit_ms(const struct link *l)
 
 /* ---- waiting ---- */
 
-/* This difference changes only when the wall clock is set. */
+/* Returns the wall clock minus the monotonic clock.  The result changes only
+ * when the wall clock is set. */
 static int64_t clock_offset_ms(const struct link *l, int64_t now_us)
 {
     return l->port->wall_ms(l->port->ctx) - now_us / 1000;
@@ -137,16 +143,19 @@ static int64_t next_try(const struct link *l)
     return at_us > l->hold_us ? at_us : l->hold_us;
 }
 
-/* The start jitter is never shortened: devices that regain power together also
- * regain their network and time together. */
+/* Ends the wait for the next attempt, except for the random wait after the
+ * start.  That wait spreads out devices that regain power together, and those
+ * also regain their network and their time together. */
 static void retry_now(struct link *l, int64_t now_us)
 {
     if (!l->is_first && l->next_us > now_us)
         l->next_us = now_us;
 }
 
-/* Each "network gone" hint extends the pause; only two are logged.  The pause
- * is bounded because the opposite hint may get lost. */
+/* Pauses connection attempts after a hint that the network is gone.  Each such
+ * hint extends the pause, but only the first two are logged.  The pause ends
+ * after reconnect_cap_ms, because the hint that the network is back may get
+ * lost. */
 static void pause_attempts(struct link *l, int64_t now_us)
 {
     if (now_us >= l->hold_us)
@@ -177,7 +186,8 @@ static void take_hint(struct link *l, int64_t now_us)
     }
 }
 
-/* A certificate that was not valid in 1970 may be so now. */
+/* Retries at once if the wall clock has been set.  A certificate that was not
+ * valid while the clock said 1970 may be valid now. */
 static void follow_clock(struct link *l, int64_t now_us)
 {
     int64_t clock_ms = clock_offset_ms(l, now_us);
@@ -192,8 +202,9 @@ static void follow_clock(struct link *l, int64_t now_us)
 
 /* ---- backing off ---- */
 
-/* Only a stable connection resets the backoff.  One that was used must also
- * have been acknowledged: a broker may accept messages and never answer. */
+/* Is the connection stable enough to reset the backoff?  It must have lasted for
+ * stable_ms.  If it has sent anything, it must also have had an acknowledgement,
+ * since a broker may take messages and never answer. */
 static int is_stable(const struct link *l, int64_t now_us)
 {
     return l->state == LINK_UP && (l->proved || !l->was_used) &&
@@ -222,20 +233,22 @@ static uint32_t draw_delay(struct link *l)
     return postbag__backoff_ms(l->failures, base, cap, random_bits(l));
 }
 
-/* Schedule the next attempt after a failure.  A stable connection is retried on
- * the same server, any other on the next one. */
+/* Schedules the next attempt after a failure.  After a stable connection, the
+ * same server is tried again.  Otherwise the next server is tried. */
 static void back_off(struct link *l, int64_t now_us)
 {
     int is_taken = l->verdict == LINK_TAKEN_OVER;
     int is_elsewhere = l->verdict == LINK_OTHER_SERVER;
     int was_stable = is_stable(l, now_us);
-    /* the attempt may have used the credentials from before the renewal */
+    /* If postbag_reconnect was called during this attempt, the attempt may have
+     * used old credentials.  It is then retried at once. */
     int was_stale = l->state == LINK_CONNECTING && l->is_renewing;
 
     l->ends++;
     l->is_rejected |= is_slow(l->verdict);
     l->refusals += l->error_code == POSTBAG_EREFUSED;
-    /* otherwise two devices with one client id disconnect each other forever */
+    /* A session takeover does not reset the backoff.  Otherwise two devices with
+     * the same client id would disconnect each other quickly for ever. */
     if (was_stable && !is_taken)
         l->failures = 0;
     if (l->failures < 1000)
@@ -310,8 +323,10 @@ static void connect_now(struct link *l, int64_t now_us)
     postbag__early_tries_take(&l->early, now_us);
     l->verdict = LINK_AGAIN;
     l->generation++;
+    /* Skip a generation whose low 16 bits are 0.  Tokens keep only those bits,
+     * and 0 means "no connection". */
     if ((l->generation & 0xffffu) == 0)
-        l->generation++; /* 0 is "none" in flags and tokens */
+        l->generation++;
     c.generation = l->generation;
     err = l->transport->ops->connect(l->transport, &c, l->events);
     if (err == POSTBAG_OK) {
@@ -325,7 +340,8 @@ static void connect_now(struct link *l, int64_t now_us)
     back_off(l, now_us);
 }
 
-/* Set error and verdict.  The transport's text may already contain the code. */
+/* Sets l->error and l->verdict after a lost connection.  The reason code is
+ * added to the error unless the transport's text has it already. */
 static void classify_loss(struct link *l, int was_up)
 {
     int reason = l->lost.reason;
@@ -394,7 +410,7 @@ static enum link_change take_up(struct link *l, int64_t now_us)
     l->up_us = now_us;
     l->handshake_us = now_us - l->attempt_us;
     l->early.left = 0;
-    l->hold_us = 0; /* there is a network */
+    l->hold_us = 0; /* the connection proves that the network is back */
     l->is_renewing = 0;
     l->suback_us = 0;
     l->is_subscribed = 0;
@@ -430,7 +446,8 @@ static enum link_change time_out(struct link *l, int64_t now_us,
     return LINK_WENT_DOWN;
 }
 
-/* Call once next_us has passed. */
+/* Times out a connection attempt, or extends its deadline if packets still
+ * arrive.  Call it once next_us has passed. */
 static enum link_change await_connack(struct link *l, int64_t now_us)
 {
     uint32_t limit_ms = attempt_limit_ms(l);
@@ -489,13 +506,17 @@ void postbag__link_update(struct link *l, int64_t now_us,
         postbag__link_fail(l, now_us, "the subscription failed");
 }
 
-/* A connection without subscriptions looks healthy but delivers no commands. */
+/* Checks for the SUBACK, and ends the connection if it is overdue.  A connection
+ * without subscriptions would look healthy, but deliver no commands. */
 static enum link_change await_suback(struct link *l, int64_t now_us)
 {
     if (atomic_load(&l->subscribed_generation) == l->generation) {
         l->suback_us = 0;
-        l->proved = 1;         /* there may be no command for weeks */
-        if (!l->is_subscribed) /* a link with a session receives commands */
+        /* The SUBACK proves that the connection works.  A command to prove it
+         * may not come for weeks. */
+        l->proved = 1;
+        /* A link with a session receives commands, so it is logged as "inbound". */
+        if (!l->is_subscribed)
             postbag__log(l->log, POSTBAG_LOG_NOTICE, POSTBAG_OK,
                 "%s link: subscribed",
                 l->options.session_expiry_s != 0 ? "inbound" : l->options.name);
@@ -504,7 +525,8 @@ static enum link_change await_suback(struct link *l, int64_t now_us)
     }
     if (now_us < l->suback_us)
         return LINK_SAME;
-    /* thousands of queued commands, or a large one, may precede the SUBACK */
+    /* Keep waiting while data arrives.  Thousands of queued commands, or one
+     * large command, may come before the SUBACK. */
     if (atomic_load(&l->arrivals) != l->seen_arrivals ||
         l->path.bytes_received - l->seen_bytes >
             suback_limit_ms(l) / PING_MS_PER_BYTE) {
@@ -522,7 +544,8 @@ void postbag__link_note_network(
     reasons &= POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED | POSTBAG_RESUMED;
     if (reasons == 0)
         return;
-    if (l->news == 0 || l->state < LINK_CONNECTING) /* plus up to a second */
+    /* The random part of the delay is at most about a second. */
+    if (l->news == 0 || l->state < LINK_CONNECTING)
         l->news_us = now_us + SETTLE_US + (random_bits(l) >> 12);
     l->news |= reasons;
     if (reasons != POSTBAG_ADDRESS_REMOVED)
@@ -542,10 +565,13 @@ static const char *take_news(struct link *l, int64_t now_us)
     if (POSTBAG__TRANSPORT_HAS(ops, is_stranded) &&
         ops->is_stranded(l->transport))
         return "the network has changed";
-    if (l->state == LINK_UP) /* a later loss has another cause */
+    /* The connection has survived this change, so the change is no reason to
+     * retry early after a later disconnect. */
+    if (l->state == LINK_UP)
         l->early.left = 0;
     postbag__link_inspect(l, now_us);
-    /* an unanswered attempt may have left by the old route */
+    /* Restart an attempt that has had no answer, since its packets may have
+     * taken the old route. */
     if (l->state == LINK_CONNECTING && l->path.round_trip_ms == 0 &&
         l->path.quiet_ms != 0 &&
         now_us >= postbag__early_tries_deadline(&l->early))
@@ -565,10 +591,10 @@ static enum link_change abandon(struct link *l, int64_t now_us, const char *why)
     return LINK_WENT_DOWN;
 }
 
-/* ---- up ---- */
+/* ---- planned disconnects ---- */
 
-/* When to return to the first server.  Not while the network is reported gone,
- * since the new connection would fail. */
+/* Returns when to leave a fallback server and return to the first one.  That
+ * waits while the network is reported gone, since the new connection would fail. */
 static int64_t leave_us(const struct link *l)
 {
     int64_t at_us = l->up_us + (int64_t)l->options.first_server_s * 1000000;
@@ -640,7 +666,7 @@ static enum link_change step_connection(struct link *l, int64_t now_us)
 enum link_change postbag__link_step(struct link *l, int64_t now_us)
 {
     if (l->transport == NULL)
-        return LINK_SAME; /* there is no such link */
+        return LINK_SAME; /* this link is not configured */
     take_hint(l, now_us);
     take_renewal(l, now_us);
     if (l->state == LINK_OFF)
@@ -707,7 +733,8 @@ void postbag__link_stop(struct link *l)
 
 /* ---- events from other threads ---- */
 
-/* Each writes its data before the atomic that publishes it. */
+/* Each of these functions writes its data first, and then the atomic variable
+ * that tells the engine thread to read the data. */
 void postbag__link_note_up(
     struct link *l, uint32_t generation, const struct postbag_link *info)
 {

@@ -40,7 +40,8 @@ enum link_state { LINK_OFF, LINK_WAITING, LINK_CONNECTING, LINK_UP };
 enum link_hint { HINT_NONE, HINT_GONE, HINT_BACK };
 enum link_change { LINK_SAME, LINK_CAME_UP, LINK_WENT_DOWN };
 
-/* Directly before connect, after CONNACK, and before and after disconnect. */
+/* The moments at which `observe` is called: right before connecting, after the
+ * CONNACK, and before and after disconnecting. */
 enum link_phase { LINK_OPENING, LINK_OPENED, LINK_CLOSING, LINK_CLOSED };
 
 struct link_options {
@@ -48,7 +49,7 @@ struct link_options {
     uint32_t connect_timeout_ms, reconnect_base_ms, reconnect_cap_ms;
     uint32_t stable_ms, start_jitter_ms, session_expiry_s, receive_max;
     uint32_t max_packet, first_server_s, ack_timeout_ms, outage_retry_ms;
-    const char *will_topic, *will_payload; /* NULL: none */
+    const char *will_topic, *will_payload; /* NULL if there is no last will */
 };
 
 struct link {
@@ -57,52 +58,68 @@ struct link {
     struct postbag_transport *transport;
     const struct postbag_transport_events *events;
     struct link_options options;
-    /* Optional.  It may set the options when opening, and lower the limits in
-       info when opened. */
+    /* An optional callback.  At LINK_OPENING it may change `options`, and at
+     * LINK_OPENED it may lower the limits in `info`. */
     void (*observe)(void *arg, enum link_phase phase);
     void *observer;
     int sends_early; /* messages need not wait for a SUBACK */
 
     enum link_state state;
     uint32_t generation;
-    uint32_t server;        /* to try next, modulo the number of servers */
-    uint32_t failures;      /* in a row; the live state's link_attempts */
-    int64_t next_us;        /* next attempt, or deadline to connect or leave */
-    int64_t hold_us;        /* network reported gone: no attempt before */
-    int holds;              /* number of log lines about that pause */
-    int64_t clock_ms;       /* wall clock minus monotonic clock */
-    int64_t up_us;          /* when the connection came up */
-    int is_first;           /* waits for the first attempt after a start */
-    int is_hasty;           /* the last redirect was followed without delay */
-    int has_learned;        /* the last EAGAIN was retried without delay */
-    int is_leaving;         /* planned disconnect: send nothing new */
-    int is_renewing;        /* reconnect to the same server, not the first */
-    int64_t suback_us;      /* SUBACK deadline; 0: none is due */
+    uint32_t server; /* the server to try next, modulo the number of servers */
+    /* Consecutive failures; the status shows them as link_attempts. */
+    uint32_t failures;
+    /* When waiting, the time of the next attempt.  When connecting or leaving,
+     * the deadline for that. */
+    int64_t next_us;
+    /* No attempt is made before this time, because the network was reported
+     * gone. */
+    int64_t hold_us;
+    int holds;        /* number of log lines about that pause */
+    int64_t clock_ms; /* wall clock minus monotonic clock */
+    int64_t up_us;    /* when the connection came up */
+    /* The link is waiting for its first attempt since the start. */
+    int is_first;
+    int is_hasty; /* the last redirect was followed without delay */
+    /* The last attempt ended with EAGAIN, and was retried without delay. */
+    int has_learned;
+    int is_leaving; /* planned disconnect: send nothing new */
+    /* The application asked for the reconnect, so it goes to the same server and
+     * not back to the first. */
+    int is_renewing;
+    int64_t suback_us;      /* deadline for the SUBACK; 0 if none is awaited */
     int is_subscribed;      /* the initial subscriptions are answered */
-    unsigned seen_arrivals; /* arrivals when suback_us was set */
+    unsigned seen_arrivals; /* the value of `arrivals` when suback_us was set */
     int proved;             /* this connection got a PUBACK or its SUBACKs */
-    int was_used;           /* it has sent a message or a SUBSCRIBE */
-    unsigned owes_will;     /* omit DISCONNECT so that the will is sent */
-    /* totals; refusals and timeouts are subsets of ends */
+    int was_used;       /* this connection has sent a message or a SUBSCRIBE */
+    unsigned owes_will; /* omit DISCONNECT so that the will is sent */
+    /* Totals since the start.  `ends` counts failed attempts and lost
+     * connections, and includes `refusals` and `timeouts`. */
     uint32_t connects, ends, refusals, timeouts;
     struct postbag_link info;
-    enum link_verdict verdict; /* of the last failure */
-    char error[280];           /* of the last failure */
-    int error_code;            /* of the last failure, for the log */
+    enum link_verdict verdict; /* how to react to the last failure */
+    char error[280];           /* text of the last failure */
+    int error_code;            /* code of the last failure, for the log */
 
     const struct link *sibling; /* the engine's other link, or NULL */
     struct postbag_path path;
     int64_t inspected_us; /* when path was read */
     int64_t attempt_us;   /* when the last attempt began */
-    int64_t handshake_us; /* from then until its CONNACK */
+    /* Time from the start of that attempt to its CONNACK. */
+    int64_t handshake_us;
     int is_outage; /* the network ended the last connection, not the broker */
     uint64_t seen_bytes; /* bytes received when suback_us was set */
-    unsigned news; /* wake reasons about the network, to act on at news_us */
+    /* Network events, such as POSTBAG_ROUTE_ADDED, that are to be handled at
+     * news_us. */
+    unsigned news;
     int64_t news_us;
     struct early_tries early;
-    int is_rejected; /* the server answered, so a new route would not help */
+    /* The server was reached but turned us away, so a new route is no reason to
+     * retry early. */
+    int is_rejected;
 
-    /* written by events, read by the engine thread */
+    /* The transport's callbacks write the fields below, and the engine thread
+     * reads them. */
     struct postbag_link up_info;
     struct {
         int err, reason;
@@ -118,14 +135,18 @@ void postbag__link_init(struct link *l, const struct postbag_port *port,
     const struct log *log, struct postbag_transport *transport,
     const struct postbag_transport_events *events,
     const struct link_options *options);
-/* Is a link with a start jitter still on its first attempt or connection?  It
- * is not after a failure, or while the network is reported gone. */
+/* Returns 1 if start_jitter_ms is in use and the link has not got beyond its
+ * first attempt or connection.  Returns 0 after a failure, and while the network
+ * is reported gone. */
 int postbag__link_is_starting(const struct link *l, int64_t now_us);
-/* First attempt after the start jitter. */
+/* Starts the link.  Its first attempt comes after a random part of
+ * start_jitter_ms. */
 void postbag__link_start(struct link *l, int64_t now_us);
-/* Do what is due.  After LINK_WENT_DOWN every send has settled. */
+/* Connects, or handles events and timeouts, as due.  When it returns
+ * LINK_WENT_DOWN, the transport has reported a result for every send. */
 enum link_change postbag__link_step(struct link *l, int64_t now_us);
-/* Record the network events among the reasons that the port's wait returned. */
+/* Records changes of the network.  `reasons` is the result of the port's `wait`;
+ * its other bits are ignored. */
 void postbag__link_note_network(
     struct link *l, int64_t now_us, unsigned reasons);
 /* Refresh l->path from the transport. */
@@ -134,32 +155,35 @@ void postbag__link_inspect(struct link *l, int64_t now_us);
 int64_t postbag__link_deadline(const struct link *l);
 /* Abort the connection, log why and back off. */
 void postbag__link_fail(struct link *l, int64_t now_us, const char *why);
-/* The cause of the failures was removed: shorten the wait as if there had been
- * only this many.  why: for the log. */
+/* Call when the cause of the failures has been removed.  Shortens the backoff as
+ * if there had been only `failures` failures.  `why` is logged. */
 void postbag__link_ease(
     struct link *l, int64_t now_us, uint32_t failures, const char *why);
 /* Complete a planned disconnect, once nothing is in flight or next_us has
- * passed.  Afterwards every send has settled. */
+ * passed.  Afterwards the transport has reported a result for every send. */
 void postbag__link_leave(struct link *l, int64_t now_us);
 /* Subscribe on a new connection and start the SUBACK timer. */
 void postbag__link_subscribe(
     struct link *l, int64_t now_us, const char *const *filters, size_t count);
-/* The same through the transport's update_subscriptions, which it must have.
- * list is borrowed until suback_us is 0 again or the link is down. */
+/* Changes the subscriptions and starts the SUBACK timer.  The transport must
+ * have the operation update_subscriptions.  `list` is borrowed until suback_us
+ * is 0 again or the link is down. */
 void postbag__link_update(struct link *l, int64_t now_us,
     struct postbag_subscription *list, size_t count);
 /* Turn the link off, with a DISCONNECT unless owes_will is set. */
 void postbag__link_stop(struct link *l);
 
-/* Messages wait for a pending SUBACK.  A broker may disconnect over a filter or
- * over a message, and this way it is clear which. */
+/* May messages be sent now?  They normally wait for a pending SUBACK.  A broker
+ * may disconnect because of a filter or because of a message, and the wait makes
+ * it clear which was the cause. */
 static inline int postbag__link_may_send(const struct link *l)
 {
     return l->state == LINK_UP && !l->is_leaving &&
            (l->suback_us == 0 || l->sends_early);
 }
 
-/* Events, any thread. */
+/* The transport's callbacks report events through these functions, from any
+ * thread. */
 void postbag__link_note_up(
     struct link *l, uint32_t generation, const struct postbag_link *info);
 void postbag__link_note_lost(

@@ -25,9 +25,11 @@ static const struct postbag_profile profiles[] = {
         .name = "aws",
         .max_topic = 256,
         .max_slashes = 7,
-        /* Basic Ingest: this prefix and the rule's name do not count */
+        /* For AWS Basic Ingest, this prefix and the rule name after it do not
+         * count towards the topic limits. */
         .uncounted = "$aws/rules/",
-        /* AWS limits the payload; applying that to the packet is stricter */
+        /* AWS limits only the payload.  Limiting the whole packet is on the safe
+         * side. */
         .max_packet = 128 * 1024,
         .max_inflight = 100, /* unacknowledged publishes of a client */
         .min_keepalive_s = 30,
@@ -36,12 +38,13 @@ static const struct postbag_profile profiles[] = {
     },
     {
         .name = "iothub",
-        /* telemetry, twins and direct methods; no others exist */
+        /* The hub has topics only for telemetry, twins and direct methods. */
         .topic_prefixes = "devices/,$iothub/",
         .max_packet = 256 * 1024,
-        .max_keepalive_s = 1177, /* the load balancer's limit / 1.5 */
-        .no_mqtt5 = 1,           /* MQTT 5 was only a preview */
-        .one_connection = 1,     /* a second connection ends the first */
+        /* Azure's idle timeout, divided by MQTT's keep-alive factor of 1.5. */
+        .max_keepalive_s = 1177,
+        .no_mqtt5 = 1,       /* MQTT 5 was only a preview */
+        .one_connection = 1, /* a second connection ends the first */
     },
     {
         .name = "eventgrid",
@@ -55,19 +58,22 @@ static const struct postbag_profile profiles[] = {
     },
     {
         .name = "thingsboard",
-        /* the documented API; custom topics of a device profile need the
-           profile "any" */
+        /* These are the topics of the documented API.  For the custom topics of
+         * a ThingsBoard device profile, use Postbag's profile "any". */
         .topic_prefixes = "v1/,v2/",
-        .max_packet = 64 * 1024, /* NETTY_MAX_PAYLOAD_SIZE, its default */
-        .max_inflight = 100,     /* queued for a device that logs in */
-        .one_connection = 1,     /* max_concurrent_sessions_per_device */
+        /* The default of the server's NETTY_MAX_PAYLOAD_SIZE. */
+        .max_packet = 64 * 1024,
+        /* The most messages that the server queues while a device logs in. */
+        .max_inflight = 100,
+        /* The server limits this with max_concurrent_sessions_per_device. */
+        .one_connection = 1,
     },
 };
 
-/* The first match applies.  Rules without a profile also hold behind a bridge,
- * where the destination is a local broker. */
+/* The first matching rule applies.  Rules whose profile is NULL apply in every
+ * profile, so they also work when a local broker bridges to the cloud service. */
 static const struct topic_rule rules[] = {
-    /* Basic Ingest carries the application's own format */
+    /* AWS Basic Ingest accepts any payload format, unlike the other $aws topics. */
     {"aws", "$aws/rules/#", .no_retain = 1},
     {NULL, "$aws/rules/#", .is_fixed_format = 0},
     /* shadows, jobs, commands, provisioning, streams, Device Defender */
@@ -96,7 +102,8 @@ const struct topic_rule *postbag__profile_rule(
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
         const struct topic_rule *r = &rules[i];
 
-        /* runs for every message: most differ in the first byte */
+        /* A shortcut, since this runs for every message: most topics differ from
+         * the filter in their first byte. */
         if (r->filter[0] != topic[0] && r->filter[0] != '#')
             continue;
         if ((r->profile == NULL || strcmp(r->profile, p->name) == 0) &&

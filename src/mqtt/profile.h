@@ -17,17 +17,21 @@ struct profile_subject {
 
 /* What a service demands of the messages on some of its topics. */
 struct topic_rule {
-    const char *profile; /* NULL: all profiles, as the topic is unique */
+    /* NULL if the rule holds in all profiles, because only one service uses such
+     * topics. */
+    const char *profile;
     const char *filter;
     unsigned is_fixed_format; /* the payload must not be wrapped */
     unsigned no_retain;
-    /* The topic ends in a URL query, which starts after `query_level` slashes.
-       The message id goes into this parameter. */
+    /* If id_parameter is set, the topic ends in a URL query, which starts after
+     * `query_level` slashes.  The message id is added to the query under this
+     * name. */
     const char *id_parameter;
     unsigned query_level;
 };
 
-/* Never NULL: an ordinary topic has a rule that demands nothing. */
+/* Returns the rule for this topic, never NULL.  An ordinary topic gets a rule
+ * that demands nothing. */
 const struct topic_rule *postbag__profile_rule(
     const struct postbag_profile *p, const char *topic);
 
@@ -35,7 +39,8 @@ const struct topic_rule *postbag__profile_rule(
  * topic. */
 int postbag__profile_takes_batches(const struct postbag_profile *p);
 
-/* OK, or EINVAL with a fault that names profile and rule. */
+/* Checks a message against the profile.  Returns OK, or EINVAL with a text in
+ * *why that names the profile and the broken rule. */
 POSTBAG_CHECK int postbag__profile_check(const struct postbag_profile *p,
     const struct profile_subject *m, struct postbag_fault *why);
 

@@ -40,8 +40,8 @@ void postbag__result_queue_free(struct result_queue *q);
  * window should prevent. */
 POSTBAG_CHECK int postbag__result_queue_post(
     struct result_queue *q, const struct settled *result);
-/* Consumer thread only.  Returns 1 and the oldest result, or 0 if there is
- * none. */
+/* Consumer thread only.  Returns 1 and stores the oldest result in *out, or
+ * returns 0 if there is none. */
 int postbag__result_queue_take(struct result_queue *q, struct settled *out);
 
 #endif

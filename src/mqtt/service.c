@@ -23,8 +23,9 @@ static const struct request_rule requests[] = {
                        "/response/json"},
     {"aws", EXECUTION "response/accepted/#", .is_receipt = 1},
     {"aws", EXECUTION "response/rejected/#", .is_rejection = 1},
-    /* The name of a deleted job can be used again, hence queuedAt.  Times,
-       status and presigned URLs change from one delivery to the next. */
+    /* The command's id includes queuedAt, because the name of a deleted job can
+     * be used again.  Only ids are compared (MATCH_ID), because a job's times,
+     * status and presigned URLs change from one delivery to the next. */
     {"aws", JOBS "notify-next",
         .identity = JOB_ID "/{json:$.execution.queuedAt}," JOB_ID,
         .reply_topic =
@@ -34,7 +35,8 @@ static const struct request_rule requests[] = {
     {"aws", JOBS "start-next/rejected", .is_rejection = 1, .rejects_poll = 1},
     {"aws", JOBS "+/update/accepted", .is_receipt = 1},
     {"aws", JOBS "+/update/rejected", .is_rejection = 1},
-    /* The topic ends in the message's properties. */
+    /* The topic ends in the message's properties, as a URL query.  They include
+     * its id and its expiry time. */
     {"iothub", "devices/+/messages/devicebound/#", .identity = "query:$.mid",
         .expiry = "$.exp", .match = MATCH_PAYLOAD},
     /* $rid cannot identify a command, since the hub may reuse it. */
@@ -52,7 +54,7 @@ static const struct request_rule requests[] = {
 #define REASON(word) \
     "{\"status\":\"" word "\",\"statusReason\":{\"reasonCode\":\"" word "\"}}"
 
-/* The lifetimes are the services' default timeouts. */
+/* Each ttl_s is the time for which that service waits for a reply by default. */
 static const struct reply_rule replies[] = {
     {EXECUTION "response/json", .done = STATUS("SUCCEEDED"),
         .rejected = REASON("REJECTED"), .failed = REASON("FAILED")},

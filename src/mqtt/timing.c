@@ -3,13 +3,16 @@
 #include "mqtt/timing.h"
 
 enum {
-    QUIET_MS = 13000, /* covers a round trip of 10 s */
-    QUIET_AGAIN_MS =
-        30000, /* every second round, for a radio that wakes slowly */
+    /* How long a connection attempt may get no packet.  It allows for a round
+     * trip of 10 s. */
+    QUIET_MS = 13000,
+    /* The longer limit for every second round of attempts, in case the radio
+     * wakes slowly. */
+    QUIET_AGAIN_MS = 30000,
     QUIET_MAX_MS = 120000,
-    /* The limit in round trips.  It is high because the first round trip is
-       measured with 60 bytes, and a certificate chain may be ahead in the
-       queue. */
+    /* On a slow link, an attempt may get no packet for this many round trips.
+     * The number is high because the round trip is measured with a 60-byte
+     * packet, while a whole certificate chain may be queued on the link. */
     QUIET_TRIPS = 60,
     QUIET_OTHER_TRIPS = 4,
     EARLY_TRIES = 3,

@@ -30,10 +30,10 @@ enum verdict postbag__verdict(int reason)
 static enum link_verdict either_way(int reason)
 {
     switch (reason) {
-    case 0x86: /* credentials, bans */
+    case 0x86: /* this and the next two: bad credentials, or banned */
     case 0x8a:
     case 0x8c:
-    case 0x96: /* rate limits and quotas */
+    case 0x96: /* this and the next two: rate limits and quotas */
     case 0x97:
     case 0x9f:
     case 0x98: /* Administrative action */
@@ -49,16 +49,17 @@ static enum link_verdict either_way(int reason)
 enum link_verdict postbag__connack_verdict(int reason)
 {
     switch (reason) {
-    case 1:    /* 3.1.1: Unacceptable protocol version */
-    case 2:    /* Identifier rejected */
-    case 4:    /* Bad user name or password */
-    case 5:    /* Not authorized */
-    case 0x81: /* a retry would send the same faulty CONNECT */
+    case 1: /* 3.1.1: Unacceptable protocol version */
+    case 2: /* Identifier rejected */
+    case 4: /* Bad user name or password */
+    case 5: /* Not authorized */
+    /* This and the next three: a retry would send the same faulty CONNECT. */
+    case 0x81:
     case 0x82:
     case 0x84:
     case 0x85:
-    case 0x87: /* credentials */
-    case 0x90: /* the last will */
+    case 0x87: /* Not authorized */
+    case 0x90: /* this and the next four: the last will is refused */
     case 0x95:
     case 0x99:
     case 0x9a:
@@ -72,7 +73,7 @@ enum link_verdict postbag__connack_verdict(int reason)
 enum link_verdict postbag__disconnect_verdict(int reason)
 {
     switch (reason) {
-    case 0x8f: /* subscriptions that this broker does not support */
+    case 0x8f: /* this and the next three: the subscription is not supported */
     case 0x9e:
     case 0xa1:
     case 0xa2:

@@ -10,7 +10,7 @@
 
 enum verdict {
     VERDICT_DEAD,     /* the message can never be accepted */
-    VERDICT_RETRY,    /* the cause may be fixed, as in an access list */
+    VERDICT_RETRY,    /* retry: someone may fix the cause, such as an ACL */
     VERDICT_THROTTLE, /* slow down; does not count as an attempt */
     VERDICT_RECONNECT /* reconnect; does not count as an attempt */
 };
