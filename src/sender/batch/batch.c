@@ -16,9 +16,12 @@
 #include "sender/key_order.h"
 
 enum {
-    /* Each split quarters the batch; after the last, rows go alone. */
+    /* Each split cuts a failed batch to a quarter of its rows.  After this many
+     * splits, the rows are sent singly. */
     SPLITS_MAX = 3,
-    MIN_KIB = 4, /* smaller packets waste bytes */
+    /* A batch may always have this many KiB, since smaller packets waste bytes
+     * on overhead. */
+    MIN_KIB = 4,
     BACKOFF_MIN = 16,
     BACKOFF_MAX = 65536
 };
@@ -102,8 +105,11 @@ uint32_t postbag__batch_bytes(
     return lane == 0 && bytes > e->bytes ? (uint32_t)bytes : e->bytes;
 }
 
-/* On a slow link, several batches must fit into the bulk limit.  But a strict
- * key sends one batch per round trip, so small ones would leave the link idle. */
+/* Returns how many bytes of rows the next batch may hold.  A bulk batch gets a
+ * quarter of the limit on bulk bytes in flight, so that several batches fit on a
+ * slow link.  A key in strict order gets the full size if no bulk is in flight.
+ * It sends only one batch per round trip, so small batches would leave the link
+ * idle. */
 static uint32_t room_for(const struct batch *b, int lane, const struct entry *e)
 {
     const struct bulk_limit *limit = &b->flow->bulk;
@@ -126,7 +132,8 @@ static int fetch(struct batch *b, struct entry *e, struct row *row)
     return err;
 }
 
-/* A row that cannot be read is left for an attempt of its own. */
+/* May this row join the batch that is being gathered?  A row that cannot be read
+ * may not; the error is handled when that row is tried alone. */
 static int may_join(struct batch *b, struct lane *l, struct entry *e)
 {
     const struct entry *first = b->members[0];
@@ -143,13 +150,15 @@ static int may_join(struct batch *b, struct lane *l, struct entry *e)
                postbag__held_before(&b->ctx->dest, e->seq, 1) == 0);
 }
 
-/* Returns 1, 0 if the batch ends before this row, or EFENCED. */
+/* Adds the row to the batch.  Returns 1 if it was added, 0 if the batch must end
+ * without it, or EFENCED. */
 static int join(struct batch *b, const struct turn *t, struct entry *e,
     const struct moment *now)
 {
     struct slot grown = b->message;
-    /* Only a batch can show how well large rows compress, so the second row may
-       exceed the room. */
+    /* With compression, the second row may exceed b->room.  Otherwise large rows
+     * would never form a batch, and b->room would never learn how well they
+     * compress. */
     int may_exceed = b->message.more == 0 && deflates(b->ctx->config);
     struct row row;
     int err;
@@ -161,7 +170,9 @@ static int join(struct batch *b, const struct turn *t, struct entry *e,
         !postbag__receipts_admit_batch(b->receipts, t->lane, &b->message))
         return 0;
     err = postbag__cursor_reserve(b->cursor, t->lane, e->seq);
-    if (err == POSTBAG_OK) /* only now can no trigger drop it */
+    /* Read the row only after reserving it, when no SQL trigger can drop it any
+     * more. */
+    if (err == POSTBAG_OK)
         err = fetch(b, e, &row);
     if (err != POSTBAG_OK)
         return err == POSTBAG_EFENCED ? err : 0;
@@ -213,8 +224,8 @@ static int gather(struct batch *b, const struct turn *t, struct entry *first,
 
 /* ---- sending ---- */
 
-/* Makes the row's next batch smaller than the failed one, which had `others` more
- * rows. */
+/* Makes the row's next batch smaller than the batch that has failed.  `others`
+ * is the number of other rows in the failed batch. */
 static void split(const struct batch *b, struct entry *e, uint32_t others)
 {
     while (max_rows(b, e->splits) > others)
@@ -226,7 +237,8 @@ static unsigned number_of(const struct batch *b, const struct slot *slot)
     return (unsigned)(slot - b->flow->window.slots) + 1;
 }
 
-/* After EINVAL and ENOMEM the batch is split. */
+/* Sends the gathered rows as one packet.  After EINVAL or ENOMEM, the rows are
+ * marked to go in smaller batches. */
 static int transmit_members(struct batch *b, const struct turn *t)
 {
     struct postbag_frame frame;
@@ -269,14 +281,15 @@ int postbag__batch_send(struct batch *b, const struct turn *t,
         err = transmit_members(b, t);
     if (err != POSTBAG_EINVAL)
         return err == POSTBAG_OK ? ATTEMPT_SENT : err;
-    postbag__flow_note_more(b->flow); /* the next step sends smaller ones */
+    postbag__flow_note_more(b->flow); /* the next step sends smaller batches */
     return ATTEMPT_END_LANE;
 }
 
 /* ---- results ---- */
 
-/* The batch's next row that is still in flight, from index *at on, and the slot
- * that it would have had alone. */
+/* Returns the batch's next row that is still in flight, or NULL.  The search
+ * starts at index *at of the lane.  Fills *alone as if the row had been sent by
+ * itself. */
 static struct entry *next_row(const struct batch *b, const struct slot *slot,
     uint32_t *at, struct slot *alone)
 {
@@ -353,7 +366,8 @@ int postbag__batch_deliver(struct batch *b, const struct slot *slot)
             return POSTBAG_ENOMEM;
         postbag__cursor_settle(b->cursor, slot->lane, e, OUTCOME_DELIVERED);
         postbag__receipts_delivered(b->receipts, &alone);
-        if (l->count != count) /* it has left the look-ahead */
+        /* If settled rows have left the lane's list, the indexes have shifted. */
+        if (l->count != count)
             at = 0;
     }
     return POSTBAG_OK;

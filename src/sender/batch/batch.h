@@ -40,34 +40,42 @@ struct batch {
     struct transmit *transmit;
     struct receipts *receipts;
 
-    struct entry **members; /* of the next batch; NULL: batches are off */
-    struct slot message;    /* the next batch's window slot */
-    struct arena arena;     /* the row that was fetched last */
-    uint32_t room;          /* for the rows of the next batch, in bytes */
-    /* Bytes of rows per KiB of packet, in the last bulk batch. */
+    /* The rows of the next batch; NULL if batches are off. */
+    struct entry **members;
+    struct slot message; /* the next batch's window slot */
+    struct arena arena;  /* memory for the row that was fetched last */
+    uint32_t room;       /* how many bytes of rows the next batch may hold */
+    /* The compression ratio of the last bulk batch, as bytes of rows per KiB of
+     * packet. */
     uint32_t bytes_per_kib;
 
-    /* A broker may refuse large packets without announcing its limit. */
-    uint32_t accepted_bytes; /* the largest batch that it accepted */
-    uint32_t max_bytes;      /* size limit; lowered when a batch fails */
-    uint32_t pubacks_left;   /* PUBACKs until max_bytes is restored */
-    uint32_t backoff;        /* the next pubacks_left; doubles each time */
+    /* The next four fields adapt the size of batches, because a broker may
+     * refuse large packets without announcing its limit. */
+    /* Size of the largest batch that the broker has accepted. */
+    uint32_t accepted_bytes;
+    uint32_t max_bytes;    /* size limit; lowered when a batch fails */
+    uint32_t pubacks_left; /* PUBACKs until max_bytes is restored */
+    /* The value for pubacks_left after the next failure.  It doubles each time. */
+    uint32_t backoff;
 
     struct {
-        int64_t released;     /* bulk rows up to this seq may be sent */
-        int64_t seen;         /* rows up to this seq were counted */
-        int64_t due_us;       /* the next release; INT64_MAX: no row waits */
+        int64_t released; /* bulk rows up to this seq may be sent */
+        int64_t seen;     /* rows up to this seq were counted */
+        /* When the waiting rows must be sent; INT64_MAX if none waits. */
+        int64_t due_us;
         uint32_t rows, bytes; /* totals of the waiting rows */
-        uint32_t refreshes;   /* of the held queue, at the last check */
-        struct detach_options detach; /* the strictest of all relays */
+        uint32_t refreshes; /* held->refreshes at the last check for new rows */
+        /* The strictest detach_after_* limits of all relays. */
+        struct detach_options detach;
     } wait;
 };
 
-/* ---- the path of a message; without batches, these change nothing ---- */
+/* ---- called for each message; these do nothing if batches are off ---- */
 
 /* Does this bulk row wait for a fuller batch? */
 int postbag__batch_holds_back(const struct batch *b, int64_t seq);
-/* The room in the window that the row needs, with its likely batch. */
+/* Returns the bytes that must be free in the send window before this row is
+ * sent.  For a bulk row, that is the estimated size of its batch. */
 uint32_t postbag__batch_bytes(
     const struct batch *b, int lane, const struct entry *e);
 /* The row may be sent now: send it with others, if any can join it.  Returns
@@ -75,11 +83,13 @@ uint32_t postbag__batch_bytes(
  * error like postbag__transmit_row, but never EINVAL. */
 POSTBAG_CHECK int postbag__batch_send(struct batch *b, const struct turn *t,
     struct entry *first, const struct row *row);
-/* Once for the result of any send: adapt the size of batches.  For a batch, also
- * log each row, and split the batch if it has failed. */
+/* Call once for the result of every send.  Adapts the size limit of batches.  If
+ * the send was a batch, this also logs each row, and after a failure makes those
+ * rows go in smaller batches. */
 void postbag__batch_note_result(struct batch *b, const struct slot *slot,
     const struct settled *result, int64_t now_us);
-/* Then settle the rows of an accepted batch.  After ENOMEM, call it again. */
+/* Settles the rows of an accepted batch.  Call it after
+ * postbag__batch_note_result, and again if it returns ENOMEM. */
 POSTBAG_CHECK int postbag__batch_deliver(
     struct batch *b, const struct slot *slot);
 
@@ -90,11 +100,13 @@ POSTBAG_CHECK int postbag__batch_check_options(
 POSTBAG_CHECK int postbag__batch_open(struct batch *b);
 void postbag__batch_close(struct batch *b);
 
-/* Before each dispatch: end the wait if that is due, or after an error. */
+/* Call before each step's sends.  Ends the wait for a fuller batch if that is
+ * due, or if the check fails. */
 void postbag__batch_step(struct batch *b, int64_t now_us);
-/* Release all rows that are in the log now. */
+/* Ends the wait for a fuller batch, for all rows that are in the log now. */
 void postbag__batch_end_wait(struct batch *b);
-/* On a standby: make the lease owner do that. */
+/* For a standby: asks the active relay, through the database, to end its wait
+ * for a fuller batch. */
 POSTBAG_CHECK int postbag__batch_end_owners_wait(struct sender_context *ctx);
 
 #endif

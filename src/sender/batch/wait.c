@@ -24,7 +24,9 @@
 #include "sender/schedule.h"
 
 enum {
-    /* Both leave room for puts while the rows are sent. */
+    /* The wait for a fuller batch ends when a size limit or the disk is this
+     * full.  Both levels leave room for new puts while the waiting rows are
+     * sent. */
     FULL_PER_MILLE = 400, /* below the first level of on_pressure */
     DISK_FULL_PER_MILLE = 500,
     DELIVERY_MS = 5 * 60 * 1000,
@@ -43,8 +45,10 @@ void postbag__batch_end_wait(struct batch *b)
     b->wait.rows = b->wait.bytes = 0;
 }
 
-/* Half of a TTL is left for the delivery, and at least DELIVERY_MS.  Likewise,
- * another destination's relay must not detach this one for lagging. */
+/* Returns how long the row may wait for a fuller batch.  The wait leaves half of
+ * the row's TTL, and at least DELIVERY_MS, for the delivery.  It also takes at
+ * most half of detach_after_s, so that another relay does not detach this
+ * destination. */
 static int64_t longest_wait_ms(
     const struct batch *b, const struct row *row, int64_t now_us)
 {
@@ -57,7 +61,8 @@ static int64_t longest_wait_ms(
     return lesser(most_ms, left_ms / 2);
 }
 
-/* Counts a row of read_new_rows().  Returns 0 if it ends the wait. */
+/* Adds the current row of read_new_rows' query to the waiting rows.  Returns 0
+ * if the wait for a fuller batch must end now. */
 static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
 {
     const struct sender_context *ctx = b->ctx;
@@ -77,8 +82,10 @@ static int add_row(struct batch *b, struct stmt *s, int64_t now_us)
                now_us + wait_ms * 1000, sender_wall_ms(ctx) + wait_ms);
 }
 
-/* Returns 0 if the rows may wait.  A caller waits for a request or a reply, and
- * retained and forwarded rows never join a batch. */
+/* Counts the bulk rows that were put since the last call.  Returns 0 if they may
+ * wait for a fuller batch.  A request or a reply ends the wait, because someone
+ * is waiting for it.  So does a retained or forwarded row, which never joins a
+ * batch. */
 static int read_new_rows(struct batch *b, int64_t now_us)
 {
     struct stmt s;
@@ -111,8 +118,9 @@ static int is_filling_up(struct sender_context *ctx)
            p.free_fill >= DISK_FULL_PER_MILLE;
 }
 
-/* Returns 0 if the rows may wait.  A change of detach_after_s ends the wait,
- * because its deadline was computed from the old value. */
+/* Reads the strictest detach_after_* limits of all relays.  Returns 0 if the
+ * rows may go on waiting for a fuller batch.  A change of detach_after_s ends
+ * the wait, because the wait's deadline was computed from the old value. */
 static int read_detach_limits(struct batch *b)
 {
     const struct postbag_config *c = b->ctx->config;
@@ -125,8 +133,9 @@ static int read_detach_limits(struct batch *b)
            (b->wait.rows != 0 && b->wait.detach.after_s != before_s);
 }
 
-/* The cursor stays behind the waiting rows, so later rows of other destinations
- * count as lag too. */
+/* Does this destination lag by half of detach_after_bytes?  The lag includes
+ * later rows for other destinations, because the cursor cannot pass the waiting
+ * rows. */
 static int nears_detach_bytes(const struct batch *b)
 {
     /* clang-format off */
@@ -165,7 +174,9 @@ void postbag__batch_step(struct batch *b, int64_t now_us)
         postbag__batch_end_wait(b);
 }
 
-/* SQLite writes no page if the value is unchanged. */
+/* Stores the log's newest seq, up to which the active relay must stop waiting
+ * for a fuller batch.  Repeated calls are cheap: SQLite writes no page for an
+ * equal value. */
 int postbag__batch_end_owners_wait(struct sender_context *ctx)
 {
     int err = postbag__turn_begin(ctx->db, ctx->shared, DB_NORMAL, 0);
