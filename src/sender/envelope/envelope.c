@@ -20,15 +20,16 @@
 
 static const char default_type[] = "postbag.message";
 
-enum { STRING_MAX = 65535 }; /* MQTT 5, 1.5.4 */
+enum { STRING_MAX = 65535 }; /* the longest string in MQTT 5 (section 1.5.4) */
 
 static int refuse(struct envelope *e, const char *what)
 {
     return postbag__fail(&e->db->fault, POSTBAG_EINVAL, "malformed: %s", what);
 }
 
-/* json_each gives no names for other JSON.  The insert trigger refuses it, but
- * a writer may have bypassed that, or the file may be damaged. */
+/* Fails unless the headers are a JSON object, since json_each gives no names for
+ * other JSON.  The insert trigger checks this too, but a writer may have
+ * bypassed the trigger, or the file may be damaged. */
 static int check_headers(struct envelope *e, const char *headers)
 {
     if (headers == NULL || headers[strspn(headers, " \t\r\n")] == '{')
@@ -45,7 +46,8 @@ static void set_time(
     postbag__rfc3339(put_ms, out->when);
     out->time = put_ms == 0 ? NULL : out->when;
     out->time_quality = put_ms == 0 ? "unset" : NULL;
-    /* A corrected time does not come from the clock of the put. */
+    /* A time that was corrected afterwards is not flagged as "unsynced", because
+     * it does not come from the clock at the time of the put. */
     if (row->is_unsynced && row->created_ms >= POSTBAG_CLOCK_IS_SET_MS)
         out->time_quality = "unsynced";
 }
@@ -97,7 +99,8 @@ static int add(struct envelope *e, const char *name, const char *value)
 
     if (value == NULL)
         return POSTBAG_OK;
-    /* a forwarded property takes the place of our attribute */
+    /* If a forwarded message has a property of this name, it keeps that
+     * property, and Postbag's attribute is left out. */
     for (size_t i = 0; i < e->header_count; i++)
         if (strcmp(postbag__arena_at(&e->text, e->pending[i].name), name) == 0)
             return POSTBAG_OK;
@@ -145,7 +148,7 @@ static int set_correlation(struct envelope *e, const char *text)
     return e->text.err;
 }
 
-/* A topic name (MQTT 5, 3.3.2.3.5). */
+/* Sets the Response Topic, which must be a valid topic name (MQTT 5, 3.3.2.3.5). */
 static int set_response_topic(struct envelope *e, const char *topic)
 {
     int err = check_string(e, topic);
@@ -164,15 +167,19 @@ static int add_header(struct envelope *e, const char *name, const char *value)
     if (name == NULL || value == NULL)
         return postbag__fail(
             &e->db->fault, POSTBAG_ENOMEM, "no memory for a header");
+    /* `baggage` is never sent, because it may hold data that is not meant for
+     * this broker. */
     if (strcmp(name, "baggage") == 0)
-        return POSTBAG_OK; /* may hold data not meant for this broker */
+        return POSTBAG_OK;
     if (strcmp(name, "response_topic") == 0)
         return set_response_topic(e, value);
     if (strcmp(name, "correlation_data_hex") == 0)
         return set_correlation_hex(e, value);
     if (strcmp(name, "correlation_data") == 0)
         return set_correlation(e, value);
-    if (e->is_forwarded) { /* "N:name", so that any name may occur twice */
+    if (e->is_forwarded) {
+        /* The headers of a forwarded message are stored as "N:name", with a
+         * number N, so that a name can occur twice.  Remove that prefix. */
         name = strchr(name, ':');
         if (name == NULL)
             return POSTBAG_OK;
@@ -197,8 +204,8 @@ static int add_headers(struct envelope *e, const char *headers)
         " FROM json_each(postbag_json(?1)) WHERE " HEADER_IS_SENT,
         SQL_TEXT(headers));
     for (; err == 1; err = postbag__row(&s)) {
-        /* only a damaged row has a reserved name; it would shadow our
-           attribute */
+        /* A header with a reserved name would hide Postbag's own attribute.
+         * Only a damaged row can have such a header. */
         err = postbag__col_i64(&s, 2) != 0
                   ? refuse(e, "a header has the name of one of our attributes")
                   : add_header(e, postbag__col_string(&s, 0),
@@ -210,7 +217,8 @@ static int add_headers(struct envelope *e, const char *headers)
     return err;
 }
 
-/* Runs after the headers, which may set the event's time. */
+/* Adds Postbag's own attributes as user properties.  Call it after add_headers,
+ * because a header may replace the event's time. */
 static int add_attributes(
     struct envelope *e, const struct row *row, const struct moment *now)
 {
@@ -242,7 +250,8 @@ static int add_attributes(
     return err;
 }
 
-/* At least 1 for a row with a TTL: 0 means no expiry. */
+/* Returns the Message Expiry Interval in seconds.  It is at least 1 for a row
+ * with a TTL, because 0 means no expiry. */
 static uint32_t expiry_s(const struct row *row, const struct moment *now)
 {
     int64_t left_ms = postbag__row_ttl_left_ms(row, now);
@@ -300,7 +309,8 @@ static int build_json(struct envelope *e, const struct row *row,
 
 /* ---- checks for both versions ---- */
 
-/* A receiver would take the payload for the event (MQTT binding, 3). */
+/* Does the content type say that the payload is a CloudEvent itself?  A receiver
+ * would then ignore Postbag's attributes (CloudEvents MQTT binding, section 3). */
 static int is_event(const char *content_type)
 {
     static const char prefix[] = "application/cloudevents";
@@ -339,7 +349,8 @@ static const char *find_query(const char *topic, unsigned level)
     return topic != NULL && *topic == '?' ? topic + 1 : topic;
 }
 
-/* A '$' at the start of the name may be percent-encoded. */
+/* Does the URL query have a parameter with this name?  A '$' at the start of the
+ * name also matches "%24". */
 static int has_parameter(const char *query, const char *name)
 {
     const char *tail = name + 1;
@@ -359,8 +370,8 @@ static int has_parameter(const char *query, const char *name)
     return 0;
 }
 
-/* Leaves the topic unchanged if the application wrote an id into it, or if it
- * would become too long. */
+/* Adds the message id to the URL query at the end of the topic.  Leaves the
+ * topic unchanged if it has an id already, or if it would become too long. */
 static int add_id_to_topic(struct envelope *e, const struct row *row,
     const struct topic_rule *rule, struct postbag_frame *out)
 {
@@ -374,7 +385,8 @@ static int add_id_to_topic(struct envelope *e, const struct row *row,
     if (has_parameter(query, rule->id_parameter))
         return POSTBAG_OK;
     if (query != NULL && query[0] != '\0') {
-        kept -= row->topic[kept - 1] == '/'; /* stays at the end */
+        /* A trailing slash is put back after the id. */
+        kept -= row->topic[kept - 1] == '/';
         separator = row->topic[kept - 1] == '&' ? "" : "&";
     }
     postbag_id_format(&row->id, id);
@@ -445,8 +457,8 @@ int postbag__envelope_build(struct envelope *e, const struct row *row,
 
     if (err != POSTBAG_ESCHEMA && err != POSTBAG_ETOOBIG)
         return err;
-    /* The statements read only the row's own texts.  If one fails, the row is
-       malformed and must not block the others. */
+    /* The SQL in build() reads only the row's own texts.  So these errors mean
+     * that the row is malformed, and it must not block other rows. */
     (void)snprintf(text, sizeof(text), "%s", e->db->fault.text);
     return refuse(e, text);
 }
@@ -458,7 +470,8 @@ static size_t text_size(const char *text)
 
 size_t postbag__frame_size(const struct postbag_frame *f)
 {
-    /* fixed header 5, packet id 2, property length 4, small properties 7 */
+    /* The 18 bytes are the fixed header (5), the packet id (2), the length of
+     * the properties (4) and the fixed-size properties (7). */
     size_t size = 18 + 2 + strlen(f->topic) + f->payload_len;
 
     size += text_size(f->content_type) + text_size(f->response_topic);
@@ -529,7 +542,8 @@ int postbag__envelope_open(struct envelope *e, struct db *db)
     err = read_stream(e);
     if (err == POSTBAG_OK)
         err = postbag__json5_register(db);
-    /* later, a statement that does not compile would pass for a malformed row */
+    /* Check now that the JSON functions work.  During a send, their failure
+     * would be mistaken for a malformed row. */
     if (err == POSTBAG_OK)
         err = postbag__check_compiles(
             db, "SELECT key, value FROM json_each(postbag_json('{}'))");

@@ -29,11 +29,13 @@ enum { ENVELOPE_PROPERTIES_MAX = 64 };
 /* The batch that is being encoded. */
 struct pack {
     const struct sender_context *ctx;
-    int deflates;   /* option compress */
-    int is_raw;     /* payloads with their lengths, not a JSON array */
+    int deflates; /* option `compress` is "deflate" */
+    /* The batch is a series of lengths and payloads, not a JSON array. */
+    int is_raw;
     uint32_t count; /* messages so far */
     uint32_t first_expiry_s;
-    const char *content_type; /* of every raw payload; NULL: none */
+    /* The content type that all raw payloads share, or NULL. */
+    const char *content_type;
     struct postbag_frame frame;
     struct postbag_property properties[2];
     struct arena body, deflated;
@@ -42,25 +44,35 @@ struct pack {
 struct envelope {
     struct db *db;
     enum envelope_kind kind;
-    const char *raw_topics; /* exceptions to kind; borrowed, or NULL */
-    const char *source;     /* borrowed */
-    const struct postbag_profile *profile; /* "any" until _use_options */
-    char stream[33];                       /* hex id of this log */
-    const struct streams *streams;         /* with receipts, these replace it */
+    /* Filters for the topics that are sent without an envelope; borrowed, or
+     * NULL. */
+    const char *raw_topics;
+    const char *source; /* borrowed */
+    /* The broker's profile.  It is "any" until postbag__envelope_use_options is
+     * called. */
+    const struct postbag_profile *profile;
+    char stream[33]; /* hex id of this log */
+    /* With receipts, the stream id comes from this list and not from `stream`. */
+    const struct streams *streams;
     struct arena text;
-    struct arena renamed; /* the headers, if some needed a new name */
-    struct arena topic;   /* if it differs from the row's */
+    struct arena renamed; /* a copy of the headers, if some needed a new name */
+    struct arena topic;   /* the topic to send, if it differs from the row's */
     size_t count;
-    size_t header_count;       /* leading properties that came from headers */
-    int is_forwarded;          /* see the header postbag.forwarded */
-    int has_time, has_quality; /* a header sets time, timequality */
+    /* For a forwarded message, the number of properties that came from its
+     * headers. */
+    size_t header_count;
+    int is_forwarded; /* the row has the header postbag.forwarded */
+    /* The row has a header `time`, or a header `timequality`. */
+    int has_time, has_quality;
     ptrdiff_t response_topic, correlation;
     size_t correlation_len;
     struct {
         ptrdiff_t name, value;
     } pending[ENVELOPE_PROPERTIES_MAX];
     struct postbag_property properties[ENVELOPE_PROPERTIES_MAX];
-    struct sources sources; /* once loaded, these replace `source` */
+    /* The `source` for each range of seqs.  Once loaded, it overrides the field
+     * `source`. */
+    struct sources sources;
     struct pack pack;
 };
 
@@ -75,7 +87,8 @@ struct envelope {
 POSTBAG_CHECK int postbag__envelope_build(struct envelope *e,
     const struct row *row, unsigned mqtt_version, const struct moment *now,
     struct postbag_frame *out);
-/* If a consumer would take this raw payload for a batch, wrap it in one. */
+/* If a raw payload happens to begin like a batch, wraps it in a batch of one
+ * message, so that the consumer does not misread it. */
 POSTBAG_CHECK int postbag__envelope_escape(
     struct envelope *e, const struct row *row, struct postbag_frame *frame);
 /* Bytes that the frame takes on the wire, at most. */
@@ -90,7 +103,7 @@ void postbag__envelope_pack_begin(struct envelope *e);
  * have one topic, and the first must stay valid until the batch is sent. */
 int postbag__envelope_pack_add(
     struct envelope *e, const struct row *row, const struct moment *now);
-/* OK or ENOMEM. */
+/* Completes the batch and fills *out.  Returns OK or ENOMEM. */
 POSTBAG_CHECK int postbag__envelope_pack_finish(
     struct envelope *e, struct postbag_frame *out);
 
@@ -102,11 +115,13 @@ POSTBAG_CHECK int postbag__envelope_open(struct envelope *e, struct db *db);
 /* Borrows the context.  Call it again whenever ctx->config is replaced. */
 void postbag__envelope_use_options(
     struct envelope *e, const struct sender_context *ctx);
-/* With the lease: store the option source, and read those of older rows. */
+/* Stores the option `source`, and reads the sources that older rows were put
+ * under.  The caller must hold the lease. */
 POSTBAG_CHECK int postbag__envelope_load_sources(
     struct envelope *e, struct lease *lease);
-/* For the attribute `sequence`: the log's id, and the borrowed streams of
- * receipts, which replace it unless they are NULL. */
+/* Sets the stream id that the attribute `sequence` begins with.  `stream` is the
+ * log's id.  With receipts, pass `streams`, which is borrowed and is used
+ * instead. */
 void postbag__envelope_use_streams(
     struct envelope *e, const char *stream, const struct streams *streams);
 void postbag__envelope_close(struct envelope *e);

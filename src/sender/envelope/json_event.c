@@ -2,9 +2,10 @@
 /*
  * See json_event.h.  Headers become attributes of the event.  An attribute's
  * name has only a-z and 0-9, and a few names demand a type of value.  A header
- * that breaks these rules keeps its value and gets a new name.  That is its own
- * letters and digits in lower case.  If that name is taken or invalid, an "x" is
- * put in front, and then a number is appended too.
+ * that breaks these rules keeps its value and gets a new name.  The new name
+ * consists of the old name's letters and digits, in lower case.  If that is
+ * taken or invalid, an "x" is put in front.  If that fails too, a number is
+ * appended.
  */
 #include "sender/envelope/json_event.h"
 
@@ -23,8 +24,9 @@
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
-/* SQL on a row of json_each: the header's value as JSON.  The only numbers of
- * CloudEvents are 32-bit integers. */
+/* An SQL expression that gives a header's value as JSON, for a row of json_each.
+ * A number becomes a string unless it is a 32-bit integer, as CloudEvents
+ * requires. */
 #define HEADER_AS_JSON \
     "iif(type IN ('true', 'false')" \
     " OR type = 'integer' AND value BETWEEN -2147483648 AND 2147483647," \
@@ -36,7 +38,8 @@ enum { COL_NAME, COL_TEXT, COL_IS_RESERVED, COL_JSON };
 /* The names in use: a hash set with linear probing. */
 struct names {
     struct arena text;
-    size_t *slots; /* 1 + offset in text; 0: free */
+    /* Each slot is 1 + a name's offset in `text`, or 0 if it is free. */
+    size_t *slots;
     size_t size;
     unsigned long number; /* the last number appended to a name */
 };
@@ -66,13 +69,15 @@ static int keeps_name(struct stmt *header)
     if (strcmp(name, "response_topic") == 0 ||
         strcmp(name, "correlation_data") == 0 ||
         strcmp(name, "correlation_data_hex") == 0)
-        return 1; /* the envelope spells these itself */
+        /* postbag__json_event_build gives these three their attribute names. */
+        return 1;
     return name[0] != '\0' && name[strspn(name, LOWER DIGITS)] == '\0' &&
            postbag__col_i64(header, COL_IS_RESERVED) == 0 &&
            fits_type(name, postbag__col_string(header, COL_TEXT));
 }
 
-/* A new name must not give a header a meaning that it did not have. */
+/* Does Postbag give this attribute name a meaning?  A renamed header must not
+ * get such a name. */
 static int is_ours(const char *name)
 {
     static const char names[] = POSTBAG__RESERVED_HEADERS
@@ -112,7 +117,8 @@ static size_t spell(struct names *n, const char *name, unsigned attempt)
     char number[24];
 
     for (; *name != '\0'; name++) {
-        char lower = (char)(*name | 0x20); /* leaves a digit as it is */
+        /* Converts a letter to lower case, and keeps a digit. */
+        char lower = (char)(*name | 0x20);
 
         if (strchr(LOWER UPPER DIGITS, *name) != NULL)
             postbag__arena_append(&n->text, &lower, 1);
@@ -124,7 +130,8 @@ static size_t spell(struct names *n, const char *name, unsigned attempt)
     return (size_t)at;
 }
 
-/* NULL: no memory. */
+/* Returns a valid, unused attribute name for the header, or NULL if memory runs
+ * out. */
 static const char *new_name(struct names *n, struct stmt *header)
 {
     for (unsigned attempt = 0;; attempt++) {
@@ -152,7 +159,8 @@ static int select_headers(struct db *db, struct stmt *s, const char *headers)
         SQL_TEXT(headers));
 }
 
-/* The number of headers if any needs a new name, else 0; or an error. */
+/* Returns the number of headers if any of them needs a new name, 0 if none does,
+ * or an error. */
 static int count_if_invalid(struct db *db, const char *headers)
 {
     struct stmt s;
@@ -222,7 +230,8 @@ static int write_members(
     return out->err;
 }
 
-/* *out: `headers`, or a copy with new names.  EINVAL: a name is not UTF-8. */
+/* Sets *out to `headers` if all names are valid, and otherwise to a copy with
+ * new names.  Returns EINVAL if a name is not UTF-8. */
 static int rename_headers(
     const struct json_event *j, const char *headers, const char **out)
 {
@@ -260,7 +269,8 @@ struct data {
     size_t len;
 };
 
-/* "application/json; charset=utf-8", "text/json", "application/x+json" */
+/* Is this a JSON content type, such as "application/json; charset=utf-8",
+ * "text/json" or "application/x+json"? */
 static int names_json(const char *content_type)
 {
     size_t len = strcspn(content_type, ";");
@@ -280,8 +290,9 @@ static int is_json_space(char c)
     return c == ' ' || c == '\t' || c == '\n' || c == '\r';
 }
 
-/* Does it begin or end with whitespace, and is no object or array?  Bytes such
- * as 0a 31 are valid JSON only by chance, and would lose the whitespace. */
+/* Does the payload begin or end with whitespace, without being an object or
+ * array?  Such a payload, for example "\n1", is valid JSON only by chance.
+ * Embedding it as JSON would lose the whitespace. */
 static int is_padded_scalar(const char *text, size_t len)
 {
     size_t i = 0;
@@ -292,8 +303,8 @@ static int is_padded_scalar(const char *text, size_t len)
            text[i] != '[';
 }
 
-/* An enum data_form or an error.  Without a content type, JSON is implied
- * (CloudEvents, JSON format, 3.1). */
+/* Returns the payload's enum data_form, or an error.  A payload without a
+ * content type is tried as JSON (CloudEvents JSON format, 3.1). */
 static int find_form(struct db *db, const struct row *row)
 {
     int valid;
@@ -310,11 +321,14 @@ static int find_form(struct db *db, const struct row *row)
         SQL_TEXT_N(row->payload, row->payload_len));
     if (valid != 0)
         return valid < 0 ? valid : DATA_JSON;
-    /* invalid JSON with a JSON content type must arrive unchanged */
+    /* The payload is not valid JSON.  If its content type says JSON, only base64
+     * gets it to the consumer unchanged. */
     return row->content_type == NULL ? DATA_TEXT : DATA_BASE64;
 }
 
-/* Data that is not JSON needs a content type.  An empty one is invalid. */
+/* Returns the event's datacontenttype, or NULL to omit it.  Data that is not
+ * JSON needs one, so it gets a default.  An empty content type counts as
+ * missing. */
 static const char *content_type_of(const struct row *row, int form)
 {
     if (row->content_type != NULL && row->content_type[0] != '\0')
@@ -324,7 +338,8 @@ static const char *content_type_of(const struct row *row, int form)
     return form == DATA_BASE64 ? "application/octet-stream" : NULL;
 }
 
-/* A lower bound on the payload's size in the event.  JSON may shrink. */
+/* Returns a lower bound on the payload's size in the event.  That is 0 for a
+ * JSON payload, which shrinks when its whitespace is removed. */
 static size_t least_size(const struct row *row, int form)
 {
     const unsigned char *text = row->payload;
@@ -341,8 +356,9 @@ static size_t least_size(const struct row *row, int form)
     return size;
 }
 
-/* The encoding can be six times as large as the payload: refuse before it is
- * made.  The sender checks the finished packet. */
+/* Fails if the encoded payload would exceed the profile's max_packet.  This is
+ * checked before encoding, which can take six times the payload's size in
+ * memory.  The finished packet is checked again in transmit.c. */
 static int check_size(
     const struct json_event *j, const struct row *row, int form)
 {
@@ -378,8 +394,9 @@ static int encode_data(
 
 /* ---- the event ---- */
 
-/* MQTT 3.1.1 has no expiry property, so an attribute carries the time.  A row
- * put before the clock was set has no date to count from. */
+/* Returns the attribute `expirytime`, or NULL.  MQTT 3.1.1 needs it because it
+ * has no expiry property.  It is NULL if the time of the put is unknown because
+ * the clock was not set. */
 static const char *expiry_of(
     const struct row *row, const struct moment *now, char out[RFC3339_SIZE])
 {
@@ -391,7 +408,8 @@ static const char *expiry_of(
     return out;
 }
 
-/* Moves the statement's result to j->text, where it replaces the base64. */
+/* Copies the finished event from the statement to j->text, and points *out to
+ * it.  This overwrites any base64 payload in j->text, which is no longer needed. */
 static int take_event(
     const struct json_event *j, struct stmt *s, struct postbag_frame *out)
 {
@@ -405,16 +423,19 @@ static int take_event(
         return POSTBAG_ENOMEM;
     out->payload = postbag__arena_at(j->text, at);
     out->payload_len = len;
-    /* one check for all texts, including escaped lone surrogates */
+    /* Checking the finished event covers all its texts at once.  It also catches
+     * a lone surrogate that was written as a JSON escape. */
     if (!postbag__utf8_is_valid(out->payload, len))
         return postbag__fail(&j->db->fault, POSTBAG_EINVAL,
             "malformed: key, type or headers are not UTF-8");
     return POSTBAG_OK;
 }
 
-/* Patching an empty object omits the null members.  Attribute names have only
- * letters and digits.  Headers are read with json_each: a JSON path finds only
- * the first member of a name, and none with an escape in its name. */
+/* Builds the event with one SQL statement.  json_patch('{}', ...) removes the
+ * members that are null.  Headers such as response_topic lose their underscores,
+ * since attribute names have only letters and digits.  Headers are read with
+ * json_each and not by JSON path.  A path finds only the first member of a name,
+ * and no member whose name contains an escape. */
 int postbag__json_event_build(const struct json_event *j, const struct row *row,
     const struct attributes *a, const struct moment *now,
     struct postbag_frame *out)

@@ -11,18 +11,19 @@
 #include "outbox/row.h"
 #include "postbag/transport.h"
 
-/* SQL on a row of json_each: is this header sent, and its value as text. */
+/* SQL expressions for a header, given as a row of json_each.  The first says
+ * whether the header is sent, and the second gives its value as text. */
 #define HEADER_IS_SENT "type NOT IN ('null', 'object', 'array')"
 #define HEADER_AS_TEXT \
     "iif(type IN ('true', 'false'), type, CAST(value AS TEXT))"
 
-/* The event attributes that Postbag sets.  NULL: omitted. */
+/* The event attributes that Postbag sets.  A NULL attribute is omitted. */
 struct attributes {
     char id[37], when[RFC3339_SIZE], sequence[64], version[24];
     const char *source, *type, *key_version, *replay, *time, *time_quality;
 };
 
-/* All borrowed from the envelope. */
+/* What the JSON encoder needs.  All of it is borrowed from struct envelope. */
 struct json_event {
     struct db *db;
     const struct postbag_profile *profile;
@@ -30,8 +31,9 @@ struct json_event {
     struct arena *renamed; /* receives the headers, if some need a new name */
 };
 
-/* Replaces the payload of *out.  The row's headers must be NULL or begin like
- * an object.  EINVAL: the row can never be sent; db->fault says why. */
+/* Encodes the row as a JSON event, and makes that the payload of *out.  The
+ * row's headers must be NULL or begin like a JSON object.  EINVAL means that the
+ * row can never be sent; db->fault says why. */
 POSTBAG_CHECK int postbag__json_event_build(const struct json_event *j,
     const struct row *row, const struct attributes *a, const struct moment *now,
     struct postbag_frame *out);

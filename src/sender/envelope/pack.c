@@ -11,9 +11,12 @@
 #include "outbox/wire_form.h"
 
 enum {
-    UNPACKED_MAX = 1024 * 1024, /* what every consumer must accept */
+    /* The largest uncompressed batch that every consumer must accept. */
+    UNPACKED_MAX = 1024 * 1024,
     MAGIC_SIZE = 3,
-    HEADER_SIZE = 4, /* of a raw batch: the magic, and whether it is deflated */
+    /* A raw batch starts with the magic bytes, and one byte that says whether it
+     * is deflated. */
+    HEADER_SIZE = 4,
     LENGTH_SIZE = 4
 };
 
@@ -54,7 +57,9 @@ static void begin(struct pack *p, const struct postbag_frame *first)
         *property =
             (struct postbag_property){"datacontenttype", p->content_type};
         p->frame.property_count = p->content_type != NULL;
-    } else { /* _finish removes this unless the body is deflated */
+    } else {
+        /* postbag__envelope_pack_finish removes this property unless it deflates
+         * the body. */
         *property = (struct postbag_property){"content-encoding", "deflate"};
         p->frame.property_count = 1;
     }
@@ -82,8 +87,9 @@ static int is_same_text(const char *a, const char *b)
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-/* A packet has one set of MQTT 5 properties.  It expires with its last message,
- * and none may outlive its TTL at the broker by more than an eighth. */
+/* Can message `f` share the batch's single set of MQTT 5 properties?  The batch
+ * expires with its longest-lived message.  So the TTLs must be close: no message
+ * may outlive its own TTL at the broker by more than an eighth. */
 static int shares_properties(
     const struct pack *p, const struct postbag_frame *f)
 {
@@ -101,7 +107,8 @@ static int is_within(size_t size, uint32_t limit)
     return limit == 0 || size <= limit;
 }
 
-/* Checks the uncompressed size, because the compressed size is not known yet. */
+/* Does message `f` still fit into the batch?  This checks the uncompressed size,
+ * because the compressed size is not known yet. */
 static int fits(const struct pack *p, const struct postbag_frame *f)
 {
     size_t size = postbag__frame_size(&p->frame) + p->body.used + LENGTH_SIZE +
@@ -122,7 +129,8 @@ int postbag__envelope_pack_add(
     struct envelope *e, const struct row *row, const struct moment *now)
 {
     struct pack *p = &e->pack;
-    /* as for MQTT 3.1.1, an event is one JSON object */
+    /* In a batch, each event is one JSON object.  So it is encoded as for MQTT
+     * 3.1.1 (version 4), whatever the connection uses. */
     unsigned version = p->is_raw ? p->ctx->link->info.mqtt_version : 4;
     struct postbag_frame f;
 
@@ -138,7 +146,8 @@ int postbag__envelope_pack_add(
     return 1;
 }
 
-/* Returns 0, and changes nothing, unless the result is smaller. */
+/* Compresses the batch and returns 1.  Returns 0 and leaves the batch unchanged
+ * if compression fails or does not make it smaller. */
 static int deflate_body(struct pack *p)
 {
     const struct postbag_port *port = p->ctx->port;
