@@ -4,7 +4,7 @@
 
 #include "outbox/lease.h"
 
-enum { HELD_ROWS = 64 }; /* per step */
+enum { HELD_ROWS = 64 }; /* the most held rows that one step drops */
 
 int postbag__discards_load(struct discards *d, const struct held_queue *held)
 {
@@ -22,8 +22,8 @@ int postbag__discards_load(struct discards *d, const struct held_queue *held)
     return 1;
 }
 
-/* Drops some of the held rows that the requests cover.  Returns 1 if it has found
- * any, 0 or an error. */
+/* Drops some of the held rows that match an operator's discard requests.
+ * Returns 1 if it has found any, 0 or an error. */
 static int drop_held(struct discards *d, struct held_queue *held)
 {
     int64_t seqs[HELD_ROWS];

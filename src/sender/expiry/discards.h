@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The relay's side of `postbag dead discard --topic`: it follows the requests of
- * outbox/discard_store.h, drops the held rows that they cover, and deletes them
- * when they are done.  expiry.c and attempt.c drop the rows of the log.
+ * The relay's side of `postbag dead discard --topic`.  That command stores a
+ * discard request (outbox/discard_store.h).  This module reads the requests,
+ * drops the held rows that match them, and deletes the requests once they are
+ * done.  expiry.c and attempt.c drop the matching rows of the log.
  */
 #ifndef POSTBAG_SRC_SENDER_DISCARDS_H
 #define POSTBAG_SRC_SENDER_DISCARDS_H
@@ -12,11 +13,14 @@
 
 struct discards {
     struct discard_summary requests;
-    /* Set if the requests may have changed.  A new request needs a live held row,
-       so without one they are not read again. */
+    /* Set if the stored discard requests may have changed.  An operator can add
+     * a request only while a row is held, so they are not read again while none
+     * is. */
     int may_change;
-    uint32_t refreshes; /* of the held queue, at the last load */
-    int64_t held_after; /* no covered row up to here is or will be held */
+    uint32_t refreshes; /* held->refreshes when the requests were last read */
+    /* Up to this seq, no row that matches a request is held, or will be held
+     * later. */
+    int64_t held_after;
 };
 
 /* Reads the requests again.  Returns 1 if they have changed, 0 or an error. */

@@ -11,11 +11,14 @@
 #include "sender/expiry/ttl_store.h"
 
 enum {
-    LANE_ROWS = 256, /* per pass */
+    LANE_ROWS = 256, /* the most rows that one search reads per lane */
     HELD_ROWS = 64,
     SOON_MS = 1000,
-    LATEST_MS = 60 * 1000,    /* the wall clock may be set meanwhile */
-    MARK_US = 5 * 1000 * 1000 /* one first-seen mark covers this long */
+    /* The longest wait between searches for expired rows, since the wall clock
+     * may be set meanwhile. */
+    LATEST_MS = 60 * 1000,
+    /* The shortest interval between two records of first-seen times. */
+    MARK_US = 5 * 1000 * 1000
 };
 
 int postbag__expiry_load(struct expiry *x)
@@ -41,7 +44,7 @@ int64_t postbag__expiry_left_ms(
         row, &now, postbag__first_seen_age_ms(&x->seen, row->seq, &now));
 }
 
-/* ---- when the next pass runs ---- */
+/* ---- when to look for expired rows again ---- */
 
 static void plan_in(struct expiry *x, int64_t now_us, int64_t ms)
 {
@@ -77,8 +80,10 @@ static int64_t time_left_ms(
     return is_discarded ? 0 : left_ms;
 }
 
-/* Find the last row of the expired or discarded prefix; 0: none.  A long run of
- * rows for other destinations counts too, to get at what is behind it. */
+/* Finds the run of expired or discarded rows at the front of the lane.  Sets
+ * *last to the seq of its last row, or to 0 if there is no such run.  A long run
+ * of rows for other destinations counts too, so that the cursor passes it and
+ * later rows can expire. */
 static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
 {
     struct ageing found;
@@ -98,8 +103,10 @@ static int find_last(struct expiry *x, int lane, int64_t now_us, int64_t *last)
         postbag__ttl_select_ahead(&x->ctx->dest, &s, lane, after, LANE_ROWS);
     for (; has_row == 1; has_row = postbag__row(&s)) {
         postbag__ttl_read(&s, &found);
+        /* Newer rows are checked after the next refresh, which schedules another
+         * search. */
         if (found.row.seq > x->cursor->newest)
-            break; /* the next refresh plans a pass for newer rows */
+            break;
         if (found.is_ours)
             left_ms = time_left_ms(x, &found.row, now_us);
         if (left_ms != 0)
@@ -141,7 +148,8 @@ static int drop_entry(struct expiry *x, int lane, struct entry *e)
         return postbag__cursor_drop(x->cursor, lane, e, OUTCOME_DAMAGED);
     if (err != POSTBAG_ENOTFOUND)
         return err;
-    /* dropped before it was reserved, and counted then */
+    /* The row was dropped before the relay reserved it, and its loss was counted
+     * then. */
     postbag__cursor_settle(x->cursor, lane, e, OUTCOME_GONE);
     return POSTBAG_OK;
 }
@@ -239,12 +247,14 @@ static void add_mark(struct expiry *x, int64_t newest, int64_t now_us)
         plan_in(x, now_us, SOON_MS);
 }
 
-/* A mark is saved one pass later, and only if its rows are still there, so
- * rows that are sent at once cost no write. */
+/* Updates the marks that record when rows were first seen.  A new mark is saved
+ * only at the next call, and only if its rows are still there.  So rows that are
+ * sent at once cause no write. */
 static int update_seen(struct expiry *x, int64_t now_us)
 {
     /* With receipts, a delivered row may be resent, so its age is still needed.
-       The store knows of such rows only up to the saved cursor. */
+     * The database shows a row as unconfirmed only once the saved cursor has
+     * passed it.  So with receipts, only the saved cursors count here. */
     struct live_rows live = {.settled = postbag__cursor_passed(
                                  x->cursor, sender_uses_receipts(x->ctx))};
     int64_t newest = 0;
@@ -252,8 +262,10 @@ static int update_seen(struct expiry *x, int64_t now_us)
 
     if (err != POSTBAG_OK)
         return err;
+    /* If the newest mark is removed, nothing is left to save, since only that
+     * mark can be unsaved. */
     if (postbag__first_seen_forget(&x->seen, &live))
-        x->is_seen_unsaved = 0; /* only the newest mark can be unsaved */
+        x->is_seen_unsaved = 0;
     if (x->is_seen_unsaved)
         err = save_seen(x);
     if (newest <= live.settled)
@@ -263,7 +275,7 @@ static int update_seen(struct expiry *x, int64_t now_us)
     return err;
 }
 
-/* ---- a pass ---- */
+/* ---- one search for expired rows ---- */
 
 static int run_pass(struct expiry *x, int64_t now_us)
 {

@@ -47,20 +47,28 @@ struct expiry {
     struct cursor *cursor;
     struct held_queue *held;
 
-    int64_t due_us;     /* the next pass; INT64_MAX: none */
-    uint32_t changes;   /* saves and refreshes at the last _plan */
-    int64_t held_after; /* the next pass continues after this held row */
-    /* Between the bulk cursor and bulk_after there are only urgent rows, and
-       bulk_others rows for other destinations. */
+    /* When to look for expired rows again; INT64_MAX for never. */
+    int64_t due_us;
+    /* The sum of the counters of cursor saves and held queue refreshes, as
+     * postbag__expiry_plan last saw it. */
+    uint32_t changes;
+    /* The search for expired held rows continues after this seq. */
+    int64_t held_after;
+    /* The search for expired bulk rows continues after the seq bulk_after.  The
+     * rows between the bulk cursor and that seq are urgent or for other
+     * destinations.  bulk_others counts the bulk rows for other destinations
+     * among them. */
     int64_t bulk_after;
     int bulk_others;
     struct first_seen seen;
     int is_seen_unsaved;
-    int64_t mark_us; /* earliest time of the next first-seen mark */
+    /* Earliest time at which another entry may be added to `seen`. */
+    int64_t mark_us;
     struct discards discards;
 };
 
-/* How long the row may still wait; 0: it has expired; INT64_MAX: for ever. */
+/* Returns how long the row may still wait: 0 if it has expired, or INT64_MAX if
+ * it never expires. */
 int64_t postbag__expiry_left_ms(
     const struct expiry *x, const struct row *row, int64_t now_us);
 
@@ -72,11 +80,14 @@ static inline int expiry_is_discarded(const struct expiry *x, int64_t seq)
                : postbag__discard_covers(&x->ctx->dest, seq);
 }
 
-/* After the lease is acquired. */
+/* Loads the times at which rows were first seen.  Call it after acquiring the
+ * lease. */
 POSTBAG_CHECK int postbag__expiry_load(struct expiry *x);
-/* Schedule a pass if the queue has changed and is not empty. */
+/* Schedules a search for expired rows, if the outbox has changed and is not
+ * empty. */
 void postbag__expiry_plan(struct expiry *x);
-/* If a pass is due, drop the rows that have expired or are discarded. */
+/* Drops the rows that have expired or were discarded, if a search for them is
+ * due. */
 POSTBAG_CHECK int postbag__expiry_step(struct expiry *x, int64_t now_us);
 
 #endif

@@ -31,10 +31,10 @@ static int64_t age_of(
     return i < s->count ? since_ms(&s->list[i].at, now) : 0;
 }
 
-/* The cost of removing mark i: by how many thousandths the age of its rows could
- * then be underestimated.  Its oldest row may have been put right after the
- * previous mark.  The first mark has no such bound, so it gets the highest
- * cost. */
+/* Returns the cost of removing first-seen mark i: by how many thousandths the
+ * age of its rows could then be underestimated.  The worst case is a row that
+ * was put right after mark i - 1.  Mark 0 has no earlier mark to limit that
+ * error, so it gets the highest cost. */
 static int64_t loss_of(
     const struct first_seen *s, int i, const struct moment *now)
 {
@@ -84,8 +84,8 @@ static int is_of_use(
         return 1;
     if (live->first_held == 0 || mark->seq < live->first_held)
         return 0;
-    /* For held rows, the first mark of a boot that covers all of them is
-       enough. */
+    /* Only held rows could need this mark.  They do not if an earlier mark of
+     * the same boot includes them all. */
     for (int j = 0; j < i; j++)
         if (s->list[j].seq >= live->last_held &&
             is_of_boot(&s->list[j].at, &mark->at))

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * First-seen times: the age of rows that have no usable timestamp.  Each mark
- * says that the rows up to a seq existed at a certain time.
+ * Estimates the age of rows that have no usable timestamp, from the time when
+ * the relay first saw them.  This module does no I/O.
  *
- * When the list is full, the mark that matters least is removed.  Marks thus
- * thin out with age, and a row may seem slightly younger than it is, but never
- * older.  With 64 marks, a drop after a day can be late by a quarter of the
- * row's age.  The marks are stored in outbox_seen.  Pure.
+ * The relay keeps a list of *marks*, which are stored in outbox_seen.  Each mark
+ * says that the rows up to a seq existed at a certain time.  A row's age is
+ * counted from the oldest mark that includes the row.
+ *
+ * When the list is full, the mark whose loss changes the ages least is removed.
+ * So a row may seem younger than it is, but never older.  With 64 marks, a row
+ * that expires after a day can be dropped late by a quarter of its age.
  */
 #ifndef POSTBAG_SRC_FIRST_SEEN_H
 #define POSTBAG_SRC_FIRST_SEEN_H
@@ -28,20 +31,22 @@ struct first_seen {
 /* Records that the rows up to seq exist now. */
 void postbag__first_seen_add(
     struct first_seen *s, int64_t seq, const struct moment *now);
-/* The rows whose age is still needed: all after `settled`, and some from
- * first_held to last_held (0: none). */
+/* The rows whose age is still needed.  Those are all rows after the seq
+ * `settled`, and the held rows, which lie from first_held to last_held.  Both of
+ * these are 0 if no row is held. */
 struct live_rows {
     int64_t settled, first_held, last_held;
 };
-/* Remove the marks that those rows do not need.  Returns 1 if that includes the
- * newest. */
+/* Removes the first-seen marks that no row in `live` needs.  Returns 1 if the
+ * newest mark was removed. */
 int postbag__first_seen_forget(
     struct first_seen *s, const struct live_rows *live);
-/* Correct the marks that this boot made before the wall clock was set, so that
- * later boots can use them.  Returns 1 if there were any. */
+/* Corrects the wall-clock time of the first-seen marks that this boot made
+ * before the clock was set, so that later boots can use them.  Returns 1 if any
+ * changed. */
 int postbag__first_seen_fix_clock(
     struct first_seen *s, const struct moment *now);
-/* Up to which seq rows were seen in this boot; 0: none. */
+/* Returns the highest seq that was recorded as seen in this boot, or 0. */
 int64_t postbag__first_seen_newest(
     const struct first_seen *s, const struct moment *now);
 /*

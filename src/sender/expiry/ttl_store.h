@@ -10,8 +10,9 @@
 
 /* The columns that give the age of a row of the log, or of a held row. */
 struct ageing {
-    struct row row; /* seq, ttl_ms, created_ms, boot, mono_ms, priority */
-    int is_ours;    /* addressed to this destination, or to all */
+    /* Only seq, ttl_ms, created_ms, boot, mono_ms and `priority` are set. */
+    struct row row;
+    int is_ours; /* addressed to this destination, or to all */
 };
 
 /* Like SQL_SELECT, for at most `limit` rows of a lane after seq `after`, in
@@ -25,15 +26,16 @@ void postbag__ttl_read(struct stmt *s, struct ageing *out);
 POSTBAG_CHECK int postbag__ttl_held(
     const struct dest *d, int64_t after, struct ageing *out);
 
-/* Finds the rows that need a first-seen time: they have a ttl_ms, and their
- * timestamps may not give their age in this boot or the next.  *newest is the
- * last of them in the log; 0: none.  *live gets the first and last held ones,
- * also dead or owed ones, which may be sent again.  Lowers live->settled below
- * the unconfirmed rows. */
+/* Finds the rows whose age must be counted from when they were first seen.  They
+ * have a ttl_ms, but their timestamps may not give their age in this boot or the
+ * next.  Sets *newest to the last such row in the log, or to 0.  Sets the range
+ * of such held rows in *live.  The range includes dead rows and copies of
+ * unconfirmed rows, since both may be sent again.  Also lowers live->settled to
+ * below the unconfirmed rows. */
 POSTBAG_CHECK int postbag__ttl_unstamped(
     const struct dest *d, int64_t *newest, struct live_rows *live);
-/* _load reads the first-seen times. _save replaces them, and must run in a fenced
- * transaction. */
+/* postbag__ttl_load reads the times at which rows were first seen.
+ * postbag__ttl_save replaces them, in a transaction that has checked the lease. */
 POSTBAG_CHECK int postbag__ttl_load(
     const struct dest *d, struct first_seen *out);
 POSTBAG_CHECK int postbag__ttl_save(
