@@ -32,8 +32,9 @@ int postbag__receipts_check_options(
     return POSTBAG_OK;
 }
 
-/* Returns 1 and fills r->inherited, 0 if the destination has no receipts,
- * ENOTFOUND if their options are unknown, or another error. */
+/* Loads the receipt options that the last relay stored into r->inherited, and
+ * returns 1.  Returns 0 if the destination uses no receipts, ENOTFOUND if it
+ * does but no options are stored, or another error. */
 static int inherit(struct receipts *r)
 {
     struct db *db = r->ctx->db;
@@ -73,8 +74,10 @@ int postbag__receipts_choose_config(struct receipts *r)
     if (own->receipt_topic[0] == '\0' &&
         (own->receipt_inherit || r->ctx->lease->has_stood_by))
         inherits = inherit(r);
+    /* A standby must take over even without the stored options, so it uses its
+     * own. */
     if (inherits == POSTBAG_ENOTFOUND && !own->receipt_inherit)
-        inherits = 0; /* a standby must take over */
+        inherits = 0;
     r->ctx->config = inherits == 1 ? &r->inherited : own;
     (void)snprintf(r->answer_topic, sizeof(r->answer_topic), "%s/answer",
         r->ctx->config->receipt_topic);

@@ -21,7 +21,8 @@
 /* Limits of the wire format. */
 enum { MAX_RANGES = 128, MAX_NUMBERS = 1024, MAX_ANSWER_BYTES = 65536 };
 enum { NONCE_SIZE = 17 };
-/* Bytes beside the texts and ranges: packet header, member names and floor. */
+/* FRAMING_BYTES is the size of a request for receipts without its texts and seq
+ * ranges: the packet header, the JSON member names and the value of "floor". */
 enum { FRAMING_BYTES = 72, MIN_COST = 256 };
 enum { FIRST_REPEAT_MS = 2000, MAX_FIRST_MS = 30000, REPEAT_CAP_INTERVALS = 5 };
 
@@ -39,9 +40,9 @@ static int is_due(const struct receipt *row, int64_t now_us)
            (row->state == RECEIPT_MISSING && row->due_us <= now_us);
 }
 
-/* Rows that are not due are included only to fill up a question.  After a
- * truncated question they are left out, or they could displace later rows for
- * ever. */
+/* May the next request for receipts (the "question") list this row?  Rows that
+ * are not due are listed only to fill it up.  If the last question had no room
+ * for all rows, they are left out, or they could displace later rows for ever. */
 static int may_ask(
     const struct question *q, const struct receipt *row, int64_t now_us)
 {
@@ -49,8 +50,9 @@ static int may_ask(
            (row->state <= RECEIPT_LOST && !q->was_truncated);
 }
 
-/* Where the question begins.  If not all rows fit, those that have waited
- * longest come first, so that a backlog cannot keep alarms out. */
+/* Returns the index of the first unconfirmed row to ask the consumer about.  If
+ * the last question had no room for all rows, that is the row that has been due
+ * longest, so that a backlog cannot keep alarms out.  Otherwise it is 0. */
 static size_t find_first(const struct question *q, int64_t now_us)
 {
     const struct unconfirmed_list *u = q->list;
@@ -104,7 +106,8 @@ int postbag__question_open(struct question *q, int64_t now_us)
     return POSTBAG_OK;
 }
 
-/* The most that a number adds to an answer: "[N, N], ". */
+/* Returns the most bytes that this seq can add to the consumer's answer, where
+ * it may appear as "[N, N], ". */
 static size_t number_cost(int64_t seq)
 {
     size_t cost = sizeof("[, ], ") - 1;
@@ -114,7 +117,8 @@ static size_t number_cost(int64_t seq)
     return cost;
 }
 
-/* Lowers q->upto until the asked rows fit.  One row always does. */
+/* Lowers q->upto until the question and its answer fit the size limits.  At
+ * least one row always stays in the question. */
 static void cut_to_fit(struct question *q, size_t head_bytes)
 {
     const struct unconfirmed_list *u = q->list;
@@ -149,7 +153,8 @@ static int is_named(const struct question *q, size_t i)
            q->list->rows[i].seq <= q->upto;
 }
 
-/* Appends the ranges of the rows that it names, and returns their number. */
+/* Appends the seq ranges that the question asks about, as JSON.  Returns the
+ * number of ranges. */
 static int append_ranges(const struct question *q, struct arena *out)
 {
     const struct unconfirmed_list *u = q->list;
@@ -200,8 +205,9 @@ static int format_question(struct question *q, int64_t floor)
     return out->err == POSTBAG_OK ? ranges : out->err;
 }
 
-/* Starts at twice the last round trip, so that a slow consumer is not asked
- * everything twice.  Half of the delay is jitter. */
+/* Returns how long to wait before asking the consumer again.  The backoff starts
+ * above twice the time that the last answer took, so that a slow consumer is not
+ * asked everything twice.  Half of the delay is random. */
 static int64_t repeat_delay_us(const struct question *q)
 {
     const struct postbag_port *port = q->ctx->port;
@@ -240,10 +246,13 @@ void postbag__question_send(struct question *q, int64_t floor, int64_t now_us)
     int ranges;
     int err;
 
-    if (q->cost > MIN_COST) /* the last copy may have been too large */
+    /* If the question got no answer, it may have been too large, so shrink it. */
+    if (q->cost > MIN_COST)
         q->max_cost = q->cost / 4 > MIN_COST ? q->cost / 4 : MIN_COST;
     ranges = format_question(q, floor);
-    if (ranges == 0) { /* all its rows were sent again meanwhile */
+    if (ranges == 0) {
+        /* All rows of the question were resent meanwhile, so nothing is left to
+         * ask. */
         postbag__question_close(q);
         return;
     }
@@ -270,9 +279,9 @@ void postbag__question_close(struct question *q)
         postbag__free(atomic_exchange(&q->arrivals[i], NULL));
 }
 
-/* The answer was probably lost with the last connection, so ask again at once.
- * But if the question may have caused the disconnect, keep the backoff, so that
- * messages can be sent in between. */
+/* The consumer's answer was probably lost with the last connection, so ask again
+ * at once.  But if the question may have caused the disconnect, keep the
+ * backoff, so that messages can be sent in between. */
 void postbag__question_link_up(struct question *q)
 {
     if (!q->was_cut) {
@@ -292,7 +301,8 @@ void postbag__question_settle(struct question *q, const struct settled *result)
         log_failure(q, postbag_reason_text(result->reason, 0));
 }
 
-/* While messages are in flight, their timeout applies. */
+/* The question has a PUBACK timeout of its own only while no message is in
+ * flight.  Otherwise the timeout of those messages detects a dead connection. */
 int64_t postbag__question_timeout(const struct question *q)
 {
     const struct flow *flow = q->transmit->flow;
@@ -312,8 +322,9 @@ static void ignore(const struct question *q)
         &q->ctx->shared->meter.receipts_ignored, sender_now_us(q->ctx));
 }
 
-/* A copy of the payload as a string, if it could be the answer; else NULL.
- * Looking for the nonce here keeps a flood from crowding the answer out. */
+/* Returns a copy of the payload as a string if it contains the question's nonce,
+ * and otherwise NULL.  Checking the nonce this early keeps a flood of other
+ * messages from filling the few places in q->arrivals. */
 static char *copy_candidate(
     const struct question *q, const struct postbag_frame *frame)
 {
@@ -386,8 +397,10 @@ static int mark_confirmed(struct question *q, const char *text)
 
         for (; i < u->count && u->rows[i].seq <= high; i++) {
             u->rows[i].is_confirmed = u->rows[i].is_asked;
+            /* An answer to an earlier, longer version of the question shows that
+             * size was not the problem, so the limit is lifted. */
             if (u->rows[i].is_asked && u->rows[i].seq > q->upto)
-                q->max_cost = 0; /* a larger copy has got through */
+                q->max_cost = 0;
         }
     }
     postbag__finish(&s);

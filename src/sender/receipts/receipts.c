@@ -19,13 +19,15 @@
 enum {
     MIN_WINDOW = 4,
     UNIT_BYTES = 4096,
-    /* Delay of a save that no answer prompts, as when only rows that need no
-       receipt have passed. */
+    /* The delay before saving progress that no answer of the consumer has
+     * caused, as when only rows that need no receipt were settled. */
     SAVE_US = 5 * 1000 * 1000,
     /* Time allowed for the answer to the first question after a start. */
     FIRST_ANSWER_US = 5 * 1000 * 1000,
     SPARSE_ROWS = 16,
-    READ_ROWS = 10000 /* of a lane: the largest receipt_window */
+    /* The most unconfirmed rows of a lane that are read into RAM at a time.  It
+     * equals the largest receipt_window. */
+    READ_ROWS = 10000
 };
 
 static int64_t interval_us(const struct receipts *r)
@@ -59,9 +61,10 @@ static uint32_t first_sends_in_flight(const struct receipts *r, int lane)
     return weight;
 }
 
-/* A few rows that the consumer never gets must not stop the lane.  So `resting`
- * rows count only against option receipt_window, not against the lane's own
- * window. */
+/* May the lane have another unconfirmed row?  Two limits apply: the option
+ * receipt_window, and the lane's own window, which shrinks on loss.  Rows that
+ * are still missing after a resend (`resting`) count only against the first.  So
+ * a few rows that the consumer never gets do not stop the lane. */
 static int has_room(const struct receipts *r, int lane, uint32_t unsent)
 {
     const struct lane_receipts *sums = &r->list.lanes[lane];
@@ -97,8 +100,10 @@ static int reserve_row(struct receipts *r)
         &r->ctx->db->fault, POSTBAG_ENOMEM, "no memory for receipts");
 }
 
-/* The time of a question is not stored.  So that restarts cannot hide a missing
- * receipt, assume that an earlier relay asked as late as the options allow. */
+/* Estimates when an earlier relay first asked for this row's receipt, since that
+ * time is not stored.  Assumes the latest time that the options allow, and
+ * returns 0 if that is still to come.  Without this, restarts could hide that a
+ * receipt is overdue. */
 static int64_t assume_asked_us(const struct receipts *r, const struct row *row)
 {
     const struct sender_context *ctx = r->ctx;
@@ -144,8 +149,9 @@ static int add_from_log(void *arg, const struct row *row)
     return err;
 }
 
-/* Reads a part at a time, because release 0.1.0 may have delivered very many
- * rows. */
+/* Reads the rows that an earlier relay delivered, and that are unconfirmed, into
+ * the list.  Each call reads only a part, because a relay of release 0.1.0 may
+ * have left very many such rows. */
 static int read_log(struct receipts *r)
 {
     for (int i = 0; i < POSTBAG__LANES; i++) {
@@ -171,7 +177,8 @@ static void clear_list(struct receipts *r)
     postbag__unconfirmed_update(&r->list);
 }
 
-/* The rows of the log follow in the next step. */
+/* Starts the list of unconfirmed rows with the copies in outbox_owed.  read_log
+ * adds the unconfirmed rows of the log in the next step. */
 static int load_list(struct receipts *r, const int64_t *confirmed)
 {
     const struct lane_range owed = {RECEIPT_OWED, 0, INT64_MAX};
@@ -210,7 +217,8 @@ int postbag__receipts_load(struct receipts *r)
     if (!sender_uses_receipts(r->ctx))
         return switch_off(r);
     err = postbag__limits_read(r->ctx->db, &limits);
-    /* the windows of all lanes together hold no more than max_bytes */
+    /* Choose the unit so that the unconfirmed rows of all lanes together take no
+     * more than max_bytes. */
     unit =
         limits.max_bytes / POSTBAG__LANES / r->ctx->config->receipt_window + 1;
     r->unit_bytes =
@@ -226,7 +234,8 @@ static int may_adopt(const struct receipts *r)
     return r->is_on && !r->is_adopted && postbag__link_may_send(r->ctx->link);
 }
 
-/* Rows may have moved, so the list is read again. */
+/* Runs one step of the change to this relay's receipt options.  That may move
+ * rows between tables, so the list of unconfirmed rows is read again. */
 static int adopt_options(struct receipts *r)
 {
     int64_t confirmed[POSTBAG__LANES] = {0};
@@ -269,7 +278,9 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 {
     int64_t now_us;
 
-    /* A trigger makes every held row owed, also one that needs no receipt. */
+    /* A trigger copies every delivered held row to outbox_owed, even if it needs
+     * no receipt.  Such a row enters the list as RECEIPT_DONE, so that its copy
+     * is deleted. */
     if (slot->is_held ? !r->is_on : !slot->needs_receipt)
         return;
     now_us = sender_now_us(r->ctx);
@@ -286,8 +297,9 @@ void postbag__receipts_delivered(struct receipts *r, const struct slot *slot)
 
 /* ---- questions and answers ---- */
 
-/* The wait doubles with each resend, so that a spell of congestion does not use
- * up a row's attempts. */
+/* Marks a row that the consumer's answer lacks, and sets when to ask again.  The
+ * wait doubles with each resend, so that brief congestion does not use up the
+ * row's attempts. */
 static void note_missing(
     const struct receipts *r, struct receipt *row, int64_t now_us)
 {
@@ -297,9 +309,10 @@ static void note_missing(
     row->due_us = now_us + lesser(wait_us, interval_us(r));
 }
 
-/* The window shrinks by the weight of the lost rows, but at most by half.  It is
- * restored once the lane has caught up, since the old loss then says nothing
- * about the broker. */
+/* Adapts the lane's limit on unconfirmed rows after an answer.  It shrinks by
+ * the weight of the lost rows, but at most by half.  Without losses it grows.
+ * It is fully restored once the lane has no backlog, since an old loss then says
+ * nothing about the broker. */
 static void adapt_window(
     struct receipts *r, int lane, uint32_t confirmed, uint32_t lost)
 {
@@ -313,8 +326,9 @@ static void adapt_window(
         (uint32_t)lesser(window < MIN_WINDOW ? MIN_WINDOW : window, most);
 }
 
-/* If a row that was missing has turned up, the consumer is still working
- * through a queue, and later rows get more time. */
+/* Updates the rows that the consumer was asked about.  If it now confirms a row
+ * that was missing, it is still working through a queue.  Later missing rows
+ * then get more time before they count as lost. */
 static void apply_answer(struct receipts *r, int64_t now_us)
 {
     uint32_t confirmed[POSTBAG__LANES] = {0};
@@ -333,7 +347,9 @@ static void apply_answer(struct receipts *r, int64_t now_us)
             row->state = RECEIPT_DONE;
             confirmed[row->lane] += row->weight;
         } else if (row->seq > r->question.upto) {
-            continue; /* the answer may be to a copy without it */
+            /* The answer may be to a shorter repeat of the question, which did
+             * not list this row. */
+            continue;
         } else if (row->state == RECEIPT_SENT) {
             note_missing(r, row, now_us);
         } else if (row->state == RECEIPT_MISSING && is_due) {
@@ -345,13 +361,17 @@ static void apply_answer(struct receipts *r, int64_t now_us)
     postbag__unconfirmed_update(&r->list);
     for (int i = 0; i < POSTBAG__LANES; i++)
         adapt_window(r, i, confirmed[i], lost[i]);
-    r->delivered_us = now_us; /* waiting for an answer is not a pause */
-    /* by then the lane's cursor is saved too */
+    /* The time spent waiting for the answer must not count as a pause in
+     * deliveries. */
+    r->delivered_us = now_us;
+    /* Save the confirmations after ack_delay_ms, when the lanes' cursors have
+     * been saved too. */
     r->save_us = now_us + (int64_t)r->ctx->config->ack_delay_ms * 1000;
 }
 
-/* Returns the floor: no row up to this seq will be asked about, even after a
- * crash.  Only a held row that is sent later can lower it again. */
+/* Returns the "floor" that is sent to the consumer.  The relay will not ask
+ * about any row up to this seq again, even after a crash.  The floor falls only
+ * if an older held row is sent later. */
 static int64_t find_floor(const struct receipts *r)
 {
     const struct window *w = &r->flow->window;
@@ -359,7 +379,8 @@ static int64_t find_floor(const struct receipts *r)
 
     for (int i = 0; i < POSTBAG__LANES; i++) {
         const struct lane *l = &r->cursor->lanes[i];
-        /* the cursors of a lane without rows move in RAM only */
+        /* A lane with no rows of its own never saves its cursors.  Use its
+         * position in RAM, or that lane would keep the floor down. */
         int is_idle = r->lanes[i].confirmed >= l->saved && l->gain.rows == 0;
 
         floor = lesser(floor, is_idle ? l->acked : r->lanes[i].confirmed);
@@ -370,8 +391,8 @@ static int64_t find_floor(const struct receipts *r)
     return floor;
 }
 
-/* Does some lane have half a window of rows to ask about?  With is_any_enough,
- * one row suffices. */
+/* Does some lane have half a receipt window of rows that the consumer has not
+ * been asked about?  If is_any_enough is set, one such row suffices. */
 static int has_unasked(const struct receipts *r, int is_any_enough)
 {
     for (int i = 0; i < POSTBAG__LANES; i++)
@@ -381,8 +402,9 @@ static int has_unasked(const struct receipts *r, int is_any_enough)
     return 0;
 }
 
-/* A pause in deliveries causes at most one question per receipt_s, and one more
- * at the end of a backlog. */
+/* Returns when to ask the consumer for receipts next.  A pause in deliveries is
+ * a reason to ask, but only once per receipt_s, and once more at the end of a
+ * backlog. */
 static int64_t ask_deadline(const struct receipts *r)
 {
     int64_t pause_us = r->delivered_us + RECEIPT_GRACE_US;
@@ -456,7 +478,10 @@ int postbag__receipts_step(struct receipts *r, int64_t now_us)
         apply_answer(r, now_us);
     if (may_adopt(r))
         err = adopt_options(r);
-    else /* a save may add owed rows, and the MQTT version may change */
+    else
+        /* If the change of options resumes later, it must check outbox_owed from
+         * the start.  By then a save may have added rows, or the MQTT version
+         * may differ. */
         r->change.owed_after = 0;
     if (err >= 0 && !may_adopt(r))
         err = read_log(r);
@@ -497,7 +522,7 @@ const char *postbag__receipts_gives_up(const struct receipts *r, int64_t now_us)
 
 /* ---- saving ---- */
 
-/* Returns the seq up to which the lane's delivered rows are known. */
+/* Returns the seq up to which all unconfirmed rows of the lane are in the list. */
 static int64_t reach(const struct receipts *r, int lane)
 {
     return has_unread(r, lane) ? r->lanes[lane].read
@@ -509,9 +534,9 @@ static int64_t new_confirmed(const struct receipts *r, int lane)
     return lesser(reach(r, lane), r->list.lanes[lane].oldest - 1);
 }
 
-/* Rows that need no receipt, such as expired ones, still pass the lane's cursor
- * while a row waits.  Once they are the majority, the row is copied to
- * outbox_owed, so that the purge can go on. */
+/* Must this unconfirmed row be copied to outbox_owed?  While it is only in the
+ * log, no later row can be purged, not even one that needs no receipt, such as
+ * an expired row.  So it is copied once such rows are the majority. */
 static int must_leave_log(const struct receipts *r, const struct receipt *row)
 {
     const struct lane_receipts *sums = &r->list.lanes[row->lane];
@@ -521,15 +546,17 @@ static int must_leave_log(const struct receipts *r, const struct receipt *row)
            end - sums->oldest >= 2 * (int64_t)sums->in_log + SPARSE_ROWS;
 }
 
-/* A row ahead of the saved cursor must wait: after a crash it would be dropped
- * from the log too, and counted twice. */
+/* May the loss of this expired, replaced or damaged row be recorded now?  Not
+ * while it is ahead of the saved cursor: after a crash it would be dropped from
+ * the log too, and counted twice. */
 static int may_record(const struct receipts *r, const struct receipt *row)
 {
     return row->state > RECEIPT_DONE &&
            row->seq <= r->cursor->lanes[row->lane].saved;
 }
 
-/* Copies rows to outbox_owed.  *last is the last one that this save takes. */
+/* Copies the unconfirmed rows that hold up the purge to outbox_owed, up to about
+ * RECEIPT_COPY_BYTES.  Sets *last to the seq of the last copied row. */
 static int copy_rows(const struct receipts *r, int64_t *last)
 {
     int64_t copied = 0;
@@ -550,8 +577,8 @@ static int copy_rows(const struct receipts *r, int64_t *last)
     return POSTBAG_OK;
 }
 
-/* Records the lapsed and confirmed rows, makes the copies, and then moves the
- * confirmed cursors. */
+/* Records the rows that were dropped or confirmed, and copies the rows that hold
+ * up the purge to outbox_owed.  Then saves how far each lane is confirmed. */
 static int write_all(const struct receipts *r, int64_t *last_copied)
 {
     static const char *const reasons[] = {[RECEIPT_EXPIRED] = "ttl",
@@ -596,8 +623,8 @@ static void note_saved(struct receipts *r, int64_t last_copied)
     postbag__unconfirmed_update(&r->list);
 }
 
-/* Returns when to save.  A save costs a page of its own, so it waits for a window
- * of rows or for a pause in the answers. */
+/* Returns when to save the confirmations.  Each save writes an extra page, so it
+ * waits for receipt_window rows, or for a pause in the consumer's answers. */
 static int64_t plan_save(const struct receipts *r, int64_t now_us)
 {
     int64_t rows = r->list.done;

@@ -1,25 +1,28 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * End-to-end receipts (option receipt_topic): keeps a delivered message until
- * the consumer confirms it, and finds the lost ones.
+ * the consumer confirms it, and finds the lost messages.
  *
- * Each lane has a second cursor, `confirmed`, at which the purge stops, and a
- * window of unconfirmed rows that paces it.  Rows that the cursor has passed
- * before they are confirmed have a copy in outbox_owed.  Only answers cause a
- * resend, never silence.  What is known of single rows is kept in RAM; after a
- * restart the consumer is simply asked again.
+ * Each lane has a second cursor, `confirmed`.  Rows after it are not purged from
+ * the log.  Each lane also has a window, which limits its unconfirmed rows.  If
+ * `confirmed` must pass an unconfirmed row, the row is copied to outbox_owed,
+ * and is then called *owed*.  The relay sends *questions* that ask the consumer
+ * which rows it has.  Only an answer causes a resend, never silence.  The state
+ * of each row is kept in RAM, so after a restart the consumer is simply asked
+ * again.
  *
- *   receipts.c     the windows, when to ask, the effect of an answer, and saving
- *   resend.c       sends a lost row again
- *   question.c     the wire format of questions and answers, and their repeats
- *   unconfirmed.c  the list of unconfirmed rows and their states (pure)
- *   options.c      checks the options, and inherits those of the last relay
- *   setup.c        switches receipts on and off in the database
+ * - receipts.c: the windows, when to ask, the effect of an answer, and saving
+ * - resend.c: sends a lost row again
+ * - question.c: the wire format of questions and answers, and their repeats
+ * - unconfirmed.c: the list of unconfirmed rows and their states (no I/O)
+ * - options.c: checks the options, and inherits those of the last relay
+ * - setup.c: switches receipts on and off in the database
  *
- * Lost rows are resent straight from the log, since a held copy would cost far
- * more flash.  Saving `confirmed` costs a page, so it waits for a window of
- * rows or a pause.  A row is not lost while older missing rows still turn up,
- * because a worker is then catching up.
+ * Lost rows are resent straight from the log, since a held copy would write far
+ * more to the flash.  Saving `confirmed` writes a page, so the save waits for a
+ * window of rows or for a pause.  A row does not count as lost while older
+ * missing rows are still being confirmed, because the consumer is then catching
+ * up.
  */
 #ifndef POSTBAG_SRC_SENDER_RECEIPTS_H
 #define POSTBAG_SRC_SENDER_RECEIPTS_H
@@ -53,52 +56,67 @@ struct receipts {
 
     /* ctx->config is one of these two: */
     const struct postbag_config *own_config;
-    struct postbag_config inherited; /* with the stored receipt options */
+    /* A copy of own_config with the last relay's receipt options. */
+    struct postbag_config inherited;
     struct arena inherited_texts;
     char answer_topic[QUESTION_TOPIC_SIZE]; /* the topic to subscribe to */
 
-    int is_on;      /* receipts are on, and their state is loaded */
-    int is_adopted; /* the stored options are ours, so messages may leave */
-    int is_ending;  /* they are being switched off, so messages wait */
+    int is_on; /* receipts are on, and their state is loaded */
+    /* This relay's receipt options are stored in the database.  No message is
+     * sent before that. */
+    int is_adopted;
+    /* Receipts are being switched off, and messages wait meanwhile. */
+    int is_ending;
     struct receipt_change change;
     struct {
-        int64_t confirmed; /* as saved */
-        /* Rows in (read, read_end] were delivered before the load, and are not
-           in the list yet. */
+        /* The saved seq up to which no row of the log awaits a receipt. */
+        int64_t confirmed;
+        /* The rows after the seq `read`, up to read_end, were delivered before
+         * this relay took over.  They have yet to be read into `list`. */
         int64_t read, read_end;
-        uint32_t window; /* shrinks on loss; up to option receipt_window */
+        /* The lane's current limit on unconfirmed rows.  It shrinks when rows
+         * are lost, and grows back to receipt_window. */
+        uint32_t window;
     } lanes[POSTBAG__LANES];
-    uint32_t unit_bytes; /* a row's weight is 1 + its bytes / unit_bytes */
+    /* In the receipt window, a row counts as 1 + its bytes / unit_bytes rows. */
+    uint32_t unit_bytes;
     int64_t delivered_us;
-    /* Before this time, a pause in deliveries causes no question. */
+    /* The relay asks for receipts when deliveries pause, but not before this
+     * time. */
     int64_t pause_ask_us;
-    int64_t first_ask_us; /* first question since the load; 0: none yet */
-    int64_t save_us;      /* INT64_MAX: nothing to save */
+    /* When this relay first asked for receipts; 0 if it has not yet. */
+    int64_t first_ask_us;
+    /* When the next save is due; INT64_MAX if there is nothing to save. */
+    int64_t save_us;
     struct unconfirmed_list list;
     struct question question;
     struct streams streams;
 };
 
-/* ---- the path of a message; without receipts, these change nothing ---- */
+/* ---- called for each message; these do nothing if receipts are off ---- */
 
-/* Does the window allow this row's first send? */
+/* Does the lane's limit on unconfirmed rows allow the first send of this row? */
 int postbag__receipts_admit(
     const struct receipts *r, int lane, const struct row *row);
-/* Does it allow one more row in this batch, which is not in flight yet? */
+/* Does the lane's limit on unconfirmed rows allow one more row in this batch,
+ * which is not in flight yet? */
 int postbag__receipts_admit_batch(
     const struct receipts *r, int lane, const struct slot *batch);
-/* Call before a PUBACK is recorded, so that _delivered cannot fail.  ENOMEM. */
+/* Allocates room for one more unconfirmed row, so that
+ * postbag__receipts_delivered cannot fail.  Call it before recording a PUBACK.
+ * Returns OK or ENOMEM. */
 POSTBAG_CHECK int postbag__receipts_reserve(struct receipts *r);
 /* The broker has accepted the row: wait for its receipt. */
 void postbag__receipts_delivered(struct receipts *r, const struct slot *slot);
 
-/* Bit i: the consumer lacks a row of lane i. */
+/* Returns a mask in which bit i is set if the consumer lacks a row of lane i. */
 int postbag__receipts_lost_lanes(const struct receipts *r);
 /* Send the lane's oldest lost row again.  Returns an attempt_result or an
  * error; ATTEMPT_SKIPPED if no row may be resent now. */
 POSTBAG_CHECK int postbag__receipts_resend(
     struct receipts *r, const struct turn *t);
-/* The resend has ended, with whatever result; later answers decide. */
+/* Call when a resend has ended, with any result.  The consumer is then asked
+ * about the row again. */
 void postbag__receipts_resent(struct receipts *r, int64_t seq);
 
 /* ---- for sender.c: lifecycle, in the order of the calls ---- */
@@ -116,11 +134,12 @@ void postbag__receipts_close(struct receipts *r);
 
 /* ---- for sender.c: a step ---- */
 
-/* Take answers, and ask if that is due. */
+/* Applies the consumer's answers, and asks for receipts if that is due. */
 POSTBAG_CHECK int postbag__receipts_step(struct receipts *r, int64_t now_us);
-/* Ask at the next pause in deliveries, however recent the last question is. */
+/* Makes the relay ask for receipts at the next pause in deliveries, even if it
+ * has asked only just now. */
 void postbag__receipts_hurry(struct receipts *r);
-/* Save the confirmed cursors if that is due, or at once if force. */
+/* Saves how far each lane is confirmed, if that is due or `force` is set. */
 POSTBAG_CHECK int postbag__receipts_save(
     struct receipts *r, int64_t now_us, int force);
 int64_t postbag__receipts_deadline(const struct receipts *r);
@@ -135,10 +154,11 @@ void postbag__receipts_link_up(struct receipts *r);
  * blocks. */
 void postbag__receipts_take_answer(
     void *receipts, const struct postbag_frame *f);
-/* The result of a frame that is not a row, and so may be a question. */
+/* Takes the send result of a frame that is not a row.  That frame may be a
+ * request for receipts. */
 void postbag__receipts_settle_aside(
     struct receipts *r, const struct settled *result);
-/* Why the connection must be closed, or NULL. */
+/* Returns why the connection must be closed, or NULL if it may stay open. */
 const char *postbag__receipts_gives_up(
     const struct receipts *r, int64_t now_us);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Sends a row again that the consumer's answers have shown to be lost, or ends
- * it if it is too old or was resent too often.  See receipts.h. */
+/* Sends a row again that the consumer's answers have shown to be lost, or gives
+ * the row up if it is too old or was resent too often.  See receipts.h. */
 #include "sender/receipts/receipts.h"
 
 #include "base/config.h"
@@ -60,7 +60,8 @@ static int give_up(struct receipts *r, struct receipt *lost)
     return 1;
 }
 
-/* The row will not be sent again.  state: RECEIPT_DONE or a later one. */
+/* Gives up a lost row without sending it again.  `state` says why, and is
+ * RECEIPT_DONE or a later value of the enum. */
 static void lapse(
     struct receipts *r, struct receipt *lost, enum receipt_state state)
 {
@@ -106,8 +107,8 @@ void postbag__receipts_resent(struct receipts *r, int64_t seq)
     postbag__unconfirmed_update(&r->list);
 }
 
-/* Fetches the row.  Returns RECEIPT_LOST if it should be sent again, the state
- * that it ends in, or an error. */
+/* Fetches a row that the consumer lacks.  Returns RECEIPT_LOST if the row should
+ * be sent again, a final receipt_state if it should not, or an error. */
 static int fetch_lost(const struct receipts *r, const struct turn *t,
     int64_t seq, struct row *row)
 {
@@ -116,7 +117,9 @@ static int fetch_lost(const struct receipts *r, const struct turn *t,
 
     if (row->is_damaged)
         return RECEIPT_DAMAGED;
-    if (found <= 0) /* a table rebuild has recorded the loss */
+    /* If the row is gone, a rebuild of the damaged table has recorded its loss
+     * already. */
+    if (found <= 0)
         return found < 0 ? found : RECEIPT_DONE;
     found = row->coalesces ? postbag__receipt_is_replaced(&ctx->dest, seq) : 0;
     if (found != 0)
@@ -151,7 +154,7 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     if (admission != ATTEMPT_PROCEED)
         return admission;
     row.is_replay = 1;
-    /* it must not replace a newer retained value */
+    /* The resent row must not replace a newer retained value. */
     row.retain = 0;
     err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
     if (postbag__flow_defers(r->flow, t, err))
@@ -161,6 +164,8 @@ int postbag__receipts_resend(struct receipts *r, const struct turn *t)
     note_resending(r, lost);
     if (err == POSTBAG_OK)
         return ATTEMPT_SENT;
-    postbag__receipts_resent(r, row.seq); /* as if refused */
+    /* The row could not be sent.  Treat that like a resend that the broker
+     * refused. */
+    postbag__receipts_resent(r, row.seq);
     return ATTEMPT_SETTLED;
 }

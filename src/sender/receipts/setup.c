@@ -17,9 +17,10 @@ static struct receipt_options own_options(
         .window = ctx->config->receipt_window};
 }
 
-/* Release 0.2.0 stores no options, so any row that it left between the cursors
- * may need a receipt.  Our options are stored as not yet current until the change
- * has handled those rows. */
+/* Switches receipts on in the database, and stores the options.  If the last
+ * relay stored no options, as release 0.2.0 does not, any delivered row that is
+ * not confirmed may need a receipt.  The options are then flagged as not
+ * current, until postbag__receipt_setup_change has handled those rows. */
 static int write_start(struct sender_context *ctx, struct streams *streams,
     int64_t confirmed[POSTBAG__LANES])
 {
@@ -65,7 +66,8 @@ int postbag__receipt_setup_begin(struct sender_context *ctx,
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* The last step stores `to`, or switches receipts off if that is NULL. */
+/* Writes one step of the change of receipt options.  The last step stores the
+ * options `to`, or switches receipts off if `to` is NULL. */
 static int write_change(struct sender_context *ctx, struct receipt_change *c,
     const struct receipt_options *to, int64_t confirmed[POSTBAG__LANES])
 {

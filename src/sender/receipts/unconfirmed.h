@@ -15,17 +15,21 @@
 
 #include "outbox/lane.h"
 
-/* A question can overtake a message that another worker of the consumer has
- * queued, so a missing row is asked about again after at least this time. */
+/* A worker of the consumer may answer that a message is missing while that
+ * message is still queued at another worker.  So the relay waits at least this
+ * long, and asks again, before it resends the row. */
 enum { RECEIPT_GRACE_US = 1000 * 1000 };
 
 enum receipt_state {
     RECEIPT_SENT,
     RECEIPT_MISSING, /* one answer did not confirm it */
-    RECEIPT_LOST,    /* missing again: send it again */
+    RECEIPT_LOST,    /* a second answer lacked it too, so it must be resent */
     RECEIPT_RESENDING,
-    RECEIPT_DONE, /* stays in the list only while it is owed */
-    /* Lapsed: these stay until they are recorded in outbox_lost. */
+    /* Needs no receipt any more.  It stays in the list only until its copy in
+     * outbox_owed is deleted. */
+    RECEIPT_DONE,
+    /* The row was given up for one of these reasons.  It stays in the list until
+     * its loss is recorded in outbox_lost. */
     RECEIPT_EXPIRED,
     RECEIPT_REPLACED,
     RECEIPT_DAMAGED
@@ -33,43 +37,55 @@ enum receipt_state {
 
 struct receipt {
     int64_t seq;
-    int64_t due_us;   /* SENT, MISSING: ask by then */
-    int64_t asked_us; /* the first question about it; 0: none yet */
-    uint32_t weight;  /* its share of the window */
+    /* In states SENT and MISSING: when to ask for the receipt at the latest. */
+    int64_t due_us;
+    /* When the consumer was first asked about it; 0 if not yet. */
+    int64_t asked_us;
+    uint32_t weight; /* how many rows it counts as in the receipt window */
     uint16_t resends;
     uint8_t lane;
     unsigned state : 3;
-    unsigned is_asked : 1;     /* by the open question */
-    unsigned is_confirmed : 1; /* by the answer that is being applied */
-    unsigned is_owed : 1;      /* it has a copy in outbox_owed */
+    unsigned is_asked : 1; /* the pending request for receipts lists this row */
+    /* The answer that is being applied confirms this row. */
+    unsigned is_confirmed : 1;
+    unsigned is_owed : 1; /* it has a copy in outbox_owed */
 };
 
 struct lane_receipts {
-    /* Sums of weights: */
+    /* The next four fields are sums of the `weight` of the lane's unconfirmed
+     * rows. */
     uint32_t all;
     uint32_t lost;
-    uint32_t resting; /* MISSING after a resend: they wait for longer */
-    uint32_t unasked; /* SENT only */
-    /* The rows that are not owed, and so keep the log from being purged: */
+    /* Rows that are still missing after a resend.  They wait longer for the next
+     * one. */
+    uint32_t resting;
+    /* Rows in state RECEIPT_SENT that are not being asked about. */
+    uint32_t unasked;
+    /* The unconfirmed rows without a copy in outbox_owed keep the log from being
+     * purged.  These are their number and their lowest seq. */
     uint32_t in_log;
-    int64_t oldest; /* INT64_MAX: none */
+    int64_t oldest; /* INT64_MAX if there is no such row */
 };
 
 struct unconfirmed_list {
     struct receipt *rows;
     size_t count, size;
-    /* Summaries; call _update after changing a row. */
+    /* The fields below summarize `rows`.  Call postbag__unconfirmed_update after
+     * changing a row. */
     struct lane_receipts lanes[POSTBAG__LANES];
-    int64_t due_us;   /* INT64_MAX: none */
-    int64_t asked_us; /* the earliest; 0: none */
-    uint32_t done;    /* rows that are DONE or have lapsed */
+    /* The earliest time to ask about a row; INT64_MAX if there is none. */
+    int64_t due_us;
+    /* The earliest asked_us of all rows; 0 if there is none. */
+    int64_t asked_us;
+    uint32_t done; /* number of rows in RECEIPT_DONE or a later state */
 };
 
-/* Remove the rows that are DONE and not owed, and compute the summaries. */
+/* Removes the rows that are RECEIPT_DONE and have no copy in outbox_owed.  Then
+ * recomputes the summary fields. */
 void postbag__unconfirmed_update(struct unconfirmed_list *u);
-/* Make room for one _add. */
+/* Makes room for one call of postbag__unconfirmed_add. */
 POSTBAG_CHECK int postbag__unconfirmed_reserve(struct unconfirmed_list *u);
-/* Replaces a row of the same seq. */
+/* Inserts the row in the order of seq, or replaces the row with the same seq. */
 void postbag__unconfirmed_add(
     struct unconfirmed_list *u, const struct receipt *row);
 /* The index of the first row at or above seq; count if there is none. */
