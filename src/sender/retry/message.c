@@ -8,17 +8,21 @@
 
 /* ---- before a send ---- */
 
-/* After a row has left the look-ahead, the walk of its lane starts anew. */
+/* Call after trying to move a row to the held queue; `err` is the result.  Ends
+ * the lane's sends in this step, and asks for another step, which starts at the
+ * lane's first row. */
 static int restart_lane(struct retry *r, int err)
 {
     postbag__flow_note_more(r->flow);
     return err == POSTBAG_OK ? ATTEMPT_END_LANE : err;
 }
 
-/* If older rows of its key are held, the row is held behind them.  It stays in
- * the log instead if the key is at held_max_per_key, or if those rows are few and
- * none was refused, since they then leave soon.  If they may wait for long, the
- * row stays in the log until it blocks others (pass.c). */
+/* Keeps a row from overtaking the held rows of its key.  Normally the row is
+ * then held too, behind them.  It waits in the log instead in three cases:
+ * - The key has reached held_max_per_key.
+ * - The key has few held rows and none was refused, so they will be sent soon.
+ * - The held rows may wait for long.  pass.c then moves the row to the held
+ *   queue only when it blocks other messages. */
 static int keep_key_order(struct retry *r, int lane, struct entry *e)
 {
     uint32_t most = r->held->limit.max_per_key;
@@ -62,7 +66,8 @@ int postbag__retry_check_entry(struct retry *r, int lane, struct entry *e)
         r, postbag__poison_set_aside(r, lane, e->seq, HELD_CRASH_SUSPECT));
 }
 
-/* Returns 0 if the row must be parked by itself instead. */
+/* Leaves the row in the log to wait for a probe of its topic, and returns 1.
+ * Returns 0 if the caller must move the row to the held queue instead. */
 static int wait_in_log(struct retry *r, int lane, struct entry *e)
 {
     if (!postbag__pass_wait(r, lane, e))
@@ -90,7 +95,9 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
         return restart_lane(
             r, postbag__held_queue_add(r->held, lane, e, HOLD_PARKED, error));
     }
-    /* a batch has more rows than the window that is isolated after crashes */
+    /* After repeated crashes, the rows that may have been in flight are not
+     * batched.  Only one window of them is sent singly, but batches may have
+     * held more rows than that. */
     *may_batch = r->ctx->config->batch_max > 1 && admission == MAY_SEND &&
                  !postbag__flow_isolates(r->flow) &&
                  !(marks->did_isolate && e->seq <= marks->marks[lane].upto);
@@ -98,8 +105,9 @@ int postbag__retry_admit(struct retry *r, int lane, struct entry *e,
     return postbag__poison_mark(r, lane, e->seq, &against);
 }
 
-/* A due row is parked without a send if its topic is blocked.  It may have become
- * due because the row before it in its key has left. */
+/* Checks whether the broker keeps refusing the topic of a held row that is due.
+ * If so, the row is not sent, but is "parked" to wait for a probe.  Such a row
+ * can become due because the previous row of its key has left the queue. */
 static int check_topic(struct retry *r, int lane, const struct row *row)
 {
     uint32_t topic = postbag__outbox_hash(row->topic);
@@ -159,7 +167,8 @@ void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     int is_turned = is_turned_down(result);
 
     if (slot->is_resend) {
-        /* max_attempts bounds resends, so they are never suspects */
+        /* A resend for a missing receipt never becomes a suspect, because
+         * max_attempts limits resends anyway. */
     } else if (is_answer(result)) {
         postbag__marks_note_answer(&r->cursor->marks,
             slot->is_held ? MARK_HELD : slot->lane, slot->seq);
@@ -189,8 +198,9 @@ static enum hold_kind hold_kind_of(struct retry *r, const struct slot *slot,
                : HOLD_RETRY;
 }
 
-/* Counts a turn-down.  If the broker keeps turning this message down while it
- * accepts others, the message is the cause, and not the rate. */
+/* Counts a refusal that blames the rate or the connection (a "turn-down").
+ * Returns 1 if the broker keeps turning this message down while it accepts
+ * others.  The message itself is then the cause. */
 static int is_the_cause(const struct flow *f, struct entry *e)
 {
     if (e->turned_down == 0 || e->delivered_at_refusal != f->delivered)
@@ -199,8 +209,10 @@ static int is_the_cause(const struct flow *f, struct entry *e)
     return e->turned_down >= SUSPICION_FAILURES;
 }
 
-/* The first refused rows are held at once, with the broker's Reason String.
- * Tools show that error, and the next relay learns of the refusals from it. */
+/* Records that the send of a row of the log has failed.  A refused row may wait
+ * in the log, but the first ones are held at once, with the broker's Reason
+ * String.  Tools can then show that error, and the next relay learns of the
+ * refusals. */
 static int record_log_row(
     struct retry *r, const struct slot *slot, const struct settled *result)
 {
@@ -210,7 +222,8 @@ static int record_log_row(
     enum hold_kind kind;
     char error[HELD_ERROR_MAX + 1];
 
-    /* A row that was sent ahead (pass.c) only updates the table of topics. */
+    /* A row has no entry if pass.c sent it out of turn, as a probe.  Its refusal
+     * only updates what is known about its topic. */
     if (e == NULL && result->err == POSTBAG_EREFUSED && !is_turned_down(result))
         (void)hold_kind_of(r, slot, result->reason, 1, 1);
     if (e == NULL || e->state != ENTRY_FLYING)
@@ -253,8 +266,9 @@ static int refuse_held(struct retry *r, const struct slot *slot,
         r->held, slot->seq, &due, error, ATTEMPTS_COUNT);
 }
 
-/* Does a held row now prove to be the cause of its turn-downs?  One row at a
- * time is watched for that.  Returns 1, 0 or an error. */
+/* Counts a refusal of a held row that blames the rate or the connection.
+ * Returns 1 if the row itself proves to be the cause, 0 if not, or an error.
+ * Such refusals are counted for only one held row at a time, r->watched. */
 static int watch(struct retry *r, int64_t seq)
 {
     struct held_info other;
@@ -283,8 +297,9 @@ int postbag__retry_record(
         return POSTBAG_OK;
     found = postbag__held_info(&r->ctx->dest, slot->seq, &row);
     if (found != 1)
-        return found; /* 0: an operator removed it */
-    /* a turn-down uses an attempt only if the row is its cause */
+        return found; /* `found` is 0 if an operator has removed the row */
+    /* A refusal that blames the rate or the connection uses an attempt only if
+     * the row itself is the cause. */
     if (is_turned_down(result) && !row.was_turned_down) {
         int is_cause = watch(r, slot->seq);
 
@@ -294,7 +309,8 @@ int postbag__retry_record(
             return postbag__held_queue_reschedule(
                 r->held, slot->seq, NULL, NULL, ATTEMPTS_KEEP);
     }
-    /* an accepted parked row shows that the broker's rules have changed */
+    /* The broker has accepted a row that waited for a probe, so its rules have
+     * changed.  Send the other waiting rows too. */
     if (result->err == POSTBAG_OK && row.is_parked &&
         round->due_ms != INT64_MAX && !round->is_sweep)
         postbag__probe_sweep(r);

@@ -12,56 +12,81 @@
 enum { REASON_NOT_AUTHORIZED = 0x87, KNOWN_TOPICS = 128 };
 
 struct topic {
-    int64_t accepted; /* highest accepted seq since it was blocked; 0: none */
-    int64_t refused;  /* seq of the last refused message */
+    /* Highest seq that the broker has accepted since the topic was last blocked,
+     * or 0. */
+    int64_t accepted;
+    int64_t refused; /* seq of the last refused message */
     uint32_t hash;
     uint8_t refusals; /* consecutive refused messages */
     uint8_t is_blocked;
-    uint8_t probed;  /* bit i: lane i has had its probe of this round */
-    uint8_t is_idle; /* not refused for many rounds */
+    /* Bit i is set if lane i has probed this topic since its last backoff. */
+    uint8_t probed;
+    /* No message was refused since the last periodic check.  The next check
+     * unblocks the topic. */
+    uint8_t is_idle;
 };
 
 struct probe_round {
-    int64_t due_ms;  /* the next round; INT64_MAX: nothing waits */
-    int64_t from;    /* probes have a higher seq */
-    int64_t after;   /* the last parked row that was tried or skipped */
-    int64_t offered; /* the parked row that is being tried */
-    uint32_t number; /* rounds since the last sweep; sets the backoff */
+    /* When the lane's next round of probes begins; INT64_MAX if no row waits for
+     * a probe. */
+    int64_t due_ms;
+    /* Only rows after this seq are used as probes in this round. */
+    int64_t from;
+    /* The round walks through the parked rows, which are the held rows that wait
+     * for a probe.  This is the seq of the last one that it has tried or
+     * skipped. */
+    int64_t after;
+    int64_t offered; /* seq of the parked row that is being tried */
+    /* Number of rounds since a probe last succeeded.  It sets the backoff. */
+    uint32_t number;
     uint32_t probes, skips;
-    int is_walking; /* the round is going through the parked rows */
+    int is_walking; /* the round has more parked rows to look at */
     int is_sweep;
 };
 
 struct probe {
     struct topic topics[KNOWN_TOPICS];
-    /* The number of topics in use, how many are blocked, and the next to
-       reuse. */
+    /* For `topics`: the number of entries in use, the number of blocked topics,
+     * and the entry to reuse next. */
     uint32_t known, blocked, next_to_replace;
-    uint32_t changes;  /* lets others notice that topics were unblocked */
+    uint32_t changes;  /* increases when topics may have been unblocked */
     uint32_t refusals; /* refused messages, up to FIRST_REFUSALS + 1 */
-    int reason;        /* of the last refusal */
+    int reason;        /* reason code of the last refusal */
     int accepts; /* a message was accepted since a topic began to be refused */
-    int is_refusing; /* no waiting row was accepted since the last refusal */
-    int has_hung_up; /* the last connection ended over a refusal */
-    int64_t end_ms;  /* the topics are forgotten then, if no row is held */
+    /* The broker has refused messages, and has accepted no held row since. */
+    int is_refusing;
+    /* The broker ended the last connection because it refuses a topic. */
+    int has_hung_up;
+    /* When `topics` is cleared, provided that no row is held by then. */
+    int64_t end_ms;
     struct probe_round rounds[POSTBAG__LANES];
 };
 
 struct pass_lane {
-    int64_t since_us; /* since when a row has waited; 0: none */
-    int64_t alone_to; /* a group has failed: up to here, copy rows singly */
-    /* The search beyond the look-ahead for a row that need not wait: */
+    /* When rows began to wait in the log, or 0 if none waits.  The copy to the
+     * held queue is delayed by up to ack_delay_ms from then.  Each copied group
+     * restarts this time.  A try that copies no row clears it, and the next row
+     * that has to wait sets it again. */
+    int64_t since_us;
+    /* Copying a group to the held queue has failed, so rows up to this seq are
+     * copied one at a time. */
+    int64_t alone_to;
+    /* The next fields belong to the search for a row that need not wait.  It
+     * covers the part of the log that the lane has not read into RAM yet. */
     int64_t searched_to; /* the search continues after this row */
-    int64_t candidate;   /* the row that it has found; 0: none */
+    int64_t candidate;   /* seq of the row that the search has found, or 0 */
     uint32_t topic;      /* the hash of that row's topic */
-    int64_t accepted;    /* the last row that was sent ahead, and accepted */
+    /* Seq of the last row that was sent out of turn and accepted. */
+    int64_t accepted;
 };
 
 struct passing {
     struct pass_lane lanes[POSTBAG__LANES];
-    uint32_t changes;   /* probe.changes when the searches began */
-    uint32_t refreshes; /* refreshes and saves when is_filling was read */
-    int is_filling;     /* a size limit is half used */
+    uint32_t changes; /* probe.changes when the searches began */
+    /* The sum of the counters of held queue refreshes and cursor saves, when
+     * is_filling was last read. */
+    uint32_t refreshes;
+    int is_filling; /* a size limit is half used */
     int64_t due_us;
 };
 
@@ -72,11 +97,14 @@ struct poison {
     uint32_t suspects;      /* consecutive suspects on that topic */
     uint32_t deferrals;     /* connections that ended while a suspect waited */
 
-    /* This connection. */
-    struct slot denied;     /* the last message that was not authorized */
-    int64_t denied_us;      /* when it was denied; 0: none */
-    struct slot oldest;     /* the oldest message in flight at its end */
-    struct slot lost_probe; /* a probe in flight at its end; seq 0: none */
+    /* The remaining fields describe the current connection. */
+    struct slot denied; /* the last message that was not authorized */
+    int64_t denied_us;  /* when it was denied; 0: none */
+    /* The oldest message in flight when the connection ended. */
+    struct slot oldest;
+    /* A probe that was in flight when the connection ended.  Its seq is 0 if
+     * there was none. */
+    struct slot lost_probe;
     int lost_batch;
     int has_deferred; /* a suspect is due, but may not be sent yet */
 };
@@ -92,7 +120,9 @@ struct retry {
     struct probe probe;
     struct passing passing;
     struct poison poison;
-    struct entry watched; /* message.c: counts a held row's turn-downs */
+    /* Counts how often one held row was refused because of the rate or the
+     * connection (message.c). */
+    struct entry watched;
 };
 
 /* ---- probe.c ---- */
@@ -105,48 +135,60 @@ int postbag__probe_is_denial(const struct retry *r, int reason);
  * uses no attempt. */
 int postbag__probe_note_refusal(
     struct retry *r, const struct slot *slot, int reason, int is_new);
-/* Each refusal of this topic costs a connection: block it, and probe rarely. */
+/* Call when the broker has hung up because it refuses this message's topic.
+ * Blocks the topic and makes its probes rare, since each probe costs a
+ * connection. */
 void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot);
 void postbag__probe_link_up(struct retry *r);
 void postbag__probe_note_puback(struct retry *r, const struct slot *slot);
-/* A row of the lane waits for a probe. */
+/* Call when a row of the lane waits for a probe.  Schedules the lane's next
+ * probes. */
 void postbag__probe_note_waiting(struct retry *r, int lane);
-/* Sends all parked rows of topics that are not blocked. */
+/* Starts a *sweep*, which sends all held rows that wait for a probe, unless
+ * their topic is still blocked. */
 void postbag__probe_sweep(struct retry *r);
-/* Does the broker keep refusing messages, with no sweep under way? */
+/* Does the broker keep refusing messages?  Returns 0 while the waiting rows are
+ * being sent after a successful probe. */
 int postbag__probe_is_refusing(const struct retry *r);
 /* Does this refused message wait for a probe instead of using its attempts? */
 int postbag__probe_is_waiting(struct retry *r, const struct slot *slot);
 int postbag__probe_is_blocked(struct retry *r, uint32_t topic);
-/* Was its last message accepted, and has no new refusal begun since? */
+/* Did the broker accept the last message of this topic, and has it begun to
+ * refuse no other topic since? */
 int postbag__probe_is_accepted(struct retry *r, uint32_t topic);
 /* May this row be sent?  A probe must be sent by itself, not in a batch. */
 enum admission { MUST_WAIT, MAY_SEND, MAY_PROBE };
 enum admission postbag__probe_admit(
     struct retry *r, int lane, int64_t seq, uint32_t topic);
-/* Takes a probe for a row beyond the look-ahead.  0: the round has none left. */
+/* Uses up one of the lane's probes, for a row that is sent out of turn.  Returns
+ * 0 if the lane has no probe left until after its next backoff. */
 int postbag__probe_take(struct retry *r, int lane);
 
 /* ---- pass.c ---- */
 
-/* The row waits in the log.  Returns 0 if it must be copied by itself instead. */
+/* Notes that the row waits in the log, to be moved to the held queue with a
+ * group if necessary.  Returns 0 if the caller must move the row now instead. */
 int postbag__pass_wait(struct retry *r, int lane, const struct entry *e);
 void postbag__pass_note_puback(struct retry *r, const struct slot *slot);
 
 /* ---- poison.c ---- */
 
-/* The broker has accepted or refused the message itself. */
+/* Call when the broker has accepted a message, or has refused it for a reason
+ * other than the rate or the connection. */
 void postbag__poison_note_answer(
     struct retry *r, const struct slot *slot, const struct settled *result);
-/* For each message in flight at a disconnect. */
+/* Call for each message that was in flight at a disconnect. */
 void postbag__poison_note_lost(struct retry *r, const struct slot *slot);
-/* Holds a suspect, or postpones one that is held for another reason. */
+/* Moves a suspect to the held queue.  If the row is held already, stores `error`
+ * and postpones its next attempt. */
 POSTBAG_CHECK int postbag__poison_set_aside(
     struct retry *r, int lane, int64_t seq, const char *error);
-/* Before a held row is sent.  Returns an attempt_result. */
+/* Call before a held row is sent.  Makes a suspect wait, or makes the row dead
+ * after too many crashes.  Returns an attempt_result or an error. */
 POSTBAG_CHECK int postbag__poison_check_held(
     struct retry *r, int64_t seq, int64_t now_us, struct held_info *out);
-/* The row is sent next: commits its crash mark, if it needs one. */
+/* Call right before a row is sent.  After earlier crashes, this commits a mark
+ * that blames the next crash on the row (crash_marks.h). */
 POSTBAG_CHECK int postbag__poison_mark(
     struct retry *r, int which, int64_t seq, const struct held_info *against);
 

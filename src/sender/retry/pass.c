@@ -3,24 +3,27 @@
  * Lets other messages pass those that wait in the log for a probe or for a held
  * row of their key.
  *
- * The cursor is a prefix, so a row can be passed only by copying it to the held
- * queue, where it takes over twice the space.  Waiting rows are copied, a
- * look-ahead per commit, only for one of these reasons:
+ * The cursor cannot skip an unsettled row.  So a waiting row can be passed only
+ * by copying it to the held queue, where it takes over twice the space.  The
+ * *look-ahead* is the list in RAM of a lane's next rows.  Its waiting rows are
+ * copied in groups, with one commit each, and only for one of these reasons:
  *
- *   - a later row of the look-ahead is delivered or held, or blocks its key
- *     until it can be dropped;
- *   - the look-ahead is full, and a row beyond it need not wait;
- *   - max_rows or max_bytes is half used.
- *
- * Unless the broker is known to accept the other message, the copies stop while
- * the queue is still small (held_limit.h).  That message is then sent out of
- * turn, as a probe, and again when the cursor gets there.  If the broker does
- * accept it, the queue may fill its share.  Beyond that, dead letters are
- * dropped, and then the oldest waiting messages, bulk first.
+ * - a later row of the look-ahead is delivered or held, or blocks its key until
+ *   it can be dropped;
+ * - the broker has refused the row itself, or a later row of the look-ahead, as
+ *   opposed to only blocking its topic;
+ * - the look-ahead is full, and a row beyond it need not wait;
+ * - max_rows or max_bytes is half used.
  *
  * The first row beyond the look-ahead that need not wait is the *candidate*.
- * postbag__retry_save searches for it and makes the copies, and
- * postbag__retry_end_sends sends it out of turn.
+ * postbag__retry_save searches for it and makes the copies.
+ *
+ * Unless the broker is known to accept the candidate's topic, the copies stop
+ * while the held queue is still small (held_limit.h).  postbag__retry_end_sends
+ * then sends the candidate out of turn, as a probe.  It is sent again when the
+ * cursor reaches it.  If the broker accepts the probe, the queue may fill its
+ * share of the disk.  Beyond that, dead letters are dropped, and then the oldest
+ * waiting messages, bulk first.
  */
 #include "sender/retry/retry.h"
 
@@ -31,7 +34,8 @@
 
 enum {
     GROUP_BYTES = 128 * 1024,
-    ROW_BYTES = 256, /* beyond topic and payload */
+    /* Estimated size of a held row without its topic and payload. */
+    ROW_BYTES = 256,
     SEARCH_ROWS = 1024,
     FILLING_PER_MILLE = 500,
     RETRY_US = 200 * 1000
@@ -54,18 +58,26 @@ int postbag__pass_wait(struct retry *r, int lane, const struct entry *e)
 
 /* ---- copying a group ---- */
 
-/* Copies the k-th row if it waits for a probe, or for a held row of its key.
- * Returns 1 if it is copied, 0 if it stays in the log, or an error. */
+/* Copies the lane's k-th row to the held queue if it waits for a probe, or for a
+ * held row of its key.  Returns 1 if it is copied, 0 if it stays in the log, or
+ * an error. */
 static int copy_row(struct retry *r, int lane, uint32_t k)
 {
     struct lane *l = &r->cursor->lanes[lane];
     const struct entry *e = postbag__lane_at(l, k);
     uint32_t max_per_key = r->held->limit.max_per_key;
     char error[HELD_ERROR_MAX + 1];
+    /* is_refused means that the row waits for a probe of its topic.  The row may
+     * never have been sent.  e->was_refused means that the broker has refused
+     * this very row. */
     int is_refused = e->state == ENTRY_REFUSED;
+    /* A coalescing row is not copied to wait behind its key.  Its own attempt
+     * (attempt.c) must first drop the held rows that it replaces, or drop this
+     * row if a newer one replaces it. */
     int is_next_of_key = e->state == ENTRY_READY && !e->coalesces &&
                          e->key != 0 && !postbag__lane_has_older(l, k);
-    int older_held = 0; /* rows of its key, counted only as far as needed */
+    /* Held rows of the same key, counted only as far as needed. */
+    int older_held = 0;
     int err;
 
     if (!is_refused && !is_next_of_key)
@@ -77,6 +89,7 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
         return older_held;
     if (!is_refused && older_held == 0)
         return 0; /* the row does not wait at all */
+    /* At held_max_per_key, only a row that was itself refused is still copied. */
     if ((uint32_t)older_held >= max_per_key && !e->was_refused)
         return 0;
     if (is_refused)
@@ -86,8 +99,10 @@ static int copy_row(struct retry *r, int lane, uint32_t k)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Copies the waiting rows among the first `count` in one transaction, and marks
- * them with ENTRY_NEXT_BATCH.  Returns how many, or an error. */
+/* Copies the waiting rows among the lane's first `count` to the held queue, in
+ * one transaction.  Returns how many, or an error.  Each copied row gets
+ * e->batch = ENTRY_NEXT_BATCH.  No batch is involved: the marker is only
+ * borrowed to tell hold_group which rows to settle, and hold_group clears it. */
 static int copy_group(struct retry *r, int lane, uint32_t count)
 {
     struct sender_context *ctx = r->ctx;
@@ -156,9 +171,12 @@ static int hold_group(struct retry *r, int lane, uint32_t count)
     return rows;
 }
 
-/* ---- the row beyond the look-ahead ---- */
+/* ---- finding a later row of the log that need not wait ---- */
 
-/* Is an older row of its key held, or still in the log?  1, 0 or an error. */
+/* Is an older row of this row's key held, or unsettled in the log?  Returns 1, 0
+ * or an error.  The condition `o.seq <> ?3` leaves out the last row that was
+ * sent out of turn and accepted.  That row is still in the log, but the broker
+ * has it, so the next row of its key may follow. */
 static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
 {
     int before = postbag__held_before(&r->ctx->dest, seq, 1);
@@ -174,8 +192,9 @@ static int is_behind_its_key(struct retry *r, int lane, int64_t seq)
         SQL_INT(r->passing.lanes[lane].accepted), SQL_TEXT(r->ctx->dest.name));
 }
 
-/* Must the query's current row wait, for its topic or its key?  1, 0 or an error.
- * Records its topic, in case the row becomes the candidate. */
+/* Must the query's current row wait, because of its topic or its key?  Returns
+ * 1, 0 or an error.  Also stores the topic's hash, which is needed if the search
+ * ends at this row. */
 static int must_wait(struct retry *r, int lane, struct stmt *s)
 {
     struct pass_lane *w = &r->passing.lanes[lane];
@@ -192,7 +211,9 @@ static int must_wait(struct retry *r, int lane, struct stmt *s)
     "SELECT seq, topic, key FROM outbox WHERE seq > ?2" \
     " AND (dest IS NULL OR dest = ?1)"
 
-/* Continues the search for the candidate, through at most SEARCH_ROWS rows. */
+/* Continues the search for the *candidate*: the first row that need not wait,
+ * among those that the lane has not read into RAM yet.  Reads at most
+ * SEARCH_ROWS rows. */
 static int find_candidate(struct retry *r, int lane)
 {
     const struct dest *d = &r->ctx->dest;
@@ -202,12 +223,15 @@ static int find_candidate(struct retry *r, int lane)
     struct stmt s;
     int found;
 
-    /* Forget a candidate that has entered the look-ahead, or must now wait. */
+    /* Forget the row that was found earlier if the lane has reached it by now,
+     * or if its topic has been blocked. */
     if (w->candidate <= scanned || postbag__probe_is_blocked(r, w->topic))
         w->candidate = 0;
     w->searched_to = greater(w->searched_to, greater(scanned, w->accepted));
     if (w->candidate != 0 || w->searched_to >= r->cursor->newest)
         return POSTBAG_OK;
+    /* In the second query, "priority > 0" looks redundant, but without it SQLite
+     * does not use the partial index of the urgent rows. */
     found =
         lane == 0
             ? SQL_SELECT(d->db, &s, FOR_DEST " AND priority = 0 ORDER BY seq",
@@ -227,8 +251,10 @@ static int find_candidate(struct retry *r, int lane)
     postbag__finish(&s);
     if (found < 0 || waits < 0)
         return found < 0 ? found : waits;
-    /* Unless the log has ended, another step must go on with the search, or send
-       the candidate if no PUBACK will wake the engine. */
+    /* Unless the search has reached the end of the log, ask for another step.
+     * That step continues the search, or sends the row that was found.  For the
+     * send, this is needed only if nothing is in flight, since a PUBACK starts a
+     * step anyway. */
     if (found == 0)
         w->searched_to = greater(w->searched_to, r->cursor->newest);
     else if (waits == 1 || r->flow->window.used == 0)
@@ -241,22 +267,25 @@ static int has_candidate(const struct retry *r, int lane)
     return r->passing.lanes[lane].candidate > r->cursor->lanes[lane].scanned;
 }
 
-/* May waiting rows be copied even if no other message is sure to benefit? */
+/* May waiting rows be copied to the held queue, even if it is not certain that
+ * this lets another message through? */
 static int may_copy(const struct retry *r)
 {
     return r->held->limit.is_ample || !postbag__probe_is_refusing(r);
 }
 
-/* May they be copied for the sake of the candidate? */
+/* May waiting rows be copied to the held queue, so that the later row
+ * w->candidate can be sent? */
 static int is_worth_passing(struct retry *r, const struct pass_lane *w)
 {
     return may_copy(r) || postbag__probe_is_accepted(r, w->topic);
 }
 
-/* Sends the candidate out of turn.  It is not in the look-ahead, so its result only
- * updates the table of topics (probe.c).  It is sent again later, and only then
- * with RETAIN.  Returns OK if it was sent or cannot be sent, ATTEMPT_END_LANE or
- * ATTEMPT_END_STEP if there is no room for it now, or an error. */
+/* Sends the row `seq` out of turn, as a probe.  Its result only shows whether
+ * the broker accepts the topic (probe.c), and does not settle the row.  The row
+ * is sent again when the cursor reaches it, and only then with RETAIN.  Returns
+ * OK if it was sent or cannot be sent, ATTEMPT_END_LANE or ATTEMPT_END_STEP if
+ * there is no room for it now, or an error. */
 static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
 {
     struct sender_context *ctx = r->ctx;
@@ -277,6 +306,8 @@ static int send_ahead(struct retry *r, const struct turn *t, int64_t seq)
     admission = postbag__flow_admit(r->flow, t, postbag__row_bytes(&row), 0);
     if (admission != ATTEMPT_PROCEED)
         return admission;
+    /* This moves no cursor.  It syncs the WAL if necessary, so that a power cut
+     * cannot undo the put of a row that the broker has seen. */
     err = postbag__cursor_sync(r->cursor, t->lane, seq);
     if (err == POSTBAG_OK)
         err = postbag__transmit_row(r->transmit, t, &row, 0, 0);
@@ -289,8 +320,9 @@ void postbag__pass_note_puback(struct retry *r, const struct slot *slot)
         r->passing.lanes[slot->lane].accepted = slot->seq;
 }
 
-/* While nothing is in flight, probes with each candidate that is not yet known to
- * be worth the copies. */
+/* A lane's candidate is a later row that the waiting rows keep from being sent.
+ * While nothing is in flight, this sends the candidate as a probe.  The result
+ * shows whether it is worth copying the waiting rows to the held queue. */
 int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 {
     int first_lane = r->held->pauses->bulk_waits ? 1 : 0;
@@ -308,7 +340,7 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
         result = send_ahead(r, &t, w->candidate);
         if (result == ATTEMPT_END_LANE || result == ATTEMPT_END_STEP)
             continue;
-        /* Whatever becomes of this row, the search goes on behind it. */
+        /* Whatever the result, the search continues after this row. */
         w->searched_to = w->candidate;
         w->candidate = 0;
         if (result == POSTBAG_EFENCED || result == POSTBAG_EIO)
@@ -319,7 +351,8 @@ int postbag__retry_end_sends(struct retry *r, int64_t now_us)
 
 /* ---- when to copy ---- */
 
-/* Is this row a reason to copy the waiting rows, so that the cursor passes it? */
+/* Is this row a reason to copy the waiting rows up to it to the held queue, so
+ * that the cursor can pass it? */
 static int justifies_copies(const struct retry *r, const struct entry *e)
 {
     int blocks_its_key = e->awaits_drop && e->key != 0;
@@ -331,8 +364,9 @@ static int justifies_copies(const struct retry *r, const struct entry *e)
            (e->outcome == OUTCOME_HELD && may_copy(r));
 }
 
-/* Returns the number of rows up to the last one that justifies copies.  *reasons
- * counts the rows that do. */
+/* Returns how many rows at the front of the lane the cursor should pass.  They
+ * end with the last row for which justifies_copies is true.  Adds the number of
+ * such rows to *reasons. */
 static uint32_t rows_in_the_way(
     const struct retry *r, struct lane *l, uint32_t *reasons)
 {
@@ -347,7 +381,9 @@ static uint32_t rows_in_the_way(
     return count;
 }
 
-/* Updates is_filling, if a refresh or a save may have changed it. */
+/* Updates is_filling, which says that max_rows or max_bytes is half used.  The
+ * sum of the two counters is only a change stamp: if it is the same as last
+ * time, there was no refresh and no save, so the database is not read. */
 static int read_fill(struct retry *r)
 {
     uint32_t refreshes = r->held->refreshes + r->cursor->saves;
@@ -363,8 +399,9 @@ static int read_fill(struct retry *r)
     return err;
 }
 
-/* Must all waiting rows be copied?  That is so if the candidate should pass them,
- * or before a size limit refuses puts. */
+/* Must all waiting rows be copied to the held queue?  They must if a later row,
+ * the candidate, should pass them.  They also must if a size limit is half used,
+ * so that it does not come to refuse puts. */
 static int must_all_leave(struct retry *r, int lane)
 {
     if (has_candidate(r, lane) && is_worth_passing(r, &r->passing.lanes[lane]))
@@ -385,7 +422,8 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
     uint32_t count = rows_in_the_way(r, l, &reasons);
     int moved;
 
-    if (r->ctx->link->state == LINK_UP) { /* otherwise no later row can pass */
+    if (r->ctx->link->state == LINK_UP) {
+        /* While offline, no later row could be sent anyway. */
         int err = read_fill(r);
 
         if (err == POSTBAG_OK && count == 0 && postbag__lane_is_full(l))
@@ -405,6 +443,9 @@ static int step_lane(struct retry *r, int lane, int64_t now_us, int force)
         return POSTBAG_OK;
     }
     moved = hold_group(r, lane, count);
+    /* A moved group restarts the wait (since_us) for the next group.  If no row
+     * was moved, the wait ends until postbag__pass_wait starts it again.  A busy
+     * database leaves since_us as it is. */
     if (moved == POSTBAG_EBUSY)
         r->passing.due_us = lesser(r->passing.due_us, now_us + RETRY_US);
     else
@@ -420,7 +461,11 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     int err;
 
     r->passing.due_us = INT64_MAX;
-    /* Rows beyond the share are dropped only if other messages get through. */
+    /* Rows that exceed the held queue's share of the disk are dropped only if
+     * the broker refuses some messages and accepts others (probe.accepts).
+     * drops_excess depends on the refusals alone.  It only keeps the default
+     * limits from applying, which would stop the sends that can show that other
+     * messages are accepted. */
     postbag__held_queue_set_drops_excess(r->held, is_refusing);
     if (r->held->limit.excess > 0 && is_refusing && r->probe.accepts)
         dropped = postbag__held_queue_shed(r->held);
@@ -430,7 +475,9 @@ int postbag__retry_save(struct retry *r, int64_t now_us, int force)
     }
     err = dropped < 0 ? dropped : POSTBAG_OK;
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++) {
-        if (was_topic_unblocked) /* the search starts again */
+        /* If a topic was unblocked, rows that the search has skipped may be
+         * sendable now. */
+        if (was_topic_unblocked)
             r->passing.lanes[i].searched_to = r->passing.lanes[i].candidate = 0;
         if (r->passing.lanes[i].since_us != 0)
             err = step_lane(r, i, now_us, force);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds a message that ends the connection (the rules are in suspicion.h) or the
- * process (crash_marks.h).  Such a *suspect* is set aside in the held queue,
- * tried alone, and dead once the same connection has accepted another message.
- * Its stored error says that it is a suspect.
+ * Finds a message that ends the connection (the rules are in suspicion.h) or
+ * crashes the process (crash_marks.h).  Such a *suspect* is moved to the held
+ * queue, where its stored error marks it as a suspect.  It is then tried alone.
+ * It can become dead only if it fails on a connection that has accepted another
+ * message.
  *
  * A broker may also hang up because it refuses a topic.  That blocks the topic
  * (probe.c), and counts against no message.
@@ -109,7 +110,8 @@ static int ease_link(struct retry *r, int err)
     return err;
 }
 
-/* Did other messages wait for room beside this one, or for its key? */
+/* Did other messages have to wait for this one, because the send window was full
+ * or because they have the same key? */
 static int blocks_others(struct retry *r, const struct slot *slot)
 {
     struct lane *l = &r->cursor->lanes[slot->lane];
@@ -120,7 +122,9 @@ static int blocks_others(struct retry *r, const struct slot *slot)
     return e != NULL && postbag__lane_has_follower(l, e);
 }
 
-/* On MQTT 3.1.1, a broker can refuse a topic only by hanging up. */
+/* Counts consecutive suspects on one topic, and blocks the topic if there are
+ * many.  The topic is then the likely cause, since an MQTT 3.1.1 broker can
+ * refuse a topic only by hanging up. */
 static void note_suspect(struct retry *r)
 {
     struct poison *p = &r->poison;
@@ -164,7 +168,9 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         return postbag__held_queue_reschedule(
             r->held, seq, NULL, HELD_OUTAGE_SUSPECT, ATTEMPTS_RESET);
     case SUSPICION_COUNT:
-        if (s->is_provisional) /* before an outage would be over */
+        /* Reconnect soon.  If the cause was an outage, the reconnect then fails,
+         * and this attempt is not counted against the suspect. */
+        if (s->is_provisional)
             (void)ease_link(r, POSTBAG_OK);
         if (row.attempts >= SUSPICION_FAILURES - (end == SUSPICION_QUOTA))
             break;
@@ -178,9 +184,10 @@ static int apply_verdict(struct retry *r, enum suspicion_end end)
         r, postbag__held_queue_dead_letter(r->held, seq, errors[end].dead, 0));
 }
 
-/* The broker has refused the only message in flight, by DISCONNECT.  Returns 1 if
- * the topic is the cause, and the message is then no longer a suspect.  Otherwise
- * returns 0 or an error. */
+/* Call when the broker has sent a DISCONNECT with "not authorized".  Returns 1
+ * if only one message was in flight and its topic is the cause.  That message
+ * then waits for a probe, and is no longer a suspect.  Otherwise returns 0 or an
+ * error. */
 static int park_lost(struct retry *r)
 {
     const struct slot *slot = &r->poison.oldest;
@@ -252,9 +259,11 @@ int postbag__retry_link_ended(struct retry *r, enum suspicion_end end)
 
 /* ---- before a send ---- */
 
-/* Other messages go first, since only they can prove the connection.  A suspect
- * does not wait for them if they cannot be sent (the held queue or their key is
- * full), or if one of them keeps ending each young connection. */
+/* May a suspect be sent on a connection of this age?  Other messages go first,
+ * since only their PUBACK proves that the connection works.  The suspect does
+ * not wait for them if they cannot be sent, because the held queue or their key
+ * is at its limit.  Nor does it wait if one connection after another ends before
+ * its turn. */
 static int may_try_suspect(struct retry *r, int64_t age_us)
 {
     if (r->poison.suspicion.was_acked || r->held->limit.is_reached)
@@ -274,7 +283,8 @@ int postbag__poison_check_held(
 
     if (found < 0)
         return found;
-    /* marked but not sent: the stored count is one too high */
+    /* If an earlier try prepared this row but did not send it, the stored count
+     * includes one crash that was counted in advance.  Use the true count. */
     if (marks->marks[MARK_HELD].seq == seq)
         out->crashes = postbag__marks_crashes(marks, MARK_HELD, seq);
     if (out->crashes - CRASHES_SUSPECT >=
@@ -292,8 +302,9 @@ int postbag__poison_check_held(
         r->poison.has_deferred = 1;
         return ATTEMPT_SKIPPED;
     }
-    /* A crash loop or a failing power supply strikes soon after the start, so a
-       crash proves more on a stable connection. */
+    /* A row that is suspected of crashes waits until the connection is stable_ms
+     * old.  Other causes, such as a failing power supply, usually strike soon
+     * after the start, so a later crash is better evidence against the row. */
     if (out->crashes >= CRASHES_SUSPECT &&
         (age_us < (int64_t)config->stable_ms * 1000 ||
             !may_try_suspect(r, age_us)))
@@ -301,7 +312,8 @@ int postbag__poison_check_held(
     return ATTEMPT_PROCEED;
 }
 
-/* A crash counts against a suspect only if the broker has accepted others. */
+/* The next crash will count against a row that is already suspected of crashes
+ * only if the broker has accepted another message on this connection. */
 int postbag__poison_mark(
     struct retry *r, int which, int64_t seq, const struct held_info *against)
 {

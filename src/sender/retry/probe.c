@@ -2,14 +2,16 @@
 /*
  * Keeps the messages of refused topics from being sent, and probes those topics.
  *
- * A topic is *blocked* after three refused messages in a row, if those used no
- * attempts.  Topics are known by their hash.  If the table forgets one, its next
- * message is simply sent again.
+ * A topic is *blocked* when the broker has refused three of its messages in a
+ * row, and the topic is blamed and not the messages.  A small table holds the
+ * topics' hashes.  If a topic drops out of the table, its next message is simply
+ * sent.
  *
- * A blocked topic's message waits in the log, as ENTRY_REFUSED, or in the held
- * queue, where it is *parked*: it has no retry time of its own.  After each backoff
- * a lane has a *round*, in which it sends one waiting message per topic.  A probe
- * uses no attempt.  Once the broker accepts one, a *sweep* sends all parked rows.
+ * A message of a blocked topic waits in the log, as ENTRY_REFUSED, or in the
+ * held queue.  There it is *parked*, which means that it has no retry time of
+ * its own.  After each backoff a lane has a *round*, in which it sends one
+ * waiting message per topic as a probe.  A probe uses no attempt.  Once the
+ * broker accepts a probe, a *sweep* sends all parked rows.
  */
 #include "sender/retry/retry.h"
 
@@ -18,21 +20,27 @@
 
 enum {
     IN_A_ROW = 3,
-    /* This many refused messages use their attempts before the broker is
-       blamed. */
+    /* Up to this many refused messages use their attempts.  After more refusals
+     * the broker is taken to be at fault, and messages wait for a probe. */
     FIRST_REFUSALS = 100,
     UNSPECIFIED_ERROR = 0x80,
     DAY_MS = 86400000,
-    ROUND_PROBES = 12,   /* bounds the traffic if there are many topics */
-    ROUND_SKIPS = 16384, /* bounds the reads */
+    /* The most waiting rows that a lane sends as probes after one backoff.  This
+     * bounds the traffic if many topics are refused. */
+    ROUND_PROBES = 12,
+    /* The most held rows that one search for probes may skip. */
+    ROUND_SKIPS = 16384,
     STEP_SKIPS = 1024,
-    HANG_UP_ROUND = 7, /* its backoff is 13 to 128 s by default */
+    /* After the broker hangs up over a topic, the backoff between probes starts
+     * at this step, which is 13 to 128 s by default. */
+    HANG_UP_ROUND = 7,
     IDLE_ROUNDS = 16,
     POLL_US = 200 * 1000
 };
 
-/* How many refused rows wait for a retry, or have died within a day?  Returns
- * more than FIRST_REFUSALS if one is parked, or an error. */
+/* Returns how many refused rows wait for a retry or have died within a day, or
+ * an error.  If any row waits for a probe (is "parked"), returns FIRST_REFUSALS
+ * + 1. */
 static int count_refused(const struct sender_context *ctx)
 {
     int64_t count = 0;
@@ -50,7 +58,7 @@ static int count_refused(const struct sender_context *ctx)
     return err == POSTBAG_OK ? (int)count : err;
 }
 
-/* Continues where the last relay stopped. */
+/* Restores the count of refusals from the held rows that the last relay left. */
 int postbag__probe_load(struct retry *r)
 {
     const struct held_stats *held = &r->held->stats;
@@ -66,8 +74,9 @@ int postbag__probe_load(struct retry *r)
     return POSTBAG_OK;
 }
 
-/* At a limit that the user has set, parked rows would keep all others in the log
- * for ever.  They use their attempts instead. */
+/* May refused rows wait for a probe ("park") without using attempts?  Not if a
+ * fixed limit of the held queue is reached or is very low.  They would then keep
+ * all other rows in the log for ever, so they use their attempts instead. */
 static int may_park(const struct retry *r)
 {
     const struct held_limit *limit = &r->held->limit;
@@ -100,7 +109,8 @@ static struct topic *find(struct probe *p, uint32_t hash)
     return NULL;
 }
 
-/* Replaces a blocked topic only if all are blocked. */
+/* Returns the topic's entry, and adds one if there is none.  In a full table it
+ * replaces another entry, but a blocked topic's only if all topics are blocked. */
 static struct topic *find_or_add(struct probe *p, uint32_t hash)
 {
     struct topic *topic = find(p, hash);
@@ -135,7 +145,8 @@ static void block(struct retry *r, struct topic *topic)
             " accepts them");
 }
 
-/* After this, a single refusal blocks the topic again. */
+/* Lets the topic's messages be sent again.  A single further refusal is enough
+ * to block the topic again. */
 static void unblock(struct probe *p, struct topic *topic)
 {
     if (!topic->is_blocked)
@@ -163,10 +174,12 @@ int postbag__probe_is_denial(const struct retry *r, int reason)
     return reason == REASON_NOT_AUTHORIZED && r->ctx->config->max_attempts == 0;
 }
 
-/* Returns 1 if the topic is the cause of the refusal, so that the message uses no
- * attempt.  A denied message uses its attempts only if a later one of its topic
- * was accepted.  It uses one attempt if the topic was accepted until now.  Other
- * refused messages use their attempts unless very many were refused. */
+/* Returns 1 if the topic is blamed for the refusal, so that the message uses no
+ * attempt.  May also block the topic.  After "not authorized" (is_denial), the
+ * topic is normally blamed.  The message is blamed instead if a later message of
+ * its topic was accepted.  It is also blamed for its first refusal if the topic
+ * was accepted until now.  After other refusals, the topic is blamed only once
+ * very many messages have been refused. */
 static int is_topics_fault(
     struct retry *r, struct topic *topic, int is_denial, int is_new)
 {
@@ -202,7 +215,8 @@ int postbag__probe_note_refusal(
                                postbag__probe_is_denial(r, reason), is_new);
     p->end_ms = sender_now_us(r->ctx) / 1000 + DAY_MS;
     p->reason = reason;
-    /* a single message that uses its attempts dies by itself */
+    /* One refused message that uses its attempts does not count as the broker
+     * refusing messages, because that message will soon be dead. */
     p->is_refusing = waits || p->refusals > 1;
     if (waits)
         postbag__probe_note_waiting(r, slot->lane);
@@ -216,9 +230,10 @@ void postbag__probe_note_hang_up(struct retry *r, const struct slot *slot)
     r->probe.has_hung_up = 1;
 }
 
-/* Each probe of a topic that causes hang-ups costs a connection, so other topics
- * get the new connection for one backoff.  The first probe comes early if there
- * is no backlog to disturb, since the cause may have been an expired token. */
+/* If the broker hung up because it refuses a topic, each probe costs a
+ * connection.  So the probes wait for one long backoff, while other topics use
+ * the new connection.  The first probe comes sooner if there is no backlog to
+ * disturb, since the cause may only have been an expired token. */
 void postbag__probe_link_up(struct retry *r)
 {
     for (int i = 0; r->probe.has_hung_up && i < POSTBAG__LANES; i++) {
@@ -247,8 +262,8 @@ void postbag__probe_sweep(struct retry *r)
     }
 }
 
-/* If the topic was blocked, the broker's rules have changed, so every blocked
- * topic gets another try. */
+/* Records that the broker has accepted a message of this topic.  If the topic
+ * was blocked, the broker's rules have changed, so all topics are unblocked. */
 void postbag__probe_note_puback(struct retry *r, const struct slot *slot)
 {
     struct probe *p = &r->probe;
@@ -307,8 +322,11 @@ int postbag__probe_is_waiting(struct retry *r, const struct slot *slot)
                    slot->seq > known->accepted));
 }
 
-/* A row of an unknown topic counts as a probe where trying all such rows would be
- * expensive: among the parked rows, and when refused rows would fill the disk. */
+/* Decides whether a row is sent normally, is sent as a probe, or waits.  `known`
+ * is NULL if nothing is known about its topic.  Such a row is sent normally,
+ * except where trying all such rows would be expensive (is_dear).  It then needs
+ * one of the lane's few probes.  That applies to a held row that waits for a
+ * probe (is_parked), and when more refused rows could fill the disk. */
 static enum admission admission_of(
     struct retry *r, int lane, const struct topic *known, int is_parked)
 {
@@ -354,9 +372,9 @@ int postbag__probe_take(struct retry *r, int lane)
 
 /* ---- rounds ---- */
 
-/* Lets each topic have another probe.  A topic whose messages lie beyond the
- * look-ahead gets none, so it is unblocked after many rounds without a
- * refusal. */
+/* Allows the lane another probe of each topic.  Also unblocks a topic that has
+ * had no refusal for many rounds.  Such a topic's messages may lie so far back
+ * in the log that it never gets a probe. */
 static void renew_topics(struct probe *p, int lane)
 {
     int forgets = p->rounds[lane].number % IDLE_ROUNDS == 0;
@@ -370,9 +388,9 @@ static void renew_topics(struct probe *p, int lane)
     p->changes += (uint32_t)forgets;
 }
 
-/* Two rounds in three start at a random row, because the first rows may be
- * refused for their own sake, and a round does not reach the end of a long
- * backlog. */
+/* Begins the lane's next round of probes.  Two rounds in three start at a random
+ * waiting row.  Always starting at the first rows could fail for ever: they may
+ * be bad messages, and a round does not reach the end of a long backlog. */
 static int begin_round(struct retry *r, int lane)
 {
     const struct postbag_port *port = r->ctx->port;
@@ -424,8 +442,9 @@ int postbag__retry_begin_sends(struct retry *r, int64_t now_us)
     return lanes;
 }
 
-/* Sets round->offered to the next parked row that may be sent.  Returns 1, 0 at
- * the end of the walk, EAGAIN to go on in the next step, or an error. */
+/* Sets round->offered to the next parked row (a held row that waits for a probe)
+ * that may be sent.  Returns 1 if there is one, 0 if this round has no more,
+ * EAGAIN if the search must continue in the next step, or an error. */
 static int find_next(struct retry *r, int lane)
 {
     struct probe_round *round = &r->probe.rounds[lane];
@@ -476,7 +495,8 @@ void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq)
     r->probe.rounds[lane].offered = 0;
 }
 
-/* A round that is under way waits for room in the window, so it is polled. */
+/* A round of probes that has begun but not finished is waiting for room in the
+ * send window.  It has no due time, so it is tried again every POLL_US. */
 int64_t postbag__retry_deadline(
     const struct retry *r, int64_t now_us, int64_t *send_us)
 {

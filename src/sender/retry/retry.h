@@ -22,8 +22,9 @@
  * held, or has the row crashed the process? */
 POSTBAG_CHECK int postbag__retry_check_entry(
     struct retry *r, int lane, struct entry *e);
-/* The last check: is its topic blocked?  *may_batch is set if other rows may join
- * it in a batch. */
+/* The last check before a row of the log is sent.  The row must wait if the
+ * broker keeps refusing its topic.  Sets *may_batch if other rows may join it in
+ * a batch. */
 POSTBAG_CHECK int postbag__retry_admit(struct retry *r, int lane,
     struct entry *e, const struct row *row, int *may_batch);
 /* Checks a held row for a blocked topic, for being a suspect, and for room in the
@@ -33,7 +34,8 @@ POSTBAG_CHECK int postbag__retry_admit_held(struct retry *r,
 
 /* ---- a result (message.c) ---- */
 
-/* Once for each result, also of a batch. */
+/* Updates what is known about topics, suspects and throttling.  Call it exactly
+ * once for the result of each send, including a batch. */
 void postbag__retry_note_result(struct retry *r, const struct slot *slot,
     const struct settled *result, int64_t now_us);
 /* Records any result of a held row, or a failure of a row of the log.  It may be
@@ -43,15 +45,18 @@ POSTBAG_CHECK int postbag__retry_record(
 
 /* ---- a step, in this order (probe.c and pass.c) ---- */
 
-/* Returns the lanes, as bits, with parked rows to try, or an error. */
+/* Begins the probes that are due.  Returns a bit mask of the lanes that have
+ * parked rows (held rows that wait for a probe) to try, or an error. */
 POSTBAG_CHECK int postbag__retry_begin_sends(struct retry *r, int64_t now_us);
-/* Fetches the lane's next parked row.  Returns 1, 0 or an error.  The same row is
- * returned until _note_tried is called. */
+/* Fetches the lane's next held row that waits for a probe.  Returns 1, 0 if
+ * there is none, or an error.  It returns the same row until
+ * postbag__retry_note_tried is called. */
 POSTBAG_CHECK int postbag__retry_next_parked(
     struct retry *r, int lane, struct row *out);
 void postbag__retry_note_tried(struct retry *r, int lane, int64_t seq);
 POSTBAG_CHECK int postbag__retry_end_sends(struct retry *r, int64_t now_us);
-/* Moves waiting rows out of the way of others, if that is due or force is set. */
+/* Moves waiting rows from the log to the held queue if they block other
+ * messages.  It may wait for a larger group of rows, unless `force` is set. */
 POSTBAG_CHECK int postbag__retry_save(
     struct retry *r, int64_t now_us, int force);
 /* Returns when _save is due, and sets *send_us to the time of the next send. */
@@ -60,7 +65,8 @@ int64_t postbag__retry_deadline(
 
 /* ---- the start (pass.c) and the connection (poison.c) ---- */
 
-/* After the held queue's refresh. */
+/* Restores the state from the held rows.  Call it after
+ * postbag__held_queue_refresh. */
 POSTBAG_CHECK int postbag__retry_load(struct retry *r);
 void postbag__retry_link_up(struct retry *r);
 /* The connection has ended, and every send on it has its result. */

@@ -37,7 +37,8 @@ void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth)
 
 /* ---- the records ---- */
 
-/* A new record replaces the oldest. */
+/* Returns the failure record of this message.  If there is none, a new record
+ * replaces the oldest. */
 static struct suspicion_record *record_of(struct suspicion *s, int64_t seq)
 {
     struct suspicion_record *r = s->records;
@@ -59,7 +60,9 @@ void postbag__suspicion_forget(struct suspicion *s, int64_t seq)
 
 /* ---- isolating and setting aside ---- */
 
-/* Shared failures catch a bad message that always follows an accepted one. */
+/* Counts a disconnect, and decides whether to send messages one at a time.  A
+ * bad message that always follows an accepted one never adds to s->disconnects.
+ * It is caught by its shared_failures instead. */
 static void count_disconnect(
     struct suspicion *s, uint32_t lost, enum suspicion_end end)
 {
@@ -71,12 +74,15 @@ static void count_disconnect(
         s->disconnects = SUSPICION_DISCONNECTS;
     if (s->disconnects >= SUSPICION_DISCONNECTS && s->to_isolate < lost)
         s->to_isolate = lost;
-    /* Other lanes used up the last isolation before this message had its turn. */
+    /* Sending one at a time has not found this message, because rows of other
+     * lanes used up the single sends.  So allow more single sends. */
     if (shared > SUSPICION_FAILURES)
         s->to_isolate = lost + OTHER_LANES_ROWS;
 }
 
-/* The failure count is not reset, in case the verdict cannot be stored. */
+/* Counts a failure of the oldest message in flight, and sets it aside after
+ * several.  The count is not reset then, so the verdict is repeated if it could
+ * not be stored. */
 static enum suspicion_verdict count_failure(struct suspicion *s)
 {
     if (++record_of(s, s->oldest)->failures < SUSPICION_FAILURES)
@@ -86,9 +92,11 @@ static enum suspicion_verdict count_failure(struct suspicion *s)
     return SUSPICION_SET_ASIDE;
 }
 
-/* A timeout counts against a message that the broker has skipped, or that alone
- * keeps others waiting.  If several do, isolation finds the one that is the
- * cause. */
+/* Handles a PUBACK timeout.  It counts against the oldest message if the broker
+ * has skipped that message.  It also counts if the message was alone in flight,
+ * and was being tested or kept others waiting.  If several messages in flight
+ * kept others waiting, it counts as a disconnect, so that they are later tried
+ * one at a time. */
 static enum suspicion_verdict count_timeout(
     struct suspicion *s, uint32_t lost, int blocks_others)
 {
@@ -105,8 +113,10 @@ static enum suspicion_verdict count_timeout(
 
 /* ---- dead-lettering ---- */
 
-/* A broker that objects to a packet hangs up after its header or its last byte.
- * A long silence proves something only on a reliable link. */
+/* Could an outage explain this disconnect?  A broker that objects to a packet
+ * hangs up right after its header or its last byte, so a cut elsewhere points to
+ * an outage.  A long silence may be an outage too, if the link has had one
+ * recently. */
 static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
     const struct disconnect *d)
 {
@@ -118,11 +128,14 @@ static int may_be_outage(const struct suspicion *s, enum suspicion_end end,
            d->now_us < s->unreliable_until_us;
 }
 
-/* A quota concerns all messages, so the suspect may only have been the next. */
+/* Decides what becomes of a suspect that was alone in flight at a disconnect.
+ * An exceeded quota only counts one attempt, because other messages may have
+ * used up the quota. */
 static enum suspicion_verdict judge_suspect(
     struct suspicion *s, enum suspicion_end end, const struct disconnect *d)
 {
-    /* a proxy takes all bytes, and so hides an outage during a slow transfer */
+    /* A timeout of a slow transfer is doubtful, because a proxy accepts all
+     * bytes at once, and so hides an outage behind it. */
     int is_doubtful =
         d->has_met_outage || (end == SUSPICION_SILENCE && d->is_slow);
 
@@ -135,7 +148,9 @@ static enum suspicion_verdict judge_suspect(
         return SUSPICION_COUNT;
     if (end == SUSPICION_BLAME || !is_doubtful)
         return SUSPICION_DEAD;
-    /* after the last byte, the message may have crashed the broker */
+    /* A failed reconnect normally shows an outage, and withdraws this count.  It
+     * does not if the last byte had just arrived, since the message may have
+     * crashed the broker. */
     s->is_provisional = d->transfer != TRANSFER_JUST_DONE;
     return SUSPICION_COUNT;
 }

@@ -22,18 +22,21 @@
 #include "sender/transfer.h"
 
 enum {
-    SUSPICION_DISCONNECTS = 2, /* in a row, before isolating */
-    SUSPICION_FAILURES = 3,    /* of one message, before it is set aside */
-    /* The number of records.  The lanes and their held rows may fail in turn. */
+    /* After this many disconnects in a row, messages are sent one at a time. */
+    SUSPICION_DISCONNECTS = 2,
+    /* After this many failures, a message becomes a suspect. */
+    SUSPICION_FAILURES = 3,
+    /* The number of messages whose failures are remembered.  One is not enough,
+     * because messages of different lanes, and held messages, may fail in turn. */
     SUSPICION_ROWS = 32
 };
 
-/* What to do with the message `oldest`. */
+/* What to do with the oldest message that was in flight at a disconnect. */
 enum suspicion_verdict {
     SUSPICION_NONE,
     SUSPICION_SET_ASIDE,
     SUSPICION_RETRY,  /* retry later, without counting an attempt */
-    SUSPICION_OUTAGE, /* likewise, and its attempts start again at zero */
+    SUSPICION_OUTAGE, /* retry later, and reset the attempts to zero */
     SUSPICION_COUNT,  /* count an attempt; it is dead after a few */
     SUSPICION_DEAD
 };
@@ -41,37 +44,48 @@ enum suspicion_verdict {
 /* What else is known about a disconnect, and the oldest message in flight. */
 struct disconnect {
     int64_t now_us;
-    int is_outage; /* according to the transport */
+    int is_outage; /* the transport reports that the network failed */
     enum transfer_state transfer;
     int is_suspect;
-    int has_met_outage; /* it met an outage while it was a suspect */
-    int is_slow;        /* the link needs several round trips for it */
-    int blocks_others;  /* others waited for its room or its key */
+    /* An outage has interrupted the message while it was a suspect. */
+    int has_met_outage;
+    int is_slow; /* the message is so large that it takes several round trips */
+    /* Other messages waited for it, for room in the send window or because of
+     * their key. */
+    int blocks_others;
 };
 
 struct suspicion_record {
-    int64_t seq;              /* 0: unused */
-    uint32_t failures;        /* while alone in flight, or when skipped */
-    uint32_t shared_failures; /* as the oldest of several */
-    int was_skipped;          /* the broker has answered a later message */
+    int64_t seq; /* 0 if this record is unused */
+    /* Failures while it was the only message in flight, or after the broker
+     * skipped it. */
+    uint32_t failures;
+    /* Failures while it was the oldest of several messages in flight. */
+    uint32_t shared_failures;
+    int was_skipped; /* the broker has answered a later message */
 };
 
 struct suspicion {
-    uint32_t disconnects; /* in a row, with messages in flight and no success */
-    uint32_t to_isolate;  /* messages still to be sent one at a time */
-    uint32_t set_aside;   /* suspects set aside since the last success */
-    int64_t unreliable_until_us; /* an outage is recent until then */
-    int is_provisional; /* the last COUNT is void if the reconnect fails */
+    /* Consecutive disconnects with messages in flight and none accepted. */
+    uint32_t disconnects;
+    uint32_t to_isolate; /* messages still to be sent one at a time */
+    uint32_t set_aside;  /* suspects set aside since the last success */
+    /* Until this time, the link counts as unreliable because of a recent outage. */
+    int64_t unreliable_until_us;
+    /* The last verdict was SUSPICION_COUNT, but it is withdrawn if the reconnect
+     * fails, since that shows an outage. */
+    int is_provisional;
     struct suspicion_record records[SUSPICION_ROWS];
     uint32_t recorded; /* records created since the start */
 
-    /* This connection.  Its sends are numbered from 1. */
+    /* The remaining fields describe the current connection.  Its sends are
+     * numbered from 1. */
     int is_up;
-    uint64_t answered; /* the highest answered send; 0: none */
-    int was_acked;     /* an answer was a success */
-    uint32_t lost;     /* messages in flight at its end */
-    int64_t oldest;    /* seq of the first of them */
-    uint64_t nth;      /* and the number of its send */
+    uint64_t answered; /* the highest send number that was answered, or 0 */
+    int was_acked;     /* the broker has accepted a message */
+    uint32_t lost;     /* number of messages in flight at the disconnect */
+    int64_t oldest;    /* seq of the oldest of those messages */
+    uint64_t nth;      /* send number of that oldest message */
 };
 
 void postbag__suspicion_link_up(struct suspicion *s);
@@ -81,9 +95,11 @@ void postbag__suspicion_answered(
     struct suspicion *s, uint64_t nth, int is_success);
 /* The broker has answered this message, so it is not the cause of disconnects. */
 void postbag__suspicion_forget(struct suspicion *s, int64_t seq);
-/* For each message in flight at a disconnect. */
+/* Call for each message that was in flight at a disconnect. */
 void postbag__suspicion_lost(struct suspicion *s, int64_t seq, uint64_t nth);
-/* Then once for the disconnect.  Also after a failed attempt to connect. */
+/* Returns what to do with the oldest message in flight.  Call it once per
+ * disconnect, after the calls of postbag__suspicion_lost.  Also call it after a
+ * failed connect. */
 enum suspicion_verdict postbag__suspicion_disconnect(
     struct suspicion *s, enum suspicion_end end, const struct disconnect *d);
 
