@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * How long to wait for a PUBACK.  The time counts from the last progress: a
- * PUBACK, a first send, or bytes that the peer's kernel took, since a large
- * message on a slow link is no fault.  Bytes are compared at half time and at
- * the end, so a silent broker is still noticed at the end.  Pure.
+ * How long to wait for a PUBACK.  The time counts from the last progress.
+ * Progress is a PUBACK, a send while nothing else is in flight, or more bytes
+ * received by the peer's kernel.  Bytes count because a large message on a slow
+ * link is no fault.  The byte count is read at half time and at the end, so a
+ * silent broker is still noticed at the end.  This module does no I/O.
  *
- * Brokers acknowledge in order, so a message that was overtaken one timeout ago
- * was skipped.  The relay then reconnects.
+ * Brokers acknowledge in order.  If a later message was answered a whole timeout
+ * ago, the broker has skipped the earlier one, and the relay reconnects.
  */
 #ifndef POSTBAG_SRC_ACK_TIMEOUT_H
 #define POSTBAG_SRC_ACK_TIMEOUT_H
@@ -14,10 +15,10 @@
 #include <stdint.h>
 
 struct ack_timeout {
-    int64_t since_us; /* of the last progress */
+    int64_t since_us; /* time of the last progress */
     int is_half_seen; /* half of the wait has passed and was checked */
     int was_moving;   /* at half time, bytes were still being sent */
-    uint64_t taken;   /* bytes that the peer's kernel had by then */
+    uint64_t taken;   /* bytes that the peer had received at half time */
 };
 
 /*
@@ -26,17 +27,21 @@ struct ack_timeout {
  * answered at the previous check?
  */
 struct overtaking {
-    int64_t check_us;  /* the next check */
-    uint64_t answered; /* the last answered send at the last check */
+    int64_t check_us; /* when the next check is due */
+    /* Sends are numbered from 1.  This is the highest number that the broker had
+     * answered at the last check. */
+    uint64_t answered;
 };
 
 /* Call for each new connection. */
 void postbag__overtaking_restart(
     struct overtaking *o, int64_t now_us, int64_t wait_us);
-/* Is a check due?  Saves searching for the oldest message. */
+/* Returns 1 if a check is due.  Until then, the caller need not search for the
+ * oldest message in flight. */
 int postbag__overtaking_is_due(const struct overtaking *o, int64_t now_us);
-/* Returns 1 on a timeout.  `oldest` and `answered` are numbers of sends, counted
- * from 1.  `oldest` is 0 if nothing is in flight. */
+/* Returns 1 if the broker has skipped a message for a whole timeout.  Sends are
+ * numbered from 1.  `oldest` is the number of the oldest send in flight, or 0 if
+ * there is none.  `answered` is the highest number that has been answered. */
 int postbag__overtaking_check(struct overtaking *o, int64_t now_us,
     int64_t wait_us, uint64_t oldest, uint64_t answered);
 

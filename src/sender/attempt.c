@@ -12,8 +12,8 @@
 #include "sender/key_order.h"
 #include "sender/retain_order.h"
 
-/* After an attempt to move a row to the held queue, whose result is err: end
- * this pass over the lane, and ask for another step at once. */
+/* Call after trying to move a row to the held queue; `err` is the result.  Ends
+ * the lane's sends in this step, and asks for another step at once. */
 static int restart_lane(struct sender *s, int err)
 {
     postbag__flow_note_more(&s->flow);
@@ -22,8 +22,9 @@ static int restart_lane(struct sender *s, int err)
 
 /* ---- a row of the log: coalescing and key order ---- */
 
-/* Drops the held rows that this row replaces.  It must wait if one of them is
- * pinned.  Returns an attempt_result or an error. */
+/* Drops the older held rows that this row replaces by coalescing.  The row must
+ * wait if one of them cannot be dropped yet ("is pinned"), because it is in
+ * flight or ahead of the saved cursor.  Returns an attempt_result or an error. */
 static int drop_older_held(struct sender *s, int lane, const struct entry *e)
 {
     struct row row;
@@ -46,9 +47,10 @@ static int drop_older_held(struct sender *s, int lane, const struct entry *e)
     return found;
 }
 
-/* Coalesce the rows that the trigger may not touch: reserved and held ones.
- * Rows of one coalesce value wait for each other like those of a key, so an
- * older value never arrives after a newer one. */
+/* Coalesces reserved and held rows, which the outbox's SQL trigger may not drop.
+ * Drops this row if a newer row replaces it, or else the held rows that it
+ * replaces.  Rows with the same `coalesce` value wait for each other like the
+ * rows of a key, so an older value never arrives after a newer one. */
 static int coalesce(struct sender *s, int lane, struct entry *e)
 {
     int is_replaced = postbag__coalesce_newer(&s->ctx.dest, e->seq);
@@ -63,7 +65,8 @@ static int coalesce(struct sender *s, int lane, struct entry *e)
                                   : ATTEMPT_PROCEED;
 }
 
-/* With key_order pipelined, dispatch leaves this check to the attempt. */
+/* Must the row wait for an older row of its key?  This is checked here only with
+ * key_order = pipelined.  In strict order, dispatch.c has checked it already. */
 static int waits_for_key(struct sender *s, int lane, const struct entry *e)
 {
     return s->ctx.is_pipelined &&
@@ -81,15 +84,16 @@ static int drop(struct sender *s, int lane, struct entry *e, enum outcome why)
     return e->state == ENTRY_SETTLED ? ATTEMPT_END_LANE : ATTEMPT_SKIPPED;
 }
 
-/* The row can never be sent; db->fault says why. */
+/* Makes a dead letter of a row that can never be sent.  db->fault has the
+ * reason. */
 static int dead_letter(struct sender *s, int lane, struct entry *e)
 {
     return restart_lane(s, postbag__held_queue_add(&s->held, lane, e, HOLD_DEAD,
                                s->ctx.db->fault.text));
 }
 
-/* Called when outbox_held has rejected a copy of the row.  The row has not been
- * read yet, so it may be damaged. */
+/* Called when the row could not be copied to outbox_held.  The cause may be
+ * damage, so this reads the row, and drops it if it is damaged. */
 static int drop_if_damaged(struct sender *s, int lane, struct entry *e)
 {
     struct row row = {0};
@@ -103,7 +107,7 @@ static int drop_if_damaged(struct sender *s, int lane, struct entry *e)
 
 /* ---- sending a row of the log ---- */
 
-/* The row has passed all checks, and leaves in a message of its own. */
+/* Sends a row that has passed all checks as a single message, not in a batch. */
 static int send_log_row(
     struct sender *s, const struct turn *t, struct entry *e, struct row *row)
 {
@@ -126,7 +130,8 @@ static int send_log_row(
     return err;
 }
 
-/* Reads ahead as far as the window has room.  A batch reads its own rows. */
+/* Reads the row into *out.  Also reads the next rows in advance, as many as the
+ * send window has room for.  With batches it does not, since batch.c reads them. */
 static int fetch(struct sender *s, int lane, int64_t seq, struct row *out)
 {
     int64_t room = (int64_t)s->flow.allowed - s->flow.window.used;
@@ -152,7 +157,8 @@ static int fetch_and_send(
 
     if (err == POSTBAG_EINVAL)
         return dead_letter(s, t->lane, e);
-    if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
+    if (err == POSTBAG_ENOTFOUND) {
+        /* The row was dropped before the relay reserved it. */
         postbag__cursor_settle(&s->cursor, t->lane, e, OUTCOME_GONE);
         return ATTEMPT_SETTLED;
     }
@@ -186,7 +192,8 @@ static int fetch_and_send(
     return result == POSTBAG_EINVAL ? dead_letter(s, t->lane, e) : result;
 }
 
-/* The checks that need only the row's entry in the look-ahead come first. */
+/* Tries to send a row of the log.  The checks that need only `e`, which is in
+ * RAM, come before the row is read from the database. */
 int postbag__attempt_log_row(
     struct sender *s, const struct turn *t, struct entry *e)
 {
@@ -230,7 +237,7 @@ static int send_held(struct sender *s, const struct turn *t, struct row *row)
     admission = postbag__retry_admit_held(&s->retry, t, row, &is_alone);
     if (admission > ATTEMPT_PROCEED)
         return admission;
-    err = admission; /* its errors are handled like those of the send */
+    err = admission; /* an admission error is handled below like a send error */
     assert(err != POSTBAG_OK || !postbag__marks_are_unsaved(&s->cursor.marks));
     if (err == POSTBAG_OK && row->retain)
         err = postbag__retain_check(&s->cursor, row, 1);

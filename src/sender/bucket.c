@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See bucket.h.  The rate times microseconds gives millionths of a token. */
+/* See bucket.h.  The level is in millionths of a token, so it grows by `rate` in
+ * each microsecond. */
 #include "sender/bucket.h"
 
 enum { MILLIONTHS = 1000 * 1000, BURSTS_A_SECOND = 8 };
@@ -31,8 +32,8 @@ int64_t postbag__bucket_ready_us(const struct bucket *b, uint32_t tokens)
     return b->since_us + (wanted - b->level) / b->rate;
 }
 
-/* Compares by division, because elapsed * rate could overflow after a long
- * pause. */
+/* Adds the tokens earned since the last fill.  The test for a full bucket
+ * divides, because elapsed * rate could overflow after a long pause. */
 static void fill(struct bucket *b, int64_t now_us)
 {
     int64_t elapsed = now_us - b->since_us;

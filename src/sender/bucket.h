@@ -3,7 +3,7 @@
  * A token bucket.  Its capacity, which is the burst after a pause, is an eighth
  * of the rate and at least one token.  So at most the rate plus that burst is
  * taken in any second.  It counts whole millionths of a token, so rounding
- * errors do not add up.  Pure.
+ * errors do not add up.  This module does no I/O.
  *
  * It starts empty, so a restart causes no burst.  It may go into debt, so a
  * message larger than the bucket still leaves.
@@ -14,8 +14,8 @@
 #include <stdint.h>
 
 struct bucket {
-    uint32_t rate;    /* tokens a second; 0: no bound */
-    int64_t level;    /* in millionths; below 0: a debt */
+    uint32_t rate;    /* tokens per second; 0 means no limit */
+    int64_t level;    /* millionths of a token; negative for a debt */
     int64_t since_us; /* when level was computed */
 };
 

@@ -11,7 +11,9 @@ enum {
     MIN_BYTES = 6144, /* TCP needs a few segments to repair a loss quickly */
     START_BYTES = 8192,
     MAX_BYTES = 1 << 28,
-    TRIPS_PER_DRAIN = 32 /* a drain idles the link for one round trip */
+    /* Emptying the link's queue to measure the round trip idles the link for one
+     * round trip.  So it is repeated only after this many round trips. */
+    TRIPS_PER_DRAIN = 32
 };
 
 /* A quick handshake shows a fast link, so the limit starts higher. */
@@ -30,14 +32,17 @@ static void measure(
         return;
     if (b->trip_packet == 0) {
         b->trip_packet = packet;
-        /* A lost segment also causes a long delay, so measure once more. */
+        /* A much longer delay may come from a lost TCP segment, and not from a
+         * slower link.  So measure once more before believing it. */
         b->is_in_doubt = !b->is_in_doubt && b->trip_ms != 0 &&
                          delay_ms > QUEUE_MS && delay_ms > b->trip_ms * 3 / 2;
         if (b->is_in_doubt) {
             b->is_draining = 1;
             return;
         }
-        if (b->trip_ms != 0 && delay_ms > 2 * b->trip_ms) { /* another path */
+        if (b->trip_ms != 0 && delay_ms > 2 * b->trip_ms) {
+            /* The round trip has more than doubled, so the network path has
+             * changed.  Forget what was learnt about the old path. */
             b->path_ms = 0;
             b->has_queued = 0;
         }
@@ -46,10 +51,11 @@ static void measure(
     b->measured_us = now_us;
 }
 
-/* A PUBACK can take four round trips without any queue: one more if the broker
- * uses Nagle's algorithm, as mosquitto does, and two to repair a loss.  On a slow
- * link such as GPRS, only part of the repair time is allowed for.  That costs
- * little goodput, and shortens the wait of alarms. */
+/* Returns how long a PUBACK may take although no packets queue on the link.
+ * That is four round trips: the normal one, one if the broker uses Nagle's
+ * algorithm (mosquitto does), and two to repair a lost segment.  On a slow link
+ * such as GPRS the result is shortened.  That costs little throughput, and
+ * alarms wait less. */
 static uint32_t unqueued_ms(uint32_t path_ms)
 {
     uint32_t ms = 4 * path_ms;
@@ -59,9 +65,10 @@ static uint32_t unqueued_ms(uint32_t path_ms)
     return ms - (uint32_t)lesser(ms - LONG_MS, GIVEN_UP_MS);
 }
 
-/* The PUBACK delay that the limit aims at.  The transport's round trip excludes
- * the time on the wire.  If it is far too short, it probably ends at a proxy, and
- * an estimate replaces it. */
+/* Returns the PUBACK delay that the bulk limit aims at.  path_ms is the round
+ * trip that the transport reports, without the time to transmit a packet.  If
+ * path_ms is far below the measured trip_ms, it probably reaches only to a
+ * proxy, and is replaced by an estimate. */
 static uint32_t target_ms(const struct bulk_limit *b)
 {
     uint32_t trip_ms = b->trip_ms;
@@ -73,9 +80,10 @@ static uint32_t target_ms(const struct bulk_limit *b)
     return trip_ms > unqueued_ms(path_ms) ? trip_ms : unqueued_ms(path_ms);
 }
 
-/* Decides whether to drain the queue and measure the round trip again.  Without
- * that, a longer round trip looks like a queue, and a measurement with a large
- * packet hides one. */
+/* Decides whether to let the link's queue empty, and measure the round trip
+ * again.  This is done at intervals, because a round trip that has grown would
+ * be mistaken for queueing.  It is also done when packets get much smaller,
+ * because a round trip that was measured with a large packet hides queueing. */
 static void plan_drain(struct bulk_limit *b, uint32_t packet, int64_t now_us)
 {
     b->is_draining |= packet < b->trip_packet - b->trip_packet / 3 ||
@@ -92,7 +100,8 @@ void postbag__bulk_limit_update(
 
     measure(b, slot->packet, delay_ms, now_us);
     fits = (int64_t)slot->flight * target_ms(b) / delay_ms;
-    if (slot->more != 0) /* the last batch overshoots by this much on average */
+    /* On average, the last batch exceeds the limit by half of its size. */
+    if (slot->more != 0)
         fits -= slot->packet / 2;
     if (delay_ms > QUEUE_MS)
         plan_drain(b, slot->packet, now_us);
@@ -101,7 +110,8 @@ void postbag__bulk_limit_update(
         b->trip_packet = 0;
     }
     if (fits < slot->flight) {
-        /* Shrink gradually, because one lost segment delays a whole flight. */
+        /* Shrink the limit gradually.  The cause may be one lost TCP segment,
+         * which delays all packets in flight. */
         b->has_queued = 1;
         bytes = lesser(bytes, 2 * (int64_t)slot->flight);
         bytes -= (bytes - fits) * slot->packet / slot->flight / 4;

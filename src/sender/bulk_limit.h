@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Limits bulk in flight to what the link carries in a few round trips.  More
- * would only wait in the modem, ahead of alarms and handshakes.
+ * Limits the bulk bytes in flight to what the link carries in a few round trips.
+ * More bytes would only wait in the modem's queue, ahead of alarms and
+ * handshakes.
  *
- * Each PUBACK measures the rate: the bytes that were in flight at its send,
- * divided by its delay.  The shortest delay stands for the round trip.  Pure.
+ * Each PUBACK gives a measurement of the link's rate: the bytes that were in
+ * flight when its message was sent, divided by the PUBACK's delay.  The shortest
+ * delay is taken as the round trip.  This module does no I/O.
  */
 #ifndef POSTBAG_SRC_SENDER_BULK_LIMIT_H
 #define POSTBAG_SRC_SENDER_BULK_LIMIT_H
@@ -12,21 +14,30 @@
 #include "sender/window.h"
 
 struct bulk_limit {
-    uint32_t bytes;       /* the limit; the last packet may exceed it */
-    uint32_t in_flight;   /* bulk packets */
-    uint32_t trip_ms;     /* the shortest delay since the last drain */
-    uint32_t trip_packet; /* size of the first packet since then; 0: none */
-    uint32_t path_ms;     /* the transport's shortest round trip; 0: unknown */
-    uint32_t large;  /* one packet in flight that exceeds the limit, or 0 */
-    int has_queued;  /* a queue was seen; ends the fast growth */
-    int is_draining; /* emptying the queue to measure the round trip */
-    int is_in_doubt; /* the last drain measured a far longer trip */
+    /* Limit on the bytes in flight; the last packet may exceed it. */
+    uint32_t bytes;
+    uint32_t in_flight; /* number of bulk packets in flight */
+    /* The round trip: the shortest PUBACK delay since the link's queue was last
+     * emptied for a measurement. */
+    uint32_t trip_ms;
+    /* Size of the first packet that measured trip_ms; 0 until there is one. */
+    uint32_t trip_packet;
+    /* The shortest round trip that the transport reported; 0 if unknown. */
+    uint32_t path_ms;
+    /* Size of a packet in flight that alone exceeds `bytes`, or 0. */
+    uint32_t large;
+    /* Packets have queued up on the link, so the limit no longer grows fast. */
+    int has_queued;
+    /* Bulk pauses until the link's queue is empty, to measure the round trip. */
+    int is_draining;
+    /* The last measurement gave a far longer round trip, so it is repeated. */
+    int is_in_doubt;
     int64_t measured_us;
 };
 
 /* Call for each new connection, with the duration of its handshake. */
 void postbag__bulk_limit_restart(struct bulk_limit *b, int64_t handshake_us);
-/* The broker has answered this bulk packet. */
+/* Adapts the limit to the delay with which the broker answered this bulk packet. */
 void postbag__bulk_limit_update(
     struct bulk_limit *b, const struct slot *slot, int64_t now_us);
 
@@ -47,8 +58,9 @@ static inline void bulk_limit_release(struct bulk_limit *b, uint32_t packet)
         b->large = 0;
 }
 
-/* A second packet is always allowed, except in a drain.  Otherwise the link would
- * idle until the first one's PUBACK. */
+/* May another bulk packet be sent?  Two packets are always allowed, or the link
+ * would idle until the PUBACK of the first.  But while the round trip is being
+ * measured (is_draining), only one packet may be in flight. */
 static inline int bulk_limit_allows(
     const struct bulk_limit *b, const struct window *w)
 {

@@ -22,12 +22,14 @@ struct sender_context {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    const char *name_mismatch; /* not "" while the device's name is suspect */
+    /* Not empty while the device's name may be wrong.  The log then gives the
+     * name as the likely cause of a refusal. */
+    const char *name_mismatch;
     const struct postbag_config *config;
     const struct postbag_profile *profile;
-    int is_pipelined; /* option key_order */
+    int is_pipelined; /* option key_order is "pipelined" */
     uint8_t boot[16];
-    struct arena arena; /* the row that was fetched last */
+    struct arena arena; /* memory for the row that was fetched last */
     struct dest dest;
     struct room room;
 };

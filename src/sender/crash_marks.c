@@ -12,8 +12,8 @@ void postbag__marks_begin(struct crash_marks *m, uint32_t window)
     m->syncs_cursor = m->did_isolate = postbag__marks_isolate(m);
 }
 
-/* MARK_HELD is not checked: each held row's own crash count decides whether it is
- * sent alone. */
+/* The loop leaves out the crash mark of the held rows (MARK_HELD), because each
+ * held row's own crash count decides whether that row is sent alone. */
 int postbag__marks_isolate(const struct crash_marks *m)
 {
     for (int i = 0; i < MARK_HELD; i++)
@@ -58,7 +58,8 @@ static void uncount(struct crash_mark *mark)
     mark->is_unsaved = 1;
 }
 
-/* Clears the mark in RAM only.  The stored mark of a settled row is ignored. */
+/* Clears the crash mark in RAM only.  The stored mark may stay, because it is
+ * ignored once its row is settled. */
 static void forget(struct crash_mark *mark)
 {
     *mark = (struct crash_mark){.upto = mark->upto, .is_open = mark->is_open};

@@ -1,21 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Counts crashes against the message that was in flight, to find one that kills
- * the process.  A dead process records nothing, so a mark is committed before
- * the send, with the coming crash already counted.  An answer or a disconnect
- * undoes that count.  A reboot counts too, or a watchdog would hide the message.
+ * Counts crashes against the message that was in flight, to find a message that
+ * kills the process.
  *
- *   After a clean stop   Nothing is marked.
- *   After one crash      The first row of each lane is marked, and the first
- *                        held row.  The whole window is used, because single
- *                        sends would cost 64 syncs after each power cut.
- *   After two to four    Rows are marked and sent one at a time, for at most
- *                        one window.
- *   After five           The row is a suspect (retry/poison.c).
+ * A crashed process can record nothing.  So a *crash mark* is committed before
+ * the send.  It names the row, and counts one crash in advance.  An answer from
+ * the broker or a disconnect undoes that count.  A reboot counts as a crash, or
+ * else a watchdog that reboots the device would hide the bad message.
  *
- * When in doubt, nothing is counted: a power cut must never cost a message.  A
- * lane's mark is stored beside its cursor and a held row's in the row, so no
- * mark needs deleting.
+ * - After a clean stop, no row is marked.
+ * - After one crash, the first row of each lane and the first held row are
+ *   marked.  The whole send window is still used, because sending one row at a
+ *   time would cost 64 syncs after each power cut.
+ * - After two to four crashes, rows are marked and sent one at a time, for at
+ *   most one window of rows.
+ * - After five crashes, the row is a suspect (retry/poison.c).
+ *
+ * When in doubt, no crash is counted: a power cut must never cost a message.  A
+ * lane's mark is stored beside its cursor, and a held row's mark in that row, so
+ * no mark needs deleting.
  */
 #ifndef POSTBAG_SRC_SENDER_CRASH_MARKS_H
 #define POSTBAG_SRC_SENDER_CRASH_MARKS_H
@@ -23,56 +26,69 @@
 #include "outbox/held_store.h"
 #include "outbox/lane.h"
 
-/* `which` is a lane, or MARK_HELD for the held rows. */
+/* There is one crash mark per lane, and one (MARK_HELD) for all held rows.  The
+ * parameter `which` of the functions below selects a mark. */
 enum { MARK_HELD = POSTBAG__LANES, MARKS };
 enum { CRASHES_ISOLATE = 2, CRASHES_SUSPECT = 5 };
 
 struct crash_mark {
-    int64_t upto;   /* rows up to here may have been in flight; 0: none */
-    int64_t seq;    /* the marked row; 0: none */
-    int crashes;    /* of that row, if the process dies now */
-    int is_flying;  /* 1 if that includes the crash that has not happened */
-    int is_unsaved; /* it must be committed before the next send */
-    int is_open;    /* no row has been answered since the start */
+    /* Rows up to this seq may have been in flight at the last crash; 0 if none
+     * was. */
+    int64_t upto;
+    int64_t seq; /* the row that a crash is blamed on; 0 if there is none */
+    int crashes; /* that row's crash count, if the process dies now */
+    /* 1 if `crashes` includes one crash that is counted in advance. */
+    int is_flying;
+    int is_unsaved; /* the mark must be committed before the next send */
+    /* The broker has answered no row of this lane since the process started. */
+    int is_open;
 };
 
 struct crash_marks {
     struct crash_mark marks[MARKS];
-    uint32_t left;    /* rows still to be sent one at a time */
-    int is_for_held;  /* a held row caused the single sends */
-    int did_isolate;  /* this process began with single sends */
-    int syncs_cursor; /* single sends go on, so each result is synced */
+    uint32_t left; /* rows still to be sent one at a time */
+    /* The crashes of a held row are why rows are sent one at a time. */
+    int is_for_held;
+    int did_isolate; /* this process began by sending rows one at a time */
+    /* Rows are still sent one at a time, so the cursor is synced after each
+     * result. */
+    int syncs_cursor;
 };
 
-/* After a crash, once the marks are loaded. */
+/* Decides whether rows must be sent one at a time.  Call it after a crash, once
+ * the marks are loaded. */
 void postbag__marks_begin(struct crash_marks *m, uint32_t window);
 /* Must rows be sent one at a time? */
 int postbag__marks_isolate(const struct crash_marks *m);
-/* The crashes that have happened with this row in flight. */
+/* Returns how often the process has crashed with this row in flight. */
 int postbag__marks_crashes(const struct crash_marks *m, int which, int64_t seq);
 
 /* Call before this row is sent.  `counts` is 1 if a crash should count against
  * the row, or 0 if a crash would prove nothing. */
 void postbag__marks_note_send(
     struct crash_marks *m, int which, int64_t seq, int crashes, int counts);
-/* Nothing else is in flight, so any other marked row was not sent after all. */
+/* Call when this row will be the only one in flight.  Undoes the crash that was
+ * counted in advance against any other row, since that row was not sent after
+ * all. */
 void postbag__marks_note_alone(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_answer(struct crash_marks *m, int which, int64_t seq);
 void postbag__marks_note_disconnect(struct crash_marks *m);
-/* A lane's cursor was saved. */
+/* Call after saving a lane's cursor.  Clears the lane's crash mark if the cursor
+ * has passed the marked row. */
 void postbag__marks_note_cursor(struct crash_marks *m, int lane, int64_t acked);
 int postbag__marks_are_unsaved(const struct crash_marks *m);
 void postbag__marks_note_saved(struct crash_marks *m);
 
-/* Restores the stored marks.  lanes: as just loaded. */
+/* Reads the crash marks from the database.  `lanes` must have just been loaded. */
 POSTBAG_CHECK int postbag__marks_load(struct crash_marks *m,
     const struct dest *d, const struct lane lanes[POSTBAG__LANES]);
 /* Writes the unsaved marks, in the transaction that saves the cursors.  `retry`
  * is the time at which a suspect may be tried again. */
 POSTBAG_CHECK int postbag__marks_write(
     const struct crash_marks *m, const struct dest *d, const struct due *retry);
-/* Call in that transaction at a clean stop.  Clears the marks except those of
- * suspects, and lowers each lane's reservation to what was sent. */
+/* Call at a clean stop, in the transaction that saves the cursors.  Clears the
+ * crash counts, except those of suspects.  Also ends the reservation of rows
+ * that were not sent. */
 POSTBAG_CHECK int postbag__marks_clear(
     const struct dest *d, const struct lane lanes[POSTBAG__LANES]);
 

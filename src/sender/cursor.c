@@ -19,7 +19,8 @@
 #include "outbox/outbox_store.h"
 
 enum { LOOK_AHEAD_WINDOWS = 4, LOOK_AHEAD_BATCHES = 8, NO_LANE = -1 };
-/* Urgent and replaced rows leave small gaps in the bulk lane all the time. */
+/* A gap of up to this many seqs in the bulk lane is not checked for damage.
+ * Urgent and coalesced rows leave such gaps all the time. */
 enum { SMALL_JUMP = 4 };
 
 int postbag__cursor_init(struct cursor *c)
@@ -35,8 +36,9 @@ int postbag__cursor_init(struct cursor *c)
     return err;
 }
 
-/* Corrects ranges in outbox_lost that are too wide.  A relay of release 0.2.0 or
- * earlier passed them without doing so. */
+/* Corrects entries of outbox_lost whose range of seqs also spans rows that were
+ * not dropped.  A relay of release 0.2.0 or earlier moved its cursor past such
+ * entries without correcting them. */
 static int correct_lost(struct sender_context *ctx, int64_t acked)
 {
     int is_too_wide = postbag__lost_is_too_wide(&ctx->dest, 0, acked);
@@ -87,7 +89,8 @@ int postbag__cursor_begin(struct cursor *c)
 {
     int err;
 
-    /* The last relay cannot have sent reserved rows that did not exist yet. */
+    /* The last relay may have reserved seqs beyond the end of the log.  It
+     * cannot have begun to send those. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         c->lanes[i].begun = lesser(c->lanes[i].begun, c->newest);
     c->is_offline = 1;
@@ -160,8 +163,9 @@ static int is_idle(const struct cursor *c, int lane)
            (c->pauses->is_paused && c->flow->window.used == 0);
 }
 
-/* The reservation reaches two windows ahead, so that the next regular save renews
- * it in time.  An idle lane reserves only the rows that it drops. */
+/* Returns the seq up to which the lane's rows are to be reserved.  That is two
+ * send windows ahead, so that the next regular save extends the reservation
+ * before it runs out.  An idle lane reserves no rows in advance. */
 static int64_t reservation(const struct cursor *c, int lane, int64_t wanted)
 {
     int64_t from = greater(wanted, c->lanes[lane].acked);
@@ -211,8 +215,9 @@ static int write_lane(struct cursor *c, int lane, int64_t wanted)
     return postbag__outbox_note_ack(&ctx->dest, lane, l->acked, &now);
 }
 
-/* The bulk cursor also follows a long run of urgent rows, because readers have
- * no index to skip them with. */
+/* Does the lane's cursor need saving?  The bulk cursor is also saved when it has
+ * only skipped a long run of urgent rows.  No index selects bulk rows, so
+ * readers would otherwise have to scan that run. */
 static int has_moved(const struct cursor *c, int lane)
 {
     enum { LONG_RUN = 64 };
@@ -221,8 +226,8 @@ static int has_moved(const struct cursor *c, int lane)
     return l->gain.rows != 0 || (lane == 0 && l->acked - l->saved >= LONG_RUN);
 }
 
-/* Write the lanes that settled rows of their own, the lane that must be
- * reserved up to `wanted`, and the crash marks. */
+/* Writes the cursors that have moved, and the crash marks (crash_marks.h).  Also
+ * reserves the rows of `wanted_lane` up to the seq `wanted`. */
 static int write_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     const struct due retry =
@@ -266,8 +271,10 @@ static void note_saved(struct cursor *c, int wanted_lane, int64_t wanted)
             "window");
 }
 
-/* Syncs the commit if it has a crash mark, or a result while rows are sent one at
- * a time.  Both must survive a crash during the next send. */
+/* Saves the cursors in one commit.  The commit is synced if it stores a crash
+ * mark, which blames the next crash on a row.  It is also synced while rows are
+ * sent one at a time after crashes.  In both cases it must survive a crash
+ * during the next send. */
 static int save_all(struct cursor *c, int wanted_lane, int64_t wanted)
 {
     struct lease *lease = c->ctx->lease;
@@ -320,8 +327,8 @@ static int has_spare(const struct cursor *c, int lane)
     return c->lanes[lane].sent_hi > c->lanes[lane].begun && is_idle(c, lane);
 }
 
-/* Lower the reservation of idle lanes to what was sent, so that triggers can
- * coalesce or drop the rest. */
+/* Ends the reservation of the unsent rows in idle lanes, so that the outbox's
+ * SQL triggers can coalesce or drop those rows. */
 static int unreserve(struct cursor *c)
 {
     int is_needed = 0;
@@ -417,13 +424,14 @@ void postbag__cursor_settle(
     assert(postbag__lane_find(l, e->seq) == e);
     assert(e->state != ENTRY_SETTLED); /* no row is settled twice */
     postbag__lane_settle(l, e, outcome);
-    /* The cursor only moves forwards, over the whole settled prefix. */
+    /* The cursor only moves forwards, and never stops before a settled row. */
     assert(l->saved <= l->acked && l->acked <= l->scanned);
     assert(l->count == 0 || postbag__lane_at(l, 0)->state != ENTRY_SETTLED);
     start_save_timer(c);
 }
 
-/* A lane keeps one range of dropped rows in RAM; a second one needs a save. */
+/* A lane remembers only one range of dropped rows in RAM.  If this row cannot
+ * join that range, the cursor is saved first. */
 int postbag__cursor_drop(
     struct cursor *c, int lane, struct entry *e, enum outcome why)
 {
@@ -444,16 +452,16 @@ int postbag__cursor_drop(
 
 /* ---- looking ahead ---- */
 
-/* Appends a row to the look-ahead.  It is settled at once if it is for another
- * destination, or is held already. */
+/* Appends a row to the look-ahead, the lane's list of next rows.  The row is
+ * settled at once if it is for another destination, or is held already. */
 static int add_scanned(struct cursor *c, struct lane *l,
     const struct scanned *row, int64_t newest_held)
 {
     struct entry *e = postbag__lane_push(l, row->seq, row->bytes, row->key);
     int is_held;
 
-    /* A row is in one lane only, so a lane that has scanned up to the row before
-       it can skip it. */
+    /* A row belongs to only one lane.  So every other lane whose scan has
+     * reached the previous seq can skip this seq. */
     for (int i = 0; i < POSTBAG__LANES; i++)
         if (c->lanes[i].scanned == row->seq - 1)
             postbag__lane_scanned_to(&c->lanes[i], row->seq);
@@ -465,22 +473,25 @@ static int add_scanned(struct cursor *c, struct lane *l,
     }
     if (row->seq > newest_held)
         return POSTBAG_OK;
-    /* a crash may have come between holding a row and saving the cursor */
+    /* The row may be held already, if the relay crashed after holding it and
+     * before saving the cursor. */
     is_held = postbag__held_exists(&c->ctx->dest, row->seq);
     if (is_held == 1)
         postbag__lane_settle(l, e, OUTCOME_HELD);
     return is_held < 0 ? is_held : POSTBAG_OK;
 }
 
-/* Rows that entered the look-ahead a few at a time would make small batches. */
+/* Should the scan wait until half of the lane's list of next rows is free?  With
+ * batches it does, because rows that are read a few at a time make small
+ * batches. */
 static int awaits_room(const struct cursor *c, struct lane *l)
 {
     return c->ctx->config->batch_max > 1 && l->count > l->size / 2 &&
            postbag__lane_at(l, 0)->state == ENTRY_FLYING;
 }
 
-/* Checks the next scanned row.  If the table's key is damaged, going on would skip
- * rows or send them twice. */
+/* Returns an error if the scan's next seq shows that the table's b-tree is
+ * damaged.  Going on would then skip rows or send them twice. */
 static int check_order(const struct cursor *c, int lane, int64_t seq)
 {
     int64_t scanned = c->lanes[lane].scanned;
@@ -498,7 +509,9 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
     struct lane *l = &c->lanes[lane];
     uint32_t limit = l->size - l->count;
     uint32_t rows = 0;
-    int64_t unreserved = 0; /* another destination's row, not reserved yet */
+    /* Seq of a row for another destination, which must be reserved before it is
+     * passed. */
+    int64_t unreserved = 0;
     struct scanned row;
     struct scan scan;
     int found;
@@ -528,7 +541,8 @@ int postbag__cursor_scan(struct cursor *c, int lane, int64_t newest_held)
         postbag__flow_note_more(c->flow);
     if (unreserved != 0)
         return postbag__cursor_reserve(c, lane, unreserved);
-    if (err == POSTBAG_OK && rows < limit) /* the end of the log */
+    /* The scan has reached the end of the log. */
+    if (err == POSTBAG_OK && rows < limit)
         postbag__lane_scanned_to(l, c->newest);
     return err;
 }

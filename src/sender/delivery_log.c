@@ -16,11 +16,11 @@ enum { TOPIC_US = 1000000, REFUSAL_US = 60 * 1000000 };
 
 /* ---- reading the row, which is held or in the log ---- */
 
-/* Texts are "-" where there is none. */
+/* What the log line of an attempt says about its row.  A missing text is "-". */
 struct trace {
     char id[37];
     char parent[56]; /* header traceparent, if it is valid */
-    long attempts;   /* counted so far */
+    long attempts;   /* attempts that were counted before this one */
 };
 
 static int is_hex(const char *text, size_t digits, char behind)
@@ -33,15 +33,17 @@ static int is_id(const char *text, size_t digits)
     return is_hex(text, digits, '-') && strspn(text, "0") < digits;
 }
 
-/* Version 00 of W3C Trace Context, 3.2.2.  Anything else stays out of the log: a
- * reply inherits this header from the command, so it is untrusted. */
+/* Is the text a traceparent of version 00 (W3C Trace Context, 3.2.2)?  Any other
+ * text is not logged.  It is untrusted, since a reply inherits this header from
+ * its command. */
 static int is_traceparent(const char *text)
 {
     return strncmp(text, "00-", 3) == 0 && is_id(text + 3, 32) &&
            is_id(text + 36, 16) && is_hex(text + 53, 2, '\0');
 }
 
-/* Fills *out even after an error.  ENOTFOUND: the row is gone. */
+/* Reads the row's id, attempts and traceparent.  Fills *out even after an error.
+ * Returns ENOTFOUND if the row is gone. */
 static int read_trace(
     struct sender_context *ctx, int64_t seq, struct trace *out)
 {
@@ -208,8 +210,8 @@ static void log_dropped(
     d->unlogged[kind] = 0;
 }
 
-/* Logs with code OK, because in a log line EREFUSED means a refused
- * connection. */
+/* Logs the dead messages.  The lines have the code OK and not EREFUSED, because
+ * in a log line EREFUSED means a refused connection. */
 static void log_dead(struct delivery_log *d)
 {
     unsigned long dead = d->unlogged[LOSS_DEAD];
@@ -233,7 +235,7 @@ void postbag__delivery_log_flush(
         d->dead_limit.next_us = d->expired_limit.next_us = 0;
     if (has_dead(d) && postbag__log_allow(&d->dead_limit, now_us, SUMMARY_US))
         log_dead(d);
-    /* no warning: the application asked for the expiry */
+    /* This is a notice and not a warning, because the application set the TTL. */
     if (d->unlogged[LOSS_EXPIRED] != 0 &&
         postbag__log_allow(&d->expired_limit, now_us, SUMMARY_US))
         log_dropped(d, LOSS_EXPIRED, POSTBAG_LOG_NOTICE,

@@ -17,16 +17,19 @@ struct delivery_log {
     int64_t refusal_us;
     struct log_limit dead_limit, expired_limit, refusal_limit, topic_limit;
     char last_dead[160]; /* error of the latest dead message */
-    char refusal[180];   /* the latest: topic and reason; "": none yet */
+    /* Topic and reason of the latest refusal; "" if there was none. */
+    char refusal[180];
 };
 
-/* Call before the row is moved or deleted, because this may read it. */
+/* Counts and logs the result of a send.  Call it before the row is moved or
+ * deleted, because it may read the row. */
 void postbag__delivery_log_attempt(struct delivery_log *d,
     const struct slot *slot, const struct settled *result, int64_t now_us);
 void postbag__delivery_log_dead(struct delivery_log *d, const char *error);
 void postbag__delivery_log_count(
     struct delivery_log *d, enum loss kind, int rows);
-/* Log the first loss at once, then one summary every ten seconds. */
+/* Logs the counts of dead and dropped messages: the first at once, and then one
+ * summary every ten seconds. */
 void postbag__delivery_log_flush(
     struct delivery_log *d, int64_t now_us, int is_final);
 int64_t postbag__delivery_log_deadline(const struct delivery_log *d);

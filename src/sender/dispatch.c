@@ -15,27 +15,33 @@ enum { KEY_BUCKETS = 1024 };
 
 /* One lane's progress in this step. */
 struct pass {
-    int is_over;        /* this lane sends no more in this step */
-    int has_lost;       /* rows may wait for a resend */
-    int has_held;       /* held rows may be due */
-    int64_t held_skip;  /* due held rows to skip: already tried */
-    int has_parked;     /* parked rows may be tried */
-    uint32_t at;        /* the next entry of the look-ahead */
-    struct entry *next; /* the row to try; NULL: not found yet */
-    /* Two sets of keys, with one bit per hash bucket.  The pass has gone by an
-       unsettled row of each key in `seen`.  If the key is also in `stuck`, that row
-       cannot be sent soon. */
+    int is_over;  /* this lane sends no more in this step */
+    int has_lost; /* rows that the back end lacks may need a resend */
+    int has_held; /* held rows may be due */
+    /* Number of due held rows that this step has tried already. */
+    int64_t held_skip;
+    /* Held rows that wait for a probe ("parked" rows) may be tried. */
+    int has_parked;
+    uint32_t at; /* index of the next row to look at in the lane's list */
+    /* The next row of the log to try; NULL until it is found. */
+    struct entry *next;
+    /* Two sets of keys, with one bit per hash bucket.  A key is in `seen` once
+     * this step has come across an unsettled row with that key, so later rows of
+     * the key must wait.  The key is also in `stuck` if that row cannot be sent
+     * soon. */
     uint8_t seen[KEY_BUCKETS / 8];
     uint8_t stuck[KEY_BUCKETS / 8];
 };
 
-/* One step's passes and errors. */
+/* The progress of all lanes in one step, and the step's worst error. */
 struct round {
     struct pass passes[POSTBAG__LANES];
     int64_t now_us;
     int has_held;
-    int defers;       /* send other rows before one that was turned down */
-    int has_deferred; /* such a row was skipped */
+    /* Try other rows before a row that the broker has just refused because of
+     * the rate or the connection. */
+    int defers;
+    int has_deferred; /* a row was skipped because of `defers` */
     struct worst worst;
 };
 
@@ -67,9 +73,10 @@ static void remove_from(uint8_t *set, uint32_t key)
     set[at / 8] &= (uint8_t) ~(1u << (at % 8));
 }
 
-/* Does the k-th row have to wait for an older unsettled row of its key?  Keys that
- * share a hash bucket wait for each other.  If the bucket is stuck, that wait could
- * be long, so the keys are compared exactly. */
+/* Must the lane's k-th row wait for an older unsettled row of its key?  Usually
+ * only the keys' hash buckets are compared, so different keys may wait briefly
+ * for each other.  If the bucket is in p->stuck, the wait could be long, so the
+ * keys themselves are compared. */
 static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 {
     uint32_t key = postbag__lane_at(l, k)->key;
@@ -81,15 +88,16 @@ static int waits_for_key(const struct pass *p, struct lane *l, uint32_t k)
 
 /* ---- a lane's next row ---- */
 
-/* Did the broker turn this row down, and accept nothing since?  Only sending other
- * rows can then show whether the rate or this row is the cause. */
+/* Did the broker refuse this row because of the rate or the connection ("turn it
+ * down"), and accept no message since?  Only sending other rows can then show
+ * whether the row itself is the cause. */
 static int was_just_turned_down(const struct flow *f, const struct entry *e)
 {
     return e->turned_down != 0 && e->delivered_at_refusal == f->delivered;
 }
 
-/* Continues the walk through the lane's look-ahead.  Returns the next row that may
- * be tried, or NULL. */
+/* Continues the walk through the lane's rows in RAM, at index p->at.  Returns
+ * the next row that may be tried, or NULL. */
 static struct entry *find_next(struct sender *s, struct round *r, int lane)
 {
     struct lane *l = &s->cursor.lanes[lane];
@@ -98,7 +106,8 @@ static struct entry *find_next(struct sender *s, struct round *r, int lane)
     while (p->at < l->count) {
         uint32_t k = p->at++;
         struct entry *e = postbag__lane_at(l, k);
-        /* Such a row does not block its key: attempt.c checks its followers. */
+        /* With pipelining, a row in flight does not block its key here.
+         * attempt.c checks whether later rows of the key may follow it. */
         int is_in_pipeline = e->state == ENTRY_FLYING && s->ctx.is_pipelined;
 
         if (e->state == ENTRY_SETTLED || is_in_pipeline ||
@@ -115,7 +124,10 @@ static struct entry *find_next(struct sender *s, struct round *r, int lane)
             r->has_deferred = 1;
             continue;
         }
-        /* A bulk row may wait for a fuller batch, and then all later ones do. */
+        /* A bulk row may wait for a fuller batch, and then all later rows wait
+         * too.  p->at is already past this row, but the row is not lost: the
+         * next step walks from index 0 again.  A further call in this step finds
+         * only later rows, so it returns NULL too. */
         if (lane == 0 && postbag__batch_holds_back(&s->batch, e->seq))
             return NULL;
         return e;
@@ -134,7 +146,7 @@ static int try_held(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
     int found = postbag__held_queue_next(&s->held, t, p->held_skip, &row);
-    int result = found; /* stays an error if there is no row to try */
+    int result = found; /* A fetch error is returned as it is. */
 
     if (found == 0) {
         p->has_held = 0;
@@ -151,11 +163,14 @@ static int try_parked(struct sender *s, const struct turn *t, struct pass *p)
 {
     struct row row = {0};
     int found = postbag__retry_next_parked(&s->retry, t->lane, &row);
-    int result = found; /* stays OK or an error if there is no row to try */
+    /* If no row was fetched, `found` is OK or an error, and is returned as it
+     * is. */
+    int result = found;
 
     if (found == 1 || row.is_damaged)
         result = postbag__attempt_held_row(s, t, &row);
-    /* The walk goes on if the row was skipped, settled or sent. */
+    /* The lane's next parked row (a held row that waits for a probe) is tried
+     * only if this one was skipped, settled or sent. */
     p->has_parked = result >= ATTEMPT_SKIPPED;
     if (p->has_parked)
         postbag__retry_note_tried(&s->retry, t->lane, row.seq);
@@ -180,18 +195,24 @@ static int try_log(struct sender *s, const struct turn *t, struct pass *p)
     p->next = NULL;
     if (result == ATTEMPT_SKIPPED)
         add_to(p->stuck, key);
+    /* With pipelining, later rows of the key may now be tried.  attempt.c checks
+     * their order. */
     if (result == ATTEMPT_SENT && s->ctx.is_pipelined)
-        remove_from(p->seen, key); /* the attempt checks its followers */
+        remove_from(p->seen, key);
     if (result == ATTEMPT_SETTLED) {
-        /* The next row of its key may go.  A stuck bucket may also stand for
-           other keys, which must go on waiting. */
+        /* The row is settled, so the next row of its key may be sent.  But if
+         * the key's hash bucket is in `stuck`, the bit stays set: it may also
+         * stand for another key, which must go on waiting. */
         if (key != 0 && !is_in(p->stuck, key))
             remove_from(p->seen, key);
-        p->at -= count - l->count; /* entries that left the look-ahead */
+        /* Settled rows have left the front of the lane's list, which shifts the
+         * index. */
+        p->at -= count - l->count;
         postbag__flow_note_more(&s->flow);
     }
+    /* UINT32_MAX ends the walk through the log.  Held rows may still be sent. */
     if (ends_lane(result))
-        p->at = UINT32_MAX; /* held rows may still be sent */
+        p->at = UINT32_MAX;
     return result;
 }
 
@@ -218,9 +239,9 @@ static unsigned waiting_lanes(struct sender *s, struct round *r)
     return waiting;
 }
 
-/* Tries one row of the lane whose turn it is.  Resends go first.
- * Held rows alternate with the log, so that many rows that are refused again
- * and again cannot take over a slow link. */
+/* Tries one row of the lane whose turn it is.  Resends for missing receipts go
+ * first.  Held rows alternate with rows of the log, so that many rows that are
+ * refused again and again cannot take over a slow link. */
 static int take_turn(struct sender *s, struct round *r, unsigned waiting)
 {
     int lane = postbag__lane_scheduler_pick(&s->scheduler, waiting);
@@ -247,7 +268,8 @@ static int take_turn(struct sender *s, struct round *r, unsigned waiting)
     return result;
 }
 
-/* An error in one lane, such as a damaged page, does not stop the others. */
+/* Lets the lanes send in turns until no more can be sent.  An error in one lane,
+ * such as a damaged page, does not stop the other lanes. */
 static void run_passes(struct sender *s, struct round *r)
 {
     int lost_lanes = postbag__receipts_lost_lanes(&s->receipts);
@@ -286,8 +308,9 @@ int postbag__dispatch_step(struct sender *s, int64_t now_us)
     read_ahead_forget(&s->read_ahead);
     postbag__worst_note(
         &r.worst, postbag__held_queue_requeue(&s->held, now_us));
-    /* With one slot, or on a new connection, a row that was turned down would
-       always be first.  It goes only if no other row can. */
+    /* If only one message may be in flight, or the connection is new, a row that
+     * the broker has just throttled would always be sent first.  So such a row
+     * is deferred, and is sent only if no other row can be. */
     r.defers = f->allowed == 1 || f->window.sends == 0;
     run_passes(s, &r);
     if (r.has_deferred && f->window.used == 0) {

@@ -2,13 +2,14 @@
 /*
  * Chooses the rows to send, and keeps each key in order.
  *
- * The lanes take turns (lane_scheduler.h).  A pass walks a lane's look-ahead
- * from the oldest unsettled row, alternating with its held rows that are due.
- * It remembers the keys that it has seen: a row whose key was seen has an older
- * row unsettled, and waits.  Resends for receipts go first.
+ * The lanes take turns (lane_scheduler.h).  In each step, a *pass* walks through
+ * a lane's next rows (the look-ahead), from the oldest unsettled row.  Those
+ * rows alternate with the lane's held rows that are due.  The pass remembers the
+ * keys that it has seen.  If a row's key was seen before, an older row of that
+ * key is unsettled, and the row waits.  Resends for missing receipts go first.
  *
- * If the lane whose turn it is finds no room, the pass ends.  Otherwise small
- * messages would take every freed byte and starve a large one.
+ * If the lane whose turn it is finds no room in the send window, all lanes stop.
+ * Otherwise small messages would take every freed byte and starve a large one.
  */
 #ifndef POSTBAG_SRC_SENDER_DISPATCH_H
 #define POSTBAG_SRC_SENDER_DISPATCH_H

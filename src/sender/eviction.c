@@ -29,7 +29,8 @@ static int drop(
     return commit(s, postbag__drop_rows(s->ctx.db, seqs, count, reason));
 }
 
-/* Returns 1 if the row is to be dropped. */
+/* Checks the query's current row, and records the search's progress in *e.
+ * Returns 1 if the row has expired and may be dropped. */
 static int visit(
     struct eviction *e, struct sender *s, struct stmt *from, int64_t now_us)
 {

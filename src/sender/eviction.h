@@ -12,20 +12,22 @@
 
 enum { EVICTION_ROWS = 32 };
 
-/* Start with all zeros. */
+/* The progress of the searches for rows to drop.  Initialize it with zeros. */
 struct eviction {
     struct sweep expired;
-    /* First row with a TTL that this pass kept; 0: none. */
+    /* seq of the first row with a TTL that the current search has not dropped,
+     * or 0.  The next search starts at that row. */
     int64_t first_with_ttl;
-    int64_t bulk_after; /* no unreserved bulk row is left up to here */
+    /* Up to this seq, no unreserved bulk row is left to drop. */
+    int64_t bulk_after;
 };
 
-/* Drops expired rows anywhere in the log; expiry.h checks only the lanes'
- * heads. */
+/* Drops expired rows anywhere in the log.  Normal expiry (expiry.h) drops only
+ * the rows at the front of each lane. */
 POSTBAG_CHECK int postbag__evict_expired(
     struct eviction *e, struct sender *s, int most);
-/* Drops the oldest dead letters, while they take more of the disk than
- * `share`. */
+/* Drops the oldest dead letters, as long as all dead letters together take more
+ * than `share` bytes of the disk. */
 POSTBAG_CHECK int postbag__evict_dead(
     struct sender *s, int64_t share, int most);
 /* Drops the oldest bulk rows, if option overflow is drop_oldest. */

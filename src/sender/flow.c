@@ -19,7 +19,9 @@ enum {
     TIMEOUT_TRIPS = 24,
     HANDSHAKE_BYTES = 2048,
     CORK_US = 1000,
-    CORK_PUBACKS_PER_MS = 4 /* a window of 64 with a round trip of 16 ms */
+    /* The PUBACK rate from which the transport collects outgoing packets.  A
+     * window of 64 messages reaches it with a round trip of 16 ms. */
+    CORK_PUBACKS_PER_MS = 4
 };
 
 int postbag__flow_init(struct flow *f)
@@ -99,15 +101,17 @@ void postbag__flow_note_more(struct flow *f)
     f->has_more = 1;
 }
 
-/* Bulk leaves one slot and an eighth of the bytes to urgent lanes, except on an
- * owed turn.  Then the urgent lanes would have to wait for bulk although there is
- * room for them. */
+/* Must this send leave one slot and an eighth of the bytes free for urgent
+ * lanes?  Bulk must, except on a turn that it gets through lane_share (is_owed).
+ * Urgent lanes wait for such a turn, so keeping room free would only make them
+ * wait longer. */
 static int leaves_room(const struct turn *t)
 {
     return t->lane == 0 && !t->is_owed;
 }
 
-/* A message larger than the limit goes alone. */
+/* Are `bytes` in flight within the limit?  With nothing in flight, any size
+ * fits, so that a message larger than the limit can still be sent. */
 static int fits(
     const struct flow *f, const struct turn *t, uint64_t bytes, uint64_t limit)
 {
@@ -122,7 +126,8 @@ int postbag__flow_has_bytes(
     return fits(f, t, f->window.bytes + bytes, f->ctx->config->window_bytes);
 }
 
-/* A throttled message does not count as blocking others. */
+/* Records that a message waits because those in flight leave no room.  While the
+ * broker throttles, the messages in flight are not blamed for that. */
 static void note_no_room(struct flow *f)
 {
     f->is_blocking = !postbag__flow_is_throttled(f);
@@ -133,9 +138,10 @@ static int is_paced(const struct flow *f, const struct turn *t)
     return t->lane == 0 || f->ctx->config->pace_all;
 }
 
-/* A row without room ends the step, so that freed room is kept for it.  Small
- * messages would otherwise starve a large one.  The same goes for tokens if all
- * lanes share the buckets. */
+/* If a row does not fit into the send window, all lanes stop for this step, so
+ * that freed room is kept for that row.  Small messages would otherwise starve a
+ * large one.  With pace_all, a row that waits for the rate limit stops all lanes
+ * too. */
 int postbag__flow_admit(
     struct flow *f, const struct turn *t, uint32_t bytes, int is_alone)
 {
@@ -152,8 +158,10 @@ int postbag__flow_admit(
         note_no_room(f);
         return ATTEMPT_END_LANE;
     }
+    /* A row that must be sent alone waits until all messages in flight are
+     * answered. */
     if (is_alone)
-        f->is_alone = 1; /* let the window drain first */
+        f->is_alone = 1;
     if (leaves_room(t) && slots > 1)
         slots--;
     if ((!f->is_alone || w->used == 0) && w->used < slots - f->aside &&
@@ -163,7 +171,8 @@ int postbag__flow_admit(
     return ATTEMPT_END_STEP;
 }
 
-/* The broker's limit counts whole packets, so it is checked only here. */
+/* The broker's limit on bytes in flight counts encoded packets.  So it is
+ * checked here, and not in postbag__flow_admit, which runs before the encoding. */
 int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out)
 {
@@ -229,7 +238,8 @@ void postbag__flow_sent(
 
 int postbag__flow_defers(struct flow *f, const struct turn *t, int err)
 {
-    if (err == POSTBAG_EFULL) { /* the next PUBACK wakes the engine */
+    if (err == POSTBAG_EFULL) {
+        /* No retry time is needed: the next PUBACK wakes the engine. */
         note_no_room(f);
         return 1;
     }
@@ -283,8 +293,9 @@ void postbag__flow_note_puback(struct flow *f, int64_t now_us)
         f->allowed++;
 }
 
-/* Throttling goes down to one slot.  Paho may send a lone message a second late
- * (hence the minimum of option window), but a throttled link is slow anyway. */
+/* Throttling may shrink the send window to one slot.  Paho may then send each
+ * message a second late, which is why option `window` has a higher minimum.
+ * That is accepted here, because a throttled link is slow anyway. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us)
 {
     if (postbag__verdict(reason) != VERDICT_THROTTLE) {
@@ -309,8 +320,9 @@ static int has_alarm(const struct flow *f)
     return urgent > 0 && urgent <= f->bulk.in_flight;
 }
 
-/* The transport may hold frames back until the next PUBACK only while PUBACKs
- * come so fast that the CPU limits the rate, and not the link. */
+/* Decides whether the transport is corked, which means that it collects outgoing
+ * frames until the next PUBACK.  It is corked only while PUBACKs come so fast
+ * that the CPU, and not the link, limits the rate. */
 void postbag__flow_cork(struct flow *f, int64_t now_us)
 {
     struct postbag_transport *transport = f->ctx->link->transport;
@@ -331,9 +343,10 @@ void postbag__flow_cork(struct flow *f, int64_t now_us)
 
 /* ---- timeouts ---- */
 
-/* The default timeout allows for TCP's retransmissions, which wait in the modem's
- * queue.  It also allows for sending all bytes in flight at the speed of the
- * handshake, because a proxy hides their progress. */
+/* Returns how long to wait for a PUBACK.  The default grows with the round trip,
+ * since TCP's retransmissions wait in the modem's queue.  It also covers sending
+ * all bytes in flight at the speed of the handshake, because a proxy may hide
+ * how far those bytes have got. */
 int64_t postbag__flow_ack_timeout_us(const struct flow *f)
 {
     const struct link *l = f->ctx->link;
@@ -367,11 +380,13 @@ const char *postbag__flow_gives_up(struct flow *f, int64_t now_us)
         postbag__transfer_update(&f->transfer, f->ctx->link, now_us);
     if (f->has_id_conflict)
         return "the broker reports our packet id in use (0x91)";
-    /* only recent rejections count: without a waiting row no send is tried */
+    /* Give up only if the last rejection is recent.  An old one proves nothing,
+     * since no send is tried while no row waits. */
     if (f->rejected_us != 0 && f->window.used == 0 &&
         now_us < f->retry_us + RECENT_US && now_us - f->rejected_us >= wait_us)
         return "the transport rejects every send but reports no disconnect";
-    /* This check needs no deadline, because the other PUBACKs wake the engine. */
+    /* Has the broker skipped one message?  This check needs no timer, because
+     * the PUBACKs of the other messages wake the engine. */
     if (postbag__overtaking_is_due(&f->overtaking, now_us) &&
         postbag__overtaking_check(&f->overtaking, now_us, wait_us,
             postbag__window_oldest(&f->window), f->answered))

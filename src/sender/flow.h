@@ -3,9 +3,9 @@
  * Flow control of the connection: how much may be in flight, when the next
  * message may leave, and when to stop waiting for the broker.  No SQL.
  *
- * At high rates the transport's mutex becomes the limit.  The transport is then
- * corked: it passes packets on from its next PUBACK callback, where it already
- * holds that mutex.
+ * At high rates, waiting for the transport's mutex limits the throughput.  The
+ * transport is then *corked*: it collects outgoing packets, and sends them from
+ * its next PUBACK callback, where it holds that mutex anyway.
  */
 #ifndef POSTBAG_SRC_SENDER_FLOW_H
 #define POSTBAG_SRC_SENDER_FLOW_H
@@ -22,7 +22,8 @@
 /* A lane's turn to send. */
 struct turn {
     int lane;
-    /* The lane gets its fair share, ahead of higher lanes that wait. */
+    /* 1 if the lane has this turn because of lane_share, although higher lanes
+     * wait. */
     int is_owed;
     int64_t now_us;
 };
@@ -33,7 +34,8 @@ enum attempt_result {
     ATTEMPT_END_STEP,             /* no lane sends more in this step */
     ATTEMPT_END_LANE,             /* this lane sends no more in this step */
     ATTEMPT_SKIPPED,              /* the row waits; try the next one */
-    ATTEMPT_SETTLED,              /* settled unsent; its key is free */
+    /* The row was settled without a send, so its key may go on. */
+    ATTEMPT_SETTLED,
     ATTEMPT_SENT
 };
 
@@ -43,35 +45,47 @@ struct flow {
 
     struct window window;
     struct bulk_limit bulk;
-    uint32_t allowed;   /* usable slots now; throttling halves them */
-    uint32_t aside;     /* frames in flight that are not rows */
-    int is_alone;       /* a suspect is in flight or next: send nothing else */
-    int is_isolating;   /* after disconnects: one message at a time */
-    uint64_t answered;  /* the highest send of this connection with a verdict */
-    int is_blocking;    /* a message found no room beside those in flight */
-    uint32_t delivered; /* PUBACKs since the start */
-    int64_t last_puback_ms; /* wall clock */
-    int64_t next_stamp_us;  /* a burst reads that clock once a millisecond */
+    /* Number of messages that may be in flight now.  It is halved when the
+     * broker throttles. */
+    uint32_t allowed;
+    /* Number of frames in flight that are not outbox rows, such as the health
+     * message. */
+    uint32_t aside;
+    int is_alone;     /* a suspect is in flight or next: send nothing else */
+    int is_isolating; /* after disconnects: one message at a time */
+    /* Sends are numbered from 1 on each connection.  This is the highest number
+     * that the broker has accepted or refused. */
+    uint64_t answered;
+    /* A message is waiting because those in flight leave no room for it. */
+    int is_blocking;
+    uint32_t delivered;     /* PUBACKs since the start */
+    int64_t last_puback_ms; /* wall-clock time of the last PUBACK */
+    /* When last_puback_ms may be updated again.  This limits the reads of the
+     * wall clock to one per millisecond. */
+    int64_t next_stamp_us;
 
-    int has_more;         /* a pass ended early: step again at once */
+    int has_more; /* work is left over, so the next step is due at once */
     int64_t throttled_us; /* the broker throttles: no send before this */
     int64_t retry_us;     /* after a local failure: no send before this */
-    /* When a waiting row has its tokens; INT64_MAX: no row waits. */
+    /* When the rate limits (bulk_rate, bulk_bytes_rate) let the next waiting row
+     * be sent.  INT64_MAX if no row waits for them. */
     int64_t paced_us;
     struct bucket pace_rows, pace_bytes;
 
     struct ack_timeout ack_timeout;
     struct transfer transfer;
     struct overtaking overtaking;
-    /* Since when the transport has rejected sends with nothing in flight; 0: it
-       has not. */
+    /* The time since which the transport has rejected every send although
+     * nothing is in flight.  0 if it is not rejecting sends. */
     int64_t rejected_us;
     int has_id_conflict; /* a PUBACK said that our packet id is in use */
 
     struct {
         struct burst pubacks;
-        uint32_t delivered; /* at the last step */
-        int64_t until_us;   /* the cork's end; each PUBACK extends it */
+        uint32_t delivered; /* the count of PUBACKs at the last step */
+        /* The transport may collect outgoing packets until this time.  Each
+         * PUBACK extends it. */
+        int64_t until_us;
         unsigned is_on;
     } cork;
 };
@@ -79,7 +93,8 @@ struct flow {
 POSTBAG_CHECK int postbag__flow_init(struct flow *f);
 void postbag__flow_link_up(struct flow *f, int64_t now_us);
 void postbag__flow_link_down(struct flow *f);
-/* Must messages be sent one at a time, to find a poison message? */
+/* Must messages be sent one at a time, to find one that causes disconnects or
+ * crashes? */
 int postbag__flow_isolates(const struct flow *f);
 void postbag__flow_note_suspicion(
     struct flow *f, int isolates, uint64_t answered);
@@ -88,17 +103,19 @@ int postbag__flow_is_throttled(const struct flow *f);
 /* Begin a step's sends.  Returns 0 if nothing may be sent now. */
 int postbag__flow_begin(struct flow *f, int64_t now_us);
 void postbag__flow_note_more(struct flow *f);
-/* Check pacing and room for a row of this size.  Returns an attempt_result. */
+/* Checks whether the rate limits and the send window allow a row of this size
+ * now.  Returns an attempt_result. */
 int postbag__flow_admit(
     struct flow *f, const struct turn *t, uint32_t bytes, int is_alone);
-/* Is there room for so many more bytes of rows? */
+/* Does window_bytes allow this many more bytes of rows in flight? */
 int postbag__flow_has_bytes(
     const struct flow *f, const struct turn *t, uint32_t bytes);
-/* Takes a slot and fills it from *message.  Returns EFULL or EAGAIN if there is
- * no room. */
+/* Takes a slot of the send window and fills it from *message.  Returns EFULL or
+ * EAGAIN if there is no room. */
 POSTBAG_CHECK int postbag__flow_take(struct flow *f, const struct turn *t,
     const struct slot *message, uint32_t *token_out);
-/* Free the slot: the send failed, or its result is recorded. */
+/* Frees the token's slot in the send window.  Call it when the send has failed,
+ * or its result is recorded. */
 void postbag__flow_release(struct flow *f, uint32_t token);
 /* The transport has accepted the message in this slot. */
 void postbag__flow_sent(struct flow *f, const struct turn *t,
@@ -108,23 +125,28 @@ int postbag__flow_defers(struct flow *f, const struct turn *t, int err);
 int postbag__flow_has_room_aside(const struct flow *f);
 void postbag__flow_sent_aside(struct flow *f);
 
-/* A result has arrived.  Returns its slot; NULL: it is not for a row of this
+/* Call when the result of a send arrives.  Returns the send's slot in the
+ * window, or NULL if the result is not for a row that was sent on this
  * connection. */
 struct slot *postbag__flow_answer(
     struct flow *f, uint32_t token, int64_t now_us);
 void postbag__flow_note_puback(struct flow *f, int64_t now_us);
-/* The broker turned a message down because of the rate or the connection, not
- * because of the message itself. */
+/* Call when the broker has refused a message because of the rate or the
+ * connection, and not because of the message itself.  Slows down, or asks for a
+ * reconnect. */
 void postbag__flow_note_turned_down(struct flow *f, int reason, int64_t now_us);
-/* A result could not be recorded: do not resend its row in a loop. */
+/* Pauses sending briefly.  Call it when a result could not be stored, so that
+ * its row is not resent in a tight loop. */
 void postbag__flow_back_off(struct flow *f, int64_t now_us);
 
-/* Corks or uncorks the transport.  Call it also in steps that send nothing. */
+/* Tells the transport whether to collect outgoing packets until the next PUBACK
+ * ("cork").  Call it in every step, even if the step sends nothing. */
 void postbag__flow_cork(struct flow *f, int64_t now_us);
 int64_t postbag__flow_ack_timeout_us(const struct flow *f);
-/* Why the connection must be closed, or NULL. */
+/* Returns why the connection must be closed, or NULL if it may stay open. */
 const char *postbag__flow_gives_up(struct flow *f, int64_t now_us);
-/* due_us: when the next held row is due. */
+/* Returns when the next send or timeout check is due.  `due_us` is the time at
+ * which the next held row is due. */
 int64_t postbag__flow_deadline(
     const struct flow *f, int64_t now_us, int is_paused, int64_t due_us);
 

@@ -32,8 +32,8 @@ int postbag__held_limit_watch(struct held_limit *l, int64_t rows, int64_t bytes)
     return l->is_reached != was_reached;
 }
 
-/* How many of these rows must go, if they are of average size, so that the rest
- * fit into max_bytes?  Zero or less: none. */
+/* Returns how many rows of average size must be dropped so that the rest fit
+ * into max_bytes.  The result is zero or negative if all rows fit. */
 static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
 {
     int64_t row_bytes = bytes / rows + 1;
@@ -41,8 +41,9 @@ static int64_t rows_beyond(int64_t rows, int64_t bytes, int64_t max_bytes)
     return (bytes - max_bytes) / row_bytes;
 }
 
-/* The space that bulk may still use.  The database's free pages count on any file
- * system; otherwise dropping rows would free nothing, and would never end. */
+/* Returns the space that bulk messages may still use.  Free pages inside the
+ * database count on every file system.  Otherwise dropping rows would seem to
+ * free nothing, and the dropping would never end. */
 static int64_t free_bytes(const struct room *room)
 {
     int64_t on_disk = room->disk_free_bytes - room->bulk_floor;
@@ -52,18 +53,19 @@ static int64_t free_bytes(const struct room *room)
     return greater(0, on_disk + in_files);
 }
 
-/* Compares the live and dead rows with the queue's share of the disk, and sets
- * is_fixed, is_ample and excess. */
+/* Computes the held queue's share of the disk, and compares it with the size of
+ * the held and dead rows.  Sets is_fixed, is_ample and `excess` in *l. */
 static int measure(struct held_limit *l, struct sender_context *ctx,
     int64_t rows, int64_t bytes)
 {
     const struct postbag_config *c = ctx->config;
     const struct room *room = &ctx->room;
-    /* The rows that exist at the start do not count as growth. */
+    /* measured_rows is 0 at the first measurement, so rows that an earlier run
+     * has left do not count as growth. */
     int has_grown = l->measured_rows != 0 && rows > l->measured_rows;
     int64_t row_overhead = 0;
     int64_t disk_bytes; /* what the queue takes on the disk */
-    int64_t available;  /* those bytes and the free space */
+    int64_t available;  /* disk_bytes plus the free space */
     int64_t share;
     int64_t excess;
     int err = postbag__room_measure(&ctx->room);
@@ -78,23 +80,29 @@ static int measure(struct held_limit *l, struct sender_context *ctx,
     share = greater(
         available / 4 * 3, lesser(room->disk_size_bytes / 8, DEFAULT_BYTES));
     excess = greater(0, rows_beyond(rows, disk_bytes, share));
-    /* The outbox's own limits cap the share, but not below the defaults. */
+    /* The options max_rows and max_bytes also limit the held queue, but never to
+     * less than its default limits. */
     if (c->max_rows != 0)
         excess = greater(excess, rows - greater(c->max_rows, DEFAULT_ROWS));
     if (c->max_bytes != 0)
         excess = greater(excess,
             rows_beyond(rows, bytes, greater(c->max_bytes, DEFAULT_BYTES)));
 
-    l->is_fixed = room->bytes < 0; /* the free space is unknown */
+    /* If the free space is unknown, no share of the disk can be computed, so the
+     * fixed default limits apply. */
+    l->is_fixed = room->bytes < 0;
     l->is_ample = excess == 0 && disk_bytes < available / 8;
-    /* An excess begins only when the queue grows, so that a full disk alone drops
-       no message. */
+    /* `excess` is what was just measured, and l->excess is what the callers act
+     * on by dropping rows.  l->excess leaves 0 only when the queue has grown, so
+     * that a disk which other files fill causes no drop.  From then on it
+     * follows the measurement, until it is 0 again. */
     if (has_grown || l->excess > 0)
         l->excess = l->is_fixed ? 0 : excess;
     return POSTBAG_OK;
 }
 
-/* The user's option if it is set, else the default if that applies, else none. */
+/* Returns the option if the user has set it.  Otherwise returns the default if
+ * uses_default is set, or UINT32_MAX for no limit. */
 static uint32_t limit_of(uint32_t option, int uses_default, uint32_t by_default)
 {
     if (option != 0)
@@ -112,7 +120,9 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     int uses_defaults;
     int err = POSTBAG_OK;
 
-    /* The disk is measured only if the queue has grown or room was short. */
+    /* The disk is measured only if the queue has grown or was short of room.
+     * With a limit from the user, or a very small queue, the disk does not
+     * matter. */
     if (has_user_limit || fits_any_disk) {
         l->is_fixed = has_user_limit;
         l->is_ample = 1;
@@ -122,13 +132,16 @@ int postbag__held_limit_update(struct held_limit *l, struct sender_context *ctx,
     }
     l->measured_rows = rows;
 
-    /* If no rows are dropped beyond the share, the defaults stop the growth. */
+    /* The default limits also apply if the queue exceeds its share of the disk
+     * and the caller drops no rows.  Nothing else would stop its growth. */
     uses_defaults = l->is_fixed || (l->excess > 0 && !drops_excess);
     l->max_rows = limit_of(c->held_max_rows, uses_defaults, DEFAULT_ROWS);
     l->max_bytes = limit_of(c->held_max_bytes, uses_defaults, DEFAULT_BYTES);
     l->max_per_key =
         limit_of(c->held_max_per_key, uses_defaults, DEFAULT_PER_KEY);
     if (l->is_fixed)
+        /* This overwrites the value from above, which ignores the fixed limits.
+         * Those are known only now. */
         l->is_ample = !is_at(l, held->live, held->live_bytes, HALF_FULL);
     return err;
 }

@@ -8,35 +8,47 @@
  * Otherwise the queue has a share of the disk: three quarters of the sum of its
  * own size and the free space.  The share is at least an eighth of the disk or
  * 16 MiB, whichever is less.  The options max_rows and max_bytes cap the share,
- * but not below the default limits.  Beyond the share, refused messages are
- * dropped (retry/pass.c), or else the default limits apply.
+ * but not below the default limits.  When the queue exceeds its share, refused
+ * messages are dropped (retry/pass.c).  If they may not be dropped, the default
+ * limits stop the queue's growth.
  */
 #ifndef POSTBAG_SRC_SENDER_HELD_LIMIT_H
 #define POSTBAG_SRC_SENDER_HELD_LIMIT_H
 
 #include "sender/context.h"
 
-/* Up to this many held rows are committed one by one, and fit on any disk. */
+/* A held queue of up to this many rows counts as small.  Each of its rows gets a
+ * commit of its own, and it is assumed to fit on any disk. */
 enum { HELD_FEW = 100 };
 
 struct held_limit {
-    uint32_t max_rows, max_bytes, max_per_key; /* UINT32_MAX: none */
-    /* New bulk waits from 7/8 of a limit, until the queue is below 6/8 again. */
+    uint32_t max_rows, max_bytes, max_per_key; /* UINT32_MAX means no limit */
+    /* Set while new bulk messages must wait.  That begins when the held queue
+     * reaches 7/8 of a limit, and ends when it is below 6/8 again. */
     int is_reached;
-    int is_fixed; /* fixed limits apply, not a share of the disk */
-    /* The queue is far from full: it is very small, or below half of its fixed
-       limits, or below an eighth of the space that it could use. */
+    /* Fixed limits apply instead of a share of the disk.  That has one of two
+     * causes: the user has set held_max_rows or held_max_bytes, or the free
+     * space is unknown.  The defaults stand in for the limits that the user has
+     * not set. */
+    int is_fixed;
+    /* The queue is far from full.  With fixed limits, it is below half of them.
+     * Otherwise it is very small, or takes less than an eighth of the space that
+     * it could use. */
     int is_ample;
-    int64_t excess;        /* the number of rows beyond the share */
-    int64_t measured_rows; /* live and dead rows at the last update */
+    /* The number of rows by which the queue exceeds its share of the disk.  It
+     * stays 0 if only the share has shrunk, until the queue grows. */
+    int64_t excess;
+    int64_t measured_rows; /* held and dead rows at the last update */
 };
 
-/* Recomputes the limits.  Set drops_excess if the caller drops the rows beyond
- * the share.  Otherwise the default limits apply once the share is exceeded. */
+/* Recomputes the limits.  Set `drops_excess` if the caller drops the rows that
+ * exceed the held queue's share of the disk.  Otherwise the default limits apply
+ * once that share is exceeded. */
 POSTBAG_CHECK int postbag__held_limit_update(struct held_limit *l,
     struct sender_context *ctx, const struct held_stats *held,
     int drops_excess);
-/* May one more row be held?  Bulk leaves an eighth to the urgent lanes. */
+/* May one more row be held?  Bulk rows may fill only 7/8 of a limit, so that
+ * urgent rows still find room. */
 int postbag__held_limit_allows(
     const struct held_limit *l, int64_t rows, int64_t bytes, int is_bulk);
 /* Sets is_reached.  Returns 1 if that has changed. */

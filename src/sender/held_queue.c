@@ -12,7 +12,9 @@
 #define OLD_PLANS AWAITS_REQUEUE " AND (due_boot IS NOT ?2 OR due_ms > ?3)"
 
 enum {
-    STEP_MS = 60000, /* a step may set a due time this long after its start */
+    /* An engine step is assumed to take at most this long.  So a valid retry
+     * time lies at most retry_cap_ms + STEP_MS after the step's start. */
+    STEP_MS = 60000,
     POLL_MS = 200,
     REQUEUE_ROWS = 64,
     SHED_ROWS = 64
@@ -49,9 +51,9 @@ static const struct due *requeue_time(
     return out;
 }
 
-/* Restarts the wait for a requeue after a reboot, since the time without power is
- * unknown.  Also restarts a wait that is longer than dead_requeue_s now
- * allows. */
+/* Restarts the dead letters' wait for their requeue (dead_requeue_s) after a
+ * reboot, since the time without power is unknown.  Also restarts a wait that is
+ * longer than the option now allows. */
 int postbag__held_queue_load(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
@@ -59,7 +61,8 @@ int postbag__held_queue_load(struct held_queue *h)
     int has_old_plans;
     int err;
 
-    h->may_trim = 1; /* the limit may be lower than it was */
+    /* The dead_max_* limits may be lower than in the last run. */
+    h->may_trim = 1;
     if (requeue_time(ctx, 1, &due) == NULL)
         return POSTBAG_OK;
     has_old_plans =
@@ -91,8 +94,8 @@ static void watch_limit(struct held_queue *h)
             "fewer messages are held: new ones are sent again");
 }
 
-/* The pause is read after the newest seq, so that a row put after a pause is
- * never known before the pause is. */
+/* The pause flag is read after the newest seq.  So if a row was put after
+ * `postbag pause`, the relay never sees the row without also seeing the pause. */
 int postbag__held_queue_refresh(struct held_queue *h)
 {
     struct sender_context *ctx = h->ctx;
@@ -140,8 +143,8 @@ void postbag__held_queue_invalidate(struct held_queue *h)
     h->is_stale = 1;
 }
 
-/* An unsaved cursor is work: a standby sees only saved cursors, and would take
- * over if ack_delay_ms were longer than the lease. */
+/* An unsaved cursor counts as work.  A standby sees only the saved cursors, so
+ * it would take this relay for hung if ack_delay_ms were longer than lease_ms. */
 int postbag__held_queue_has_work(const struct held_queue *h)
 {
     return h->stats.live > 0 || h->cursor->unsaved_us != 0 ||
@@ -157,7 +160,9 @@ static int finish(struct held_queue *h, int err)
     return err;
 }
 
-/* A power cut must not make the relay forget a suspect. */
+/* Returns how to commit a held row with this error.  The commit is synced if the
+ * error marks a suspect, so that the relay still knows the suspect after a power
+ * cut. */
 static enum db_sync sync_for(const char *error)
 {
     return error != NULL && held_error_is_suspect(error) ? DB_FULL : DB_NORMAL;
@@ -176,9 +181,10 @@ static int64_t ahead_of_cursor(struct lane lanes[POSTBAG__LANES])
     return rows;
 }
 
-/* Rows in flight count, since they may be refused.  If none is in flight and all
- * held rows wait for the cursor, the row at the cursor may be sent anyway.
- * Otherwise the lane would be stuck. */
+/* Rows in flight count as held, since they may be refused.  A full queue has one
+ * exception.  If nothing is in flight and all held rows wait for the cursor to
+ * pass them, the lane's first row may be sent.  Otherwise the lane would be
+ * stuck. */
 int postbag__held_queue_has_room(
     struct held_queue *h, int lane, const struct entry *e)
 {
@@ -222,7 +228,8 @@ int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
 {
     struct sender_context *ctx = h->ctx;
     enum db_sync sync = kind >= HOLD_DEAD ? DB_FULL : sync_for(error);
-    /* each retry of a copy that fails halfway would wear the flash */
+    /* Check the free space first.  A copy that fails halfway is retried again
+     * and again, which would wear the flash. */
     int err = postbag__db_check_room_to_drain(ctx->db, ctx->port, e->bytes);
 
     if (err == POSTBAG_OK)
@@ -236,7 +243,8 @@ int postbag__held_queue_add(struct held_queue *h, int lane, struct entry *e,
     return err;
 }
 
-/* Returns 1 if the row is settled, 0 if there is no room, or an error. */
+/* Holds a row that later, delivered rows have overtaken.  Returns 1 if the row
+ * is now settled, 0 if the held queue has no room for it, or an error. */
 static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
 {
     struct sender_context *ctx = h->ctx;
@@ -246,7 +254,8 @@ static int add_overtaken(struct held_queue *h, int lane, struct entry *e)
     int before;
     int err = postbag__outbox_fetch(&ctx->dest, e->seq, &ctx->arena, &row);
 
-    if (err == POSTBAG_ENOTFOUND) { /* dropped before it was reserved */
+    if (err == POSTBAG_ENOTFOUND) {
+        /* The row was dropped before the relay reserved it. */
         postbag__cursor_settle(h->cursor, lane, e, OUTCOME_GONE);
         return 1;
     }
@@ -349,7 +358,7 @@ static int remove_delivered(struct held_queue *h)
 
     if (err == POSTBAG_OK)
         h->delivered_count = 0;
-    /* a small WAL may still take one row */
+    /* On a full disk, the WAL may still have room to remove a single row. */
     if (err == POSTBAG_ENOSPC && h->delivered_count > 1 &&
         postbag__held_queue_remove(
             h, &h->delivered[h->delivered_count - 1], 1, NULL) == POSTBAG_OK)
@@ -357,8 +366,9 @@ static int remove_delivered(struct held_queue *h)
     return err;
 }
 
-/* With receipts the row is removed at once, because its receipt is awaited only
- * after it has left the table. */
+/* A delivered row usually waits to be removed with a group.  With receipts it is
+ * removed at once, because the wait for its receipt begins only after it has
+ * left outbox_held. */
 int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
 {
     if (h->stats.live <= HELD_FEW || sender_uses_receipts(h->ctx) ||
@@ -373,8 +383,9 @@ int postbag__held_queue_deliver(struct held_queue *h, int64_t seq)
     return POSTBAG_OK;
 }
 
-/* With nothing in flight, save at once: the next rows of the same keys may be
- * waiting for the removal. */
+/* Returns when the delivered rows must be removed from the table.  With nothing
+ * in flight that is at once, because the next rows of their keys may be waiting
+ * for it. */
 int64_t postbag__held_queue_save_deadline(const struct held_queue *h)
 {
     int64_t delay_ms = h->window->used == 0 ? 0 : h->ctx->config->ack_delay_ms;
@@ -433,7 +444,9 @@ void postbag__held_queue_note_dead(struct held_queue *h, const char *error)
 {
     postbag__held_queue_try_refresh(h);
     postbag__delivery_log_dead(h->log, error);
-    h->may_trim = 1; /* the cursor passed this row long ago */
+    /* The cursor has passed this row already, so the row can be dropped at once
+     * if there are too many dead letters. */
+    h->may_trim = 1;
 }
 
 int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
@@ -464,7 +477,9 @@ int postbag__held_queue_requeue(struct held_queue *h, int64_t now_us)
     return err;
 }
 
-/* Only rows behind the saved cursor can be dropped. */
+/* A dead letter can be dropped only once the saved cursor has passed it.  So
+ * after a trim that found nothing to drop, the next trim waits for a save or for
+ * may_trim. */
 int postbag__held_queue_must_trim(const struct held_queue *h)
 {
     return (h->may_trim || h->trim_saves != h->cursor->saves) &&
@@ -502,7 +517,8 @@ int postbag__held_queue_trim(struct held_queue *h)
     return dropped < 0 ? dropped : POSTBAG_OK;
 }
 
-/* Replays stay, and so do rows that the saved cursor has not passed. */
+/* A replay, which is a delivered message that is queued again, is never dropped
+ * here.  Nor is a row that the saved cursor has not passed yet. */
 int postbag__held_queue_shed(struct held_queue *h)
 {
     int64_t most = lesser(h->limit.excess, SHED_ROWS);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Which rows of a key may be in flight together.  Pure.
+ * Decides which rows of a key may be in flight together.  This module does no
+ * I/O.
  *
- * MQTT keeps the order within a topic only, so they must share their topic.
- * Retained and coalescing rows go one at a time, or an old value could win.  So
- * does a row that the broker has turned down, or more and more rows would
- * overtake it.
- *
- * An entry's `topic` is a hash, known once its row has been fetched.
+ * Such rows must have the same topic, because MQTT keeps the order only within a
+ * topic.  Retained and coalescing rows are sent one at a time, or an old value
+ * could arrive last.  So is a row that the broker has refused because of the
+ * rate or the connection, or more and more rows would overtake it.  The `topic`
+ * of a struct entry is a hash, which is known once the row has been fetched.
  */
 #ifndef POSTBAG_SRC_SENDER_KEY_ORDER_H
 #define POSTBAG_SRC_SENDER_KEY_ORDER_H
@@ -18,7 +18,9 @@
 enum { TOPIC_UNKNOWN, TOPIC_ALONE };
 
 void postbag__key_note_topic(struct entry *e, const struct row *row);
-/* The hash, TOPIC_UNKNOWN, or TOPIC_ALONE if the row goes one at a time. */
+/* Returns the hash of the row's topic, or TOPIC_UNKNOWN before the row is
+ * fetched.  Returns TOPIC_ALONE if no other row of its key may be in flight with
+ * it. */
 uint32_t postbag__key_topic(const struct entry *e);
 /* May the row be sent beside the older unsettled rows of its key, or in the next
  * batch with them?  If its topic is unknown, ask again after the fetch. */

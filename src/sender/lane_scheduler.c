@@ -14,7 +14,8 @@ int postbag__lane_scheduler_pick(
 
     while (highest > 0 && !waits(waiting, highest))
         highest--;
-    /* Check the lowest lane first: its send counts against no higher lane. */
+    /* Look for a lower lane whose share is due, from the lowest upwards.  A send
+     * by a lower lane does not add to `overtaken` of the lanes above it. */
     for (int i = 0; i < highest; i++)
         if (waits(waiting, i) && c->overtaken[i] + 1 >= c->share)
             return i;

@@ -32,8 +32,10 @@ struct sender {
 
     /* The state of dispatch.c. */
     struct lane_scheduler scheduler;
-    unsigned held_last; /* bit i: lane i last sent a held row */
-    int is_held_back;   /* a due row found no room: try it at the next step */
+    /* Bit i is set if the last row that lane i sent was a held row. */
+    unsigned held_last;
+    /* A held row was due but found no room, so the next step tries it again. */
+    int is_held_back;
 };
 
 #endif

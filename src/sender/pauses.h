@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The user's reasons not to send: `postbag pause` and the bulk window. */
+/* The user's reasons not to send: `postbag pause`, and the *bulk window*, which
+ * is the time in which bulk may be sent (bulk_hours, postbag_allow_bulk). */
 #ifndef POSTBAG_SRC_SENDER_PAUSES_H
 #define POSTBAG_SRC_SENDER_PAUSES_H
 
@@ -9,14 +10,15 @@
 struct pauses {
     struct sender_context *ctx;
     struct schedule schedule;
-    int is_paused;     /* as last read */
+    int is_paused;     /* `postbag pause` was in effect at the last read */
     int may_be_paused; /* paused, or the last read failed */
-    int bulk_waits;    /* the bulk window is closed: lane 0 sends nothing */
+    int bulk_waits;    /* bulk may not be sent at this time, so lane 0 waits */
 };
 
 POSTBAG_CHECK int postbag__pauses_refresh(struct pauses *p);
-/* Returns 1 if the bulk window opened or closed.  There is no deadline: a step
- * runs every poll_ms, so a jump of the wall clock needs no handling. */
+/* Updates bulk_waits.  Returns 1 if a period in which bulk may be sent has begun
+ * or ended.  No timer is set for that: this is called every poll_ms anyway, so
+ * it also follows a jump of the wall clock. */
 int postbag__pauses_follow_schedule(struct pauses *p, int64_t now_us);
 
 #endif

@@ -9,7 +9,8 @@
 #include "sender/retain_order.h"
 #include "sender/window.h"
 
-/* EIO may come from a COMMIT that succeeded; the retry then changes nothing. */
+/* EIO is retryable although the failed COMMIT may have taken effect.  Repeating
+ * the write then changes nothing. */
 int postbag__puback_is_retryable(int err)
 {
     return err == POSTBAG_EBUSY || err == POSTBAG_ENOSPC ||
@@ -36,13 +37,14 @@ static int apply_to_log(
     return err;
 }
 
-/* Updates the metrics, poison detection and flow control.  This happens once,
- * however often the write has to be retried. */
+/* Passes a result to the metrics, the detection of suspects and flow control.
+ * This runs once per result, even if storing the result has to be retried. */
 static void note_result(struct sender *s, struct slot *slot,
     const struct settled *result, int64_t now_us)
 {
     slot->is_answered = 1;
-    if (slot->more == 0) /* a batch logs each of its rows */
+    /* For a batch, postbag__batch_note_result logs each row. */
+    if (slot->more == 0)
         postbag__delivery_log_attempt(&s->log, slot, result, now_us);
     postbag__batch_note_result(&s->batch, slot, result, now_us);
     postbag__retry_note_result(&s->retry, slot, result, now_us);
@@ -63,7 +65,9 @@ static int apply(
     if (err == POSTBAG_OK && result->err == POSTBAG_OK && slot->is_retained)
         err = postbag__retain_supersede(
             &s->held, &s->cursor.lanes[slot->lane], slot);
-    /* other errors, such as damage, must not leave the row in flight for ever */
+    /* Return only for an error that a retry may cure, or for a lost lease.
+     * After any other error, such as damage, go on, or the row would stay in
+     * flight for ever. */
     if (postbag__puback_is_retryable(err) || err == POSTBAG_EFENCED)
         return err;
     if (!slot->is_held)

@@ -7,7 +7,8 @@
 #include "outbox/outbox_store.h"
 #include "sender/context.h"
 
-/* More rows than this are not searched for an older value. */
+/* At most this many rows of the log are searched for an older retained value.
+ * If there are more rows, such a value is assumed to exist. */
 enum { SEARCH_ROWS = 256 };
 
 #define TOPIC \
@@ -15,7 +16,8 @@ enum { SEARCH_ROWS = 256 };
     " SELECT topic FROM outbox_held WHERE dest = ?1 AND seq = ?2)"
 #define OLDER " AND seq < ?2 AND retain AND topic = " TOPIC
 
-/* A damaged or dropped outbox_overtaken must not stop the sending. */
+/* Returns `err` if a retry may cure it, and otherwise OK.  So a damaged or
+ * missing table outbox_overtaken does not stop the sending. */
 static int transient_error(int err)
 {
     return err == POSTBAG_EBUSY || err == POSTBAG_EIO || err == POSTBAG_ENOMEM
@@ -84,8 +86,9 @@ static int mark_log(
     return found;
 }
 
-/* The index is created when it is first needed, so that other databases never pay
- * for it. */
+/* Clears RETAIN on the held rows that are older than `seq` and have its topic.
+ * The index for that is created on first need, so that other databases do not
+ * pay for it. */
 static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 {
     int err = postbag__lease_begin(ctx->lease, DB_NORMAL);
@@ -107,7 +110,8 @@ static int clear_held(struct sender_context *ctx, int64_t seq, int needs_index)
 
 /* ---- rows of other lanes ---- */
 
-/* No row of the lane up to this seq will be sent from the log any more. */
+/* Returns the seq up to which no row of the lane will be sent from the log
+ * again. */
 static int64_t settled_to(struct lane *l, int even_after_crash)
 {
     if (even_after_crash && l->gain.rows != 0)
@@ -115,10 +119,10 @@ static int64_t settled_to(struct lane *l, int even_after_crash)
     return l->count > 0 ? postbag__lane_at(l, 0)->seq - 1 : l->acked;
 }
 
-/* Returns 1 if an older value may wait in another lane, 0, or an error.  For a
- * held row only the saved cursors count: after a crash the older rows are sent
- * again, but the held row is not.  A row of the log would be sent again with
- * them. */
+/* Returns 1 if an older retained row of the same topic may wait in another lane,
+ * 0 if not, or an error.  If the accepted row is a held row, only the saved
+ * cursors count.  After a crash, the older rows would be sent again, but the
+ * held row would not.  An accepted row of the log would be sent again with them. */
 static int may_have_overtaken(struct cursor *c, const struct slot *slot)
 {
     int64_t from = slot->seq;
@@ -136,7 +140,9 @@ static int may_have_overtaken(struct cursor *c, const struct slot *slot)
         SQL_INT(slot->lane));
 }
 
-/* A row that was overtaken in the log may have become a held row since. */
+/* May the rows of outbox_overtaken be deleted?  All saved cursors must have
+ * passed them.  No row may be held or dead either, since an overtaken row may
+ * have moved from the log to outbox_held. */
 static int are_records_obsolete(const struct held_queue *held)
 {
     struct cursor *c = held->cursor;
@@ -168,7 +174,9 @@ static int write_record(const struct held_queue *held, int64_t seq)
         SQL_TEXT(dest), SQL_INT(seq));
 }
 
-/* Without room for the record, the row is settled anyway: that frees room. */
+/* Records in outbox_overtaken that this retained row may have overtaken an older
+ * one.  A full disk is not reported, so that the row is still settled, which
+ * frees space. */
 static int note_overtaking(
     const struct held_queue *held, const struct slot *slot)
 {

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Keeps an older retained value from replacing a newer one that has overtaken
- * it.  The older one waits while the newer one is in flight, and loses RETAIN if
- * the broker accepts that.  Held rows are updated, and rows in the look-ahead of
- * the same lane are marked.
+ * it.
  *
- * Rows of other lanes may be far back in the log, and outlast the newer row and
- * this process.  For them the table outbox_overtaken, which is created on demand,
- * has the newest accepted seq of the topic.
+ * The older row waits while the newer row is in flight, and loses its RETAIN
+ * flag if the broker accepts the newer row.  A held row loses the flag in the
+ * table.  A row among the same lane's next rows in RAM is marked as outdated.
+ * But an older row of another lane may be far back in the log, and may be sent
+ * only after a restart.  For such rows, the table outbox_overtaken stores the
+ * newest accepted seq of the topic.  That table is created when it is first
+ * needed.
  */
 #ifndef POSTBAG_SRC_SENDER_RETAIN_ORDER_H
 #define POSTBAG_SRC_SENDER_RETAIN_ORDER_H
@@ -18,13 +20,14 @@
 #include "sender/held_queue.h"
 #include "sender/window.h"
 
-/* After the cursor was loaded. */
+/* Reads the highest seq in outbox_overtaken.  Call it after loading the cursors. */
 POSTBAG_CHECK int postbag__retain_load(struct cursor *c);
 /* Before a retained row is sent: clears RETAIN if a newer value has overtaken it. */
 POSTBAG_CHECK int postbag__retain_check(
     const struct cursor *c, struct row *row, int is_retry);
 int postbag__retain_must_wait(const struct window *w, const struct row *row);
-/* The broker has accepted this retained row.  Call before it is settled. */
+/* Call when the broker has accepted this retained row, before the row is
+ * settled.  Makes older unsent rows of its topic lose their RETAIN flag. */
 POSTBAG_CHECK int postbag__retain_supersede(
     const struct held_queue *held, struct lane *l, const struct slot *slot);
 

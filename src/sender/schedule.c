@@ -68,7 +68,7 @@ int postbag__schedule_read(
         " as 22:00-06:00,12:00-12:15");
 }
 
-/* ---- now ---- */
+/* ---- whether bulk may be sent now ---- */
 
 void postbag__schedule_overrule(
     struct schedule *s, int is_allowed, uint32_t for_s)
@@ -79,9 +79,9 @@ void postbag__schedule_overrule(
     atomic_store(&s->word, is_allowed ? word | WORD_ALLOWS : word);
 }
 
-/* A clock that is never set must neither block bulk for ever nor allow it all
- * day.  The day then counts from CLOCK_WAIT minutes after boot, and begins with
- * the first span. */
+/* Is the time within bulk_hours?  A wall clock that is never set must neither
+ * block bulk for ever nor allow it all day.  So without the clock, the first
+ * span of bulk_hours is taken to begin CLOCK_WAIT minutes after boot. */
 static int is_in_hours(
     const struct schedule *s, int64_t now_us, int64_t wall_ms)
 {

@@ -2,7 +2,8 @@
 /*
  * Decides whether bulk may be sent now.  A call of postbag_allow_bulk decides
  * for as long as it lasts; otherwise the times of day in option bulk_hours do.
- * Pure.  Engine thread only, except for postbag__schedule_overrule.
+ * This module does no I/O.  Engine thread only, except for
+ * postbag__schedule_overrule.
  */
 #ifndef POSTBAG_SRC_SCHEDULE_H
 #define POSTBAG_SRC_SCHEDULE_H
@@ -15,11 +16,13 @@ enum { SCHEDULE_SPANS = 8 };
 
 struct schedule {
     struct {
-        int from, minutes; /* from: minute of the day */
+        int from, minutes; /* start, as a minute of the day, and length */
     } spans[SCHEDULE_SPANS];
     int count;
     int is_always;
-    atomic_uint word; /* a new postbag_allow_bulk, encoded; 0: none */
+    /* The arguments of a postbag_allow_bulk call that is not applied yet, packed
+     * into one word; 0 if there is no such call. */
+    atomic_uint word;
     int is_allowed;   /* the last postbag_allow_bulk's decision */
     int64_t until_us; /* when that decision ends */
 };
@@ -27,13 +30,14 @@ struct schedule {
 /* Parses `hours` into *s, which must be all zeros.  Returns OK or EINVAL. */
 POSTBAG_CHECK int postbag__schedule_read(
     struct schedule *s, const char *hours, struct postbag_fault *why);
-/* As postbag_allow_bulk.  Any thread. */
+/* Implements postbag_allow_bulk.  Any thread may call it. */
 void postbag__schedule_overrule(
     struct schedule *s, int is_allowed, uint32_t for_s);
 int postbag__schedule_is_open(
     struct schedule *s, int64_t now_us, int64_t wall_ms);
-/* Like _is_open, but for any time, and without applying a new
- * postbag_allow_bulk. */
+/* Returns whether bulk may be sent at the given time, which may be in the
+ * future.  Unlike postbag__schedule_is_open, it ignores a postbag_allow_bulk
+ * call that is not applied yet. */
 int postbag__schedule_allows(
     const struct schedule *s, int64_t now_us, int64_t wall_ms);
 

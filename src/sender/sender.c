@@ -83,8 +83,9 @@ static void connect_parts(struct sender *s)
     s->scheduler.share = ctx->config->lane_share;
 }
 
-/* A missing table, or a trigger of the application that cannot run here, must
- * stop the start and not the first refusal. */
+/* Checks that the relay's writes compile.  If a table is missing, or a trigger
+ * of the application cannot run here, the relay then fails at its start, and not
+ * later when the broker first refuses a message. */
 static int check_tables(struct db *db)
 {
     static const char *const writes[] = {
@@ -162,7 +163,9 @@ void postbag__sender_close(struct sender *s)
 
 /* ---- the lease and the database ---- */
 
-/* postbag__sender_load does this again, and reports any error that remains. */
+/* An error is ignored as long as the transaction survives it.
+ * postbag__sender_load repeats these calls, and reports the error if it happens
+ * again. */
 int postbag__sender_store_source(void *sender)
 {
     struct sender *s = sender;
@@ -273,8 +276,10 @@ int postbag__sender_judge(struct sender *s, enum suspicion_end end)
 {
     int err;
 
+    /* If a request for receipts was in flight, it may have caused the
+     * disconnect, so no row is blamed. */
     if (s->receipts.question.was_cut)
-        end = SUSPICION_NO_ROWS; /* the question may be the cause */
+        end = SUSPICION_NO_ROWS;
     err = postbag__retry_link_ended(&s->retry, end);
     return err == POSTBAG_OK ? postbag__held_queue_save(&s->held, 0, 1) : err;
 }
@@ -289,8 +294,9 @@ void postbag__sender_link_down(struct sender *s)
 
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us)
 {
+    /* When bulk is allowed or stopped, different held rows become due. */
     if (postbag__pauses_follow_schedule(&s->pauses, now_us))
-        postbag__held_queue_invalidate(&s->held); /* other rows are due */
+        postbag__held_queue_invalidate(&s->held);
 }
 
 int postbag__sender_step(struct sender *s, int64_t now_us)

@@ -39,7 +39,8 @@ struct sender_setup {
     const struct log *log;
     struct lease *lease;
     struct link *link;
-    const char *name_mismatch; /* as in struct sender_context; may be NULL */
+    /* Not empty while the device's name may be wrong; may be NULL. */
+    const char *name_mismatch;
     const struct postbag_profile *profile;
 };
 
@@ -51,8 +52,9 @@ POSTBAG_CHECK int postbag__sender_open(
 /* Call this also after a failed configure or open. */
 void postbag__sender_close(struct sender *s);
 
-/* Stores option source in the transaction that acquires the lease.  It is the
- * lease's on_acquire; `sender` is the struct. */
+/* Stores the option `source` in the database.  It is the lease's on_acquire
+ * callback, so it runs in the transaction that acquires the lease.  `sender` is
+ * a struct sender. */
 int postbag__sender_store_source(void *sender);
 /* The lease is acquired: continue at the saved cursors. */
 POSTBAG_CHECK int postbag__sender_load(struct sender *s);
@@ -71,22 +73,23 @@ void postbag__sender_link_up(struct sender *s, int64_t now_us);
  * accepts, the message is still in flight: call again with the same result. */
 POSTBAG_CHECK int postbag__sender_settle(
     struct sender *s, const struct settled *result, int64_t now_us);
-/* Why the connection must be closed, or NULL. */
+/* Returns why the connection must be closed, or NULL if it may stay open. */
 const char *postbag__sender_gives_up(struct sender *s, int64_t now_us);
-/* The connection has ended and all results are applied: look for a poison
- * message, then call _link_down. */
+/* Checks whether a message has caused the disconnect.  Call it once the
+ * connection has ended and all results are applied, and then call
+ * postbag__sender_link_down. */
 POSTBAG_CHECK int postbag__sender_judge(
     struct sender *s, enum suspicion_end end);
 void postbag__sender_link_down(struct sender *s);
 
-/* The calls of a step, in their order. */
+/* The engine calls the following functions in each step, in this order. */
 void postbag__sender_follow_schedule(struct sender *s, int64_t now_us);
-/* A caller waits for the backlog: send partial batches and ask for receipts
- * early. */
+/* Sends partial batches and asks for receipts early.  Call it when the
+ * application is waiting for the backlog to be sent. */
 void postbag__sender_hurry(struct sender *s);
 /* Expire old messages, then send what the window allows. */
 POSTBAG_CHECK int postbag__sender_step(struct sender *s, int64_t now_us);
-/* Save the cursors if that is due, or at once if force. */
+/* Saves the cursors if that is due, or at once if `force` is set. */
 POSTBAG_CHECK int postbag__sender_save(
     struct sender *s, int64_t now_us, int force);
 
@@ -95,13 +98,14 @@ int64_t postbag__sender_deadline(const struct sender *s, int64_t now_us);
 
 struct sender_status postbag__sender_status(const struct sender *s);
 struct sender_waits postbag__sender_waits(const struct sender *s);
-/* Is every unsettled row of the look-ahead in flight? */
+/* Are all the unsettled rows that the sender has read from the log in flight? */
 int postbag__sender_keeps_up(const struct sender *s);
 
 /* A frame that is not a row, such as the health message, is sent *aside*.  Only
  * one of them is in flight at a time. */
 #define SENDER_ASIDE_TOKEN WINDOW_NO_SLOT
-/* Is one of this connection's first `sends` messages still in flight? */
+/* Sends are numbered from 1 on each connection.  Returns 1 if a send with a
+ * number up to `sends` is still in flight. */
 int postbag__sender_awaits(const struct sender *s, uint64_t sends);
 
 #endif

@@ -10,40 +10,47 @@ enum suspicion_end {
     SUSPICION_HANG_UP, /* it broke, with no reason that concerns messages */
     SUSPICION_BLAME,   /* the broker named a message as the reason */
     SUSPICION_QUOTA,   /* the broker named a quota */
-    SUSPICION_SILENCE, /* the ack timeout */
+    SUSPICION_SILENCE, /* a PUBACK did not come in time */
     SUSPICION_NO_ROWS  /* a known cause other than messages */
 };
 
 /* A snapshot of the sender's state. */
 struct sender_status {
-    uint32_t in_flight;      /* messages that wait for their PUBACK */
-    uint32_t delivered;      /* PUBACKs since the start */
-    uint64_t sends;          /* on this connection */
-    uint32_t questions;      /* copies sent of the open receipt question */
-    int64_t newest;          /* highest seq of the log at the last refresh */
-    int64_t last_puback_ms;  /* wall clock */
-    int64_t held, dead;      /* rows of outbox_held */
-    int is_held_full;        /* new bulk messages wait in the log */
-    int is_paused;           /* by an operator */
-    int bulk_waits;          /* the bulk window is closed */
-    int has_unsaved;         /* a cursor has moved since it was saved */
-    int has_dropped_damaged; /* since postbag__delivery_log_flush */
-    int has_id_conflict;     /* the broker says that a packet id is in use */
+    uint32_t in_flight; /* messages that wait for their PUBACK */
+    uint32_t delivered; /* PUBACKs since the start */
+    uint64_t sends;     /* number of sends on this connection */
+    /* How often the unanswered request for receipts has been sent. */
+    uint32_t questions;
+    int64_t newest;         /* highest seq of the log at the last refresh */
+    int64_t last_puback_ms; /* wall-clock time of the last PUBACK */
+    int64_t held, dead;     /* rows of outbox_held */
+    /* The held queue is full, so new bulk messages wait in the log. */
+    int is_held_full;
+    int is_paused;   /* an operator has paused sending */
+    int bulk_waits;  /* bulk may not be sent at this time */
+    int has_unsaved; /* a cursor has moved since it was saved */
+    /* A damaged row was dropped, and that is not logged yet. */
+    int has_dropped_damaged;
+    int has_id_conflict; /* the broker says that a packet id is in use */
 };
 
-/* The reasons for a backlog, for the operator.  Times are monotonic; 0: none. */
+/* The reasons for a backlog, for the operator.  Times are on the monotonic
+ * clock, and are 0 if they do not apply. */
 struct sender_waits {
-    const char *refusal; /* the latest: topic and reason; borrowed */
+    const char *refusal; /* topic and reason of the latest refusal; borrowed */
     int64_t refusal_us;
-    int has_refused;       /* refused rows are still stored as pending */
-    int64_t unanswered_us; /* since when a question for receipts is repeated */
+    int has_refused; /* refused rows are still stored as pending */
+    /* When the request for receipts that is being repeated was first made. */
+    int64_t unanswered_us;
     /* Since when the consumer has failed to confirm a row that it was asked
        about.  Negative for a time before this boot. */
     int64_t asked_us;
-    const char *question; /* the last one: "none", "open" or "answered" */
-    int needs_receipts;   /* a lane's receipt window is full */
-    int64_t unsaved;      /* delivered, but pending in the database */
-    int64_t save_us;      /* when that is saved at the latest */
+    /* State of the last request for receipts: "none", "open" or "answered". */
+    const char *question;
+    int needs_receipts; /* a lane's receipt window is full */
+    /* Number of delivered rows that the database still shows as pending. */
+    int64_t unsaved;
+    int64_t save_us; /* when the cursors will be saved at the latest */
 };
 
 #endif

@@ -6,9 +6,13 @@
 #include "mqtt/link.h"
 
 enum {
-    SLACK = 64,         /* a packet's size is only an upper bound */
+    /* Bytes to subtract from a packet's computed size, which is only an upper
+     * bound. */
+    SLACK = 64,
     REACTION_MS = 1500, /* a broker's time to react, beyond two round trips */
-    HEADER_BYTES = 24 * 1024 /* a broker reads TLS records of 16 KiB */
+    /* The broker may see the packet's header only after this many bytes, because
+     * it reads whole TLS records of 16 KiB. */
+    HEADER_BYTES = 24 * 1024
 };
 
 int postbag__transfer_is_pending(const struct link *l, uint64_t *taken)
@@ -27,7 +31,8 @@ void postbag__transfer_start(
     (void)postbag__transfer_is_pending(l, &t->start);
 }
 
-/* Bytes after the packet's, such as a PINGREQ, are ignored. */
+/* Once the whole packet has arrived, later bytes such as a PINGREQ do not count
+ * as progress. */
 void postbag__transfer_update(
     struct transfer *t, const struct link *l, int64_t now_us)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Follows a suspect's bytes to the broker, to know how far they were when the
- * connection ended. */
+/* Tracks how much of a suspect's packet the peer has received.  That helps to
+ * tell whether the suspect or the network ended the connection. */
 #ifndef POSTBAG_SRC_SENDER_TRANSFER_H
 #define POSTBAG_SRC_SENDER_TRANSFER_H
 
@@ -10,26 +10,31 @@ struct link;
 
 enum transfer_state {
     TRANSFER_JUST_DONE, /* the last byte arrived a moment ago */
-    TRANSFER_IDLE,      /* longer ago */
-    TRANSFER_BEGUN,     /* moving; the broker may just have read the header */
-    TRANSFER_CUT        /* stalled, or far beyond the header */
+    TRANSFER_IDLE,      /* the last byte arrived more than a moment ago */
+    /* The transfer is under way, and the broker may just have read the packet's
+     * header. */
+    TRANSFER_BEGUN,
+    /* The transfer has stalled, or is under way far beyond the packet's header. */
+    TRANSFER_CUT
 };
 
 struct transfer {
     uint64_t start;  /* the transport's byte count at the send */
     uint32_t taken;  /* bytes that the peer has received since then */
-    uint32_t packet; /* the packet's size; 0: no packet is followed */
+    uint32_t packet; /* the packet's size; 0 if no packet is tracked */
     int64_t sent_us;
-    int64_t moved_us; /* the last progress */
+    int64_t moved_us; /* when the peer last received more bytes */
     enum transfer_state state;
 };
 
-/* Calls the transport's `transfers`.  Returns 0 if the transport lacks it. */
+/* Returns 1 while bytes are still waiting to be sent, and sets *taken to the
+ * bytes that the peer has received on this connection.  Returns 0 if the
+ * transport has no `transfers` operation. */
 int postbag__transfer_is_pending(const struct link *l, uint64_t *taken);
-/* Right before the send. */
+/* Starts to track a packet of `packet` bytes.  Call it right before the send. */
 void postbag__transfer_start(
     struct transfer *t, const struct link *l, uint32_t packet, int64_t now_us);
-/* About once a second, and right before a disconnect. */
+/* Updates t->state.  Call it about once a second, and right before a disconnect. */
 void postbag__transfer_update(
     struct transfer *t, const struct link *l, int64_t now_us);
 

@@ -9,8 +9,9 @@
 #include "mqtt/profile.h"
 #include "outbox/outbox_store.h"
 
-/* A row that was put before the profile applied may break its rules, and the
- * broker would disconnect. */
+/* Checks a frame against the limits of the broker and of its profile.  A row
+ * that was put before the profile was chosen may break them, and the broker
+ * would then disconnect. */
 static int check_frame(struct sender_context *ctx,
     const struct postbag_frame *frame, size_t packet)
 {
@@ -25,8 +26,10 @@ static int check_frame(struct sender_context *ctx,
     return postbag__profile_check(ctx->profile, &subject, &ctx->db->fault);
 }
 
-/* Transports give no reason for EINVAL.  Sizes and texts are checked by now,
- * which leaves RETAIN as the only thing that a CONNACK can forbid. */
+/* Hands the frame to the transport.  A transport gives no reason for EINVAL, so
+ * the reason is inferred.  Sizes and texts have been checked already.  That
+ * leaves RETAIN as the only feature that the broker's CONNACK can have
+ * forbidden. */
 static int publish(struct sender_context *ctx,
     const struct postbag_frame *frame, uint32_t token)
 {
@@ -72,7 +75,8 @@ int postbag__transmit_frame(struct transmit *x, const struct turn *t,
     err = postbag__flow_take(x->flow, t, message, token_out);
     if (err != POSTBAG_OK)
         return err;
-    if (t->lane > 0) /* an alarm ends the cork before it is sent */
+    /* Before an urgent message, let the transport stop collecting packets. */
+    if (t->lane > 0)
         postbag__flow_cork(x->flow, t->now_us);
     err = publish(ctx, frame, *token_out);
     ctx->link->was_used = 1;

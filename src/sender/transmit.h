@@ -17,11 +17,14 @@ struct transmit {
     struct envelope *envelope;
 };
 
-/* No transaction may be open.  EAGAIN, ELINK and EFULL mean: try again later.
- * EINVAL means that the row can never be sent; db->fault says why. */
+/* Encodes and sends a row.  No transaction may be open.  EAGAIN, ELINK and EFULL
+ * mean: try again later.  EINVAL means that the row can never be sent; db->fault
+ * says why. */
 POSTBAG_CHECK int postbag__transmit_row(struct transmit *x,
     const struct turn *t, const struct row *row, int is_held, int is_alone);
-/* The two halves of _transmit_row, for a batch: make the row's slot, and send. */
+/* The two steps of postbag__transmit_row, which batches call separately.  The
+ * first describes a row as a slot of the send window, and the second sends a
+ * frame. */
 struct slot postbag__transmit_slot(
     const struct transmit *x, const struct row *row, const struct moment *now);
 POSTBAG_CHECK int postbag__transmit_frame(struct transmit *x,

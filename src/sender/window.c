@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See window.h.  Token = generation (upper 16 bits) and slot. */
+/* See window.h.  A token has the connection's generation in its upper 16 bits,
+ * and the slot's index in its lower 16 bits. */
 #include "sender/window.h"
 
 #include <assert.h>

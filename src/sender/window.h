@@ -19,12 +19,13 @@ struct slot {
     uint64_t nth; /* number of this send on its connection, from 1 */
     int64_t sent_us;
     int64_t waited_ms; /* time from the put to the send */
-    uint32_t bytes;    /* of the row */
+    uint32_t bytes;    /* size of the row, or of all rows of a batch */
     uint32_t packet;   /* bytes of the whole PUBLISH */
-    uint32_t flight;   /* bytes of packets in flight, up to and with this one */
+    uint32_t flight;   /* bytes of all packets in flight just after this send */
     uint32_t generation;
     uint32_t topic; /* hash of the topic */
-    uint16_t more;  /* rows of a batch after the first, which is seq */
+    /* Number of further rows in the batch; `seq` is its first row. */
+    uint16_t more;
     uint8_t used;
     uint8_t lane;
     uint8_t is_held;   /* a row of outbox_held, not of the log */
@@ -42,16 +43,18 @@ struct window {
     uint64_t bytes;      /* bytes of the rows in flight */
     uint64_t packets;    /* bytes of the PUBLISH packets in flight */
     uint64_t sends;      /* slots taken on this connection */
-    uint32_t generation; /* of the current connection */
+    uint32_t generation; /* identifies the current connection */
 };
 
 POSTBAG_CHECK int postbag__window_init(struct window *w, uint32_t size);
 void postbag__window_free(struct window *w);
 /* A new connection: nothing is in flight on it. */
 void postbag__window_restart(struct window *w, uint32_t generation);
-/* Take a slot; NULL if there is none.  *token_out names it. */
+/* Takes a free slot and sets *token_out to its token.  Returns NULL if none is
+ * free. */
 struct slot *postbag__window_take(struct window *w, uint32_t *token_out);
-/* The slot of a token, or NULL if it is of another connection or free. */
+/* Returns the token's slot.  Returns NULL if that slot is free, or if the token
+ * is from another connection. */
 struct slot *postbag__window_of(struct window *w, uint32_t token);
 void postbag__window_give_back(struct window *w, struct slot *slot);
 /* Returns `nth` of the oldest message in flight, or 0 if there is none. */
