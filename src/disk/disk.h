@@ -31,14 +31,15 @@
 #include "postbag/port.h"
 #include "postbag/stats.h"
 
-/* ---- the room, on any connection ---- */
+/* ---- the room (usable free space), measured on any connection ---- */
 
 enum {
     ROOM_REFRESH_US = 10 * 1000,
     /* With this much free beyond min_free_bytes, no single commit is likely to
        fill the disk. */
     ROOM_AMPLE_BYTES = 16 * 1024 * 1024,
-    /* With this much, there is no reserve and no spare file. */
+    /* With this much free beyond min_free_bytes, a disk is "vast".  No space is
+       then reserved for urgent messages, and there is no spare file. */
     ROOM_VAST_BYTES = 512 * 1024 * 1024
 };
 
@@ -47,56 +48,73 @@ struct room {
     const struct postbag_port *port;
     int64_t page_size;
     int is_copy_on_write, is_in_ram;
-    int64_t databases;  /* that share the spare file and growth; at least 1 */
-    int64_t refresh_us; /* when the figures below are too old for a put */
+    /* How many databases share this disk; at least 1.  Each gets an equal part of
+       the space that is preallocated. */
+    int64_t databases;
+    /* From this time on, a put must measure the fields below again. */
+    int64_t refresh_us;
     int64_t min_free_bytes, max_payload;
-    int64_t disk_free_bytes; /* -1: unknown, and so is `bytes` */
+    int64_t disk_free_bytes; /* -1 if unknown; `bytes` is then -1 too */
     int64_t disk_size_bytes;
     int64_t free_page_bytes;
-    int64_t bulk_floor; /* min_free_bytes and the reserve */
-    /* These five are 0 on a vast disk. */
+    /* Bulk puts are refused when `bytes` falls to this value.  It is
+       min_free_bytes plus a reserve for urgent messages and commands. */
+    int64_t bulk_floor;
+    /* The next five fields are 0 if ROOM_VAST_BYTES or more are free beyond
+       min_free_bytes. */
     int64_t page_bytes;  /* all pages, also the free ones */
     int64_t ahead_bytes; /* file size minus page_bytes; may be negative */
     int64_t wal_bytes;
-    int64_t spare_bytes;  /* the spare file; see spare.h */
-    int64_t spare_share;  /* the part of it that shrinks as the disk fills */
+    int64_t spare_bytes; /* size of the placeholder file <db>-reserved-space */
+    /* The part of the spare file that shrinks as the disk fills. */
+    int64_t spare_share;
     int64_t growth_bytes; /* how much page_bytes may still grow */
     int64_t put_bytes;    /* how much puts may still add */
-    int64_t bytes;        /* the room, as defined in room.h */
+    /* The room: the free space that messages can use, on the disk and in the
+       database's free pages.  room.h has the exact definition. */
+    int64_t bytes;
 };
 
 /* db and port are borrowed.  Nothing needs to be freed. */
 POSTBAG_CHECK int postbag__room_init(
     struct room *r, struct db *db, const struct postbag_port *port);
 POSTBAG_CHECK int postbag__room_measure(struct room *r);
-/* Measures, and fills in the fields about the file system. */
+/* Measures the free space, and fills in the fields of *out that describe the file
+ * system. */
 POSTBAG_CHECK int postbag__room_fill(
     struct room *r, struct postbag_pressure *out);
-/* Is the room at most bulk_floor + extra?  Returns 0 if the room is unknown or
- * min_free_bytes is 0. */
+/* Is the usable free space (r->bytes) at most r->bulk_floor + extra?  Returns 0
+ * if the free space is unknown or min_free_bytes is 0. */
 int postbag__room_is_below(const struct room *r, int64_t extra);
-/* The room for alarms and commands, between bulk_floor and min_free_bytes. */
+/* Returns the reserve: the free space above min_free_bytes that bulk puts must
+ * leave for urgent messages and commands. */
 static inline int64_t room_reserve(const struct room *r)
 {
     return r->bulk_floor - r->min_free_bytes;
 }
 
-/* EFULL if the open transaction should not put a message of this size.  With
- * ample room it measures at most every ROOM_REFRESH_US. */
+/* Returns EFULL if the disk is too full for the open transaction to put a message
+ * of this size.  While there is ample space, it measures at most every
+ * ROOM_REFRESH_US. */
 POSTBAG_CHECK int postbag__room_check(
     struct room *r, int64_t now_us, int64_t bytes, int is_urgent);
-/* After that refusal, frees a part of the spare file, as a relay would have.
- * Returns 1 if it did. */
+/* Call this after postbag__room_check has refused a put.  It frees disk space by
+ * shrinking the spare file (a placeholder), as a running relay would.  Returns 1
+ * if the file has shrunk. */
 int postbag__room_shrink_spare(struct room *r);
 
 /* ---- setup and administration ---- */
 
-/* Stores the limit in a transaction of its own, unless it is unchanged. */
+/* Stores min_free_bytes in the database, in a transaction of its own.  Writes
+ * nothing if the value is unchanged. */
 POSTBAG_CHECK int postbag__room_set(struct db *db, uint32_t min_free_bytes);
-/* As the port's resize_spare; 0 if it has none. */
+/* Resizes the spare file, a placeholder for disk space, through the port.
+ * Returns the file's size, or 0 if the port has no resize_spare.  If `bytes` is
+ * negative, it only reads the size. */
 int64_t postbag__resize_spare(
     const struct postbag_port *port, struct db *db, int64_t bytes);
-/* Measures and sizes the spare file once, outside a transaction. */
+/* Measures the free space, and resizes the spare file (a placeholder for disk
+ * space) to match.  Call it outside a transaction. */
 POSTBAG_CHECK int postbag__spare_adjust(
     struct db *db, const struct postbag_port *port, int releases_all);
 
@@ -109,48 +127,56 @@ enum space_level {
     SPACE_FULL   /* bulk puts are refused */
 };
 
-/* The state of spare.h. */
+/* The state for resizing the spare file, a placeholder for disk space (spare.h). */
 struct spare {
-    /* The database file holds the spare file's share instead.  Plain SQL relies
-       on that space, and after a crash and a rollback nothing would release it
+    /* If set, the space for the next checkpoint is preallocated in the database
+       file instead of the spare file.  Inserts by plain SQL rely on that space.
+       After a crash and a downgrade to an older release, nothing would free it
        from the spare file. */
     int has_no_share;
-    /* For an operator's command: release all of the rest (see spare.h) at once,
-       if it is needed. */
+    /* Set for an operator's command.  If the database has filled the disk, the
+       whole spare file is then freed at once instead of in parts. */
     int releases_all;
-    int64_t release_us; /* earliest release of the next part of the rest */
+    /* On a full disk, the earliest time at which the next part of the file is
+       freed. */
+    int64_t release_us;
     int64_t pause_us;
-    int is_deleted;  /* deleted, and not needed since */
+    int is_deleted;  /* the file was deleted, and has not been needed since */
     int64_t grow_us; /* time of the retry after a failure to grow */
 };
 
-/* The state of sql_guard.h. */
+/* The state of the trigger that limits inserts by plain SQL on a small disk.  The
+ * allowance is the number of bytes that the trigger still admits. */
 enum guard_state {
     GUARD_UNKNOWN,
     GUARD_OFF,     /* no trigger */
     GUARD_METERED, /* space is short: the allowance applies */
-    GUARD_URGENT,  /* SPACE_FULL: it applies, and bulk rows are refused */
+    GUARD_URGENT,  /* the allowance applies, and bulk rows are refused */
     GUARD_CLOSED   /* at min_free_bytes: all rows are refused */
 };
 
 struct disk_space {
     struct db *db;
     struct shared *shared;
-    int64_t prepared_wal_bytes; /* by postbag_prepare; 0: none */
+    int64_t prepared_wal_bytes; /* WAL size set by postbag_prepare, or 0 */
     int may_shrink;             /* free pages may go back to the file system */
 
     /* The results of the last measurement. */
     enum space_level level;
     int64_t file_bytes; /* target size of the database file; 0: default */
-    int64_t wal_bytes;  /* size limit of the WAL; INT64_MAX: default */
-    int64_t wal_frames; /* checkpoint by this length at the latest */
-    int64_t sure_bytes; /* certain to fit into the file; -1: ample space */
+    int64_t wal_bytes;  /* size limit of the WAL; INT64_MAX if space is ample */
+    /* A checkpoint is due at this WAL length at the latest. */
+    int64_t wal_frames;
+    /* How many more bytes are certain to fit into the database file; -1 if space
+       is ample. */
+    int64_t sure_bytes;
     int64_t bulk_bytes; /* roughly how much bulk puts may still add */
     int must_yield;     /* nearly full: delete all expendable data */
-    int is_tight;       /* a file that is too large must shrink at once */
+    /* The disk is so full that an oversized database file must shrink at once. */
+    int is_tight;
 
     int64_t measured_us;
-    int is_stale;         /* written since measured_us */
+    int is_stale;         /* a file was written since measured_us */
     int64_t low_until_us; /* end of SPACE_LOW after a failed write */
     struct room room;
     struct spare spare;
@@ -161,34 +187,41 @@ struct disk_space {
 POSTBAG_CHECK int postbag__disk_space_init(
     struct disk_space *s, struct db *db, struct shared *shared);
 
-/* A file of the database was written or has changed its size. */
+/* Reports that a file of the database was written or resized, so that the free
+ * space is measured again. */
 void postbag__disk_space_note_write(struct disk_space *s);
-/* A write has failed for lack of space. */
+/* Reports that a write has failed for lack of space.  The level is then at least
+ * SPACE_LOW for a while. */
 void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us);
 
-/* Returns 1 if it has measured, 0 if that was not due, or an error. */
+/* Measures the free space if that is due.  Returns 1 if it has measured, 0 if
+ * not, or an error. */
 POSTBAG_CHECK int postbag__disk_space_measure(
     struct disk_space *s, int64_t now_us);
 int64_t postbag__disk_space_deadline(const struct disk_space *s);
 
-/* Sizes the spare file, if the last measurement was at now_us. */
+/* Resizes the spare file, a placeholder for disk space.  Does nothing unless the
+ * free space was measured at now_us. */
 POSTBAG_CHECK int postbag__disk_space_resize_spare(
     struct disk_space *s, int64_t now_us);
-/* Does the database file hold space that a clean stop should move to the spare
- * file? */
+/* Does the database file hold preallocated space that a clean stop should move to
+ * the spare file? */
 int postbag__disk_space_holds_spare_share(const struct disk_space *s);
-/* Moves it there, after a checkpoint. */
+/* Grows the spare file into the space that a checkpoint has just cut from the
+ * database file. */
 POSTBAG_CHECK int postbag__disk_space_fill_spare(struct disk_space *s);
 
-/* Updates the trigger that limits plain SQL, according to the last measurement.
- * Set has_changed if the database or its room has changed. */
+/* Updates the trigger that limits inserts by plain SQL, according to the last
+ * measurement.  Set has_changed if the database or the free space has changed. */
 POSTBAG_CHECK int postbag__sql_guard_step(
     struct disk_space *space, int64_t now_us, int has_changed);
-/* The database was restored, perhaps with the trigger. */
+/* Forgets which trigger is installed.  Call it after a restore, since the backup
+ * may contain another one. */
 void postbag__sql_guard_forget(struct disk_space *space);
-/* A clean stop removes the trigger, since no relay would update it when space
- * is freed.  But if the spare file is too small for a full WAL, the trigger
- * stays and admits only as much as a checkpoint can still store. */
+/* Call this at a clean stop.  It removes the trigger that limits plain SQL, since
+ * no relay would update that trigger when space is freed.  But if the spare file
+ * is too small for the checkpoint of a full WAL, the trigger stays.  It then
+ * admits only as much as a checkpoint can still store. */
 POSTBAG_CHECK int postbag__sql_guard_stop(struct disk_space *space);
 
 #endif

@@ -10,11 +10,14 @@
 
 enum {
     KIB = 1024,
-    LEAST_WAL_BYTES = 128 * KIB, /* enough for the relay to drain */
+    /* A WAL of this size lets the relay drain the outbox. */
+    LEAST_WAL_BYTES = 128 * KIB,
     SLACK_BYTES = 64 * KIB,
-    /* Other programs fill and free the disk too. */
+    /* Other programs fill and free the disk too, so it is measured even without a
+       write: every GUARDED_US if it is nearly full, else every IDLE_US. */
     GUARDED_US = 1000 * 1000,
     IDLE_US = 4 * 1000 * 1000,
+    /* After a write has failed, the level is at least SPACE_LOW for this long. */
     LOW_US = 2 * 1000 * 1000
 };
 
@@ -49,9 +52,11 @@ void postbag__disk_space_note_full(struct disk_space *s, int64_t now_us)
     s->measured_us = now_us - IDLE_US;
 }
 
-/* The smallest size limit for the WAL.  A prepared WAL gets an eighth more,
- * because postbag_prepare allocates a little more than requested.  Otherwise
- * this size and the file's share together are enough for the largest message. */
+/* Returns the lowest value that the WAL's size limit may take.  A WAL that
+ * postbag_prepare has allocated keeps its size, plus an eighth, because that
+ * function allocates a little more than requested.  Any other WAL gets half of
+ * the largest message, but at most an eighth of the disk.  Together with the
+ * space preallocated in the database file, that is enough for such a message. */
 static int64_t least_wal_bytes(const struct disk_space *s)
 {
     const struct room *r = &s->room;
@@ -62,18 +67,32 @@ static int64_t least_wal_bytes(const struct disk_space *s)
         LEAST_WAL_BYTES, lesser(r->max_payload / 2, r->disk_size_bytes / 8));
 }
 
-/* How much larger than its pages the file should be.  Beyond a minimum, this
- * share must not cause puts to be refused sooner. */
+/*
+ * Returns the database file's share of the disk: how many bytes to preallocate
+ * beyond its pages.  `ahead` is what is preallocated now.
+ *
+ * The aim is `half`, within r->growth_bytes.  But preallocating lowers the free
+ * space, and so could get puts refused sooner.  Therefore the share exceeds
+ * `floor` only as far as `unused` allows.  It is never below `least`.
+ */
 static int64_t file_share(
     const struct disk_space *s, int64_t ahead, int64_t wal_bytes)
 {
     const struct room *r = &s->room;
+    /* A checkpoint must be able to copy all that the WAL can hold.  So the file
+       needs half of the space that the two divide.  Its free pages count towards
+       that half. */
     int64_t half =
         (r->disk_free_bytes + ahead + wal_bytes - r->free_page_bytes) / 2 /
         r->databases;
+    /* The largest share that keeps the room a margin above the level at which
+       bulk puts are refused. */
     int64_t unused = ahead + r->bytes - r->bulk_floor -
                      postbag__room_hysteresis(r) - DB_AHEAD_BYTES - SLACK_BYTES;
+    /* The usual preallocation, plus space to checkpoint a WAL of minimal size. */
     int64_t floor = DB_AHEAD_BYTES + lesser(least_wal_bytes(s), wal_bytes);
+    /* Enough to have DB_AHEAD_BYTES together with the free pages, unless that
+       exceeds both `half` and the current preallocation. */
     int64_t least =
         lesser(DB_AHEAD_BYTES - r->free_page_bytes, greater(half, ahead));
 
@@ -82,47 +101,70 @@ static int64_t file_share(
         greater(least, 0));
 }
 
-/* capacity: the WAL file and the free space that the database file leaves. */
+/* Sets the WAL's size limit, and the length at which a checkpoint is due.
+ * `capacity` is the most that the WAL could take: its current size, plus the free
+ * space that the database file will leave. */
 static void limit_wal(struct disk_space *s, int64_t capacity)
 {
     const struct room *r = &s->room;
     int64_t bytes = least_wal_bytes(s);
 
+    /* Unless space is low, the WAL may take half of the capacity that bulk puts
+       can use. */
     if (s->level < SPACE_LOW)
         bytes = greater(bytes, (capacity - r->bulk_floor) / 2 / r->databases);
+    /* Checkpoint at half of the limit, which leaves space for further commits. */
     s->wal_frames = greater(lesser(bytes, capacity) / 2 / r->page_size, 1);
     if (s->prepared_wal_bytes == 0)
         bytes = lesser(bytes, greater(capacity, LEAST_WAL_BYTES / 2));
     s->wal_bytes = bytes;
 }
 
+/* Divides a small disk between the database file and the WAL, and sets the
+ * results in *s. */
 static void divide_space(struct disk_space *s, int64_t now_us)
 {
     const struct room *r = &s->room;
+    /* Space for two messages of the largest size. */
     int64_t few_puts = 2 * (r->max_payload + SLACK_BYTES);
+    /* The space that is preallocated for checkpoints, in the database file and in
+       the spare file. */
     int64_t ahead = r->ahead_bytes + r->spare_share;
     int64_t share;
 
+    /* Bulk puts may use the room above bulk_floor.  They also get the
+       preallocated space, except for about 2 * DB_AHEAD_BYTES that the database
+       file keeps even on a full disk (`floor` in file_share, rounded up). */
     s->bulk_bytes = r->bytes - r->bulk_floor +
                     greater(ahead - (int64_t)2 * DB_AHEAD_BYTES, 0);
     s->must_yield = s->bulk_bytes < lesser(few_puts, r->disk_size_bytes / 2);
     s->level = postbag__room_is_below(r, few_puts) || now_us < s->low_until_us
                    ? SPACE_LOW
                    : SPACE_SHORT;
-    /* free pages are room, but the WAL cannot use them */
+    /* This test ignores the database's free pages, because the WAL cannot use
+       them. */
     s->is_tight = r->disk_free_bytes < r->bulk_floor + few_puts;
     share = ahead;
-    s->sure_bytes = r->disk_free_bytes / 3; /* if the file cannot grow ahead */
-    /* blocks that are allocated ahead are no use to a copy-on-write system */
+    /* Without preallocation, the WAL and the database file each need space for a
+       row.  So only a third of the free space is counted on, which leaves a
+       margin. */
+    s->sure_bytes = r->disk_free_bytes / 3;
+    /* Preallocation is no use on a copy-on-write file system, where every write
+       takes new blocks. */
     if (!r->is_copy_on_write) {
         share = file_share(s, ahead, r->wal_bytes);
+        /* The spare file holds a part of the share, but the database file itself
+           gets up to SPARE_AHEAD_BYTES in any case. */
         share = greater(
             share, r->spare_share + lesser(share, SPARE_AHEAD_BYTES(r)));
+        /* The database file holds what the spare file does not.  The target stays
+           within the free space, because an attempt to grow beyond that fails as
+           a whole. */
         s->file_bytes =
             r->page_bytes +
             lesser(share - r->spare_share,
-                r->ahead_bytes + greater(r->disk_free_bytes - SLACK_BYTES / 2,
-                                     0)); /* growth is all or nothing */
+                r->ahead_bytes +
+                    greater(r->disk_free_bytes - SLACK_BYTES / 2, 0));
         s->sure_bytes = greater(s->sure_bytes, ahead + r->free_page_bytes);
     }
     assert(!r->is_copy_on_write || s->file_bytes == 0);
@@ -130,7 +172,9 @@ static void divide_space(struct disk_space *s, int64_t now_us)
     limit_wal(s, r->disk_free_bytes + r->wal_bytes + ahead - share);
 }
 
-/* The file's share does not count, since it is there only while space is short. */
+/* Is disk space short?  Preallocated space beyond the usual DB_AHEAD_BYTES counts
+ * as free here.  It is taken only while space is short, so it must not keep that
+ * state alive. */
 static int is_short(const struct room *r)
 {
     return postbag__room_is_short(r) &&
@@ -141,7 +185,8 @@ static int is_short(const struct room *r)
 
 int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
 {
-    /* hysteresis, because entering or leaving SPACE_FULL costs a write */
+    /* Leaving SPACE_FULL needs `stay` bytes of extra room.  That keeps the level
+       from flapping, since each change costs a write. */
     int64_t stay =
         s->level == SPACE_FULL ? postbag__room_hysteresis(&s->room) : 0;
     int err;
@@ -157,8 +202,8 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     s->wal_bytes = s->wal_frames = INT64_MAX;
     if (is_short(&s->room) || postbag__room_is_below(&s->room, stay))
         divide_space(s, now_us);
-    /* a write failed despite ample space: a quota, or a port that cannot
-       measure */
+    /* A write has failed although space looks ample.  The cause is a quota, or a
+       port that cannot measure.  Keep the WAL small for a while. */
     if (s->level == SPACE_AMPLE && now_us < s->low_until_us) {
         s->level = SPACE_LOW;
         s->wal_bytes = least_wal_bytes(s);
@@ -174,7 +219,8 @@ int postbag__disk_space_measure_now(struct disk_space *s, int64_t now_us)
     return POSTBAG_OK;
 }
 
-/* On a small disk, each write can matter. */
+/* Returns when to measure next.  If space is short, that is right after each
+ * write, since a single write can fill the disk. */
 int64_t postbag__disk_space_deadline(const struct disk_space *s)
 {
     if (s->is_stale)
@@ -182,7 +228,8 @@ int64_t postbag__disk_space_deadline(const struct disk_space *s)
     return s->level >= SPACE_LOW ? s->measured_us + GUARDED_US : INT64_MAX;
 }
 
-/* An idle engine is not woken for this, but steps every poll_ms anyway. */
+/* The free space is also measured when IDLE_US have passed.  No deadline wakes an
+ * idle engine for that, because it takes a step every poll_ms anyway. */
 int postbag__disk_space_measure(struct disk_space *s, int64_t now_us)
 {
     int err;

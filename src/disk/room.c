@@ -13,7 +13,8 @@ enum {
     MARGIN_BYTES = 128 * 1024,
     DRAIN_BYTES = 32 * 1024,
     MIB = 1024 * 1024,
-    ROUNDING_BYTES = 128 * 1024 /* of the database file's size */
+    /* The database file's size is rounded up by up to this much. */
+    ROUNDING_BYTES = 128 * 1024
 };
 
 /* a - b, but at least 0. */
@@ -63,7 +64,8 @@ int64_t postbag__resize_spare(
                : 0;
 }
 
-/* A disk that barely holds the largest message has nothing to spare. */
+/* Returns how much of the spare file is kept for a DELETE on a full disk.  A disk
+ * that holds fewer than eight messages of the largest size cannot afford any. */
 int64_t postbag__room_last_spare(const struct room *r)
 {
     return r->disk_size_bytes < 8 * r->max_payload
@@ -72,8 +74,9 @@ int64_t postbag__room_last_spare(const struct room *r)
                      r->databases;
 }
 
-/* The reserve grows with the stored data, so it never blocks puts to an empty
- * outbox. */
+/* Measures the database's files, and adds the reserve for urgent messages to
+ * bulk_floor.  The reserve grows with the stored data, so it never blocks puts to
+ * an empty outbox. */
 static int measure_files(struct room *r)
 {
     int64_t pages = 0;
@@ -95,9 +98,11 @@ static int measure_files(struct room *r)
     return err;
 }
 
-/* The file never shrinks below its pages, so they must leave the WAL enough for
- * the largest message.  Puts must also leave the relay enough to copy it to
- * outbox_held.  Both are limited to a share of Postbag's space. */
+/* Sets growth_bytes and put_bytes so that the relay can still work on a full
+ * disk.  The database file never shrinks below its pages, so the pages must leave
+ * the WAL enough space for the largest message.  Puts must also leave enough to
+ * copy that message to outbox_held.  On a tiny disk, these two amounts are capped
+ * at a third and a fifth of the space that Postbag can use. */
 static void leave_working_space(struct room *r)
 {
     int64_t hold = r->max_payload +
@@ -115,9 +120,10 @@ static void leave_working_space(struct room *r)
         less(r->free_page_bytes + r->growth_bytes, lesser(hold, all / 5));
 }
 
-/* A purge frees pages, but the file does not shrink.  So that puts are accepted
- * again on a copy-on-write system, the file must stop growing a margin before
- * min_free_bytes. */
+/* Returns the room: the free space that messages can use.  On a copy-on-write
+ * file system, a margin is subtracted until the database has that much in free
+ * pages.  A purge frees pages but no disk space, so without the margin, puts
+ * would stay refused after it. */
 static int64_t room_of(const struct room *r)
 {
     int64_t margin =
@@ -189,10 +195,11 @@ int postbag__room_is_short(const struct room *r)
            r->disk_free_bytes < r->min_free_bytes + ROOM_AMPLE_BYTES;
 }
 
-/* The checkpoint that follows the commit must find room too.  A copy-on-write
- * system needs new space for every page in the WAL.  There, a message that
- * grows the file must also leave enough for its successor after a purge.  OK,
- * ENOSPC or another error. */
+/* Returns OK if a message of this size fits, ENOSPC if not, or another error.
+ * The checkpoint after the commit must find space too.  On a copy-on-write file
+ * system, that checkpoint needs new space for every page in the WAL.  A message
+ * that grows the database file must then also leave space to put the next message
+ * after a purge. */
 static int check_message(struct room *r, int64_t bytes)
 {
     int64_t lack = less(bytes, r->free_page_bytes);
@@ -245,7 +252,8 @@ int postbag__room_check(
         (long long)bytes, (long long)r->disk_free_bytes);
 }
 
-/* Keeps the part of the share that the next checkpoint needs. */
+/* Frees only space that the next checkpoint does not need to grow the database
+ * file.  Of a large amount, it frees half. */
 int postbag__room_shrink_spare(struct room *r)
 {
     int64_t unused = r->spare_share + lesser(r->ahead_bytes, 0);
@@ -256,7 +264,8 @@ int postbag__room_shrink_spare(struct room *r)
                              r->spare_bytes - unused) < r->spare_bytes;
 }
 
-/* Rounded down: 1000 if and only if bulk puts are refused. */
+/* Returns the disk's fill level in per mille.  It is rounded down, so it is 1000
+ * if and only if bulk puts are refused. */
 static int64_t fill(int64_t min_free, int64_t free_bytes)
 {
     if (free_bytes < 0)

@@ -23,8 +23,8 @@
  * The room is compared before the put, so the last put may cross its limit.
  * Other writers can take the room at any time.  Nothing is refused if the free
  * space is unknown, and a min_free_bytes of 0 turns both inequalities off.  A
- * kept reply that moves to an empty outbox only has to fit (see is_draining in
- * outbox/writer.h).
+ * reply that has waited for room, and moves to an empty outbox, only has to fit
+ * (see is_draining in outbox/writer.h).
  *
  * Tests: unit_test_room, unit_test_small_disk, unit_test_disk_budget.
  */
@@ -33,9 +33,11 @@
 
 #include "disk/disk.h"
 
-/* The part of the spare file that messages never get. */
+/* Returns the size of the part of the spare file that messages never get.  That
+ * part lets a DELETE run on a full disk. */
 int64_t postbag__room_last_spare(const struct room *r);
-/* The extra room that is needed before a refusal of plain SQL is lifted. */
+/* Returns how much extra free space is needed before inserts by plain SQL are
+ * accepted again after a refusal. */
 int64_t postbag__room_hysteresis(const struct room *r);
 /* Is less than ROOM_AMPLE_BYTES of the disk free, beyond min_free_bytes? */
 int postbag__room_is_short(const struct room *r);

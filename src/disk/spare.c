@@ -17,40 +17,55 @@ enum {
     LONGEST_PAUSE_US = 1800 * 1000 * 1000
 };
 
-/* More than a WAL of SQLite's default length can add to the file. */
+/* Returns the space that is enough to checkpoint a WAL of SQLite's default length
+ * (1000 pages) into the database file. */
 static int64_t share_bytes(const struct room *r)
 {
     return db_scale((int64_t)5 * 1024 * 1024, r->page_size);
 }
 
-/* The share is half of the remaining space, or less if that would cause puts to
- * be refused sooner. */
+/* Returns the spare file's size while the disk is not full.  The file has two
+ * parts.  `last` is kept for a DELETE on a full disk.  The other part is kept for
+ * a checkpoint, and is the smaller of `half` and `most`.  `unused` limits both
+ * parts, so that the file does not get puts refused sooner. */
 static int64_t usual_size(const struct spare *s, const struct room *r)
 {
     int64_t last = postbag__room_last_spare(r);
+    /* The space that would be free if the spare file held only `last`. */
     int64_t left = r->disk_free_bytes + r->spare_bytes - last;
+    /* Enough for a WAL of default length.  A large disk gives a sixteenth of its
+       free space instead, unless the disk is in RAM. */
     int64_t most =
         greater(share_bytes(r), r->is_in_ram ? 0 : left / 16) / r->databases;
+    /* A checkpoint needs as much space as the WAL can take, so half of the total
+       is set aside.  The part that the database file preallocates is
+       subtracted. */
     int64_t half = (left + r->wal_bytes + r->ahead_bytes) / 2 / r->databases -
                    greater(r->ahead_bytes, SPARE_AHEAD_BYTES(r));
+    /* The most that leaves the free space a margin above the level at which bulk
+       puts are refused.  It is negative if not even `last` fits. */
     int64_t unused = left - r->bulk_floor - 2 * SPARE_AHEAD_BYTES(r);
     int64_t size =
         last +
         lesser(greater(lesser(half, s->has_no_share ? 0 : most), 0), unused);
 
+    /* What the file already holds of `last` is not given up here. */
     size = greater(size, lesser(last, r->spare_bytes));
-    /* Growing the file causes no refusal. */
+    /* The spare file never grows so far that puts would be refused. */
     assert(size <= r->spare_bytes ||
            r->disk_free_bytes - (size - r->spare_bytes) >=
                r->bulk_floor + 2 * SPARE_AHEAD_BYTES(r));
-    /* Small changes are skipped, since each writes to the file system's journal. */
+    /* Keep the current size if the change is small, since each resize writes to
+       the file system's journal. */
     return size != last && size > r->spare_bytes - STEP_BYTES &&
                    size < r->spare_bytes + r->spare_bytes / 8 + STEP_BYTES
                ? r->spare_bytes
                : size;
 }
 
-/* The pages have taken the space ahead, and cutting the WAL would free little. */
+/* Has the database filled the disk?  That is so if its preallocated space and
+ * free pages are nearly used up, and even truncating the WAL would leave little
+ * space. */
 static int is_exhausted(const struct room *r)
 {
     int64_t unused = r->ahead_bytes + r->spare_share + r->free_page_bytes;
@@ -60,9 +75,10 @@ static int is_exhausted(const struct room *r)
                (int64_t)2 * DB_AHEAD_BYTES;
 }
 
-/* An application that keeps inserting would take all of the rest at once.  So
- * it is released in parts, at growing intervals, and half stays for `postbag
- * purge`. */
+/* Returns the spare file's size once the database has filled the disk.  An
+ * application that keeps inserting would at once use up whatever is freed.  So
+ * the file is freed in parts, at growing intervals.  Half of `last` stays, so
+ * that `postbag purge` can still run. */
 static int64_t size_when_exhausted(
     struct spare *s, const struct room *r, int64_t now_us)
 {
@@ -73,26 +89,34 @@ static int64_t size_when_exhausted(
     s->pause_us =
         lesser(greater(4 * s->pause_us, FIRST_PAUSE_US), LONGEST_PAUSE_US);
     s->release_us = now_us + s->pause_us;
+    /* The first call only starts the wait. */
     if (s->pause_us == FIRST_PAUSE_US)
         return r->spare_bytes;
     return greater(
+        /* Free an eighth of `last`, or more if the next checkpoint needs more. */
         r->spare_bytes - greater(last / 8, -r->ahead_bytes), last / 2);
 }
 
+/* Returns the size that the spare file should have now. */
 static int64_t wanted_size(
     struct spare *s, const struct room *r, int64_t now_us)
 {
+    /* The space that the next checkpoint lacks.  ahead_bytes is negative if the
+       database file must grow to hold all committed pages. */
     int64_t lack = -r->ahead_bytes - r->disk_free_bytes;
 
     if (is_exhausted(r))
         return s->releases_all ? 0 : size_when_exhausted(s, r, now_us);
     if (lack > 0)
         return greater(r->spare_bytes - lack - STEP_BYTES / 4, 0);
-    /* after rows are deleted, the checkpoint can use their free pages */
+    /* The database file has free pages, as after a DELETE, but the WAL has almost
+       no space.  Give the WAL some, since the checkpoint can use those pages. */
     if (r->free_page_bytes >= SPARE_AHEAD_BYTES(r) &&
         r->disk_free_bytes + r->wal_bytes < DB_AHEAD_BYTES)
         return greater(r->spare_bytes - STEP_BYTES, 0);
-    /* a long WAL gives its own space back first */
+    /* Keep the size while the database file has yet to grow, or the WAL is very
+       long.  Free space is then low only until a checkpoint lets the WAL
+       shrink. */
     if (r->spare_bytes > 0 &&
         (r->ahead_bytes < 0 || r->wal_bytes > r->disk_free_bytes +
                                                   r->spare_bytes +
@@ -101,10 +125,13 @@ static int64_t wanted_size(
     return usual_size(s, r);
 }
 
-/* Moves space to the database file, so that it can take all pages.  The write
- * lock keeps the WAL from getting that space first. */
+/* Shrinks the spare file to `size`, and grows the database file into the freed
+ * space, so that it can hold all committed pages.  The write lock keeps the WAL
+ * from taking that space first. */
 static int lend(const struct room *r, struct shared *shared, int64_t size)
 {
+    /* What the database file will still lack after the spare file has shrunk.
+       The file grows to its pages minus this amount, in whole pages. */
     int64_t lack = size - r->spare_bytes - r->disk_free_bytes - r->ahead_bytes;
     int err = postbag__turn_begin(
         r->db, shared, DB_NORMAL, shared == NULL ? 0 : TURN_POLL_MS);
@@ -145,8 +172,10 @@ int postbag__spare_step(struct spare *s, const struct room *r,
     return 0;
 }
 
-/* ahead_bytes counts as available to the WAL, because another program's
- * checkpoint truncates the database file. */
+/* Of the `open` space, the WAL may take up to its default length.  If the spare
+ * file is smaller than that, the database can grow only by the spare file plus
+ * what the WAL leaves.  ahead_bytes counts as open to the WAL, because another
+ * program's checkpoint truncates the database file. */
 int64_t postbag__spare_growth_limit(const struct room *r)
 {
     int64_t open = r->disk_free_bytes + r->wal_bytes + r->ahead_bytes;

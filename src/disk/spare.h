@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Sizes the spare file, which holds disk space that the WAL cannot take.
- * Unlike the space ahead in the database file, it outlasts other programs'
- * checkpoints.  disk.h explains how the disk budget's parts work together.
+ * Sizes the spare file, a placeholder that keeps disk space from the WAL.  Space
+ * that is preallocated in the database file is lost at another program's
+ * checkpoint, but the spare file stays.  disk.h explains how the disk budget's
+ * parts work together.
  *
- * The file has two parts.  Its share lets a checkpoint finish after the WAL has
- * filled the disk while no relay ran.  The rest (postbag__room_last_spare) lets
- * a DELETE run after the application's own tables have taken the last byte.
- * Without them, the user would have to free space by hand.  The rules are:
+ * The file has two parts.  The first, its "share", lets a checkpoint finish
+ * after the WAL has filled the disk while no relay ran.  The second, the "rest"
+ * (postbag__room_last_spare), lets a DELETE run after the application's own
+ * tables have taken the last byte.  Without them, the user would have to free
+ * space by hand.  The rules are:
  *
  * - Growing the file causes no refusal.  It grows only if afterwards
  *       disk_free_bytes >= bulk_floor + 2 * SPARE_AHEAD_BYTES,
@@ -31,16 +33,17 @@
 
 #include "disk/disk.h"
 
-/* The space ahead that the database file gets before the spare file gets any. */
+/* The database file gets this much preallocated space before any goes to the
+ * spare file. */
 #define SPARE_AHEAD_BYTES(room) (DB_AHEAD_BYTES + 2 * (room)->max_payload)
 
-/* Call it after a measurement.  Returns 1 if the file's size has changed, 0 if
- * not, or an error. */
+/* Resizes the spare file according to the measurement in *r.  Returns 1 if the
+ * file's size has changed, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__spare_step(struct spare *s, const struct room *r,
     struct shared *shared, int64_t now_us);
-/* How far the database file may grow so that a checkpoint can finish beside a
- * WAL of SQLite's default length.  0 if no limit is needed, or none would
- * help. */
+/* Returns how many bytes the database may grow so that a checkpoint can still
+ * finish when the WAL has SQLite's default length.  Returns 0 if no limit is
+ * needed, or if none would help. */
 int64_t postbag__spare_growth_limit(const struct room *r);
 
 #endif

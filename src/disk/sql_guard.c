@@ -12,14 +12,16 @@
 #include "schema/fragments.h"
 #include "schema/meta_keys.h"
 
-/* For the pages of other tables, and the rest of the last row's page. */
+/* Space that is left for the pages of other tables, and for the unused part of
+ * the last row's page. */
 enum { SLACK_BYTES = 16 * 1024 };
 
 /* ---- the trigger; databases store its text, so it must not change ---- */
 
 /* clang-format off */
-/* Two upper bounds for the pages of all rows so far.  A row wastes at most its
- * own size, and at most half a page. */
+/* Two upper bounds for the space that all rows put so far take in the file, with
+ * b bytes in n rows.  `small` holds because a row wastes at most its own size.
+ * `large` holds because a row wastes at most half a page. */
 #define PAGE_BOUNDS \
     "(SELECT 2 * b + 128 * n AS small, b + 2176 * n AS large FROM" \
     " (SELECT " POSTBAG__BYTES_PUT("") " AS b," \
@@ -30,15 +32,18 @@ enum { SLACK_BYTES = 16 * 1024 };
     " FROM " PAGE_BOUNDS " CROSS JOIN outbox_meta" \
     " WHERE key IN ('" META_ROOM_SMALL "', '" META_ROOM_LARGE "'))"
 
-/* The running total has only topics and payloads, so these bytes are taken from
- * the allowance.  That costs a write, and the fixed part of a row's bound covers
- * the first 64 bytes. */
+/* The size of a new row's other text columns.  The running total of bytes put
+ * covers only topics and payloads, so the trigger subtracts this size from the
+ * bytes that it still admits.  That costs a write, so it is skipped up to 64
+ * bytes, which PAGE_BOUNDS includes for each row. */
 #define EXTRA_BYTES \
     "length(CAST(ifnull(NEW.headers, '') || ifnull(NEW.key, '')" \
     " || ifnull(NEW.type, '') || ifnull(NEW.content_type, '')" \
     " || ifnull(NEW.coalesce, '') AS BLOB))"
 
-/* Urgent rows get half of the slack, so bulk cannot shut them out. */
+/* Refuses a row that exceeds the allowance: the bytes that plain SQL may still
+ * insert.  Urgent rows may exceed it by half of SLACK_BYTES, so bulk rows cannot
+ * shut them out. */
 #define CHECK_ALLOWANCE \
     " UPDATE outbox_meta" \
     " SET value = value - iif(key = '" META_ROOM_SMALL "', 2, 1) *" \
@@ -51,7 +56,9 @@ enum { SLACK_BYTES = 16 * 1024 };
     " BETWEEN iif(NEW.priority > 0, 8192, 1) + " ALLOWANCE_LEFT \
     " AND (SELECT value FROM outbox_meta WHERE key = '" META_MAX_PAYLOAD "');"
 
-/* The Python and Node clients mark their rows in the ninth byte. */
+/* The trigger skips rows from postbag_put, which checks the space itself.  Rows
+ * from plain SQL have no `boot`, and the Python and Node clients mark theirs with
+ * a zero in its ninth byte. */
 #define CREATE_GUARD \
     "CREATE TRIGGER " POSTBAG__ROOM_GUARD " BEFORE INSERT ON outbox" \
     " WHEN ifnull(substr(NEW.boot, 9, 1) = x'00', 1) BEGIN"
@@ -69,14 +76,15 @@ static const char *const triggers[] = {
 };
 /* clang-format on */
 
-/* ---- its state and its allowance ---- */
+/* ---- the trigger's state, and how many bytes it admits ---- */
 
 void postbag__sql_guard_forget(struct disk_space *space)
 {
     space->guard = GUARD_UNKNOWN;
 }
 
-/* GUARD_CLOSED has a hysteresis, because each change of state costs a write. */
+/* Returns the state that the trigger should have.  Leaving GUARD_CLOSED needs
+ * some extra free space, because each change of state costs a write. */
 static enum guard_state wanted_state(const struct disk_space *space)
 {
     const struct room *r = &space->room;
@@ -94,7 +102,9 @@ static int is_metered(enum guard_state state)
     return state == GUARD_METERED || state == GUARD_URGENT;
 }
 
-/* As with postbag_put, only the last bulk row may reach into the reserve. */
+/* Returns the allowance: how many bytes plain SQL may insert.  As with
+ * postbag_put, only the last bulk row may reach into the space that is reserved
+ * for urgent messages. */
 static int64_t allowance(const struct disk_space *space)
 {
     return lesser(
@@ -102,10 +112,11 @@ static int64_t allowance(const struct disk_space *space)
         greater(space->bulk_bytes, 0) + space->room.max_payload + SLACK_BYTES);
 }
 
-/* Each renewal is a write, so it waits until half is used, or until a large
- * message would be refused.  The bound for small rows is checked too: large
- * rows use it up first, and a refused batch of small rows would never cause a
- * renewal.  Returns 1, 0 or an error. */
+/* Must the allowance (the bytes that plain SQL may insert) be stored anew?
+ * Returns 1, 0 or an error.  Each renewal is a write, so it waits until half is
+ * used, or until a large message would be refused.  What is left for small rows
+ * is checked separately.  Large rows use that up first, and a refused batch of
+ * small rows would never cause a renewal. */
 static int needs_renewal(const struct disk_space *space)
 {
     int64_t wanted = allowance(space);
@@ -131,7 +142,8 @@ static int write_state(
     struct db *db = space->db;
     int err = POSTBAG_OK;
 
-    /* The measurement and the allowance belong under one write lock. */
+    /* The caller must hold one write lock from measuring the free space until
+       allowed_bytes is stored. */
     assert(postbag__in_transaction(db));
     assert(state != GUARD_UNKNOWN);
     if (state != space->guard)
@@ -143,8 +155,9 @@ static int write_state(
         err = postbag__exec(db, triggers[state]);
     if (err != POSTBAG_OK || !is_metered(state))
         return err;
-    /* With larger pages only the bound for small rows holds.  It is at most twice
-       the other. */
+    /* The bound `large` assumes pages of the usual size.  With larger pages only
+       `small` holds, which is at most twice `large`.  So `large` then gets half
+       of the allowed bytes. */
     return SQL_RUN(db,
         "REPLACE INTO outbox_meta SELECT column1,"
         " iif(column1 = '" META_ROOM_SMALL "', ?1 + small, ?2 + large)"
@@ -155,7 +168,8 @@ static int write_state(
                                                             : allowed_bytes));
 }
 
-/* The allowance is right only if it is measured under the write lock. */
+/* Measures again under the write lock before it stores how many bytes plain SQL
+ * may insert.  Otherwise another writer could use that space in between. */
 int postbag__sql_guard_step(
     struct disk_space *space, int64_t now_us, int has_changed)
 {
