@@ -7,8 +7,9 @@
 
 enum { VALID_MS = 60 * 1000 };
 
-/* Set *from to the arrival at which the search starts.  A short queue needs no
- * bookmark. */
+/* Sets *from to the arrival number at which the search for a command starts.
+ * With up to 64 unfinished commands, the bookmark is cleared and all are
+ * searched. */
 static int find_start(struct bookmark *b, struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *from)
 {

@@ -2,8 +2,8 @@
 /*
  * A bookmark is the position at which a worker continues its search for a
  * consumer's next command.  It saves rescanning the commands that wait for a
- * retry, and those that wait behind them.  A bookmark can only delay a command:
- * the search itself keeps the order of keys.
+ * retry, and those that wait behind them.  A wrong bookmark can only delay a
+ * command, because the search itself keeps the order within each key.
  *
  * A skipped command becomes ready when its retry is due, when the previous
  * command of its key is finished, or after an operator's requeue or discard.
@@ -17,22 +17,25 @@
 
 /* Start with all zeros. */
 struct bookmark {
-    int64_t after;  /* no command up to this arrival was ready */
-    int64_t newest; /* newest unfinished arrival at the start of the search */
-    /* The last skipped command with a key that became ready again.  When it is
-     * finished, the search goes back to it, since its successors may be
-     * ready. */
+    int64_t after; /* no command up to this arrival number was ready to run */
+    /* The newest unfinished arrival number when the search began. */
+    int64_t newest;
+    /* The arrival number of the last command with a key that was skipped and
+       later became ready.  When that command is finished, the search goes back to
+       it, since later commands of its key may then be ready. */
     int64_t retried;
     int64_t repairs;
     int64_t until_ms;
 };
 
-/* Returns 1 if a command is ready, 0 if none is, or an error.  After 1, *from
- * is the command's arrival, to pass to postbag__inbox_next. */
+/* Searches for the consumer's next command that is ready to run.  Returns 1 if
+ * there is one, 0 if not, or an error.  After 1, *from is the command's arrival
+ * number, to pass to postbag__inbox_next. */
 POSTBAG_CHECK int postbag__bookmark_find(struct bookmark *b, struct db *db,
     const char *consumer, const struct inbox_now *now, int64_t *from);
 
-/* Resets the bookmarks of all processes, in the caller's transaction. */
+/* Makes the workers of all processes search the inbox from its start again.  Runs
+ * in the caller's transaction. */
 POSTBAG_CHECK int postbag__bookmarks_reset(struct db *db);
 
 #endif

@@ -88,7 +88,9 @@ static int read_claim(
     return is_done ? copy_result(w, s, c) : POSTBAG_OK;
 }
 
-/* The statement returns no row if the id is stored with other content. */
+/* Inserts the request, or reads its earlier claim.  If the id is stored with
+ * other content, the statement returns no row, and the result stays
+ * POSTBAG_CLAIM_CONFLICT. */
 static int claim(struct postbag_writer *w, const struct postbag_request *r,
     struct postbag_claim *c)
 {

@@ -16,9 +16,9 @@ struct identity {
     char source[IDENTITY_MAX + 1];
     uint8_t id[IDENTITY_MAX];
     size_t id_len;
-    int id_is_text;      /* else a blob */
-    int found;           /* 0: the frame has no id */
-    int is_random;       /* a new id for each delivery */
+    int id_is_text; /* 0 if the id is a blob */
+    int found;      /* 0 if the message has no id */
+    int is_random;  /* the id is random, so each delivery is a new command */
     const char *missing; /* why no id was found; a static string */
     /* Where the id was found.  The string is valid as long as the options
      * are. */

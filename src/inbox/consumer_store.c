@@ -11,8 +11,8 @@
 
 #define SAVED_NAMES "SELECT j.key AS name" CONSUMER_KINDS
 
-/* Frees *j.  An empty object is not stored unless it replaces an earlier
- * value. */
+/* Stores the JSON object *j in outbox_meta if it has changed, and frees it.  An
+ * empty object is stored only to replace an earlier value. */
 static int save_if_changed(
     struct lease *lease, const char *prefix, struct jsonobject *j)
 {
@@ -61,8 +61,9 @@ int postbag__consumers_save(struct lease *lease, const struct consumers *c)
     return save_if_changed(lease, META_CONSUMERS, &kinds);
 }
 
-/* The query returns no row for a known name.  `stored` takes one index lookup
- * for each name. */
+/* The query returns no row if the name is known, and otherwise a list of the
+ * known names.  Its recursive part, `stored`, finds the names in the inbox with
+ * one index lookup each instead of a scan. */
 int postbag__consumer_check_known(struct db *db, const char *name)
 {
     char known[160];

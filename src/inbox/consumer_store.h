@@ -11,8 +11,9 @@
 #include "outbox/lease.h"
 #include "schema/meta_keys.h"
 
-/* The saved consumers of all destinations: j.key is the name, and j.value the
- * kind or the priority. */
+/* A FROM clause over the saved consumers of all destinations.  j.key is a
+ * consumer's name.  j.value is its kind or its reply priority, depending on
+ * `prefix`. */
 #define CONSUMER_MEMBERS(prefix, end) \
     " FROM main.outbox_meta AS m," \
     " json_each(iif(json_valid(m.value), m.value, NULL)) AS j" \
@@ -30,8 +31,8 @@
 /* Save the consumers if they have changed.  Uses transactions of its own. */
 POSTBAG_CHECK int postbag__consumers_save(
     struct lease *lease, const struct consumers *c);
-/* OK if the name is saved or has rows in the inbox.  Otherwise ENOTFOUND, and
- * the fault lists the known names. */
+/* Returns OK if a consumer of this name is saved or has rows in the inbox.
+ * Otherwise it returns ENOTFOUND, and db->fault lists the known names. */
 POSTBAG_CHECK int postbag__consumer_check_known(
     struct db *db, const char *name);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Consumers are listed in the order of registration, except that those with a
- * slow part come after all others.  Each kind is thus a contiguous slice. */
+ * `slow` function come after all others.  So a worker can be given its consumers
+ * as a contiguous slice of the list. */
 #include "inbox/consumers.h"
 
 #include <string.h>

@@ -17,10 +17,11 @@
 
 enum order_rule { ORDER_ACCEPT, ORDER_REFUSE, ORDER_DEFER };
 
-/* The version_* options, or a consumer's own rules.  All zeros accepts every
- * version. */
+/* What to do with a command whose version skips ahead, repeats or goes back.  The
+ * rules come from the version_* options, or are a consumer's own.  All zeros
+ * accepts every version. */
 struct order_rules {
-    enum order_rule gap; /* the only one that may be ORDER_DEFER */
+    enum order_rule gap; /* only this rule may be ORDER_DEFER */
     enum order_rule repeat;
     enum order_rule back;
     uint32_t defer_ms;
@@ -30,20 +31,26 @@ struct order_rules {
 struct consumer {
     const char *name;
     const char *filter;
-    postbag_handler handler; /* NULL: its commands are pulled (inbox.h) */
+    /* NULL if the application fetches the commands itself (postbag_inbox_next). */
+    postbag_handler handler;
     void *ctx;
-    postbag_slow_part slow;      /* runs before the handler; NULL: none */
-    struct order_rules versions; /* copied from the list when it was added */
-    char *identity, *no_identity, *reply_topic; /* its own, or NULL */
-    const char *(*slow_error)(void *ctx);       /* or NULL */
-    /* As in struct postbag_consumer_options. */
+    /* Optional work that runs before the handler, outside any transaction. */
+    postbag_slow_part slow;
+    /* Copied from consumers.versions when this consumer was added. */
+    struct order_rules versions;
+    /* These override the engine's settings for this consumer.  Each may be NULL. */
+    char *identity, *no_identity, *reply_topic;
+    /* Returns why `slow` has failed.  The pointer may be NULL. */
+    const char *(*slow_error)(void *ctx);
+    /* The fields below are copied from struct postbag_consumer_options, which
+       describes them. */
     uint32_t max_attempts, reply_priority;
     int has_outside_effect;
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);
 };
 
-/* All zeros is the empty list.  Consumers with a slow part come last. */
+/* All zeros is the empty list.  Consumers that have a `slow` function come last. */
 struct consumers {
     struct consumer *list;
     size_t count;
@@ -59,13 +66,14 @@ POSTBAG_CHECK int postbag__consumers_add(
  * EINVAL or ENOMEM. */
 POSTBAG_CHECK int postbag__consumer_set_options(struct consumer *who,
     const struct postbag_consumer_options *o, struct postbag_fault *why);
-/* The number of consumers without a slow part. */
+/* Returns the number of consumers that have no `slow` function. */
 size_t postbag__consumers_quick(const struct consumers *c);
 /* Returns NULL if no consumer has that name. */
 struct consumer *postbag__consumers_find(struct consumers *c, const char *name);
 /* Does any consumer's filter match this topic? */
 int postbag__consumers_match(const struct consumers *c, const char *topic);
-/* The filter that the broker accepts for consumer n: its own, or a wider one. */
+/* Returns the filter to subscribe to for consumer n.  That is the consumer's own
+ * filter, or a wider one if the broker requires it. */
 const char *postbag__consumers_subscription(
     const struct consumers *c, size_t n);
 /* Returns an array of c->count filters for a transport's subscribe, or NULL if

@@ -33,10 +33,10 @@ void postbag__decoder_close(struct command_decoder *d)
 
 static const char expirytime[] = "expirytime";
 
-/* Should the service's expiry time `text` replace the command's own?  The
- * earlier one wins.  A service sends 0 or a time before 1970 for no expiry.  An
- * invalid time is used only if the command has none, so that it gets
- * reported. */
+/* Should the expiry time `text`, which a cloud service sent in the topic, replace
+ * the command's own?  The earlier time wins.  A service sends 0 or a time before
+ * 1970 for no expiry.  An invalid `text` is used only if the command has no time
+ * of its own, so that it gets reported. */
 static int replaces(const char *text, const char *own)
 {
     int64_t ms;
@@ -47,7 +47,8 @@ static int replaces(const char *text, const char *own)
     return ms > 0 && (!postbag__iso8601_read(own, &own_ms) || ms < own_ms);
 }
 
-/* `expiry`, if set, replaces the frame's own. */
+/* Writes the frame's user properties to *out as a JSON object.  `expiry`, if set,
+ * replaces the property expirytime. */
 static int write_json(
     const struct postbag_frame *f, const char *expiry, char **out)
 {
@@ -67,9 +68,9 @@ static int write_json(
     return *out == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
 }
 
-/* The user properties as a JSON object.  An expiry time that a service sends in
- * the topic becomes expirytime, unless the command's own is earlier.  OK or
- * ENOMEM. */
+/* Sets d->headers to the user properties as a JSON object.  If a cloud service
+ * sends an expiry time in the topic, that becomes the header expirytime, unless
+ * the command's own is earlier.  Returns OK or ENOMEM. */
 static int make_headers(struct command_decoder *d)
 {
     const struct postbag_frame *f = d->frame;
@@ -105,9 +106,10 @@ static int may_reply(const struct command_decoder *d, const char *topic)
            postbag__filters_match(allowed == NULL ? "" : allowed, topic);
 }
 
-/* A template overrides the command's own response topic.  A topic derived for a
- * service or an RPC is used only if reply_topics allows it, because neither the
- * sender nor the consumer asked for it. */
+/* Chooses the topic for the reply.  A reply topic template overrides the
+ * command's own response topic.  A topic that is derived from a cloud service's
+ * or an RPC convention is used only if reply_topics allows it, because neither
+ * the sender nor the consumer asked for it. */
 static int find_response_topic(
     struct command_decoder *d, const struct consumer *who)
 {
@@ -225,8 +227,8 @@ static int has_options(const struct consumer *who)
            who->reply_topic != NULL;
 }
 
-/* Consumers without options of their own share one result, and all consumers
- * share the headers. */
+/* A frame is decoded only once for successive consumers that have no options of
+ * their own.  The headers are built once for all consumers. */
 int postbag__decode(struct command_decoder *d, const struct postbag_frame *f,
     const struct consumer *who)
 {

@@ -20,16 +20,21 @@ struct command_decoder {
     struct identifier *identifier;
 
     /* The result of the last postbag__decode. */
-    struct inbox_arrival arrival; /* without its consumer */
+    struct inbox_arrival arrival; /* its field `consumer` is not set */
     struct identity identity;
-    const struct postbag_frame *frame; /* see postbag__identified_frame */
-    /* The rule of the broker's service for this topic; never NULL. */
+    /* The message, with the attributes of a structured CloudEvent added as user
+       properties. */
+    const struct postbag_frame *frame;
+    /* How the broker's cloud service, if any, treats requests on this topic.
+       Never NULL. */
     const struct request_rule *rule;
-    int is_unanswerable;         /* its reply template could not be filled */
+    /* The template for the reply topic could not be filled, so no reply is sent. */
+    int is_unanswerable;
     const char *forbidden_topic; /* a reply topic that reply_topics forbids */
-    char bad_expiry[64]; /* its expirytime if that is invalid, else "" */
+    /* The attribute expirytime if it is invalid, else "". */
+    char bad_expiry[64];
 
-    /* What `arrival` points to. */
+    /* Storage for the strings that `arrival` points to. */
     char *headers;
     struct arena rpc_topic;
     char reply_topic[TEMPLATE_RESULT_SIZE];
@@ -42,8 +47,9 @@ POSTBAG_CHECK int postbag__decoder_open(struct command_decoder *d,
     const struct inbox_config *config, struct db *db, const uint8_t *boot);
 void postbag__decoder_close(struct command_decoder *d);
 
-/* Call it for each consumer of a frame.  A command that can never be handled is
- * no error: arrival.dead says why. */
+/* Decodes a message into d->arrival.  Call it for each consumer that gets the
+ * message.  A command that can never be handled is not an error: d->arrival.dead
+ * then gives the reason. */
 POSTBAG_CHECK int postbag__decode(struct command_decoder *d,
     const struct postbag_frame *f, const struct consumer *who);
 /* Call after the frame's last consumer, also after an error.  Invalidates

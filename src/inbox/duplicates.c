@@ -36,8 +36,10 @@ int postbag__inbox_accept(
     return err;
 }
 
-/* The hashes differ, but it is still the same command if an earlier release
- * computed the stored hash, or if only the topic's request number differs. */
+/* Call this if a command's id is known but its content hash differs.  It sets
+ * *is_same if this is still the same command.  That is so if an earlier release
+ * computed the stored hash, or if only the request number in the topic
+ * differs. */
 static int compare_with_stored(struct db *db, const struct inbox_arrival *a,
     const struct identifier *identifier, int *is_same)
 {
@@ -61,8 +63,9 @@ static int compare_with_stored(struct db *db, const struct inbox_arrival *a,
     return err;
 }
 
-/* If the topic has changed, an unfinished command takes the response topic and
- * correlation data of this delivery. */
+/* Counts a duplicate in the stored row.  If the duplicate came on another topic,
+ * an unfinished command takes its response topic and correlation data, so that
+ * the reply answers the latest request. */
 static int count_duplicate(struct db *db, const struct inbox_arrival *a)
 {
     return SQL_RUN(db,
@@ -77,8 +80,9 @@ static int count_duplicate(struct db *db, const struct inbox_arrival *a)
             a->correlation_len > 0, a->correlation, a->correlation_len));
 }
 
-/* The stored error names the original id if that is text.  Otherwise an
- * operator finds it by the correlation data. */
+/* Stores a command that reuses an id with other content, as dead and under a
+ * derived id.  Its error names the original id if that is text.  Otherwise an
+ * operator can find the original by the correlation data. */
 static int store_conflict(struct db *db, struct inbox_arrival a,
     const struct identity *identity, enum inbox_accepted *out)
 {

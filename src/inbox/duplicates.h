@@ -12,8 +12,8 @@
  *
  * Every call is part of the caller's write transaction.
  *
- * A repeat raises the column `seen`.  An empty transaction would not sync, so
- * the PUBACK could leave before the first copy was on disk.
+ * A duplicate increments the column `seen`, because an empty transaction would
+ * not sync.  Its PUBACK could then leave before the first copy was on disk.
  */
 #ifndef POSTBAG_SRC_DUPLICATES_H
 #define POSTBAG_SRC_DUPLICATES_H
@@ -28,20 +28,20 @@ enum inbox_accepted {
     INBOX_DUPLICATE_CONFLICT /* a conflict that is already stored */
 };
 
-/*
- * Store a command unless it is a duplicate.  A conflict is stored dead, under a
- * derived id, for an operator to look at.  `identity` must be the latest result
- * of `identifier`.
- */
+/* Stores a command unless it is a duplicate.  A conflict (a known id with other
+ * content) is stored as dead, under a derived id, for an operator to look at.
+ * `identity` must be the latest result of `identifier`. */
 POSTBAG_CHECK int postbag__store_unless_duplicate(struct db *db,
     const struct inbox_arrival *a, const struct identifier *identifier,
     const struct identity *identity, enum inbox_accepted *out);
 
 /*
- * The first step of the function above: insert the row, or count a duplicate in
- * `seen`.  A conflict changes nothing.  A duplicate must change its row,
- * because an empty commit does not sync: it would be acknowledged while the
- * first copy may not be on disk yet.
+ * The first step of postbag__store_unless_duplicate.  It inserts the row, or
+ * counts a duplicate in the column `seen`.  A known id with other content changes
+ * nothing.
+ *
+ * A duplicate must change its row, because an empty commit does not sync.  The
+ * duplicate would then be acknowledged while the first copy may not be on disk.
  */
 POSTBAG_CHECK int postbag__inbox_accept(
     struct db *db, const struct inbox_arrival *a, enum inbox_accepted *out);

@@ -28,10 +28,11 @@
 #include "inbox/versions/versions.h"
 #include "outbox/writer.h"
 
-/* Stored in inbox.error, so part of the format. */
+/* This text is stored in inbox.error, so it is part of the database format. */
 #define CRASHED "the process ended while the handler ran"
 
-/* Longer than usual, because a timeout would repeat the slow part. */
+/* The wait for the write lock after a consumer's `slow` function has run.  It is
+ * longer than usual, because a timeout would make that function run again. */
 enum { AFTER_SLOW_LOCK_WAIT_MS = 10000 };
 
 static void hook(const struct handling *h, const char *point)
@@ -65,7 +66,8 @@ static uint32_t retry_delay_ms(const struct handling *h, int64_t failures)
         h->config.retry_base_ms, h->config.retry_cap_ms);
 }
 
-/* The handler is not to blame for these, and a later attempt may succeed. */
+/* Is this an error of the storage or a size limit?  The handler is not to blame
+ * for those, and a later attempt may succeed. */
 static int is_storage_error(int err)
 {
     return err == POSTBAG_EBUSY || err == POSTBAG_EIO ||
@@ -191,9 +193,9 @@ static const char *status_of(const struct outcome *o)
     return o->is == POSTBAG_REJECT ? "rejected" : "failed";
 }
 
-/* If the reply cannot be put, for example because its topic is not allowed, the
- * command still becomes dead.  Otherwise it would run again just for a
- * reply. */
+/* Puts the reply to a dead command.  If that fails, for example because the topic
+ * is not allowed, the command still becomes dead.  Otherwise it would run again
+ * just for a reply. */
 static int reply_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -206,12 +208,14 @@ static int reply_dead(
         "cannot queue the reply to a dead command", &h->writer->db.fault);
     if (postbag__in_transaction(&h->db))
         return POSTBAG_OK;
-    /* SQLite has rolled back the mark together with the reply. */
+    /* SQLite has rolled back the whole transaction, so mark the command as dead
+       again. */
     err = postbag__begin(&h->db, DB_FULL);
     return err == POSTBAG_OK ? mark_failed(h, row, o) : err;
 }
 
-/* The reply and the feedback record commit together with the dead mark. */
+/* Puts the reply to a dead command, and updates the records that detect feedback
+ * loops.  Both commit together with the state `dead`. */
 static int finish_dead(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -228,9 +232,10 @@ static int finish_dead(
                : err;
 }
 
-/* Roll back, then record the outcome in a new transaction.  A dead row lets
- * later ones of its key pass, so it must be synced.  A retry time that is lost
- * in a power cut only makes the next attempt earlier. */
+/* Rolls back, then records the failure in a new transaction.  That commit is
+ * synced if the command is dead, because later commands of its key may then run.
+ * A retry needs no sync: if a power cut undoes it, the next attempt only comes
+ * earlier. */
 static int record_failure(
     struct handling *h, const struct inbox_row *row, const struct outcome *o)
 {
@@ -260,7 +265,8 @@ static int record_failure(
 
 /* ---- record a success -------------------------------------------------- */
 
-/* A sender's timestamp is ignored if its clock was unset or ahead of ours. */
+/* Records the command's latency in the metrics.  The sender's timestamp is
+ * ignored if the sender's clock was unset or ahead of ours. */
 static void measure(struct handling *h, const struct inbox_row *row)
 {
     struct moment now = postbag__moment_now(h->config.port, h->boot);
@@ -273,7 +279,8 @@ static void measure(struct handling *h, const struct inbox_row *row)
             &m->command_sent_to_done, now.wall_ms - row->sent_ms);
 }
 
-/* first_seq is the lowest seq that the handler's messages can have. */
+/* Marks the command as done, and commits.  first_seq is the lowest seq that the
+ * handler's messages can have. */
 static int record_done(
     struct handling *h, const struct inbox_row *row, int64_t first_seq)
 {
@@ -371,20 +378,23 @@ static int handle(struct handling *h, const struct consumer *consumer,
         postbag__log(&h->config.log, POSTBAG_LOG_WARNING, POSTBAG_OK,
             "the handler of consumer %s left a statement open: reset",
             row->command.consumer);
-    if (o.is_uncounted && row->has_acted) /* only the handler runs again */
+    /* The effect outside the database has happened.  Return the error, so that
+       the caller keeps that result and repeats only the handler. */
+    if (o.is_uncounted && row->has_acted)
         return abandon(h, postbag__pass(&h->db.fault, &o.why));
     if (o.is == POSTBAG_DONE) {
         err = record_done(h, row, first_seq);
         if (err == POSTBAG_OK)
             return err;
-        /* The handler's writes cannot commit, as with a deferred constraint. */
+        /* The handler's writes could not commit, for example because they violate
+           a deferred constraint.  Treat that as a failed attempt. */
         o.is = POSTBAG_RETRY;
         o.why = h->db.fault;
     }
     return is_storage_error(err) ? abandon(h, err) : record_failure(h, row, &o);
 }
 
-/* ---- slow parts -------------------------------------------------------- */
+/* ---- slow parts: work before the handler, outside a transaction ---- */
 
 static void explain_slow(const struct consumer *consumer, struct outcome *o)
 {
@@ -400,7 +410,9 @@ static void explain_slow(const struct consumer *consumer, struct outcome *o)
     postbag__printable(o->why.text, sizeof(o->why.text), text);
 }
 
-/* Read the row again under the write lock, and record the slow part's outcome. */
+/* Reads the row again under the write lock, after the consumer's `slow` function
+ * has run.  Calls the handler if that function succeeded, and otherwise records
+ * the failure. */
 static int record_slow(struct handling *h, const struct consumer *consumer,
     struct inbox_row *row, const struct outcome *o)
 {
@@ -430,14 +442,15 @@ static int record_outside_effect(struct handling *h)
 }
 
 /*
- * A slow part runs between two transactions, on a copy of the command, so it
- * holds no lock and no snapshot.  Nothing marks the row meanwhile, because a
- * crash would leave that mark behind.  Instead the row is read again under the
- * write lock.  It is skipped if an operator or another process has finished it,
- * or has requeued an older command of its key.  Expiry is not checked again:
- * the work outside the database is already done.
+ * Runs the consumer's `slow` function, and then its handler.  The `slow` function
+ * runs between two transactions, on a copy of the command, so it holds no lock
+ * and no snapshot.
  *
- * With has_outside_effect, the result stays in memory until it is committed.
+ * Nothing marks the row as running, because a crash would leave that mark behind.
+ * Instead the row is read again under the write lock.  It is skipped if an
+ * operator or another process has finished it, or has requeued an older command
+ * of its key.  Expiry is not checked again, since the work is already done.  With
+ * has_outside_effect, the result stays in memory until it is committed.
  */
 static int handle_slow(
     struct handling *h, const struct consumer *consumer, struct inbox_row *row)
@@ -451,7 +464,8 @@ static int handle_slow(
     copy.reason = o.reason;
     leave_gate(h);
     assert(!postbag__in_transaction(&h->db));
-    /* An attempt with an outside effect is always counted first. */
+    /* An attempt with an effect outside the database is always counted on disk
+       before it runs. */
     assert(row->is_counted || !consumer->has_outside_effect);
     set_in_handler(h, 1);
     o.is = consumer->slow(consumer->ctx, &copy);
@@ -469,16 +483,17 @@ static int handle_slow(
 /* ---- commands that crash the process ----------------------------------- */
 
 /*
- * Count the attempt first: a crash would leave no record.  The commit looks
- * like a failed attempt, so after a restart other commands go first and
- * max_attempts limits the crashes.  The row is then read again in a new
- * transaction.  Returns 1 if the handler may run, 0 if another process has
- * finished the row meanwhile, or an error.
+ * Counts the attempt on disk before the handler runs, since a crash would leave
+ * no record of it.  The commit looks like a failed attempt.  So after a restart,
+ * other commands go first, and max_attempts limits the crashes.  The row is then
+ * read again in a new transaction.  Returns 1 if the handler may run, 0 if
+ * another process has finished the row meanwhile, or an error.
  *
- * This costs a sync, so first attempts skip it once one of the consumer's has
- * returned.  A command that crashed the previous process is, or will soon be,
- * the oldest one that was never tried.  So its attempt is eventually counted.
- * A consumer with outside effects or its own max_attempts never skips it.
+ * Counting costs a sync.  So a command's first attempt skips it if is_proven is
+ * set, which means that the handler has already returned from a first attempt in
+ * this process.  A command that crashed the previous process is still counted in
+ * the end, because it is, or will soon be, the oldest untried one.  is_proven is
+ * never set for a consumer with outside effects or its own max_attempts.
  */
 static int count_attempt_first(
     struct handling *h, struct inbox_row *row, int is_proven)
@@ -509,7 +524,8 @@ static int count_attempt_first(
                              : err;
 }
 
-/* Undo a counted attempt that a storage error left without a result. */
+/* Takes back an attempt that was counted in advance, if a storage error has left
+ * it without a result. */
 static int undo_open_attempt(struct handling *h)
 {
     struct inbox_now at;
@@ -524,7 +540,8 @@ static int undo_open_attempt(struct handling *h)
     err = postbag__inbox_retry(&h->db, h->open_attempt, &at, 0, -1,
         "the storage failed while the handler ran, or it lost its turn");
     err = end(h, err);
-    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND) /* already finished */
+    /* ENOTFOUND means that the command is already finished. */
+    if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         return err;
     h->open_attempt = 0;
     return POSTBAG_OK;
@@ -557,8 +574,8 @@ static int is_refused(const struct handling *h, const struct inbox_row *row,
     return 1;
 }
 
-/* Did our own output cause this command?  Warn only once, because that may be
- * intended. */
+/* Finds out whether this command is a message that one of our handlers put, and
+ * sets h->echo.  It warns only once, because such commands may be intended. */
 static int trace_echo(struct handling *h, const struct inbox_row *row)
 {
     char topic[128];
@@ -576,7 +593,8 @@ static int trace_echo(struct handling *h, const struct inbox_row *row)
     return err;
 }
 
-/* Runs in an open transaction, and ends it. */
+/* Handles the consumer's next command.  Call it in an open transaction, which it
+ * ends. */
 static int handle_next(struct handling *h, const struct consumer *consumer,
     int64_t from, unsigned char *is_proven, int *did_out)
 {
@@ -646,7 +664,8 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
 
     if (err != POSTBAG_OK)
         return err;
-    /* The result of an outside effect is recorded before any other command. */
+    /* The caller must first commit any waiting result of an effect outside the
+       database. */
     assert(h->unrecorded.consumer == NULL);
     h->max_attempts = consumer->max_attempts != 0 ? consumer->max_attempts
                                                   : h->config.max_attempts;
@@ -658,8 +677,8 @@ int postbag__handling_run(struct handling *h, const struct consumer *consumer,
     return end_turn(h, err);
 }
 
-/* This commit needs no sync: if a power cut undoes it, the row is overdue
- * again. */
+/* This commit needs no sync.  If a power cut undoes it, the deferred command is
+ * still overdue and is released again. */
 int postbag__handling_release_overdue(
     struct handling *h, const struct consumer *consumer)
 {

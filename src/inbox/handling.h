@@ -7,15 +7,18 @@
  * one.  A storage error can end the transaction inside SQLite, after which each
  * statement would commit alone; a commit hook turns those into rollbacks.
  *
- * A handler that crashes cannot record that, so the attempt is counted first,
- * in a FULL commit.  To save syncs, this happens only for retries and until the
- * consumer's handler has returned once.  A storage error undoes the count.
+ * A handler that crashes cannot record its attempt.  So the attempt is counted
+ * before the handler runs, in a synced commit.  To save syncs, this happens only
+ * for retries, and until the consumer's handler has returned once.  A storage
+ * error undoes the count.
  *
- * A slow part runs on a copy of the command, since an open statement would pin
- * the WAL.  Afterwards the worker checks that the command is still due, but not
- * whether it has expired, since the work is done.  There is no "running" mark,
- * which a crash would leave behind.  A slow part with an outside effect is
- * always counted first, and its result stays in memory until it commits.
+ * A consumer's "slow part" is work that runs before its handler, outside any
+ * transaction.  It gets a copy of the command, since an open statement would
+ * keep the WAL from restarting.  Afterwards the worker checks that the command
+ * is still due.  It does not check the expiry, since the work is done.  There is
+ * no "running" mark, which a crash would leave behind.  If the slow part has an
+ * effect outside the database, its attempt is always counted first, and its
+ * result stays in memory until it is committed.
  */
 #ifndef POSTBAG_SRC_HANDLING_H
 #define POSTBAG_SRC_HANDLING_H
@@ -26,7 +29,8 @@
 #include "inbox/inbox_store.h"
 #include "inbox/loops/loops.h"
 
-/* How long to wait for the write gate, and again for SQLite's lock. */
+/* How long to wait for this process's other writers, and then again for SQLite's
+ * write lock. */
 enum { HANDLING_LOCK_WAIT_MS = 1000 };
 
 /* The result of one attempt. */
@@ -37,15 +41,18 @@ struct outcome {
     struct postbag_fault why; /* the cause, unless DONE */
     /* The status for the reply if the command is dead; NULL for the default. */
     const char *status;
-    int is_silent;                       /* no reply, even if dead */
-    char reason[POSTBAG_REASON_MAX + 1]; /* from postbag_reject; "": none */
+    int is_silent; /* send no reply, even if the command is dead */
+    /* The text that was given to postbag_reject, or "". */
+    char reason[POSTBAG_REASON_MAX + 1];
 };
 
-/* The result of a slow part that has had its outside effect, kept until it is
- * committed. */
+/* The result of a consumer's `slow` function that has had an effect outside the
+ * database.  It stays in memory until it is committed, so that the effect is not
+ * repeated. */
 struct unrecorded {
-    const struct consumer *consumer; /* NULL: there is none */
-    struct inbox_row row;            /* as for postbag__inbox_reload */
+    const struct consumer *consumer; /* NULL if no result is waiting */
+    /* Identifies the command, so that its row can be read again. */
+    struct inbox_row row;
     struct outcome outcome;
 };
 
@@ -55,16 +62,24 @@ struct handling {
     struct stmt selected; /* holds the strings of the current command */
     struct postbag_writer *writer; /* passed to handlers */
     uint8_t boot[16];
-    struct arena slow; /* the copy of the command that a slow part gets */
-    struct echo echo;  /* whether our own output caused the current command */
+    /* The copy of the command for a consumer's `slow` function. */
+    struct arena slow;
+    /* Says whether the current command is a message that one of our handlers
+       put. */
+    struct echo echo;
     int has_warned_of_echo;
     int holds_gate;
-    int in_handler;             /* SQLite denies BEGIN and COMMIT meanwhile */
-    uint32_t uncounted_retries; /* consecutive retries for storage or a limit */
-    int64_t open_attempt; /* row whose counted attempt has no result; 0: none */
+    int in_handler; /* SQLite denies BEGIN and COMMIT meanwhile */
+    /* The number of consecutive retries that a storage error or a size limit has
+       caused.  They do not count as attempts. */
+    uint32_t uncounted_retries;
+    /* The arrival number of a command whose attempt was counted in advance and
+       has no result yet, or 0. */
+    int64_t open_attempt;
     uint32_t max_attempts; /* of the current consumer */
     struct unrecorded unrecorded;
-    int may_use_reserve; /* commit even without free space for the drain */
+    /* Commit even if that leaves too little disk space to drain the outbox. */
+    int may_use_reserve;
 };
 
 /* On an error see h->db.fault.  Call close in either case. */
@@ -85,8 +100,9 @@ POSTBAG_CHECK int postbag__handling_run(struct handling *h,
     const struct consumer *consumer, int64_t from, unsigned char *is_proven,
     int *did_out);
 
-/* While h->unrecorded.consumer is set, call this instead of run.  After an
- * error it stays set, unless is_last_try is set. */
+/* Tries again to commit the result in h->unrecorded.  While
+ * h->unrecorded.consumer is set, call this instead of postbag__handling_run.
+ * After an error the result is kept, unless is_last_try is set. */
 POSTBAG_CHECK int postbag__handling_record(struct handling *h, int is_last_try);
 
 /* Release a deferred command whose wait for a missing version has timed out. */

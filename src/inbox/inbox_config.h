@@ -16,16 +16,18 @@ struct inbox_config {
     const struct postbag_port *port;
     struct log log;
     const struct consumers *consumers;
-    struct shared *shared;    /* has the write gate; may be NULL */
+    struct shared *shared; /* serialises this process's writers; may be NULL */
     const char *reply_topics; /* NULL or "": no replies */
 
     /* For the receiver. */
     uint32_t accept_ms;
     uint32_t max_payload; /* larger commands are stored as dead; 0: no limit */
-    uint32_t loop_limit;  /* the budget of loops/loops.h; 0: no limit */
+    /* How many commands a feedback loop may cause (loops/loops.h); 0 for no
+       limit. */
+    uint32_t loop_limit;
     const char *identity;
     const char *no_identity;
-    const char *health_topic;          /* NULL or "": none */
+    const char *health_topic;          /* NULL or "" if there is none */
     struct postbag_wake *const *wakes; /* signalled for each new command */
     size_t wake_count;
 

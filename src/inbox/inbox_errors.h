@@ -20,14 +20,15 @@
 #define INBOX_DAMAGED "damaged in the database:"
 #define INBOX_IS_UNDAMAGED "ifnull(error, '') NOT GLOB '" INBOX_DAMAGED "*'"
 
-/* A forwarded message's error is only this word.  A command's error adds the
- * reason. */
+/* The error of an expired message that was to be forwarded between brokers is
+ * only this word.  An expired command's error adds the reason. */
 #define INBOX_EXPIRED "expired"
 #define INBOX_COMMAND_EXPIRED \
     INBOX_EXPIRED ": it was valid for a shorter time than it waited"
 #define INBOX_HAS_EXPIRED "error GLOB '" INBOX_EXPIRED "*'"
 
-/* A colon and the reason may follow. */
+/* The error of a command without an id begins with this text.  A colon and the
+ * reason may follow. */
 #define INBOX_NO_ID "no id"
 
 static inline int inbox_error_is_no_id(const char *error)
@@ -36,7 +37,8 @@ static inline int inbox_error_is_no_id(const char *error)
 }
 
 #define INBOX_DISCARDED "discarded"
-/* Also the condition of the stored index inbox_discarded. */
+/* The index inbox_discarded in existing databases has this same condition, so the
+ * two must stay equal. */
 #define INBOX_IS_DISCARDED "state = 'done' AND error = '" INBOX_DISCARDED "'"
 
 #define INBOX_DROPPED "dropped: "

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See inbox_limit.h.  Any thread, on its own connection. */
+/* See inbox_limit.h.  Any thread may call these functions, on its own
+ * connection. */
 #include "inbox/inbox_limit.h"
 
 #include "base/error.h"
@@ -11,8 +12,9 @@ int postbag__has_kept_table(struct db *db)
     return postbag__has_column(db, "inbox_reply", "is_allowed");
 }
 
-/* The totals come from the first and the last row, which avoids a scan.  So
- * urgent replies that were sent ahead of the first row are still counted. */
+/* The totals are computed from the first and last rows of inbox_reply, which
+ * avoids a scan.  So they still include urgent replies that have left from
+ * between those rows. */
 int postbag__add_kept_replies(struct db *db, struct inbox_fill *to)
 {
     int64_t rows = 0;

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The size of the inbox and its limits.  They apply to open rows (due, deferred
- * or claimed) and to kept replies (reply_store.h).  Table inbox_sum holds the
- * counters, and the triggers of schema/ddl.c maintain them.
- *
- * Done commands have a limit of their own, or remembered ids would fill the
- * inbox.
- */
+/* The size of the inbox, and its limits.  The limits apply to unfinished rows
+ * (due, deferred or claimed), and to replies that wait for room in the outbox.
+ * Table inbox_sum holds the counters, and the triggers of schema/ddl.c maintain
+ * them.  Done commands have a separate limit, or their remembered ids would fill
+ * the inbox. */
 #ifndef POSTBAG_SRC_INBOX_LIMIT_H
 #define POSTBAG_SRC_INBOX_LIMIT_H
 
 #include "db/db.h"
 
 struct inbox_fill {
-    int64_t rows;      /* open rows */
+    /* Unfinished commands, and replies that wait for the outbox. */
+    int64_t rows;
     int64_t bytes;     /* of their payloads and headers */
     int64_t max_rows;  /* 0: no limit */
     int64_t max_bytes; /* 0: no limit */
@@ -24,7 +22,8 @@ struct inbox_fill {
 /* Does table inbox_reply exist?  This uses the schema as the connection last
  * loaded it. */
 int postbag__has_kept_table(struct db *db);
-/* Adds the rows and bytes of the kept replies. */
+/* Adds to *to the rows and bytes of the kept replies, which wait in table
+ * inbox_reply for room in the outbox. */
 POSTBAG_CHECK int postbag__add_kept_replies(
     struct db *db, struct inbox_fill *to);
 

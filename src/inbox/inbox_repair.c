@@ -11,8 +11,9 @@
 #include "inbox/bookmark.h"
 #include "inbox/inbox_store.h"
 
-/* Selects dead commands.  A command that is named by arrival or id is also
- * selected if it meets the condition `named`. ?1 to ?4 are CHOICE_ARGS. */
+/* A WHERE clause for the dead commands that an operator has chosen.  A command
+ * that is named by its arrival number or id need not be dead, if it meets the
+ * condition `named`.  Bind ?1 to ?4 with CHOICE_ARGS. */
 #define CHOSEN(named) \
     " WHERE (?1 = 0 OR arrival = ?1) AND (?2 IS NULL OR consumer = ?2)" \
     " AND (?3 IS NULL OR CAST(id AS BLOB) = ?3)" \
@@ -34,17 +35,18 @@ static int is_named(const struct postbag_inbox_choice *which)
         SQL_BLOB_IF((which)->id != NULL, (which)->id, (which)->id_len), \
         SQL_INT(is_named(which))
 
-/* Call after an update, with its result in err.  If rows have changed, it
- * resets the bookmarks. */
+/* Sets *count_out to the number of rows that an update has changed; `err` is the
+ * update's result.  If any have changed, the workers must search the inbox from
+ * its start again. */
 static int count_changes(struct db *db, int err, int64_t *count_out)
 {
     *count_out = err == POSTBAG_OK ? postbag__changes(db) : 0;
     return *count_out > 0 ? postbag__bookmarks_reset(db) : err;
 }
 
-/* Record the versions of the chosen commands that were refused on arrival,
- * which are those without processed_ms.  Otherwise the later versions of their
- * keys would be refused for ever. */
+/* Records the versions of the requeued commands as accepted, if those commands
+ * were refused on arrival (they have no processed_ms).  Otherwise the later
+ * versions of their keys would be refused for ever. */
 static int take_versions(
     struct db *db, const struct postbag_inbox_choice *which)
 {

@@ -135,10 +135,12 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     *deleted_out = 0;
     *more_out = 0;
     sweep->forgotten = 0;
-    /* A new excess restarts the sweep at the oldest row. */
+    /* If the done rows have just begun to exceed done_max_rows, start again at
+       the oldest row.  Otherwise continue where the last batch ended. */
     if (next.excess == 0 || sweep->excess > 0)
         r.from = sweep->from;
-    /* The range ends after p->rows rows, but before the newest ones. */
+    /* The range covers the next p->rows rows, but never the newest
+       INBOX_KEEP_NEWEST arrivals. */
     if (err == POSTBAG_OK)
         err = error_of(SQL_FIND(db,
             "SELECT ifnull(min("
@@ -163,8 +165,9 @@ int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     return POSTBAG_OK;
 }
 
-/* A stored reply only answers repeats, so it may be deleted at any age.  The
- * result of a claim is the application's data, so it stays for keep_ms. */
+/* A stored reply is needed only to answer a repeated command, so it may be
+ * deleted at any age.  A result from postbag_inbox_finish is the application's
+ * data, so it stays for keep_ms. */
 int postbag__inbox_find_result(struct db *db, const struct inbox_purge *p,
     int64_t after, int64_t *arrival_out)
 {
@@ -216,9 +219,10 @@ int postbag__inbox_cap_dead(
     return err;
 }
 
-/* inbox_sum has no counter for dead commands.  Arrivals that are neither open
- * nor done are dead or deleted, so their increase bounds the number that have
- * died since the last count.  Counting waits until that bound exceeds the
+/* The number of commands that are dead or deleted: all arrivals minus the open
+ * and the done ones.  inbox_sum has no counter for dead commands, and counting
+ * them is slow.  This number grows by at least one for each command that dies.
+ * So the dead are counted only when its growth could have taken them over the
  * limit. */
 #define ENDED \
     "(SELECT max(arrival) FROM main.inbox) - total(open_rows + done_rows)" \
@@ -244,8 +248,8 @@ static int cap_dead_if_needed(struct inbox_retention *r,
 
 /* ---- scheduling and logging -------------------------------------------- */
 
-/* Log this only once, because the condition lasts as long as commands arrive at
- * the same rate. */
+/* Warns that done commands are deleted early.  It warns only once, because the
+ * condition lasts as long as commands arrive at the same rate. */
 static void log_forgotten(struct inbox_retention *r)
 {
     int64_t excess = r->sweep.excess + r->sweep.forgotten;
@@ -274,8 +278,9 @@ static void log_discarded(struct inbox_retention *r, int64_t now_us)
     r->discarded = 0;
 }
 
-/* While a limit is exceeded, batches follow each other on their own.  Rows that
- * are merely old wait for the next change of the database. */
+/* Plans the next batch.  While a row limit is exceeded, batches follow each other
+ * without waiting for a write.  Rows that are merely old wait for the next change
+ * of the database. */
 static void schedule(
     struct inbox_retention *r, int64_t now_us, int more, int64_t discarded)
 {

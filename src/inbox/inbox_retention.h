@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Limits how many done and dead commands the inbox keeps, and for how long.
- * Runs on the housekeeper's thread and connection, a few rows at a time.
+ * Limits how many done and dead commands the inbox keeps, and for how long.  It
+ * works on a few rows at a time, on the housekeeper's thread and connection.
  *
- * Its transactions are NORMAL: if a power cut undoes one, it is repeated, and
- * until then the rows are only kept longer than necessary.
+ * Its commits are not synced.  If a power cut undoes one, the work is repeated,
+ * and until then the rows are only kept longer than necessary.
  */
 #ifndef POSTBAG_SRC_INBOX_RETENTION_H
 #define POSTBAG_SRC_INBOX_RETENTION_H
@@ -23,10 +23,11 @@ struct inbox_retention_options {
 
 /* The progress of a sweep over the done rows.  Start with all zeros. */
 struct inbox_sweep {
-    int64_t from;        /* continue after this arrival */
-    int64_t excess;      /* done rows still beyond done_max_rows */
-    int64_t forgotten;   /* rows that the last batch deleted early */
-    int64_t youngest_ms; /* the age of the youngest of them */
+    int64_t from;   /* continue after this arrival */
+    int64_t excess; /* done rows still beyond done_max_rows */
+    /* Rows that the last batch deleted before keep_s had passed. */
+    int64_t forgotten;
+    int64_t youngest_ms; /* the age of the youngest of those rows */
 };
 
 /* The owner sets the fields from db to options, and zeroes the rest. */
@@ -39,8 +40,8 @@ struct inbox_retention {
     int64_t next_us; /* the earliest time for the next batch */
     int is_due;      /* the database has changed, or a limit is exceeded */
     struct inbox_sweep sweep;
-    /* The number of dead commands, and the value of ENDED (inbox_retention.c),
-     * when they were last counted. */
+    /* `dead` is the number of dead commands at the last count.  `ended` is the
+       number of dead or deleted commands at that time. */
     int64_t dead, ended;
     int has_logged_forgotten;
     int64_t discarded; /* dead commands discarded and not yet logged */
@@ -52,9 +53,10 @@ struct inbox_retention {
 POSTBAG_CHECK int postbag__inbox_retention_step(
     struct inbox_retention *r, int64_t now_us, int did_change);
 int64_t postbag__inbox_retention_deadline(const struct inbox_retention *r);
-/* Start the sweep again, as after a restore. */
+/* Restarts the search for old commands at the oldest row.  Call it after a
+ * restore. */
 void postbag__inbox_retention_rewind(struct inbox_retention *r);
-/* Log what the rate limit has held back. */
+/* Logs the discarded commands that the log's rate limit has left unreported. */
 void postbag__inbox_retention_end(struct inbox_retention *r);
 
 /* ---- the two halves of a batch ----
@@ -70,15 +72,16 @@ struct inbox_purge {
 };
 
 /*
- * Examine the next rows, and delete those that have certainly been done for
- * longer than keep_ms (postbag__moment_age_ms).  A clock jump has no effect in
- * the boot in which a row was done.  A row done before the clock was set gets a
- * date once it is set: the current time, if the row is from an earlier boot.
+ * Examines the next batch of rows, and deletes the commands that have certainly
+ * been done for longer than keep_ms.  A clock jump has no effect within the boot
+ * in which a command was done.  A command that was done before the clock was set
+ * gets a date once it is set.  That date is the current time if the row is from
+ * an earlier boot.
  *
- * Beyond done_max_rows, the sweep restarts and deletes the oldest rows whatever
- * their age.  inbox_sum counts them as forgotten.
+ * With more than done_max_rows done commands, the sweep restarts and deletes the
+ * oldest, whatever their age.  inbox_sum.forgotten counts those.
  *
- * more_out: 0 when the sweep has reached the end and will start again.
+ * *more_out is 0 when the sweep has reached the end and will start again.
  */
 POSTBAG_CHECK int postbag__inbox_purge(struct db *db, struct inbox_sweep *sweep,
     const struct inbox_purge *p, int64_t *deleted_out, int *more_out);
@@ -94,8 +97,9 @@ POSTBAG_CHECK int postbag__inbox_cap_dead(
  * the caller's transaction. */
 POSTBAG_CHECK int postbag__inbox_discard_dead(
     struct db *db, const struct moment *now, int64_t upto, int64_t rows);
-/* Find a large result that may be deleted to free space, among the p->rows
- * arrivals that follow `after`.  Returns 1, 0 if there is none, or an error. */
+/* Finds a done command whose large result may be deleted to free space.  It
+ * searches the p->rows arrival numbers that follow `after`.  Returns 1, 0 if
+ * there is none, or an error. */
 POSTBAG_CHECK int postbag__inbox_find_result(struct db *db,
     const struct inbox_purge *p, int64_t after, int64_t *arrival_out);
 

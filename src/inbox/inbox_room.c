@@ -5,10 +5,13 @@
 #include "base/lesser.h"
 
 enum {
-    /* More unfinished commands and kept replies than this are a backlog. */
+    /* The inbox has a backlog if it exceeds either amount.  Both count unfinished
+       commands, and replies that wait for room in the outbox. */
     FEW_ROWS = 256,
     FEW_BYTES = 64 * 1024,
-    /* The ids of up to this many done commands are never a backlog. */
+    /* A done command leaves a row with its id, to detect duplicates.  Up to this
+       many ids never count as a backlog.  The purge keeps that many in any case
+       (INBOX_KEEP_NEWEST). */
     FEW_IDS = 1000,
     /* Finishing a command may need this much beyond the size of its row. */
     FINISH_MARGIN_BYTES = 384 * 1024
@@ -33,33 +36,39 @@ static int reaches_alarm_space(const struct room *r, int64_t headroom)
 {
     int64_t reserve = room_reserve(r);
     int64_t inbox_half = reserve / 2;
-    /* The spare file and the database file release their preallocated space as
-       the disk fills, so it counts as free. */
+    /* Preallocated space is released as the disk fills, so it counts as free.
+       But the database file keeps about 2 * DB_AHEAD_BYTES even on a full disk:
+       its usual DB_AHEAD_BYTES, plus space to checkpoint a small WAL (file_share
+       in disk/disk_space.c). */
     int64_t file_surplus = r->ahead_bytes - (int64_t)2 * DB_AHEAD_BYTES;
     int64_t releasable = r->spare_share + greater(file_surplus, 0);
 
-    /* The reserve grows with the database.  If it is too small for a message,
-       something else has filled the disk, and limiting the inbox is no help. */
+    /* The space reserved for alarms grows with the database.  If it is too small
+       for a message, other files have filled the disk, and limiting the inbox is
+       no help. */
     if (reserve < lesser(r->max_payload, DB_AHEAD_BYTES))
         return 0;
     /* This tests: room + releasable <= bulk_floor - inbox_half + headroom. */
     return postbag__room_is_below(r, headroom - inbox_half - releasable);
 }
 
-/* Is there space to mark a row of this size as done later?  That needs space in
- * the WAL, so the row must fit into the database file's share of the disk.  A
- * copy-on-write file system has no such share, and each write takes new space. */
+/* Is there space to store a row of this size, and to mark it as done later?  That
+ * update needs space in the WAL.  So the row must fit into the database's free
+ * pages and growth_bytes, which leaves the WAL its space. */
 static int can_finish(const struct room *r, int64_t bytes)
 {
     int64_t margin = lesser(FINISH_MARGIN_BYTES, r->disk_size_bytes / 8);
 
+    /* On a copy-on-write file system each write takes new space.  The row is
+       written up to three times: to the WAL, to the database file, and to the WAL
+       again when it is updated. */
     if (r->is_copy_on_write)
         return 3 * bytes + margin <= r->disk_free_bytes;
     return bytes + margin <= r->free_page_bytes + r->growth_bytes;
 }
 
-/* Without a backlog, the row only has to fit.  With one, the inbox must also be
- * able to finish the row, and must leave space for the outbox. */
+/* If few commands wait, the new row only has to fit.  With a backlog of commands,
+ * there must also be space to mark the row as done, and space for the outbox. */
 int postbag__inbox_check_room(
     struct room *r, const struct inbox_fill *fill, int64_t bytes)
 {
@@ -72,14 +81,23 @@ int postbag__inbox_check_room(
     if (err != POSTBAG_OK || r->bytes < 0) /* the free space is unknown */
         return err;
 
-    /* The ids of done commands are never deleted to free space.  So they are a
-       backlog too, once they take an eighth of the database. */
+    /*
+     * The ids of done commands are never deleted to free space, so they can fill
+     * the disk too.  Three thresholds decide how they count.
+     *
+     * Up to FEW_IDS, the ids alone never make a backlog (checked above).  From an
+     * eighth of the database on, they do, so new commands must leave the space
+     * that is reserved for alarms.  Beyond half of the database, the excess also
+     * counts as space that the inbox uses, so the inbox must leave more for the
+     * outbox (below).
+     */
     int64_t id_bytes = fill->done_rows * INBOX_ROW_BYTES;
     if (!has_backlog && id_bytes < r->page_bytes / 8)
         return POSTBAG_OK;
 
-    /* The inbox leaves the outbox half as much as it uses itself.  Ids count
-       only as far as they exceed half of the database. */
+    /* The inbox must leave free, for the outbox, half as much space as it uses
+       itself.  It uses the unfinished rows, and the part of the ids that exceeds
+       half of the database. */
     int64_t open_bytes = fill->bytes + fill->rows * INBOX_ROW_BYTES;
     int64_t excess_id_bytes = greater(id_bytes - r->page_bytes / 2, 0);
     int64_t outbox_headroom = (open_bytes + excess_id_bytes) / 2;

@@ -11,11 +11,13 @@
 /* The size of a row without its payload, headers and result. */
 enum { INBOX_ROW_BYTES = 300 };
 
-/* ENOSPC if the open transaction should not add a row of this size. */
+/* Returns ENOSPC if the disk is too full for the open transaction to add an inbox
+ * row of this size. */
 POSTBAG_CHECK int postbag__inbox_check_room(
     struct room *r, const struct inbox_fill *fill, int64_t bytes);
-/* Returns ENOSPC if no command should start now.  Its reply would be added to
- * the kept replies, and use the space that is reserved for alarms. */
+/* Returns ENOSPC if no command should start now.  That is so if many replies
+ * already wait for room in the outbox, and one more would use the disk space that
+ * is reserved for alarms. */
 POSTBAG_CHECK int postbag__inbox_check_reply_room(struct room *r);
 
 #endif

@@ -25,13 +25,14 @@
 #define SENT HEADER("time")
 #define EXPIRY HEADER("expirytime")
 
-/* No due row of consumer ?1 precedes row i in its key. */
+/* True if row i has no key, or if consumer ?1 has no older due row with the same
+ * key. */
 #define IS_FIRST \
     " AND (key IS NULL OR NOT EXISTS (SELECT 1 FROM main.inbox AS e" \
     "  WHERE e.consumer = ?1 AND e." UNFINISHED \
     "  AND e.state = 'due' AND e.arrival < i.arrival AND e.key = i.key))"
 
-/* What load() reads. */
+/* The columns that load() reads, in that order. */
 #define COLUMNS \
     "arrival, attempts, source, id, topic, payload, content_type," \
     " key, response_topic, correlation_data, headers, received_ms," TRACE \
@@ -152,7 +153,8 @@ int postbag__inbox_reload(struct db *db, struct stmt *s, struct inbox_row *row)
     row->command.attempt = (unsigned)row->attempts + 1;
     row->is_counted = is_counted;
     row->has_acted = has_acted;
-    /* If it is damaged now, it is dead-lettered when it is next selected. */
+    /* A row that is damaged now counts as not found.  It becomes dead when it is
+       next selected. */
     return row->damage.text[0] == '\0';
 }
 
@@ -284,8 +286,9 @@ static int require_change(struct db *db, int err)
     ", processed_ms = ?2, boot = ?4, mono_ms = ?5, attempts = attempts + ?3," \
     " error = NULL WHERE arrival = ?1 AND state = 'due'"
 
-/* A small row is not worth repacking.  Nor is the newest, because the next
- * arrival fills its page. */
+/* A row that becomes done shrinks, and POSTBAG__INBOX_REPACK frees that space at
+ * the cost of an extra write.  The first UPDATE avoids that cost for a small row,
+ * and for the newest row, whose page the next arrival will fill. */
 int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts)
 {

@@ -30,8 +30,9 @@
     " response_topic = NULL, correlation_data = NULL, headers = NULL," \
     " expires_ms = NULL, due_boot = NULL, due_ms = NULL"
 
-/* SQLite merges pages only after a DELETE, which setting the key implies.
- * Otherwise a row that shrinks keeps its page.  It costs a write to the index. */
+/* Add this to an UPDATE that shrinks a row, so that the freed space can be
+ * reused.  SQLite merges pages only after a DELETE, and assigning the primary key
+ * makes it delete and reinsert the row.  That costs a write to the index. */
 #define POSTBAG__INBOX_REPACK " arrival = arrival,"
 
 /*
@@ -42,8 +43,9 @@
  * and it cannot be requeued.
  */
 
-/* X(column, condition for a valid value, replacement).  due_boot, due_ms and
- * error are omitted: every update sets them, and a wrong time means "now". */
+/* Calls X(column, condition for a valid value, replacement) for each column that
+ * is checked for damage.  due_boot, due_ms and `error` are omitted, because every
+ * update sets them, and an invalid due time means "now". */
 #define POSTBAG__INBOX_TYPED(X) \
     X("source", "typeof(source) = 'text'", "'damaged ' || arrival") \
     X("content_hash", "typeof(content_hash) IN ('blob', 'null')", "NULL") \
@@ -86,15 +88,17 @@ struct inbox_now {
     const uint8_t *boot; /* 16 bytes */
     int64_t mono_ms;
     int64_t wall_ms;
-    int64_t furthest_ms; /* later retry times count as due, see moment.h */
+    /* A stored retry time beyond this one is implausible, and counts as due now. */
+    int64_t furthest_ms;
 };
 /* The largest allowed value of retry_cap_ms and version_defer_ms. */
 #define POSTBAG__INBOX_DELAY_MS INT64_C(86400000)
 
-/* `boot` is borrowed. */
+/* Reads the port's clocks.  The result points to `boot` and does not copy it. */
 struct inbox_now postbag__inbox_now(
     const struct postbag_port *port, const uint8_t *boot);
-/* The delay before a retry, with jitter; the maximum if there is no entropy. */
+/* Returns the delay before a retry, with random jitter.  If the port has no
+ * random bytes, it returns the longest delay for this number of failures. */
 uint32_t postbag__inbox_backoff_ms(const struct postbag_port *port,
     int64_t failures, uint32_t base_ms, uint32_t cap_ms);
 
@@ -106,9 +110,9 @@ struct inbox_arrival {
     size_t id_len;
     int id_is_text;
     const uint8_t *content_hash; /* 32 bytes */
-    const char *dead;            /* why it is stored as dead; NULL: due */
+    const char *dead; /* why the command is stored as dead; NULL if it is due */
     const char *topic;
-    const void *payload; /* NULL: not kept */
+    const void *payload; /* NULL if the payload is not stored */
     size_t payload_len;
     int payload_is_text;
     const char *content_type;
@@ -123,7 +127,8 @@ struct inbox_arrival {
     size_t correlation_len;
     const char *headers;
     int64_t expires_ms; /* remaining lifetime; 0: unlimited */
-    int is_retained;    /* sent by the broker because we subscribed */
+    /* A retained message, which the broker sent because we subscribed. */
+    int is_retained;
     struct inbox_now now;
 };
 
@@ -131,14 +136,16 @@ struct inbox_arrival {
  * is finished. */
 struct inbox_row {
     int64_t arrival;
-    int64_t attempts; /* before the current one */
+    int64_t attempts; /* the number of attempts before the current one */
     int is_counted;   /* the current attempt is already counted on disk */
-    int has_acted;    /* that attempt has had an effect outside the database */
+    /* The current attempt has had an effect outside the database. */
+    int has_acted;
     int64_t expires_ms;     /* lifetime when received; 0: unlimited */
     int64_t sent_ms;        /* by the sender's clock; 0: unknown */
-    int64_t expiry_time_ms; /* attribute expirytime; 0: none */
+    int64_t expiry_time_ms; /* the attribute expirytime, or 0 */
     struct moment received;
-    struct inbox_damage damage; /* if set, command has only its consumer */
+    /* If the row is damaged, only `consumer` is set in `command`. */
+    struct inbox_damage damage;
     struct postbag_command command;
 };
 
@@ -157,13 +164,15 @@ struct inbox_row {
 POSTBAG_CHECK int postbag__inbox_next(struct db *db, struct stmt *s,
     const char *consumer, int64_t from, const struct inbox_now *now,
     struct inbox_row *row);
-/* Select the row again in a later transaction, if it is still due.  Unless
- * has_acted is set, it must also be the first of its key.  The result and `s`
- * are as for postbag__inbox_next. */
+/* Selects *row again in a later transaction, if it is still due.  Unless
+ * row->has_acted is set, no older command of its key may be due.  Returns 1, 0 if
+ * the row does not qualify, or an error.  *row borrows its strings from `s`;
+ * finish `s` in every case. */
 POSTBAG_CHECK int postbag__inbox_reload(
     struct db *db, struct stmt *s, struct inbox_row *row);
-/* Reset the arena and move what *c points to into it, so that the command can
- * outlive the row's read snapshot.  OK, or ENOMEM with *c unchanged. */
+/* Resets the arena and copies the data that *c points to into it, so that the
+ * command can outlive the statement that read it.  Returns OK, or ENOMEM with *c
+ * unchanged. */
 POSTBAG_CHECK int postbag__command_copy(
     struct arena *a, struct postbag_command *c);
 
@@ -172,16 +181,18 @@ POSTBAG_CHECK int postbag__command_copy(
  * stores INBOX_COMMAND_EXPIRED as the error. */
 int postbag__inbox_is_expired(
     const struct inbox_row *row, const struct inbox_now *now);
-/* Count a command that is dead because it expired, or to end a feedback loop.
- * shared may be NULL. */
+/* Updates the metrics for a command that became dead because it expired or, with
+ * is_loop, to end a feedback loop.  `shared` may be NULL. */
 struct shared;
 void postbag__inbox_count_stale(struct shared *shared, int is_loop);
 /* The consumer's earliest future retry time in this boot, or ENOTFOUND. */
 POSTBAG_CHECK int postbag__inbox_earliest(struct db *db, const char *consumer,
     const struct inbox_now *now, int64_t *mono_ms_out);
 
-/* Record the outcome of a due row; ENOTFOUND for any other.  add_attempts is 1,
- * 0 if the attempt does not count or is already counted, or -1 to undo it. */
+/* These three record the outcome of an attempt.  They return ENOTFOUND if the row
+ * is not due.  add_attempts is added to the row's attempts.  It is normally 1.
+ * It is 0 if the attempt does not count or is already counted, and -1 to take
+ * back a counted attempt. */
 POSTBAG_CHECK int postbag__inbox_done(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts);
 POSTBAG_CHECK int postbag__inbox_retry(struct db *db, int64_t arrival,
@@ -190,7 +201,8 @@ POSTBAG_CHECK int postbag__inbox_retry(struct db *db, int64_t arrival,
 POSTBAG_CHECK int postbag__inbox_dead(struct db *db, int64_t arrival,
     const struct inbox_now *now, int add_attempts, const char *error);
 
-/* Column `col` of the statement is POSTBAG__INBOX_DAMAGE. */
+/* Fills *out from column `col` of the current row, which must be the expression
+ * POSTBAG__INBOX_DAMAGE. */
 void postbag__inbox_damage_read(
     struct stmt *s, int col, struct inbox_damage *out);
 /* Dead-letter a damaged row.  ENOTFOUND if it is neither due nor deferred. */

@@ -8,8 +8,9 @@
 
 enum { LOG_US = 600 * 1000 * 1000 };
 
-/* A claim without its result would give a wrong answer, so its whole row is
- * deleted. */
+/* Deletes the stored reply of a done command.  For a request from
+ * postbag_inbox_claim it deletes the whole row, since a repeat would otherwise
+ * get "done" with a wrong, empty result. */
 static int delete_result(const struct inbox_retention *with, int64_t arrival)
 {
     struct db *db = with->db;
@@ -50,7 +51,8 @@ int postbag__yield_result(
         sweep_restart(s, 0, p.now.mono_ms * 1000);
     if (found != 1)
         return found;
-    /* The sweep moves to the next result, or else past the rows it searched. */
+    /* The next call continues after the result that is found here, or else after
+       the last row that was searched. */
     int64_t last = first - 1 + p.rows;
     found = postbag__inbox_find_result(with->db, &p, first - 1, &last);
     int err = found == 1 ? delete_result(with, last) : found;
@@ -61,8 +63,9 @@ int postbag__yield_result(
     return 1;
 }
 
-/* Set y->dead_upto.  The search reads the newest dead commands, so it runs only
- * when the set of dead commands has changed. */
+/* Sets y->dead_upto to the newest dead command that does not fit into `share`
+ * bytes together with all newer ones.  That search reads many rows, so it runs
+ * only when the set of dead commands has changed. */
 static int find_excess(struct inbox_yield *y, struct db *db, int64_t share)
 {
     int64_t mark = 0;

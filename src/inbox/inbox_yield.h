@@ -14,13 +14,17 @@
 /* Start with all zeros. */
 struct inbox_yield {
     struct sweep results;
-    int64_t dead_mark; /* changes with the set of dead commands */
-    int64_t dead_upto; /* those up to this arrival exceed their share */
+    /* A checksum of the dead commands' arrival numbers, to notice when the set
+       changes. */
+    int64_t dead_mark;
+    /* Dead commands up to this arrival number exceed the space that dead commands
+       may use. 0 if none do. */
+    int64_t dead_upto;
     struct log_limit log_limit;
 };
 
-/* Delete the oldest large result.  `with` provides the connection and the
- * options. */
+/* Frees space by deleting the oldest large result of a done command.  `with`
+ * provides the connection and the options. */
 POSTBAG_CHECK int postbag__yield_result(
     struct inbox_yield *y, const struct inbox_retention *with);
 /* Discard up to `most` of the oldest dead commands, if the dead commands use

@@ -6,7 +6,9 @@
 #include "inbox/template.h"
 #include "mqtt/service.h"
 
-/* A lifetime of 1 ms marks a withdrawn job; real ones are whole seconds. */
+/* An AWS job that the service no longer lists is marked with expires_ms = 1, so
+ * that it expires at once.  Real lifetimes are whole seconds, so the mark is
+ * unambiguous. */
 #define DUE_JOBS \
     " WHERE consumer = ?1 AND state IN ('due', 'deferred') AND topic = ?4"
 #define IS_NEXT "(?5 AND source = ?2 AND id = ?3)"
@@ -14,8 +16,8 @@
 int postbag__jobs_withdraw_others(
     struct db *db, const struct inbox_arrival *a, int has_id)
 {
-    /* Restore this job if it was withdrawn.  The message that withdrew it may
-     * have been an old one, delivered again. */
+    /* If this job was marked as no longer listed, remove the mark.  The message
+       that caused the mark may have been an old one, delivered again. */
     int err = SQL_RUN(db,
         "UPDATE main.inbox SET expires_ms = NULL" DUE_JOBS " AND " IS_NEXT
         " AND expires_ms = 1",
@@ -41,8 +43,9 @@ int postbag__job_name_execution(struct db *db, struct stmt *s,
         m->payload == NULL)
         return POSTBAG_OK;
     job = postbag__topic_segment(m->topic, rule->job_level, &len);
-    /* No row unless the command's id is JOB/NUMBER or JOB/NUMBER/..., which
-     * option identity can change. */
+    /* The query returns no row unless the command's id has the form JOB/NUMBER or
+       JOB/NUMBER/...  The option `identity` can give it another form, and the
+       message then stays as it is. */
     err = SQL_SELECT(db, s,
         "SELECT json_insert(?1, '$.executionNumber', n)"
         " FROM (SELECT CAST(substr(?2, length(?3) + 2) AS INTEGER) AS n)"

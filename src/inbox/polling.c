@@ -22,8 +22,8 @@ static size_t find_filter(const struct consumers *c, const char *filter)
     return i;
 }
 
-/* Find the topic on which to request the commands of a filter.  Returns 0 if
- * there is none. */
+/* Finds the topic on which to ask the cloud service for the next job of this
+ * filter.  Returns 0 if there is none, or if reply_topics does not allow it. */
 static int find_topic(
     const struct polling *p, const char *filter, char out[TEMPLATE_RESULT_SIZE])
 {
@@ -37,8 +37,10 @@ static int find_topic(
 
 /* ---- the transport's thread ---- */
 
-/* Will the announcement's consumers get the answer in its place?  They will not
- * if a consumer's filter matches the answer, which then keeps its own topic. */
+/* A service announces a new job on the topic `announcement`.  If we then request
+ * the job, will the answer reach the announcement's consumers?  It will not if a
+ * consumer's filter matches the answer's own topic, because the answer then keeps
+ * that topic. */
 static int answer_replaces(const struct polling *p, const char *announcement)
 {
     const struct consumers *c = p->consumers;
@@ -57,10 +59,13 @@ int postbag__polling_take(struct polling *p, const char *topic)
     const struct request_rule *rule =
         postbag__request_rule(p->consumers->profile, topic);
 
+    /* Count the answers to our requests.  After a rejection, at least one request
+       is open: an answer that was already counted belonged to an earlier
+       request. */
     if (rule->alias != NULL)
         p->unanswered--;
     else if (rule->rejects_poll && p->unanswered <= 0)
-        p->unanswered = 1; /* the answer was to an earlier request */
+        p->unanswered = 1;
     if (rule->poll == NULL || !postbag__consumers_match(p->consumers, topic))
         return 0;
     if (!answer_replaces(p, topic)) {
@@ -79,8 +84,8 @@ int postbag__polling_take(struct polling *p, const char *topic)
 
 /* ---- the engine's thread ---- */
 
-/* Queue an urgent message `{}`.  It replaces one to the same topic that is
- * still waiting. */
+/* Queues the request for the next job, an urgent message `{}`.  It replaces an
+ * unsent request to the same topic. */
 static int put_request(struct lease *lease, const char *topic)
 {
     int err = postbag__lease_begin(lease, DB_NORMAL);
@@ -94,7 +99,8 @@ static int put_request(struct lease *lease, const char *topic)
     return postbag__lease_end(lease, err);
 }
 
-/* A full outbox or disk only delays the requests. */
+/* Queues a request for the next job of each filter.  If that fails, as with a
+ * full outbox or disk, it is tried again later. */
 static void put_requests(struct polling *p, int64_t now_us)
 {
     const struct consumers *c = p->consumers;
@@ -121,8 +127,9 @@ static void put_requests(struct polling *p, int64_t now_us)
                                      ANSWER_CAP_MS, UINT32_MAX);
 }
 
-/* Requests wait for the SUBACKs, so that no change is missed between the answer
- * and the service's first announcement. */
+/* May the next job be requested?  The subscriptions must be acknowledged first.
+ * Otherwise a change that the service announces right after its answer could be
+ * missed. */
 static int is_ready(const struct polling *p)
 {
     return p->link->state == LINK_UP && p->link->is_subscribed;

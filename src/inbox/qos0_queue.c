@@ -9,11 +9,12 @@
 #include "base/utf8.h"
 
 enum {
-    RETRY_WAIT_MS = 10, /* wait for the database, on the engine's thread */
+    /* How long the engine's thread waits for the write lock. */
+    RETRY_WAIT_MS = 10,
     RETRY_BUSY_US = 100 * 1000,
     RETRY_FAILING_US = 1000 * 1000,
-    /* The engine holds the gate for one commit, so only a disk that hangs
-       makes the transport wait this long. */
+    /* How long the transport waits for the queue's lock.  The engine holds that
+       lock for only one commit, so only a disk that hangs uses up this time. */
     GATE_US = 60 * 1000 * 1000
 };
 
@@ -107,7 +108,7 @@ static void copy_frame(struct qos0_entry *e, const struct postbag_frame *f)
     }
 }
 
-/* ---- the queue, with the gate held ---- */
+/* ---- the queue; the caller holds q->gate ---- */
 
 static void push(struct qos0_queue *q, const struct postbag_frame *f)
 {
@@ -140,7 +141,8 @@ static void pop(struct qos0_queue *q)
     postbag__free(e);
 }
 
-/* Such an error would recur on each retry, and block the rest of the queue. */
+/* Would this error recur on each retry?  Such a command is dropped, or it would
+ * block the rest of the queue. */
 static int is_permanent(int err)
 {
     return err == POSTBAG_EINVAL || err == POSTBAG_ETOOBIG;
@@ -201,7 +203,8 @@ int postbag__qos0_accept(struct qos0_queue *q, struct receiver *r,
     }
     if (err != POSTBAG_OK)
         return err;
-    if (qos > 0) { /* it must not overtake the queued commands */
+    /* Store the queued commands first, so that this one does not overtake them. */
+    if (qos > 0) {
         err = store_all(q, r);
         err = err == POSTBAG_OK
                   ? postbag__receiver_accept(r, generation, f)

@@ -13,7 +13,8 @@
  * A command that can never be handled (no id, too large) is stored as dead and
  * acknowledged, because the broker would otherwise redeliver it for ever.
  *
- * Owned by the transport's callback thread, except for the counters.
+ * Runs on the transport's callback thread.  The engine's thread reads the
+ * counters, and stores queued QoS 0 commands under the lock of qos0_queue.c.
  */
 #include "inbox/receiver.h"
 
@@ -41,22 +42,24 @@
 struct tally {
     uint32_t accepted;
     uint32_t duplicates;
-    uint32_t json_repeats; /* duplicates by an id in the payload */
+    /* Duplicates whose id was found in the JSON payload. */
+    uint32_t json_repeats;
     uint32_t conflicts;
     uint32_t dead;
-    uint32_t unanswerable; /* accepted, but its template could not be filled */
-    char forbidden[128];   /* a reply topic that is not allowed */
-    uint32_t withdrawn;    /* jobs that the service no longer lists */
-    struct inbox_fill before; /* the inbox without this frame */
+    /* Accepted commands whose reply topic template could not be filled. */
+    uint32_t unanswerable;
+    char forbidden[128];      /* a reply topic that is not allowed */
+    uint32_t withdrawn;       /* AWS jobs that the service no longer lists */
+    struct inbox_fill before; /* the size of the inbox before this frame */
 };
 
 /* The oldest command that was not acknowledged.  MQTT has the broker resend it
  * first on the next connection, but some brokers resend on a timer and deliver
  * newer commands meanwhile. */
 struct refusal {
-    int is_expected; /* 0: there is none */
+    int is_expected; /* 0 if no refused command is outstanding */
     uint8_t hash[SHA256_BYTES];
-    char topic[80]; /* printable */
+    char topic[80]; /* sanitised for the log */
 };
 
 struct receiver {
@@ -77,7 +80,8 @@ struct receiver {
     atomic_uint accepted;
     atomic_uint duplicates;
     atomic_uint conflicts;
-    /* Where the id of the last conflict was found. */
+    /* Where the id was found in the last command that reused an id with other
+       content. */
     _Atomic(const char *) conflict_place;
     atomic_uint dead;
     atomic_uint nacks;
@@ -159,15 +163,17 @@ void postbag__receiver_close(struct receiver *r)
 
 /* ---- one transaction --------------------------------------------------- */
 
-/* Answer a duplicate with the stored reply.  If that cannot be put, as when its
- * topic is not allowed, the sender may ask again.  The frame is still accepted,
- * unless SQLite has rolled back the transaction. */
+/* Answers a duplicate command with the stored reply.  If that reply cannot be
+ * put, as when its topic is not allowed, the failure is only logged, since the
+ * sender may ask again.  It is an error only if SQLite has rolled back the
+ * transaction. */
 static int answer_again(struct receiver *r, const struct inbox_arrival *a)
 {
     int err;
 
-    /* Nobody waits for the answer to a retained copy.  An answer on the
-     * command's own topic might come back as the next duplicate. */
+    /* Send no reply to a retained copy of the command, since nobody waits for it.
+       Send none to the command's own topic either, since it might come back as
+       the next duplicate. */
     if (a->is_retained || a->response_topic == NULL ||
         strcmp(a->response_topic, a->topic) == 0)
         return POSTBAG_OK;
@@ -240,7 +246,8 @@ static int store_for(
     int err = POSTBAG_OK;
 
     a.consumer = who->name;
-    if (d->rule->names_next) { /* an AWS job */
+    /* The message names the next AWS job, so other stored jobs are obsolete. */
+    if (d->rule->names_next) {
         int count = postbag__jobs_withdraw_others(&r->db, &a, identity->found);
 
         if (count < 0)
@@ -257,8 +264,9 @@ static int store_for(
         if (found != 0)
             return found < 0 ? found : POSTBAG_OK;
     }
-    /* A dead command is not recorded as seen, because it may be handled once
-     * the options have changed. */
+    /* Check whether a retained command was received before, and record it.  A
+       dead one is not recorded, so that it can still be handled if it arrives
+       again after the options have changed. */
     if (a.is_retained && a.dead == NULL)
         err = postbag__retained_note(
             &r->db, r->config.port, who->name, d->frame, identity, &is_known);
@@ -288,8 +296,9 @@ static int is_for(
                : postbag__filter_matches(who->filter, topic);
 }
 
-/* While the inbox is below its limits, a frame of any size is stored.
- * Otherwise a large one would be redelivered for ever. */
+/* Returns EFULL if the frame adds a command to an inbox that was already at a
+ * limit.  The frame's own size is not counted.  Otherwise a large frame might
+ * never fit, and would be redelivered for ever. */
 static int check_limits(
     struct receiver *r, const struct inbox_fill *before, const struct tally *t)
 {
@@ -334,8 +343,8 @@ static int end(struct receiver *r, int err)
     return err;
 }
 
-/* The frame is decoded for its first consumer before the write lock is
- * taken. */
+/* Stores the frame in one transaction.  It is decoded for its first consumer
+ * beforehand, so that the write lock is held for less time. */
 static int store(struct receiver *r, const struct postbag_frame *f,
     const struct consumer *first, uint32_t wait_ms, struct tally *t)
 {
@@ -379,8 +388,9 @@ static void log_warnings(
             "a command's expirytime \"%s\" is ignored: it is not a time such as"
             " 2030-01-31T12:00:00Z",
             r->decoder.bad_expiry);
-    /* Without the DUP flag, the repeat comes from the sender, which may have
-       meant it as a new command. */
+    /* Warn once if a command was taken for a duplicate because of an id in its
+       payload.  Without the DUP flag, the sender itself has repeated that id, and
+       may have meant a new command. */
     if (t->json_repeats > 0 && !f->dup && !f->retain &&
         !r->has_warned_of_repeat &&
         postbag__identifier_is_default(r->decoder.identifier)) {
@@ -423,8 +433,9 @@ static void hash_frame(const struct postbag_frame *f, uint8_t out[SHA256_BYTES])
     postbag__sha256_end(&h, out);
 }
 
-/* Remember the oldest refused frame.  Retained copies are ignored, because they
- * have no place in the order. */
+/* Remembers the oldest frame that was not acknowledged, to notice if a newer
+ * command overtakes it.  Retained messages are ignored, because they have no
+ * place in the order of commands. */
 static void note_refusal(struct refusal *r, const struct postbag_frame *f)
 {
     if (r->is_expected || f->retain)
@@ -434,9 +445,9 @@ static void note_refusal(struct refusal *r, const struct postbag_frame *f)
     postbag__printable(r->topic, sizeof(r->topic), f->topic);
 }
 
-/* Call after storing a QoS 1 command.  Returns 1 if it is the first new command
- * to overtake the refused one.  Duplicates may come first, if their PUBACKs
- * were lost. */
+/* Call this after storing a QoS 1 command.  Returns 1 if it is the first new
+ * command to arrive ahead of one that we did not acknowledge.  Duplicates do not
+ * count: they rightly come first if their PUBACKs were lost. */
 static int overtakes_refusal(
     struct refusal *r, const struct postbag_frame *f, int is_new)
 {

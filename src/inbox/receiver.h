@@ -3,14 +3,14 @@
  * Stores incoming commands: each is on disk before its PUBACK, or is not
  * acknowledged.  duplicates.h tells new commands from redelivered ones.
  *
- * accept runs on the transport's callback thread, one call at a time, with its
- * own database connection.  It queues at the write gate, because a worker that
- * commits back to back would otherwise starve it, and then waits for SQLite's
- * lock.  Both waits together last at most accept_ms, because the transport may
- * hold a lock of its own.
+ * postbag__receiver_accept runs on the transport's callback thread, one call at
+ * a time, with its own database connection.  It first queues behind this
+ * process's other writers, or a worker that commits back to back would starve
+ * it.  Then it waits for SQLite's lock.  Both waits together last at most
+ * accept_ms, because the transport may hold a lock of its own.
  *
- * A command that can never be handled is stored as dead and acknowledged, or
- * the broker would deliver it for ever.  For the same reason a repeat is
+ * A command that can never be handled is stored as dead and acknowledged, or the
+ * broker would deliver it for ever.  For the same reason a repeated command is
  * acknowledged even if its reply cannot be queued.
  */
 #ifndef POSTBAG_SRC_RECEIVER_H
@@ -21,14 +21,15 @@
 
 struct receiver;
 
-/* These count rows, so a frame for two consumers counts twice.  Only nacks and
- * unmatched count frames.  All wrap at 2^32. */
+/* `nacks` and `unmatched` count messages.  The other fields count rows, so a
+ * message for two consumers counts twice.  All wrap at 2^32. */
 struct receiver_counts {
     uint32_t accepted; /* new rows that are due, or wait for a version */
     uint32_t duplicates;
-    uint32_t conflicts; /* an id that came again with other content */
-    uint32_t dead;      /* new rows that no handler will see: no id, too big,
-                           a version that is refused */
+    uint32_t conflicts; /* commands that reused a known id with other content */
+    /* New rows that no handler will see, because they have no id, are too large
+       or have a refused version. */
+    uint32_t dead;
     uint32_t nacks;
     uint32_t unmatched;
 };
@@ -37,21 +38,21 @@ POSTBAG_CHECK int postbag__receiver_open(struct receiver **out,
     const struct inbox_config *c, struct postbag_fault *why);
 
 /*
- * Store one message in one transaction, with a row for each consumer that it
- * matches.  If it repeats a done command, put that command's reply again.
+ * Stores one message in one transaction, with a row for each consumer that it
+ * matches.  If it repeats a done command, that command's reply is put again.
  *
  * After POSTBAG_OK, send the PUBACK: the message is on disk, or no consumer
  * matches it.  After an error nothing was stored, so do not acknowledge it.
- * Every later frame of this generation then gets ESTATE, so that no command
- * overtakes the refused one.
+ * Every later message of this connection (`generation`) then gets ESTATE, so that
+ * no command overtakes the refused one.
  */
 POSTBAG_CHECK int postbag__receiver_accept(
     struct receiver *r, uint32_t generation, const struct postbag_frame *f);
 
-/* The two halves of accept, for qos0_queue.c, which lets one thread in at a
- * time.  store waits for wait_ms instead of accept_ms, and a failure has no
- * effect on later frames.  refuse records that a frame is not acknowledged, and
- * returns err. */
+/* The two halves of postbag__receiver_accept, for qos0_queue.c, which calls them
+ * from one thread at a time.  The first stores a message.  It waits up to wait_ms
+ * for the lock, and its failure has no effect on later messages.  The second
+ * records that a message is not acknowledged, and returns err. */
 POSTBAG_CHECK int postbag__receiver_store(
     struct receiver *r, const struct postbag_frame *f, uint32_t wait_ms);
 int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
@@ -61,7 +62,7 @@ int postbag__receiver_refuse(struct receiver *r, uint32_t generation,
  * minute.  Returns when to call again, or INT64_MAX.  Call on the engine's
  * thread. */
 int64_t postbag__receiver_log(struct receiver *r, int64_t now_us);
-/* Any thread. */
+/* Copies the counters.  Any thread may call this. */
 void postbag__receiver_counts(struct receiver *r, struct receiver_counts *out);
 /* Call only when no more events can arrive.  Accepts NULL. */
 void postbag__receiver_close(struct receiver *r);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Builds a reply from its command, and puts or keeps it. */
+/* Builds a reply from its command, and puts it.  If the outbox is full, the reply
+ * can be kept in table inbox_reply instead. */
 #include "inbox/reply.h"
 
 #include <string.h>
@@ -22,9 +23,11 @@ enum { REPLY_PRIORITY = 3 };
 /* Options for put().  All zeros puts the reply now. */
 struct putting {
     int only_checks;
-    int is_allowed;     /* reply_topics was applied when it was kept */
-    int64_t waited_ms;  /* time since it was kept */
-    const char *status; /* of a kept reply to a dead command */
+    /* The topic has already been checked against reply_topics. */
+    int is_allowed;
+    /* How long the reply has waited for room in the outbox. */
+    int64_t waited_ms;
+    const char *status; /* the header `status`, if the command is dead */
 };
 
 #define INHERITED(name) \
@@ -40,13 +43,14 @@ static int is_header_text(const void *bytes, size_t len)
 }
 
 /*
- * Merge the reply's own headers with those that it inherits from the command.
+ * Merges the reply's own headers with those that it inherits from the command.
  * The merge (RFC 7396) drops null members and prefers the reply's own.  The
- * correlation data and the command's id are text if valid in a header, else
- * hex.
+ * correlation data and the command's id are added as text if that is valid in a
+ * header, else as hex.
  *
- * *headers has the reply's own, and gets the result, which is valid until
- * `merge` is finished.  Its column 1 is the header `status`.
+ * On entry, *headers holds the reply's own headers.  On return it holds the
+ * result, which is valid until `merge` is finished.  Column 1 of `merge` is the
+ * header `status`.
  */
 static int merge_headers(struct db *db, struct stmt *merge,
     const struct postbag_command *cmd, const char *status, const char **headers)
@@ -86,8 +90,8 @@ static int check_topic(
     return POSTBAG_OK;
 }
 
-/* Replace the three-digit status in that level of the topic.  `buffer` holds
- * the new topic. */
+/* Some cloud services expect a three-digit status in the reply's topic.  This
+ * replaces topic level `level` with `status`.  `buffer` holds the new topic. */
 static void set_status(struct postbag_message *m, unsigned level,
     const char *status, char buffer[TEMPLATE_RESULT_SIZE])
 {
@@ -103,8 +107,9 @@ static void set_status(struct postbag_message *m, unsigned level,
     m->topic = buffer;
 }
 
-/* Give the reply the form that a service expects.  It is urgent, because its
- * caller would not wait for a backlog. */
+/* If the reply goes to a cloud service, gives it the form that the service
+ * expects.  Such a reply is urgent by default, because the requester would time
+ * out behind a backlog. */
 static void adapt(struct postbag_message *m, const char *status,
     char buffer[TEMPLATE_RESULT_SIZE])
 {
@@ -135,7 +140,8 @@ static void adapt(struct postbag_message *m, const char *status,
         m->priority = REPLY_PRIORITY;
 }
 
-/* The topic and the inherited headers come from the command. */
+/* Puts `m` as the reply to `cmd`.  The topic and the inherited headers come from
+ * the command. */
 static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     const struct postbag_message *m, struct putting how,
     struct postbag_id *id_out)
@@ -165,7 +171,8 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
         adapt(&reply, postbag__col_string(&merge, 1), topic);
         err = check_topic(w, &how, reply.topic);
     }
-    /* If it has expired, the outbox drops it and records that. */
+    /* Subtract the time that the reply has waited.  An expired reply gets 1 ms,
+       so that the outbox drops it and records the loss. */
     if (reply.ttl_ms > 0)
         reply.ttl_ms =
             reply.ttl_ms > how.waited_ms ? reply.ttl_ms - how.waited_ms : 1;
@@ -179,7 +186,7 @@ static int put(struct postbag_writer *w, const struct postbag_command *cmd,
     return err;
 }
 
-/* ---- keeping a reply --------------------------------------------------- */
+/* ---- keeping a reply until the outbox has room ---- */
 
 static int choose_id(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *out)
@@ -207,8 +214,9 @@ static int keep(struct postbag_writer *w, const struct postbag_command *cmd,
     return postbag__kept_add(w, cmd, &kept);
 }
 
-/* Put the reply, or keep it if the outbox is full.  If other replies are
- * already kept, keep this one too, so that they go first. */
+/* Puts the reply, or keeps it in table inbox_reply if the outbox is full.  If
+ * other replies already wait in that table, this one joins them, so that it does
+ * not overtake them. */
 static int put_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m,
     struct postbag_id *id_out)
@@ -244,8 +252,9 @@ int postbag__reply_release(struct postbag_writer *w, const struct reply_row *r)
 
 /* ---- a handler's reply ------------------------------------------------- */
 
-/* Store a reply whose topic is not allowed.  The work is done, so a later
- * repeat with an allowed topic must get the reply. */
+/* Stores a reply in the command's row without sending it, because its topic is
+ * not allowed.  The command's work is done, so a later repeat with an allowed
+ * topic must get this reply. */
 static int store_refused(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -291,7 +300,9 @@ int postbag_reply_or_keep(struct postbag_writer *w,
 {
     int err = answer(w, cmd, m, 1, NULL);
 
-    if (err == POSTBAG_OK) /* a full outbox is not the handler's failure */
+    /* Clear the fault that a full outbox may have left, since the reply was kept
+       and the handler has not failed. */
+    if (err == POSTBAG_OK)
         memset(&w->db.fault, 0, sizeof(w->db.fault));
     return err;
 }
@@ -328,8 +339,10 @@ static int is_half(int64_t value, int64_t limit)
     return limit > 0 && 2 * value >= limit;
 }
 
-/* The inbox's limits never refuse a repeat, so the kept replies to repeats need
- * a bound of their own.  It leaves half of the inbox to new commands. */
+/* Puts the reply to a repeated command.  If the outbox is full, the reply may
+ * wait in table inbox_reply, but only while the inbox is less than half full.
+ * The inbox's limits never refuse a repeated command, so without this bound such
+ * replies could shut out new commands. */
 static int answer_repeat(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m)
 {
@@ -393,7 +406,8 @@ int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     return err;
 }
 
-/* A forbidden topic is not counted, because any sender can name one. */
+/* A reply to a forbidden topic is logged but not counted as dropped.  Any sender
+ * can name such a topic, and could then make `postbag check` complain. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why)
 {

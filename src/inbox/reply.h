@@ -4,8 +4,9 @@
  * that the command's sender chose, so option reply_topics must allow the topic.
  *
  * The functions run in the transaction that is open on w's connection.  They
- * return OK, or an error of postbag_reply, after which nothing was put.  The
- * first two keep a reply that the outbox has no room for.
+ * return OK, or an error of postbag_reply, after which nothing was put.  If the
+ * outbox is full, the first two functions keep the reply in table inbox_reply
+ * until there is room.
  */
 #ifndef POSTBAG_SRC_REPLY_H
 #define POSTBAG_SRC_REPLY_H
@@ -13,12 +14,10 @@
 #include "inbox/inbox_config.h"
 #include "inbox/reply_store.h"
 
-/*
- * Answer a duplicate with the stored reply, because its sender may have missed
- * that.  The reply keeps its id, but takes the response topic and correlation
- * data of this delivery, which must have a response topic.  Does nothing if the
- * command is not done or was not answered.
- */
+/* Answers a duplicate command with the stored reply, because the sender may have
+ * missed the first reply.  The reply keeps its id, but takes the response topic
+ * and correlation data from `a`, which must have a response topic.  Does nothing
+ * if the command is not done or was not answered. */
 POSTBAG_CHECK int postbag__reply_again(
     struct postbag_writer *w, const struct inbox_arrival *a);
 
@@ -31,8 +30,8 @@ POSTBAG_CHECK int postbag__reply_again(
 POSTBAG_CHECK int postbag__reply_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason);
 
-/* Log that one of the two functions above has failed, and count it for `postbag
- * check`. */
+/* Logs that the reply to a duplicate or dead command could not be queued, and
+ * counts that for `postbag check`. */
 void postbag__reply_report_unsent(const struct inbox_config *c,
     const char *what, const struct postbag_fault *why);
 
@@ -43,7 +42,8 @@ static inline int reply_error_is_permanent(int err)
            err == POSTBAG_EINVAL;
 }
 
-/* Put a kept reply.  The caller deletes its row. */
+/* Puts a reply that has waited in table inbox_reply for room in the outbox.  The
+ * caller deletes its row from that table. */
 POSTBAG_CHECK int postbag__reply_release(
     struct postbag_writer *w, const struct reply_row *r);
 /* Would the reply be put with a priority above 0? */

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The outbox refuses priority 0 first.  So when the oldest reply does not fit,
- * the urgent ones behind it are still tried.  That search reads each row once.
- */
+/* A nearly full outbox refuses priority 0 but still takes urgent messages.  So
+ * when the oldest waiting reply does not fit, the urgent ones behind it are still
+ * tried.  That search reads each row only once. */
 #include "inbox/reply_queue.h"
 
 #include "base/error.h"
@@ -14,19 +13,23 @@ enum {
     BATCH_ROWS = 64,
     BATCH_PAUSE_US = 2 * 1000, /* lets other writers in */
     LOCKED_US = 50 * 1000,
-    WAIT_US = 2 * 1000 * 1000 /* disk space can free up without a commit */
+    /* Retry this often even without a commit, because disk space can become free
+       at any time. */
+    WAIT_US = 2 * 1000 * 1000
 };
 
 struct batch {
-    int64_t after;     /* continue with the reply after this number */
-    int64_t bulk_upto; /* as in the queue, once committed */
+    int64_t after; /* continue with the reply after this number */
+    /* The new value of reply_queue.bulk_upto after the commit. */
+    int64_t bulk_upto;
     int is_bulk_full;
     int is_over; /* nothing more can move now */
     int deleted, put, invalid;
 };
 
-/* Kept replies can fill the disk themselves, and then only sending them makes
- * room.  So one at a time may enter an empty outbox despite min_free_bytes. */
+/* Puts a reply that has waited for room in the outbox.  Such replies can fill the
+ * disk themselves, and then only sending them frees space.  So if the outbox is
+ * empty, one reply is put despite min_free_bytes. */
 static int release(struct postbag_writer *w, const struct reply_row *r)
 {
     struct postbag_pressure backlog = {.struct_size = sizeof(backlog)};
@@ -41,8 +44,8 @@ static int release(struct postbag_writer *w, const struct reply_row *r)
     return err;
 }
 
-/* Try to put a kept reply.  Returns 1 if it was put or dropped, 0 if it must
- * wait, or an error. */
+/* Tries to put a reply that waits in table inbox_reply.  Returns 1 if it was put
+ * or dropped, 0 if it must wait longer, or an error. */
 static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
 {
     struct postbag_writer *w = q->writer;
@@ -68,7 +71,9 @@ static int offer(struct reply_queue *q, struct batch *b, struct reply_row *r)
     return 1;
 }
 
-/* Returns 1 if the row is to be deleted, 0 or an error. */
+/* Tries to move one waiting reply to the outbox.  Once a bulk reply has not
+ * fitted, it skips further bulk replies.  Returns 1 if the row is to be deleted,
+ * 0 if it stays, or an error. */
 static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
 {
     int is_urgent = postbag__reply_is_urgent(r);
@@ -81,7 +86,8 @@ static int visit(struct reply_queue *q, struct batch *b, struct reply_row *r)
     }
     result = offer(q, b, r);
     if (result == 1 && !b->is_bulk_full && r->n >= b->bulk_upto)
-        b->bulk_upto = 0; /* the numbers may be used again */
+        /* The table may become empty, and SQLite then reuses its row numbers. */
+        b->bulk_upto = 0;
     if (result != 0)
         return result;
     b->is_over = is_urgent;

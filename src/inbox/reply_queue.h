@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Moves kept replies (reply_store.h) to the outbox, oldest first, when it has
- * room.  Runs on the engine's thread and connection.
+ * Moves kept replies to the outbox, oldest first.  Those are replies that found
+ * the outbox full, and wait in table inbox_reply.  Runs on the engine's thread
+ * and connection.
  *
- * Its transactions are NORMAL: if a power cut undoes one, the replies are moved
+ * Its commits are not synced.  If a power cut undoes one, the replies are moved
  * again, with the same ids.
  */
 #ifndef POSTBAG_SRC_REPLY_QUEUE_H
@@ -18,16 +19,18 @@ struct reply_queue {
     struct db *db;
     struct shared *shared;
     const struct log *log;
-    const char *reply_topics; /* NULL: none */
+    const char *reply_topics; /* NULL allows no topic */
     int reply_dead;
-    /* If set, drop the replies that the two options above forbid.  Otherwise
-     * they wait for the engine that has their consumer. */
+    /* If set, replies that reply_topics or reply_dead forbids are dropped.
+       Otherwise they stay, and the engine that runs their consumer decides. */
     int is_judge;
 
-    int64_t next_us;   /* time of the next step, even without a change */
-    int is_waiting;    /* replies were kept at the last step */
-    int is_paused;     /* after an error: no step before next_us */
-    int64_t bulk_upto; /* no kept reply up to this number is urgent */
+    int64_t next_us; /* time of the next step, even without a change */
+    int is_waiting;  /* inbox_reply was not empty at the last step */
+    int is_paused;   /* after an error: no step before next_us */
+    /* No waiting reply up to this row number is urgent, so the search for urgent
+       ones can skip them. */
+    int64_t bulk_upto;
     struct postbag_writer *writer; /* opened on first use */
 };
 

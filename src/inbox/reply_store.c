@@ -11,7 +11,7 @@
 #include "postbag/transport.h"
 #include "schema/meta_keys.h"
 
-/* ?3 to ?13 of a statement that uses REPLY_JSON. */
+/* The arguments ?3 to ?13 of a statement that uses REPLY_JSON. */
 #define REPLY_ARGS(m, id_text) \
     SQL_TEXT(id_text), SQL_TEXT((m)->type), SQL_TEXT((m)->content_type), \
         SQL_TEXT((m)->headers), SQL_TEXT((m)->key), \
@@ -20,13 +20,15 @@
         SQL_INT_IF((m)->ttl_ms != 0, (m)->ttl_ms), \
         SQL_INT_IF((m)->priority != 0, (m)->priority), \
         SQL_INT_IF((m)->retain != 0, 1)
-/* json_patch drops the NULL members. */
+/* A reply's fields as a JSON object.  json_patch drops the members that are
+ * NULL. */
 #define REPLY_JSON \
     " json_patch('{}', json_object('id', ?3, 'type', ?4, 'content_type', ?5," \
     " 'headers', ?6, 'key', ?7, 'key_version', ?8, 'dest', ?9, 'coalesce'," \
     " ?10, 'ttl_ms', ?11, 'priority', ?12, 'retain', ?13))"
 
-/* Columns 1 to 11 of read_message. */
+/* Selects a field from the JSON column `reply`.  FIELDS lists those that
+ * read_message expects in columns 1 to 11. */
 #define FIELD(name) \
     ", iif(json_valid(reply), json_extract(reply, '$." name "'), NULL)"
 /* clang-format off */
@@ -36,11 +38,11 @@
     FIELD("ttl_ms") FIELD("priority") FIELD("retain")
 /* clang-format on */
 
-/* The running total of the bytes of all kept replies. */
+/* The running total of bytes in table inbox_reply, as stored in its last row. */
 #define KEPT_TOTAL \
     "ifnull((SELECT total FROM main.inbox_reply ORDER BY n DESC LIMIT 1), 0)"
 
-/* The same text as in replies.sql. */
+/* boards/host/examples/replies.sql creates this table too, with the same text. */
 static const char create_sql[] =
     "CREATE TABLE IF NOT EXISTS main.inbox_reply(n INTEGER PRIMARY KEY,\n"
     " total INTEGER NOT NULL, arrival INTEGER NOT NULL,"
@@ -105,7 +107,8 @@ int postbag__kept_add(struct postbag_writer *w,
         SQL_BLOB(now.boot, sizeof(now.boot)), SQL_INT(now.mono_ms));
 }
 
-/* The member `headers` is text, so the concatenation keeps it from being nested. */
+/* The member `headers` must be a string that contains JSON.  Concatenating ''
+ * makes it plain text, or json_object would nest it as an object. */
 int postbag__kept_add_dead(struct postbag_writer *w, int64_t arrival,
     const char *status, const char *reason)
 {

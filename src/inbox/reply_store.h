@@ -19,8 +19,9 @@
 #include "inbox/inbox_store.h"
 #include "outbox/writer.h"
 
-/* Replaces an earlier reply.  One larger than POSTBAG_RESULT_MAX is not stored,
- * and still removes the earlier one, which would be the wrong answer. */
+/* Stores a reply in its command's row, to answer repeats of the command.  It
+ * replaces an earlier reply.  A reply larger than POSTBAG_RESULT_MAX is not
+ * stored, but still removes the earlier one, which would be the wrong answer. */
 POSTBAG_CHECK int postbag__reply_store(struct db *db, int64_t arrival,
     const struct postbag_message *m, const struct postbag_id *id);
 
@@ -29,35 +30,42 @@ struct reply_row {
     struct stmt row;
     struct postbag_message message;
     struct postbag_id id;
-    /* The other fields are set only for a kept reply. */
+    /* The fields below are set only for a reply from table inbox_reply. */
     int64_t n;
     struct postbag_command command;
-    const char *status; /* of a dead command that was pulled, or NULL */
-    int is_allowed;     /* its writer has applied reply_topics */
+    /* The header `status` for a dead command that the application had fetched
+       itself.  Otherwise NULL. */
+    const char *status;
+    /* Its topic has already been checked against reply_topics. */
+    int is_allowed;
     struct moment kept;
 };
 
-/* These two return 1, 0 if there is none, or an error.  Finish out->row. */
+/* The next two functions return 1, 0 if there is no such reply, or an error.  The
+ * caller must finish out->row. */
 
-/* The stored reply of a done command. */
+/* Reads the reply that is stored with a done command. */
 POSTBAG_CHECK int postbag__reply_find(
     struct db *db, const struct inbox_arrival *a, struct reply_row *out);
-/* The first kept reply with a number above `after`. */
+/* Reads the first reply in table inbox_reply with a number above `after`. */
 POSTBAG_CHECK int postbag__kept_next(
     struct db *db, int64_t after, struct reply_row *out);
 
-/* Is any reply kept?  1, 0 or an error. */
+/* Does any reply wait for room in the outbox?  Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__kept_exists(struct db *db);
-/* m->id must be set, and the topic allowed.  ETOOBIG beyond max_payload. */
+/* Keeps a reply in table inbox_reply until the outbox has room.  m->id must be
+ * set, and the caller must have checked the topic.  Returns ETOOBIG if the
+ * payload exceeds max_payload. */
 POSTBAG_CHECK int postbag__kept_add(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
-/* Keep the reply to a dead command, if that has a response topic.  The engine
- * that takes it applies the options reply_dead and reply_topics. */
+/* Adds the reply to a dead command to table inbox_reply, if the command has a
+ * response topic.  The engine that later moves it to the outbox applies the
+ * options reply_dead and reply_topics. */
 POSTBAG_CHECK int postbag__kept_add_dead(struct postbag_writer *w,
     int64_t arrival, const char *status, const char *reason);
 POSTBAG_CHECK int postbag__kept_delete(struct db *db, int64_t n);
 
-/* If the reply has no priority, give it its consumer's (consumer_store.h). */
+/* If the reply's priority is 0, sets it to the consumer's reply_priority. */
 POSTBAG_CHECK int postbag__reply_priority(
     struct db *db, const char *consumer, struct postbag_message *m);
 

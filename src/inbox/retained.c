@@ -9,8 +9,10 @@
 
 #include "schema/meta_keys.h"
 
-/* A purged command is a slot in a block, both chosen by its arrival number.  A
- * block fits into a cell of a 1 KiB page. */
+/* A command that is purged from the inbox leaves two short hashes, of its content
+ * and of its id.  They fill one slot of a block in outbox_meta.  The arrival
+ * number selects the block and the slot.  A block is small enough to need no
+ * overflow page, even with 1 KiB pages. */
 enum {
     CONTENT_BYTES = 8,
     NAME_BYTES = 4,
@@ -25,8 +27,9 @@ enum {
 #define ALL_TOPICS \
     "main.outbox_meta" \
     " WHERE key > '" META_RETAINED "' AND key < '" META_RETAINED_END "'"
-/* The value of a topic is text: the newest arrival number at the time (16
- * digits), the hash of the message (32), and a random part. */
+/* For each consumer and topic, outbox_meta describes the last retained message.
+ * The value is text: the inbox's newest arrival number at that time (16 digits),
+ * the hash of the message (32 digits), and a random part. */
 #define MESSAGE_HASH "hex(substr(?2, 1, 16))"
 
 static void add_text(struct sha256 *h, const char *text)
@@ -57,7 +60,8 @@ static void fill_slot(uint8_t slot[SLOT_BYTES], const char *consumer,
 
 /* ---- purged commands --------------------------------------------------- */
 
-/* 1 if it exists, 0 if not, or an error. */
+/* Reads the block of purged commands' hashes that starts at arrival number
+ * `first`.  Returns 1 if it exists, 0 if not, or an error. */
 static int read_block(struct db *db, int64_t first, uint8_t out[BLOCK_BYTES])
 {
     struct stmt s;
@@ -89,7 +93,8 @@ int postbag__retained_note_purged(struct stmt *row)
     int found;
     int err;
 
-    /* Skip claims, which have no topic, and damaged rows. */
+    /* Skip damaged rows, and requests from postbag_inbox_claim, which have no
+       topic. */
     if (!postbag__col_i64(row, 5) || content_len != SHA256_BYTES || arrival < 0)
         return POSTBAG_OK;
     found = read_block(row->db, first, block);
@@ -171,7 +176,9 @@ static int index_contents(
     return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;
 }
 
-/* A command with a random id is found by its content.  1, 0 or an error. */
+/* Does the inbox have a command with this content that arrived after `since`?  A
+ * command with a random id can be found only this way.  Returns 1, 0 or an
+ * error. */
 static int is_in_inbox(struct db *db, const char *consumer,
     const struct identity *identity, int64_t since)
 {
@@ -190,7 +197,8 @@ struct topic {
     uint8_t message[SHA256_BYTES];
     int exists;
     int is_same;
-    int64_t arrival; /* newest arrival when this record was written */
+    /* The inbox's newest arrival number when this topic was stored. */
+    int64_t arrival;
 };
 
 /* Hash everything that the publisher chose, so that none of our options changes
@@ -255,9 +263,9 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     err = read_topic(db, &t);
     if (err != POSTBAG_OK)
         return err;
-    /* A changed retained message was published after the broker last sent this
-     * topic.  So only later arrivals are searched: an older command with the
-     * same content is a different one. */
+    /* If the retained message differs from the topic's last one, it was published
+       since then.  So only commands that arrived after t.arrival are searched.
+       An older command with the same content is a different command. */
     found = t.is_same ? 1 : was_purged(db, consumer, identity, t.arrival);
     if (found == 0 && identity->is_random)
         found = index_contents(db, port, t.arrival);
@@ -266,8 +274,8 @@ int postbag__retained_note(struct db *db, const struct postbag_port *port,
     if (found < 0)
         return found;
     *is_known = found;
-    /* If the record is full, drop the topic that the broker has not sent for
-       the longest time. */
+    /* If RETAINED_TOPICS_MAX topics are stored, drop the one whose retained
+       message arrived longest ago. */
     if (!t.exists)
         err = SQL_RUN(db,
             "DELETE FROM main.outbox_meta WHERE key IN"

@@ -6,13 +6,13 @@
  * SUBSCRIBE and for as long as it keeps it, which may be longer than the inbox
  * keeps its id.  A message that is published while we are subscribed arrives
  * without the flag, so any command may turn out to be retained.  Two bounded
- * records in outbox_meta cover this:
+ * sets of keys in outbox_meta remember such commands:
  *
  *   retained:*  for each consumer and topic, the last message with the flag
  *   purged:*    short hashes of the commands last purged from the inbox
  *
- * Only messages with the flag are compared with them.  Every call is part of
- * the caller's write transaction.
+ * Only messages with the RETAIN flag are looked up in these keys.  Every call is
+ * part of the caller's write transaction.
  */
 #ifndef POSTBAG_SRC_RETAINED_H
 #define POSTBAG_SRC_RETAINED_H
@@ -24,9 +24,9 @@
 
 enum { RETAINED_TOPICS_MAX = 4096, RETAINED_PURGED_MAX = 32768 };
 
-/* Record a message that has the RETAIN flag.  *is_known is set if the consumer
- * has received it before.  If it is not set, the inbox may still know the
- * id. */
+/* Records a message that has the RETAIN flag.  *is_known is set if the consumer
+ * has received the message before.  If it is not set, the message can still be a
+ * duplicate of a row in the inbox. */
 POSTBAG_CHECK int postbag__retained_note(struct db *db,
     const struct postbag_port *port, const char *consumer,
     const struct postbag_frame *f, const struct identity *identity,
@@ -36,12 +36,14 @@ POSTBAG_CHECK int postbag__retained_note(struct db *db,
 POSTBAG_CHECK int postbag__retained_has_topic(
     struct db *db, const char *consumer, const char *topic);
 
-/* The first columns of a statement that deletes inbox rows. */
+/* The first RETURNING columns of a DELETE from the inbox, as
+ * postbag__retained_note_purged expects them. */
 #define POSTBAG__RETAINED_COLUMNS \
     "arrival, consumer, source, id, content_hash, topic NOT NULL"
 enum { RETAINED_COLUMN_COUNT = 6 };
 
-/* Record the current row of such a statement as purged. */
+/* Remembers a hash of a deleted command, so that it does not run again if it
+ * returns as a retained message.  `row` has POSTBAG__RETAINED_COLUMNS. */
 POSTBAG_CHECK int postbag__retained_note_purged(struct stmt *row);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-/* Are these the last whole levels of the first len bytes of the topic? */
+/* Do the first `len` bytes of the topic end in the whole levels `levels`? */
 static int ends_in(const char *topic, size_t len, const char *levels)
 {
     size_t n = strlen(levels);

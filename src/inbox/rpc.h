@@ -10,10 +10,11 @@
 
 #include "base/arena.h"
 
-/* Do both end in a request number, with nothing else different? */
+/* Do both topics end in a request number, and differ in nothing else? */
 int postbag__rpc_is_same_call(const char *a, const char *b);
-/* `.../rpc/response/7` for `.../rpc/request/7`, in the arena, which is reset.
- * NULL for any other topic, or with out->err set. */
+/* Returns `.../rpc/response/7` for the topic `.../rpc/request/7`.  It resets the
+ * arena and stores the result there.  Returns NULL for any other topic, or with
+ * out->err set if memory runs out. */
 const char *postbag__rpc_response_topic(struct arena *out, const char *topic);
 
 #endif

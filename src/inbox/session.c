@@ -26,8 +26,9 @@ static void log_filter(const struct session *s, int level,
 
 /* ---- the list in the database ---- */
 
-/* MQTT cannot list a session's filters, so outbox_meta has a filter_list for
- * each destination and server.  The row also says that there was a session. */
+/* MQTT cannot list a session's filters, so outbox_meta stores them for each
+ * destination (?1) and broker (?2).  The row's existence also shows that we have
+ * had a session at that broker. */
 #define KEY "'" META_SESSION "' || ?1 || '/' || ?2"
 
 /* The copy gets an extra NUL, in case the stored value is damaged. */
@@ -59,8 +60,9 @@ static int write_list(
     return postbag__lease_end(lease, err);
 }
 
-/* Reads the stored list, and adds its filters as stale ones.  s->stored.bytes is
- * NULL if there is no row or it cannot be read. */
+/* Reads the filters that earlier runs subscribed to.  Those that no consumer
+ * wants now are added as stale, to be unsubscribed.  s->stored.bytes is NULL if
+ * there is no row or it cannot be read. */
 static int load(struct session *s)
 {
     struct stmt row;
@@ -108,8 +110,9 @@ static int is_stored(const struct session *s, const struct filter_list *list)
            memcmp(s->stored.bytes, list->bytes, list->len) == 0;
 }
 
-/* Writes only if the list has changed, and never over one that could not be
- * read.  Commands do not wait for it: a failure is retried. */
+/* Saves the session's filters if they have changed.  It never overwrites a stored
+ * list that could not be read.  A failure is retried later, and does not delay
+ * commands. */
 static void save(struct session *s, int64_t now_us)
 {
     struct filter_list list = {0};
@@ -126,10 +129,11 @@ static void save(struct session *s, int64_t now_us)
     s->stored = list;
 }
 
-/* ---- requests ---- */
+/* ---- SUBSCRIBE requests ---- */
 
-/* For a transport without update_subscriptions.  One refused filter fails them
- * all. */
+/* Subscribes to all filters at once, for a transport without
+ * update_subscriptions.  If the broker refuses one filter, the whole request
+ * fails. */
 static void subscribe_plainly(struct session *s, int64_t now_us)
 {
     const char **filters = postbag__consumers_filters(s->consumers);
@@ -141,7 +145,7 @@ static void subscribe_plainly(struct session *s, int64_t now_us)
     postbag__free(filters);
 }
 
-/* ---- answers ---- */
+/* ---- the broker's SUBACKs and UNSUBACKs ---- */
 
 static void take_unsuback(
     struct session *s, struct session_filter *f, int reason)
@@ -154,7 +158,8 @@ static void take_unsuback(
     }
     log_filter(s, POSTBAG_LOG_WARNING, f,
         "the broker refuses to unsubscribe: ", postbag_reason_text(reason, 0));
-    f->strikes = FILTER_STRIKES; /* until the next start */
+    /* This stops further attempts to unsubscribe until the next start. */
+    f->strikes = FILTER_STRIKES;
 }
 
 /* Store the answer to a SUBSCRIBE, and log it only if it has changed. */
@@ -165,7 +170,8 @@ static void take_suback(struct session *s, struct session_filter *f, int reason)
     int was_refused = filter_is_refused(f);
 
     if (reason == 0 && rule != NULL && rule->is_sent_once)
-        reason = FILTER_GRANTED; /* the service offers only QoS 0 */
+        /* This cloud service offers only QoS 0, so that needs no warning. */
+        reason = FILTER_GRANTED;
     if (reason >= FILTER_FIRST_ERROR && reason != f->reason)
         log_filter(s, POSTBAG_LOG_ERROR, f,
             "the broker refused the subscription: ",
@@ -239,7 +245,9 @@ static void check_expiry(struct session *s)
     s->meter->session_shortened.count = is_short != 0;
 }
 
-/* The wanted filters are added first, and so stay in front of stale ones. */
+/* Collects the consumers' filters, and then those left from earlier runs.  The
+ * consumers' filters must come first in the list, so that they are subscribed
+ * before the old ones are unsubscribed. */
 static int gather_filters(struct session *s)
 {
     int err = POSTBAG_OK;
@@ -279,7 +287,9 @@ static void begin_connection(struct session *s, int64_t now_us)
                 " lost");
         postbag__filters_forget_stale(&s->filters);
     }
-    save(s, now_us); /* first, so that a crash leaves no unknown filter */
+    /* Save before subscribing, so that a crash cannot leave a subscription that
+       the database does not list. */
+    save(s, now_us);
     if (!POSTBAG__TRANSPORT_HAS(l->transport->ops, update_subscriptions)) {
         subscribe_plainly(s, now_us);
         return;
@@ -296,9 +306,9 @@ void postbag__session_note_command(
     s->refused_generation = err == POSTBAG_OK ? 0 : generation;
 }
 
-/* When the record of a refused command expires.  A refusal ends its connection.
- * If a later connection stays up for REDELIVERY_US, the broker no longer has
- * the command. */
+/* Returns when to stop reporting that a command could not be stored.  Refusing a
+ * command ends its connection.  If a later connection stays up for REDELIVERY_US,
+ * the broker evidently no longer has that command. */
 static int64_t refusal_ends_us(const struct session *s, unsigned refused)
 {
     const struct link *l = s->link;

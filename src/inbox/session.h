@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The broker's session of the inbound link, kept in step with the consumers.
+ * Keeps the subscriptions in the broker's session in step with the consumers.
  *
  * Each connection subscribes to the consumers' filters and unsubscribes from
  * those of earlier runs.  A filter that the broker refuses is reported and
  * requested again with backoff; the other filters are not affected.  A session
- * that was lost or shortened is reported.  Engine thread.
+ * that was lost or shortened is reported.  Runs on the engine's thread.
  */
 #ifndef POSTBAG_SRC_SESSION_H
 #define POSTBAG_SRC_SESSION_H
@@ -29,20 +29,22 @@ struct session {
 
     struct session_filters filters;
 
-    /* the connection whose last command could not be stored; 0: none */
+    /* The number of the connection whose last command could not be stored, or 0. */
     atomic_uint refused_generation;
-    /* Since when the link has not been subscribed.  0 if it is subscribed or
-     * off. */
+    /* The time since which the link has had no subscriptions. 0 if it is
+       subscribed or turned off. */
     int64_t down_us;
 
     int has_connected;
-    uint32_t server;           /* of the last connection */
-    int64_t granted_s;         /* its Session Expiry, if has_expiry */
-    int has_expiry;            /* 0: the broker or transport did not say */
-    struct filter_list stored; /* what the database holds for that server */
-    int is_loaded;             /* `stored` was read successfully */
-    int64_t save_us;           /* when to try again; 0: nothing to save */
-    int64_t names_us;          /* when to save the consumers; INT64_MAX: done */
+    uint32_t server;   /* identifies the broker of the last connection */
+    int64_t granted_s; /* the Session Expiry that it granted, if has_expiry */
+    int has_expiry;    /* 0 if the broker or the transport did not tell */
+    /* The filters that the database holds for that broker. */
+    struct filter_list stored;
+    int is_loaded;   /* `stored` was read successfully */
+    int64_t save_us; /* when to retry saving the filters; 0 if they are saved */
+    /* When to save the consumers' names; INT64_MAX once saved. */
+    int64_t names_us;
 };
 
 /* Record that a QoS 1 command was stored, or refused with err.  Any thread. */

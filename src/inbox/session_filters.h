@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The filters of one session at a broker: requests them through the link, and
- * keeps the answers.  A refused filter does not affect the others.  Commands and
- * the bridge each have a set, which they store and report in their own way.
- */
+/* The topic filters of one session at a broker.  This module subscribes to them
+ * and keeps the broker's answers.  A refused filter does not affect the others.
+ * The inbox and the bridge each have such a set, which they store and report in
+ * their own way. */
 #ifndef POSTBAG_SRC_INBOX_SESSION_FILTERS_H
 #define POSTBAG_SRC_INBOX_SESSION_FILTERS_H
 
@@ -17,15 +16,15 @@ enum { FILTER_GRANTED = 1, FILTER_FIRST_ERROR = 0x80 };
 
 struct session_filter {
     char *text;
-    int is_stale; /* no longer wanted */
+    int is_stale; /* no longer wanted, and to be unsubscribed */
     int reason;   /* the broker's last answer */
     unsigned strikes, qos0;
 };
 
 /* Set link and is_bridge, and zero the rest. */
 struct session_filters {
-    /* We are ending connections ourselves by refusing a message, so no filter
-     * gets a strike. */
+    /* Set while we close connections ourselves, because a message cannot be
+       stored.  No filter is then blamed for a lost connection. */
     int is_refusing;
     struct link *link;
     unsigned is_bridge; /* copied into each request */
@@ -33,10 +32,10 @@ struct session_filters {
     struct session_filter *list;
     size_t count;
     struct postbag_subscription *requests; /* has `count` elements */
-    size_t pending;                        /* requests at the transport */
-    size_t next_retry;                     /* index into list */
-    uint32_t retries;                      /* retries since the last grant */
-    int64_t retry_us;                      /* 0: nothing is refused */
+    size_t pending;    /* how many requests the transport is working on */
+    size_t next_retry; /* index in `list` of the filter that was retried last */
+    uint32_t retries;  /* retries since a refused filter was last granted */
+    int64_t retry_us;  /* when to retry a refused filter; 0 if there is none */
 };
 
 static inline int filter_is_refused(const struct session_filter *f)
@@ -45,27 +44,29 @@ static inline int filter_is_refused(const struct session_filter *f)
            (f->reason >= FILTER_FIRST_ERROR || f->strikes >= FILTER_STRIKES);
 }
 
-/* Does nothing if the filter is already listed.  Add stale filters last, so
- * that no message falls between an old filter and its replacement.  No request
- * may be pending. */
+/* Adds a filter, unless it is already listed.  A stale filter is one to
+ * unsubscribe from.  Add those last, so that a replacement is subscribed first
+ * and no message is missed.  Do not call this while a request is pending. */
 POSTBAG_CHECK int postbag__filters_add(
     struct session_filters *s, const char *text, int is_stale);
 void postbag__filters_forget(
     struct session_filters *s, struct session_filter *f);
 void postbag__filters_forget_stale(struct session_filters *s);
-/* Leaves an empty set. */
+/* Frees all filters.  The set can be used again. */
 void postbag__filters_clear(struct session_filters *s);
 
 void postbag__filters_request_all(struct session_filters *s, int64_t now_us);
-/* Request one refused filter again.  They take turns, one at a time, because a
- * request may end the connection. */
+/* Subscribes again to one of the filters that the broker has refused.  They take
+ * turns, one at a time, because a request may end the connection. */
 void postbag__filters_request_refused(
     struct session_filters *s, int64_t now_us);
 
-/* The callback stores the answer in f, or forgets f.  The reason
- * POSTBAG_UNANSWERED means that f has just had its last strike. */
+/* Receives the broker's answer for filter f.  It must store the answer in f, or
+ * remove f.  The reason POSTBAG_UNANSWERED means that FILTER_STRIKES connections
+ * in a row have ended without an answer for f. */
 typedef void filter_answer_fn(void *arg, struct session_filter *f, int reason);
-/* Call when all requests are answered, or when the connection has ended. */
+/* Passes the broker's answers to `take`.  Call it when all requests are answered,
+ * or when the connection has ended. */
 void postbag__filters_take_answers(
     struct session_filters *s, filter_answer_fn *take, void *arg);
 /* Sets retry_us, and returns the number of refused filters. */

@@ -62,8 +62,9 @@ const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len)
     return topic;
 }
 
-/* Decodes up to the first of `stops`, and moves *text there.  A % without two
- * hex digits stays as it is. */
+/* URL-decodes *text into `out`, up to the first character that is in `stops`, and
+ * moves *text to that character.  A % without two hex digits stays as it is.
+ * Returns the decoded length. */
 static size_t decode(char *out, const char **text, const char *stops)
 {
     const char *at = *text;

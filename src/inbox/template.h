@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Takes values out of a topic, and fills them into templates such as
- * `res/{topic:3}/?id={query:id}`.  Pure.
+ * `res/{topic:3}/?id={query:id}`.  This module does no I/O.
  *
- * The values come from whoever sent a command.  One that could change the
+ * The values come from whoever sent a command.  A value that could change the
  * structure of a topic or of its query is refused, never escaped or shortened.
  */
 #ifndef POSTBAG_SRC_TEMPLATE_H
@@ -20,22 +20,21 @@ enum { TEMPLATE_VALUE_SIZE = 256, TEMPLATE_RESULT_SIZE = 512 };
 typedef int template_lookup(
     void *ctx, const char *name, size_t len, char value[TEMPLATE_VALUE_SIZE]);
 
-/*
- * Returns OK or an error of lookup.  `out` is empty if a brace has no partner,
- * the result is too long, or a value is empty, starts with $, or has one of
- * / + # ? & = % or a control character.
- */
+/* Copies the template `text` to `out`, and replaces each {field} with the value
+ * from `lookup`.  Returns OK or an error of `lookup`.  `out` is empty if a brace
+ * has no partner or the result is too long.  It is also empty if a value is
+ * empty, starts with $, or has a control character or one of / + # ? & = %. */
 POSTBAG_CHECK int postbag__template_expand(char out[TEMPLATE_RESULT_SIZE],
     const char *text, size_t len, template_lookup *lookup, void *ctx);
 
-/* The n-th level of a topic, from 1.  *len is 0 if there is none. */
+/* Returns level n of a topic, counted from 1.  *len is 0 if there is no such
+ * level. */
 const char *postbag__topic_segment(const char *topic, uint32_t n, size_t *len);
 
-/*
- * The last level of a topic as a URL query, with or without a leading `?`:
- * decode the value of the first parameter of that name into `out`, which has
- * room for the topic.  Returns its length; 0 if there is none.
- */
+/* Reads the last level of a topic as a URL query, with or without a leading `?`.
+ * Decodes the value of the first parameter called `name` into `out`, which must
+ * be as large as the topic.  Returns the value's length, or 0 if there is
+ * none. */
 size_t postbag__topic_query(
     char *out, const char *topic, const char *name, size_t name_len);
 

@@ -18,14 +18,17 @@
 #include "inbox/handling.h"
 
 enum {
-    IDLE_MS = 5000,      /* poll for rows that other processes made due */
-    LOCKED_MS = 100,     /* while a consumer's try_lock refuses */
-    PAUSE_BASE_MS = 100, /* after a storage error */
+    /* How often to look for commands that other processes made due. */
+    IDLE_MS = 5000,
+    LOCKED_MS = 100, /* the retry interval while a consumer's try_lock fails */
+    PAUSE_BASE_MS = 100, /* the first pause after a storage error */
     PAUSE_CAP_MS = 10000
 };
 
 struct progress {
-    unsigned char is_proven; /* see handling.h */
+    /* The handler has returned from a first attempt in this process.  First
+       attempts then need not be counted on disk in advance. */
+    unsigned char is_proven;
     struct bookmark bookmark;
 };
 
@@ -53,12 +56,13 @@ struct worker_pool {
     struct member *members;
     struct postbag_wake **wakes;
     size_t count;
-    size_t turn; /* the member that run_one tries first */
+    size_t turn; /* the member that postbag__worker_pool_run_one tries first */
 };
 
 /* ---- one worker -------------------------------------------------------- */
 
-/* The lock is kept while a result waits to be recorded. */
+/* Releases the lock that the consumer's try_lock took.  The lock is kept as long
+ * as the result of an effect outside the database is not committed. */
 static void unlock(const struct worker *w, const struct consumer *consumer)
 {
     if (consumer->unlock != NULL && w->handling.unrecorded.consumer == NULL)
@@ -116,7 +120,8 @@ void postbag__worker_close(struct worker *w)
 {
     if (w == NULL)
         return;
-    (void)record_result(w, 1); /* it logs a failure */
+    /* A failure is ignored here, because record_result logs it. */
+    (void)record_result(w, 1);
     postbag__handling_close(&w->handling);
     if (w->wake != NULL)
         w->port->wake_free(w->port->ctx, w->wake);
@@ -173,7 +178,8 @@ static int run_next(struct worker *w, int *did_out)
     return err;
 }
 
-/* The earliest future retry time, at most IDLE_MS from now. */
+/* Sets *next_us to the earliest future retry time of any command, but at most
+ * IDLE_MS from now. */
 static int find_wakeup(struct worker *w, int64_t *next_us)
 {
     const struct consumers *c = w->consumers;
@@ -271,7 +277,8 @@ static int add_worker(struct worker_pool *pool, const struct inbox_config *c,
     return POSTBAG_OK;
 }
 
-/* The list has the slow consumers last. */
+/* Creates one worker for all consumers without a `slow` function, and one for
+ * each of the others, which come last in the list. */
 static int add_workers(struct worker_pool *pool, const struct inbox_config *c,
     struct postbag_fault *why)
 {
@@ -341,7 +348,8 @@ int postbag__worker_pool_start(struct worker_pool *pool)
     return err;
 }
 
-/* Signal every worker before joining any. */
+/* Tells every worker to stop before it joins any, so that they finish in
+ * parallel. */
 void postbag__worker_pool_stop(struct worker_pool *pool)
 {
     size_t count = pool == NULL ? 0 : pool->count;

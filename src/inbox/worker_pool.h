@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The workers that run command handlers, each with its own database connection
- * and thread.  Consumers without a slow part share one worker.  A consumer with
- * a slow part has its own, so that it delays only its own commands.
+ * and thread.  A consumer with a `slow` function has its own worker, so that it
+ * delays only its own commands.  All other consumers share one worker.
  *
- * Use the pool from the thread that opened it.  Any thread may signal a wake.
+ * Use the pool from the thread that opened it.  Any thread may wake a worker.
  */
 #ifndef POSTBAG_SRC_WORKER_POOL_H
 #define POSTBAG_SRC_WORKER_POOL_H
@@ -18,14 +18,15 @@ POSTBAG_CHECK int postbag__worker_pool_open(struct worker_pool **out,
     const struct inbox_config *c, struct postbag_fault *why);
 /* Start a thread for each worker.  Call stop after an error, too. */
 POSTBAG_CHECK int postbag__worker_pool_start(struct worker_pool *pool);
-/* Waits for running handlers and slow parts.  Accepts NULL, and a pool that was
- * never started. */
+/* Stops the threads, and waits for the commands that are running.  Accepts NULL,
+ * and a pool that was never started. */
 void postbag__worker_pool_stop(struct worker_pool *pool);
-/* Instead of threads: postbag__worker_run_one on each worker in turn, until one
- * has handled a command. */
+/* For use without threads.  It runs each worker in turn, until one has handled a
+ * command. */
 POSTBAG_CHECK int postbag__worker_pool_run_one(
     struct worker_pool *pool, int *did_out);
-/* One wake per worker, to signal when there may be work.  Valid until close. */
+/* Returns one wake object per worker.  Signal them when there may be work.  They
+ * are valid until the pool is closed. */
 struct postbag_wake *const *postbag__worker_pool_wakes(
     const struct worker_pool *pool, size_t *count_out);
 /* The pool must be stopped.  Accepts NULL. */
@@ -50,7 +51,8 @@ POSTBAG_CHECK int postbag__worker_run_one(
 void postbag__worker_loop(void *worker);
 /* Make the loop return after the running handler.  Any thread. */
 void postbag__worker_stop(struct worker *w);
-/* The error of the last failed run_one.  The worker's thread only. */
+/* Returns the error of the last failed postbag__worker_run_one.  Only the
+ * worker's thread may call this. */
 const struct postbag_fault *postbag__worker_fault(const struct worker *w);
 /* Do not call this while the loop runs.  Accepts NULL. */
 void postbag__worker_close(struct worker *w);

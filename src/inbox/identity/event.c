@@ -70,7 +70,7 @@ static int no_memory(struct event *e)
         "no memory for the attributes of a command");
 }
 
-/* Could a user property hold this column? */
+/* Is the text in this column valid in an MQTT user property? */
 static int is_property_text(struct stmt *s, int col)
 {
     size_t len;
@@ -86,9 +86,9 @@ static void add_column(struct event *e, struct stmt *s, int col)
     (void)postbag__arena_add(&e->text, text, strlen(text));
 }
 
-/* Adds the event without its changing attributes to e->text.  1, 0 if the JSON
- * is not an event, or an error.  The CASE keeps invalid JSON away from the
- * functions that would raise an error. */
+/* Adds the event's JSON to e->text, without the attributes that may change
+ * between deliveries.  Returns 1, 0 if the JSON is not a CloudEvent, or an error.
+ * The CASE keeps invalid JSON away from functions that would raise an error. */
 static int copy_stable_form(struct event *e, const char *json, size_t len)
 {
     struct stmt s;
@@ -109,8 +109,9 @@ static int copy_stable_form(struct event *e, const char *json, size_t len)
     return found;
 }
 
-/* Fills e->text with consecutive strings: the stable form, then the name and
- * value of each member.  It stays empty if the JSON is not an event. */
+/* Fills e->text with consecutive strings: the result of copy_stable_form, then
+ * the name and value of each JSON member.  e->text stays empty if the JSON is not
+ * a CloudEvent. */
 static int copy_members(
     struct event *e, const char *json, size_t len, size_t *count)
 {
@@ -141,7 +142,8 @@ static int copy_members(
     return err == POSTBAG_OK && e->text.err != POSTBAG_OK ? no_memory(e) : err;
 }
 
-/* A user property takes precedence over a member of the same name. */
+/* Adds the members of a structured CloudEvent to e->frame as user properties.  An
+ * existing property takes precedence over a member of the same name. */
 static int read_members(struct event *e, const struct postbag_frame *f)
 {
     size_t len;
@@ -202,7 +204,8 @@ static void read_response_topic(struct postbag_frame *f)
         f->response_topic = topic;
 }
 
-/* The payload of a binary-mode event is its data, whatever it looks like. */
+/* Could the payload be a structured CloudEvent?  The property specversion means
+ * binary mode, where the payload is only data, even if it looks like an event. */
 static int may_be_structured(const struct postbag_frame *f)
 {
     return postbag__frame_is_structured(f) ||

@@ -19,10 +19,11 @@
 /* Set db, and zero the rest. */
 struct event {
     struct db *db;
-    /* Valid until the next read, and no longer than the frame that was read. */
+    /* The message, with the event's attributes as user properties.  It is valid
+       until the next read, and no longer than the original frame. */
     struct postbag_frame frame;
-    /* A structured event without the attributes that may change from one
-     * delivery to the next; NULL for any other message. */
+    /* The JSON of a structured CloudEvent, without the attributes that may change
+       from one delivery to the next.  NULL for any other message. */
     const char *stable;
 
     struct arena text;
@@ -32,7 +33,8 @@ struct event {
 
 /* Free what the last read has allocated. */
 void postbag__event_clear(struct event *e);
-/* A payload of more than max_payload bytes (0: no limit) is not parsed. */
+/* Reads the CloudEvents attributes of `f` into e->frame.  A payload of more than
+ * max_payload bytes is not parsed, unless max_payload is 0. */
 POSTBAG_CHECK int postbag__event_read(
     struct event *e, const struct postbag_frame *f, size_t max_payload);
 

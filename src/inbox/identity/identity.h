@@ -56,7 +56,7 @@ enum { IDENTITY_ORIGIN_SIZE = 160 };
 
 POSTBAG_CHECK int postbag__identity_check_options(
     const char *identity, const char *no_identity, struct postbag_fault *why);
-/* Is this a template for a topic name? */
+/* Checks that `text` is a valid template for a reply topic. */
 POSTBAG_CHECK int postbag__reply_topic_check(
     const char *text, struct postbag_fault *why);
 
@@ -74,12 +74,14 @@ POSTBAG_CHECK int postbag__identifier_open(struct identifier **out,
 void postbag__identifier_close(struct identifier *i);
 /* Does option identity have its default value? */
 int postbag__identifier_is_default(const struct identifier *i);
-/* Set the rules for the following frames: a service's rule, and a consumer's
- * own options, which must be valid.  Each may be NULL. */
+/* Sets the rules for identifying the following frames.  `rule` is that of the
+ * broker's cloud service.  `identity` and `no_identity` are a consumer's own
+ * options, and must be valid.  Each of the three may be NULL. */
 void postbag__identifier_set_rules(struct identifier *i,
     const struct request_rule *rule, const char *identity,
     const char *no_identity);
-/* Returns OK, or an error of SQLite or the port.  *out borrows nothing. */
+/* Finds the source, id and content hashes of a frame.  Returns OK, or an error of
+ * SQLite or the port.  *out does not point into the frame. */
 POSTBAG_CHECK int postbag__identify(
     struct identifier *i, const struct postbag_frame *f, struct identity *out);
 
@@ -92,7 +94,8 @@ const struct postbag_frame *postbag__identified_frame(
 /* Expand a template (template.h) with values from the frame. */
 POSTBAG_CHECK int postbag__identifier_expand(
     struct identifier *i, const char *text, char out[TEMPLATE_RESULT_SIZE]);
-/* Would the frame have this hash if it had arrived on `topic`? */
+/* Would the frame last identified have this content hash if it had arrived on
+ * `topic`? */
 int postbag__identity_matches(const struct identifier *i, const char *topic,
     const uint8_t hash[SHA256_BYTES]);
 
@@ -105,12 +108,12 @@ const char *postbag__frame_property(
  * it is UTF-8 without NUL; otherwise a blob. */
 void postbag__identity_set_id(
     struct identity *to, const void *bytes, size_t len, int is_text);
-/* Describe an identity's `place` for the user, and the option that changes
- * it. */
+/* Writes a text for the user that says where an id was found (`place` of struct
+ * identity), and which option changes that. */
 void postbag__identity_origin(
     char out[IDENTITY_ORIGIN_SIZE], const char *place);
-/* Derive the id under which a conflict is stored.  The same id and content
- * always give the same result. */
+/* Derives the id under which a command is stored if it reuses a known id with
+ * other content.  The same id and content always give the same result. */
 void postbag__identity_derive(
     const struct identity *from, struct identity *out);
 

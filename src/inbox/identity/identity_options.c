@@ -32,8 +32,8 @@ static uint32_t parse_segment(const char *digits, size_t len)
     return n;
 }
 
-/* Each skip function returns the end of one step of a JSON path, or NULL if it
- * is malformed.  This one: [number] */
+/* Each skip function returns the end of one step of a JSON path, or NULL if the
+ * step is malformed.  This one skips a step of the form [number]. */
 static const char *skip_number(const char *from, const char *end)
 {
     const char *at = from;
@@ -43,7 +43,7 @@ static const char *skip_number(const char *from, const char *end)
     return at > from && at < end && *at == ']' ? at + 1 : NULL;
 }
 
-/* ."member" */
+/* Skips a JSON path step of the form ."member". */
 static const char *skip_quoted(const char *from, const char *end)
 {
     const char *at = from;
@@ -53,7 +53,7 @@ static const char *skip_quoted(const char *from, const char *end)
     return at > from && at < end && *at == '"' ? at + 1 : NULL;
 }
 
-/* .member */
+/* Skips a JSON path step of the form .member. */
 static const char *skip_plain(const char *from, const char *end)
 {
     const char *at = from;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Parses the options that identity.h describes.  Every engine checks them, also
- * one that links no inbox.  Pure. */
+/* Parses the options `identity` and `no_identity`, which say where a command's id
+ * is found (identity.h).  Every engine checks them, even one that links no inbox.
+ * This module does no I/O. */
 #ifndef POSTBAG_SRC_IDENTITY_OPTIONS_H
 #define POSTBAG_SRC_IDENTITY_OPTIONS_H
 
@@ -19,7 +20,8 @@ struct id_location {
     const char *path; /* JSON path, query name or template; borrowed */
     size_t path_len;
     uint32_t segment; /* ID_IN_TOPIC: 1 is the first level */
-    const char *word; /* in the option's text, up to a comma or its end */
+    /* This location's name in the option's text.  It ends at a comma or NUL. */
+    const char *word;
 };
 
 enum { ID_LOCATIONS_MAX = 8 };
@@ -40,7 +42,8 @@ POSTBAG_CHECK int postbag__id_locations_parse(
 POSTBAG_CHECK int postbag__no_id_parse(
     enum no_id_policy *out, const char *text, struct postbag_fault *why);
 
-/* One location that is not a template.  Returns 1 if it is valid, else 0. */
+/* Parses one location of an id, such as topic:3, but not a template.  Returns 1
+ * if it is valid, else 0. */
 int postbag__id_field_parse(
     struct id_location *p, const char *word, size_t len);
 

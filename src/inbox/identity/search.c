@@ -20,15 +20,18 @@ struct identifier {
     struct db *db;
     const struct postbag_port *port;
     struct id_locations locations;
-    int is_default; /* locations are those of the option's default */
+    int is_default; /* the option `identity` has its default value */
     enum no_id_policy no_id;
     uint32_t max_payload; /* larger events are not parsed; 0: no limit */
     /* From postbag__identifier_set_rules. */
     const struct request_rule *rule;
     const char *own_identity, *own_no_identity;
 
-    struct event event;    /* the frame last identified */
-    const char *requester; /* its response topic, if the hashes cover it */
+    struct event event; /* the frame last identified */
+    /* The frame's response topic if its id is the correlation data, else NULL.
+       It is then part of the content hash, since two requesters may use the same
+       id. */
+    const char *requester;
 };
 
 /* ---- open and close ---------------------------------------------------- */
@@ -181,8 +184,9 @@ static int is_quoted_json(const struct postbag_frame *f)
     return f->payload_len >= 2 && (p[0] == '"' || p[0] == '\'') && p[1] == '{';
 }
 
-/* SQLite cuts a text at a NUL, so two ids might become one.  Extracting the
- * path twice yields a JSON array, in which a \u0000 escape is still visible. */
+/* An SQL test that the JSON string at `path` contains no NUL.  SQLite cuts a text
+ * at a NUL, so two different ids might become equal.  Extracting the path twice
+ * yields a JSON array, in which a \u0000 escape is still visible. */
 #define HAS_NO_NUL(path) \
     "instr(replace(json_extract(?1, " path ", " path "), '\\\\', '')," \
     " '\\u0000') = 0"
@@ -190,7 +194,8 @@ static int is_quoted_json(const struct postbag_frame *f)
 #define ID_HAS_NO_NUL HAS_NO_NUL("?2")
 #define SOURCE_HAS_NO_NUL HAS_NO_NUL("'$.source'")
 
-/* SQLite rounds an integer beyond 64 bits, but not inside such an array. */
+/* ID_DIGITS is the exact text of an integer id.  SQLite rounds an integer beyond
+ * 64 bits, but not inside the JSON array that extracting a path twice yields. */
 #define ID_TWICE "json_extract(?1, ?2, ?2)"
 #define ID_DIGITS "substr(" ID_TWICE ", 2, instr(" ID_TWICE ", ',') - 2)"
 
@@ -210,7 +215,8 @@ static int select_member(struct db *db, struct stmt *s, const char *json,
         SQL_TEXT_N(json, len), SQL_TEXT_N(path, path_len));
 }
 
-/* An event must have a source; in other payloads it is optional. */
+/* Takes the id and source from the row that select_member returned.  A CloudEvent
+ * must have a source; in other payloads it is optional. */
 static void take_member(struct stmt *s, int is_event, struct identity *out)
 {
     size_t id_len;
@@ -263,8 +269,8 @@ static int search_payload(struct identifier *i, const struct postbag_frame *f,
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* CloudEvents, MQTT binding: attributes are properties (binary mode), or
- * members of the payload (structured mode). */
+/* Searches for a CloudEvent's id.  In binary mode it is a user property, and in
+ * structured mode a member of the payload. */
 static int search_event(struct identifier *i, const struct postbag_frame *f,
     const struct id_location *at, struct identity *out)
 {
@@ -298,7 +304,7 @@ static int search_location(struct identifier *i, const struct postbag_frame *f,
         break;
     case ID_IN_QUERY:
         return search_query(i, f, at, out);
-    case ID_IN_TEMPLATE: /* not nested */
+    case ID_IN_TEMPLATE: /* templates cannot be nested */
         break;
     }
     return POSTBAG_OK;
@@ -377,7 +383,7 @@ int postbag__identity_matches(const struct identifier *i, const char *topic,
            memcmp(hash, stable, SHA256_BYTES) == 0;
 }
 
-/* Makes each delivery a new command. */
+/* Gives the command a random id, so that each delivery counts as a new command. */
 static int random_id(struct identifier *i, struct identity *out)
 {
     enum { RANDOM_BYTES = 16 };

@@ -10,22 +10,28 @@
 #include "schema/meta_keys.h"
 
 enum {
-    REPEAT_COST = 8, /* cost of a step that only repeats its command */
+    /* A command that puts the same message again counts this many times towards
+       inbox_loop_limit. */
+    REPEAT_COST = 8,
     ECHOES_MAX = 16384,
     TRIM_EVERY = 256
 };
 
-/* ?1 is the route, ?2 the serial number. */
+/* The key in outbox_meta of a message that is expected to come back as a command.
+ * ?1 is the hash of consumer and topic, and ?2 a serial number. */
 #define ROUTE_KEY "'" META_ECHO "' || hex(substr(?1, 1, 8))"
 #define ECHO_KEY ROUTE_KEY " || printf('%012d', ?2)"
-/* An echo is a blob of fixed fields: the message's id, the hash of its payload,
- * and as digits the loop flag and the chain. */
+/* The value that records such an expected message (an "echo") is a blob of fixed
+ * fields.  They are the message's id, the hash of its payload, a digit that says
+ * whether the loop limit is exceeded, and the number of the first echo in its
+ * chain. */
 #define ECHO_ID "lower(hex(substr(value, 1, 16)))"
 #define ECHO_PAYLOAD "substr(value, 17, 32)"
 #define ECHO_IS_LOOP "CAST(substr(value, 49, 1) AS INTEGER)"
 #define ECHO_CHAIN "CAST(substr(value, 50) AS INTEGER)"
 #define SERIAL "CAST(substr(key, -12) AS INTEGER)"
-/* A command's id attribute in the form of ECHO_ID, or NULL. */
+/* The `id` header of a command as hex digits without dashes, to compare with
+ * ECHO_ID.  NULL if there is none. */
 #define COMMAND_ID \
     "CASE WHEN typeof(headers) = 'text' AND json_valid(headers)" \
     " THEN replace(json_extract(headers, '$.id'), '-', '') END"
@@ -54,8 +60,9 @@ static void hash_column(struct stmt *s, int col, uint8_t out[SHA256_BYTES])
 
 /* ---- a command is received --------------------------------------------- */
 
-/* The value is the budget (10 digits) and the filter.  A change also removes
- * the consumers that have no commands. */
+/* The stored value is the budget (10 digits), followed by the filter.  When it
+ * changes, the entries of consumers that have no rows in the inbox are
+ * removed. */
 int postbag__loops_register(
     struct db *db, const struct consumer *who, uint32_t budget)
 {
@@ -76,7 +83,8 @@ int postbag__loops_register(
                        "  WHERE consumer = substr(m.key, 10))");
 }
 
-/* Is this `sequence` attribute one of our own stream?  1, 0 or an error. */
+/* Does this `sequence` attribute carry our own stream id, so that the message is
+ * one of ours?  Returns 1, 0 or an error. */
 static int is_own_sequence(struct db *db, const char *sequence)
 {
     return SQL_FIND(db,
@@ -85,8 +93,8 @@ static int is_own_sequence(struct db *db, const char *sequence)
         SQL_TEXT(sequence));
 }
 
-/* A loop that passes through another thread or program cannot be told from
- * intended commands, so it is only reported. */
+/* A feedback loop that passes through another thread or program cannot be told
+ * from intended commands.  So this function only warns, and does not stop it. */
 void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
     const struct inbox_config *config, const struct postbag_frame *f)
 {
@@ -113,11 +121,14 @@ void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
 
 /* ---- finding a command's origin ---------------------------------------- */
 
-/* The current row of `command` is the one that postbag__loops_trace selects. */
+/* Looks for the record that says that one of our handlers put this command.  The
+ * columns of `command` are consumer, topic, payload, id, and whether the payload
+ * contains "specversion". */
 static int find_echo(struct db *db, struct stmt *command, struct echo *out)
 {
-    /* The raw envelope sends no id, but its payload may be an event with one.
-     * Otherwise a command with another id is not ours. */
+    /* A command without an id is matched by its payload.  So is a CloudEvent,
+       because the raw envelope may have sent it with an id of its own.  Any other
+       command is ours only if its id matches. */
     int may_match_payload =
         postbag__col_is_null(command, 3) || postbag__col_i64(command, 4);
     uint8_t payload[SHA256_BYTES];
@@ -148,8 +159,8 @@ static int find_echo(struct db *db, struct stmt *command, struct echo *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* The query returns no row while no echo is expected, which is the usual
- * case. */
+/* The query returns no row if none of our messages is expected to come back.
+ * That is the usual case, and it then costs no hashing. */
 int postbag__loops_trace(struct db *db, int64_t arrival, struct echo *out)
 {
     struct stmt command;
@@ -176,8 +187,9 @@ int postbag__loops_next_seq(struct db *db, int64_t *out)
         db, "SELECT ifnull(max(seq), 0) + 1 FROM main.outbox", SQL_TO(out));
 }
 
-/* Get the next serial number.  Every TRIM_EVERY numbers, also delete old echoes
- * and the chains that have none left. */
+/* Gets the next serial number for an echo: the record of a message that is
+ * expected to come back.  Every TRIM_EVERY numbers, it also deletes old echoes,
+ * and the loop counters that no echo refers to. */
 static int next_serial(struct db *db, int64_t *out)
 {
     int err = SQL_RUN(db,
@@ -197,7 +209,9 @@ static int next_serial(struct db *db, int64_t *out)
         SQL_INT(*out - ECHOES_MAX));
 }
 
-/* *spent: the budget that the chain has used, including this step. */
+/* Counts one more step of a possible feedback loop, in which the command `cause`
+ * has put the message `effect`.  *spent gets the loop's total, including this
+ * step. */
 static int spend_budget(struct db *db, const struct echo *cause,
     const struct echo *effect, int64_t *spent)
 {
@@ -216,7 +230,9 @@ static int spend_budget(struct db *db, const struct echo *cause,
 /* The columns that record_echoes selects: a consumer and a message. */
 enum { CONSUMER, FILTER, BUDGET, TOPIC, MESSAGE_ID, PAYLOAD };
 
-/* A command uses up budget only once, however many messages it puts. */
+/* Records that a message is expected to come back as a command.  The calls for
+ * one command share *spent, so that the command counts only once towards the loop
+ * limit, however many messages it puts. */
 static int record_echo(
     struct db *db, struct stmt *pair, const struct echo *cause, int64_t *spent)
 {
@@ -239,7 +255,8 @@ static int record_echo(
         SQL_INT(cause->serial != 0 ? cause->chain : e.serial));
 }
 
-/* One echo for each new message and each consumer whose filter matches it. */
+/* Records the messages from first_seq on that will come back as commands: once
+ * for each consumer whose filter matches. */
 static int record_echoes(
     struct db *db, const struct echo *cause, int64_t first_seq)
 {

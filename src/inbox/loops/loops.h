@@ -8,9 +8,9 @@
  * that one of our own filters matches, is recorded in outbox_meta, in the
  * handler's transaction, and found again by its id or payload, whatever the
  * envelope.  The commands that descend from one such message are a chain.  Each
- * command that extends the chain uses some of the chain's budget.  A message
- * beyond the budget is still published, but it is dead-lettered when it comes
- * back.
+ * command that extends the chain uses some of the chain's budget, which is
+ * inbox_loop_limit.  A message beyond the budget is still published, but it is
+ * dead-lettered when it comes back.
  *
  * Nothing is written for handlers that publish to other topics, and messages
  * that are put outside handlers are never limited.  Keys, all bounded:
@@ -30,7 +30,8 @@
 #include "inbox/inbox_config.h"
 #include "postbag/transport.h"
 
-/* The stored error of a command whose chain is over budget. */
+/* The stored error of a command that is dead because a feedback loop has exceeded
+ * inbox_loop_limit. */
 #define POSTBAG__FEEDBACK_LOOP \
     "feedback loop: handlers keep publishing to a topic that comes back as a" \
     " command; narrow the filter, or raise inbox_loop_limit"
@@ -43,33 +44,38 @@ struct echo_counter {
     int64_t end_us; /* of the current period */
 };
 
-/* Record the consumer's filter and budget (0: no limit).  Writes only if they
- * changed. */
+/* Stores the consumer's filter, so that workers in any process can tell which of
+ * their messages will come back as commands.  `budget` is inbox_loop_limit, or 0
+ * for no limit.  Writes only if a value has changed. */
 POSTBAG_CHECK int postbag__loops_register(
     struct db *db, const struct consumer *who, uint32_t budget);
-/* After the commit: log a warning if many of our own messages come back. */
+/* Call this after a received message is committed.  It logs a warning if many of
+ * our own messages come back as commands. */
 void postbag__loops_note_received(struct echo_counter *counter, struct db *db,
     const struct inbox_config *config, const struct postbag_frame *f);
 
-/* ---- when it is handled ---- */
+/* ---- when a command is handled ---- */
 
-/* The record of the message that came back as a command.  All zeros: the
- * command is not from one of our handlers. */
+/* An echo is a message that one of our handlers put, and that comes back as a
+ * command.  The commands that descend from one such message form a chain.  All
+ * zeros means that the command is not an echo. */
 struct echo {
-    int64_t serial; /* of the record; 0: there is none */
+    int64_t serial; /* the number of the echo's record in outbox_meta, or 0 */
     int64_t chain;
     int is_over_budget; /* dead-letter the command instead of handling it */
     uint8_t route[SHA256_BYTES];   /* hash of consumer and topic */
     uint8_t payload[SHA256_BYTES]; /* hash of the payload that was put */
 };
 
-/* Find the origin of an unfinished command.  Only reads. */
+/* Finds out whether an unfinished command is a message that one of our handlers
+ * put.  If it is not, *out is all zeros.  Does not write. */
 POSTBAG_CHECK int postbag__loops_trace(
     struct db *db, int64_t arrival, struct echo *out);
 /* Call before the handler, to get the lowest seq that its messages can have. */
 POSTBAG_CHECK int postbag__loops_next_seq(struct db *db, int64_t *out);
-/* Record that the command is finished, and that it has put the messages from
- * first_seq on (0: none). */
+/* Call this when a command is finished.  Its messages are those from first_seq
+ * on, or none if first_seq is 0.  Each one that will come back as a command is
+ * recorded, to detect feedback loops.  The record of `cause` is deleted. */
 POSTBAG_CHECK int postbag__loops_note_finished(
     struct db *db, const struct echo *cause, int64_t first_seq);
 

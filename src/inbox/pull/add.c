@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_inbox_add: a row for a consumer that pulls, on the caller's own
- * connection and in the caller's transaction. */
+/* Implements postbag_inbox_add.  It stores a command for a consumer that fetches
+ * its commands itself, on the caller's connection and in the caller's
+ * transaction. */
 #include "inbox/pull/pull.h"
 
 #include <string.h>
@@ -46,8 +47,8 @@ static int check_limits(
             &db->fault, POSTBAG_ETOOBIG, "payload is larger than max_payload");
     if (err == POSTBAG_OK)
         err = postbag__inbox_fill(db, &fill);
-    /* Forwarded messages get only the bulk share of the limits, so that they
-     * cannot shut out commands. */
+    /* Messages that are to be forwarded between brokers may use only a part of
+       the inbox's limits, so that they cannot shut out commands. */
     if (strncmp(c->consumer, "forward/", strlen("forward/")) == 0) {
         fill.max_rows = postbag__bulk_part(fill.max_rows);
         fill.max_bytes = postbag__bulk_part(fill.max_bytes);
@@ -65,7 +66,8 @@ static int check_limits(
                              : err;
 }
 
-/* The id starts with the time, so that new rows share a page of its index. */
+/* Inserts the command with a new id.  The id starts with the time, so that new
+ * rows share a page of the index on ids. */
 static int insert(
     struct postbag_writer *w, const struct postbag_command *c, int64_t ttl_ms)
 {

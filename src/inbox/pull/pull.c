@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Does for a pulled command what handling.c does for a worker.
+ * Lets an application fetch and finish commands itself, as handling.c does for a
+ * handler.
  *
- * One statement selects a row and a later one marks it, with or without the
- * write lock in between.  That is safe because the mark changes only a row that
- * is still due, and commits together with the command's effect.
+ * One statement selects a command, and a later one marks it as done.  The write
+ * lock need not be held in between.  That is safe because the second statement
+ * changes only a row that is still due, and commits together with the command's
+ * effect.
  */
 #include "inbox/pull/pull.h"
 
@@ -35,27 +37,31 @@ static struct inbox_now now_of(const struct postbag_writer *w)
 /* ---- bookmarks --------------------------------------------------------- */
 
 /*
- * A mark says where a writer continues its search for a consumer's next
- * command.  Unlike a worker (bookmark.h), a writer shares the consumer with
- * other processes, and its transactions are the application's.  So the search
- * starts again whenever a retry falls due, after an operator's requeue or
- * discard, and once a minute.
+ * A mark is the position at which a writer continues its search for a consumer's
+ * next command.  It saves rescanning the commands that wait for a retry.
+ *
+ * Other processes may fetch the same consumer's commands, and the application may
+ * roll back.  So the search restarts from the beginning whenever a retry falls
+ * due, after an operator's requeue or discard, and once a minute.
  */
 enum { VALID_MS = 60 * 1000, CONSUMERS = 8 };
 
 struct mark {
     char consumer[65];
-    int64_t from; /* earlier commands wait for a retry, or behind one */
+    /* The search starts at this arrival number.  Earlier commands wait for a
+       retry, or for an older command of their key. */
+    int64_t from;
     int64_t repairs, since_ms, until_ms;
-    unsigned version; /* data version at the last find or change */
+    /* The database's data version when a command was last found or changed. */
+    unsigned version;
 };
 
 struct pull_bookmarks {
     struct mark marks[CONSUMERS];
 };
 
-/* Find or create the consumer's mark.  When all are in use, further consumers
- * share the last one. */
+/* Finds or creates the consumer's mark: its search position in the inbox.  When
+ * all marks are in use, further consumers share the last one. */
 static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
 {
     struct mark *m = b->marks;
@@ -69,8 +75,9 @@ static struct mark *mark_of(struct pull_bookmarks *b, const char *consumer)
     return m;
 }
 
-/* Returns 1 if the mark is still valid, 0 if it was reset, or an error.  A
- * short queue needs no mark.  No mark is used while commands are deferred,
+/* Checks whether the search may continue at the position m->from.  Returns 1 if
+ * so, 0 after resetting that position, or an error.  It is always reset if the
+ * inbox is short.  It is also reset while commands wait for a missing version,
  * because they may become due unnoticed. */
 static int check_mark(struct mark *m, struct db *db,
     const struct inbox_now *now, int64_t *newest_out)
@@ -105,7 +112,8 @@ static int check_mark(struct mark *m, struct db *db,
     return result;
 }
 
-/* Like postbag__inbox_next, from the consumer's mark on. */
+/* Selects the consumer's next command that may run, starting where the last
+ * search ended.  Returns 1, 0 if there is none, or an error. */
 static int select_next(struct postbag_writer *w, struct stmt *s,
     const char *consumer, const struct inbox_now *now, struct inbox_row *row)
 {
@@ -126,7 +134,8 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
         &w->db, s, consumer, lesser(m->from, newest), now, row);
     if (found < 0)
         return found;
-    /* Never move the mark past a change that may still be rolled back. */
+    /* Advance the search position only if no uncommitted change can have affected
+       this search.  After a rollback, a skipped command would be due again. */
     if (is_valid && (!postbag__in_transaction(&w->db) ||
                         m->version != postbag__db_data_version(&w->db)))
         m->from = found ? row->arrival : newest;
@@ -135,7 +144,8 @@ static int select_next(struct postbag_writer *w, struct stmt *s,
     return found;
 }
 
-/* Call it in the transaction that changes a command. */
+/* Moves all search positions back to `arrival`, because later commands of its key
+ * may now be ready.  Call it in the transaction that changes that command. */
 static void rewind_marks(struct postbag_writer *w, int64_t arrival)
 {
     for (int i = 0; w->bookmarks != NULL && i < CONSUMERS; i++) {
@@ -159,7 +169,9 @@ static int end_own(struct postbag_writer *w, int is_own, int err)
 {
     if (!is_own)
         return err;
-    if (err == POSTBAG_OK) /* the update has made a copy of the row */
+    /* Updating a row writes a copy of it, so check that the disk has space for
+       that. */
+    if (err == POSTBAG_OK)
         err = postbag__db_check_room(&w->db, w->port, 0);
     if (err == POSTBAG_OK)
         return postbag_commit(w);
@@ -249,9 +261,10 @@ int postbag_inbox_next(
     size = out->struct_size;
     err = find(w, &selected, consumer, &found);
     postbag__finish(&selected);
-    /* Under the write lock, every message put from now on is an effect of the
-     * command, even one inserted by plain SQL.  Without the lock, only this
-     * writer's puts count. */
+    /* Note where this command's messages begin, to detect feedback loops.  Under
+       the write lock, every message from now on is an effect of the command, even
+       one inserted by plain SQL.  Without the lock, only this writer's puts
+       count. */
     w->first_put = 0;
     if (err == POSTBAG_OK && postbag__in_transaction(&w->db))
         err = postbag__loops_next_seq(&w->db, &w->first_put);
@@ -301,7 +314,8 @@ static int take_options(
     return err;
 }
 
-/* Call this in a transaction. */
+/* Records a failed attempt.  The command gets a retry time, or becomes dead.
+ * Call this in a transaction. */
 static int put_off(struct postbag_writer *w, int64_t arrival,
     const struct postbag_put_off *how, int *is_dead)
 {
@@ -355,7 +369,8 @@ int postbag_inbox_put_off(struct postbag_writer *w, int64_t arrival,
     err = take_options(&mine, &w->db.fault);
     if (err == POSTBAG_OK)
         err = postbag_begin(w);
-    w->is_nested = 0; /* no postbag_end follows this begin */
+    /* No postbag_end follows this postbag_begin, so clear the nesting flag here. */
+    w->is_nested = 0;
     if (err == POSTBAG_OK)
         err = end_own(w, 1, put_off(w, arrival, &mine, &is_dead));
     if (err == POSTBAG_OK && is_dead_out != NULL)

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Table inbox_key holds the last accepted version of each key.  Triggers
- * (schema/ddl.c) delete its row together with that command, or with the last
- * deferred one, so there are never more keys than commands.
+ * (schema/ddl.c) delete a key's row together with the command that had that
+ * version, or with the key's last deferred command.  So there are never more keys
+ * than commands.
  *
- * Deferral is limited in time and in rows, since a version may never arrive.
+ * A deferred command waits for a missing version.  That wait is limited in time
+ * and in rows, since the version may never arrive.
  */
 #include "inbox/versions/versions.h"
 
@@ -16,9 +18,10 @@
 
 /* ---- the last version of a key ----------------------------------------- */
 
-/* Selects the version to compare `version` with; ?1 is the consumer and ?2 the
- * key.  That is the last accepted one.  If discarded versions follow it without
- * a gap, it is the last of those below `version`. */
+/* Selects the version that `version` is compared with, for consumer ?1 and key
+ * ?2.  That is normally the last accepted version.  But versions that an operator
+ * has discarded must not look like a gap.  So if they directly follow the
+ * accepted one, the query selects the last of them that is below `version`. */
 #define SELECT_PREVIOUS(version) \
     "WITH RECURSIVE come(v) AS (SELECT last_version FROM main.inbox_key" \
     "  WHERE consumer = ?1 AND key = ?2" \
@@ -47,7 +50,8 @@ int postbag__versions_check(
     return POSTBAG_OK;
 }
 
-/* An arrival of 0 means the row that was inserted last. */
+/* Stores the key's last accepted version.  An `arrival` of 0 means the row that
+ * was inserted last. */
 static int record_version(struct db *db, const char *consumer, const char *key,
     int64_t version, int64_t arrival)
 {
@@ -69,7 +73,8 @@ struct deferred_row {
 
 #define PREVIOUS_OF_I SELECT_PREVIOUS("i.key_version")
 
-/* The key's deferred row with the lowest version.  1, 0 or an error. */
+/* Finds the key's lowest version that waits for a missing earlier one.  Returns
+ * 1, 0 if there is none, or an error. */
 static int find_lowest(struct db *db, const char *consumer, const char *key,
     struct deferred_row *out)
 {
@@ -92,7 +97,9 @@ static int find_lowest(struct db *db, const char *consumer, const char *key,
     return found;
 }
 
-/* The row becomes due, or dead if `dead` gives a reason. */
+/* Ends a deferred command's wait.  The command becomes due, or dead if `dead`
+ * gives a reason.  It gets a new arrival number, so that it runs after the lower
+ * versions of its key. */
 static int release_row(struct db *db, const char *consumer, const char *key,
     const struct deferred_row *row, const char *dead, int64_t wall_ms)
 {
@@ -111,8 +118,9 @@ static int release_row(struct db *db, const char *consumer, const char *key,
     return record_version(db, consumer, key, row->version, arrival);
 }
 
-/* Release the key's rows, lowest version first, across at most `gaps` gaps.
- * Those gaps are accepted, whatever the rule is now. */
+/* Ends the wait of the key's deferred commands, lowest version first.  It passes
+ * over at most `gaps` gaps in the versions, whatever version_gap says, and stops
+ * at the next gap. */
 static int release_key(struct db *db, const struct consumer *who,
     const char *key, int64_t wall_ms, int64_t gaps)
 {
@@ -151,9 +159,9 @@ static int defer(
         SQL_INT(a->now.mono_ms + who->versions.defer_ms));
 }
 
-/* Gaps are accepted now, but lower versions may have been deferred under an
- * earlier rule.  The new row must not overtake them, so it gets their
- * deadline. */
+/* Defers the new row if lower versions of its key are deferred.  That can happen
+ * although version_gap accepts gaps now, if it was `defer` before.  The new row
+ * must not overtake those versions, so it gets their deadline. */
 static int defer_behind_lower(struct db *db, const struct consumer *who,
     const struct inbox_arrival *a, int64_t *is_deferred)
 {
@@ -168,8 +176,9 @@ static int defer_behind_lower(struct db *db, const struct consumer *who,
         SQL_TO(is_deferred));
 }
 
-/* Release the new row's key if too many rows are deferred.  In a full inbox any
- * number is too many, because the missing version could not be stored. */
+/* If too many commands wait for missing versions, ends the wait for all those of
+ * the new row's key.  In a full inbox even one is too many, because the missing
+ * version could not be stored. */
 static int enforce_row_limit(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a)
 {
@@ -208,12 +217,14 @@ int postbag__versions_note_stored(
 
 /* ---- timeouts ---------------------------------------------------------- */
 
-/* Select an overdue deferred row.  Returns 1, 0 if there is none, or an error.
- * Finish `s` in every case. */
+/* Selects a command whose wait for a missing version has timed out.  Returns 1, 0
+ * if there is none, or an error.  Finish `s` in every case. */
 static int select_overdue(struct db *db, struct stmt *s,
     const struct consumer *who, const struct inbox_now *now)
 {
-    /* rows may have been deferred under an earlier rule */
+    /* A deadline more than most_ms away is implausible, and counts as passed.  If
+       gaps are not deferred now, the defer_ms of earlier runs is unknown, so
+       allow the maximum. */
     int64_t most_ms = who->versions.gap == ORDER_DEFER
                           ? (int64_t)who->versions.defer_ms
                           : POSTBAG__INBOX_DELAY_MS;

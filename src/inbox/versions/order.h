@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares the versions of a key, and applies a consumer's rules.  Pure. */
+/* Compares the versions of a key, and applies a consumer's rules.  This module
+ * does no I/O. */
 #ifndef POSTBAG_SRC_INBOX_VERSIONS_ORDER_H
 #define POSTBAG_SRC_INBOX_VERSIONS_ORDER_H
 
 #include "inbox/versions/versions.h"
 
-/* The error to store if the rules refuse a command of this order, else NULL. */
+/* Returns the error text to store if the rules refuse a version gap, repeat or
+ * step back as given by `order`.  Otherwise returns NULL. */
 const char *postbag__order_refusal(
     const struct order_rules *r, enum postbag_order order);
 

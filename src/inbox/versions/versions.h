@@ -33,26 +33,30 @@ struct inbox_now;
 POSTBAG_CHECK int postbag__order_rules_read(struct order_rules *out,
     const char *gap, const char *repeat, const char *back,
     struct postbag_fault *why);
-/* Compare a version with the previous one.  NULL: there is none. */
+/* Compares a command's version with the previous one of its key.  Either pointer
+ * is NULL if there is no such version. */
 enum postbag_order postbag__order_of(
     const int64_t *version, const int64_t *previous);
 
-/* Before the insert: set a->order and a->previous_version, and a->dead if the
- * rules refuse it.  A command without key or version, or a dead one, has no
- * order. */
+/* Call this before inserting a command.  It sets a->order and
+ * a->previous_version, and a->dead if the rules refuse the version.  A command
+ * that is dead or lacks a key or version gets POSTBAG_ORDER_NONE. */
 POSTBAG_CHECK int postbag__versions_check(
     struct db *db, const struct consumer *who, struct inbox_arrival *a);
-/* Directly after the insert of a new, due row: defer it, or record its version
- * and release the commands that waited for it. */
+/* Call this directly after inserting a new, due command.  If an earlier version
+ * is missing, it may defer the command.  Otherwise it records the version, and
+ * makes the commands due that waited for it. */
 POSTBAG_CHECK int postbag__versions_note_stored(
     struct db *db, const struct consumer *who, const struct inbox_arrival *a);
 
-/* Has the wait of a deferred command timed out?  A wait that began in another
- * boot counts as timed out.  Returns 1, 0 or an error.  Only reads. */
+/* Has a command's wait for a missing version timed out?  A wait that began in
+ * another boot counts as timed out.  Returns 1, 0 or an error.  Does not
+ * write. */
 POSTBAG_CHECK int postbag__versions_has_overdue(
     struct db *db, const struct consumer *who, const struct inbox_now *now);
-/* If a wait has timed out, release the lowest version of its key despite the
- * gap, and the versions that follow it. */
+/* If a command's wait for a missing version has timed out, gives up on that
+ * version.  The key's lowest waiting version becomes due, and so do the versions
+ * that directly follow it. */
 POSTBAG_CHECK int postbag__versions_release_overdue(
     struct db *db, const struct consumer *who, const struct inbox_now *now);
 
