@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See alarm.h.  Engine thread. */
+/* See alarm.h.  Runs on the engine's thread. */
 #include "maintenance/alarm.h"
 
 enum { CHECK_US = 100 * 1000, DISK_US = 1000 * 1000 };
@@ -35,7 +35,8 @@ static int64_t largest(const struct postbag_pressure *p)
     return p->free_fill > fill ? p->free_fill : fill;
 }
 
-/* Other programs fill the disk too, so check every DISK_US without a change. */
+/* Is a check due?  Other programs fill the disk too, so one is due every DISK_US
+ * even if the database has not changed. */
 static int is_time(const struct alarm *a, int64_t now_us)
 {
     if (now_us < a->next_us)

@@ -24,8 +24,10 @@ POSTBAG_CHECK int postbag__alarm_step(
     struct alarm *a, int64_t now_us, int did_change);
 int64_t postbag__alarm_deadline(const struct alarm *a);
 
-/* The new level in percent (0, 50, 80, 95 or 100) for a fill in per mille.  It
- * rises at a mark and falls only well below it, so it does not flap. */
+/* Returns the new pressure level in percent (0, 50, 80, 95 or 100).  `level` is
+ * the current one, and `fill` is in per mille.  The level rises when the fill
+ * reaches a threshold.  It falls only well below that threshold, so it does not
+ * flap. */
 int postbag__alarm_level(int level, int64_t fill);
 
 #endif

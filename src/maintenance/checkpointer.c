@@ -6,12 +6,16 @@
 #include "db/write_turn.h"
 
 enum {
-    COPY_TRIES = 50, /* each try takes only microseconds */
-    /* From this length, a copy without the write lock is worth two more syncs. */
+    /* Tries while another checkpoint is running.  Each takes only microseconds. */
+    COPY_TRIES = 50,
+    /* From this many uncopied frames on, a first checkpoint runs without the
+       write lock.  That costs two more syncs, but blocks writers for less
+       time. */
     LONG_COPY_FRAMES = 1000
 };
 
-/* The engine reports the fault of its own connection. */
+/* Copies an error's fault from the connection `from` to c->db, because the engine
+ * reports only the fault of c->db.  Returns err. */
 static int pass_on(struct checkpointer *c, const struct db *from, int err)
 {
     return err == POSTBAG_OK ? err : postbag__pass(&c->db->fault, &from->fault);
@@ -74,7 +78,8 @@ static int lacks_pin(const struct checkpointer *c)
     return c->pin.handle != NULL && !postbag__in_transaction(&c->pin);
 }
 
-/* left_out: the frames that could not be copied. */
+/* Runs a checkpoint.  *left_out gets the number of frames that it could not
+ * copy. */
 static int copy(struct checkpointer *c, int *left_out)
 {
     int frames = 0;
@@ -86,11 +91,14 @@ static int copy(struct checkpointer *c, int *left_out)
 }
 
 /*
- * Another program's checkpoint that began before the last restart still works
+ * Runs a checkpoint and renews the pin, the read transaction that guards against
+ * the WAL-reset bug.
+ *
+ * Another program's checkpoint that began before the last WAL restart still works
  * with the old WAL's header.  The old pin keeps it from copying anything, but a
- * new pin might not.  So the pin is released only after a checkpoint of ours has
- * shown that no other is running.  A checkpoint that begins later sees the
- * current WAL.
+ * new pin might not.  So the old pin is released only after a checkpoint of ours
+ * has succeeded, which shows that no other is running.  A checkpoint that begins
+ * later sees the current WAL.
  */
 static int copy_and_move_pin(struct checkpointer *c, int *left_out)
 {
@@ -109,7 +117,8 @@ static int copy_and_move_pin(struct checkpointer *c, int *left_out)
     return err == POSTBAG_OK ? pin_err : err;
 }
 
-/* Returns 1 if everything is copied, 0 or an error. */
+/* Runs a checkpoint that keeps the database file's preallocated space.  Returns 1
+ * if the whole WAL is copied, 0 if not, or an error. */
 static int checkpoint(struct checkpointer *c, int64_t file_bytes)
 {
     int64_t keep = 0;
@@ -134,9 +143,11 @@ int postbag__checkpointer_run(struct checkpointer *c, int64_t file_bytes)
     return err;
 }
 
-/* ---- when it is due ---- */
+/* ---- when a checkpoint is due ---- */
 
-/* Only a checkpoint can place the pin. */
+/* A checkpoint is also due while the pin is missing.  The pin is the read
+ * transaction that guards against the WAL-reset bug, and only a checkpoint opens
+ * it. */
 static int is_due(const struct checkpointer *c, const struct checkpoint_plan *p)
 {
     return c->frames >= p->frames || lacks_pin(c) ||
@@ -169,7 +180,8 @@ int postbag__checkpointer_step(
             c->frames > plan->urgent_frames ? TURN_POLL_MS : 0);
     if (result != POSTBAG_OK)
         return result;
-    /* the writer before us may have restarted the WAL */
+    /* Count the frames again: the previous holder of the lock may have restarted
+       the WAL. */
     result = postbag__checkpointer_count(c);
     if (result == POSTBAG_OK && is_due(c, plan))
         result = checkpoint(c, plan->file_bytes);

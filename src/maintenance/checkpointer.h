@@ -28,17 +28,24 @@ struct checkpointer {
     struct db *db; /* the engine's connection, which takes the write lock */
     struct shared *shared;
     int64_t page_size;
-    int64_t frames;    /* in the WAL, when last counted */
-    int64_t precopied; /* frames at the last copy without the lock */
-    int is_requested;  /* a checkpoint is due at any WAL length */
-    struct db copier;  /* a connection that writes cannot checkpoint */
-    struct db pin;     /* open only on a version with the bug */
+    int64_t frames; /* frames in the WAL when they were last counted */
+    /* The WAL's length at the last checkpoint that ran without the write lock. */
+    int64_t precopied;
+    int is_requested; /* a checkpoint is due at any WAL length */
+    /* Runs the checkpoints, because `db` cannot do so while it holds the write
+       lock. */
+    struct db copier;
+    /* Keeps a read transaction open, which makes other programs' checkpoints safe
+       from the WAL-reset bug.  Open only if SQLite has that bug. */
+    struct db pin;
 };
 
 struct checkpoint_plan {
-    int64_t frames;        /* WAL length at which a checkpoint is due */
-    int64_t urgent_frames; /* above this length, wait for the write lock */
-    int64_t file_bytes;    /* see postbag__db_keep_ahead */
+    int64_t frames; /* WAL length at which a checkpoint is due */
+    /* Above this length, wait for the write lock instead of trying later. */
+    int64_t urgent_frames;
+    /* Target size of the database file; 0 for the default. */
+    int64_t file_bytes;
 };
 
 POSTBAG_CHECK int postbag__checkpointer_open(
@@ -52,11 +59,13 @@ void postbag__checkpointer_request(struct checkpointer *c);
 /* Returns 1 after a checkpoint, 0 if none was due, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_step(
     struct checkpointer *c, const struct checkpoint_plan *plan);
-/* A checkpoint within the caller's write turn, outside a transaction.  Returns
- * 1 if the whole WAL is copied, 0 if a reader needs some of it, or an error. */
+/* Runs a checkpoint now.  The caller must hold this process's write gate
+ * (postbag__turn_take), but have no transaction open.  Returns 1 if the whole WAL
+ * is copied, 0 if a reader needs some of it, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_run(
     struct checkpointer *c, int64_t file_bytes);
-/* Grows the database file; see postbag__db_grow_ahead. */
+/* Preallocates the database file up to file_bytes, or a little beyond its pages
+ * if that is 0.  Returns 1 if the file has grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__checkpointer_grow_file(
     struct checkpointer *c, int64_t file_bytes);
 

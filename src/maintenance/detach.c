@@ -14,7 +14,9 @@
 enum {
     GRACE_US = 60 * 1000 * 1000,
     CHECK_US = 10 * 1000 * 1000,
-    LAG_CHECK_US = 200 * 1000, /* short, since puts may soon be refused */
+    /* How often to check whether a slow destination fills the outbox.  It is
+       short, since puts may soon be refused. */
+    LAG_CHECK_US = 200 * 1000,
     BATCH_ROWS = 1024
 };
 
@@ -36,7 +38,8 @@ static int64_t at_most_after(const struct detach *d, int64_t wait_us)
     return after_us != 0 && after_us < wait_us ? after_us : wait_us;
 }
 
-/* A failure does not stop a detach, which may have to free a full disk. */
+/* Saves the detach options in the database.  A failure is only noted for a retry,
+ * because a detach must still be able to free a full disk. */
 static void store_options(struct detach *d)
 {
     d->are_options_stored =
@@ -82,13 +85,12 @@ static int find_over_bytes(struct detach *d)
     return take_other(d, &s, found);
 }
 
-/*
- * For each other destination's cursor t that is behind our cursor m, checks the
- * age of the oldest row between them.  The row's destination does not matter,
- * since it stays in the log either way.  An age that the clocks cannot determine
- * counts as 0.  SQLite uses the index of urgent rows only with a literal
- * "priority > 0".
- */
+/* Finds a destination that has not settled a row older than detach_after_s which
+ * we have settled.  For each of its cursors t that is behind our cursor m, the
+ * query checks the oldest row between the two.  The row's own destination does
+ * not matter, since it stays in the log either way.  An age that the clocks
+ * cannot determine counts as 0.  The literal "priority > 0" makes SQLite use the
+ * index of urgent rows. */
 static int find_over_age(struct detach *d, int64_t now_us)
 {
     const struct lease *l = d->lease;
@@ -103,7 +105,7 @@ static int find_over_age(struct detach *d, int64_t now_us)
         "  (SELECT seq FROM outbox WHERE seq > t.acked AND seq <= m.acked"
         "    AND priority = t.lane AND priority > 0 ORDER BY seq LIMIT 1))"
         " WHERE t.dest <> ?1 AND ?2 <= CASE"
-        "  WHEN substr(o.boot, 1, 8) = substr(?3, 1, 8)" /* BOOT_MARK */
+        "  WHEN substr(o.boot, 1, 8) = substr(?3, 1, 8)" /* 8 is BOOT_MARK */
         "   AND o.mono_ms > 0 THEN ?4 - o.mono_ms"
         "  WHEN o.created_ms >= ?6 THEN ?5 - o.created_ms ELSE 0 END"
         " ORDER BY t.dest LIMIT 1",
@@ -131,7 +133,9 @@ static int read_ours(struct detach *d)
     return found;
 }
 
-/* drop_oldest spares the urgent lanes. */
+/* Finds a destination whose backlog nearly fills the outbox, with overflow =
+ * drop_oldest.  Only its bulk lane is moved, because that policy never drops
+ * urgent messages. */
 static int find_lag(struct detach *d)
 {
     int found = postbag__limit_find_lag(d->db, d->lease->dest, &d->lag);
@@ -158,7 +162,7 @@ static int find(struct detach *d, int64_t now_us)
     return found == 1 ? read_ours(d) : found;
 }
 
-/* ---- the jump ---- */
+/* ---- moving the other destination's cursors ---- */
 
 struct jump {
     struct detach *d;
@@ -208,7 +212,8 @@ static int pass(struct jump *j, struct lane *l, const struct scanned *row)
     l->gain.rows++;
     l->gain.bytes += row->bytes;
     j->rows++;
-    if (d->is_partial) { /* it ends at this row if that frees enough */
+    /* With drop_oldest, stop at this row if enough is freed. */
+    if (d->is_partial) {
         d->lag.rows--;
         d->lag.bytes -= row->bytes;
         if (d->lag.rows <= 0 && d->lag.bytes <= 0)
@@ -249,8 +254,9 @@ static int pass_rows(struct jump *j, int lane)
     return err < 0 ? err : record(j);
 }
 
-/* With keep_s, the purge needs the entry in outbox_acks to know the rows' age.
- * Unconfirmed rows would block the purge, so they become dead letters first. */
+/* Moves one lane's cursor of the other destination.  Its unconfirmed messages
+ * would block the purge, so they become dead first.  The move is also noted in
+ * outbox_acks, from which the purge learns the rows' age for keep_s. */
 static int jump_lane(struct jump *j, int lane)
 {
     struct lane *l = &j->lanes[lane];
@@ -275,9 +281,9 @@ static int jump_lane(struct jump *j, int lane)
     return err;
 }
 
-/* Raises the other destination's epoch, which fences its relay, and moves its
- * cursors.  Returns 1 if rows were settled, 0 if not or if the destination no
- * longer exists, or an error. */
+/* Moves the other destination's cursors.  It first raises that destination's
+ * epoch, so that its relay cannot save the old cursors again.  Returns 1 if rows
+ * were settled, 0 if not or if the destination no longer exists, or an error. */
 static int jump(struct jump *j)
 {
     struct detach *d = j->d;
@@ -295,9 +301,10 @@ static int jump(struct jump *j)
 
 /* ---- steps ---- */
 
-/* Returns 1 if it has committed a batch, 0, or an error.  The first batch repeats
- * the search, because the other relay may have advanced since the search outside
- * the transaction. */
+/* Detaches one batch of rows.  Returns 1 if it has committed, 0 if there was
+ * nothing to do, or an error.  The first batch searches for the slow destination
+ * again, because its relay may have advanced since the search outside the
+ * transaction. */
 static int run_batch(struct detach *d, struct jump *j, int64_t now_us)
 {
     int err = postbag__lease_begin(d->lease, DB_FULL);
@@ -348,8 +355,9 @@ static int detach_some(struct detach *d, int is_partial, int64_t now_us)
     return result;
 }
 
-/* The lag grows only when a step saves our cursors, so an idle relay needs no
- * timer for it. */
+/* With overflow = drop_oldest, drops the oldest bulk rows of a destination that
+ * lags far behind ours.  That lag grows only when a step saves our cursors, so an
+ * idle relay needs no timer for this check. */
 static int follow_limits(struct detach *d, int64_t now_us)
 {
     d->is_lag_due = d->lag.can_occur;

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detaches a destination that holds the log back for too long or by too many
- * bytes (options detach_after_s, detach_after_bytes).  Its cursors jump to ours,
- * and outbox_lost records exactly which messages it missed.
+ * Detaches a destination whose backlog keeps rows in the log for too long, or
+ * keeps too many bytes (options detach_after_s, detach_after_bytes).  Its
+ * cursors jump to ours, and outbox_lost records exactly which messages it
+ * missed.
  *
  * With overflow = drop_oldest, a destination that nearly fills the outbox is
  * detached in part: it loses only its oldest bulk rows (outbox/limit_lag.h).
  *
  * Only rows that our destination has settled and the other has not are counted,
  * since rows that also wait for us are stored anyway.  So a relay detaches other
- * destinations, never its own.  The other destination's relay is fenced, and
- * restarts from the new cursors.  Runs on the engine thread, while it owns its
- * destination.
+ * destinations, never its own.  The other destination's epoch is raised, so its
+ * relay restarts from the new cursors.  Runs on the engine thread, while it owns
+ * its destination.
  */
 #ifndef POSTBAG_SRC_DETACH_H
 #define POSTBAG_SRC_DETACH_H
@@ -29,12 +30,16 @@ struct detach {
     int are_options_stored;
     int64_t next_us;
     struct limit_lag lag;
-    int64_t lag_us; /* earliest time of the next lag check */
-    int is_lag_due; /* a lag check is pending for that time */
+    /* The earliest time to check again whether a slow destination fills the
+       outbox. */
+    int64_t lag_us;
+    int is_lag_due; /* such a check is due at lag_us */
     /* The detach in progress, which can take several steps.  It moves the
        cursors of destination `other` to `upto`. */
     int is_running;
-    int is_partial; /* it ends once the amount in `lag` is dropped */
+    /* The detach is for drop_oldest.  It ends once the rows and bytes in `lag`
+       are dropped. */
+    int is_partial;
     int64_t upto[POSTBAG__LANES];
     int64_t rows, bytes; /* dropped so far */
     char other[65];

@@ -17,13 +17,20 @@ enum {
     LOCK_US = 5 * 1000 * 1000,
     RETRY_US = 1000 * 1000,
     FIRST_FULL_RETRY_US = 10 * 1000,
-    FAILING_US = 7 * 1000 * 1000, /* longer than any pause before a retry */
-    URGENT_WAL = 4                /* times the usual length */
+    /* How long a failure is reported.  It is longer than any pause before a
+       retry. */
+    FAILING_US = 7 * 1000 * 1000,
+    /* A WAL of this many times checkpoint_frames makes the checkpoint wait for
+       the write lock. */
+    URGENT_WAL = 4
 };
 
 enum {
-    SHRINK_FROM_BYTES = 1024 * 1024, /* smaller amounts are soon reused */
-    DRAINED_ROWS = 256,              /* with fewer waiting, a drain is over */
+    /* The file shrinks only if this much is in free pages.  Smaller amounts are
+       soon reused. */
+    SHRINK_FROM_BYTES = 1024 * 1024,
+    /* A backlog counts as drained when fewer rows than this wait. */
+    DRAINED_ROWS = 256,
     SHRINK_STEP_US = 5 * 1000,
     SHRINK_CHECK_US = 4 * 1000 * 1000
 };
@@ -66,9 +73,9 @@ int postbag__housekeeper_open(struct housekeeper *h, struct db *db,
     return err;
 }
 
-/* Moves the space that is preallocated in the database file to the spare file.
- * Without a relay, the next checkpoint would release it, and the WAL could take
- * it. */
+/* Moves the space that is preallocated in the database file to the spare file, a
+ * placeholder beside it.  With no relay running, the next checkpoint would
+ * truncate the database file, and the WAL could then take that space. */
 static int move_share_to_spare(struct housekeeper *h)
 {
     int err = postbag__turn_take(h->db, h->shared, TURN_GATE_MS, TURN_POLL_MS);
@@ -119,7 +126,8 @@ void postbag__housekeeper_rewind(struct housekeeper *h)
 
 /* ---- the jobs ---- */
 
-/* Resizing our own files changes the free space, so it must be measured again. */
+/* Passes on `result`.  If it is 1, a file was resized, so the free space must be
+ * measured again. */
 static int note_resize(struct housekeeper *h, int result)
 {
     if (result == 1)
@@ -140,7 +148,8 @@ static int checkpoint(struct housekeeper *h)
         plan.frames = plan.urgent_frames = space->wal_frames;
     if (space->is_tight && postbag__db_is_too_large(h->db,
                                h->checkpointer.page_size, space->file_bytes))
-        plan.frames = 0; /* the checkpoint gives that space back */
+        /* Checkpoint now, since that truncates the oversized database file. */
+        plan.frames = 0;
     int err = postbag__checkpointer_count(&h->checkpointer);
     if (err != POSTBAG_OK)
         return err;
@@ -179,8 +188,8 @@ static int free_some_pages(struct housekeeper *h)
     return postbag__turn_end(h->db, h->shared, err);
 }
 
-/* Gives free pages back to the file system after a drain, if the database has
- * incremental auto-vacuum and its size was not prepared. */
+/* Gives free pages back to the file system after a drain.  This needs incremental
+ * auto-vacuum, and is skipped if postbag_prepare has set the file sizes. */
 static int shrink(struct housekeeper *h, int64_t now_us)
 {
     int was_shrinking = h->is_shrinking;
@@ -200,14 +209,16 @@ static int shrink(struct housekeeper *h, int64_t now_us)
         now_us + (h->is_shrinking ? SHRINK_STEP_US : SHRINK_CHECK_US);
     if (h->is_shrinking)
         return free_some_pages(h);
-    if (was_shrinking) { /* only a checkpoint cuts the file */
+    /* The file itself shrinks only at a checkpoint, so request one. */
+    if (was_shrinking) {
         postbag__checkpointer_request(&h->checkpointer);
         h->retry_us[JOB_CHECKPOINT] = now_us;
     }
     return note_resize(h, was_shrinking);
 }
 
-/* is_due: the database or the free space has changed, or this is a retry. */
+/* Runs one job.  is_due says that the database or the free space has changed, or
+ * that this is a retry. */
 static int run_job(
     struct housekeeper *h, enum housekeeper_job job, int64_t now_us, int is_due)
 {
@@ -284,8 +295,8 @@ static void plan_retry(
     }
 }
 
-/* A job that has failed or must wait is retried after a pause, so that no step
- * spins. */
+/* Runs all jobs in order.  A job that has failed or must wait is retried only
+ * after a pause, so that the engine does not spin. */
 static int run_jobs(struct housekeeper *h, int64_t now_us,
     const struct housekeeper_news *news, int is_due)
 {
@@ -312,7 +323,8 @@ static int run_jobs(struct housekeeper *h, int64_t now_us,
     return postbag__worst(&worst);
 }
 
-/* Returns 1 if it has just got the lock, 0 or an error. */
+/* Tries to take the lock that makes this engine the housekeeper.  Returns 1 if it
+ * has just got the lock, 0 if not, or an error. */
 static int contend(struct housekeeper *h, int64_t now_us)
 {
     int err;
@@ -337,9 +349,10 @@ int postbag__housekeeper_step(
         h->changed_us = now_us;
     if (news->has_changed || news->is_wal_written)
         postbag__disk_space_note_write(&h->space);
+    /* An engine that is not the housekeeper only measures the free space. */
     if (h->lock != NULL)
         err = run_jobs(h, now_us, news, got_lock == 1 || news->has_changed);
-    else if (err == POSTBAG_OK) /* every engine measures free space */
+    else if (err == POSTBAG_OK)
         err = (int)lesser(postbag__disk_space_measure(&h->space, now_us), 0);
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(h, now_us);

@@ -22,7 +22,7 @@ struct housekeeper_options {
     struct inbox_retention_options inbox;
 };
 
-/* In the order in which a step runs them. */
+/* The jobs, in the order in which a step runs them. */
 enum housekeeper_job {
     JOB_MEASURE,
     JOB_SPARE,
@@ -39,9 +39,13 @@ enum housekeeper_job {
 /* The engine's input to a step. */
 struct housekeeper_news {
     int has_changed;    /* there was a commit since the last step */
-    int is_wal_written; /* perhaps without a commit */
-    int is_damaged;     /* delete nothing: a page might belong to two tables */
-    int needs_wal;      /* a large write will need the WAL on a full disk */
+    int is_wal_written; /* the WAL was written, perhaps without a commit */
+    /* The database is damaged.  Delete nothing, since a page might belong to two
+       tables. */
+    int is_damaged;
+    /* A large write will need the WAL's space on a full disk, so the purge and
+       the shrinking of files must wait. */
+    int needs_wal;
 };
 
 struct housekeeper {
@@ -50,11 +54,15 @@ struct housekeeper {
     uint32_t checkpoint_frames;
     uint8_t boot[16];
     char *lock_path;
-    struct postbag_lock *lock;   /* NULL: another engine is the housekeeper */
-    int64_t lock_us;             /* time of the next try for the lock */
-    int64_t changed_us;          /* time of the last commit */
-    int64_t failing_us;          /* a job counts as failing until then; or 0 */
-    int64_t retry_us[JOB_COUNT]; /* 0: the job's last run succeeded */
+    /* NULL while another engine is the housekeeper. */
+    struct postbag_lock *lock;
+    int64_t lock_us;    /* time of the next try for the lock */
+    int64_t changed_us; /* time of the last commit */
+    /* Housekeeping is reported as failing until this time. 0 if it is not
+       failing. */
+    int64_t failing_us;
+    /* When to retry each job; 0 if its last run succeeded. */
+    int64_t retry_us[JOB_COUNT];
     int64_t full_pause_us[JOB_COUNT]; /* pause after ENOSPC, or 0 */
 
     int is_shrinking;  /* free pages are going back to the file system */
@@ -70,7 +78,8 @@ struct housekeeper {
 POSTBAG_CHECK int postbag__housekeeper_open(struct housekeeper *h,
     struct db *db, struct shared *shared, const struct log *log,
     const struct housekeeper_options *options);
-/* Call this at a clean stop.  Work that fails is left to the next housekeeper. */
+/* Call this at a clean stop.  It prepares a small disk for the time without a
+ * relay.  Work that fails is left to the next housekeeper. */
 POSTBAG_CHECK int postbag__housekeeper_shut(struct housekeeper *h);
 void postbag__housekeeper_close(struct housekeeper *h);
 

@@ -3,15 +3,16 @@
 #include "maintenance/purge_pace.h"
 
 enum {
-    QUIET_US = 2 * 1000 * 1000, /* pacing ends this long after a commit */
+    /* The purge returns to full speed this long after the last commit. */
+    QUIET_US = 2 * 1000 * 1000,
     STEP_US = 500 * 1000,
     CHECKPOINT_FRAMES = 50,
     LONG_WAL_FRAMES = 500
 };
 
-/* Each new row gives the purge credit for two rows, so it outpaces any writer.
- * Credit is not saved up while there is nothing to purge, as during an
- * outage. */
+/* Each new row lets the purge delete two rows at full speed, so that it outpaces
+ * any writer.  This credit is capped while there is nothing to purge, as during
+ * an outage. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest)
 {
@@ -24,7 +25,8 @@ void postbag__purge_pace_note_commit(
     }
     p->has_newest = 1;
     p->newest = newest;
-    /* checkpoint right after a commit, when the next commit is furthest away */
+    /* Checkpoint right after a commit, since the next commit is then least likely
+       to have to wait. */
     p->wants_checkpoint = p->is_on && p->frames >= CHECKPOINT_FRAMES;
 }
 
@@ -53,9 +55,9 @@ void postbag__purge_pace_note_step(
 }
 
 /* A checkpoint delays one commit, for a time that grows with the number of
- * distinct pages in the WAL.  During a paced purge, the purge's own frames
- * therefore decide when it is due.  The WAL may grow longer with other writers'
- * frames, which mostly repeat a few pages. */
+ * distinct pages in the WAL.  Most of those come from the purge.  So while the
+ * purge is slowed, its own frames decide when a checkpoint is due.  The limit for
+ * all frames is doubled then, since other writers mostly repeat a few pages. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames)
 {

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Slows the purge while other connections commit.  Every emptied page is written
- * to the WAL and to the file, and on slow flash their commits wait for that.  So
- * a drained backlog is then purged in small, spaced steps.  This module does no
- * I/O.
- */
+/* Slows the purge while other connections commit.  Every page that the purge
+ * empties is written to the WAL and to the database file, and on slow flash those
+ * commits wait for that.  So a drained backlog is then purged in small steps with
+ * pauses.  This module does no I/O. */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGE_PACE_H
 #define POSTBAG_SRC_MAINTENANCE_PURGE_PACE_H
 
@@ -15,26 +13,30 @@ enum { PURGE_ROWS = 256, PURGE_PACED_ROWS = 64 };
 /* Zero-initialised. */
 struct purge_pace {
     int has_newest;
-    int64_t newest;       /* the log's highest seq at the last commit */
-    int64_t commit_us;    /* another connection's last commit; 0: none */
-    int64_t credit;       /* rows that may be purged at full speed */
-    int64_t next_us;      /* time of the next small step */
-    int64_t frames;       /* written by purges since the last checkpoint */
-    int has_more;         /* the last step left rows */
-    int is_on;            /* the last step was small and left rows */
-    int wants_checkpoint; /* `frames` is enough for a checkpoint */
-    int has_caught_up;    /* the backlog found at the start is purged */
+    int64_t newest;    /* the log's highest seq at the last commit */
+    int64_t commit_us; /* time of another connection's last commit, or 0 */
+    int64_t credit;    /* rows that may be purged at full speed */
+    int64_t next_us;   /* time of the next small step */
+    int64_t frames; /* WAL frames that purges wrote since the last checkpoint */
+    int has_more;   /* the last step left rows to purge */
+    /* The purge is being slowed: the last step was small and left rows to purge. */
+    int is_on;
+    /* The purge has written enough frames for a checkpoint. */
+    int wants_checkpoint;
+    /* The rows that were waiting to be purged at the start are gone. */
+    int has_caught_up;
 };
 
-/* Another connection has committed.  The first call only sets `newest`. */
+/* Reports that another connection has committed, and that the log now ends at seq
+ * `newest`.  The first call only stores `newest`. */
 void postbag__purge_pace_note_commit(
     struct purge_pace *p, int64_t now_us, int64_t newest);
-/* How many rows may be purged now.  0: none before p->next_us. */
+/* Returns how many rows may be purged now.  If that is 0, wait until p->next_us. */
 uint32_t postbag__purge_pace_allow(const struct purge_pace *p, int64_t now_us);
 
 struct purge_step {
     uint32_t allowed;
-    int64_t rows, frames; /* deleted, and written to the WAL */
+    int64_t rows, frames; /* rows deleted, and frames written to the WAL */
     int has_more;
 };
 
@@ -42,7 +44,7 @@ void postbag__purge_pace_note_step(
     struct purge_pace *p, int64_t now_us, const struct purge_step *step);
 
 /* Returns the WAL length at which a checkpoint is due.  `frames` is the length
- * that applies without pacing. */
+ * that applies while the purge is not slowed. */
 int64_t postbag__purge_pace_checkpoint_frames(
     const struct purge_pace *p, int64_t frames);
 void postbag__purge_pace_note_checkpoint(struct purge_pace *p);

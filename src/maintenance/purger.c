@@ -9,7 +9,8 @@
 #include "db/write_turn.h"
 
 enum {
-    BETWEEN_US = 2 * 1000, /* between steps, so others get the write lock */
+    /* A pause between steps, so that other writers get the lock. */
+    BETWEEN_US = 2 * 1000,
     AGEING_US = 5 * 1000 * 1000,
     LONGEST_PAUSE_US = 60 * 1000 * 1000,
     LOG_US = 600 * 1000 * 1000,
@@ -26,10 +27,11 @@ void postbag__purger_rewind(struct purger *p)
     p->most_rows = PURGE_ROWS;
 }
 
-/* ---- when ---- */
+/* ---- when to purge ---- */
 
-/* Other processes' relays settle rows too.  The totals fall when a destination
- * is removed. */
+/* Adds the newly settled rows and bytes to p->rows and p->bytes.  It reads them
+ * from the database, because relays in other processes settle rows too.  A fall
+ * in the totals, as when a destination is removed, is ignored. */
 static int count_settled(struct purger *p)
 {
     int64_t rows = 0;
@@ -51,8 +53,8 @@ static int count_settled(struct purger *p)
     return POSTBAG_OK;
 }
 
-/* Decides by the amount of settled rows, because a purge that waited for idle
- * time would never run on a busy device. */
+/* Are enough rows settled to start a purge?  The amount decides, because a purge
+ * that waited for idle time would never run on a busy device. */
 static int has_enough_settled(const struct purger *p)
 {
     const struct room *room = &p->space->room;
@@ -75,22 +77,25 @@ static void plan_next(struct purger *p, int64_t now_us)
     if (done->more) {
         p->rows = p->rows > done->max_rows ? p->rows - done->max_rows : 0;
         p->due_us = now_us + BETWEEN_US;
-        /* the WAL may have been full only for a moment */
+        /* Raise the step size again, since the WAL may have been full only for a
+           moment. */
         p->most_rows =
             (uint32_t)lesser(p->most_rows + p->most_rows / 4 + 1, PURGE_ROWS);
         return;
     }
     p->rows = p->bytes = 0;
     p->most_rows = PURGE_ROWS;
-    /* rows also become old, or are confirmed, without being settled */
+    /* Rows can also become deletable without a new delivery, when keep_s passes
+       or a receipt arrives.  So look again after a while. */
     p->due_us = p->keep_s != 0 || done->awaits_receipts ? now_us + AGEING_US
                                                         : INT64_MAX;
 }
 
 /* ---- one step ---- */
 
-/* A purge that is far behind waits for the write lock if a writer has just
- * committed.  Otherwise a writer that never pauses would make the log grow. */
+/* Purges one batch in a transaction.  It normally does not wait for the write
+ * lock.  But it does if the purge is far behind and a writer has just committed.
+ * Otherwise a writer that never pauses would make the log grow. */
 static int commit_step(struct purger *p, int64_t now_us, struct purge *next)
 {
     struct moment now = postbag__moment_now(p->shared->port, p->boot);
@@ -138,7 +143,8 @@ static int purge_some(struct purger *p, int64_t now_us, uint32_t rows)
     return err;
 }
 
-/* An estimate; the checkpointer reports any error. */
+/* Returns the WAL's length in frames, or 0 after an error.  The value only paces
+ * the purge, and the checkpointer reports such errors. */
 static int64_t wal_frames(struct db *db)
 {
     int64_t frames = 0;
@@ -146,9 +152,9 @@ static int64_t wal_frames(struct db *db)
     return postbag__wal_frames(db, &frames) == POSTBAG_OK ? frames : 0;
 }
 
-/* With auto_vacuum, deleting even one row may need more WAL space than there is.
- * Each failed try still writes as much as fits, so the pause between tries
- * doubles. */
+/* Must the purge wait, because even one row has failed for lack of space?  With
+ * auto_vacuum, deleting one row may need more WAL space than there is.  Each
+ * failed try still writes as much as fits, so the pause between tries doubles. */
 static int must_pause(const struct purger *p, int64_t now_us)
 {
     int64_t paused_us = now_us - p->tried_us;
@@ -168,7 +174,9 @@ static int run(struct purger *p, int64_t now_us, uint32_t rows)
     step.rows = p->purge.deleted;
     step.has_more = p->purge.more;
     step.frames = step.rows == 0 ? before : wal_frames(p->db);
-    if (step.frames >= before) /* or else the WAL has restarted */
+    /* A lower count means that the WAL has restarted, and all its frames are
+       new. */
+    if (step.frames >= before)
         step.frames -= before;
     postbag__purge_pace_note_step(&p->pace, now_us, &step);
     plan_next(p, now_us);

@@ -2,9 +2,10 @@
 /*
  * Decides when settled rows are deleted from the log, and how many at a time.
  *
- * With ample space, a step deletes 256 rows once that many were settled.  With
- * little space, it runs as soon as the settled rows take a notable part of it.
- * On a full disk it also deletes rows that keep_s or keep_rows would keep.
+ * With ample space, a step deletes 256 rows once that many are settled.  With
+ * little space, a step runs as soon as the settled rows take an eighth of that
+ * space.  On a full disk it also deletes rows that keep_s or keep_rows would
+ * keep.
  */
 #ifndef POSTBAG_SRC_MAINTENANCE_PURGER_H
 #define POSTBAG_SRC_MAINTENANCE_PURGER_H
@@ -15,7 +16,7 @@
 #include "outbox/purge_store.h"
 
 struct purger {
-    /* The owner sets these, and zeroes the rest. */
+    /* The owner sets the fields from db to keep_rows, and zeroes the rest. */
     struct db *db;
     struct shared *shared;
     const struct log *log;
@@ -26,10 +27,12 @@ struct purger {
     int has_totals;
     int64_t total_rows, total_bytes; /* settled by all relays, as last read */
     int64_t rows, bytes;             /* settled and not yet purged, roughly */
-    int64_t due_us;                  /* INT64_MAX: wait for settled rows */
-    uint32_t most_rows; /* step size; lowered while the WAL is full */
-    /* Since this time, even a one-row step has failed with ENOSPC; 0: it has
-       not. */
+    /* Time of the next step.  INT64_MAX means to wait until enough rows are
+       settled. */
+    int64_t due_us;
+    /* Rows per step.  It is lowered while the WAL has no space. */
+    uint32_t most_rows;
+    /* The time since which even a step of one row fails with ENOSPC, or 0. */
     int64_t stuck_us;
     int64_t tried_us;
     struct log_limit log_limit;
@@ -38,11 +41,12 @@ struct purger {
     struct purge purge;
 };
 
-/* Starts at the beginning of the log.  Call it first, and after a restore. */
+/* Makes the purge start at the beginning of the log.  Call it before the first
+ * step, and after a restore. */
 void postbag__purger_rewind(struct purger *p);
 
-/* has_changed: the database or the free space has changed since the last
- * successful step. */
+/* Deletes a batch of settled rows if that is due.  has_changed says that the
+ * database or the free space has changed since the last successful step. */
 POSTBAG_CHECK int postbag__purger_step(
     struct purger *p, int64_t now_us, int has_changed);
 

@@ -6,15 +6,19 @@
 
 enum {
     FRAME_HEADER_BYTES = 24,
-    USUAL_CHECKPOINTS = 4,   /* the WAL's usual size, in checkpoint_frames */
-    FIRST_SHM_FRAMES = 4062, /* allocated at open */
+    /* The WAL file's usual size is this many times checkpoint_frames. */
+    USUAL_CHECKPOINTS = 4,
+    /* The -shm file can index this many frames when it is opened. */
+    FIRST_SHM_FRAMES = 4062,
     SHM_AHEAD_FRAMES = 2000,
     RETRY_US = 5 * 1000 * 1000,
     SHORT_RETRY_US = 100 * 1000
 };
 
-/* Release 0.1.0 did not record a prepared size, so the default one is always
- * kept.  postbag_prepare lays out a little more than it is asked for. */
+/* Computes the size that the WAL file may keep.  It is at least the default size
+ * of postbag_prepare, because release 0.1.0 prepared a WAL without recording
+ * that.  An eighth is added, since postbag_prepare allocates a little more than
+ * requested. */
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
     const struct disk_space *space, uint32_t checkpoint_frames)
 {
@@ -31,8 +35,9 @@ void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,
         .shm_frames = FIRST_SHM_FRAMES};
 }
 
-/* A failure is ignored and retried later, so that the database file is still
- * grown for the next checkpoint. */
+/* Grows the -shm file before the WAL needs it, and returns 1 if it has grown.  A
+ * failure is ignored and retried later, so that the caller still grows the
+ * database file for the next checkpoint. */
 static int grow_shm(struct wal_file *w)
 {
     const struct checkpointer *c = w->checkpointer;
@@ -54,8 +59,9 @@ int postbag__wal_file_grow(struct wal_file *w)
     return result == 0 ? has_grown : result;
 }
 
-/* Copies the whole WAL, then restarts it with a commit of our own.  The turn
- * keeps this process's writers from restarting it first. */
+/* Truncates the WAL file to `bytes`.  It checkpoints the whole WAL, then restarts
+ * it with a commit of our own.  Holding the write gate keeps this process's other
+ * writers from restarting it first. */
 static int cut_to(struct wal_file *w, int64_t bytes)
 {
     struct checkpointer *c = w->checkpointer;
@@ -96,7 +102,8 @@ int postbag__wal_file_cut(struct wal_file *w, int64_t now_us)
         err = postbag__wal_bytes(db, &bytes);
     if (err != POSTBAG_OK)
         return err;
-    /* a peak may recur at once, and must not be cut each time */
+    /* Pause before the next truncation.  The WAL may grow large again at once, or
+       a reader may have prevented this one. */
     if (!is_short || is_too_large(bytes, keep))
         w->retry_us = now_us + (is_short ? SHORT_RETRY_US : RETRY_US);
     return !is_too_large(bytes, keep);

@@ -14,10 +14,12 @@
 struct wal_file {
     struct checkpointer *checkpointer;
     const struct disk_space *space;
-    int64_t usual_bytes; /* size that the WAL is cut to after a peak */
-    int64_t shm_frames;  /* frames that the -shm file can index */
-    int64_t retry_us;    /* earliest time of the next cut; 0: no wait */
-    int was_short;       /* space was short at the last check */
+    /* The size to which the WAL file is truncated after it has grown unusually
+       large. */
+    int64_t usual_bytes;
+    int64_t shm_frames; /* frames that the -shm file can index */
+    int64_t retry_us;   /* earliest time of the next truncation, or 0 */
+    int was_short;      /* space was short at the last check */
 };
 
 void postbag__wal_file_init(struct wal_file *w, struct checkpointer *c,

@@ -89,13 +89,15 @@ static int is_other_file(uint64_t a, uint64_t b)
     return a != b && a != 0 && b != 0;
 }
 
-/* A new file with the same path and all noted rows is not a copy: it was dumped
- * and reloaded, or its file system has no stable file ids.  A renamed file is
- * not a copy either. */
+/* A database with a new file id is not a copy if its path is the same and it has
+ * lost no rows.  It was then dumped and reloaded, or its file system has no
+ * stable file ids.  A renamed file is not a copy either. */
 enum witness_verdict postbag__witness_judge(const struct witness_note *current,
     const struct witness_note *record, const struct witness_note *note)
 {
-    if (record == NULL) /* or it is a backup from before the first relay */
+    /* No relay has opened this database.  If <db>-witness has seen messages all
+       the same, the database has replaced another, or is a very early backup. */
+    if (record == NULL)
         return note != NULL && note->newest > 0 ? WITNESS_OTHER : WITNESS_NEW;
     if (is_other_machine(current->machine, record->machine))
         return WITNESS_ELSEWHERE;
@@ -164,13 +166,16 @@ static int read_current(struct file_witness *w)
         SQL_TO(&w->current.newest));
     if (err != POSTBAG_ECORRUPT)
         return err;
-    w->current.newest = INT64_MAX; /* the relay starts, and rebuilds the log */
+    /* The log is damaged.  Assume that no rows are lost, so that the relay starts
+       and rebuilds it. */
+    w->current.newest = INT64_MAX;
     return POSTBAG_OK;
 }
 
-/* ---- the recorded state ---- */
+/* ---- what the database and the witness file have recorded ---- */
 
-/* Returns 1 if the database records a machine and a file. */
+/* Reads the machine id and file id that are stored in the database.  Returns 1, 0
+ * if there are none, or an error. */
 static int read_record(struct file_witness *w, struct witness_note *out)
 {
     struct stmt s;
@@ -188,7 +193,7 @@ static int read_record(struct file_witness *w, struct witness_note *out)
     return found;
 }
 
-/* Returns 1 if there is a valid witness file. */
+/* Reads <db>-witness.  Returns 1 if that file exists and is valid, else 0. */
 static int read_note(struct file_witness *w, struct witness_note *out)
 {
     char text[WITNESS_NOTE_BYTES + 1];
@@ -238,8 +243,9 @@ static void log_new_stream(
             : "");
 }
 
-/* Needs a DB_FULL transaction: a new stream id must be durable before any
- * message is sent with it. */
+/* Stores the current machine and file ids in the database, and a new stream id if
+ * is_new_stream is set.  Call it in a DB_FULL transaction, because a new stream
+ * id must be durable before any message is sent with it. */
 static int write_record(struct file_witness *w, int is_new_stream)
 {
     int err = SQL_RUN(w->db,
@@ -255,7 +261,8 @@ static int write_record(struct file_witness *w, int is_new_stream)
                                 " WHERE key = '" META_STREAM "'");
 }
 
-/* Returns 1 if the record must be written, 0, or an error. */
+/* Sets *verdict to whether the database was restored or copied.  Returns 1 if the
+ * ids that are stored in the database must be updated, 0 if not, or an error. */
 static int judge_database(struct file_witness *w,
     const struct witness_note *note, enum witness_verdict *verdict)
 {
@@ -271,7 +278,9 @@ static int judge_database(struct file_witness *w,
            memcmp(record.machine, w->current.machine, 16) != 0;
 }
 
-/* Judges again under the write lock, since another relay may be starting. */
+/* Updates the machine, file and stream ids in the database.  It first repeats the
+ * comparison under the write lock, since another relay may be starting and have
+ * done this already. */
 static int update_record(struct file_witness *w,
     const struct witness_note *note, enum witness_verdict *verdict)
 {
@@ -288,8 +297,8 @@ static int update_record(struct file_witness *w,
 static int compare(struct file_witness *w)
 {
     struct witness_note file;
-    /* read the witness before the database, since another relay writes them in
-       the opposite order */
+    /* Read <db>-witness before the database.  Another relay writes the database
+       first, so in this order the file never looks newer than the database. */
     const struct witness_note *note = read_note(w, &file) ? &file : NULL;
     enum witness_verdict verdict = WITNESS_SAME;
     int err = read_current(w);
@@ -303,7 +312,8 @@ static int compare(struct file_witness *w)
         log_new_stream(w, verdict);
     w->has_lost_rows = has_lost_rows(verdict);
     w->noted = note != NULL && verdict == WITNESS_SAME ? note->newest : 0;
-    /* the witness file may be ahead of the database: force a rewrite */
+    /* Make the next step rewrite <db>-witness, whose seq may be ahead of a
+       restored database. */
     w->current.newest = -1;
     return err;
 }
@@ -351,8 +361,8 @@ static int write_note(struct file_witness *w, const char **reason_out)
     size_t len = postbag__witness_format(&w->current, text);
     int err = postbag__sync_wal(w->db);
 
-    /* without the sync, a power cut could leave the database older than its
-       witness */
+    /* The WAL is synced first, or a power cut could leave the database older than
+       <db>-witness.  That would look like a restore. */
     *reason_out = w->db->fault.text;
     if (err != POSTBAG_OK)
         return err;
@@ -368,7 +378,9 @@ void postbag__witness_step(
     const char *reason;
     int err;
 
-    if (newest < w->noted) /* a damaged log has no readable end */
+    /* Never lower the recorded seq.  The caller's value can be too low if the log
+       is damaged. */
+    if (newest < w->noted)
         newest = w->noted;
     if (w->path == NULL || newest <= w->current.newest ||
         (now_us < w->next_us && !force))
@@ -401,7 +413,7 @@ int postbag__witness_recheck(struct file_witness *w, int is_older)
         return err;
     err = is_older ? read_stream(w) : compare(w);
     w->has_lost_rows = 0; /* the caller has detected the loss itself */
-    /* write now, so that other relays accept the new stream id */
+    /* Write <db>-witness now, so that other relays accept the new stream id. */
     w->current.newest = -1;
     if (err == POSTBAG_OK)
         postbag__witness_step(w, w->port->mono_us(w->port->ctx),
