@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See anchor.h. */
+/* Detects that the database was restored or changed while the relay was running. */
 #include "outbox/anchor.h"
 
 #include <string.h>
@@ -8,13 +8,15 @@
 #include "base/hex.h"
 #include "schema/meta_keys.h"
 
-/* The columns of the full check's statement. */
+/* The result columns of the query in read_and_compare. */
 enum column { EPOCH, STREAM, NEWEST, NEWEST_ID, KNOWN_ID, ACKED, SETTLED };
 
-/* After more new rows than this the full statement is the cheaper one. */
+/* If more rows than this were put since the last check, the full check is cheaper
+ * than stepping through the new rows. */
 enum { QUICK_ROWS = 16 };
 
-/* Masks each cursor, as the statement does, so that the sum cannot overflow. */
+/* Cursors are compared by their sum.  Each cursor is masked with these bits first,
+ * here and in SQL, so that the sum cannot overflow. */
 static const int64_t low_bits = 0xffffffffffff;
 
 void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest)
@@ -91,18 +93,21 @@ static enum anchor_change compare(
     read_stream(s, hex);
     if (a->stream[0] != '\0' && strcmp(hex, a->stream) != 0)
         return ANCHOR_STREAM;
-    /* a row that we knew as the newest may be gone only if newer rows exist */
+    /* The log was replaced if it now ends earlier than before, or if the seq that
+     * we remember as the newest now has another id. */
     if (postbag__col_i64(s, NEWEST) < a->newest ||
         (read_id(s, KNOWN_ID, id) && memcmp(id, a->newest_id, sizeof(id)) != 0))
         return ANCHOR_LOG;
-    /* after a takeover the cursors are the new owner's */
+    /* After a takeover the new owner moves the cursors, so they are not
+     * compared. */
     if (a->lanes == NULL || epoch < 0 || epoch > our_epoch)
         return ANCHOR_SAME;
     return epoch < our_epoch || cursors_differ(a, s) ? ANCHOR_CURSORS
                                                      : ANCHOR_SAME;
 }
 
-/* Do a scan and a search find different rows with the newest number? */
+/* Detects a corrupt log.  Returns 1 if reading the last row and looking up the
+ * newest seq find rows with different ids. */
 static int has_two_newest(struct anchor *a, struct stmt *s)
 {
     uint8_t scanned[16];
@@ -123,7 +128,8 @@ static void remember(struct anchor *a, struct stmt *s)
     a->epoch = postbag__col_i64(s, EPOCH);
 }
 
-/* Sets a->change. */
+/* Reads the state of the database, compares it with the remembered state, and
+ * stores the result in a->change. */
 static int read_and_compare(struct anchor *a, int64_t epoch)
 {
     struct stmt s;
@@ -164,7 +170,7 @@ int postbag__anchor_check_all(struct anchor *a, int64_t epoch)
 
 /* The three functions below return 1, 0 or an error. */
 
-/* Are the stored cursors the ones that the lanes saved last? */
+/* Do the cursors in the database equal the values that our lanes saved last? */
 static int cursors_match(struct anchor *a)
 {
     struct stmt s;
@@ -182,7 +188,9 @@ static int cursors_match(struct anchor *a)
     return found;
 }
 
-/* Steps `tail` back to the newest row that we know.  Is it unchanged? */
+/* `tail` lists the log from newest to oldest.  Steps it to the row that we
+ * remember as the newest.  Returns 1 if that row exists and still has the same
+ * id. */
 static int find_known_row(struct anchor *a, struct stmt *tail)
 {
     uint8_t id[16];

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Detects that the database no longer matches what the relay keeps in memory:
- * a backup was restored, or the cursors were changed by SQL.
+ * Detects that the database no longer matches what the relay keeps in memory: a
+ * backup was restored, or the cursors were changed by SQL.
  *
- * The anchor remembers the stream id and the newest row.  The newest row and
- * the cursors are compared after every commit of another connection.  The
- * stream id and the lease's epoch matter only to what the relay sends or
- * writes, so after a plain put they are not read until then.  Engine thread.
+ * The anchor is the remembered state: the stream id and the newest row.  The
+ * newest row and the cursors are compared after every commit of another
+ * connection.  The stream id and the lease's epoch matter only when the relay
+ * sends or writes.  So after a plain put, they are not read before the relay next
+ * sends or writes.  Only the engine's thread uses an anchor.
  */
 #ifndef POSTBAG_SRC_ANCHOR_H
 #define POSTBAG_SRC_ANCHOR_H
@@ -14,7 +15,7 @@
 #include "db/db.h"
 #include "outbox/lane.h"
 
-/* In order of severity. */
+/* How the database differs from what the relay remembers, least severe first. */
 enum anchor_change {
     ANCHOR_SAME,
     ANCHOR_CURSORS, /* the same log, but other cursors or an older lease */
@@ -26,33 +27,40 @@ struct anchor {
     struct db *db;
     const char *dest;         /* borrowed */
     const struct lane *lanes; /* compared with the cursors; may be NULL */
-    /* Stays set until postbag__anchor_reset. */
+    /* The change that a check has found.  It stays set until
+     * postbag__anchor_reset. */
     enum anchor_change change;
 
     /* The fields below are from the last read that found no change. */
-    char stream[33]; /* hex; "" before the first read */
+    char stream[33]; /* the stream id in hex; "" before the first read */
     uint8_t newest_id[16];
-    int64_t newest;  /* seq */
+    int64_t newest;  /* the seq of the newest row */
     int64_t settled; /* settled rows, from the cursors' counters */
-    int64_t epoch;   /* -1: the destination is gone */
-    int is_partial;  /* stream, settled and epoch are older than newest */
+    int64_t epoch;   /* the lease's epoch; -1 if the destination is gone */
+    /* Set if the last check refreshed only the newest row, so that `stream`,
+     * `settled` and `epoch` may be out of date. */
+    int is_partial;
 };
 
 void postbag__anchor_init(struct anchor *a, struct db *db, const char *dest);
-/* Compares the database with the anchor.  `epoch` is that of our lease.
- * Returns EFENCED while a->change is set, so that nothing stale is written. */
+/* Compares the database with the state that `a` remembers, and sets a->change if
+ * they differ.  `epoch` is the epoch of our lease.  Returns EFENCED while
+ * a->change is set, so that the relay writes nothing stale. */
 POSTBAG_CHECK int postbag__anchor_check_all(struct anchor *a, int64_t epoch);
-/* The same after a commit of another connection.  It may set is_partial: then
- * call postbag__anchor_check_all before sending. */
+/* A cheaper form of postbag__anchor_check_all, for use after another connection
+ * has committed.  It may skip the stream id and the epoch, and then sets
+ * a->is_partial.  In that case, call postbag__anchor_check_all before sending. */
 POSTBAG_CHECK int postbag__anchor_check(struct anchor *a, int64_t epoch);
 /* Sets the lanes that later checks compare the cursors with.  NULL turns that
  * comparison off. */
 void postbag__anchor_watch(struct anchor *a, const struct lane *lanes);
 /* Records that our own commit has settled `rows` more rows. */
 void postbag__anchor_note_settled(struct anchor *a, int64_t rows);
-/* Sets a->change, for a change that was found, or dealt with, elsewhere. */
+/* Overwrites a->change.  Call it when other code has detected a change of the
+ * database, or has dealt with one. */
 void postbag__anchor_set_change(struct anchor *a, enum anchor_change change);
-/* The next check accepts the database as it is. */
+/* Forgets the remembered state, so that the next check accepts the database as it
+ * is. */
 void postbag__anchor_reset(struct anchor *a);
 
 #endif

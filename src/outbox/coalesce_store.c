@@ -6,10 +6,12 @@
  */
 #include "outbox/coalesce_store.h"
 
-/* An operator's replay is never replaced.  A copy that was queued for lack of a
- * receipt has `revived` set, and may be replaced. */
+/* SQL condition: coalescing may replace the held row h.  That excludes a delivered
+ * message that an operator has queued again (`replay`).  A message that was queued
+ * again for lack of a receipt also has `revived` set, and may be replaced. */
 #define MAY_REPLACE " AND (NOT h.replay OR h.revived)"
-/* The first term lets SQLite use the index outbox_held_alike. */
+/* SQL condition: the held row waits to be sent.  Its first term is written this
+ * way so that SQLite uses the partial index outbox_held_alike. */
 #define WAITS(alias) alias ".state <> 'dead' AND " alias ".state <> 'suspect'"
 
 /* clang-format off */

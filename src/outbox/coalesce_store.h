@@ -20,14 +20,16 @@
           ".seq AND " newer ".key IS " older ".key AND " newer \
           ".priority = " older ".priority"
 
-/* Does a newer row of the log replace this row?  1, 0 or an error. */
+/* Does coalescing replace the log row `seq` with a newer row of the log?  Returns
+ * 1, 0 or an error. */
 POSTBAG_CHECK int postbag__coalesce_newer(const struct dest *d, int64_t seq);
-/* The same for a held row.  A newer held row can also replace it, but a dead
- * letter cannot. */
+/* Does coalescing replace the held row `seq` with a newer row?  The newer row may
+ * be in the log or held, but not dead.  Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__coalesce_newer_than_held(
     const struct dest *d, int64_t seq);
-/* Finds the oldest retry or behind row that this log row replaces.  Returns 1
- * and its seq, 0, or an error. */
+/* Finds the oldest held row, other than a dead one, that the log row `seq`
+ * replaces by coalescing.  Returns 1 and sets *out to its seq, or returns 0 or an
+ * error. */
 POSTBAG_CHECK int postbag__coalesce_older_held(
     const struct dest *d, int64_t seq, int64_t *out);
 #endif

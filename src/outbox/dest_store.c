@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Every change to a destination is a FULL commit, because programs rely on it
- * being durable.  Runs on the engine's thread or a tool's, each with its own
- * connection.
+ * Every change to a destination commits with synchronous = FULL, because programs
+ * rely on the change being durable.  The engine's thread and the command-line tool
+ * call these functions, each on its own connection.
  */
 #include "outbox/dest_store.h"
 
@@ -43,9 +43,10 @@ int postbag__dest_from(const char *word, enum postbag_from *out)
 /* ---- adding ---- */
 
 /*
- * Counts all rows and bytes that were put so far as passed.  The newest seq
- * equals the number of rows ever put.  All are counted in the bulk lane, since
- * only the sum over the lanes matters.
+ * Adds a destination that gets only future messages.  Its ledger counts all
+ * earlier rows and bytes as passed; the newest seq equals the number of those
+ * rows.  They are all counted in the bulk lane, since only the sum over the lanes
+ * matters.
  */
 static int add_from_now(struct db *db, const char *name)
 {
@@ -82,8 +83,9 @@ static int add(struct db *db, const char *name, enum postbag_from from)
 
 /* ---- removing ---- */
 
-/* The log is left unchanged.  The other destinations pass the rows that are for
- * this destination alone, so the purge deletes them as usual. */
+/* Deletes a destination's rows from every table except the log.  The other
+ * destinations skip the log rows that were addressed to it alone, so those rows
+ * are later deleted like any settled row. */
 static int delete_rows(struct db *db, const char *name)
 {
     int err = SQL_RUN(

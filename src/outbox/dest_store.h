@@ -17,7 +17,7 @@ POSTBAG_CHECK int postbag__dest_check_name(
 POSTBAG_CHECK int postbag__dest_from(const char *word, enum postbag_from *out);
 
 /* Adds the destination in a transaction of its own.  An existing destination is
- * left unchanged.  FROM_OLDEST reads the log once. */
+ * left unchanged.  With POSTBAG_FROM_OLDEST, the call reads the whole log once. */
 POSTBAG_CHECK int postbag__dest_add(
     struct db *db, const char *name, enum postbag_from from);
 

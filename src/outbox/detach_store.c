@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See detach_store.h. */
+/* Stores each relay's detach_after_* options, for the other relays to read. */
 #include "outbox/detach_store.h"
 
 #include "db/db.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The table outbox_detach has each relay's options detach_after_*.  The relays of
- * other destinations read it, to end their wait for a fuller batch in time.  The
+ * The table outbox_detach stores each relay's options detach_after_s and
+ * detach_after_bytes.  A relay that waits for a fuller batch reads the options of
+ * the other destinations, so that it sends before they drop its backlog.  The
  * first relay that has such an option creates the table.
  */
 #ifndef POSTBAG_SRC_OUTBOX_DETACH_STORE_H
@@ -11,10 +12,11 @@
 #include "outbox/lease.h"
 
 struct detach_options {
-    uint32_t after_s, after_bytes; /* 0: never */
+    uint32_t after_s, after_bytes; /* each is 0 if that limit is off */
 };
 
-/* Stores the lease owner's options in a transaction of its own, if they differ. */
+/* Stores the options for the lease's destination, in a transaction of its own.
+ * Writes nothing if the stored options are the same. */
 POSTBAG_CHECK int postbag__detach_store_save(
     struct db *db, struct lease *lease, const struct detach_options *options);
 /* Lowers *limits to the strictest options of the other destinations. */

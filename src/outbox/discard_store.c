@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See discard_store.h.  In every statement, ?1 is the destination. */
+/* Stores an operator's requests to discard the messages of a refused topic.  In
+ * every statement, ?1 is the destination. */
 #include "outbox/discard_store.h"
 
 #include "outbox/held_state.h"
@@ -9,11 +10,12 @@
 
 #define STREAM "(SELECT value FROM outbox_meta WHERE key = '" META_STREAM "')"
 #define REQUESTS " FROM outbox_discard r WHERE r.dest = ?1 AND stream = " STREAM
-/* A request names the topic and seq of the held row h. */
+/* SQL condition: a discard request covers the held row h. */
 #define IS_REQUESTED \
     "EXISTS (SELECT 1" REQUESTS " AND r.topic = h.topic AND upto >= h.seq)"
-/* The topics within ?2 that have a live refused row or a suspect.  A
- * requeued dead letter keeps its error, but has no attempts and no due time. */
+/* Selects the topics at or below ?2 that have a held row which was refused or is a
+ * suspect.  Dead rows do not count.  Neither does a refused row that was requeued:
+ * it keeps its error text, but has no attempts and no due time. */
 #define REFUSED_TOPICS \
     "SELECT DISTINCT topic FROM outbox_held WHERE dest = ?1" \
     " AND state <> 'dead' AND " TOPIC_IS_WITHIN( \
@@ -103,8 +105,9 @@ int postbag__discard_next_held(
         SQL_TO(lane));
 }
 
-/* The cursor of a lane without rows is not saved, so this looks for rows.
- * Without the literal "priority > 0" SQLite does not use the partial index. */
+/* Looks for rows above each cursor instead of comparing the cursors with `upto`,
+ * because the cursor of a lane without rows is not saved.  SQLite uses the partial
+ * index of urgent rows only if the query has the literal "priority > 0". */
 int postbag__discard_is_passed(const struct dest *d, int64_t upto)
 {
     return SQL_FIND(d->db,

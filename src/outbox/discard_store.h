@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Requests to discard a refused topic, in the optional table outbox_discard.
- * Only the relay may settle rows of the log, so an operator's tool stores a
- * request, and the relay applies it (sender/expiry/) and then deletes it.
+ * An operator's requests to discard the messages of a topic that the broker
+ * refuses.  Only the relay may settle rows of the log.  So the command-line tool
+ * stores a request in the optional table outbox_discard.  The relay carries the
+ * request out (sender/expiry/), and then deletes it.
  *
- * A request covers its topic's rows up to a seq, except replays.  It is void
- * once the log has another stream id, because seqs may then be used again.
+ * A request covers its topic's rows up to a seq, except delivered messages that
+ * were queued again.  A request is void once the log has another stream id,
+ * because seqs may then be used again.
  */
 #ifndef POSTBAG_SRC_OUTBOX_DISCARD_STORE_H
 #define POSTBAG_SRC_OUTBOX_DISCARD_STORE_H
@@ -14,25 +16,29 @@
 
 /* ---- for the tool ---- */
 
-/* SQL: the column `topic` is the parent or below it.  The parent may end with a
- * slash. */
+/* SQL condition: the column `topic` equals the topic `parent`, or is one of its
+ * subtopics.  `parent` may end with a slash. */
 #define TOPIC_IS_WITHIN(parent) \
     "instr(topic || '/', " parent " || iif(" parent " GLOB '*/', '', '/')) = " \
     "1"
 
 struct discard_plan {
-    const char *parent; /* the topics are this topic or below it */
-    int64_t upto;       /* the newest seq */
+    const char *parent; /* discard only this topic and its subtopics */
+    int64_t upto;       /* discard up to this seq, the newest in the log */
     int64_t rows;       /* waiting, held or dead rows of refused topics */
 };
 
-/* Sets upto and rows.  It scans the backlog, so use a read transaction. */
+/* Counts the rows that a discard would drop, and sets plan->upto and plan->rows.
+ * It scans the backlog, so call it in a read transaction, which blocks no
+ * writer. */
 POSTBAG_CHECK int postbag__discard_count(
     const struct dest *d, struct discard_plan *plan);
-/* Stores a request for each refused topic, in a write transaction. */
+/* Stores a discard request for each refused topic at or below plan->parent.  Call
+ * it in a write transaction. */
 POSTBAG_CHECK int postbag__discard_request(
     const struct dest *d, const struct discard_plan *plan);
-/* Is there a request for this held row's topic and seq?  1, 0 or an error. */
+/* Has an operator requested to discard the held row `seq`?  Returns 1, 0 or an
+ * error. */
 POSTBAG_CHECK int postbag__discard_is_requested(
     const struct dest *d, int64_t seq);
 /* Deletes the requests of a destination that is being removed. */
@@ -41,21 +47,27 @@ POSTBAG_CHECK int postbag__discard_forget(const struct dest *d);
 /* ---- for the relay ---- */
 
 struct discard_summary {
-    int64_t upto; /* no request covers a later row; 0: there is none */
-    int64_t sum;  /* changes with each new request */
+    /* The highest seq that any discard request covers, or 0 if there is no
+     * request. */
+    int64_t upto;
+    /* A checksum of the requests, which changes with each new request. */
+    int64_t sum;
 };
 
 POSTBAG_CHECK int postbag__discard_load(
     const struct dest *d, struct discard_summary *out);
 
-/* The rest need the table.  The first three return 1, 0 or an error. */
+/* The functions below require that the table outbox_discard exists.  All except
+ * postbag__discard_finish return 1, 0 or an error. */
 
-/* Does a request cover this row, which is held or in the log? */
+/* Does a discard request cover the row `seq`?  The row may be held or in the
+ * log. */
 POSTBAG_CHECK int postbag__discard_covers(const struct dest *d, int64_t seq);
-/* Moves *seq to the next covered held row that the saved cursor has passed. */
+/* Finds the next held row in (*seq, upto] that a discard request covers, and sets
+ * *seq and *lane.  Rows above their lane's saved cursor are skipped. */
 POSTBAG_CHECK int postbag__discard_next_held(
     const struct dest *d, int64_t upto, int64_t *seq, int64_t *lane);
-/* Have the saved cursors passed all rows up to upto? */
+/* Is every row up to the seq `upto` at or below its lane's saved cursor? */
 POSTBAG_CHECK int postbag__discard_is_passed(
     const struct dest *d, int64_t upto);
 /* Deletes the requests, unless they have changed since `known` was loaded. */

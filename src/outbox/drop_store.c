@@ -20,7 +20,8 @@ static int drop_row(struct db *db, int64_t seq, const char *reason)
     return err;
 }
 
-/* Row by row, since a larger statement would need a temporary file. */
+/* Drops one row at a time, because SQLite would need a temporary file for a
+ * statement that changes many rows. */
 int postbag__drop_rows(
     struct db *db, const int64_t seqs[], int count, const char *reason)
 {

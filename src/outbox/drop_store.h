@@ -7,13 +7,15 @@
 #include "db/db.h"
 #include "schema/fragments.h"
 
-/* No relay has reserved row o, and it does not mark the end of the log. */
+/* SQL condition: the log row o may be dropped.  No relay has reserved it for
+ * sending, and it is not the newest row, which must stay to mark the log's end. */
 #define POSTBAG__MAY_DROP \
     "o.seq < " POSTBAG__LAST_SEQ " AND o.seq > (SELECT max(c.sent_hi)" \
     " FROM outbox_cursor c WHERE c.lane = o.priority)"
 
-/* In the caller's transaction.  Skips rows that may not be dropped.  reason: a
- * word of POSTBAG__LOST_REASONS. */
+/* Deletes these log rows and records them as lost, in the caller's transaction.
+ * Skips the rows that fail POSTBAG__MAY_DROP.  `reason` must be one of
+ * POSTBAG__LOST_REASONS. */
 POSTBAG_CHECK int postbag__drop_rows(
     struct db *db, const int64_t seqs[], int count, const char *reason);
 

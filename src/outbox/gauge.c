@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See gauge.h. */
+/* Measures how full the outbox is. */
 #include "outbox/gauge.h"
 
 #include "base/error.h"
@@ -15,8 +15,8 @@ int64_t postbag__bulk_part(int64_t limit)
     return limit - urgent;
 }
 
-/* The backlog in per mille of the bulk part.  Below 1000, every put is
- * accepted. */
+/* Returns the backlog `waits` in thousandths of the part of `limit` that bulk
+ * messages may use.  While the result is below 1000, the limit refuses no put. */
 static int64_t fill(int64_t waits, int64_t limit)
 {
     return limit == 0 ? 0 : waits * 1000 / postbag__bulk_part(limit);
@@ -52,16 +52,17 @@ int postbag__gauge_init(
     return postbag__room_init(&g->room, db, port);
 }
 
-/* The first pending row after cursor c.  Only the first 1000 rows that meet the
- * condition are searched. */
+/* SQL: the seq of the first pending row above the cursor c, a row of
+ * outbox_cursor.  Only the first 1000 rows that meet `condition` are searched. */
 #define FIRST_WAITING(condition) \
     "(SELECT seq FROM (SELECT seq, priority, dest FROM main.outbox" \
     " WHERE seq > c.acked AND " condition " ORDER BY seq LIMIT 1000)" \
     " WHERE priority = c.lane AND (dest IS NULL OR dest = c.dest) LIMIT 1)"
 
-/* The age of the oldest row that waits for any destination.  Bulk rows have no
- * index, so their search stops at the first urgent row.  The index of urgent rows
- * is used only with a literal "priority > 0". */
+/* Reads the age of the oldest row that waits for any destination.  Bulk rows have
+ * no index, so the query finds the oldest waiting urgent row first, and searches
+ * for bulk rows only below it.  SQLite uses the index of urgent rows only if the
+ * query has the literal "priority > 0". */
 static int read_oldest(struct gauge *g, int64_t *age_out)
 {
     struct moment now = postbag__moment_now(g->port, g->boot);

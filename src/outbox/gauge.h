@@ -12,13 +12,14 @@
 #include "schema/fragments.h"
 
 /*
- * SQL expressions that the limit triggers and the backlog query share.  `in` is
- * the schema prefix.  A trigger needs none, since it stays in its own schema.  A
- * query on the application's connection needs it to avoid temporary tables of
- * the same name.
+ * The SQL expressions below are used by the triggers that enforce the size limits,
+ * and by the query that measures the backlog.  `in` is a schema prefix, such as
+ * "main.".  A trigger needs no prefix.  A query on the application's connection
+ * needs one, or it could read a temporary table of the same name.
  */
 
-/* The lowest total of a settled counter among all destinations. */
+/* Sums a column of outbox_cursor for each destination, and yields the lowest sum,
+ * which is that of the slowest destination. */
 #define SETTLED(in, column) \
     "(SELECT min(n) FROM (SELECT sum(" column ") AS n FROM " in \
     "outbox_cursor GROUP BY dest))"
@@ -34,7 +35,8 @@
  * urgent messages, and at least 1 if the limit is above 1. */
 int64_t postbag__bulk_part(int64_t limit);
 
-/* Fills in the waiting rows and bytes, their limits and their fills. */
+/* Sets the backlog's rows and bytes in *out, with the limit of each and how much
+ * of that limit is used. */
 POSTBAG_CHECK int postbag__pressure_read(
     struct db *db, struct postbag_pressure *out);
 
@@ -47,7 +49,8 @@ struct gauge {
 /* db and port are borrowed. */
 POSTBAG_CHECK int postbag__gauge_init(
     struct gauge *g, struct db *db, const struct postbag_port *port);
-/* Fills in everything but struct_size. */
+/* Measures the backlog and the free space.  Sets every field of *out except
+ * struct_size. */
 POSTBAG_CHECK int postbag__gauge_read(
     struct gauge *g, struct postbag_pressure *out);
 

@@ -14,21 +14,28 @@
  * The schema also allows the state 'suspect', which is never written.  Other
  * releases read these rows, so the texts below are part of the database format.
  * Texts that no code matches, such as "malformed: ...", are only for people.
+ *
+ * A parked row waits without a due time, because the broker refuses its whole
+ * topic.  A row is "overtaken at a stop" if it was unsettled when the relay
+ * stopped, although a later row had been delivered.
  */
 #ifndef POSTBAG_SRC_OUTBOX_HELD_STATE_H
 #define POSTBAG_SRC_OUTBOX_HELD_STATE_H
 
 #include <string.h>
 
-/* ---- parked rows ---- */
+/* ---- parked rows: held rows whose whole topic the broker refuses ---- */
 
-/* A parked row is a retry that is due at time 0 of this impossible boot.  To
- * release 0.3.0 it is therefore due at once. */
+/* A parked row has no real due time.  It is stored in the state 'retry', with this
+ * impossible boot id in due_boot and with due_ms = 0.  Release 0.3.0 does not know
+ * parked rows, and treats them as due at once. */
 #define HELD_PARKED "x'00000000000000000000000000000000'"
 #define HELD_IS_PARKED "due_boot = " HELD_PARKED
-/* The boot id is a real one.  Written as a range, for the index. */
+/* SQL condition: due_boot is a real boot id, not HELD_PARKED.  It uses > instead
+ * of <>, so that SQLite can search the index. */
 #define HELD_HAS_REAL_BOOT "due_boot > " HELD_PARKED
-/* The parked rows of destination ?1 and lane ?2. */
+/* SQL: the rows of destination ?1 and lane ?2 that are parked, which means held
+ * because the broker refuses their topic. */
 #define HELD_PARKED_ROWS \
     " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2" \
     " AND " HELD_IS_PARKED " AND due_ms = 0"
@@ -45,8 +52,9 @@
 /* The row was refused, but not for its topic name, size or payload format. */
 #define HELD_WAS_REFUSED_THOUGH_VALID \
     "error GLOB '" HELD_REFUSED "*' AND error NOT GLOB '*(0x9[059])*'"
-/* A retry waits because of a refusal.  A requeued dead letter does not: it keeps
- * its error, but not its attempts. */
+/* SQL condition: a row in the state 'retry' waits because the broker refused it or
+ * its topic.  A requeued dead letter does not match: it keeps its error text, but
+ * its attempts are reset to 0. */
 #define HELD_WAITS_AFTER_REFUSAL \
     "(" HELD_IS_PARKED " OR attempts AND error GLOB 'refused*')"
 
@@ -67,7 +75,8 @@ static inline int held_error_is_refusal(const char *error)
     " ended with quota exceeded 3 times while it alone was in flight"
 #define HELD_SILENCE_SUSPECT \
     HELD_LINK_SUSPECT " was up and brought no PUBACK for it, 3 times"
-/* An outage may explain its failures, so it gets more attempts. */
+/* The error text of a suspect whose failures may be due to outages.  Such a
+ * suspect gets more attempts. */
 #define HELD_OUTAGE_SUSPECT \
     HELD_LINK_SUSPECT " had outages while it was in flight"
 #define HELD_CRASH_SUSPECT \
@@ -94,7 +103,8 @@ static inline int held_error_is_suspect(const char *error)
 #define HELD_SILENCE_DEAD \
     "no PUBACK came for it: 3 times, and again while it alone was in" \
     " flight, after the broker had taken another message"
-/* For printf: the number of crashes since it became a suspect. */
+/* The printf format for the error of a row that is dead because it crashes the
+ * relay. %d is the number of crashes since the row became a suspect. */
 #define HELD_CRASH_DEAD_FORMAT \
     "the relay died with it in flight: 5 times, and %d times more while" \
     " all others went well"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Held rows are copies, so that a refused row never keeps the log from being
- * purged.  Only refused, waiting and dead rows are here. */
+/* Held rows are copies of log rows, so that a refused row never prevents the
+ * deletion of old rows from the log.  The table outbox_held has only rows that
+ * were refused, wait for a later attempt, or are dead. */
 #include "outbox/held_store.h"
 
 #include <string.h>
@@ -14,7 +15,8 @@ enum { MOST_DROPS = 256 };
 static const uint8_t no_boot[16];
 const struct due postbag__parked = {.boot = no_boot};
 
-/* Two arguments, for due_boot and due_ms.  Both are NULL if `due` is. */
+/* Expands to two SQL arguments, for the columns due_boot and due_ms.  Both are
+ * NULL if `due` is NULL. */
 #define SQL_DUE(due) \
     SQL_BLOB_IF((due) != NULL, (due)->boot, 16), \
         SQL_INT_IF((due) != NULL, (due)->ms)
@@ -73,8 +75,9 @@ int postbag__held_before(const struct dest *d, int64_t seq, uint32_t most)
     return err == POSTBAG_OK ? (int)rows : err;
 }
 
-/* 170 bytes are the other columns and the indexes.  The second term is the
- * unused end of a page. */
+/* In this query, 170 is the size in bytes of a row's fixed columns and index
+ * entries.  The iif() term estimates the row's share of the unused space at the
+ * end of a page. */
 int postbag__held_row_overhead(
     const struct dest *d, int64_t page_size, int64_t *out)
 {
@@ -90,7 +93,8 @@ int postbag__held_row_overhead(
 
 /* ---- holding and rescheduling ---- */
 
-/* The error text as it is stored, in `out`; NULL for NULL. */
+/* Writes a printable copy of `error` to `out`, cut to the length that is stored.
+ * Returns `out`, or NULL if `error` is NULL. */
 static const char *printable(char out[HELD_ERROR_MAX + 1], const char *error)
 {
     if (error == NULL)
@@ -105,7 +109,8 @@ int postbag__held_hold(
     const struct dest *d, int64_t seq, const struct hold *hold, int64_t wall_ms)
 {
     char text[HELD_ERROR_MAX + 1];
-    /* a row that may still be sent is copied whole */
+    /* Only a dead row is copied without its oversized columns.  A row that may
+     * still be sent needs all of its columns. */
     int omitted = strcmp(hold->state, "dead") == 0
                       ? postbag__oversize_mask(d->db, seq)
                       : 0;
@@ -153,7 +158,8 @@ int postbag__held_reschedule(const struct dest *d, int64_t seq,
     " length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB)), replay"
 enum { KEY, LANE, BYTES, IS_REPLAY };
 
-/* Makes the oldest live row of the same key due at once, if it is 'behind'. */
+/* `row` has just been removed or made dead.  If the oldest remaining held row of
+ * its key is in the state 'behind', this makes that row due at once. */
 static int release_next(const struct dest *d, struct stmt *row)
 {
     const char *key = postbag__col_text(row, KEY);
@@ -187,8 +193,10 @@ int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     return err;
 }
 
-/* Records the time of a delivery, unless no query could use it: outbox_acks has
- * no time for the row, the row is purged, or it is a replay. */
+/* Records in outbox_late when a held row was delivered.  No query could use that
+ * time in three cases, so nothing is recorded then: the row is no longer in the
+ * log, outbox_acks has no entry that covers it, or it had been delivered
+ * before. */
 static int note_late(const struct dest *d, int64_t seq, int64_t wall_ms)
 {
     return SQL_RUN(d->db,
@@ -212,7 +220,9 @@ static int record_drop(const struct dest *d, int64_t seq, struct stmt *row,
         .is_replay = postbag__col_i64(row, IS_REPLAY) != 0};
     int err = postbag__lost_note(d, &lost, reason, wall_ms);
 
-    /* the trigger that keeps delivered rows has kept this one too */
+    /* With receipts, a trigger treats every deleted held row as delivered, and
+     * copies it to outbox_owed to await a receipt.  This row was dropped, so
+     * delete that copy. */
     if (err == POSTBAG_OK && postbag__has_receipts(d->db))
         err = postbag__receipt_forget(d, seq);
     return err;
@@ -249,8 +259,9 @@ int postbag__held_trim_dead(const struct dest *d, uint32_t max_rows,
 {
     for (int dropped = 0; dropped < MOST_DROPS; dropped++) {
         int64_t seq = 0;
-        /* Only rows that the saved cursor has passed: another would be sent after
-         * the next start, and counted twice.  LIMIT is 0 once the limits hold. */
+        /* Drop only a row at or below the saved cursor.  A row above it would be
+         * sent after the next start, and counted twice.  The LIMIT becomes 0,
+         * which ends the loop, once the dead rows fit their limits. */
         int err = SQL_FIND(d->db,
             "SELECT h.seq FROM outbox_held h JOIN outbox_cursor c"
             " ON c.dest = h.dest AND c.lane = h.priority AND c.acked >= h.seq"
@@ -292,8 +303,8 @@ int postbag__held_fetch(
     return err == POSTBAG_OK ? found : err;
 }
 
-/* The retries of lane ?2.  Each use below adds one range of the index on due
- * times. */
+/* SQL: the rows of destination ?1 and lane ?2 that wait for a retry.  Each SELECT
+ * below adds a condition that is a single range in the index on due times. */
 #define RETRIES \
     " FROM outbox_held WHERE dest = ?1 AND state = 'retry' AND priority = ?2"
 

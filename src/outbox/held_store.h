@@ -7,21 +7,25 @@
 #include "outbox/lost_store.h"
 #include "outbox/row.h"
 
-/* When a row may be tried again: CLOCK_BOOTTIME ms of one boot.  In another
- * boot it is due at once. */
+/* The time at which a held row may be retried, as a boot id and milliseconds of
+ * CLOCK_BOOTTIME.  After a reboot, the row is due at once. */
 struct due {
     const uint8_t *boot; /* 16 bytes */
     int64_t ms;
-    /* The fields below are used only when the struct is the current time. */
-    int64_t furthest_ms; /* later times count as due, see moment.h */
-    int first_lane;      /* lower lanes are skipped */
+    /* A search for due rows passes the current time in this struct.  Only such a
+     * search uses the fields below. */
+    /* A due time beyond this one stems from before a clock reset, so its row is
+     * due now. */
+    int64_t furthest_ms;
+    int first_lane; /* the search skips lower lanes */
 };
 
-/* The due time of a parked row; see held_state.h. */
+/* The special due time of a parked row, which is held because the broker refuses
+ * its whole topic. */
 extern const struct due postbag__parked;
 
 struct held_stats {
-    int64_t newest; /* highest seq held; 0: none */
+    int64_t newest; /* the highest held seq; 0 if no row is held */
     int64_t live;   /* rows that are not dead: retry or behind */
     int64_t live_bytes;
     int64_t dead;
@@ -30,21 +34,27 @@ struct held_stats {
 
 POSTBAG_CHECK int postbag__held_stats(
     const struct dest *d, struct held_stats *out);
-/* 1, 0 or an error. */
+/* Is the row `seq` in outbox_held?  Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__held_exists(const struct dest *d, int64_t seq);
-/* What the retry rules need to know of a row; see held_state.h. */
+/* The facts about a held row that decide how it is retried. */
 struct held_info {
     int64_t attempts, crashes;
     int64_t is_live;
-    int64_t is_parked; /* parked, and no crash is counted against it */
-    int64_t is_suspect, has_met_outage; /* as a suspect of disconnects */
-    int64_t was_turned_down;            /* its last refusal was temporary */
+    /* Set if the row is held because its whole topic is refused, and no crash is
+     * counted against it. */
+    int64_t is_parked;
+    /* `is_suspect`: the row is suspected of causing disconnects.
+     * `has_met_outage`: outages may explain those disconnects. */
+    int64_t is_suspect, has_met_outage;
+    int64_t was_turned_down; /* its last refusal was temporary */
 };
-/* 1, 0 with all zeros if the row is not held, or an error. */
+/* Reads the facts about the held row `seq`.  Returns 1 or an error.  If the row is
+ * not held, it returns 0 and zeroes *out. */
 POSTBAG_CHECK int postbag__held_info(
     const struct dest *d, int64_t seq, struct held_info *out);
-/* Counts the retry and behind rows of this row's key and lane that precede it
- * in the log.  Returns at most `most`, or an error. */
+/* Counts the held rows that are older than the log row `seq` and have its key and
+ * lane.  Dead rows do not count.  Returns the count, at most `most`, or an
+ * error. */
 POSTBAG_CHECK int postbag__held_before(
     const struct dest *d, int64_t seq, uint32_t most);
 
@@ -56,41 +66,49 @@ POSTBAG_CHECK int postbag__held_row_overhead(
 /* The maximum length of a stored error text, which is always made printable. */
 enum { HELD_ERROR_MAX = 200 };
 
-/* The functions below run in the caller's fenced transaction. */
+/* The functions below need a transaction from postbag__lease_begin, which checks
+ * that we still own the lease. */
 
 struct hold {
     /* "retry", "behind" or "dead".  "retry" is stored as "behind" if an older
        row of the same key waits. */
     const char *state;
     int attempts;
-    const struct due *due; /* NULL: no due time */
+    const struct due *due; /* when to retry; NULL stores no due time */
     const char *error;
-    int deaths;      /* crashes with the row in flight; see crash_marks.h */
-    int is_outdated; /* the copy gets no RETAIN */
+    /* How often the relay crashed while the row was in flight. */
+    int deaths;
+    /* Set if a newer retained value has overtaken the row.  The held copy then
+     * loses RETAIN. */
+    int is_outdated;
 };
 
 /* Copies a row of the log to outbox_held. */
 POSTBAG_CHECK int postbag__held_hold(const struct dest *d, int64_t seq,
     const struct hold *hold, int64_t wall_ms);
-/* Counting an attempt also clears `deaths`, since the broker has answered. */
+/* What a reschedule does to the row's count of attempts.  ATTEMPTS_COUNT adds one.
+ * It also clears the row's count of crashes (`deaths`), since the broker has
+ * answered. */
 enum attempts { ATTEMPTS_KEEP, ATTEMPTS_COUNT, ATTEMPTS_RESET };
 /* Sets the row's due time.  If `error` is NULL, the stored text is kept. */
 POSTBAG_CHECK int postbag__held_reschedule(const struct dest *d, int64_t seq,
     const struct due *due, const char *error, enum attempts attempts);
 
-/* These two make the next row of the same key due.  They do nothing if an
- * operator has removed the row. */
-/* Dead-letters the row.  `again` is when to requeue it, or NULL for never.  A
- * row is requeued in this way only once. */
+/* postbag__held_dead_letter and postbag__held_remove also make the next held row
+ * of the same key due.  They do nothing if an operator has removed the row. */
+/* Makes a held row dead.  `again` is the time at which the row is requeued
+ * automatically, or NULL for never.  A row is requeued automatically only once. */
 POSTBAG_CHECK int postbag__held_dead_letter(const struct dest *d, int64_t seq,
     const char *error, int64_t wall_ms, const struct due *again);
-/* Removes the row and counts it.  `loss` is the reason for outbox_lost.  If it
- * is NULL, the row was delivered, and the time goes to outbox_late. */
+/* Deletes a held row, and counts it as dropped or delivered.  For a dropped row,
+ * `loss` is the reason to record in outbox_lost.  For a delivered row, `loss` is
+ * NULL, and the time of delivery is recorded in outbox_late. */
 POSTBAG_CHECK int postbag__held_remove(
     const struct dest *d, int64_t seq, const char *loss, int64_t wall_ms);
 
-/* Drops the oldest dead rows that the cursor has passed, at most 256, until the
- * limits hold.  Returns how many, or an error. */
+/* Drops the oldest dead rows until the remaining ones fit max_rows and max_bytes.
+ * It drops at most 256, and none above its lane's cursor.  Returns how many it
+ * dropped, or an error. */
 POSTBAG_CHECK int postbag__held_trim_dead(const struct dest *d,
     uint32_t max_rows, uint32_t max_bytes, int64_t wall_ms);
 
@@ -98,7 +116,8 @@ POSTBAG_CHECK int postbag__held_trim_dead(const struct dest *d,
  * or an error. */
 POSTBAG_CHECK int postbag__held_due(const struct dest *d, int lane,
     int64_t skip, const struct due *now, int64_t *seq_out);
-/* When the next row is due, in ms of this boot; 0: now; INT64_MAX: never. */
+/* Sets *out to the time at which the next held row is due, in ms since boot.  The
+ * time is 0 if a row is due now, and INT64_MAX if no row will become due. */
 POSTBAG_CHECK int postbag__held_next_due(
     const struct dest *d, const struct due *now, int64_t *out);
 /* Reads a held row by its seq.  Returns 1, 0 or an error. */

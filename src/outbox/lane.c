@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See lane.h.  Pure; used by the engine thread alone. */
+/* Implements lane.h.  It does no I/O, and only the engine's thread uses it. */
 #include "outbox/lane.h"
 
 #include <string.h>
@@ -88,7 +88,7 @@ struct entry *postbag__lane_find(struct lane *l, int64_t seq)
     uint32_t low = 0;
     uint32_t high = l->count;
 
-    /* PUBACKs usually arrive in order */
+    /* Try the oldest entry first, because PUBACKs usually arrive in order. */
     if (high > 0 && postbag__lane_at(l, 0)->seq == seq)
         return postbag__lane_at(l, 0);
     while (low < high) {
@@ -158,8 +158,9 @@ static void count_gain(struct lane *l, const struct entry *e)
         count_replaced(l, e);
 }
 
-/* Removes the settled prefix.  An empty lane has no unsettled row up to
- * `scanned`, so its cursor moves there. */
+/* Removes the settled entries from the head of the ring, and moves the cursor past
+ * them.  If the ring becomes empty, every scanned row is settled, so the cursor
+ * moves to l->scanned. */
 static void advance(struct lane *l)
 {
     while (l->count > 0) {
@@ -202,7 +203,7 @@ void postbag__lane_reconsider(struct lane *l)
         if (e->state != ENTRY_REFUSED)
             continue;
         e->state = ENTRY_READY;
-        e->topic = 0; /* it shares its storage with e->reason */
+        e->topic = 0; /* clears e->reason, which shares a union with it */
     }
 }
 

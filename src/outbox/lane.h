@@ -19,13 +19,15 @@
 
 /* As many as there are priorities. */
 enum { POSTBAG__LANES = 4 };
-/* How many ranges of replaced rows a lane can record between two saves. */
+/* How many ranges of coalesced rows a lane can record between two cursor saves. */
 enum { POSTBAG__LANE_RANGES = 16 };
 enum entry_state {
     ENTRY_READY,
     ENTRY_FLYING,
     ENTRY_SETTLED,
-    ENTRY_REFUSED /* its topic is blocked: see sender/retry/probe.c */
+    /* ENTRY_REFUSED means that the row is not sent, because the broker refuses its
+     * topic. */
+    ENTRY_REFUSED
 };
 /* How a row was settled. */
 enum outcome {
@@ -33,10 +35,11 @@ enum outcome {
     OUTCOME_PASSED,
     OUTCOME_HELD,
     OUTCOME_EXPIRED,
-    OUTCOME_DAMAGED,   /* it can be neither sent nor held */
+    OUTCOME_DAMAGED,   /* the row can be neither sent nor held */
     OUTCOME_DISCARDED, /* at the request of an operator */
     OUTCOME_REPLACED,  /* by a newer row with the same coalesce */
-    OUTCOME_GONE       /* deleted from the log, and counted at that time */
+    /* The row was deleted from the log, and whoever deleted it has counted it. */
+    OUTCOME_GONE
 };
 
 /* The value of entry.batch while the entry's batch is being built. */
@@ -44,37 +47,53 @@ enum { ENTRY_NEXT_BATCH = 1023 };
 
 struct entry {
     int64_t seq;
-    uint32_t bytes; /* topic and payload */
-    uint32_t key;   /* hash of its key, not 0; 0: no key */
+    uint32_t bytes; /* the size of topic and payload */
+    uint32_t key;   /* a hash of the row's key; 0 only if it has no key */
     unsigned state : 5;
-    unsigned awaits_drop : 1; /* to be dropped once older rows are settled */
-    unsigned was_refused : 1; /* this row was refused, not only its topic */
-    unsigned is_outdated : 1; /* see sender/retain_order.h */
-    uint8_t turned_down; /* temporary refusals while others were accepted */
+    /* The row is dropped once all older rows are settled. */
+    unsigned awaits_drop : 1;
+    /* Set if the broker refused this very row, and not only other rows of its
+     * topic. */
+    unsigned was_refused : 1;
+    /* Set if a newer retained value of the topic has overtaken this row, which is
+     * therefore sent without RETAIN. */
+    unsigned is_outdated : 1;
+    /* How often the broker refused this row for a temporary reason, although it
+     * accepted other rows in between. */
+    uint8_t turned_down;
     unsigned outcome : 3;
-    unsigned coalesces : 1; /* a newer row may replace it */
-    unsigned splits : 2;    /* how far its failed batches were split */
-    unsigned batch : 10;    /* in flight: its batch's slot, from 1; or 0 */
+    unsigned coalesces : 1; /* a newer row may replace this row by coalescing */
+    /* How often the batch size for this row was reduced after a failed batch. */
+    unsigned splits : 2;
+    /* The number, from 1, of the window slot whose batch has this row in flight.
+     * It is 0 if the row is in no batch. */
+    unsigned batch : 10;
     union {
-        /* if turned_down: the flow's `delivered` at the last refusal */
+        /* Used if `turned_down` is not 0: how many messages the sender had
+         * delivered when this row was last refused. */
         uint32_t delivered_at_refusal;
-        uint32_t reason; /* if ENTRY_REFUSED: the PUBACK's code */
-        uint32_t topic;  /* otherwise: see sender/key_order.h */
+        uint32_t reason; /* in state ENTRY_REFUSED: the PUBACK's reason code */
+        uint32_t topic;  /* in all other cases: the hash of the row's topic */
     };
 };
 
 /* A range of dropped rows.  It is empty if n is 0. */
 struct lost {
     int64_t lo, hi, n, bytes;
-    int is_replay; /* delivered before, so no exact entry may list them */
+    /* Set if the rows may have been delivered before.  outbox_lost then counts
+     * them only in its summary, and does not list their seqs. */
+    int is_replay;
 };
 
 /* Counts of the rows that the cursor has passed since the last save. */
 struct lane_gain {
     int64_t rows, bytes, delivered, passed, dropped;
-    struct lost lost; /* expired, damaged or discarded: one range per save */
+    /* The rows that were dropped as expired, damaged or discarded.  Only one range
+     * fits between two saves. */
+    struct lost lost;
     enum outcome lost_as;
-    /* The last range takes all further rows, so it may span other rows too. */
+    /* The ranges of rows that coalescing has replaced.  When all ranges are in
+     * use, the last one grows, and may then span rows that were not replaced. */
     struct lost replaced[POSTBAG__LANE_RANGES];
 };
 
@@ -84,7 +103,8 @@ struct lane {
     int64_t acked;   /* every row of this lane up to here is settled */
     int64_t saved;   /* acked, as stored in the database */
     int64_t sent_hi; /* the highest seq that is reserved for sending */
-    int64_t begun;   /* up to here rows may have been sent, or settled in RAM */
+    /* Rows up to this seq may have been sent, or settled in memory only. */
+    int64_t begun;
     int64_t scanned; /* rows up to here have been scanned */
     struct lane_gain gain;
 };
@@ -97,28 +117,32 @@ int postbag__lane_is_full(const struct lane *l);
 /* Appends a row.  The ring must not be full. */
 struct entry *postbag__lane_push(
     struct lane *l, int64_t seq, uint32_t bytes, uint32_t key);
-/* The i-th entry from the head, i < count. */
+/* Returns the i-th entry from the head.  `i` must be less than l->count. */
 struct entry *postbag__lane_at(struct lane *l, uint32_t i);
 /* Does an earlier entry have the i-th entry's key?  Settled entries, and those
  * in the batch that is being built, do not count. */
 int postbag__lane_has_older(struct lane *l, uint32_t i);
 /* Does a later, unsettled entry have the same key as e? */
 int postbag__lane_has_follower(struct lane *l, const struct entry *e);
-/* NULL if the row is not in the ring. */
+/* Returns the entry of the row `seq`, or NULL if the row is not in the ring. */
 struct entry *postbag__lane_find(struct lane *l, int64_t seq);
 /* The oldest unsettled entry if a later entry was delivered; otherwise NULL. */
 struct entry *postbag__lane_overtaken(struct lane *l);
-/* Settles an entry, and moves acked over the settled prefix. */
+/* Settles an entry.  Settled entries at the head of the ring are then removed, and
+ * the cursor l->acked moves past them. */
 void postbag__lane_settle(
     struct lane *l, struct entry *e, enum outcome outcome);
-/* 1: the row can be dropped now.  0: not before the older rows are settled.  -1:
- * save first, because a lane records only one range of dropped rows, with one
- * reason, between two saves. */
+/* Can the entry be dropped for the reason `why`?  Returns 1 if it can be dropped
+ * now, and 0 if older rows must be settled first.  Returns -1 if the cursor must
+ * be saved first: between two saves, a lane can record only one range of dropped
+ * rows, with one reason. */
 int postbag__lane_can_drop(
     struct lane *l, const struct entry *e, enum outcome why);
-/* ENTRY_REFUSED becomes READY, so that those rows are checked again. */
+/* Changes every ENTRY_REFUSED entry to ENTRY_READY, so that the sender checks
+ * again whether its topic is refused. */
 void postbag__lane_reconsider(struct lane *l);
-/* Nothing is in flight any more: FLYING and REFUSED become READY. */
+/* Call this when nothing is in flight any more.  Changes every ENTRY_FLYING and
+ * ENTRY_REFUSED entry to ENTRY_READY. */
 void postbag__lane_release(struct lane *l);
 /* Records that all rows up to seq were scanned.  If the lane is empty, its
  * cursor moves there. */

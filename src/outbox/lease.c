@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See lease.h. */
+/* Acquires, renews and gives up a destination's lease.  lease.h has the rules. */
 #include "outbox/lease.h"
 
 #include <assert.h>
@@ -12,7 +12,8 @@
 enum {
     CHECK_US = 1000 * 1000,
     BUSY_US = 20 * 1000,
-    /* An owner without a lock file must get one before a standby's next check. */
+    /* How soon an owner that holds no lock file tries to lock one again.  It must
+     * succeed before a standby's next check, or the standby takes it for dead. */
     UNLOCKED_US = 50 * 1000
 };
 
@@ -22,8 +23,9 @@ struct lease_row {
     int64_t acked; /* the sum of the cursors */
     int64_t has_backlog;
     int64_t has_owner;
-    int64_t is_ours;     /* we are that owner */
-    int64_t is_orphaned; /* it has no owner in this boot */
+    int64_t is_ours; /* this relay is the recorded owner */
+    /* The lease has no owner, or an owner from an earlier boot. */
+    int64_t is_orphaned;
 };
 
 int postbag__lease_open(struct lease *l, struct db *db, struct shared *shared,
@@ -56,7 +58,7 @@ void postbag__lease_close(struct lease *l)
     postbag__lease_locks_close(&l->locks);
 }
 
-/* ---- the fence ---- */
+/* ---- checking that we still own the lease ---- */
 
 static int check_epoch(struct lease *l)
 {
@@ -120,8 +122,9 @@ static int read_row(struct lease *l, struct lease_row *out)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* How long messages have waited without a cursor moving.  The settled counts
- * would not do: writers raise them too, when they drop rows. */
+/* Returns how long messages have waited without a cursor moving.  The counters of
+ * settled rows would not show the owner's progress, because writers also raise
+ * them when they drop rows. */
 static int64_t stalled_for_ms(
     struct lease_watch *w, const struct lease_row *row, int64_t now_ms)
 {
@@ -131,9 +134,9 @@ static int64_t stalled_for_ms(
     return now_ms - w->stalled_ms;
 }
 
-/* A new owner may not have its lock file yet, so it is left alone until the
- * next check.  A deadline further away than a lease comes from a wrong
- * clock. */
+/* May this relay take the lease now?  A new owner may not have locked its lock
+ * file yet, so it keeps the lease at least until our next check.  A deadline that
+ * is more than lease_ms ahead comes from a wrong clock, and counts as expired. */
 static int may_acquire(
     struct lease *l, const struct lease_row *row, int64_t now_ms)
 {
@@ -170,7 +173,9 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     if (err == POSTBAG_OK && postbag__changes(l->db) != 1)
         err = postbag__fail(&l->db->fault, POSTBAG_EBUSY,
             "another relay took or renewed the lease first");
-    if (!row->is_ours) /* else our own start has failed, which is no crash */
+    /* An owner that is still recorded has crashed, unless it is this relay, whose
+     * earlier start failed. */
+    if (!row->is_ours)
         l->follows_crash = row->has_owner != 0;
     if (err == POSTBAG_OK && l->on_acquire != NULL)
         err = l->on_acquire(l->arg);
@@ -188,7 +193,8 @@ static int acquire(struct lease *l, const struct lease_row *row, int64_t now_ms)
     return POSTBAG_OK;
 }
 
-/* A relay that also tried to take over may hold both files for a moment. */
+/* Locks one of the two lock files that show a live owner.  A competing relay may
+ * hold both files for a moment.  In that case the next attempt follows soon. */
 static void lock_as_owner(struct lease *l, int64_t now_us)
 {
     struct postbag_lock *const *held = l->locks.held;
@@ -205,7 +211,7 @@ static int contend(struct lease *l, int64_t now_us)
     struct lease_row row = {0};
     int err = read_row(l, &row);
 
-    /* Between steps, only an owner holds an owner's lock file. */
+    /* Between calls, only the lease's owner holds these two lock files. */
     assert(l->locks.held[LEASE_FIRST] == NULL);
     assert(l->locks.held[LEASE_SECOND] == NULL);
     l->check_us = now_us + CHECK_US;
@@ -231,7 +237,7 @@ static int contend(struct lease *l, int64_t now_us)
     return POSTBAG_OK;
 }
 
-/* ---- keeping ---- */
+/* ---- renewing ---- */
 
 static int64_t renewal_us(const struct lease *l)
 {

@@ -8,7 +8,8 @@
  *
  * A standby takes over:
  * - at once, if the owner is dead.  The lock files show that (lease_locks.h).
- *   If they cannot be used, the row must have no owner, or one of another boot;
+ *   If the lock files cannot be used, outbox_dest must name no owner, or an
+ *   owner from another boot;
  * - if the owner is alive but hung: its deadline has passed, and messages have
  *   waited for a whole lease without a cursor moving.
  *
@@ -16,8 +17,8 @@
  * and a standby exists.  Engine thread.
  *
  * The lock is taken before the epoch is raised, or two starting relays could
- * both send.  Fencing cannot recall a PUBLISH, so a paused owner can send
- * duplicates.
+ * both send.  The comparison of epochs cannot stop a PUBLISH, so an owner that
+ * was suspended and replaced can still send duplicates.
  */
 #ifndef POSTBAG_SRC_LEASE_H
 #define POSTBAG_SRC_LEASE_H
@@ -29,9 +30,12 @@
 
 /* What a standby has seen of the owner. */
 struct lease_watch {
-    int64_t epoch;      /* at the last check; -1: there was none */
-    int64_t acked;      /* the sum of the cursors then */
-    int64_t stalled_ms; /* start of the backlog's stall; 0: not known */
+    /* The lease's epoch at the last check; -1 before the first check. */
+    int64_t epoch;
+    int64_t acked; /* the sum of the cursors at the last check */
+    /* Since when messages have waited without a cursor moving; 0 if that is not
+     * known. */
+    int64_t stalled_ms;
 };
 
 struct lease {
@@ -41,22 +45,26 @@ struct lease {
     const char *dest; /* borrowed */
     uint8_t owner[16], boot[16];
     uint32_t lease_ms;
-    /* May be NULL.  Writes in the transaction that acquires the lease, since a
-       busy writer may leave no gap for a second one. */
+    /* An optional callback that runs in the transaction which acquires the lease.
+     * It writes there because a busy writer may leave no gap for a second
+     * transaction. */
     int (*on_acquire)(void *arg);
     void *arg;
 
     int is_owner;
-    int is_standby;    /* another relay was found to be the owner */
-    int has_stood_by;  /* it has been a standby at some time */
-    int is_unused;     /* the row still names us after a failed start */
+    int is_standby;   /* another relay was found to be the owner */
+    int has_stood_by; /* this relay was a standby at some time */
+    /* Set if this relay failed to start after it acquired the lease, and
+     * outbox_dest still names it as the owner. */
+    int is_unused;
     int follows_crash; /* the previous owner did not stop cleanly */
-    int64_t epoch;     /* ours */
-    int64_t until_ms;  /* our deadline */
+    int64_t epoch;     /* the epoch at which we acquired the lease */
+    int64_t until_ms;  /* when our lease expires */
     int64_t check_us;  /* when postbag__lease_step next has work to do */
     struct lease_watch watch;
     struct lease_locks locks;
-    struct anchor anchor; /* part of the fence */
+    /* Stops our writes if the database was restored or changed by hand. */
+    struct anchor anchor;
 };
 
 POSTBAG_CHECK int postbag__lease_open(struct lease *l, struct db *db,
@@ -65,27 +73,32 @@ POSTBAG_CHECK int postbag__lease_open(struct lease *l, struct db *db,
 /* Frees the lock files, so a standby takes over at once. */
 void postbag__lease_close(struct lease *l);
 
-/* Acquires the lease if that is allowed, or renews it.  has_work: messages
- * wait.  EFENCED: it is lost; call postbag__lease_lose. */
+/* Acquires the lease if that is allowed, or renews it.  Set has_work if messages
+ * are waiting.  Returns EFENCED if the lease is lost; the caller must then call
+ * postbag__lease_lose. */
 POSTBAG_CHECK int postbag__lease_step(
     struct lease *l, int64_t now_us, int has_work);
 int64_t postbag__lease_deadline(const struct lease *l, int has_work);
-/* Call before sending.  Compares the epoch if the deadline has passed: OK or
- * EFENCED. */
+/* Call this before sending.  If our lease may have expired, it checks in the
+ * database that no other relay has taken over.  Returns EFENCED if one has. */
 POSTBAG_CHECK int postbag__lease_verify(struct lease *l, int64_t now_us);
 /* Stops being the owner, and tries again in a second. */
 void postbag__lease_lose(struct lease *l, int64_t now_us);
-/* The same, if the new owner could not load its state. */
+/* Like postbag__lease_lose, for a relay that acquired the lease but then could not
+ * load its state. */
 void postbag__lease_note_failed_start(struct lease *l, int64_t now_us);
-/* Clears the owner at a clean stop after a failed start, so that the next owner
- * counts no crash. */
+/* Call this at a clean stop.  If a failed start has left this relay recorded as
+ * the owner, it clears the owner, so that the next owner does not assume a
+ * crash. */
 POSTBAG_CHECK int postbag__lease_give_back(struct lease *l);
-/* A clean stop: call _free in a fenced transaction, and _freed after its
+/* These two give up the lease at a clean stop.  Call postbag__lease_free in a
+ * transaction from postbag__lease_begin, and postbag__lease_freed after the
  * commit.  Any relay can then acquire the lease at once. */
 POSTBAG_CHECK int postbag__lease_free(struct lease *l);
 void postbag__lease_freed(struct lease *l);
 
-/* Begins a fenced transaction.  After EBUSY, EFENCED or another error nothing
+/* Begins a fenced transaction: a write transaction that first checks that we still
+ * own the lease.  Returns EFENCED if we do not.  After any error, no transaction
  * is open. */
 POSTBAG_CHECK int postbag__lease_begin(struct lease *l, enum db_sync sync);
 /* Commits if err is POSTBAG_OK; else rolls back and returns err. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See lease_locks.h. */
+/* Lock files that show whether a destination's relay and standby are alive. */
 #include "outbox/lease_locks.h"
 
 #include <stdio.h>
@@ -49,7 +49,7 @@ void postbag__lease_locks_close(struct lease_locks *k)
     }
 }
 
-/* OK also if it is held already. */
+/* Locks one file.  Also returns OK if we have locked it already. */
 static int lock(struct lease_locks *k, int file)
 {
     struct postbag_fault why;
@@ -93,7 +93,8 @@ void postbag__lease_locks_own(struct lease_locks *k)
         (void)lock(k, LEASE_SECOND);
 }
 
-/* If another standby holds the file, that serves as well. */
+/* Locks the standby file, to show the owner that a standby exists.  A failure is
+ * ignored: if another standby holds the file, the owner sees that one. */
 void postbag__lease_locks_stand_by(struct lease_locks *k)
 {
     (void)lock(k, LEASE_STANDBY);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * The lock files of a destination.  The kernel frees a dead process's locks, so
- * they show at once whether an owner or a standby is alive.
+ * the files show at once whether an owner or a standby is alive.
  *
- * An owner holds the first file.  One that has replaced a hung owner holds the
- * second until the first is free.  With a single file it would look dead as
- * soon as the hung one died.
+ * The lease's owner locks the first file.  A relay that has replaced a hung owner
+ * locks the second file until the first is free.  Without the second file, the new
+ * owner would look dead as soon as the hung relay died.
  */
 #ifndef POSTBAG_SRC_OUTBOX_LEASE_LOCKS_H
 #define POSTBAG_SRC_OUTBOX_LEASE_LOCKS_H
@@ -20,29 +20,33 @@ struct lease_locks {
     const struct log *log;
     const char *db_path; /* borrowed */
     char *paths[LEASE_FILES];
-    struct postbag_lock *held[LEASE_FILES]; /* NULL: not held */
+    /* NULL for a file that we have not locked. */
+    struct postbag_lock *held[LEASE_FILES];
     int has_warned; /* a failure to lock has been logged */
 };
 
-/* The path of one of these files; the caller frees it.  NULL: no memory. */
+/* Returns the path of a lock file, or NULL if out of memory.  `file` is
+ * LEASE_FIRST, LEASE_SECOND or LEASE_STANDBY.  The caller frees the path. */
 char *postbag__lease_lock_path(const char *db_path, const char *dest, int file);
 
-/* OK or ENOMEM.  Close it in either case. */
+/* Returns OK or ENOMEM.  Call postbag__lease_locks_close in either case. */
 POSTBAG_CHECK int postbag__lease_locks_open(struct lease_locks *k,
     const struct postbag_port *port, const struct log *log, const char *db_path,
     const char *dest);
 void postbag__lease_locks_close(struct lease_locks *k);
 
-/* Locks both owner files, or neither.  OK proves that no other relay owns the
- * destination or is taking it over.  EBUSY: one does.  Other errors: unknown. */
+/* Locks both LEASE_FIRST and LEASE_SECOND, or neither.  OK proves that no other
+ * relay owns the destination or is taking it over.  EBUSY means that another relay
+ * does.  Any other error proves nothing. */
 POSTBAG_CHECK int postbag__lease_locks_claim(struct lease_locks *k);
-/* As the owner: holds the first file if it is free, else the second. */
+/* Called by the lease's owner.  Locks LEASE_FIRST if that file is free, and
+ * otherwise LEASE_SECOND. */
 void postbag__lease_locks_own(struct lease_locks *k);
-/* Frees both owner files. */
+/* Unlocks LEASE_FIRST and LEASE_SECOND. */
 void postbag__lease_locks_release(struct lease_locks *k);
 
 void postbag__lease_locks_stand_by(struct lease_locks *k);
-/* Is a standby waiting?  1 also if that cannot be found out. */
+/* Returns 1 if a standby relay is waiting, or if the lock file cannot tell. */
 int postbag__lease_locks_see_standby(struct lease_locks *k);
 
 #endif

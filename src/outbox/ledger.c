@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See ledger.h. */
+/* Corrects a destination's counters after rows were lost or cursors were moved. */
 #include "outbox/ledger.h"
 
 #include "outbox/lost_store.h"
@@ -16,7 +16,8 @@ void postbag__gaps_add(struct gaps *g, int64_t lo, int64_t hi)
 #define NEWEST "(SELECT ifnull(max(seq), 0) FROM outbox)"
 #define SIZE "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
 
-/* A cursor beyond the end of the log would skip what is put next. */
+/* Moves each cursor that is beyond the end of the log back to that end.  Such a
+ * cursor would skip the next messages that are put. */
 static int limit_cursors(const struct dest *dest)
 {
     return SQL_RUN(dest->db,
@@ -64,9 +65,10 @@ static int release_held(const struct dest *dest)
 
 /* The rows and bytes that the counters do not account for. */
 struct deficit {
-    int64_t rows, bytes; /* of the log; negative: a cursor was moved back */
-    int64_t held;        /* rows that have left outbox_held uncounted */
-    int64_t put, acked;  /* newest seq; the bulk lane's cursor */
+    /* Missing from the log.  Negative if a cursor was moved back. */
+    int64_t rows, bytes;
+    int64_t held;       /* rows that have left outbox_held uncounted */
+    int64_t put, acked; /* the newest seq, and the bulk lane's cursor */
 };
 
 static int measure(const struct dest *dest, struct deficit *out)
@@ -96,7 +98,9 @@ static int64_t positive(int64_t n)
     return n > 0 ? n : 0;
 }
 
-/* Rows behind a cursor that was moved back count as replayed. */
+/* Adds the deficit to the counters, so that the ledger balances.  Missing rows
+ * count as dropped.  If a cursor was moved back, the rows that will be sent again
+ * count as `replayed`. */
 static int count(const struct dest *dest, const struct deficit *d)
 {
     return SQL_RUN(dest->db,
@@ -108,7 +112,8 @@ static int count(const struct dest *dest, const struct deficit *d)
         SQL_INT(positive(-d->rows) + positive(-d->held)));
 }
 
-/* The part of a gap that is above the cursor. */
+/* Returns the part of a range of unreadable seqs that is above the cursor `acked`,
+ * and was therefore still pending. */
 static struct lost pending_in(const struct gap *gap, int64_t acked)
 {
     struct lost lost = {
@@ -118,8 +123,9 @@ static struct lost pending_in(const struct gap *gap, int64_t acked)
     return lost;
 }
 
-/* Records one entry per gap if the gaps match the number of missing rows
- * exactly.  Otherwise it records a single summary entry. */
+/* Records the missing log rows in outbox_lost.  If the unreadable ranges
+ * (fix->gaps) account for exactly that many rows, each range gets an entry.
+ * Otherwise one summary entry counts them all. */
 static int record_log(const struct dest *dest, const struct deficit *d,
     const struct ledger_fix *fix)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See limit_lag.h. */
+/* Finds a slow destination whose backlog is about to fill the outbox. */
 #include "outbox/limit_lag.h"
 
 #include <stdio.h>
@@ -7,7 +7,9 @@
 #include "outbox/gauge.h"
 #include "outbox/limit_store.h"
 
-/* How much to drop.  A sixteenth more than needed makes the drops rare. */
+/* Returns how much of a destination's lag to drop, or 0 while the lag is below 7/8
+ * of the limit for bulk.  The result includes an extra 1/16 of that limit, so that
+ * drops are rare. */
 static int64_t excess(int64_t lag, uint32_t limit)
 {
     int64_t bulk = postbag__bulk_part(limit);

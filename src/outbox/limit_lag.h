@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * With overflow = drop_oldest, finds a destination whose lag fills the outbox.
+ * With overflow = drop_oldest, finds a destination whose backlog fills the outbox.
  *
- * The triggers drop only rows that no destination has sent.  So an offline
- * destination would stop the puts, and with them the online one.  The online
- * one's relay prevents that, shortly before the limit (maintenance/detach.h).
+ * The triggers that enforce the limits drop only rows that no destination has
+ * sent.  So an offline destination would make puts fail, and an online destination
+ * would get no new messages.  To prevent that, the online destination's relay
+ * drops rows of the offline one shortly before the limit (maintenance/detach.h).
  */
 #ifndef POSTBAG_SRC_OUTBOX_LIMIT_LAG_H
 #define POSTBAG_SRC_OUTBOX_LIMIT_LAG_H
@@ -12,13 +13,16 @@
 #include "db/db.h"
 
 struct limit_lag {
-    int can_occur; /* there are limits, drop_oldest and another destination */
+    /* Set if a destination's lag can fill the outbox: there is a size limit,
+     * overflow is drop_oldest, and another destination exists. */
+    int can_occur;
     char dest[65];
     int64_t rows, bytes; /* the minimum to drop for that destination */
 };
 
-/* Returns 1 if a destination lags behind `ours` by seven eighths of a limit for
- * bulk and has bulk rows to drop, 0 if none does, or an error. */
+/* Looks for a destination that has bulk rows to drop and lags far behind the
+ * destination `ours`.  Far means by 7/8 of what max_rows or max_bytes allows for
+ * bulk messages.  Returns 1 and fills in *out, or returns 0 or an error. */
 POSTBAG_CHECK int postbag__limit_find_lag(
     struct db *db, const char *ours, struct limit_lag *out);
 

@@ -3,13 +3,13 @@
  * The triggers that enforce max_rows and max_bytes, as printf formats.  These
  * texts are stored in users' databases, so they must not change.
  *
- * The backlog is what was put, less what the slowest destination has settled.
- * Both are known without a scan.  A refused put undoes only its own statement,
- * not the application's transaction.
+ * The backlog is all that was put, minus what the slowest destination has settled.
+ * Both numbers are known without a scan.  A refused put undoes only its own
+ * statement, not the application's transaction.
  *
- * The limits are literals, since a lookup would cost more than the check.
- * Under drop_oldest a put frees only what it needs, so one transaction never
- * pays for a lowered limit.
+ * The limits are literals in the triggers, since looking them up would cost more
+ * than the check.  With drop_oldest, a put frees only the room that it needs.  So
+ * after a limit is lowered, no single transaction has to drop the whole excess.
  */
 #ifndef POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
 #define POSTBAG_SRC_OUTBOX_LIMIT_SQL_H
@@ -23,16 +23,17 @@
 #pragma GCC diagnostic ignored "-Woverlength-strings"
 #endif
 
-/* The values for the format of a trigger: two for IS_REACHED, two for
- * RAISE_FULL. */
+/* The four printf arguments of a limit trigger: two for the %lu in IS_REACHED, and
+ * two for those in RAISE_FULL. */
 #define LIMIT_VALUES(limit) \
     (unsigned long)(limit), (unsigned long)postbag__bulk_part(limit), \
         (unsigned long)(limit), (unsigned long)(limit)
 
 /* clang-format off */
 
-/* The backlog without the rows that NEW replaces by coalescing, whichever
- * trigger runs first. */
+/* The size of the backlog, without the rows that the inserted row replaces by
+ * coalescing.  The result is the same whether or not the coalescing trigger has
+ * deleted them yet. */
 #define BACKLOG_ROWS \
     ROWS_WAIT("") " - iif(NEW.coalesce IS NULL, 0," \
     " (SELECT count(*) FROM outbox o WHERE " POSTBAG__REPLACED "))"
@@ -43,7 +44,8 @@
 
 #define IS_REACHED " >= iif(NEW.priority > 0, %lu, %lu)"
 
-/* db/fault.c recognizes these errors by their beginning. */
+/* Aborts the INSERT with an "outbox is full" error.  db/fault.c recognizes the
+ * error by the start of its text. */
 #define RAISE_FULL(option, unit) \
     "SELECT iif(NEW.priority > 0," \
     " RAISE(ABORT, 'postbag: outbox is full: " option " (%lu) " unit " wait')," \
@@ -67,16 +69,19 @@
 /* The highest bulk seq that a relay has reserved for sending. */
 #define RESERVED "(SELECT max(sent_hi) FROM outbox_cursor WHERE lane = 0)"
 
-/* A put frees only its own size.  A message larger than the limit is accepted
- * when nothing else waits.  The inner term is postbag__bulk_part in SQL. */
+/* SQL: the bytes that a put must free, which is the size of the new message.  The
+ * result is capped at the limit, so that a message larger than the limit is
+ * accepted when nothing else waits.  "value - max(...)" is postbag__bulk_part in
+ * SQL. */
 #define NEEDED_BYTES \
     "min(" POSTBAG__NEW_BYTES ", (SELECT iif(NEW.priority > 0, value," \
     "  value - max(value / 8, value > 1)) FROM outbox_meta" \
     " WHERE key = '" META_MAX_BYTES "'))"
 
-/* Drops `rows` (see drop_sql.h).  They extend the newest entry of outbox_lost
- * if nothing above that entry was sent: the rows in between were then dropped,
- * or belong to other lanes or destinations.  Otherwise they get a new entry. */
+/* SQL that drops the log rows which match the condition `rows`, and records them
+ * in outbox_lost.  They extend the newest 'limit' entry if no row above that entry
+ * was sent.  That is safe, because any rows in between were dropped too, or belong
+ * to other lanes or destinations.  Otherwise the rows get a new entry. */
 #define DROP_FOR_LIMIT(rows) \
     DROP_COUNT(rows, "0") \
     \
@@ -121,13 +126,15 @@
     DROP_FOR_LIMIT(may_drop " AND o.seq <= " cut) \
     " END"
 
-/* ---- the current search ---- */
+/* ---- how this release finds the rows to drop ---- */
 
 /*
- * Urgent rows are never dropped, so they gather at the head of the log, and bulk
- * rows have no index.  The key no_bulk of outbox_meta skips them.  Its value "HI
- * LO" says that no bulk row has LO < seq <= HI, and later puts cannot make that
- * false.  It moves only over 32 rows or more, so it is rarely written.
+ * SEARCH_START is the seq above which the search for bulk rows to drop begins.
+ * Urgent rows are never dropped, so they pile up at the old end of the log, and no
+ * index lets the search skip them.  Instead, SKIP_URGENT stores the value "HI LO"
+ * under the key no_bulk in outbox_meta.  It says that no bulk row has LO < seq <=
+ * HI, which later puts cannot make false.  The value is updated only to skip 32
+ * rows or more, so it is rarely written.
  */
 #define SEARCH_START \
     "(SELECT max(r, ifnull((SELECT CAST(value AS INTEGER) FROM outbox_meta" \
@@ -143,16 +150,17 @@
     " WHERE seq > " SEARCH_START " ORDER BY seq LIMIT 32)) = 32" \
     " ON CONFLICT DO UPDATE SET value = excluded.value; "
 
-/* A bulk row that no relay has reserved, and that NEW does not replace anyway.
- * Its seq gets only one bound on each side, or SQLite may scan to the wrong
- * one. */
+/* SQL condition: o is a bulk row that no relay has reserved, and that the new row
+ * does not replace by coalescing anyway.  A query must give o.seq only one lower
+ * and one upper bound, or SQLite may choose the wider bound for its scan. */
 #define MAY_DROP \
     "o.priority = 0 AND o.seq > " SEARCH_START \
     " AND (o.coalesce = NEW.coalesce AND NEW.priority = 0" \
     " AND o.key IS NEW.key" \
     " AND (NEW.dest IS NULL OR o.dest IS NEW.dest)) IS NOT 1"
 
-/* These need no sort, so the search ends at the first result. */
+/* These two queries find the last seq that must be dropped to make room.  They
+ * need no sort, so SQLite stops at the first result. */
 #define CUT_BY_ROWS \
     "(SELECT o.seq FROM outbox o WHERE " MAY_DROP " AND o.seq < NEW.seq" \
     " ORDER BY o.seq LIMIT 1)"

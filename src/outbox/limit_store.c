@@ -39,14 +39,17 @@ static void current_drop_trigger(char sql[LIMIT_TRIGGER_SIZE],
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             DROP_BY_BYTES(SKIP_URGENT, MAY_DROP, CUT_BY_BYTES),
             LIMIT_VALUES(l->max_bytes));
-    /* A refused put cannot save no_bulk, so urgent puts keep it current. */
+    /* A refused put is undone, so it cannot record in outbox_meta which urgent
+     * rows the search for bulk rows may skip.  This trigger records that at each
+     * urgent put. */
     if (which == LIMIT_SKIP && (l->max_rows != 0 || l->max_bytes != 0))
         (void)snprintf(sql, LIMIT_TRIGGER_SIZE,
             "CREATE TRIGGER " POSTBAG__SKIP_TRIGGER " AFTER INSERT ON outbox"
             " WHEN NEW.priority > 0 BEGIN " SKIP_URGENT "END");
 }
 
-/* The statement that creates the trigger, or "" if it is not needed. */
+/* Writes the CREATE TRIGGER statement to `sql`, or "" if these limits do not need
+ * the trigger. */
 static void write_trigger(char sql[LIMIT_TRIGGER_SIZE],
     enum limit_trigger which, const struct limits *l,
     drop_trigger_fn *drop_trigger)
@@ -58,7 +61,7 @@ static void write_trigger(char sql[LIMIT_TRIGGER_SIZE],
         reject_trigger(sql, which, l);
 }
 
-/* ---- setting them ---- */
+/* ---- storing the limits ---- */
 
 static const char *overflow_of(const struct limits *l)
 {
@@ -73,7 +76,8 @@ int postbag__overflow_parse(const char *name, struct limits *l)
     return strcmp(name, overflow_of(l)) == 0 ? POSTBAG_OK : POSTBAG_EINVAL;
 }
 
-/* 1 if the stored trigger has this text ("": there is none), 0, or an error. */
+/* Returns 1 if the trigger `name` is stored with the text `sql`, 0 if not, or an
+ * error.  An empty `sql` matches a trigger that does not exist. */
 static int has_trigger(struct db *db, const char *name, const char *sql)
 {
     return SQL_FIND(db,
@@ -160,8 +164,9 @@ static uint32_t option(uint32_t given, uint32_t stored)
     return given == POSTBAG__NO_LIMIT ? 0 : given;
 }
 
-/* Reads the stored limits into `was`, and applies the options in `now`.  Returns
- * 1 if nothing has to be written, 0, or an error. */
+/* Reads the stored limits into `was`, and sets `now` to those limits with the
+ * options applied.  Returns 1 if `now` is already stored, 0 if not, or an
+ * error. */
 static int compare(struct db *db, const struct limit_options *options,
     struct limits *was, struct limits *now)
 {
@@ -176,7 +181,8 @@ static int compare(struct db *db, const struct limit_options *options,
     return err == POSTBAG_OK ? is_set(db, now) : err;
 }
 
-/* Compares again under the write lock, since another process may write too. */
+/* If the limits must change, they are compared a second time under the write lock,
+ * since another process may have changed them meanwhile. */
 int postbag__limits_take(struct db *db, const struct limit_options *options,
     struct limits *was, struct limits *now)
 {

@@ -8,13 +8,14 @@
 
 #include "db/db.h"
 
-/* A third trigger for drop_oldest.  It only saves time, and stays after a
- * rollback.  0.3.0 would report it in `verify` if its name began with outbox_. */
+/* The name of a third trigger for drop_oldest, which only speeds up the search for
+ * rows to drop.  It stays in the database after a downgrade.  Its name does not
+ * begin with outbox_, or `postbag verify` of release 0.3.0 would report it. */
 #define POSTBAG__SKIP_TRIGGER "postbag_skip_urgent"
 
 struct limits {
-    uint32_t max_rows;  /* 0: any number */
-    uint32_t max_bytes; /* 0: any number */
+    uint32_t max_rows;  /* 0 means no limit */
+    uint32_t max_bytes; /* 0 means no limit */
     int drop_oldest;    /* when full, drop bulk rows if possible, else refuse */
 };
 

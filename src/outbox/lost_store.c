@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The table is keyed by the end of each range, so one seek extends a range or
- * finds a row.  The sum of n must equal the count of dropped rows, so a range
- * that is recorded twice adds to its entry.  Triggers bound the table, because
- * the limit triggers add to it in any writer's transaction.  Any thread, on its
- * own connection.
+ * outbox_lost is keyed by the last seq of each range, so one index seek finds the
+ * range to extend, or the range that has a given row.  The sum of the column n
+ * must equal the ledger's count of dropped rows, so recording a range twice adds
+ * to its n.  Triggers limit the table's size, because any writer's put can add
+ * entries under drop_oldest.  Any thread may call these functions, on its own
+ * connection.
  */
 #include "outbox/lost_store.h"
 
@@ -13,16 +14,20 @@
 #define TOO_WIDE \
     "FROM outbox_lost WHERE dest = ?1 AND " POSTBAG__LOST_IS_TOO_WIDE
 
-/* ---- the bound on exact entries ---- */
+/* ---- the limit on the number of entries that list seqs ---- */
 
 #define FROM_EXACT " FROM outbox_lost WHERE dest = ?1 AND exact"
 #define OLDEST " ORDER BY hi, lo, reason LIMIT 1"
-/* These entries are summarized first.  Rows dropped for a limit are deleted,
- * and coalesced rows have a successor. */
+/* When outbox_lost is full, entries with these reasons are merged into the summary
+ * first, since their seqs matter least.  Rows dropped for a limit are no longer
+ * stored, and a coalesced row has a newer row in its place. */
 #define IS_EXPENDABLE "reason IN ('limit', 'coalesced')"
 #define KEY "dest, hi, lo, reason, exact"
 
-/* Would the trigger summarize an entry whose rows then count as published? */
+/* When outbox_lost is full, a trigger merges its oldest entry into a summary that
+ * lists no seqs.  Returns 1 if the next insert would do that to an entry whose
+ * rows are still in the log.  Those dropped rows would then be shown as
+ * published. */
 static int is_needed_entry_next(const struct dest *d)
 {
     return SQL_FIND(d->db,
@@ -33,7 +38,8 @@ static int is_needed_entry_next(const struct dest *d)
         SQL_TEXT(d->name), SQL_INT(POSTBAG__LOST_MOST));
 }
 
-/* Returns 1, 0 if there is no such entry, or an error. */
+/* Merges the oldest entry with the reason 'limit' or 'coalesced' into that
+ * reason's summary entry.  Returns 1, 0 if there is no such entry, or an error. */
 static int summarize_expendable(const struct dest *d)
 {
     int err = SQL_RUN(d->db,
@@ -51,7 +57,8 @@ static int summarize_expendable(const struct dest *d)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Joins the oldest two entries that have the same reason into a cover. */
+/* Joins the oldest two entries that have the same reason into one entry, whose
+ * range also spans the rows between them. */
 static int join_oldest(const struct dest *d)
 {
     int64_t older = 0;
@@ -80,7 +87,9 @@ static int join_oldest(const struct dest *d)
         SQL_TEXT(d->name), SQL_INT(older));
 }
 
-/* Damage of the log must not keep a drop from being recorded. */
+/* Frees an entry of a full outbox_lost, if the trigger would otherwise merge away
+ * an entry that is still needed.  A corrupt log is ignored here, because it must
+ * not keep a drop from being recorded. */
 static int make_room(const struct dest *d)
 {
     int err = is_needed_entry_next(d);
@@ -135,7 +144,8 @@ int postbag__lost_note_range(const struct dest *d, const struct lost *lost,
 
 #define OF_SUMMARY " WHERE dest = ?1 AND reason = ?2 AND NOT exact"
 
-/* Takes cover->n rows from the summary, and its bytes if it has no more rows. */
+/* Subtracts cover->n rows from the summary entry of `reason`.  If that leaves no
+ * rows, the entry is deleted and its bytes go to cover->bytes. */
 static int take_from_summary(const struct dest *d, const char *reason,
     struct lost *cover, int64_t *at_ms)
 {
@@ -163,7 +173,8 @@ int postbag__lost_cover(const struct dest *d, const char *reason, int64_t n)
 
     if (err != POSTBAG_OK || cover.lo <= 0 || n <= 0)
         return err;
-    /* it must count fewer rows than it spans, or it would name them */
+    /* The entry must count fewer rows than its range has.  Otherwise it would
+     * claim that exactly those rows were dropped. */
     if (cover.lo == cover.hi && cover.lo > 1)
         cover.lo--;
     cover.n = lesser(n, greater(cover.hi - cover.lo, 1));
@@ -171,9 +182,10 @@ int postbag__lost_cover(const struct dest *d, const char *reason, int64_t n)
     return err == POSTBAG_OK ? insert(d, &cover, reason, at_ms, 1) : err;
 }
 
-/* ---- entries of the released trigger for drop_oldest ---- */
+/* ---- wrong entries from the drop_oldest trigger of earlier releases ---- */
 
-/* Damage must not keep the relay from starting, or from saving its cursor. */
+/* Returns 0 if the database is corrupt, because damage must not keep the relay
+ * from starting or from saving its cursor. */
 int postbag__lost_is_too_wide(const struct dest *d, int64_t after, int64_t upto)
 {
     int found =

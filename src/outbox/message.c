@@ -24,7 +24,7 @@ static int check_text(
     if (!postbag__utf8_is_valid(text, len))
         return postbag__fail(
             why, POSTBAG_EINVAL, "%s is not well-formed UTF-8", field);
-    /* JSON may have line ends between its tokens */
+    /* `headers` is JSON, which may have line ends between its tokens. */
     if (strcmp(field, "headers") != 0)
         return postbag__fail(
             why, POSTBAG_EINVAL, "%s has a control character", field);

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* See oversize.h.  Engine thread. */
+/* Keeps the relay from loading a huge column.  Runs on the engine's thread. */
 #include "outbox/oversize.h"
 
 #include "base/error.h"
 #include "db/db_size.h"
 
-/* Twice what 64 user properties of the largest size take. */
+/* A larger column counts as oversized.  This is twice the size of 64 MQTT user
+ * properties of the largest size. */
 enum { COLUMN_MAX = 8 * 1024 * 1024 };
 
-/* In the order of the mask's bits. */
+/* The columns that can be oversized.  Bit i of a mask stands for columns[i]. */
 static const char *const columns[] = {
     "key", "type", "content_type", "headers", "boot", "coalesce"};
 enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
@@ -36,8 +37,9 @@ int postbag__oversize_limit(struct db *db)
     return before;
 }
 
-/* Measuring is slow, so only a row that hits the limit is measured.  It may
- * turn out to be a large payload, which max_payload has allowed. */
+/* Measuring the columns is slow, so they are measured only after the read has
+ * failed with ETOOBIG.  If none is oversized, the cause was a large payload that
+ * max_payload allowed, and the row is read again without the lowered limit. */
 int postbag__fetch_unless_oversize(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out)
 {

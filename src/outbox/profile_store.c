@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A profile's rules become a trigger with literal values, as max_payload does
- * (ddl.c), because a lookup for every put would cost more than the check.  Each
+ * The rules of a broker profile become a trigger that has the limits as literals,
+ * because looking them up for every put would cost more than the check.  Each
  * destination has its own trigger, so a row is checked only against the rules of
- * its destinations.
+ * the destinations that it goes to.
  */
 #include "outbox/profile_store.h"
 
@@ -50,7 +50,8 @@ static void add_name(struct sql *s, const char *dest)
         add(s, "%02X", (unsigned)(unsigned char)*dest);
 }
 
-/* RAISE takes a literal only, so each text is written out. */
+/* Appends a WHEN clause for each of the profile's rules on topics.  SQLite's RAISE
+ * accepts only a literal, so each error text is formatted here. */
 static void add_topic_rules(struct sql *s, const struct postbag_profile *p)
 {
     const char *prefix;
@@ -111,7 +112,8 @@ static void add_part(struct sql *s, const struct postbag_profile *p)
             strlen(p->uncounted) + 1);
 }
 
-/* The payload's size as sent.  In a JSON event, a binary payload is base64. */
+/* Returns an SQL expression for the payload's size as it is sent.  Without MQTT 5,
+ * the message is wrapped in JSON, where a binary payload is encoded as base64. */
 static const char *payload_bytes(const struct postbag_profile *p)
 {
     return p->no_mqtt5 ? "iif(typeof(NEW.payload) = 'blob',"
@@ -120,7 +122,8 @@ static const char *payload_bytes(const struct postbag_profile *p)
                        : "length(CAST(NEW.payload AS BLOB))";
 }
 
-/* The statement that makes the trigger; "" if no rule concerns a put. */
+/* Writes the CREATE TRIGGER statement that enforces the profile to `s`.  Leaves
+ * `s` empty if the profile has no rule that a put can break. */
 static void write_trigger(
     struct sql *s, const char *dest, const struct postbag_profile *p)
 {
@@ -151,7 +154,7 @@ static void write_trigger(
         name.text, dest, rules.text, part.text, payload_bytes(p));
 }
 
-/* ---- the name ---- */
+/* ---- finding a profile ---- */
 
 int postbag__profile_named(const char *name, const struct postbag_profile **out,
     struct postbag_fault *why)
@@ -181,7 +184,7 @@ int postbag__profile_read(
     return err;
 }
 
-/* ---- setting it ---- */
+/* ---- setting a profile ---- */
 
 /* Returns 1 if this profile name and trigger are already stored.  The trigger
  * differs if it was written by a library with other limits. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The profile of each destination.  Its name is stored in outbox_dest.  The
- * trigger outbox_profile_<dest in hex> enforces its rules for every writer.
+ * Stores each destination's profile, which is the set of limits that its broker
+ * has.  outbox_dest has the profile's name.  The trigger outbox_profile_<dest in
+ * hex> enforces the profile's rules for every writer.
  */
 #ifndef POSTBAG_SRC_PROFILE_STORE_H
 #define POSTBAG_SRC_PROFILE_STORE_H
@@ -13,8 +14,9 @@
  * reserved for the envelope on MQTT 5. */
 enum { POSTBAG__ENVELOPE_BYTES = 1024 };
 
-/* The destination's profile; "any" if none was ever set.  EINVAL: this library
- * does not know it.  ENOTFOUND: there is no such destination. */
+/* Reads the destination's broker profile, which is "any" if none was ever set.
+ * Returns EINVAL if this library does not know the stored profile, and ENOTFOUND
+ * if there is no such destination. */
 POSTBAG_CHECK int postbag__profile_read(
     struct db *db, const char *dest, const struct postbag_profile **out);
 
@@ -23,7 +25,8 @@ POSTBAG_CHECK int postbag__profile_read(
 POSTBAG_CHECK int postbag__profile_set(
     struct db *db, const char *dest, const struct postbag_profile *p);
 
-/* Drops the trigger of a destination, in the caller's transaction. */
+/* Drops the trigger that enforces a destination's broker profile, in the caller's
+ * transaction. */
 POSTBAG_CHECK int postbag__profile_forget(struct db *db, const char *dest);
 
 /* Finds a profile by name.  If there is none, returns EINVAL with a fault that

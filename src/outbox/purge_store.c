@@ -15,7 +15,7 @@
 
 enum {
     LANES = 4,
-    FEW = 8, /* rows of one DELETE */
+    FEW = 8, /* the most rows that one DELETE removes */
     /* outbox_acks entries read per step and destination */
     ENTRIES = 256
 };
@@ -37,14 +37,14 @@ static int find_end(struct db *db, int64_t *end)
 }
 
 /*
- * Finds the seq up to which every destination settled the lane at least keep_ms
- * ago.
+ * Finds the highest seq of the lane that every destination settled at least
+ * keep_ms ago.
  *
- * Only the low end of outbox_acks is read, since its entries are in order of
- * age.  An entry of this boot gets its age from CLOCK_BOOTTIME, whatever the
- * wall clock did.  An entry of an earlier boot has expired if the uptime is at
- * least keep_ms.  It has also expired if the wall clock shows that age, and was
- * set when the entry was written.
+ * The times come from outbox_acks.  Its entries are in order of age, so only the
+ * oldest few are read.  An entry from this boot gets its age from CLOCK_BOOTTIME,
+ * whatever the wall clock did.  An entry from an earlier boot is old enough if the
+ * uptime is at least keep_ms.  It is also old enough if the wall clock shows that
+ * age, provided that the clock was set when the entry was written.
  */
 static int find_expired(struct db *db, const struct purge *p, int lane,
     const struct moment *now, int64_t *limit)
@@ -65,7 +65,7 @@ static int find_expired(struct db *db, const struct purge *p, int lane,
         SQL_INT(now->wall_ms), SQL_TO(limit));
 }
 
-/* How far every destination has settled the lane. */
+/* Finds the seq up to which every destination has settled the lane. */
 static int find_settled(struct db *db, int lane, int64_t *limit)
 {
     return SQL_GET(db,
@@ -75,7 +75,8 @@ static int find_settled(struct db *db, int lane, int64_t *limit)
         SQL_INT(lane), SQL_TO(limit));
 }
 
-/* Lowers the limit to what every destination with receipts has confirmed. */
+/* Lowers *limit, the highest seq to delete, so that no row is deleted while it
+ * awaits a receipt for any destination. */
 static int keep_unconfirmed(
     struct db *db, struct purge *p, int lane, int64_t *limit)
 {
@@ -109,8 +110,9 @@ static int find_limit(struct db *db, const struct purge *p, int lane,
  * have no index, so their statements walk the log. */
 #define IN_URGENT_LANE " AND priority > 0 AND priority = ?4"
 
-/* Counts the next rows up to `limit`, and finds the last one's seq.  It stops
- * when the rest of max_rows is used up. */
+/* Counts the next rows to examine, up to the seq `limit`, and sets *last to the
+ * seq of the last one.  The count is at most p->max_rows minus the rows already
+ * deleted. */
 static int find_next(struct db *db, const struct purge *p, int lane,
     int64_t limit, int64_t *last, int64_t *found)
 {
@@ -147,10 +149,10 @@ static int delete_few(struct db *db, int lane, int64_t after, int64_t upto)
 }
 
 /*
- * Deletes only a few rows per statement.  SQLite copies each page that a
- * statement changes, so that it can undo the statement.  Above 64 KiB the copies
- * go to a temporary file, which costs writes on a disk that may be full or
- * read-only.  Each row may take a whole page of 4 KiB.
+ * Deletes only a few rows per statement.  SQLite copies each page that a statement
+ * changes, so that it can undo the statement.  Above 64 KiB the copies go to a
+ * temporary file, on a disk that may be full or read-only.  FEW rows stay below
+ * that size even if each row changes a page of 4 KiB.
  */
 static int delete_rows(
     struct db *db, struct purge *p, int lane, int64_t upto, int64_t count)
@@ -190,7 +192,8 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
 
     if (limit <= p->from[lane])
         return POSTBAG_OK;
-    /* with keep_ms, the limit came from a few entries only, so it may rise */
+    /* With keep_ms, `limit` was computed from only the oldest entries of
+     * outbox_acks, so another call may find more rows to delete. */
     p->more = p->more || p->keep_ms > 0 || budget <= 0;
     if (budget <= 0)
         return POSTBAG_OK;
@@ -207,8 +210,8 @@ static int purge_lane(struct db *db, struct purge *p, int lane, int64_t limit)
     return delete_times(db, p, lane);
 }
 
-/* Deletes the running totals below the lowest row.  The newest of them stays,
- * because later sums start from it. */
+/* Deletes the running totals of bytes in outbox_sum that precede the oldest row of
+ * the log.  The newest of those totals stays, because later sums start from it. */
 static int delete_sums(struct db *db, struct purge *p)
 {
     int err = SQL_RUN(db,
@@ -223,8 +226,9 @@ static int delete_sums(struct db *db, struct purge *p)
     return err;
 }
 
-/* Writes a running total, as the trigger outbox_total does, if the lack of one
- * keeps a row up to `wanted` from being deleted. */
+/* Rows above the newest running total of bytes in outbox_sum must not be deleted.
+ * If that would keep a row up to the seq `wanted`, this writes a new total, as the
+ * trigger outbox_total does. */
 static int write_total(struct db *db, int64_t wanted)
 {
     /* clang-format off */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See read_ahead.h.  Engine thread. */
+/* Reads several small rows of the log at once.  Runs on the engine's thread. */
 #include "outbox/read_ahead.h"
 
 #include <string.h>
@@ -15,7 +15,8 @@ static const char *moved(const char *text, const char *from, const char *to)
     return text == NULL ? NULL : to + (text - from);
 }
 
-/* Copies the statement's row.  Returns 0 if it is damaged or does not fit. */
+/* Copies the statement's current row into `r`.  Returns 1 if there is room to go
+ * on.  Returns 0 if `r` is now full, or if the row is damaged or does not fit. */
 static int keep(struct read_ahead *r, struct stmt *s, struct arena *arena)
 {
     struct row *row = &r->rows[r->count];
@@ -39,7 +40,9 @@ static int keep(struct read_ahead *r, struct stmt *s, struct arena *arena)
            arena->used <= sizeof(r->bytes) - r->used;
 }
 
-/* An error only ends this read.  It recurs when its row is fetched alone. */
+/* Reads as many rows of the range into `r` as fit.  An error just ends the
+ * reading: it will occur again, and be reported, when that row is fetched
+ * alone. */
 static void fill(struct read_ahead *r, struct db *db, struct row_range range,
     struct arena *arena)
 {
@@ -76,8 +79,9 @@ int postbag__read_ahead_fetch(struct read_ahead *r, const struct dest *d,
     if (seq != r->last + 1)
         r->small_rows = 0;
     r->last = seq;
-    /* Read ahead no more rows than this run of small rows has had so far,
-       because the run may end at any row. */
+    /* Read ahead only as many rows as we have just fetched small rows in
+     * succession.  The next row may be large, and reading it ahead would be
+     * wasted. */
     range.upto =
         lesser(range.upto, seq + lesser(r->small_rows, READ_AHEAD_ROWS - 1));
     if (row == NULL && range.upto > seq) {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reads the small rows of a drain several at a time.  A statement and its read
- * lock cost more than copying such a row.
+ * Reads several small rows with one query while a backlog is sent.  A query and
+ * its read lock cost more than copying a small row.
  *
- * Only reserved rows are read ahead, since a trigger may drop the others, and
- * the copies are kept for one step.
+ * Only reserved rows are read ahead, since a trigger may drop any other row.  The
+ * copies are kept for only one step of the sender's loop.
  */
 #ifndef POSTBAG_SRC_READ_AHEAD_H
 #define POSTBAG_SRC_READ_AHEAD_H
@@ -15,15 +15,18 @@
 enum { READ_AHEAD_ROWS = 16, READ_AHEAD_BYTES = 6144 };
 
 struct read_ahead {
-    int64_t last;        /* the seq that was fetched last */
-    uint32_t small_rows; /* consecutive small rows up to `last`, in this step */
+    int64_t last; /* the seq that was fetched last */
+    /* How many consecutive small rows, ending with `last`, were fetched in this
+     * step of the sender. */
+    uint32_t small_rows;
     uint32_t count;
     size_t used;
     struct row rows[READ_AHEAD_ROWS];
     char bytes[READ_AHEAD_BYTES];
 };
 
-/* Call at the start of each step. */
+/* Discards the rows that were read ahead.  Call it at the start of each step of
+ * the sender's loop. */
 static inline void read_ahead_forget(struct read_ahead *r)
 {
     r->small_rows = r->count = 0;
@@ -35,8 +38,9 @@ struct row_range {
     int64_t seq, upto;
 };
 
-/* Reads the range's first row as postbag__fetch_unless_oversize does.  *out is
- * valid until the next call. */
+/* Reads the row range.seq, with the same results as
+ * postbag__fetch_unless_oversize.  It may also read later rows of the range, and
+ * keep them for the next calls.  *out is valid until the next call. */
 POSTBAG_CHECK int postbag__read_ahead_fetch(struct read_ahead *r,
     const struct dest *d, struct row_range range, struct arena *arena,
     struct row *out);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See receipt_options.h. */
+/* Stores the options that decide which messages need a receipt. */
 #include "outbox/receipt_options.h"
 
 #include <string.h>

@@ -15,24 +15,29 @@ struct receipt_options {
 
 enum {
     RECEIPT_OPTIONS_NONE,
-    /* A relay that does not store them has run since, or the destination was
-       detached. */
+    /* The stored options may be out of date.  A relay that does not store its
+     * options has run since, or the destination's backlog was dropped by
+     * detach_after_*. */
     RECEIPT_OPTIONS_STALE,
     RECEIPT_OPTIONS_CURRENT
 };
 
-/* A query for the source of destination ?1, if ?3 is true and release 0.3.0
- * stored the options.  That release does not keep the list of sources. */
+/* Selects the option `source` from the stored receipt options of destination ?1.
+ * It yields a row only if ?3 is true and release 0.3.0 stored the options.  That
+ * release does not update the list in sources.h, so its source is found only
+ * here. */
 #define RECEIPT_OPTIONS_OLD_SOURCE \
     "SELECT json_extract(value, '$.source') FROM outbox_meta" \
     " WHERE ?3 AND key = '" META_RECEIPTS "' || ?1" \
     " AND json_valid(value) AND json_extract(value, '$.has_sources') IS NULL"
 
-/* Returns one of the values above, or an error.  The texts are in the arena. */
+/* Reads the stored options into *out, whose strings then point into `texts`.
+ * Returns a RECEIPT_OPTIONS_* value, or an error. */
 POSTBAG_CHECK int postbag__receipt_options_read(struct db *db, const char *dest,
     struct arena *texts, struct receipt_options *out);
-/* In a fenced transaction, after postbag__receipt_on.  Without is_current they
- * are stale at once, and serve only a relay that inherits them. */
+/* Stores the options.  Call it after postbag__receipt_on, in a transaction from
+ * postbag__lease_begin.  If is_current is 0, they are read back as
+ * RECEIPT_OPTIONS_STALE, and are useful only to a relay that inherits them. */
 POSTBAG_CHECK int postbag__receipt_options_write(struct db *db,
     const char *dest, const struct receipt_options *o, int is_current);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See receipt_store.h. */
+/* SQL for the delivered messages that the back end has yet to confirm. */
 #include "outbox/receipt_store.h"
 
 #include <string.h>
@@ -15,12 +15,13 @@ enum { BATCH_ROWS = 128 };
 #define ACKED "(SELECT acked FROM outbox_cursor" OF_LANE ")"
 #define EPOCH "(SELECT epoch FROM outbox_dest WHERE name = ?1)"
 #define OF_ROW " WHERE dest = ?1 AND seq = ?2"
-/* Columns of message ?2, from its owed copy or else from the log. */
+/* Selects columns of the message with seq ?2: from its copy in outbox_owed if it
+ * has one, and otherwise from the log. */
 #define OF_MESSAGE(columns) \
     "SELECT " columns " FROM outbox_owed o" OF_ROW " UNION ALL" \
     " SELECT " columns " FROM outbox o WHERE seq = ?2 LIMIT 1"
 
-/* The log has a newer row that replaces row o. */
+/* SQL condition: the log has a newer row that replaces row o by coalescing. */
 #define HAS_SUCCESSOR \
     "EXISTS (SELECT 1 FROM outbox n WHERE ifnull(n.dest = ?1, 1)" \
     " AND " COALESCE_ALIKE("n", "o") ")"
@@ -31,7 +32,8 @@ enum { BATCH_ROWS = 128 };
     "SELECT seq, topic, headers, priority, retain," \
     " length(CAST(topic AS BLOB)), " DROP_BYTES \
     ", ttl_ms, created_ms, boot, mono_ms"
-/* Row o of the log is for this destination, and is not held, owed or lost. */
+/* SQL condition for a settled log row o: it is addressed to destination ?1, and is
+ * not held, copied to outbox_owed or dropped. */
 #define IS_DELIVERED \
     "ifnull(o.dest = ?1, 1) AND NOT EXISTS (" \
     "SELECT 1 FROM outbox_held WHERE dest = ?1 AND seq = o.seq UNION ALL" \
@@ -61,11 +63,12 @@ static int select_range(
         SQL_TEXT(d->name), SQL_INT(r.after), SQL_INT(r.upto), SQL_INT(r.lane));
 }
 
-/* The stored rules. */
+/* The stored options that decide which messages need a receipt. */
 struct stored {
-    struct arena texts; /* free it */
+    struct arena texts; /* owns the strings; the caller frees it */
     struct receipt_options options;
-    const struct wire_rules *rules; /* NULL: unknown, so every row counts */
+    /* NULL if no current options are stored.  Every row then needs a receipt. */
+    const struct wire_rules *rules;
 };
 
 static int read_stored(const struct dest *d, struct stored *out)
@@ -106,7 +109,9 @@ static int list(const struct dest *d, struct lane_range range,
     return err;
 }
 
-/* The part of the range that is between the lane's saved cursors, or owed. */
+/* Lists the rows of `range` that are still unconfirmed according to the database.
+ * For a real lane, it narrows the range to the rows between the saved cursors
+ * `confirmed` and `acked`. */
 static int list_saved(const struct dest *d, struct lane_range range,
     const struct wire_rules *rules, unconfirmed_fn *each, void *ctx)
 {
@@ -162,7 +167,9 @@ struct tally {
 static int count_row(void *ctx, const struct row *row)
 {
     const struct tally *t = ctx;
-    /* use the wall clock even if it is not set: a guess beats a missed alarm */
+    /* For a row of another boot, use the wall clock even if it is not set.  A
+     * guessed age is better than missing an alarm about an old unconfirmed
+     * message. */
     int64_t age = row->mono_ms > 0 && postbag__moment_is_in(t->now, row->boot)
                       ? t->now->mono_ms - row->mono_ms
                       : t->now->wall_ms - row->created_ms;
@@ -199,7 +206,8 @@ int postbag__receipt_owe(const struct dest *d, int64_t seq)
         " + ifnull(length(CAST(headers AS BLOB)), 0)",
         SQL_TEXT(d->name), SQL_INT(seq), SQL_TO(&bytes));
 
-    /* The fixed part limits a transaction to BATCH_ROWS small rows. */
+    /* Add a fixed cost per row, so that a transaction reaches RECEIPT_COPY_BYTES
+     * after at most BATCH_ROWS rows, however small they are. */
     return err == 1 ? (int)bytes + RECEIPT_COPY_BYTES / BATCH_ROWS : err;
 }
 
@@ -219,8 +227,10 @@ int postbag__receipt_fetch(
     return err == POSTBAG_OK ? found : err;
 }
 
-/* An owed row is marked before its successor can be purged.  Release 0.2.0 did
- * not mark, but the successor may be owed too. */
+/* The query first checks the flag RECEIPT_IS_REPLACED, which a row of outbox_owed
+ * gets before the newer row can be deleted from the log.  It then looks for the
+ * newer row in the log.  It also looks in outbox_owed, because release 0.2.0 did
+ * not set the flag. */
 int postbag__receipt_is_replaced(const struct dest *d, int64_t seq)
 {
     /* clang-format off */
@@ -241,8 +251,9 @@ int postbag__receipt_forget(const struct dest *d, int64_t seq)
         SQL_INT(seq));
 }
 
-/* The ledger has counted the message as delivered, so what is dropped is a
- * replay.  Its exact entry keeps a log row from being asked about again. */
+/* The ledger has already counted the message as delivered.  To keep the ledger
+ * balanced, the drop adds 1 to both `replayed` and `dropped`.  The entry in
+ * outbox_lost keeps the relay from asking the back end about this row again. */
 int postbag__receipt_drop(
     const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms)
 {
@@ -261,9 +272,10 @@ int postbag__receipt_drop(
     return err == POSTBAG_OK ? postbag__receipt_forget(d, seq) : err;
 }
 
-/* The ledger has counted the message as delivered, so the copy is a replay.  A
- * late copy must not replace a newer value: it loses RETAIN, and `revived` lets
- * a newer row coalesce it. */
+/* The ledger has already counted the message as delivered, so the held copy adds 1
+ * to the counter `replayed`.  The late copy must not overwrite a newer value.  So
+ * it loses RETAIN, and its flag `revived` lets a newer row replace it by
+ * coalescing. */
 int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms)
 {
@@ -289,7 +301,7 @@ int postbag__receipt_requeue(
     return err == POSTBAG_OK ? postbag__receipt_forget(d, seq) : err;
 }
 
-/* ---- the cursor ---- */
+/* ---- the cursor of confirmed rows ---- */
 
 int postbag__receipt_load(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES])
@@ -302,8 +314,10 @@ int postbag__receipt_load(
     return err;
 }
 
-/* Also marks the owed rows whose successor may now be purged, and deletes the
- * confirmed rows that an older purge had to skip. */
+/* Saving the cursor allows log rows to be deleted.  So this first flags each row
+ * of outbox_owed that a newer log row replaces by coalescing.  Afterwards it
+ * deletes the newly confirmed rows that an earlier cleanup had to skip (up to
+ * purge_upto). */
 int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
 {
     int64_t skipped_after = 0;
@@ -333,7 +347,8 @@ int postbag__receipt_save(const struct dest *d, int lane, int64_t confirmed)
         SQL_TEXT(d->name), SQL_INT(lane), SQL_INT(skipped_after));
 }
 
-/* Rows are collected first, since their tables then change. */
+/* A batch of unconfirmed rows.  They are collected before any is changed, because
+ * a change would modify the tables that the listing reads. */
 struct batch {
     const struct wire_rules *from, *to;
     int count;
@@ -363,7 +378,8 @@ static int collect(void *ctx, const struct row *row)
     return is_full(b);
 }
 
-/* The seq up to which the listing is complete. */
+/* Returns the seq up to which all rows have been collected: the last seq of a full
+ * batch, and otherwise INT64_MAX. */
 static int64_t end_of(const struct batch *b)
 {
     return is_full(b) ? b->rows[b->count - 1].seq : INT64_MAX;
@@ -388,9 +404,10 @@ int postbag__receipt_abandon(const struct dest *d, int lane, int64_t wall_ms)
     return err < 0 ? err : is_full(&b);
 }
 
-/* ---- switching ---- */
+/* ---- turning receipts on and off ---- */
 
-/* Ends a pause that trigger outbox_receipt_pause began. */
+/* Resumes the destination if the trigger outbox_receipt_pause has paused it.  A
+ * pause by an operator stays. */
 static int resume(const struct dest *d)
 {
     return SQL_RUN(d->db,
@@ -408,7 +425,8 @@ int postbag__receipt_on(const struct dest *d, int64_t confirmed[POSTBAG__LANES])
     if (err == POSTBAG_OK)
         err = postbag__has_receipts(d->db) ? resume(d)
                                            : postbag__receipt_schema_add(d->db);
-    /* a repair may have moved `acked` back */
+    /* An existing `confirmed` is capped at `acked`, because a repair may have
+     * moved `acked` back. */
     for (int i = 0; i < POSTBAG__LANES && err == POSTBAG_OK; i++)
         err = SQL_GET(d->db,
             "INSERT INTO outbox_receipt(dest, lane, confirmed, epoch)"
@@ -428,7 +446,9 @@ int postbag__receipt_is_used(const struct dest *d)
         SQL_TEXT(d->name));
 }
 
-/* The tables are also left empty when their destination is removed. */
+/* Also returns 1 if outbox_receipt is empty.  That happens when the last
+ * destination with receipts was removed, and the tables must then still be
+ * dropped. */
 int postbag__receipt_is_on(const struct dest *d)
 {
     if (!postbag__has_receipts(d->db))
@@ -478,7 +498,8 @@ static int change_rows(
     return err;
 }
 
-/* The owed rows come first, because the lanes add to them. */
+/* Applies the new rules to one batch of rows.  The rows of outbox_owed come before
+ * the lanes, because handling a lane copies more rows to that table. */
 static int change_batch(const struct dest *d, const struct wire_rules *from,
     struct receipt_change *c)
 {

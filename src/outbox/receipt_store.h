@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * SQL for receipts: which delivered messages the consumer has yet to confirm.
+ * SQL for receipts: which delivered messages the back end has yet to confirm.
  *
- * Each lane has a second cursor, confirmed <= acked, at which the purge stops.
- * Unconfirmed messages outside that range are copies in outbox_owed.  A trigger
- * puts a held row there when it is delivered.  Of the rows in both places, the
- * stored options (receipt_options.h) select those that need a receipt.
+ * Besides its cursor `acked`, each lane has a cursor `confirmed`, which is never
+ * higher.  The log keeps the rows between the two.  Any other unconfirmed message
+ * is kept as a copy in the table outbox_owed, and is called an owed row.  Of the
+ * rows in both places, the stored options (receipt_options.h) select those that
+ * need a receipt.
  *
- * Functions that write run in the caller's fenced transaction.
+ * A trigger copies a held row to outbox_owed when it is delivered.  An unconfirmed
+ * log row is also copied there once most later rows are settled, so that old log
+ * rows can still be deleted.  If a newer row replaces an owed row by coalescing,
+ * the owed row is flagged before the newer row can be deleted.
  *
- * An unconfirmed row is also copied there once most rows behind it are settled,
- * so that the purge goes on.  It is marked before the purge can take a row that
- * coalesces it.
+ * Functions that write need a transaction from postbag__lease_begin.
  */
 #ifndef POSTBAG_SRC_RECEIPT_STORE_H
 #define POSTBAG_SRC_RECEIPT_STORE_H
@@ -21,10 +23,12 @@
 #include "postbag/admin.h"
 #include "schema/receipt_schema.h"
 
-/* ---- switching ---- */
+/* ---- turning receipts on and off ---- */
 
-/* Call after each takeover.  Migrates the database if needed, starts at `acked`
- * if receipts were off, and loads the cursors. */
+/* Turns receipts on; call it each time the relay acquires the lease.  Adds the
+ * tables for receipts if needed, and sets `confirmed` to the seq up to which each
+ * lane is confirmed.  If receipts were off, all settled rows count as
+ * confirmed. */
 POSTBAG_CHECK int postbag__receipt_on(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
 /* Does the destination use receipts?  1, 0 or an error. */
@@ -32,44 +36,53 @@ POSTBAG_CHECK int postbag__receipt_is_used(const struct dest *d);
 /* Is there anything for postbag__receipt_off to do?  1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_on(const struct dest *d);
 
-/* A transaction stops copying rows at this size, so that a small disk's WAL can
- * hold it. */
+/* A transaction stops copying unconfirmed rows after this many bytes, so that it
+ * fits into the WAL on a small disk. */
 enum { RECEIPT_COPY_BYTES = 32768 };
 
 struct receipt_change {
-    const struct wire_rules *to; /* NULL: no message needs a receipt */
+    /* The new rules for which messages need a receipt, or NULL if none does. */
+    const struct wire_rules *to;
     int64_t wall_ms;
-    /* Zero at first: */
-    int64_t owed_after; /* the owed rows up to here are done */
+    /* The fields below track the progress.  Set them to zero before the first
+     * step. */
+    /* The rows of outbox_owed up to this seq have been checked against the new
+     * rules. */
+    int64_t owed_after;
     int64_t requeued;
-    int has_copied; /* in the last step */
+    int has_copied; /* the last step has copied rows */
     int is_done;
 };
 
-/* One step from the stored rules to others; repeat it until is_done.  An
- * unconfirmed message becomes owed if it still needs a receipt.  Otherwise it
- * is queued as a replay, or dropped if a newer one has replaced it. */
+/* Applies new rules for receipts to one batch of unconfirmed messages.  Repeat the
+ * call until c->is_done.  A message that still needs a receipt is copied to
+ * outbox_owed, where it awaits one.  Any other unconfirmed message is queued to be
+ * sent again, or dropped if coalescing has replaced it. */
 POSTBAG_CHECK int postbag__receipt_change(
     const struct dest *d, struct receipt_change *c);
 /* Turns receipts off, after postbag__receipt_change with `to` NULL.  If no
  * other destination uses them, the database returns to schema 1. */
 POSTBAG_CHECK int postbag__receipt_off(const struct dest *d);
 
-/* ---- the cursor ---- */
+/* ---- the cursor of confirmed rows ---- */
 
 POSTBAG_CHECK int postbag__receipt_load(
     const struct dest *d, int64_t confirmed[POSTBAG__LANES]);
-/* Stores min(confirmed, acked), so write `acked` first.  Costs one page. */
+/* Saves the seq up to which the lane is confirmed, which writes one page.  The
+ * value is capped at the lane's saved cursor `acked`, so save that cursor
+ * first. */
 POSTBAG_CHECK int postbag__receipt_save(
     const struct dest *d, int lane, int64_t confirmed);
-/* Moves the cursor towards `acked` without a receipt, by making a batch of
- * unconfirmed rows dead letters.  1: call again, 0: done, or an error. */
+/* Gives up waiting for the receipts of a batch of the lane's unconfirmed rows.
+ * The rows become dead letters, and the cursor `confirmed` moves past them.
+ * Returns 1 if it must be called again, 0 when no row is left, or an error. */
 POSTBAG_CHECK int postbag__receipt_abandon(
     const struct dest *d, int lane, int64_t wall_ms);
 
 /* ---- unconfirmed messages ---- */
 
-/* In place of a lane: the owed rows of all lanes. */
+/* A special lane number.  It selects the unconfirmed rows of all lanes that were
+ * copied to the table outbox_owed. */
 enum { RECEIPT_OWED = POSTBAG__LANES };
 
 struct lane_range {
@@ -77,17 +90,19 @@ struct lane_range {
     int64_t after, upto;
 };
 
-/* The row has its seq, topic, headers, priority, retain, lengths and age, and
- * is valid during the call.  A result other than 0 ends the listing, which
- * returns it. */
+/* The callback of a listing of unconfirmed rows.  Only the row's seq, topic,
+ * headers, priority, retain, lengths and times are set, and only during the call.
+ * A result other than 0 ends the listing, which returns that result. */
 typedef int unconfirmed_fn(void *ctx, const struct row *row);
 
-/* The rows in the range that were delivered and need a receipt, in order.  A
- * lane's range omits owed rows, and must not pass the saved `acked`. */
+/* Calls `each`, in order, for the rows in the range that were delivered and need a
+ * receipt.  The range of a real lane must not go beyond that lane's saved cursor,
+ * and omits rows that were copied to outbox_owed. */
 POSTBAG_CHECK int postbag__receipt_list(const struct dest *d,
     struct lane_range range, unconfirmed_fn *each, void *ctx);
-/* Lists such rows in (after, upto], using the saved cursors: lane by lane, and
- * then the owed rows.  Lists nothing if receipts are off. */
+/* Calls `each` for all unconfirmed rows with a seq in (after, upto], according to
+ * the saved cursors.  The log rows come first, lane by lane, and then the copies
+ * in outbox_owed.  Lists nothing if receipts are off. */
 POSTBAG_CHECK int postbag__receipt_list_all(const struct dest *d, int64_t after,
     int64_t upto, unconfirmed_fn *each, void *ctx);
 /* Fills in the fields about receipts. */
@@ -96,23 +111,27 @@ POSTBAG_CHECK int postbag__receipt_status(
 
 /* ---- one message ---- */
 
-/* Copies a log row to outbox_owed, so that the cursor may pass it.  Returns about
- * how many bytes that took (0 if the row is already there), or an error. */
+/* Copies an unconfirmed log row to outbox_owed, where it awaits its receipt.  The
+ * cursor `confirmed` may then pass the row.  Returns about how many bytes were
+ * written, 0 if the copy already exists, or an error. */
 POSTBAG_CHECK int postbag__receipt_owe(const struct dest *d, int64_t seq);
-/* Reads the owed copy, or else the log row.  Returns 1, 0 or an error. */
+/* Reads the message `seq` from outbox_owed, or from the log if it has no copy
+ * there.  Returns 1, 0 if it is in neither, or an error. */
 POSTBAG_CHECK int postbag__receipt_fetch(
     const struct dest *d, int64_t seq, struct arena *arena, struct row *out);
-/* Has a newer message replaced it by coalescing?  1, 0 or an error. */
+/* Has a newer message replaced the unconfirmed message `seq` by coalescing?
+ * Returns 1, 0 or an error. */
 POSTBAG_CHECK int postbag__receipt_is_replaced(
     const struct dest *d, int64_t seq);
-/* Deletes an owed row, if there is one. */
+/* Deletes the copy of the message `seq` from outbox_owed, if there is one. */
 POSTBAG_CHECK int postbag__receipt_forget(const struct dest *d, int64_t seq);
-/* Records in outbox_lost that the consumer will not get it.  The saved `acked`
- * must have passed it. */
+/* Drops the unconfirmed message `seq`, and records in outbox_lost that the back
+ * end will not get it.  The lane's saved cursor must be at or above `seq`. */
 POSTBAG_CHECK int postbag__receipt_drop(
     const struct dest *d, int64_t seq, const char *reason, int64_t wall_ms);
-/* Moves an owed row, or copies a log row, to outbox_held as a replay without
- * RETAIN.  is_dead: as a dead letter with the error HELD_NO_RECEIPT. */
+/* Queues the unconfirmed message `seq` in outbox_held, to be sent again without
+ * RETAIN, and deletes any copy in outbox_owed.  With is_dead, the message becomes
+ * a dead letter instead, with the error HELD_NO_RECEIPT. */
 POSTBAG_CHECK int postbag__receipt_requeue(
     const struct dest *d, int64_t seq, int is_dead, int64_t wall_ms);
 

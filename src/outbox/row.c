@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Converts columns to a struct row.  Engine thread only. */
+/* Converts the columns of a query to a struct row.  Only the engine's thread uses
+ * these functions. */
 #include "outbox/row.h"
 
 #include <string.h>
@@ -170,7 +171,7 @@ int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now)
     return age < r->ttl_ms ? r->ttl_ms - age : 0;
 }
 
-/* Can the result of age_ms be trusted for this row? */
+/* Can the age that age_ms computes from this row's timestamps be trusted? */
 static int has_age(const struct row *r, const struct moment *now)
 {
     return r->mono_ms > 0 && (postbag__moment_is_in(now, r->boot) ||

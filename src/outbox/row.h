@@ -7,27 +7,29 @@
 #include "base/moment.h"
 #include "db/db.h"
 
-/* The columns that row_read expects, from column `first` on. */
+/* The columns that postbag__row_read expects, in this order. */
 #define ROW_COLUMNS \
     "id, topic, payload, key, key_version, type, content_type, headers," \
     " priority, retain, ttl_ms, created_ms, boot, mono_ms, coalesce"
 enum { ROW_COLUMN_COUNT = 15 };
-/* Column boot has a ninth byte if the clock was not synchronized at the put. */
+/* The column `boot` has the first 8 bytes of the boot id.  A ninth byte means that
+ * the clock was not synchronized at the put. */
 enum { UNSYNCED_BOOT_BYTES = BOOT_MARK + 1 };
 
 struct row {
     int64_t seq;
     struct postbag_id id;
-    /* in the arena */
+    /* These pointers point into the arena that was passed when the row was read. */
     const char *topic, *key, *type, *content_type, *headers;
     const void *payload;
     size_t topic_len, payload_len;
     int64_t key_version, ttl_ms, created_ms, mono_ms;
-    uint8_t boot[BOOT_MARK]; /* zeros: not written by the C writer */
+    /* The start of the boot id at the put; all zeros after a put by plain SQL. */
+    uint8_t boot[BOOT_MARK];
     int is_unsynced; /* the wall clock was not synchronized at the put */
     int priority, retain, is_text;
-    int coalesces;  /* its column coalesce is set */
-    int is_replay;  /* sent before; an operator sends it again */
+    int coalesces;  /* the row's column `coalesce` is not NULL */
+    int is_replay;  /* the message was delivered before, and is sent again */
     int is_damaged; /* it has values that no put could have stored */
 };
 
@@ -38,7 +40,8 @@ struct row {
 POSTBAG_CHECK int postbag__row_read(
     struct stmt *s, int first, struct arena *arena, struct row *out);
 
-/* Columns ttl_ms, created_ms, boot and mono_ms, from `first` on. */
+/* Reads the columns ttl_ms, created_ms, boot and mono_ms into *out.  They start at
+ * the column index `first`. */
 void postbag__row_read_age(struct stmt *s, int first, struct row *out);
 
 /* The best current estimate of the put's wall-clock time; 0 if unknown. */
@@ -56,18 +59,20 @@ int64_t postbag__row_waited_ms(const struct row *r, const struct moment *now);
 int64_t postbag__row_ttl_left_ms(const struct row *r, const struct moment *now);
 
 /*
- * Milliseconds until the row may be dropped.  Its timestamps are not trusted if
- * it was put by plain SQL, or in another boot before the clock was set.  Its age
- * is then seen_ms, the time since the relay first saw it.
+ * Returns the milliseconds until the row may be dropped as expired.  The row's
+ * timestamps are not trusted if it was put by plain SQL, or in an earlier boot
+ * with an unset clock.  Its age is then taken to be seen_ms, the time since the
+ * relay first saw the row.
  */
 int64_t postbag__row_over_in_ms(
     const struct row *r, const struct moment *now, int64_t seen_ms);
 
-/* How long ago it was put, by columns created_ms, boot and mono_ms of the
- * current row of s, from `col` on.  Never negative. */
+/* Returns how long ago the current row of `s` was put; never a negative time.  The
+ * columns created_ms, boot and mono_ms must start at the index `col`. */
 int64_t postbag__row_age_ms(struct stmt *s, int col, const struct moment *now);
 
-/* Bytes that count against limits and the window. */
+/* Returns the size of topic and payload, which is what counts against the size
+ * limits and the bytes in flight. */
 uint32_t postbag__row_bytes(const struct row *r);
 
 #endif

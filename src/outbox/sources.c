@@ -30,7 +30,8 @@ static int append(struct sources *s, int64_t seq, const char *source)
     return len < room;
 }
 
-/* Returns 1 if the list differs from the stored one. */
+/* Builds the history of sources in `out`, from the stored history in `row` and the
+ * current `source`.  Returns 1 if the result differs from the stored history. */
 static int compose(struct sources *out, struct stmt *row, const char *source)
 {
     size_t len = 0;
@@ -45,7 +46,9 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
         last = parse(old, &since);
     else
         len = 0;
-    /* 0.3.0 ignores the list, and has resent the newest entry's rows too */
+    /* If release 0.3.0 ran last, its source replaces that of the newest entry.
+     * That release ignores the history, and has resent the entry's rows with its
+     * own source. */
     if (unlisted[0] != '\0')
         last = unlisted;
     int64_t upto = strcmp(last, source) != 0 && since < sent ? sent : since;
@@ -65,9 +68,10 @@ static int compose(struct sources *out, struct stmt *row, const char *source)
     return len == 0 || out->len != len || memcmp(out->list, old, len) != 0;
 }
 
-/* Selects the list, the highest seq that may have been sent, the end of the log,
- * and the source of release 0.3.0 if that ran last with receipts.  After a
- * crash, sent_hi may be too low, because it is not synced. */
+/* Selects four columns: the stored history of sources, the highest seq that may
+ * have been sent, the newest seq, and the source that release 0.3.0 used if it ran
+ * last with receipts.  After a crash, any row may have been sent: sent_hi is not
+ * synced, so it may be too low. */
 static int select_state(struct lease *lease, struct stmt *s, int has_receipts)
 {
     return SQL_SELECT(lease->db, s,
@@ -107,7 +111,9 @@ int postbag__sources_load(
         return result;
     if (postbag__in_transaction(lease->db))
         return store(out, lease);
-    /* a change must be on disk before a message leaves with it */
+    /* A changed source must be synced to disk before a message is sent with it.
+     * If the newest entry starts at seq 0, no earlier source applies, so no sync
+     * is needed. */
     result =
         postbag__lease_begin(lease, out->list[0] == '0' ? DB_NORMAL : DB_FULL);
     if (result != POSTBAG_OK)

@@ -8,15 +8,17 @@
 
 #include "outbox/lease.h"
 
-/* Entries of "SEQ SOURCE" and a NUL, newest first.  A source applies above its
- * seq.  If the list is full, the oldest entry's rows move to the next one. */
+/* The history of the option `source`, newest first.  Each entry is the text "SEQ
+ * SOURCE" and a NUL, and applies to the rows above SEQ.  If the list is full, the
+ * oldest entry is dropped, and its rows get the source of the next newer entry. */
 struct sources {
     size_t len;
     char list[1024];
 };
 
-/* Reads the list, and stores an entry for `source` if that is a new one.  It
- * commits unless a transaction is open. */
+/* Reads the destination's history of sources, and stores a new entry if `source`
+ * differs from the last one.  It writes in the open transaction, or else in a
+ * transaction of its own. */
 POSTBAG_CHECK int postbag__sources_load(
     struct sources *out, struct lease *lease, const char *source);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See streams.h. */
+/* Keeps the list of stream ids of a destination with receipts. */
 #include "outbox/streams.h"
 
 #include <string.h>
@@ -8,8 +8,8 @@
 #include "db/db.h"
 #include "schema/meta_keys.h"
 
-/* Every stream begins like the database's id.  The relay recognizes its own
- * messages by these bytes. */
+/* Every stream id starts with this many bytes of the database's own stream id.
+ * The relay recognizes its own messages by these bytes. */
 enum { PREFIX_BYTES = 6 };
 
 _Static_assert(sizeof(struct stream) == 24, "stored without padding");
@@ -29,8 +29,8 @@ static void set_end(struct stream *s, int64_t seq)
         s->upto[i] = (uint8_t)seq;
 }
 
-/* The random value is added to the previous id, so that `sequence` ascends as
- * text from one run to the next. */
+/* Turns the previous stream id into the next one by adding a random number.  Ids
+ * thus only grow, so the attribute `sequence` ascends as text from run to run. */
 static void add_random(uint8_t id[16], const uint8_t *random)
 {
     unsigned sum = 0;
@@ -41,8 +41,9 @@ static void add_random(uint8_t id[16], const uint8_t *random)
     }
 }
 
-/* Reads the list, the id that the next stream follows, and the highest saved
- * cursor.  A database that has got a new id starts a new list. */
+/* Reads the stored streams into `out`, and the highest saved cursor into *acked.
+ * Sets `last` to the newest stream's id, or to the database's id if there is none.
+ * If the database's id has changed, the stored streams are ignored. */
 static int load(struct db *db, const char *dest, struct streams *out,
     uint8_t last[16], int64_t *acked)
 {
@@ -73,7 +74,8 @@ static int load(struct db *db, const char *dest, struct streams *out,
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* A stream without rows is forgotten. */
+/* Ends the newest stream at the seq `end`.  If that leaves the stream without
+ * rows, it is removed from the list. */
 static void close_last(struct streams *s, int64_t end)
 {
     if (end > (s->count > 1 ? end_of(&s->list[s->count - 2]) : 0))

@@ -2,12 +2,12 @@
 /*
  * The stream ids that a destination with receipts sends in `sequence`.
  *
- * A receipt names a message by stream and seq.  After a restore or a copy, a
- * seq is used for a second message, and no relay can be sure to notice that.
- * So each run of a relay draws a new stream.  The next run closes it at the
- * highest saved cursor: the rows up to there are the same in every copy of the
- * database that has this record.  They keep their stream, so a restart causes
- * no resend.
+ * A receipt names a message by stream and seq.  After the database is restored or
+ * copied, a seq is used for a second message, and a relay cannot always notice
+ * that.  So each run of a relay starts a new, random stream.  The next run ends
+ * that stream at the highest saved cursor.  The rows up to that cursor are the
+ * same in every copy of the database that lists the stream.  They keep their
+ * stream id, so a restart causes no resend.
  */
 #ifndef POSTBAG_SRC_OUTBOX_STREAMS_H
 #define POSTBAG_SRC_OUTBOX_STREAMS_H
@@ -15,30 +15,34 @@
 #include "db/db.h"
 
 enum {
-    /* Beyond this, the oldest stream's rows move to the next one, and are sent
-       again if they are still unconfirmed. */
+    /* The most streams that are remembered.  Beyond that, the oldest is forgotten.
+     * Its rows then belong to the next stream, and are sent again if still
+     * unconfirmed. */
     STREAMS_MAX = 32,
     STREAM_RANDOM_BYTES = 7
 };
 
 struct stream {
     uint8_t id[16];
-    uint8_t upto[8]; /* its highest seq, big-endian */
+    uint8_t upto[8]; /* the stream's highest seq, big-endian */
 };
 
-/* Stored as it is, oldest first. */
+/* A destination's streams, oldest first.  The bytes of `list` are stored unchanged
+ * in outbox_meta. */
 struct streams {
     size_t count;
     struct stream list[STREAMS_MAX];
 };
 
-/* Starts a run's stream, in the caller's FULL transaction.  is_unbroken: only
- * the run that stored the last stream has moved the cursors since. */
+/* Starts a new stream for this run of the relay, in the caller's transaction,
+ * which must have synchronous = FULL.  Set is_unbroken if no one but the run that
+ * started the last stream has moved the cursors since.  Otherwise that stream is
+ * forgotten. */
 POSTBAG_CHECK int postbag__streams_renew(struct db *db, const char *dest,
     int is_unbroken, const uint8_t random[STREAM_RANDOM_BYTES],
     struct streams *out);
 
-/* The index of a row's stream. */
+/* Returns the index in s->list of the stream that the row `seq` belongs to. */
 size_t postbag__streams_find(const struct streams *s, int64_t seq);
 /* The id of a row's stream, in hex.  Returns `out`. */
 char *postbag__streams_name(const struct streams *s, int64_t seq, char out[33]);

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* See wire_form.h. */
+/* Decides whether a row is sent as a CloudEvent, and whether it needs a receipt. */
 #include "outbox/wire_form.h"
 
 #include <string.h>
 
 #include "base/topicfilter.h"
 
-/* The first header of a forwarded message, with the value "own id" or "no id".
- * Its user properties follow as N:name. */
+/* The start of the headers of a message that was forwarded from a local broker.
+ * The value of this first header is "own id" or "no id".  The message's user
+ * properties follow as headers named "N:name", where N is their position. */
 #define FORWARDED "{\"postbag.forwarded\":"
 
 /* What follows `start` in the text; NULL if the text starts otherwise. */
@@ -29,8 +30,9 @@ int postbag__is_raw(const char *raw_topics, const struct row *row)
            postbag__filters_match(raw_topics, row->topic);
 }
 
-/* Wrapping would change these payloads' meaning.  An empty retained payload
- * deletes the topic's retained message (MQTT 3.1.1, 3.3.1.3). */
+/* Returns 1 if wrapping the payload in a JSON envelope would change its meaning.
+ * For example, an empty retained payload deletes the topic's retained message
+ * (MQTT 3.1.1, 3.3.1.3). */
 static int must_stay_bare(const struct wire_rules *rules, const struct row *row)
 {
     return postbag__profile_rule(rules->profile, row->topic)->is_fixed_format ||
@@ -43,9 +45,10 @@ int postbag__is_event(const struct wire_rules *rules, const struct row *row)
            (rules->mqtt_version != 4 || !must_stay_bare(rules, row));
 }
 
-/* A forwarded property, stored as ,"N:name":"value", replaces our attribute of
- * that name.  A consumer would record such a message under another source or
- * sequence than the one that we ask about. */
+/* Does a forwarded message have its own user property `sequence`, or a `source`
+ * other than ours?  Such a property replaces Postbag's attribute of that name.
+ * The back end would record the message under those values, and could never
+ * confirm it.  Each property is stored in `headers` as ,"N:name":"value". */
 static int has_foreign_name(const char *headers, const char *source)
 {
     for (const char *at = headers; (at = strstr(at, ",\"")) != NULL; at++) {

@@ -129,7 +129,9 @@ int postbag_begin(struct postbag_writer *w)
         return postbag__fail(&w->db.fault, POSTBAG_ESTATE,
             "a transaction is open on this connection already");
     postbag__fault_set_old(&w->db.fault);
-    leave_gate(w); /* the last transaction may have ended by plain SQL */
+    /* Release the write mutex, which is still held if plain SQL ended the last
+     * transaction. */
+    leave_gate(w);
     err = postbag__gate_enter(w->shared, w->begin_timeout_ms);
     if (err != POSTBAG_OK)
         return postbag__fail(&w->db.fault, err,
@@ -143,20 +145,25 @@ int postbag_begin(struct postbag_writer *w)
         return err;
     }
     leave_gate(w);
-    /* SQLite's error would not name closed descriptors as the cause */
+    /* If the cause is that the database's file descriptors were closed, report
+     * that, because SQLite's error would not say so. */
     return postbag__guard_check(&w->db) == POSTBAG_OK ? err : w->db.fault.code;
 }
 
 int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call)
 {
-    /* between postbag_begin and postbag_commit, once is enough */
+    /* The full check that a commit would not be lost is needed only until the
+     * first put after postbag_begin.  Later calls check only for a fork. */
     int err = w->holds_gate && w->newest != 0
                   ? postbag__guard_check_process(&w->db)
                   : postbag__guard_check(&w->db);
 
-    w->is_nested = 0; /* the caller goes on in the open transaction */
-    /* a COMMIT would overwrite another process's commit */
+    /* The caller goes on in the open transaction, so forget an earlier nested
+     * postbag_begin. */
+    w->is_nested = 0;
+    /* After EBUSY from this check, a COMMIT would overwrite another process's
+     * commit.  Roll back, so that the caller cannot commit. */
     if (err == POSTBAG_EBUSY)
         postbag__rollback(&w->db);
     if (err != POSTBAG_OK || postbag__in_transaction(&w->db))
@@ -177,9 +184,11 @@ void postbag__writer_committed(struct postbag_writer *w, int is_full)
     w->newest = 0;
 }
 
-/* Will this commit be on disk?  The level is the application's and may change at
- * any time, so FULL is never assumed.  A steady lower level is read less often:
- * SQLite compiles the PRAGMA each time, and a wrong 0 only makes the relay sync. */
+/* Returns 1 if PRAGMA synchronous is at least FULL, so that this commit will be on
+ * disk.  The application may change the setting at any time, so 1 is returned only
+ * after reading it.  A setting that stays lower is read less often, because SQLite
+ * compiles the PRAGMA each time.  A wrong 0 only causes an extra sync in the
+ * relay. */
 static int commits_full(struct postbag_writer *w)
 {
     enum { STEADY_READS = 16, REFRESH_US = 10 * 1000 };
@@ -232,17 +241,20 @@ void postbag_rollback(struct postbag_writer *w)
     leave_gate(w);
 }
 
-/* Why this transaction failed.  Call it before the rollback, which clears
- * SQLite's error. */
+/* Returns the error that made this transaction fail.  Call it before the rollback,
+ * which clears SQLite's error. */
 static int find_cause(struct postbag_writer *w, int failed)
 {
     struct postbag_fault *fault = &w->db.fault;
     int is_new = postbag__fault_is_new(fault);
 
-    /* Callers often ignore ENOTFOUND, as for a command that wants no reply. */
+    /* ENOTFOUND is probably not the cause, because callers often ignore it, for
+     * example when they reply to a command that wants no reply. */
     if (is_new && fault->code != POSTBAG_ENOTFOUND)
         return fault->code;
-    if (postbag__db_last(&w->db) == POSTBAG_ESCHEMA) /* any mistake in SQL */
+    /* Any mistake in the application's SQL gives ESCHEMA, so report it as
+     * EINVAL. */
+    if (postbag__db_last(&w->db) == POSTBAG_ESCHEMA)
         fault->code = POSTBAG_EINVAL;
     if (postbag__fault_is_new(fault))
         return fault->code;
@@ -271,7 +283,9 @@ int postbag_end(struct postbag_writer *w, int failed)
         err = find_cause(w, failed);
         postbag_rollback(w);
     }
-    postbag__fault_set_old(&w->db.fault); /* the next BEGIN may be plain SQL */
+    /* Mark the fault as old, so that it is not blamed for the next transaction.
+     * postbag_begin does that too, but the next BEGIN may be plain SQL. */
+    postbag__fault_set_old(&w->db.fault);
     return err;
 }
 
@@ -298,7 +312,8 @@ static int insert(struct postbag_writer *w, const struct postbag_message *m,
         SQL_INT(mono_ms));
 }
 
-/* Selects whether the headers are valid JSON, and their first reserved name. */
+/* Selects two columns: whether the headers are valid JSON, and the first header
+ * name that Postbag reserves. */
 static int parse_headers(struct db *db, struct stmt *s, const char *headers)
 {
     return SQL_GET_ROW(db, s,
@@ -308,7 +323,8 @@ static int parse_headers(struct db *db, struct stmt *s, const char *headers)
         SQL_TEXT(headers));
 }
 
-/* The trigger refuses them too, but cannot name the field or the header. */
+/* Rejects headers that are invalid JSON or have a reserved name.  The insert
+ * trigger rejects them too, but its error cannot name the field or the header. */
 static int check_headers(struct db *db, const char *headers)
 {
     struct stmt s;

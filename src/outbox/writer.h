@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The writer, as the engine and the worker see it. */
+/* The internals of struct postbag_writer, for the engine and for the worker thread
+ * that runs command handlers. */
 #ifndef POSTBAG_SRC_WRITER_H
 #define POSTBAG_SRC_WRITER_H
 
@@ -12,29 +13,46 @@
 struct postbag_writer {
     struct db db;
     const struct postbag_port *port;
-    struct shared *shared; /* NULL: no engine in this process */
+    /* State shared with the engine, or NULL if this process has no engine. */
+    struct shared *shared;
     struct gauge gauge;
     uint8_t boot[16];
     uint32_t begin_timeout_ms;
     int holds_gate;
     int is_nested; /* the last call was a begin inside an open transaction */
-    int is_for_handlers; /* the worker ends its transactions */
-    int lacks_padding;   /* see db/padding.h */
-    int is_draining;   /* a put moves stored data, and may use all free space */
-    int64_t newest;    /* seq of the last put of this transaction */
-    int64_t first_put; /* least seq caused by the pulled command; 0: none */
-    const char *reply_topics; /* where replies may go; NULL: none are given */
-    void *result;             /* of the last claim; NULL: none */
-    struct arena pulled;      /* the last command's texts */
-    struct pull_bookmarks *bookmarks; /* NULL before the first pull */
+    /* Set if command handlers use this writer.  The worker thread then ends its
+     * transactions. */
+    int is_for_handlers;
+    /* Set if the database asks for sector padding, but SQLite does not pad this
+     * connection's commits. */
+    int lacks_padding;
+    /* Set while puts only move data that is already stored.  They may then use all
+     * free disk space. */
+    int is_draining;
+    int64_t newest; /* seq of the last put of this transaction */
+    /* The seq of the first message that was put for the command being handled, or
+     * 0 if there is none. */
+    int64_t first_put;
+    /* The topic filters that replies to commands may use, or NULL if none were
+     * given. */
+    const char *reply_topics;
+    /* The stored result that the last claim of a command id returned, or NULL. */
+    void *result;
+    /* Owns the strings of the last command that was pulled from the inbox. */
+    struct arena pulled;
+    /* Where the next search for a command to pull resumes.  NULL before the first
+     * pull. */
+    struct pull_bookmarks *bookmarks;
     struct {
-        unsigned low_reads; /* consecutive reads that were below FULL */
+        /* How many reads in a row found PRAGMA synchronous below FULL. */
+        unsigned low_reads;
         int64_t refresh_us;
-    } level; /* the connection's PRAGMA synchronous */
+    } level; /* limits how often PRAGMA synchronous is read */
 };
 
-/* Opens a writer on `handle`, which is borrowed.  It does not enter the gate or
- * begin a transaction.  On the worker's connection, the worker does both. */
+/* Opens a writer on the borrowed connection `handle`.  It neither takes the
+ * process's write mutex (the gate) nor begins a transaction.  On the connection of
+ * the worker thread, the worker does both itself. */
 POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
     struct sqlite3 *handle, const struct postbag_port *port,
     struct shared *shared, struct postbag_fault *why);
@@ -45,8 +63,9 @@ POSTBAG_CHECK int postbag__writer_open(struct postbag_writer **out,
 POSTBAG_CHECK int postbag__writer_check_transaction(
     struct postbag_writer *w, const char *call);
 
-/* Call this after a commit.  If rows were put, it wakes the relay.  With
- * is_full, it also records that they are durable. */
+/* Call this after a commit.  If rows were put, it wakes the relay.  Set is_full if
+ * the commit had synchronous = FULL; the relay is then told that the rows are on
+ * disk. */
 void postbag__writer_committed(struct postbag_writer *w, int is_full);
 
 #endif
