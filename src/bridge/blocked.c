@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See blocked.h. */
+/* Tracks the topics that a local broker refuses, and decides when to probe them. */
 #include "bridge/blocked.h"
 
 #include <string.h>
@@ -8,12 +8,13 @@
 #include "base/mem.h"
 #include "postbag/postbag.h"
 
-/* How long the second probe may follow the first; long enough for a reconnect.
- * It is short because, if the ACL is corrected between the two probes, the
- * second probe overtakes the older rows. */
+/* After a refused probe, a later row of the topic is sent as a second probe, but
+ * only within this time.  The time allows for a reconnect.  It is short, because
+ * the second probe overtakes older rows if the ACL is corrected in between. */
 enum { SECOND_PROBE_MS = 5000 };
 
-/* The index at which the topic is, or belongs. */
+/* Returns the topic's index in the sorted list, or the index at which to insert
+ * it. */
 static size_t position(const struct blocked *b, uint64_t topic)
 {
     size_t low = 0;
@@ -132,7 +133,9 @@ void blocked_end_scan(struct blocked *b)
     for (size_t i = 0; i < b->count; i++) {
         struct blocked_topic *t = &b->topics[i];
 
-        if (t->second_until_ms != 0) /* no row was left to try: begin again */
+        /* No later row was left for a second probe, so the next round starts again
+         * with the oldest rows. */
+        if (t->second_until_ms != 0)
             t->second_until_ms = t->tried = 0;
         if (t->is_blocked && !(t->needs_probe && b->is_probing))
             b->topics[count++] = *t;

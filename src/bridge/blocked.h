@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The topics that a local broker has refused as not authorized.  The state is
- * in memory only, and belongs to the section's thread.
+ * The topics that a local broker has refused as not authorized, called blocked
+ * topics.  The state is in memory only, and belongs to the thread of one [forward]
+ * section.
  *
- * The rows of a blocked topic wait unsent.  In each round of probes, its oldest
- * row is sent.  If that is refused, one later row follows at once: it shows
- * whether the broker refuses the topic or only the first message.  Any accepted
- * row unblocks the topic.
+ * The inbox rows of a blocked topic wait unsent.  In each round of probes, the
+ * topic's oldest row is sent.  If that row is refused, a later row follows at once
+ * as a second probe.  It shows whether the broker refuses the topic or only the
+ * first message.  Any accepted row unblocks the topic.
  *
  * The caller scans the inbox in order, and asks what to do with each row.
  */
@@ -18,21 +19,28 @@
 
 struct blocked_topic {
     uint64_t hash;
-    int is_blocked;          /* 0: unblocked, but older rows are unsent */
-    int needs_probe;         /* in this round */
-    int64_t oldest;          /* the first refused arrival */
-    int64_t tried;           /* the second probe is the first row after this */
-    int64_t second_until_ms; /* that probe may be sent before this time */
-    int64_t accepted;        /* the arrival that unblocked it */
-    uint64_t accepts;        /* blocked.accepts when the topic was blocked */
+    /* 0 if the broker accepts the topic again, but older rows are still unsent. */
+    int is_blocked;
+    /* The topic has not yet been probed in this round. */
+    int needs_probe;
+    /* Arrival number of the oldest refused inbox row. */
+    int64_t oldest;
+    /* If a probe is refused, a later row is sent as a second probe.  That is the
+     * topic's first row above this arrival number. */
+    int64_t tried;
+    int64_t second_until_ms; /* the second probe may be sent until this time */
+    /* The arrival number of the accepted row that unblocked the topic. */
+    int64_t accepted;
+    /* The value of `accepts` in struct blocked when the topic became blocked. */
+    uint64_t accepts;
 };
 
-/* Start with zeros. */
+/* The list of topics that the local broker refuses.  Initialize it with zeros. */
 struct blocked {
     struct blocked_topic *topics; /* sorted by hash */
     size_t count;
     int is_probing;
-    uint32_t rounds;  /* since the list was last empty */
+    uint32_t rounds;  /* rounds of probes since the list was last empty */
     uint64_t accepts; /* accepted rows of all topics */
 };
 
@@ -40,10 +48,13 @@ enum blocked_action {
     BLOCKED_SEND,
     BLOCKED_SEND_ALONE,
     BLOCKED_WAIT,
-    BLOCKED_DISPLACE /* dead-letter it, to free space for other topics */
+    /* Make the row dead, to free space in a full inbox for other topics. */
+    BLOCKED_DISPLACE
 };
 
-/* In all calls, `topic` is the hash of its name. */
+/* Decides what to do with the inbox row `arrival`, given which topics the broker
+ * refuses.  Here and in the functions below, `topic` is the hash of the topic's
+ * name. */
 enum blocked_action blocked_action(const struct blocked *b, uint64_t topic,
     int64_t arrival, int64_t now_ms, int is_inbox_full);
 /* Has the broker accepted a later row of this topic? */
@@ -52,18 +63,21 @@ int blocked_is_overtaken(
 /* Is this the first refused row of its topic? */
 int blocked_is_oldest(const struct blocked *b, uint64_t topic, int64_t arrival);
 
-/* OK or ENOMEM. */
+/* Records that the broker refused this row as not authorized, and blocks its
+ * topic.  Returns OK or ENOMEM. */
 int blocked_note_refused(
     struct blocked *b, uint64_t topic, int64_t arrival, int64_t now_ms);
-/* Records an accepted row.  If that unblocks the topic, returns its oldest
- * refused arrival; otherwise 0. */
+/* Records that the broker accepted this row.  If its topic was blocked, this
+ * unblocks it and returns the arrival number of its oldest refused row.  Otherwise
+ * returns 0. */
 int64_t blocked_note_accepted(
     struct blocked *b, uint64_t topic, int64_t arrival);
 
-/* Begin a round, or continue an interrupted one.  Then scan from the start. */
+/* Begins a round in which each blocked topic gets a probe, or continues an
+ * interrupted round.  The caller must then scan the inbox from its start. */
 void blocked_begin_probes(struct blocked *b);
-/* The scan has passed the last row.  Forgets the topics that have no rows
- * left. */
+/* Call this when the scan of the inbox has passed the last row.  It ends the round
+ * of probes, and forgets the topics that are unblocked or have no rows left. */
 void blocked_end_scan(struct blocked *b);
 void blocked_free(struct blocked *b);
 

@@ -10,14 +10,16 @@
 #include "engine/postbag.h"
 
 enum {
-    SLOTS = 2 * BRIDGE_SECTIONS_MAX, /* a reload has old and new sections */
+    /* During a reload, the old and the new [forward] sections exist at the same
+     * time. */
+    SLOTS = 2 * BRIDGE_SECTIONS_MAX,
     SWEEP_US = 5000000,
     SWEEP_MAX_US = 1800000000
 };
 
 struct running {
-    struct route *route; /* NULL: unused */
-    struct site *site;   /* NULL: stopped */
+    struct route *route; /* NULL if this slot is unused */
+    struct site *site;   /* the local broker's connection; NULL if stopped */
 };
 
 struct bridge {
@@ -25,7 +27,9 @@ struct bridge {
     struct postbag *engine;
     struct uplink uplink;
     struct running sections[SLOTS];
-    struct postbag_thread *thread; /* reads the remote broker, and sweeps */
+    /* Stores the messages from the remote broker, and deletes obsolete records of
+     * retained values. */
+    struct postbag_thread *thread;
     atomic_int must_stop;
     int64_t sweep_us, sweep_pause_us; /* guarded by the store's lock */
 };
@@ -124,7 +128,8 @@ static int attach_store(struct bridge *b, struct postbag_fault *why)
 int bridge_attach(struct bridge *b, struct postbag *engine,
     const char *remote_uri, struct postbag_fault *why)
 {
-    /* The engine's structs are private to a release. */
+    /* The bridge reads the engine's private structs, which differ between
+     * releases.  So the library must have exactly our version. */
     if (strcmp(postbag_version(), POSTBAG_VERSION) != 0)
         return postbag__fail(why, POSTBAG_EVERSION,
             "the relay needs libpostbag " POSTBAG_VERSION ", not %s",
@@ -135,13 +140,14 @@ int bridge_attach(struct bridge *b, struct postbag *engine,
     store_lock(&b->ctx.store);
     b->ctx.store.remote_broker = hash_text(HASH_START, remote_uri);
     store_unlock(&b->ctx.store);
-    /* Records without a section have to be swept too. */
+    /* Open the database if it has records of retained values, even if no [forward]
+     * section is configured now.  Those records must still be cleaned up. */
     return b->uplink.has_store || records_exist(&engine->engine.db) == 1
                ? attach_store(b, why)
                : POSTBAG_OK;
 }
 
-/* ---- sections ---- */
+/* ---- the [forward] sections of the configuration ---- */
 
 static void route_free(const struct bridge *b, struct route *r)
 {
@@ -152,8 +158,9 @@ static void route_free(const struct bridge *b, struct route *r)
     postbag__free(r);
 }
 
-/* Swaps the route in one step, so that the uplink never lacks a rule that is in
- * both the old and the new route. */
+/* Stops a [forward] section and replaces its route with `now`, which may be NULL.
+ * The list of routes changes in one step, so that no message from the remote
+ * broker misses a rule that both the old and the new route have. */
 static void replace(struct bridge *b, struct running *one, struct route *now)
 {
     struct route **at = &b->ctx.routes.first;
@@ -186,8 +193,8 @@ static struct running *slot_for(struct bridge *b, const char *name)
     return unused;
 }
 
-/* Adds or replaces a route, unless it is unchanged.  The new route takes over
- * the rules and state topics of *o. */
+/* Adds or replaces the route for the [forward] section *o, unless its options are
+ * unchanged.  A new route takes ownership of the rules and state topics in *o. */
 static int update_route(struct bridge *b, struct route_options *o)
 {
     struct running *one = slot_for(b, o->name);
@@ -261,14 +268,15 @@ int bridge_start_section(struct bridge *b, const char *section,
     return POSTBAG_OK;
 }
 
-/* ---- the end of an engine ---------------------------------------------- */
+/* ---- stopping or restarting the engine ---- */
 
 void bridge_expect_restart(struct bridge *b)
 {
     host_expect_restart(&b->ctx.host);
 }
 
-/* The routes stay, since the uplink stores until the engine disconnects. */
+/* Stops the connections to the local brokers.  The forwarding rules stay, because
+ * messages from the remote broker are stored until the engine disconnects. */
 void bridge_stop(struct bridge *b)
 {
     for (size_t i = 0; b != NULL && i < SLOTS; i++) {

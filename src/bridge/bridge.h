@@ -11,6 +11,10 @@
  *
  * No Local works per connection, so the way in shares the engine's connection.
  * Each section has a link of its own.
+ *
+ * A section is a [forward] section of the configuration, and its site is the
+ * connection to its local broker.  The uplink is the engine's connection to the
+ * remote broker.  The way in leads from the remote broker to a local one.
  */
 #ifndef POSTBAG_SRC_BRIDGE_BRIDGE_H
 #define POSTBAG_SRC_BRIDGE_BRIDGE_H
@@ -23,31 +27,38 @@ struct bridge;
 
 /* NULL: no memory. */
 struct bridge *bridge_new(const struct postbag_port *port, struct log log);
-/* Between postbag_open and postbag_start of each engine. */
+/* Connects the bridge to an engine.  Call it for each new engine, between
+ * postbag_open and postbag_start. */
 int bridge_attach(struct bridge *b, struct postbag *engine,
     const char *remote_uri, struct postbag_fault *why);
-/* Replaces the sections, and stops those that have changed.  Takes ownership of
- * the options' memory, even after an error.  An engine must be attached. */
+/* Replaces the configured [forward] sections with `list`, and stops those that
+ * have changed.  Takes ownership of the memory that the options point to, even
+ * after an error.  Call bridge_attach first. */
 int bridge_configure(struct bridge *b, struct route_options *list, size_t count,
     struct postbag_fault *why);
-/* Writes a section's default client id.  It depends on the database's path, so
- * a standby gets the same id, and another database gets a different id. */
+/* Writes the default MQTT client id of a [forward] section to `out`.  The id
+ * depends on the database's path, so a standby relay gets the same id, and another
+ * database gets a different id. */
 void bridge_default_client_id(
     const struct bridge *b, const char *section, char *out, size_t size);
-/* Starts a section's link to its local broker.  Before that, the section only
- * stores what the remote broker sends.  Takes ownership of the transport, and
- * destroys it if the section is already running. */
+/* Starts the connection of a [forward] section to its local broker.  Until then,
+ * the section only stores what the remote broker sends.  Takes ownership of the
+ * transport, and destroys it if the section is already running. */
 int bridge_start_section(struct bridge *b, const char *section,
     struct postbag_transport *t, const char *client_id);
-/* Does the threads' work if the port has none.  Returns when to call again. */
+/* On a platform without threads, does the work of the bridge's threads.  Returns
+ * when to call again, in microseconds since boot. */
 int64_t bridge_step(struct bridge *b);
 
-/* Call one of these two before postbag_stop. */
+/* Call one of these two before postbag_stop: bridge_expect_restart if a new engine
+ * will follow, and otherwise bridge_stop. */
 void bridge_expect_restart(struct bridge *b);
 void bridge_stop(struct bridge *b);
-/* Between postbag_stop and postbag_close. */
+/* Makes the bridge stop using the engine.  Call it between postbag_stop and
+ * postbag_close. */
 void bridge_detach(struct bridge *b);
-/* After postbag_close.  This and the two above accept NULL. */
+/* Call this after postbag_close.  bridge_free, bridge_detach and bridge_stop
+ * accept NULL. */
 void bridge_free(struct bridge *b);
 
 #endif

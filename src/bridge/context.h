@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What the parts of one database's bridge share.  Lock order: the transport's,
- * the store, an intake's queue or the routes, a direct queue, the host. */
+/* The state that all parts of one database's bridge share.  Take locks in this
+ * order: the transport's lock, store.lock, an intake's queue_lock or routes.lock,
+ * the lock of a struct direct, host.lock. */
 #ifndef POSTBAG_SRC_BRIDGE_CONTEXT_H
 #define POSTBAG_SRC_BRIDGE_CONTEXT_H
 
@@ -18,7 +19,8 @@ struct bridge_context {
     struct peer remote;
 };
 
-/* A broker is named by its section's route, or by NULL if it is the remote one. */
+/* A parameter `broker` identifies a broker.  For a local broker it is the route of
+ * its [forward] section.  For the remote broker it is NULL. */
 static inline enum side side_of(const struct route *broker)
 {
     return broker != NULL ? LOCAL : REMOTE;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See delivery.h. */
+/* Publishes forwarded messages from the inbox at a local broker. */
 #include "bridge/delivery.h"
 
 #include <stdio.h>
@@ -15,18 +15,22 @@
 enum {
     WINDOW = DELIVERY_SLOTS / 2,
     WINDOW_BYTES = 256 * 1024,
-    POLL_MS = 2000, /* for rows that an operator has requeued */
+    /* How often to check the inbox for rows that an operator has requeued. */
+    POLL_MS = 2000,
     BUFFER_FULL_MS = 10,
     STORAGE_RETRY_MS = 500,
-    /* A broker may refuse a message by closing the connection. */
+    /* A broker may refuse a message by closing the connection.  This many
+     * disconnects in a row with the same oldest message in flight count as a
+     * failed attempt. */
     BREAKS_MAX = 3,
     /* A disconnect this soon after a refusing PUBACK is due to that refusal. */
     HANG_UP_MS = 2000,
-    SKIP_MAX = 256, /* rows per turn of the store's lock */
+    /* The most rows to skip before releasing the database's mutex. */
+    SKIP_MAX = 256,
     LEAST_RETRY_MS = 10
 };
 
-/* Results of a slot, in addition to the transport's error codes. */
+/* Values of a slot's `result`, in addition to the transport's error codes. */
 enum { IN_FLIGHT = 1, EXPIRED, BREAKS_LINK, DISPLACED };
 
 enum {
@@ -64,7 +68,8 @@ static int is_not_authorized(const struct delivery_slot *slot)
     return slot->result == POSTBAG_EREFUSED && slot->reason == NOT_AUTHORIZED;
 }
 
-/* Once the ring is empty, scan again from this row. */
+/* Stops sending until no row is in flight, and then resumes the scan of the inbox
+ * at the row `arrival` or earlier. */
 static void rewind_to(struct delivery *d, int64_t arrival)
 {
     d->scanned = lesser(d->scanned, arrival - 1);
@@ -114,7 +119,8 @@ static int record_delivered(struct delivery *d)
     return err;
 }
 
-/* Describes the failure in `out`.  Returns 1 if another attempt may succeed. */
+/* Writes the reason why a row was not delivered to `out`.  Returns 1 if another
+ * attempt may succeed. */
 static int describe(const struct delivery_slot *slot, char *out, size_t size)
 {
     const char *text =
@@ -146,13 +152,16 @@ static int count_attempt(
 
     how.for_good = !describe(slot, why, sizeof(why));
     how.why = why;
-    if (is_blocked) { /* the probes set the pace, and other topics go on */
+    /* The broker refuses the row's whole topic.  The probes for that topic have
+     * their own backoff, so the row needs no delay of its own and must not hold up
+     * other topics. */
+    if (is_blocked) {
         how.for_good = 0;
         how.retry_base_ms = how.retry_cap_ms = LEAST_RETRY_MS;
     }
     int err = store_explain(
         s, postbag_inbox_put_off(s->writer, slot->arrival, &how, &is_dead));
-    /* ENOTFOUND means that the row has been discarded. */
+    /* ENOTFOUND is no error here: it means that the row has been discarded. */
     if (err != POSTBAG_OK && err != POSTBAG_ENOTFOUND)
         return err;
     if (is_dead && throttle_allows(&d->ctx->host, &d->failures, why))
@@ -164,8 +173,8 @@ static int count_attempt(
     return POSTBAG_OK;
 }
 
-/* Only the oldest waiting row of a topic gets the error, so that probes write
- * nothing. */
+/* Stores the broker's refusal as the row's error, unless the row has one already.
+ * It is called only for a topic's oldest row, so repeated probes write nothing. */
 static int store_refusal(struct delivery *d, const struct delivery_slot *slot)
 {
     struct store *s = &d->ctx->store;
@@ -213,7 +222,8 @@ static int block_topic(struct delivery *d, const struct delivery_slot *slot)
         log_refusal(d, slot->arrival);
     if (s->options.is_max_attempts_set)
         return count_attempt(d, slot, 1);
-    /* a failure must not stop other topics, and the next probe tries again */
+    /* Ignore a failure to store the error: it must not stop other topics, and the
+     * next probe tries again. */
     if (blocked_is_oldest(&d->blocked, slot->topic, slot->arrival))
         (void)store_refusal(d, slot);
     return POSTBAG_OK;
@@ -237,8 +247,8 @@ static int record_failure(struct delivery *d, const struct delivery_slot *slot)
     return err;
 }
 
-/* Records the settled rows.  A row whose result cannot be recorded stays in the
- * ring, so that it is not sent again. */
+/* Writes the results of the answered rows to the inbox.  A row whose result cannot
+ * be written stays in d->slots, so that it is not sent again. */
 static int record(struct delivery *d)
 {
     struct store *s = &d->ctx->store;
@@ -270,8 +280,9 @@ static enum blocked_action action_for(
         host_ms(&d->ctx->host), d->is_inbox_full);
 }
 
-/* Passes over waiting rows without reading their payloads.  Returns 1 if more
- * may follow, 0 or an error. */
+/* Moves the scan of the inbox past rows whose topic the broker refuses, without
+ * reading their payloads.  Returns 1 if it stopped at SKIP_MAX rows, 0 if no more
+ * must be skipped, or an error. */
 static int skip_blocked(struct delivery *d)
 {
     struct stmt row;
@@ -294,13 +305,15 @@ static int skip_blocked(struct delivery *d)
     return found < 0 ? found : count == SKIP_MAX;
 }
 
-/* Returns how long to wait before the next row. */
+/* Sends the inbox row `m` if it may be sent now.  Returns how many milliseconds to
+ * wait before the next try. */
 static int64_t send_one(struct delivery *d, const struct incoming *m)
 {
     struct delivery_slot *slot = slot_at(d, d->count);
     uint32_t token = (uint32_t)(slot - d->slots);
     enum blocked_action action = action_for(d, m->frame.topic, m->arrival);
-    /* A retry goes alone, so that nothing overtakes it or shares its blame. */
+    /* A retried row is sent with nothing else in flight.  No later row can then
+     * overtake it, or be blamed for a disconnect that it causes. */
     int is_alone = m->is_retry || action == BLOCKED_SEND_ALONE ||
                    m->arrival <= d->alone_upto;
     int result = m->is_expired                ? EXPIRED
@@ -308,7 +321,9 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
                  : m->frame.topic == NULL     ? POSTBAG_EINVAL
                                               : POSTBAG_OK;
 
-    if (action == BLOCKED_WAIT) /* the time for a second probe has just ended */
+    /* The row was loaded as a probe of its refused topic, but the time allowed for
+     * that probe has just ended. */
+    if (action == BLOCKED_WAIT)
         return 0;
     if (m->wait_ms > 0)
         return m->wait_ms < POLL_MS ? m->wait_ms : POLL_MS;
@@ -331,15 +346,15 @@ static int64_t send_one(struct delivery *d, const struct incoming *m)
     return 0;
 }
 
-/* Sends the next row, or passes over blocked ones.  Returns how long to wait
- * before the next call. */
+/* Sends the next inbox row, or skips rows whose topic the broker refuses.  Returns
+ * how many milliseconds to wait before the next call. */
 static int64_t send_next(struct delivery *d)
 {
     struct store *s = &d->ctx->store;
     struct incoming *m = NULL;
 
     if (d->count == 0 && d->blocked.count == 0)
-        d->scanned = 0; /* finds requeued rows */
+        d->scanned = 0; /* scan from the start, to find requeued rows */
     store_lock(s);
     int has_more = d->blocked.count > 0 ? skip_blocked(d) : 0;
     int err = has_more < 0 ? has_more : POSTBAG_OK;
@@ -352,7 +367,7 @@ static int64_t send_next(struct delivery *d)
     store_unlock(s);
     if (has_more == 1)
         return 0;
-    if (err == POSTBAG_OK && m == NULL) /* no row is left */
+    if (err == POSTBAG_OK && m == NULL) /* the scan found no more rows */
         blocked_end_scan(&d->blocked);
     int64_t wait_ms = m != NULL ? send_one(d, m) : POLL_MS;
     postbag__free(m);
@@ -374,8 +389,9 @@ static int64_t backoff_ms(struct delivery *d, int is_longest)
         d->blocked.rounds + 1, o.retry_base_ms, o.retry_cap_ms, bits);
 }
 
-/* Scans the waiting rows again when probes are due, or when the inbox has become
- * full.  That needs an empty ring, since a result there may block a topic. */
+/* Restarts the scan of the inbox when probes for refused topics are due, or when
+ * the inbox has become full.  A round of probes begins only when no row is in
+ * flight, since that row's result could block another topic. */
 static void step_blocked(struct delivery *d)
 {
     int64_t now_ms = host_ms(&d->ctx->host);
@@ -426,7 +442,8 @@ int64_t delivery_step(struct delivery *d, int has_new_rows)
         if (wait_ms > 0)
             d->next_check_ms = host_ms(&d->ctx->host) + wait_ms;
     }
-    step_blocked(d); /* the scan may have ended a round */
+    /* Call it again, because the scan may have just ended a round of probes. */
+    step_blocked(d);
     if (d->count > 0 && count_settled(d) == d->count)
         return 0;
     if (!may_send(d))
@@ -462,8 +479,9 @@ static void note_break(struct delivery *d)
     }
 }
 
-/* Returns 1 if the broker has hung up over a message.  A DISCONNECT does not name
- * it, so of several unanswered rows none is blamed, and each is sent alone. */
+/* Returns 1 if the broker disconnected because it refused a message.  A DISCONNECT
+ * does not say which message.  So if several rows were unanswered, none is blamed,
+ * and they are resent one at a time. */
 static int note_hang_up(struct delivery *d, int reason)
 {
     int has_puback = host_ms(&d->ctx->host) < d->hang_up_until_ms;

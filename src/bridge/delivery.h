@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Publishes a section's inbox rows at the local broker, in order, and removes
- * each after its PUBACK.  Runs on the section's thread.
+ * Publishes the inbox rows of a [forward] section at the local broker, in order,
+ * and removes each row after its PUBACK.  Runs on the section's thread.
  *
- * A lost connection counts no attempt.  "Not authorized" blocks the row's topic
- * (blocked.h).  A temporary refusal is retried, and all later rows wait for it.
- * Any other refusal makes the row a dead letter at once.
+ * A lost connection does not count as an attempt.  After "not authorized", all
+ * rows of that topic wait (blocked.h).  A temporary refusal is retried, and all
+ * later rows wait for that row.  Any other refusal makes the row dead at once.
  */
 #ifndef POSTBAG_SRC_BRIDGE_DELIVERY_H
 #define POSTBAG_SRC_BRIDGE_DELIVERY_H
@@ -14,55 +14,72 @@
 #include "bridge/context.h"
 #include "postbag/transport.h"
 
-/* The tokens of a delivery's sends are below this. */
+/* The size of the ring of sent rows.  A send uses its slot's index as its
+ * transport token, so those tokens are below this value. */
 enum { DELIVERY_SLOTS = 128 };
 
 struct delivery_slot {
     int64_t arrival;
-    uint64_t topic; /* its hash */
+    uint64_t topic; /* the hash of the topic */
     size_t bytes;
-    atomic_int result; /* 1 while in flight */
-    int reason;        /* of a refusal */
+    /* 1 while the row is in flight; then the result of the send. */
+    atomic_int result;
+    int reason; /* the broker's reason code, if it refused the row */
 };
 
-/* Set the first three and zero the rest. */
+/* Initialize ctx, route and log_name, and zero the other fields. */
 struct delivery {
     struct bridge_context *ctx;
     struct route *route;
-    const char *log_name; /* for the log */
+    const char *log_name; /* the prefix of log lines */
 
     struct postbag_transport *transport; /* NULL: disconnected */
     size_t window;
 
-    struct delivery_slot slots[DELIVERY_SLOTS]; /* a ring */
+    /* A ring of the rows that were sent, but whose results are not yet recorded. */
+    struct delivery_slot slots[DELIVERY_SLOTS];
     size_t first, count, bytes;
     atomic_int must_empty; /* send nothing more until the ring is empty */
     int64_t next_check_ms; /* when to check the inbox for rows again */
-    int64_t kept;          /* for incoming_finish */
-    size_t record_max;     /* rows per commit, once a WAL was full; else 0 */
-    int64_t full_retries;  /* since the last commit */
-    int64_t suspect; /* the first row in flight when the link last broke */
-    int breaks;      /* consecutive breaks with that suspect */
+    /* A delivered inbox row that incoming_finish could not delete yet; 0 at
+     * first. */
+    int64_t kept;
+    /* The most results to record in one commit.  It is 0, for no limit, until a
+     * commit fails, as on a full WAL. */
+    size_t record_max;
+    int64_t full_retries; /* failed attempts to record since the last commit */
+    int64_t suspect;      /* the first row in flight when the link last broke */
+    int breaks; /* how often in a row the link broke with that suspect */
     struct throttle failures, refusals;
 
     struct blocked blocked;
-    int64_t scanned; /* rows up to this one are in the ring, or wait */
-    /* send rows up to here alone: one of them made the broker disconnect */
+    /* Inbox rows up to this arrival number were sent, or wait because their topic
+     * is refused. */
+    int64_t scanned;
+    /* Rows up to this arrival number are sent one at a time, to find out which of
+     * them made the broker disconnect. */
     int64_t alone_upto;
-    int64_t probe_ms; /* when the next round begins; 0: not yet chosen */
-    int64_t hang_up_until_ms; /* a break before then is due to a refusal */
+    /* When the next round of probes for refused topics begins; 0 if not yet
+     * chosen. */
+    int64_t probe_ms;
+    /* A disconnect before this time is blamed on the message that was just
+     * refused. */
+    int64_t hang_up_until_ms;
     int is_inbox_full;
 };
 
 void delivery_connected(struct delivery *d, struct postbag_transport *t,
     const struct postbag_link *link);
-/* Handles the transport's event `settled`.  Wake the thread afterwards. */
+/* Stores the result of a send, when the transport reports it.  The caller must
+ * then wake the thread that calls delivery_step. */
 void delivery_settled(struct delivery *d, uint32_t token, int err, int reason);
-/* Returns when to call again, in ms since boot. */
+/* Records the results of sent rows, and sends more.  Returns when to call again,
+ * in ms since boot. */
 int64_t delivery_step(struct delivery *d, int has_new_rows);
-/* After disconnect.  is_broken: we did not end the connection ourselves.
- * reason: of the broker's DISCONNECT, or 0.  Returns 1 if the broker hung up
- * over a message, so that the next connection is likely to last. */
+/* Call this after a disconnect.  Set is_broken unless we ended the connection
+ * ourselves.  `reason` is the code in the broker's DISCONNECT, or 0.  Returns 1 if
+ * the broker disconnected because it refused a message; the next connection is
+ * then likely to last. */
 int delivery_disconnected(struct delivery *d, int is_broken, int reason);
 void delivery_close(struct delivery *d);
 

@@ -45,7 +45,7 @@ int direct_add(struct direct *d, const struct postbag_frame *f,
     return err;
 }
 
-/* Needs the lock. */
+/* Frees the oldest queued message.  The caller holds d->lock. */
 static void drop_first(struct direct *d)
 {
     struct direct_message *m = d->first;
@@ -89,7 +89,9 @@ int direct_send(struct direct *d, struct postbag_transport *t, unsigned window)
         lock_take(&d->lock);
         if (err != POSTBAG_OK)
             direct_settled(d, DIRECT_TOKEN + i);
-        if (err == POSTBAG_EINVAL && f->retain) /* a state message is no loss */
+        /* A retained message here only reports the link's state, so dropping it is
+         * not reported as a loss. */
+        if (err == POSTBAG_EINVAL && f->retain)
             err = POSTBAG_OK;
         if (err == POSTBAG_OK || err == POSTBAG_EINVAL)
             drop_first(d);

@@ -30,14 +30,17 @@ int echo_has_looped(
     if (frame_own_property(f, s->stream) != NULL ||
         store_is_relay_topic(s, f->topic))
         return 1;
-    /* One prefix can be a coincidence, but a doubled prefix means a loop. */
+    /* Forwarding adds this prefix to each topic.  A local topic may begin with it
+     * by coincidence, but a topic that begins with it twice has been through a
+     * loop. */
     return prefix != NULL && starts_with(f->topic, prefix) &&
            starts_with(f->topic + strlen(prefix), prefix);
 }
 
-/* Compares the message with the row that `sequence` names, since a reply may
- * copy our properties.  Returns 1 if they are equal, 0 if not, and -1 if the
- * row is gone. */
+/* Compares topic and payload with the outbox row that the attribute `sequence`
+ * names.  The attribute alone does not prove that the message is ours, since a
+ * reply may copy it.  Returns 1 if they are equal, 0 if not, and -1 if the row is
+ * gone. */
 static int equals_row(
     struct store *s, const struct postbag_frame *f, const char *sequence)
 {
@@ -63,7 +66,9 @@ int echo_returns(struct bridge_context *ctx, const struct postbag_frame *f,
         if (routes_map(&ctx->routes, r, LOCAL, local, &to) == MATCH_CROSSES &&
             mapping_equals(&to, f->topic))
             return 1;
-    /* The rule that sent it may have been removed. */
+    /* No rule sends to this remote topic now, but the rule that sent the message
+     * may have been removed.  So a message that equals our outbox row still counts
+     * as ours. */
     return is_same == 1 &&
            routes_count(&ctx->routes, NULL, LOCAL, RULE_REACHES, f->topic) == 0;
 }

@@ -19,8 +19,9 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
         .broker = broker,
         .log_name = log_name,
         .filters.is_bridge = POSTBAG_TWO_WAY};
-    /* A section that only reads from its broker disconnects while the outbox is
-       full.  All others stay connected. */
+    /* The last argument says whether to stay connected while incoming messages
+     * cannot be stored.  Only a local connection that never publishes disconnects
+     * then. */
     return reader_open(&e->reader, &e->subscriptions,
         broker == NULL || broker->options.state_topic[LOCAL] != NULL ||
             broker->options.drop_qos0 ||
@@ -34,7 +35,9 @@ void endpoint_close(struct endpoint *e)
     subscriptions_free(&e->subscriptions);
 }
 
-/* A broker that has lost the session has probably lost its values too. */
+/* Call this when a broker has lost our session, and so probably its retained
+ * values too.  It arranges for the other side's retained values to be forwarded to
+ * it again. */
 static void restore_values(
     struct bridge_context *ctx, const struct route *broker)
 {
@@ -77,7 +80,8 @@ static void opened(struct endpoint *e, struct link *l)
 {
     uint32_t *allowed = &l->info.receive_max;
 
-    /* Direct sends take their share of the broker's limit. */
+    /* Split the broker's Receive Maximum.  Messages that bypass the database get
+     * up to half of it, and stored messages get the rest. */
     if (*allowed > 0 && e->window > 0) {
         e->window = (unsigned)lesser(e->window, (*allowed + 1) / 2);
         *allowed -= *allowed > 1 ? e->window : 0;
@@ -95,11 +99,13 @@ static void closed(struct endpoint *e, struct link *l, struct peer *peer)
     struct subscriptions *s = &e->subscriptions;
 
     intake_end(&e->reader.intake);
-    /* Only the broker's silence counts against a filter. */
+    /* An unanswered SUBSCRIBE counts against its filters, unless we closed the
+     * connection ourselves because messages could not be stored. */
     if (s->filters.pending > 0 && !e->reader.intake.is_refusing)
         e->lacks_filters = subscriptions_judge(s, host_us(&s->ctx->host)) > 0;
     s->filters.pending = 0;
-    /* A broker reports a lost session only once, so process every CONNACK. */
+    /* A broker reports a lost session in only one CONNACK.  So process the CONNACK
+     * even if the connection ended right after it. */
     if (l->up_generation == l->generation)
         (void)prepare_session(e, &l->up_info);
     store_lock(&s->ctx->store);
@@ -120,7 +126,9 @@ void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer)
         host_count(&s->ctx->host, POSTBAG_PROBLEM_forward_lost, dropped);
     peer->is_up = phase == LINK_OPENED;
     if (phase == LINK_OPENING) {
-        /* While a full store drains, replays would pile up in the session. */
+        /* If the last connection could not store all messages, wait before
+         * subscribing.  Each SUBSCRIBE would add another copy of the retained
+         * values to the session's backlog. */
         e->subscribe_us = e->reader.intake.is_refusing && s->is_announced
                               ? host_us(&s->ctx->host) + STABLE_US
                               : 0;
@@ -177,10 +185,12 @@ static void subscribe(struct endpoint *e, struct peer *peer, int64_t now_us)
         take_answers(e, peer, now_us);
 }
 
-/* Must our retained values be sent before we subscribe?  An unmarked replay of
- * a value that ours replaces would look like a change back.  Meanwhile the
- * session's subscriptions bring the new messages.  But drop_qos0 cannot wait:
- * it needs the SUBSCRIBE to distinguish new messages from the backlog. */
+/* Returns 1 if we should delay the SUBSCRIBE until our pending retained values
+ * have reached this broker.  Otherwise the broker would repeat the older values.
+ * If it does not mark them as repeats, they would look like changes back.  The
+ * session's existing subscriptions deliver new messages meanwhile.  With drop_qos0
+ * we cannot wait, since the SUBSCRIBE is what separates new messages from the
+ * backlog. */
 static int sends_first(struct endpoint *e, const struct peer *peer)
 {
     const struct subscriptions *s = &e->subscriptions;
@@ -195,7 +205,9 @@ static int sends_first(struct endpoint *e, const struct peer *peer)
     return waits;
 }
 
-/* One replay at a time, since its messages are counted. */
+/* Subscribes when that is due, and returns when to call again.  A new SUBSCRIBE
+ * waits until the broker has sent its retained values for the last one, because
+ * those messages are counted per SUBSCRIBE. */
 static int64_t step_subscriptions(
     struct endpoint *e, struct peer *peer, int64_t now_us)
 {
@@ -225,7 +237,8 @@ static int64_t step_subscriptions(
     return e->subscribe_us;
 }
 
-/* Any thread. */
+/* Counts and logs a QoS 0 message that the broker refused.  Any thread may call
+ * this. */
 static void report_refusal(struct endpoint *e, const char *why)
 {
     const struct subscriptions *s = &e->subscriptions;

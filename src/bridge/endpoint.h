@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The bridge's use of one link, local or remote: it keeps the session, asks for
- * replays and sends the direct queue.  Runs on the link's thread.
+ * An endpoint is the bridge's use of one broker connection, local or remote.  It
+ * keeps track of the MQTT session, subscribes so that the broker repeats its
+ * retained values, and sends the messages that bypass the database (direct.h).  It
+ * runs on the connection's thread.
  */
 #ifndef POSTBAG_SRC_BRIDGE_ENDPOINT_H
 #define POSTBAG_SRC_BRIDGE_ENDPOINT_H
@@ -9,15 +11,21 @@
 #include "bridge/reader.h"
 
 struct endpoint {
-    struct subscriptions subscriptions; /* has the context, broker and link */
+    /* Also provides the endpoint's context, broker and link. */
+    struct subscriptions subscriptions;
     struct reader reader;
-    /* the session's name; only its prefix if the broker is remote */
+    /* The name under which the session's filters are stored.  For the remote
+     * broker, the server's number is appended to it. */
     char session[256];
-    unsigned window;   /* most direct sends in flight; set by the owner */
-    uint32_t prepared; /* the generation whose session was recorded */
+    /* The most messages in flight that bypass the database.  The endpoint's owner
+     * sets it. */
+    unsigned window;
+    /* The generation number of the last connection whose session was recorded in
+     * the database. */
+    uint32_t prepared;
     int64_t opened_us;
     int64_t subscribe_us; /* earliest time for the next SUBSCRIBE */
-    int has_asked;        /* it has subscribed on this connection */
+    int has_asked;        /* we have subscribed on this connection */
     int lacks_filters;
     int is_blocked;
     struct throttle failures;
@@ -29,14 +37,18 @@ int endpoint_open(struct endpoint *e, struct bridge_context *ctx,
     struct route *broker, const char *log_name);
 void endpoint_close(struct endpoint *e);
 
-/* From the link's observer.  may_defer: PUBACKs may wait for a group. */
+/* Call this whenever the link enters a new phase.  With may_defer, PUBACKs may be
+ * delayed so that several messages are stored in one transaction. */
 void endpoint_observe(struct endpoint *e, enum link_phase phase, int may_defer);
-/* After each step of the link.  is_down counts as blocked.  Returns when to call
- * again. */
+/* Call this after each step of the link.  It subscribes if needed, and sends
+ * queued messages.  With is_down, forwarding is reported as blocked.  Returns when
+ * to call again. */
 int64_t endpoint_step(struct endpoint *e, int64_t now_us, int is_down);
-/* Queue a retained 1 or 0.  OK or an error. */
+/* Queues a retained "1" or "0" on `topic`, to report whether the link is up.
+ * Returns OK or an error. */
 int endpoint_send_state(struct endpoint *e, const char *topic, int is_up);
-/* The result of a direct send, on the transport's thread. */
+/* Handles the result of sending a message that bypassed the database.  Runs on the
+ * transport's thread. */
 void endpoint_settled(struct endpoint *e, uint32_t token, int err, int reason);
 
 #endif

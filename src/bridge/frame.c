@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See frame.h. */
+/* Copies MQTT messages, and handles their user properties. */
 #include "bridge/frame.h"
 
 #include <stdio.h>

@@ -6,38 +6,40 @@
 #include "base/jsonobject.h"
 #include "postbag/transport.h"
 
-/* Marks a message that has its own id, and thus no `sequence` of ours.  The
- * value is the start of the stream id. */
+/* The name of a user property that marks a forwarded message as sent by us.  It is
+ * used where the message has no `sequence` attribute of ours, as when it has its
+ * own id.  The value is the start of the stream id. */
 #define VIA "postbagvia"
 enum { VIA_DIGITS = 12 };
 
-/* Returns the value of the frame's property that names this stream, or NULL if
- * the message is not ours. */
+/* Returns the value of the user property `sequence` or VIA, if that value starts
+ * like our stream id `stream`.  Returns NULL if there is no such property. */
 const char *frame_own_property(
     const struct postbag_frame *f, const char *stream);
 
-/* Marks a message that we publish at a local broker.  The value covers topic
- * and payload, so a reply that copies the properties is not mistaken for our
- * message. */
+/* The name of a user property that marks a message which we publish at a local
+ * broker.  Its value is a hash that includes topic and payload, so a reply that
+ * copies the properties is not mistaken for our message. */
 #define MARK "postbagin"
 enum { MARK_BYTES = 17 };
 void frame_mark(
     const struct postbag_frame *f, const char *db_path, char out[MARK_BYTES]);
 int frame_has_mark(const struct postbag_frame *f, const char *db_path);
 
-/* Bytes that frame_copy needs for what the frame points to. */
+/* Returns the size of the `space` that frame_copy needs for this frame. */
 size_t frame_bytes(const struct postbag_frame *f);
-/* `space` must be aligned for a pointer.  The copy has room for one more
- * property, to which this returns a pointer. */
+/* Copies *f to *to, and everything that it points to into `space`, which must be
+ * aligned for a pointer.  Returns a spare slot at the end of the copied
+ * properties, where the caller may add one more. */
 struct postbag_property *frame_copy(
     struct postbag_frame *to, void *space, const struct postbag_frame *f);
 
 /* Hashes the topic and the payload. */
 uint64_t frame_hash(const struct postbag_frame *f);
 
-/* Appends each user property as "N:name":"value", so that order and repeated
- * names survive.  Unless but_stream is NULL, properties that name that stream
- * are left out. */
+/* Appends each user property as "N:name":"value", where N is its position, so that
+ * the order and repeated names survive.  If but_stream is not NULL, our own
+ * properties with that stream id are left out. */
 void frame_append_properties(struct jsonobject *json,
     const struct postbag_frame *f, const char *but_stream);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See host.h. */
+/* Gives forwarding access to the engine and the log, from any thread. */
 #include "bridge/host.h"
 
 #include <stdarg.h>
@@ -82,7 +82,8 @@ void host_log(const struct host *h, int level, const char *log_name,
     va_start(args, format);
     (void)vsnprintf(text + len, sizeof(text) - (size_t)len, format, args);
     va_end(args);
-    /* not postbag__log, which would cut a list of filters short */
+    /* Write the line directly, because postbag__log would truncate a long list of
+     * topic filters. */
     h->log.write(
         h->log.ctx, &(struct postbag_log_line){.level = level, .text = text});
 }

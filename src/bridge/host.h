@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The engine and the log, as forwarding uses them.  Forwarding outlives a
- * restart of the engine, so it reaches the engine only through here.  Any
- * thread; the lock is the innermost. */
+/* Gives forwarding access to the engine and the log.  Forwarding outlives a
+ * restart of the engine, so it reaches the engine only through these functions.
+ * Any thread may call them.  host.lock comes last in the order of locks. */
 #ifndef POSTBAG_SRC_BRIDGE_HOST_H
 #define POSTBAG_SRC_BRIDGE_HOST_H
 
@@ -13,11 +13,13 @@ struct host {
     const struct postbag_port *port;
     struct log log;
     struct lock lock;
-    struct postbag *engine; /* NULL while it restarts */
-    /* a restarting engine's lease counts as held until then */
+    struct postbag *engine; /* NULL while the engine restarts */
+    /* Until this time the lease counts as ours, so that forwarding goes on while a
+     * restarted engine acquires it again. */
     int64_t assume_lease_until_ms;
-    int unreported[METER_PROBLEMS]; /* counted while there was no engine */
-    int blocked; /* the value of the problem forwards_blocked */
+    /* Problems that were counted while there was no engine to report them to. */
+    int unreported[METER_PROBLEMS];
+    int blocked; /* The current value of the metric forwards_blocked. */
 };
 
 static inline int64_t host_us(const struct host *h)
@@ -30,23 +32,27 @@ static inline int64_t host_ms(const struct host *h)
     return host_us(h) / 1000;
 }
 
-/* Before the engine stops for a restart. */
+/* Call this before the engine stops for a restart.  If we have the lease, it then
+ * counts as ours during the restart. */
 void host_expect_restart(struct host *h);
 /* Sets the engine.  Pass NULL before the engine is closed. */
 void host_set_engine(struct host *h, struct postbag *engine);
 
-/* Only the relay that sends may forward. */
+/* Does this relay have the lease?  A standby relay must not forward. */
 int host_has_lease(struct host *h);
 void host_wake(struct host *h);
 void host_count(struct host *h, enum postbag_problem_id id, int change);
-/* *is_blocked is the caller's own record of what it has reported. */
+/* Reports whether the caller's forwarding is blocked, in the metric
+ * forwards_blocked.  *is_blocked remembers the caller's last report, so that only
+ * a change is counted. */
 void host_set_blocked(struct host *h, int *is_blocked, int value);
 
 /* `log_name` is the line's prefix, such as "forward site". */
 __attribute__((format(printf, 4, 5))) void host_log(const struct host *h,
     int level, const char *log_name, const char *format, ...);
 
-/* The same cause is logged once in ten minutes.  Start with zeros. */
+/* Limits log lines, so that the same cause is logged once in ten minutes.
+ * Initialize it with zeros. */
 struct throttle {
     uint64_t cause;
     struct log_limit limit;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See incoming.h.  The rows are commands of the consumer forward/NAME.  Their
- * headers are postbag.retain, postbag.text and the user properties as N:name. */
+/* Stores messages from the remote broker in the inbox, as commands of the consumer
+ * forward/NAME.  A row's headers are postbag.retain, postbag.text, and the user
+ * properties as "N:name", where N is the position. */
 #include "bridge/incoming.h"
 
 #include <string.h>
@@ -25,8 +26,10 @@ static char *make_headers(
     return postbag__jsonobject_end(&json);
 }
 
-/* A replayed value of our own must be able to leave again, so the property that
- * detects loops is removed from it. */
+/* Adds the message to the inbox.  is_replay says that it is a retained value which
+ * the broker repeated after a SUBSCRIBE.  Such a value may be our own, and must
+ * remain forwardable to the remote broker, so our loop-detection property is
+ * removed. */
 static int add_row(
     struct store *s, const struct crossing *c, int is_replay, int retain)
 {
@@ -51,7 +54,9 @@ static int add_row(
     return err;
 }
 
-/* Sets a bit in *actions for the enum retained_action that it has taken. */
+/* Handles a message from the remote broker for one [forward] section, and adds an
+ * inbox row if the message must be forwarded.  Sets the bit 1 << action in
+ * *actions, for the enum retained_action that was taken. */
 static int cross(struct bridge_context *ctx, const struct crossing *c,
     const struct arrival *a, unsigned *actions)
 {
@@ -77,14 +82,16 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
         *actions |= 1u << action;
     if (err != POSTBAG_OK || action != RETAINED_CROSS)
         return err;
-    /* The section's thread gets the store's lock only after the commit. */
+    /* Waking the thread that publishes the row is safe before the commit: it needs
+     * the database's mutex, which we hold until then. */
     c->route->local.has_new_rows = 1;
     wake_link(ctx, c->route);
     return retain ? records_note_stored(ctx, c) : POSTBAG_OK;
 }
 
-/* The remote broker has gone back to an older value.  Its other values may be
- * old too, so all sections send theirs again. */
+/* Call this when the remote broker has gone back to an older retained value.  Its
+ * other values may be old too, so the retained values of all local brokers are
+ * forwarded again. */
 static int resend(struct bridge_context *ctx)
 {
     int result = 0;
@@ -103,7 +110,10 @@ static int resend(struct bridge_context *ctx)
     return result < 0 ? result : POSTBAG_OK;
 }
 
-/* Updates the remote broker's record of the topic, unless a section waits. */
+/* Stores which retained value the remote broker now has on this topic.  `actions`
+ * has a bit for each enum retained_action that a [forward] section took.  After
+ * RETAINED_WAIT nothing is stored, because the value will be compared again
+ * later. */
 static int record(
     struct bridge_context *ctx, const struct postbag_frame *f, unsigned actions)
 {
@@ -136,7 +146,8 @@ int incoming_store(struct bridge_context *ctx, const struct arrival *a)
         err = topic != NULL ? cross(ctx, &c, a, &actions)
                             : store_no_memory(&ctx->store);
         postbag__free(topic);
-        if (intake_is_permanent(err)) { /* the other sections still get it */
+        /* Go on, so that the other [forward] sections still get the message. */
+        if (intake_is_permanent(err)) {
             loss = err;
             err = POSTBAG_OK;
         }
@@ -165,7 +176,9 @@ enum column {
     REMAINING_MS
 };
 
-/* Sets the frame's flags, and appends names and values, each with its NUL. */
+/* Parses an inbox row's headers.  Sets f->retain, f->is_text and
+ * f->property_count, and appends each user property's name and value to `texts`,
+ * each with its NUL. */
 static int read_headers(struct store *s, const char *headers,
     struct postbag_frame *f, struct arena *texts)
 {
@@ -232,7 +245,8 @@ static int read_row(struct bridge_context *ctx, struct route *r,
     int result =
         read_headers(&ctx->store, postbag__col_text(row, HEADERS), &f, &texts);
     if (result == POSTBAG_OK && f.retain) {
-        /* An old value must not replace a newer one at the local broker. */
+        /* Clear RETAIN if a newer value of the topic may have reached the local
+         * broker first, so that this old value does not replace it. */
         result =
             records_is_overtaken(&ctx->store, r, f.topic, arrival, is_retry);
         f.retain = result == 0;
@@ -265,8 +279,10 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
     *out = NULL;
     (void)port->boot_id(port->ctx, boot);
-    /* ?4 is the time since boot, ?5 the wall clock, and ?6 the time from which
-     * that counts as set.  An unknown age is 0. */
+    /* The last two columns are the time until the row's retry and until its
+     * expiry.  ?4 is the time since boot, and ?5 the wall clock.  A wall-clock
+     * time below ?6 means that the clock was not set; the row's age then counts as
+     * 0. */
     int result = SQL_SELECT(&ctx->store.db, &row,
         "SELECT arrival, topic, payload, content_type, response_topic,"
         " correlation_data, iif(json_valid(headers), headers, '{}'), attempts,"
@@ -287,8 +303,9 @@ int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
 
 /* ---- finishing --------------------------------------------------------- */
 
-/* A row has no id to remember, so it is deleted.  The inbox's newest row is only
- * marked as done, or its arrival number would be used again. */
+/* Unlike a command, a forwarded message has no id that must be remembered, so its
+ * row is deleted.  Only the inbox's newest row is marked as done instead, or its
+ * arrival number would be used again. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept)
 {

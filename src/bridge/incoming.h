@@ -1,31 +1,34 @@
 /* SPDX-License-Identifier: MIT */
-/* Messages from the remote broker as rows of the inbox: one row for each section
- * that takes the topic, under its local name.  Needs the store's lock. */
+/* Stores messages from the remote broker as rows of the inbox, and loads them
+ * again.  A message gets one row for each [forward] section whose rules match it,
+ * under its topic at the local broker.  Callers hold the lock of ctx->store. */
 #ifndef POSTBAG_SRC_BRIDGE_INCOMING_H
 #define POSTBAG_SRC_BRIDGE_INCOMING_H
 
 #include "bridge/frame.h"
 #include "bridge/intake.h"
 
-/* Stores a message.  Follows the contract of intake_sink. */
+/* Stores a message from the remote broker in the inbox, in the open transaction.
+ * Returns an enum stored, or an error, as every intake_sink does. */
 int incoming_store(struct bridge_context *ctx, const struct arrival *a);
 
-/* A row, ready to be published. */
+/* An inbox row, loaded to be published at the local broker. */
 struct incoming {
     int64_t arrival;
-    int64_t wait_ms; /* until its retry time */
+    int64_t wait_ms; /* the time left until the row may be retried */
     int is_retry, is_expired;
     struct postbag_frame frame;
     char mark[MARK_BYTES];
 };
 
-/* Loads the section's first waiting row after arrival `after`.  *out is NULL if
- * there is none.  The caller frees it. */
+/* Loads the first waiting inbox row of the route `r` with an arrival number above
+ * `after`.  *out is NULL if there is none.  The caller frees *out. */
 int incoming_load(struct bridge_context *ctx, struct route *r, int64_t after,
     struct incoming **out);
 
-/* Remove a delivered row, in the open transaction.  *kept is the caller's
- * memory of a row that had to stay; 0 at first. */
+/* Removes a delivered row from the inbox, in the open transaction.  The inbox's
+ * newest row cannot be deleted yet.  Its arrival number is saved in *kept, so that
+ * a later call deletes it.  *kept must be 0 at first. */
 int incoming_finish(struct bridge_context *ctx, const struct route *r,
     int64_t arrival, int64_t *kept);
 

@@ -1,23 +1,25 @@
 /* SPDX-License-Identifier: MIT */
-/* See intake.h. */
+/* Stores the messages of one connection in groups, and then acknowledges them. */
 #include "bridge/intake.h"
 
 #include "bridge/frame.h"
 
 enum {
-    /* Directly after a group, the next one waits for more messages, to save
-     * flash.  It ends at the first gap, so a lone message never waits. */
+    /* Messages are stored in groups, to save flash writes.  A group waits for more
+     * messages until GROUP_US after the previous group, or until none has arrived
+     * for GAP_US.  So a message after a quiet time does not wait. */
     GROUP_US = 15000,
     GAP_US = 3000,
-    /* After a large group both are longer, in proportion to its size.  The gap
-     * grows slowly, since the broker may be waiting for our PUBACKs. */
+    /* After a large group, both waits are longer: GROUP_US_EACH and GAP_US_EACH
+     * per message of that group.  The wait for a gap grows more slowly, since the
+     * broker may send nothing more until it gets our PUBACKs. */
     GROUP_US_EACH = 2000,
     GAP_US_EACH = 250,
     LONGEST_GROUP_US = 100000,
     LONGEST_GAP_US = 15000,
     GROUP_MAX = 256,
-    /* When the queue is this large, the transport's callback stores it.  TCP
-       then slows the broker down. */
+    /* When the queued messages reach this size, the transport's callback stores
+     * them itself.  It reads nothing meanwhile, so TCP slows the broker down. */
     QUEUE_BYTES = 256 * 1024,
     PUBACK_RETRY_US = 10000
 };
@@ -38,14 +40,16 @@ void intake_destroy(struct intake *in)
 
 enum { LOOP_RATE = 15, LOOP_SECONDS = 3, SECOND_MS = 1000, FORGET_MS = 2000 };
 
-/* Returns 1 once a second while a message has repeated LOOP_RATE times a second
- * for LOOP_SECONDS. */
+/* Counts one arrival of the message with this hash.  Returns 1, once a second, if
+ * it has come at least LOOP_RATE times a second for LOOP_SECONDS, which suggests a
+ * loop. */
 static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
 {
     struct loop_slot *s = &w->slots[(hash ^ hash >> 32) % LOOP_SLOTS];
     int64_t age_ms = now_ms - s->since_ms;
 
-    /* Other traffic does not displace a message that repeats. */
+    /* Another message has this slot and is repeating.  Leave the slot to that
+     * message, so that other traffic cannot hide a loop. */
     if (s->hash != hash && (s->count > 1 || s->seconds > 0) &&
         age_ms < FORGET_MS)
         return 0;
@@ -62,7 +66,9 @@ static int loop_watch_note(struct loop_watch *w, uint64_t hash, int64_t now_ms)
     return s->seconds >= LOOP_SECONDS;
 }
 
-/* filter: from arrived_filter.  1 if this is a copy of the previous message. */
+/* Returns 1 if this is the previous message again, sent because another filter
+ * also matches it.  `filter` identifies the subscription that delivered it; 0
+ * means unknown. */
 static int copy_watch_note(struct copy_watch *w, uint64_t hash, unsigned filter)
 {
     int is_copy =
@@ -144,7 +150,7 @@ static void report(struct intake *in, const struct arrival *group)
         stored);
 }
 
-/* ---- one group --------------------------------------------------------- */
+/* ---- storing a group of messages ---- */
 
 static struct arrival *take_group(struct intake *in)
 {
@@ -178,7 +184,8 @@ static void note_failure(struct intake *in, struct arrival *a, int err)
     }
 }
 
-/* Returns an error only if the transaction has ended. */
+/* Stores one message, and sets a->result to the outcome.  Returns an error only if
+ * the failure has ended the transaction. */
 static int store_one(struct intake *in, struct arrival *a)
 {
     if (a->qos > 0 && in->is_refusing) {
@@ -201,7 +208,9 @@ static int store_one(struct intake *in, struct arrival *a)
     return POSTBAG_OK;
 }
 
-/* Frees the group, except for the first message that must come again. */
+/* Sends the deferred PUBACKs for a group of messages, and frees the group.  The
+ * first message that could not be stored is kept in in->refused, to test later
+ * whether it fits. */
 static void acknowledge(struct intake *in, struct arrival *group)
 {
     size_t count = 0;
@@ -224,7 +233,8 @@ static void acknowledge(struct intake *in, struct arrival *group)
         wake_storage(in->setup.ctx, in->setup.broker);
 }
 
-/* One transaction for the messages from `first` up to `end`. */
+/* Stores the messages from `first` up to, but not including, `end` in one
+ * transaction. */
 static int store_together(
     struct intake *in, struct arrival *first, const struct arrival *end)
 {
@@ -244,8 +254,10 @@ static int store_together(
     return err;
 }
 
-/* On a small disk, often only the WAL is full.  A refusal costs a reconnect, so
- * first try fewer messages, after the engine's checkpoint. */
+/* Adapts the size of groups to the result of a commit, and returns 1 if the commit
+ * should be retried.  On a small disk, ENOSPC often means only that the WAL is
+ * full.  Giving up would cost a reconnect, so this waits for the engine's
+ * checkpoint, and the retry has fewer messages. */
 static int may_retry(struct intake *in, int err, size_t count)
 {
     if (err == POSTBAG_OK) {
@@ -263,7 +275,8 @@ static int may_retry(struct intake *in, int err, size_t count)
     return 1;
 }
 
-/* Stores the start of the group, and returns the rest. */
+/* Stores up to in->group_max messages from the start of the list.  Returns the
+ * messages that remain to be stored. */
 static struct arrival *store_part(struct intake *in, struct arrival *group)
 {
     struct arrival *last = group;
@@ -284,7 +297,7 @@ static struct arrival *store_part(struct intake *in, struct arrival *group)
     return rest;
 }
 
-/* Returns 0 if the queue was empty. */
+/* Stores the next group of queued messages.  Returns 0 if the queue was empty. */
 static int store_next(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;
@@ -329,14 +342,17 @@ static struct arrival *arrival_new(
     return a;
 }
 
-/* Returns 1 if the caller must store the queue. */
+/* Adds the message to the queue.  Returns 1 if the caller must store the queued
+ * messages at once. */
 static int enqueue(struct intake *in, struct arrival *a)
 {
     int can_wait = in->defers_pubacks && a->qos < 2;
 
     lock_take(&in->queue_lock);
     if (in->is_closing && can_wait && a->qos == 1) {
-        postbag__free(a); /* its PUBACK never leaves */
+        /* We are disconnecting and will not acknowledge the message, so the broker
+         * will send it again. */
+        postbag__free(a);
     } else {
         *(in->first == NULL ? &in->first : &in->last->next) = a;
         in->last = a;
@@ -383,7 +399,7 @@ int intake_accept(struct intake *in, const struct postbag_frame *f)
                : POSTBAG_ESTATE;
 }
 
-/* ---- the owner's thread ------------------------------------------------ */
+/* ---- the thread that connects and steps the intake ---- */
 
 void intake_begin(struct intake *in, struct postbag_transport *t, int may_defer)
 {
@@ -407,7 +423,8 @@ static int64_t clamp(int64_t value, int64_t least, int64_t most)
     return value < least ? least : value > most ? most : value;
 }
 
-/* When the queued messages stop waiting for more.  Needs both locks. */
+/* Returns the time at which the queued messages are stored, without waiting for
+ * more.  The caller holds store_lock and in->queue_lock. */
 static int64_t group_end_us(const struct intake *in)
 {
     int64_t size = (int64_t)in->group_size;
@@ -453,10 +470,11 @@ void intake_drain(struct intake *in)
     in->is_closing = 1;
     size_t count = in->count;
     lock_give(&in->queue_lock);
-    /* bounded, since QoS 0 messages may keep coming */
+    /* Limit the loop, since QoS 0 messages may keep arriving. */
     while (count-- > 0 && store_next(in))
         continue;
-    /* A group that another thread has taken is acknowledged under this lock. */
+    /* Another thread may be storing messages.  It holds this lock until it has
+     * acknowledged them, so taking the lock waits for those PUBACKs. */
     store_lock(&in->setup.ctx->store);
     store_unlock(&in->setup.ctx->store);
 }
@@ -486,8 +504,8 @@ struct postbag_fault intake_refusal(struct intake *in)
     return refusal;
 }
 
-/* Stores the message as a trial and rolls back, so that every limit and
- * `overflow` apply. */
+/* Stores the refused message as a trial and rolls back.  That way the answer
+ * respects every limit and the option `overflow`. */
 int intake_has_room(struct intake *in)
 {
     struct store *store = &in->setup.ctx->store;

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Takes the messages of one connection and stores them in groups, with one
- * transaction and one sync per group.  A PUBACK leaves only after that sync.
+ * An intake receives the messages of one connection and stores them in groups,
+ * with one transaction and one sync per group.  A PUBACK is sent only after that
+ * sync.
  *
- * If the transport can defer PUBACKs, its callback only queues a message, and
- * the owner's thread stores it.  Otherwise the callback stores each by itself.
+ * If the transport can defer PUBACKs, its callback only queues each message, and
+ * the thread that calls intake_step stores them.  Otherwise the callback stores
+ * each message itself.
  *
- * After a QoS 1 message that cannot be stored, no later one is acknowledged.
- * The broker keeps them all and sends them again on the next connection.
+ * Once a QoS 1 message cannot be stored, the intake is refusing: it acknowledges
+ * no later message.  The broker keeps them all, and sends them again on the next
+ * connection.
  *
- * After a group, the intake waits a moment for more messages, and longer after
- * a large group, because each commit rewrites whole pages.
+ * After a group, the intake waits a moment for more messages, and longer after a
+ * large group, because each commit rewrites whole pages.
  */
 #ifndef POSTBAG_SRC_BRIDGE_INTAKE_H
 #define POSTBAG_SRC_BRIDGE_INTAKE_H
@@ -21,49 +24,58 @@
 struct arrival {
     struct arrival *next;
     struct postbag_frame frame;
-    uint64_t hash; /* frame_hash */
+    uint64_t hash; /* the hash of topic and payload */
     size_t bytes;
     int64_t at_us;
     unsigned qos, hints;
     enum origin origin;
     int needs_storage;
-    unsigned may_be_copy; /* may be a copy for another filter; see copy_watch */
-    unsigned may_repeat;  /* redelivered, and nothing new came before it */
-    unsigned is_trial;    /* only to see whether it fits; it is rolled back */
-    int result;           /* enum stored, or an error */
+    /* Set if this may be the previous message again, sent because a second filter
+     * matches it. */
+    unsigned may_be_copy;
+    /* Set if the broker has redelivered the message before any new one on this
+     * connection, so it may already be stored. */
+    unsigned may_repeat;
+    /* Set if the message is stored only to see whether it fits, and is then rolled
+     * back. */
+    unsigned is_trial;
+    int result; /* enum stored, or an error */
 };
 
 enum stored {
     STORED_NOTHING = POSTBAG_OK, /* nothing needed to be stored */
     STORED_NEW,
-    STORED_AGAIN, /* it equals a stored message whose PUBACK was lost */
+    /* Stored, but it equals an earlier message whose PUBACK was probably lost. */
+    STORED_AGAIN,
     DROPPED_OWN_OUTPUT,
     DROPPED_UNMATCHED /* no rule matches */
 };
 
-/* Runs in the transaction.  Returns an enum stored, or an error in the store's
- * fault.  After an error that is not permanent, it has written nothing or has
- * ended the transaction. */
+/* Stores one received message, in the open transaction.  Returns an enum stored,
+ * or an error that the store's db.fault describes.  If intake_is_permanent is
+ * false for that error, the function must have written nothing, or ended the
+ * transaction. */
 typedef int intake_sink(void *arg, const struct arrival *a);
-/* Can storing never succeed after this error?  The message is then dropped,
- * since the broker would redeliver it forever. */
+/* Does this error mean that the message can never be stored?  Such a message is
+ * acknowledged and dropped, or the broker would redeliver it forever. */
 int intake_is_permanent(int err);
 
 struct intake_setup {
     struct bridge_context *ctx;
-    const char *log_name; /* for the log */
+    const char *log_name; /* the prefix of log lines */
     struct route *broker;
-    /* Sees each message once, before any transaction.  Sets its origin, and
-       returns 0 if the sink need not see it. */
+    /* Called once for each message, before any transaction.  Sets a->origin, and
+     * returns 0 if the message need not be passed to `sink` for storing. */
     int (*screen)(void *arg, struct arrival *a);
     intake_sink *sink;
     void *sink_arg;
-    int stays_connected; /* stay connected while refusing messages */
+    int stays_connected; /* stay connected while messages cannot be stored */
 };
 
 enum { LOOP_SLOTS = 64, COPIES_MAX = 16 };
 
-/* Recognizes a message that repeats at a high rate, by its hash. */
+/* Detects a forwarding loop: the same message, by its hash, arriving at a high
+ * rate. */
 struct loop_watch {
     struct loop_slot {
         uint64_t hash;
@@ -72,9 +84,10 @@ struct loop_watch {
     } slots[LOOP_SLOTS];
 };
 
-/* A broker may send one copy per matching filter, directly after each other.  A
- * message that is published twice comes through the same filter twice.
- * A disconnect between two such copies repeats the message. */
+/* Detects extra copies of a message.  A broker may send one copy per matching
+ * filter, one right after the other.  A message that was really published twice
+ * differs in that it comes through the same filter twice.  A disconnect between
+ * two copies makes the second look like a new message. */
 struct copy_watch {
     uint64_t hash;
     unsigned filters[COPIES_MAX], count;
@@ -85,21 +98,21 @@ struct intake {
     struct postbag_transport *transport;
     int defers_pubacks;
     atomic_int is_refusing;
-    atomic_int has_stored; /* on this connection */
+    atomic_int has_stored; /* a message was stored on this connection */
 
-    struct lock queue_lock; /* guards these */
+    struct lock queue_lock; /* guards the fields from `first` to `copies` */
     struct arrival *first, *last;
     size_t count, bytes;
     int is_closing;
     struct copy_watch copies;
 
-    /* Guarded by the store's lock. */
-    int64_t group_us;  /* when the last group began */
-    size_t group_size; /* of that group */
+    /* The fields below are guarded by the database's mutex (store_lock). */
+    int64_t group_us;  /* when the last group of messages began to be stored */
+    size_t group_size; /* the number of messages in that group */
     size_t group_max;
-    int full_retries; /* since the last commit */
+    int full_retries; /* retries after a full disk, since the last commit */
     int may_repeat, has_unsent_pubacks;
-    struct arrival *refused; /* the first refused message */
+    struct arrival *refused; /* the first message that could not be stored */
     struct postbag_fault refusal;
     struct loop_watch loops;
     struct throttle drops, own_output, duplicates, repeats;
@@ -108,23 +121,27 @@ struct intake {
 int intake_init(struct intake *in, const struct intake_setup *setup);
 void intake_destroy(struct intake *in);
 
-/* Before connect. */
+/* Prepares for a new connection.  Call it before connecting. */
 void intake_begin(
     struct intake *in, struct postbag_transport *t, int may_defer);
-/* The transport's event `arrived`. */
+/* Call this on the transport's thread for each message that arrives.  It queues
+ * the message or stores it at once. */
 int intake_accept(struct intake *in, const struct postbag_frame *f);
-/* Stores a group if one is due.  Returns when to call again, in mono_us. */
+/* Stores a group of queued messages if it is due.  Returns when to call again, in
+ * microseconds since boot. */
 int64_t intake_step(struct intake *in);
-/* Before disconnect: store and acknowledge the queue, and take no more. */
+/* Call this before disconnecting.  It stores and acknowledges the queued messages,
+ * and queues no more QoS 1 messages. */
 void intake_drain(struct intake *in);
-/* After disconnect. */
+/* Call this after disconnecting.  It stores any messages that are still queued. */
 void intake_end(struct intake *in);
 
-/* All messages that came before this time are stored.  Needs the store's lock. */
+/* Returns a time such that all messages which arrived before it have been stored.
+ * The caller holds the database's mutex (store_lock). */
 int64_t intake_stored_until_us(struct intake *in);
-/* Returns why the intake refuses messages. */
+/* Returns the error that keeps messages from being stored. */
 struct postbag_fault intake_refusal(struct intake *in);
-/* Would the refused message fit now? */
+/* Could the first message that failed to be stored be stored now? */
 int intake_has_room(struct intake *in);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A mutex, made of the port's gate. */
+/* A mutex, built on the gate_* functions of the platform's struct postbag_port. */
 #ifndef POSTBAG_SRC_BRIDGE_LOCK_H
 #define POSTBAG_SRC_BRIDGE_LOCK_H
 

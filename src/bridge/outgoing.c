@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See outgoing.h. */
+/* Stores messages from a local broker in the outbox. */
 #include "bridge/outgoing.h"
 
 #include <string.h>
@@ -14,7 +14,8 @@
 enum { PAYLOAD_MAX = 16777216 };
 
 struct converted {
-    struct postbag_message message; /* also points into the frame */
+    /* Its pointers point into the received frame, or to the fields below. */
+    struct postbag_message message;
     struct postbag_id id;
     const char *topic;
     char *headers, *coalesce;
@@ -22,7 +23,8 @@ struct converted {
 
 /* ---- the message's own id ---------------------------------------------- */
 
-/* An id that is a UUID also becomes the row's, so that postbag show finds it. */
+/* If the message's own id is a UUID, the outbox row gets the same id, so that
+ * `postbag show` finds the row by it. */
 static void adopt_id(struct converted *out, const char *id)
 {
     if (id != NULL && postbag_id_parse(&out->id, id) == POSTBAG_OK)
@@ -40,7 +42,8 @@ static int has_id_in_payload(
         memmem(f->payload, f->payload_len, member, strlen(member)) == NULL)
         return 0;
     struct stmt row;
-    /* Anything but JSON makes the step fail. */
+    /* The query fails if the payload is not JSON, which also means that it has no
+     * id. */
     int found = SQL_SELECT(&s->db, &row,
         "SELECT json_extract(?1, '$.id') WHERE json_type(?1, '$.id') = 'text'"
         " AND json_type(?1, '$.specversion') = 'text'",
@@ -97,7 +100,8 @@ static char *make_headers(
 
 /* ---- the message ------------------------------------------------------- */
 
-/* The shorter of the section's TTL and the message's expiry; 0 is unlimited. */
+/* Returns the shorter of the configured ttl_ms and the message's own expiry, in
+ * ms.  In the arguments and the result, 0 means no limit. */
 static int64_t ttl_ms(uint32_t limit_ms, uint32_t expiry_s)
 {
     int64_t own_ms = (int64_t)expiry_s * 1000;
@@ -106,7 +110,8 @@ static int64_t ttl_ms(uint32_t limit_ms, uint32_t expiry_s)
                                                                : own_ms;
 }
 
-/* The caller has set out->topic. */
+/* Builds the outbox message for a received frame.  The caller has set
+ * out->topic. */
 static int convert(struct store *s, const struct route_options *r,
     const struct postbag_frame *f, struct converted *out)
 {
@@ -125,7 +130,9 @@ static int convert(struct store *s, const struct route_options *r,
         .is_text = f->is_text,
     };
     m->headers = out->headers = make_headers(s, f, has_own_id(s, f, out));
-    /* Only a retained value replaces a retained value.  No topic has a '#'. */
+    /* Messages coalesce by topic, but a plain message must not replace a retained
+     * value.  So retained values get the prefix "#", which no topic can
+     * contain. */
     if (r->coalesce)
         m->coalesce = out->coalesce =
             mapping_topic(&(struct mapping){m->retain ? "#" : "", out->topic});
@@ -136,8 +143,9 @@ static int convert(struct store *s, const struct route_options *r,
 
 /* ---- storing ----------------------------------------------------------- */
 
-/* Is an equal message among the newest rows?  The DUP flag alone proves little,
- * since mosquitto sets it on its whole backlog. */
+/* Is an equal message among the newest 1000 rows of the outbox?  The DUP flag
+ * alone does not prove a duplicate, since mosquitto sets it on its whole
+ * backlog. */
 static int is_stored(struct store *s, const struct postbag_message *m)
 {
     return SQL_FIND(&s->db,
@@ -149,14 +157,17 @@ static int is_stored(struct store *s, const struct postbag_message *m)
                SQL_BLOB(m->payload, m->payload_len)) == 1;
 }
 
-/* A duplicate is queued too, because it may be a new reading with the same
+/* Puts the message into the outbox.  A suspected duplicate is put too, and only
+ * reported as STORED_AGAIN, because it may be a new reading with the same
  * value. */
 static int put(
     struct store *s, const struct arrival *a, struct postbag_message *m)
 {
     int is_duplicate = a->may_repeat && is_stored(s, m);
 
-    if (a->is_trial) /* a large payload would spill into the WAL */
+    /* A trial put is rolled back.  Omit the payload, since a large one would still
+     * be written to the WAL. */
+    if (a->is_trial)
         m->payload_len = 0;
     int err = postbag_put(s->writer, m, NULL);
     if (err == POSTBAG_EINVAL && m->is_text) {
@@ -184,7 +195,10 @@ static int queue(struct bridge_context *ctx, const struct crossing *c,
     return err == POSTBAG_OK ? result : store_end(&ctx->store, err);
 }
 
-/* A value that came in leaves again only to restore its own remote topic. */
+/* A retained value that we brought in from the remote broker is normally not sent
+ * back.  Returns 1 if it may be, to restore it there.  That requires that the
+ * local broker repeated it after a SUBSCRIBE, and that it goes to the topic it
+ * came from. */
 static int may_restore(struct bridge_context *ctx, const struct crossing *c,
     const struct retained_facts *facts)
 {
@@ -196,8 +210,9 @@ static int may_restore(struct bridge_context *ctx, const struct crossing *c,
            mapping_equals(&back, c->topic[LOCAL]);
 }
 
-/* The local broker has gone back to an older value.  Its other values may be
- * old too, so all remote values are compared again. */
+/* Call this when the local broker has gone back to an older retained value.  Its
+ * other values may be old too, so all retained values are fetched from the remote
+ * broker and compared again. */
 static int resend(struct bridge_context *ctx, const struct crossing *c)
 {
     int result = records_forget_crossings(ctx, NULL);
@@ -224,8 +239,9 @@ static int cross(struct bridge_context *ctx, const struct crossing *c,
 
     if (action < 0)
         return action;
-    /* If another section brought this value in, this section has no record of
-       it yet. */
+    /* We published this message at the local broker, so it is not sent back.  If
+     * it came in through another [forward] section, this section has not yet
+     * recorded that the broker has the retained value, so record that now. */
     if (facts.is_own && !may_restore(ctx, c, &facts))
         return f->retain && routes_count(&ctx->routes, c->route, REMOTE,
                                 RULE_REACHES, f->topic) == 0

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* What the rest of the bridge knows about one broker, and may ask of the
- * endpoint that connects to it. */
+/*
+ * A peer is the bridge's state for one broker, local or remote.  Other parts of
+ * the bridge read it, and set its flags to make requests of the code that connects
+ * to that broker.
+ *
+ * A replay is the retained values that a broker sends after a SUBSCRIBE.
+ */
 #ifndef POSTBAG_SRC_BRIDGE_PEER_H
 #define POSTBAG_SRC_BRIDGE_PEER_H
 
@@ -10,24 +15,41 @@
 enum { LANES = 4 };
 
 struct peer {
-    struct postbag_wake *wake; /* of the thread that stores its messages */
+    /* Wakes the thread that stores this broker's messages. */
+    struct postbag_wake *wake;
     struct direct direct;
     atomic_int is_up;
-    atomic_int is_store_full; /* its messages wait for room under a limit */
-    atomic_int is_refetching; /* reconnecting to fetch those messages */
-    atomic_int has_blocked_topics; /* see blocked.h */
-    atomic_int must_subscribe;     /* subscribe again, to get a replay */
-    atomic_int has_new_rows;       /* the inbox has new rows for it */
+    /* This broker's messages cannot be stored, because a size limit is reached. */
+    atomic_int is_store_full;
+    /* We are reconnecting, to fetch the messages that could not be stored. */
+    atomic_int is_refetching;
+    /* This broker refuses some topics as not authorized. */
+    atomic_int has_blocked_topics;
+    /* A request to subscribe again, so that the broker resends its retained
+     * values. */
+    atomic_int must_subscribe;
+    atomic_int has_new_rows; /* the inbox has new rows for this broker */
 
-    /* Guarded by the store's lock. */
+    /* The fields below are guarded by the database's mutex (store_lock). */
     struct replay replay;
-    int64_t delivered[LANES]; /* the outbox's cursors before that replay */
-    int64_t first_held;       /* the oldest seq that was held then */
-    int is_read;              /* its backlog and replay are stored */
-    int was_read;             /* is_read has been set on some connection */
-    int awaits_target;        /* see RETAINED_WAIT */
-    int64_t sweep_us;         /* when to delete obsolete records */
-    int may_echo;             /* a subscription may lack No Local */
+    /* The outbox's cursors at the time of our last SUBSCRIBE.  Only set for the
+     * remote broker. */
+    int64_t delivered[LANES];
+    /* The oldest seq that was held at that SUBSCRIBE. */
+    int64_t first_held;
+    /* Set once we have stored the session's backlog and the retained values that
+     * this broker sent after our SUBSCRIBE. */
+    int is_read;
+    /* `is_read` was set on this or an earlier connection. */
+    int was_read;
+    /* Set if a retained value of this broker could not be compared yet.  We
+     * subscribe again once the other broker's values are known. */
+    int awaits_target;
+    /* When to delete the obsolete records of this broker's retained values. */
+    int64_t sweep_us;
+    /* Set if a subscription may lack No Local, so that our own messages can come
+     * back. */
+    int may_echo;
 };
 
 #endif

@@ -50,9 +50,10 @@ int reader_open(
     return intake_init(&r->intake, &setup);
 }
 
-/* Checks whether a refused message fits again.  A remote reconnect costs
- * traffic, so the pause grows with each such reconnect that stores nothing.
- * Outages and reloads do not lengthen it. */
+/* If a message could not be stored, checks at intervals whether it fits now, and
+ * then asks for a reconnect to fetch it.  Returns when to call again.  A reconnect
+ * to the remote broker costs traffic, so the interval grows with each such
+ * reconnect that stores nothing.  Outages and reloads do not lengthen it. */
 static int64_t step_refusal(struct reader *r, int64_t now_us)
 {
     static const int64_t least_us[] = {[LOCAL] = 20000, [REMOTE] = 200000};
@@ -92,9 +93,11 @@ static int64_t step_refusal(struct reader *r, int64_t now_us)
     return r->room_check_us;
 }
 
-/* Marks the broker as read, and asks for the replays that were waiting for
- * that.  The local brokers also replay after a remote outage, and if the outbox
- * has dropped messages. */
+/* Records that we have stored this broker's backlog and retained values.  If
+ * another broker's values were waiting to be compared with them, that broker is
+ * asked to resend its values.  For the remote broker, every local broker is asked
+ * to resend in two more cases: after a reconnect, and if the outbox has dropped
+ * messages. */
 static void mark_read(struct bridge_context *ctx, struct route *broker)
 {
     struct peer *peer = peer_of(ctx, broker);
@@ -131,7 +134,9 @@ static void sweep(struct reader *r, struct peer *peer, int64_t now_us)
     peer->sweep_us = has_more ? now_us + r->sweep_pause_us : INT64_MAX;
 }
 
-/* Needs the store's lock. */
+/* Detects when the broker has finished sending its retained values after a
+ * SUBSCRIBE, and later deletes the records of values that it no longer has.
+ * Returns when to call again.  The caller holds store_lock. */
 static int64_t step_replay(struct reader *r, int64_t now_us)
 {
     const struct intake_setup *s = &r->intake.setup;
@@ -142,7 +147,9 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     peer->is_read &= !r->intake.is_refusing;
     if (r->intake.is_refusing || end_us == INT64_MAX)
         return INT64_MAX;
-    if (stored_us < end_us) /* once end_us is past, the intake wakes us */
+    /* If end_us has passed, no timer is needed: queued messages remain, and
+     * storing them causes another call. */
+    if (stored_us < end_us)
         return end_us > now_us ? end_us : INT64_MAX;
     if (!atomic_exchange(&r->is_replay_over, 1)) {
         peer->sweep_us = 0;
@@ -150,7 +157,8 @@ static int64_t step_replay(struct reader *r, int64_t now_us)
     }
     if (!peer->is_read)
         mark_read(s->ctx, s->broker);
-    /* sweep later, in case the replay has only paused */
+    /* Wait before deleting the records of retained values that the broker did not
+     * send, in case it has only paused. */
     if (peer->sweep_us < end_us + SWEEP_US)
         peer->sweep_us = end_us + SWEEP_US;
     if (stored_us >= peer->sweep_us)

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reads one broker, local or remote: stores its messages, waits for room for a
- * refused one, and acts on the end of its replay.  One thread steps it.
+ * A reader stores the messages from one broker, local or remote.  If a message
+ * does not fit, it waits for room.  It also acts when the broker has finished
+ * sending its retained values after a SUBSCRIBE.  Only one thread calls
+ * reader_step.
  */
 #ifndef POSTBAG_SRC_BRIDGE_READER_H
 #define POSTBAG_SRC_BRIDGE_READER_H
@@ -12,10 +14,11 @@
 struct reader {
     struct intake intake;
     const struct subscriptions *subscriptions;
-    /* The link's thread reads these, and clears the first two for each
-       connection. */
-    atomic_int is_waiting; /* a refused message waits for free space */
-    atomic_int has_room;   /* it fits now, so reconnect to get it again */
+    /* The connection's thread reads the three flags below.  It clears is_waiting
+     * and has_room for each new connection. */
+    atomic_int is_waiting; /* a message could not be stored, and awaits space */
+    /* That message fits now, so reconnect to get it again. */
+    atomic_int has_room;
     atomic_int is_replay_over;
 
     int64_t room_check_us, pause_us, sweep_pause_us;
@@ -24,7 +27,8 @@ struct reader {
 
 int reader_open(
     struct reader *r, const struct subscriptions *s, int stays_connected);
-/* Returns when to call again. */
+/* Stores the queued messages that are due, and does the reader's other work.
+ * Returns when to call again, in microseconds since boot. */
 int64_t reader_step(struct reader *r);
 
 #endif

@@ -10,14 +10,14 @@
 #include "outbox/retain_sql.h"
 #include "schema/meta_keys.h"
 
-/* The keys that consist of the prefix ?1 and hex digits. */
+/* Selects the keys of outbox_meta that consist of the prefix ?1 and hex digits. */
 #define WITH_PREFIX " WHERE key > ?1 AND key < ?1 || 'g'"
 #define CARRIER "CAST(substr(value, 18) AS INTEGER)"
 #define IS_IN_INBOX \
     "EXISTS (SELECT 1 FROM inbox WHERE arrival = -" CARRIER \
     " AND state IN ('due', 'dead'))"
-/* The key of an order record on the way in: ?1 and ?2 are the hashes of the
- * consumer and the topic. */
+/* The key in outbox_meta that has the arrival number of a topic's newest inbox row
+ * with RETAIN.  ?1 and ?2 are the hashes of the inbox consumer and the topic. */
 #define IN_KEY "printf('" META_RETAIN_IN "%016x%016x', ?1, ?2)"
 #define AFTER_ALL_ROWS \
     RETAIN_VALUE( \
@@ -39,27 +39,36 @@ struct key {
     char text[TOPIC_AT + HASH_DIGITS + 1];
 };
 
-/* The stored text is `payload` and `way` in 8 hex digits each, then `carrier` in
+/* What we know of one broker's retained value on one topic.  It is stored in
+ * outbox_meta as text: `payload` and `way` in 8 hex digits each, then `carrier` in
  * decimal, and then `replaced` in hex if there is an earlier value. */
 struct record {
     int exists;
-    uint32_t payload; /* a hash; 0 where release 0.3.0 has forgotten it */
-    uint32_t way; /* hash of payload and destinations; 0: must cross again */
-    /* The row that forwards the value.  It is LANES * seq + lane for a row of the
-       outbox, minus the arrival for a row of the inbox, and 0 for no row. */
+    /* The payload's hash.  It is 0, for unknown, in some records that release
+     * 0.3.0 wrote. */
+    uint32_t payload;
+    /* A hash of the payload and of where it is forwarded to.  0 means that it must
+     * be forwarded again. */
+    uint32_t way;
+    /* The row that forwards the value.  For an outbox row this is LANES * seq +
+     * lane.  For an inbox row it is the negated arrival number.  It is 0 if there
+     * is no row. */
     int64_t carrier;
-    /* The hashes of two payloads that our value replaces: the last that is known
-       to have arrived, and the one recorded just before ours. */
+    /* The hashes of two earlier payloads that the value we forward replaces. [0]
+     * is the last one known to have reached the broker. [1] is the one recorded
+     * just before ours. */
     uint32_t replaced[2];
 };
 
-/* What has become of a carrier.  SQL_FIND returns the first two directly, if it
- * looks for a row that still waits. */
+/* What has become of a carrier, which is the outbox or inbox row that forwards a
+ * retained value.  The first two equal the results of an SQL_FIND that looks for
+ * the row among those that still wait. */
 enum carrier_state { ARRIVED = 0, UNDER_WAY = 1, LOST };
 
 /* ---- one record ---- */
 
-/* The key of a record.  If `topic` is NULL, the prefix of the broker's keys. */
+/* Returns the key in outbox_meta for this broker's retained value on `topic`.  If
+ * `topic` is NULL, returns the prefix that all keys of this broker share. */
 static struct key key_of(const struct bridge_context *ctx,
     const struct route *broker, const char *topic)
 {
@@ -75,8 +84,9 @@ static struct key key_of(const struct bridge_context *ctx,
     return key;
 }
 
-/* Builds the record for a message.  `exists` is set only if a rule takes the
- * topic from that broker. */
+/* Builds the record which says that the broker has `f` as its retained value on
+ * `topic`.  The record's `exists` is set only if a rule forwards that topic from
+ * that broker. */
 static struct record record_of(const struct bridge_context *ctx,
     const struct route *broker, const char *topic,
     const struct postbag_frame *f)
@@ -140,21 +150,24 @@ static int is_clear(const struct record *r)
     return r->payload == HASH_START >> 32;
 }
 
-/* Does the row go to this broker, rather than come from it? */
+/* Does the outbox or inbox row `carrier` take its value to this broker, rather
+ * than from it?  Outbox rows are positive, and go to the remote broker (NULL). */
 static int goes_to(const struct route *broker, int64_t carrier)
 {
     return broker != NULL ? carrier < 0 : carrier > 0;
 }
 
-/* Was the value published at this broker, rather than sent there by us?  A value
- * without a carrier counts as the remote broker's. */
+/* Was the retained value published at this broker, rather than forwarded there by
+ * us?  If no row forwarded it (`carrier` is 0), it counts as the remote
+ * broker's. */
 static int originates_at(const struct route *broker, int64_t carrier)
 {
     return broker != NULL ? carrier > 0 : carrier <= 0;
 }
 
-/* A clear deletes the record, unless it is still on its way to this broker.  In
- * that case a later sweep deletes it. */
+/* Stores the record of a broker's retained value.  An empty value deletes the
+ * record instead.  But if we are forwarding that empty value to this broker, the
+ * record stays until records_sweep finds that it has arrived. */
 static int save(struct bridge_context *ctx, struct route *broker,
     const char *topic, const struct record *r)
 {
@@ -175,8 +188,9 @@ static int save(struct bridge_context *ctx, struct route *broker,
         SQL_INT(r->carrier), SQL_INT(r->replaced[0]), SQL_INT(r->replaced[1]));
 }
 
-/* Returns an enum carrier_state, or an error.  `delivered` has the cursors to
- * judge by; NULL means the current cursors. */
+/* Finds out what became of `carrier`, the outbox or inbox row that forwards a
+ * retained value.  Returns an enum carrier_state, or an error.  `delivered` has
+ * the outbox's cursors at the moment to judge; NULL means now. */
 static int carrier_state(
     struct store *s, int64_t carrier, const int64_t *delivered)
 {
@@ -204,8 +218,9 @@ static int carrier_state(
 
 /* ---- comparing ---- */
 
-/* Loads a record, and returns the state that its outbox row had before the replay
- * was requested, or an error.  Without such a row, the state is ARRIVED. */
+/* Loads the record of a broker's retained value.  Returns the enum carrier_state
+ * that the outbox row with this value had at our last SUBSCRIBE to the remote
+ * broker, or an error.  If the record names no outbox row, returns ARRIVED. */
 static int load_with_state(struct bridge_context *ctx,
     const struct route *broker, const char *topic, struct record *out)
 {
@@ -223,7 +238,9 @@ static struct route *broker_at(const struct crossing *c, enum side side)
     return side == LOCAL ? c->route : NULL;
 }
 
-/* Without a record, as after a new rule, a row may still be on its way here. */
+/* Is a retained value of this topic still on its way to the broker that sent `c`?
+ * Used when we have no record of that broker's value, as after a rule was added.
+ * Returns 1, 0 or an error. */
 static int has_unrecorded_row(
     struct bridge_context *ctx, const struct crossing *c, int target_state)
 {
@@ -236,8 +253,8 @@ static int has_unrecorded_row(
         SQL_TEXT(c->topic[LOCAL]));
 }
 
-/* Sets f->target, which says what the other broker has on the message's topic.
- * `payload` is the hash of the message's payload. */
+/* Sets f->target, which says what retained value the other broker has on the
+ * message's topic.  `payload` is the hash of the message's payload. */
 static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     uint32_t payload, struct retained_facts *f)
 {
@@ -257,7 +274,8 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
         f->is_awaited = found;
     }
     int has_own_value = r.exists && originates_at(target, r.carrier);
-    /* With retain = no, a local value does not replace the remote value. */
+    /* With the option retain = no, a local value never replaces the remote
+     * broker's retained value. */
     int stays_local = to == LOCAL && !c->route->options.retain;
     int may_conflict = f->value == VALUE_SAME || has_own_value || stays_local;
     if (!may_conflict || !routes_take(&ctx->routes, c->route, to, c->topic[to]))
@@ -279,19 +297,22 @@ static int compare_target(struct bridge_context *ctx, const struct crossing *c,
     return POSTBAG_OK;
 }
 
-/* Finds out whether the message could be an earlier value than the recorded
- * one, or a value that we sent. */
+/* Fills in the facts that say whether the message could be a retained value older
+ * than the one recorded in `r`, or a value that we sent to this broker
+ * ourselves. */
 static void compare_earlier(struct bridge_context *ctx,
     const struct crossing *c, const struct record *r, uint32_t payload,
     struct retained_facts *facts)
 {
     struct route *broker = broker_at(c, c->from);
     const struct replay *replay = &peer_of(ctx, broker)->replay;
-    /* If no earlier value is recorded and the broker gives no hints, any message
-       may be the value that ours replaces. */
+    /* Any message may be the old value that ours replaces, if we have recorded no
+     * old value and the broker does not let us tell repeated values from new
+     * ones. */
     int may_be_replaced = r->replaced[0] == 0 && !replay->has_ids &&
                           !replay->was_marked && !c->frame->dup;
-    /* The cursors do not show when a held row has arrived. */
+    /* The outbox row with our value may have been held at our SUBSCRIBE.  The
+     * cursors pass held rows, so they do not show whether it had arrived. */
     int may_be_held = broker == NULL && r->carrier > 0 &&
                       r->carrier / LANES >= ctx->remote.first_held;
 
@@ -302,14 +323,15 @@ static void compare_earlier(struct bridge_context *ctx,
     if (may_be_held && facts->value == VALUE_CHANGED &&
         (facts->is_own || facts->is_replaced))
         facts->is_awaited = 1;
-    /* A new local session subscribes before it publishes. */
+    /* In a new session with a local broker, we subscribe before we publish.  So
+     * this message cannot be the value that we have yet to send. */
     if (broker != NULL && facts->is_awaited && !replay->has_session)
         return;
 
     int sends_unmarked = broker != NULL ? !broker->options.mark_incoming
                                         : ctx->store.options.is_raw;
-    /* The record names only two earlier values.  If they differ, we may have sent
-       others between them. */
+    /* r->replaced names only two earlier values.  If they differ, we may have sent
+     * further values between them, and this message may be one of those. */
     int has_unnamed_values = facts->is_awaited && replay->has_session &&
                              r->replaced[0] != r->replaced[1];
     facts->may_be_ours = sends_unmarked && !replay->was_marked &&
@@ -317,7 +339,8 @@ static void compare_earlier(struct bridge_context *ctx,
                          (facts->value == VALUE_SAME || has_unnamed_values);
 }
 
-/* Fills in `facts` from the records of both brokers. */
+/* Compares a retained message with the values that we have recorded for both
+ * brokers, and fills in `facts`. */
 static int compare(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts)
 {
@@ -329,13 +352,16 @@ static int compare(struct bridge_context *ctx, const struct crossing *c,
 
     if (state < 0)
         return state;
-    /* Our value was dropped, and its own broker may have lost it too. */
+    /* Ignore the recorded value if the outbox dropped it on its way to the remote
+     * broker, and the local broker may have lost it too. */
     int is_void = broker == NULL && state == LOST && r.way == 0;
     int is_same = r.payload == now.payload || r.payload == 0 || is_void;
     if (r.exists)
         facts->value = is_same ? VALUE_SAME : VALUE_CHANGED;
     facts->expects_ours = r.exists && !originates_at(broker, r.carrier);
-    /* records_prepare has cleared each carrier that had left the inbox. */
+    /* For a local broker, a negative `carrier` means that our value was still in
+     * the inbox at the SUBSCRIBE.  Otherwise records_prepare would have reset it
+     * to 0. */
     facts->is_awaited =
         broker != NULL ? r.carrier < 0 : state != ARRIVED && !is_void;
     compare_earlier(ctx, c, &r, now.payload, facts);
@@ -354,7 +380,7 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
 
     if (err != POSTBAG_OK)
         return err;
-    /* A new message always crosses. */
+    /* A newly published message is always forwarded. */
     assert(facts->origin != ORIGIN_NEW || action == RETAINED_CROSS);
     if (facts->origin == ORIGIN_UNSURE && !facts->is_own &&
         action != RETAINED_CROSS && action != RETAINED_REPEAT) {
@@ -367,8 +393,9 @@ int records_decide(struct bridge_context *ctx, const struct crossing *c,
     return (int)action;
 }
 
-/* The records with prefix ?1 whose carrier still waits: in the inbox if ?3 is
- * set, and otherwise in the outbox for destination ?2. */
+/* SQL for the records of retained values, with the key prefix ?1, whose value has
+ * not yet been sent.  It waits in the inbox if ?3 is set, and otherwise in the
+ * outbox for destination ?2. */
 #define AWAITED \
     " FROM outbox_meta" WITH_PREFIX " AND iif(?3, EXISTS (SELECT 1 FROM inbox" \
     " WHERE arrival = -" CARRIER " AND state = 'due'), " CARRIER \
@@ -398,9 +425,11 @@ void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker)
     postbag__finish(&row);
 }
 
-/* ---- noting ---- */
+/* ---- recording forwarded values ---- */
 
-/* A replay that is under way shows the values from the time of its request. */
+/* Returns the enum carrier_state of the row `carrier`, or an error.  While the
+ * broker is sending its retained values after a SUBSCRIBE, this is the state at
+ * that SUBSCRIBE, because the values date from then. */
 static int state_for_replay(
     struct bridge_context *ctx, struct route *broker, int64_t carrier)
 {
@@ -413,7 +442,8 @@ static int state_for_replay(
                : carrier_state(&ctx->store, carrier, ctx->remote.delivered);
 }
 
-/* Records the value at the broker to which `carrier` takes it. */
+/* Records the retained value of `c` for the broker that it is being forwarded to.
+ * `carrier` is the outbox or inbox row that takes it there. */
 static int note_sent(
     struct bridge_context *ctx, const struct crossing *c, int64_t carrier)
 {
@@ -433,7 +463,8 @@ static int note_sent(
         return err;
     if (old_state < 0)
         return old_state;
-    /* Until the old value arrives, the broker has the one before it. */
+    /* If the previous value that we sent has not arrived, the broker still has the
+     * value before that one. */
     int has_older_value = old_state != ARRIVED && old.replaced[0] != 0;
     r.carrier = carrier;
     r.replaced[0] = has_older_value ? old.replaced[0] : old.payload;
@@ -441,7 +472,9 @@ static int note_sent(
     return save(ctx, broker, c->topic[to], &r);
 }
 
-/* An order record is obsolete once no row that old is left. */
+/* outbox_meta records the position of each topic's newest row with RETAIN.  These
+ * SQL conditions, for the outbox and the inbox, match such an entry once it is
+ * obsolete: no row at or below that position is left. */
 #define OUT_ENDED \
     " AND " RETAIN_SEQ " < (SELECT min(seq) FROM outbox)" \
     " AND NOT EXISTS (SELECT 1 FROM outbox_dest d CROSS JOIN outbox_held h" \
@@ -451,15 +484,18 @@ static int note_sent(
     " AND state IN ('due', 'deferred') AND arrival <= value) AND NOT EXISTS " \
     "(SELECT 1 FROM inbox WHERE consumer = ?3" \
     " AND state = 'dead' AND arrival <= value)"
-/* Each write also deletes the obsolete records among the next four keys.  The
- * keys are hashes, so these are a random sample. */
+/* The start of a DELETE among the four keys that follow `key`.  Each use appends a
+ * condition for obsolete entries, and runs with each write, to clean up gradually.
+ * The keys are hashes, so the four are a random sample. */
 #define DELETE_AFTER(key, end) \
     "DELETE FROM outbox_meta WHERE key IN (SELECT key FROM outbox_meta" \
     " WHERE key > " key " AND key < " end " ORDER BY key LIMIT 4)"
 
-/* These two functions record a topic's newest row.  Each also outdates the rows
- * that are retried in the other direction.  A row of a blocked topic has no
- * attempts, so while a topic is blocked, all rows count as retried. */
+/* The next two functions record a topic's newest row with RETAIN, in the outbox
+ * and in the inbox.  Each also makes the topic's retried rows in the other
+ * direction lose RETAIN, since their values are older.  An inbox row of a refused
+ * topic counts no attempts, so while any topic is refused, all inbox rows count as
+ * retried. */
 static int note_newest_out(
     struct store *s, const struct crossing *c, int64_t seq)
 {
@@ -507,7 +543,7 @@ int records_note_stored(struct bridge_context *ctx, const struct crossing *c)
     struct store *s = &ctx->store;
     int64_t row = 0;
 
-    /* A row with RETAIN commits together with its records (invariant 2). */
+    /* The row and the records of its retained value must commit together. */
     assert(c->frame->retain && postbag__in_transaction(&s->db));
     int err =
         c->from == LOCAL
@@ -541,7 +577,9 @@ int records_note_seen(struct bridge_context *ctx, struct route *broker,
     return err == POSTBAG_OK ? save(ctx, broker, f->topic, &r) : err;
 }
 
-/* A first attempt is in order, unless the row was requeued after the newest. */
+/* A newer row with RETAIN has overtaken this row in two cases: this row is a
+ * retry, or the newer row has left the queue, as when this row was requeued
+ * later. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry)
 {
@@ -558,8 +596,9 @@ int records_is_overtaken(struct store *s, const struct route *r,
 
 enum { IN_CALLERS_TRANSACTION = 1, IN_OWN_TRANSACTION };
 
-/* Takes the write lock if `found` is 1.  Returns one of the above, or else 0 or
- * an error. */
+/* If `found` is 1, makes sure that a write transaction is open, and returns
+ * IN_CALLERS_TRANSACTION, IN_OWN_TRANSACTION or an error.  Otherwise returns
+ * `found`. */
 static int begin_if(struct store *s, int found)
 {
     if (found != 1)
@@ -570,7 +609,8 @@ static int begin_if(struct store *s, int found)
     return err == POSTBAG_OK ? IN_OWN_TRANSACTION : store_end(s, err);
 }
 
-/* `how` is the result of begin_if.  Returns 1 or an error. */
+/* Ends the transaction if begin_if began it; `how` is the result of that call.
+ * Returns 1 or an error. */
 static int end_change(struct store *s, int how, int err)
 {
     if (how == IN_OWN_TRANSACTION)
@@ -578,9 +618,9 @@ static int end_change(struct store *s, int how, int err)
     return err == POSTBAG_OK ? 1 : err;
 }
 
-/* Applies `change` to the `rows` of outbox_meta, with `text` as ?1, and takes
- * the write lock only if there are any.  Sets `result` to 1 if so, 0 or an
- * error. */
+/* Runs the UPDATE or DELETE `change` on outbox_meta, with the WHERE clause `rows`
+ * and with `text` as ?1.  It takes the write lock only if a row matches.  Sets
+ * `result` to 1 if a row matched, to 0 if none did, or to an error. */
 #define CHANGE(result, s, change, rows, text) \
     do { \
         (result) = \
@@ -591,8 +631,9 @@ static int end_change(struct store *s, int how, int err)
                 s, result, SQL_RUN(&(s)->db, change rows, SQL_TEXT(text))); \
     } while (0)
 
-/* Deletes all records with this prefix if there are more than RECORDS_MAX.  For
- * a broker's records, that only costs a resend. */
+/* Deletes all keys of outbox_meta with this prefix if there are more than
+ * RECORDS_MAX.  If they record a broker's retained values, the only cost is that
+ * those values are forwarded again. */
 static int enforce_limit(struct store *s, const char *prefix)
 {
     int found = SQL_FIND(&s->db,
@@ -624,7 +665,8 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     int found;
 
     if (broker != NULL) {
-        /* Clear the carriers that have left the inbox. */
+        /* Set `carrier` to 0 in each record whose inbox row no longer waits, to
+         * show that the value had been delivered before this SUBSCRIBE. */
         CHANGE(found, s,
             "UPDATE outbox_meta SET value = substr(value, 1, 17) || 0",
             WITH_PREFIX " AND " CARRIER " < 0 AND NOT " IS_IN_INBOX, all.text);
@@ -643,9 +685,10 @@ int records_prepare(struct bridge_context *ctx, struct route *broker)
     return found < 0 ? found : enforce_limit(s, all.text);
 }
 
-/* Is the record in this row obsolete?  It is if its value was cleared or is
- * missing from the replay, unless our own message may still be on its way.  A
- * record that cannot be checked stays. */
+/* Is the record of a retained value in `row` obsolete?  It is if the value was
+ * deleted, or if the broker did not send it after our SUBSCRIBE.  But the record
+ * stays if our own message may still be on its way to the broker, or if the check
+ * fails. */
 static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     struct stmt *row, int *has_more)
 {
@@ -667,7 +710,8 @@ static int is_obsolete(struct bridge_context *ctx, struct route *broker,
     return state == ARRIVED || (state == LOST && is_lacking);
 }
 
-/* Sweeps the next records after *last.  Returns 1 if there are more, 0 or an
+/* Deletes up to SWEEP_GROUP obsolete records of retained values, starting after
+ * the key *last, and advances *last.  Returns 1 if more records follow, 0 or an
  * error. */
 static int sweep_group(struct bridge_context *ctx, struct route *broker,
     struct key *last, int *has_more)
@@ -732,7 +776,9 @@ static int save_list(struct store *s, const char *list)
     return store_end(s, err);
 }
 
-/* Another destination's relay may have sections too, so each lists its own. */
+/* Stores the list of brokers that this relay forwards for.  Each destination has
+ * its own list, since another destination's relay may forward too, and its records
+ * of retained values must not be deleted. */
 static int list_brokers(struct bridge_context *ctx)
 {
     struct store *s = &ctx->store;
@@ -761,8 +807,9 @@ int records_sweep_orphans(struct bridge_context *ctx)
     struct store *s = &ctx->store;
 
     assert(!postbag__in_transaction(&s->db));
-    /* If this relay has never had sections, the records may belong to another
-       relay that has not stored its list yet. */
+    /* Delete nothing if this relay has never forwarded and there are other
+     * destinations.  The records may belong to another relay that has not yet
+     * stored its list of brokers. */
     int may_sweep =
         ctx->routes.first != NULL
             ? 1
@@ -775,7 +822,8 @@ int records_sweep_orphans(struct bridge_context *ctx)
     if (may_sweep != 1)
         return may_sweep;
     int result = list_brokers(ctx);
-    /* Delete the records of brokers that no destination lists. */
+    /* Delete the records of retained values of each broker that is in no
+     * destination's list of brokers. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta",
             WITH_PREFIX
@@ -785,7 +833,8 @@ int records_sweep_orphans(struct bridge_context *ctx)
             " substr(key, 18, 16))"
             " AND NOT " IS_IN_INBOX,
             META_FORWARD_RETAINED);
-    /* Delete the obsolete order records of both directions. */
+    /* Delete the entries that name a topic's newest row with RETAIN, once no older
+     * row is left to compare with.  The outbox's come first, then the inbox's. */
     if (result >= 0)
         CHANGE(result, s, "DELETE FROM outbox_meta", WITH_PREFIX OUT_ENDED,
             META_RETAIN_OUT);

@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
+ * Terms in this file: a replay is the retained values that a broker sends after a
+ * SUBSCRIBE.  A value crosses when it is forwarded to the other broker.  The way
+ * in leads from the remote broker to a local one.  A clear is an empty retained
+ * message.  An order record has the position of a topic's newest forwarded row
+ * with RETAIN.  A section is a [forward] section of the configuration.
+ *
  * Keeps the records of retained values in outbox_meta, from which retained.h
  * decides whether a value that a broker replays must cross.
  * schema/meta_keys.h lists their keys.  These invariants hold:
@@ -39,52 +45,66 @@
 
 #include "bridge/context.h"
 
-/* A retained value on its way through a section. */
+/* A message that is being forwarded from one broker to the other. */
 struct crossing {
     struct route *route;
     enum side from;
-    const char *topic[2]; /* by side */
+    /* The topic at each broker, indexed by LOCAL and REMOTE. */
+    const char *topic[2];
     const struct postbag_frame *frame;
 };
 
-/* Completes `facts`, whose origin and is_own are set, and counts a possible loss.
+/* Decides what to do with a message that may be a retained value which the broker
+ * only repeats.  The caller sets facts->origin and facts->is_own, and this fills
+ * in the rest.  A message that is dropped in doubt is counted in forward_guesses.
  * Returns an enum retained_action, or an error. */
 int records_decide(struct bridge_context *ctx, const struct crossing *c,
     struct retained_facts *facts);
-/* 1 if a value that this broker would replay is about to be replaced by ours. */
+/* Returns 1 if a retained value that we forward to this broker is still waiting in
+ * the outbox or the inbox, 0 if none is, or an error. */
 int records_are_awaited(struct bridge_context *ctx, const struct route *broker);
-/* Call this when a new session subscribes.  A topic that still awaits its first
- * value from us cannot be in the replay. */
+/* Call this when a new session subscribes.  It finds the topics whose first
+ * retained value is still on its way from us to this broker.  The broker cannot
+ * repeat a value for them, so they are passed to replay_rule_out. */
 void records_rule_out_awaited(struct bridge_context *ctx, struct route *broker);
-/* Records a crossing.  Call it in the transaction, directly after the row was
- * stored.  For the way in, also call records_note_seen once all sections have
- * compared the value. */
+/* Records that a retained value is being forwarded.  Call it in the transaction
+ * that stored the message, directly after the row was added.  For a message from
+ * the remote broker, also call records_note_seen once all [forward] sections have
+ * handled it. */
 int records_note_stored(struct bridge_context *ctx, const struct crossing *c);
-/* Records that the broker has this value.  With keeps_row, the record keeps its
- * carrier if the payload is unchanged. */
+/* Records that the broker has this retained value.  If keeps_row is set and the
+ * payload is unchanged, the record still names the outbox or inbox row that
+ * forwarded the value. */
 int records_note_seen(struct bridge_context *ctx, struct route *broker,
     const struct postbag_frame *f, int keeps_row);
-/* 1 if this row of the inbox must lose RETAIN, 0 if not, or an error. */
+/* Returns 1 if the inbox row `arrival` must lose RETAIN, because a newer value of
+ * its topic may have been published first.  Otherwise returns 0 or an error. */
 int records_is_overtaken(struct store *s, const struct route *r,
     const char *topic, int64_t arrival, int is_retry);
 
-/* These begin a transaction if they must write.  The first two can also use an
- * open one; the sweeps cannot. */
+/* The functions below begin a transaction if they must write.
+ * records_forget_crossings and records_prepare can also use an open one.
+ * records_sweep and records_sweep_orphans must be called outside a transaction. */
 
-/* Marks this broker's values as not crossed, because the other side may have
- * lost them.  Returns 1 if there were any. */
+/* Marks this broker's retained values as not yet forwarded, because the other
+ * broker may have lost them.  Returns 1 if it marked any, 0 if not, or an
+ * error. */
 int records_forget_crossings(
     struct bridge_context *ctx, const struct route *broker);
-/* Call this before each subscription.  It notes which of our values the broker
- * has received. */
+/* Call this before each SUBSCRIBE.  It notes which of the retained values that we
+ * forward to this broker have already arrived there. */
 int records_prepare(struct bridge_context *ctx, struct route *broker);
-/* After a replay: delete the records of values that the broker no longer has.
- * *has_more: a clear is on its way. */
+/* Call this after the broker has sent its retained values for a SUBSCRIBE.  It
+ * deletes the records of values that the broker no longer has.  It sets *has_more
+ * if it must be called again, because our deletion of a value has not yet been
+ * delivered. */
 int records_sweep(
     struct bridge_context *ctx, struct route *broker, int *has_more);
-/* Deletes the records of removed sections and of rows that are gone. */
+/* Deletes the records of retained values that belong to removed [forward]
+ * sections, or that refer to outbox and inbox rows which are gone. */
 int records_sweep_orphans(struct bridge_context *ctx);
-/* Returns 1 if the database has any records, 0 if not, or an error. */
+/* Returns 1 if the database has any records of forwarded retained values, 0 if
+ * not, or an error. */
 int records_exist(struct db *db);
 
 #endif

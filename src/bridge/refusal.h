@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* How the inbox shows a refusal by the local broker.  The command matches it. */
+/* The error text of an inbox row that the local broker has refused.  The `postbag`
+ * command recognizes such rows by this text. */
 #ifndef POSTBAG_SRC_BRIDGE_REFUSAL_H
 #define POSTBAG_SRC_BRIDGE_REFUSAL_H
 

@@ -6,28 +6,32 @@
 #include "base/hash.h"
 #include "base/mem.h"
 
-/* A slot of the topic table is 0 if it is empty.  Otherwise its high bits are a
- * tag of the topic.  Its low bits count the topic's retained messages since the
- * last SUBSCRIBE was answered. */
+/* A slot of the hash table of topics is 0 if it is empty.  Otherwise its high bits
+ * are the tag, a part of the topic's hash.  Its low bits count the topic's
+ * retained messages since the last SUBACK. */
 enum {
     COUNT_BITS = 3,
     COUNT_MASK = 7,
     COUNT_MAX = 6,
-    RULED_OUT = 7, /* in place of a count: see replay_rule_out */
+    /* A special count: the broker should have no retained value for this topic. */
+    RULED_OUT = 7,
     SLOTS_MAX = 1 << 18
 };
 
-/* The limits depend on whether the broker marks its replays. */
+/* These times depend on whether the broker marks the retained values that it sends
+ * after a SUBSCRIBE (the replay) with a Subscription Identifier. */
 enum {
-    /* A replay is over after a silence of this length. */
+    /* The replay counts as over after a silence of this length. */
     MARKED_QUIET_US = 200000,
     UNMARKED_QUIET_US = 2000000,
-    /* This long after the SUBSCRIBE, a message no longer prolongs the replay. */
+    /* A message that comes later than this after the SUBSCRIBE does not postpone
+     * the end of the replay. */
     MARKED_MAX_US = 900000000,
     UNMARKED_MAX_US = 60000000
 };
 
-/* The top bit is set so that no tag is 0. */
+/* Returns the part of a topic's hash that its table slot stores.  The top bit is
+ * set, because a slot of 0 means empty. */
 static uint32_t tag_of(uint64_t topic)
 {
     return (uint32_t)(topic ^ topic >> 32) << COUNT_BITS | 0x80000000u;
@@ -38,7 +42,7 @@ static uint32_t *slot_of(const struct replay *r, uint32_t tag)
 {
     size_t i = (tag >> COUNT_BITS) % r->size;
 
-    assert(2 * r->used <= r->size); /* so the search ends */
+    assert(2 * r->used <= r->size); /* an empty slot exists, so the loop ends */
     while (r->topics[i] != 0 && r->topics[i] >> COUNT_BITS != tag >> COUNT_BITS)
         i = (i + 1) % r->size;
     return &r->topics[i];
@@ -62,8 +66,8 @@ static int grow(struct replay *r)
     return 1;
 }
 
-/* Lists the topic if it is new, and returns its slot.  Returns NULL if the table
- * is full, which makes the list incomplete. */
+/* Adds the topic to the hash table if it is new, and returns its slot.  If the
+ * table is full, returns NULL and marks the table as incomplete. */
 static uint32_t *list_topic(struct replay *r, uint64_t topic)
 {
     if (2 * r->used >= r->size && !grow(r)) {
@@ -103,7 +107,7 @@ void replay_drop_list(struct replay *r)
 void replay_reset(struct replay *r, int is_over, int is_full)
 {
     replay_drop_list(r);
-    if (r->asked_us != 0) { /* the last connection has asked for a replay */
+    if (r->asked_us != 0) { /* the last connection has subscribed */
         r->was_cut = !is_over;
         r->has_overflowed = !is_over && is_full;
     }
@@ -123,14 +127,16 @@ void replay_asked(struct replay *r, int64_t now_us)
     r->active_us = INT64_MAX;
 }
 
-/* Without filters no replay comes, so it is dated back to be over at once. */
+/* Without filters, the broker sends no retained values.  active_us is then set in
+ * the past, so that the wait for them ends at once. */
 void replay_answered(struct replay *r, int64_t now_us, int has_filters)
 {
     r->round_trip_us = now_us - r->asked_us;
     r->active_us = has_filters ? now_us : r->asked_us - UNMARKED_QUIET_US;
 }
 
-/* The broker may be waiting for our PUBACKs, hence the round trip. */
+/* The wait includes one round trip, because the broker may send no more retained
+ * values until it gets our PUBACKs. */
 int64_t replay_end_us(const struct replay *r)
 {
     if (r->active_us == INT64_MAX)
@@ -139,29 +145,37 @@ int64_t replay_end_us(const struct replay *r)
            (r->was_marked ? MARKED_QUIET_US : UNMARKED_QUIET_US);
 }
 
-/* Guesses the origin of an unmarked retained message from how this broker has
- * behaved so far.  is_open: it came while the current replay may be running. */
+/* Guesses whether a retained message is new or repeated, when its Subscription
+ * Identifier does not mark it as repeated.  The guess uses the broker's behaviour
+ * so far.  is_open says that the broker may still be repeating values for our
+ * SUBSCRIBE. */
 static enum origin guess_unmarked(struct replay *r,
     const struct postbag_frame *f, unsigned hints, int is_open)
 {
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
 
-    /* This broker sets an identifier on all messages except replayed ones. */
+    /* This broker sets a Subscription Identifier on all messages except the
+     * retained values that it repeats after a SUBSCRIBE. */
     if (r->omits_ids && r->has_ids && !has_id)
         return ORIGIN_REPLAY;
-    /* It may be a redelivered part of the replay that was cut off. */
+    /* A disconnect cut the broker's last sending of retained values short, and
+     * this may be one of them, redelivered. */
     if (f->dup && r->was_cut && !r->was_marked)
         return ORIGIN_UNSURE;
     if (!is_open || !r->is_expected)
         return ORIGIN_NEW;
-    /* In these two cases, a missing identifier proves nothing. */
+    /* A missing Subscription Identifier proves nothing before the SUBACK, or if
+     * the broker supports no identifiers and repeats values only to new
+     * subscriptions. */
     if ((hints & POSTBAG_HINT_ANSWERED) == 0 ||
         (hints & POSTBAG_HINT_NEW_ONLY) != 0)
         return ORIGIN_UNSURE;
     r->omits_ids |= !has_id && !r->was_marked;
     if (r->omits_ids)
         return has_id ? ORIGIN_NEW : ORIGIN_REPLAY;
-    /* EMQX marks only some replayed messages, which matters after an outage. */
+    /* EMQX marks only some of the retained values that it repeats.  So right after
+     * a reconnect to an existing session, an unmarked message is not certainly
+     * new. */
     int follows_outage = r->is_first && r->has_session;
     return r->was_marked && !follows_outage ? ORIGIN_NEW : ORIGIN_UNSURE;
 }
@@ -172,7 +186,8 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     int is_old = (hints & POSTBAG_HINT_OLD_ID) != 0;
     int is_marked = (hints & POSTBAG_HINT_REPLAY) != 0;
     int has_id = (hints & POSTBAG_HINT_HAS_ID) != 0;
-    /* It was first sent after the SUBACK, for the current subscription. */
+    /* Count the message only if the broker first sent it after the SUBACK, for the
+     * current subscription. */
     int is_counted = !is_old && !f->dup && (hints & POSTBAG_HINT_ANSWERED) != 0;
 
     if (!f->retain || f->payload_len == 0)
@@ -184,12 +199,15 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     if (slot != NULL && is_counted && earlier < COUNT_MAX)
         ++*slot;
 
-    /* A replay has at most one message for each filter that matches. */
+    /* After a SUBSCRIBE, a broker repeats a retained value at most once per
+     * matching filter.  A message beyond that number cannot be such a repeat. */
     int is_surplus = is_counted && earlier != RULED_OUT && earlier >= filters;
     if (!is_marked && (is_surplus || (earlier == RULED_OUT && has_id)))
         return ORIGIN_NEW;
     r->was_marked |= is_marked;
-    /* A new message has the mark too, between the two SUBSCRIBE packets. */
+    /* The transport subscribes with two SUBSCRIBE packets.  A new message that is
+     * published between them is also marked as repeated, so this one may be
+     * new. */
     if (has_id && is_surplus)
         return ORIGIN_UNSURE;
     if (is_marked)
@@ -197,9 +215,10 @@ static enum origin classify(struct replay *r, const struct postbag_frame *f,
     return guess_unmarked(r, f, hints, is_open && !is_old);
 }
 
-/* Returns how long after the SUBSCRIBE such a message still prolongs the
- * replay.  A connection's first replay follows the session's backlog, so the
- * backlog counts too.  Ordinary traffic must not prolong a replay forever. */
+/* The replay, in which the broker sends its retained values, ends after a silence.
+ * Returns how long after the SUBSCRIBE a message of this kind still postpones that
+ * end.  The session's backlog counts, because it precedes a connection's first
+ * replay.  Ordinary traffic must not postpone the end forever. */
 static int64_t prolongs_us(
     const struct replay *r, unsigned hints, enum origin origin)
 {
@@ -215,10 +234,12 @@ static int64_t prolongs_us(
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us)
 {
-    /* The replay may still be running, even if the broker does not mark it. */
+    /* Might the broker still be sending retained values for our SUBSCRIBE?  Use
+     * the longer wait, in case it does not mark them. */
     int is_open = at_us - r->round_trip_us - UNMARKED_QUIET_US < r->active_us;
 
-    /* It waited in our queue, so its hints are about the previous request. */
+    /* The message arrived before our latest SUBSCRIBE and waited in our queue, so
+     * it belongs to the previous subscription. */
     if (at_us < r->asked_us)
         hints |= POSTBAG_HINT_OLD_ID;
     enum origin origin = classify(r, f, hints, filters, is_open);

@@ -1,17 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Follows a broker's replay of its retained values on one connection: which
- * messages belong to it, when it is over, and which topics it had.  No I/O.
+ * A replay is the retained values that a broker sends after a SUBSCRIBE.  This
+ * module follows the replay on one connection: which messages belong to it, when
+ * it is over, and which topics it had.  It does no I/O.
  *
- * MQTT marks neither a replay nor its end.  The transport marks it by a
- * Subscription Identifier, but some brokers omit or replace that.  What holds on
- * all: a replay comes soon after the SUBACK, once per topic and filter.
+ * MQTT marks neither a replay nor its end.  The transport marks replayed messages
+ * by a Subscription Identifier, but some brokers omit or replace that.  With every
+ * broker, a replay comes soon after the SUBACK, once per topic and filter.
  *
  * Two cases stay ambiguous.  A late or redelivered part of a replay can be
- * mistaken for a new message.  A new message that the broker takes between our
- * two SUBSCRIBE packets gets the mark; we notice only if its topic was in the
- * replay.  An MQTT 5 broker without Subscription Identifiers replays only to a
- * new subscription, and may send one copy for each overlapping filter.
+ * mistaken for a new message.  And the transport sends two SUBSCRIBE packets, so a
+ * new message that the broker takes between them is marked too.  We notice that
+ * only if its topic was in the replay.
+ *
+ * An MQTT 5 broker without Subscription Identifiers replays only to a new
+ * subscription, and may send one copy for each overlapping filter.
  */
 #ifndef POSTBAG_SRC_BRIDGE_REPLAY_H
 #define POSTBAG_SRC_BRIDGE_REPLAY_H
@@ -19,42 +22,65 @@
 #include "bridge/retained.h"
 #include "postbag/transport.h"
 
-/* Start with zeros. */
+/* Tracks a replay: the retained values that a broker sends after a SUBSCRIBE.
+ * Initialize it with zeros. */
 struct replay {
-    int was_marked;     /* this broker has marked a replay before */
-    int was_cut;        /* the last replay was cut off, so parts may repeat */
-    int has_overflowed; /* a full store cut it off; repeats would never end */
-    /* Subscription Identifiers: seen on some messages; omitted on replays */
+    /* Set once this broker has marked a replayed value with our Subscription
+     * Identifier. */
+    int was_marked;
+    /* Set if a disconnect cut the last replay short, so that parts of it may come
+     * again. */
+    int was_cut;
+    /* Set if the last replay was cut short because the outbox or inbox was full.
+     * Forwarding the same values again would only fill it once more. */
+    int has_overflowed;
+    /* `has_ids`: the broker has put a Subscription Identifier on some message.
+     * `omits_ids`: it leaves the identifier off the retained values that it
+     * replays. */
     int has_ids, omits_ids;
-    int is_first;    /* this is the connection's first replay */
-    int is_expected; /* the subscription may cause a replay */
-    int has_session; /* session resumed, so the values should still exist */
-    int is_complete; /* a topic that is not listed has no value */
+    int is_first; /* this is the connection's first SUBSCRIBE */
+    /* This SUBSCRIBE may make the broker send retained values. */
+    int is_expected;
+    /* Set if the session was resumed, so the broker should still have its retained
+     * values. */
+    int has_session;
+    /* Set if a topic that is missing from `topics` has no retained value at the
+     * broker. */
+    int is_complete;
     int64_t asked_us, round_trip_us;
-    int64_t active_us; /* when the last part came; INT64_MAX: before SUBACK */
-    uint32_t *topics;  /* a hash table, with a count in the low bits */
+    /* When the SUBACK or the latest replayed message came; INT64_MAX before the
+     * SUBACK. */
+    int64_t active_us;
+    /* A hash table of the topics seen.  The low bits of a slot count that topic's
+     * messages. */
+    uint32_t *topics;
     size_t size, used;
 };
 
-/* Before each connection.  is_over: the last replay was read to its end. */
+/* Resets the state for the next connection.  Set is_over if the last connection
+ * received all retained values.  Set is_full if it could not store all
+ * messages. */
 void replay_reset(struct replay *r, int is_over, int is_full);
-/* Call these before each SUBSCRIBE and after its answer. */
+/* Call replay_asked before each SUBSCRIBE, and replay_answered after its SUBACK. */
 void replay_asked(struct replay *r, int64_t now_us);
 void replay_answered(struct replay *r, int64_t now_us, int has_filters);
-/* Returns when the replay counts as over, unless more of it comes. */
+/* Returns the time at which the broker counts as having sent all its retained
+ * values, unless more arrive before then. */
 int64_t replay_end_us(const struct replay *r);
 
-/* Classifies a message.  Call it for each, in order.  `filters` is the number
- * of our filters that match it. */
+/* Decides whether a message is newly published, or a retained value that the
+ * broker repeats after a SUBSCRIBE.  Call it for each message, in order.
+ * `filters` is the number of our filters that match the message. */
 enum origin replay_classify(struct replay *r, const struct postbag_frame *f,
     unsigned hints, unsigned filters, int64_t at_us);
 
-/* `topic` is the hash_text of a topic.  replay_rule_out notes that we knew of
- * no value for it, so the replay should have none.  replay_lacks returns 1 if
- * the replay is complete and the topic is not listed. */
+/* In both functions, `topic` is the hash_text of a topic.  replay_rule_out notes
+ * that the broker should have no retained value to repeat on that topic.
+ * replay_lacks returns 1 if the broker has sent all its retained values, and none
+ * on that topic. */
 void replay_rule_out(struct replay *r, uint64_t topic);
 int replay_lacks(const struct replay *r, uint64_t topic);
-/* Frees the list.  Afterwards no topic is lacking. */
+/* Frees the table of topics.  replay_lacks then returns 0 for every topic. */
 void replay_drop_list(struct replay *r);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The [forward] sections of one database.  The list changes only while the
- * store's lock and its own are held, in that order, so either one is enough to
- * read it. */
+/* A route is one [forward] section of the configuration.  The list of routes
+ * changes only while both the database's mutex (store_lock) and routes.lock are
+ * held, in that order.  So either lock is enough to read the list. */
 #ifndef POSTBAG_SRC_BRIDGE_ROUTES_H
 #define POSTBAG_SRC_BRIDGE_ROUTES_H
 
@@ -12,12 +12,15 @@
 enum { ROUTE_NAME_MAX = 64 };
 
 struct route_options {
-    uint64_t digest; /* changes with any option of the section */
+    uint64_t digest; /* a hash of all options, to detect a change */
     struct rules rules;
-    char *state_topic[2]; /* by side; NULL: none */
-    int has_prefix; /* the first rule is from the keys filter and prefix */
-    /* Keep a session at the remote broker even without a way in, because a lost
-       session shows that values were lost. */
+    /* Indexed by LOCAL and REMOTE; NULL if that broker has no state topic. */
+    char *state_topic[2];
+    /* Set if the first rule comes from the options `filter` and `prefix`. */
+    int has_prefix;
+    /* Keep a session at the remote broker even if no rule subscribes there.  A
+     * lost session shows that the broker has probably lost its retained values
+     * too. */
     int keeps_session;
     uint32_t priority, ttl_ms, topic_as_key, retain, coalesce, drop_qos0;
     uint32_t mark_incoming;
@@ -27,9 +30,11 @@ struct route_options {
 struct route {
     struct route *next;
     struct route_options options;
-    char consumer[ROUTE_NAME_MAX + 9]; /* of its inbox rows: forward/NAME */
+    /* The consumer name of this route's inbox rows: "forward/NAME". */
+    char consumer[ROUTE_NAME_MAX + 9];
     struct peer local;
-    struct throttle overflows, guesses; /* guarded by the store's lock */
+    /* These limit log lines.  They are guarded by store_lock. */
+    struct throttle overflows, guesses;
 };
 
 struct routes {
@@ -39,21 +44,27 @@ struct routes {
 
 void route_options_free(struct route_options *o);
 
-/* As rules_map, but no state topic ever crosses. */
+/* Finds out whether the route `r` forwards `topic` from the side `from`, and to
+ * which topic.  Unlike rules_map, it excludes the state_topic of every route. */
 enum match routes_map(const struct routes *all, const struct route *r,
     enum side from, const char *topic, struct mapping *out);
 int routes_take(const struct routes *all, const struct route *r, enum side from,
     const char *topic);
 
-/* routes_count counts the rules whose source is `from` and that pass one of
- * these tests.  It checks the rules of r, or of all routes if r is NULL. */
+/* routes_count counts the rules that forward from the side `from` and pass one of
+ * these tests.  It checks the rules of the route `r`, or of all routes if `r` is
+ * NULL. */
 enum rule_test {
     RULE_ANY,
-    RULE_DROPS,   /* drop_qos0 applies to it */
-    RULE_MATCHES, /* it matches the topic `text`; equal filters count once */
-    RULE_EQUALS,  /* its filter is `text` */
-    RULE_STORES,  /* it overlaps `text`, and drop_qos0 does not apply */
-    RULE_REACHES  /* its filter at the other side overlaps `text` */
+    RULE_DROPS, /* the rule has QoS 0, and drop_qos0 is set */
+    /* The rule matches the topic `text`.  Consecutive rules with equal filters
+     * count once. */
+    RULE_MATCHES,
+    RULE_EQUALS, /* the rule's filter is `text` */
+    /* The rule's filter overlaps `text`, and drop_qos0 does not apply to the
+     * rule. */
+    RULE_STORES,
+    RULE_REACHES /* the rule's filter at the other broker overlaps `text` */
 };
 unsigned routes_count(const struct routes *all, const struct route *r,
     enum side from, enum rule_test test, const char *text);

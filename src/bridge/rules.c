@@ -63,8 +63,9 @@ static const struct rule *find(
     return plain;
 }
 
-/* An `in` rule that `exclude` would cancel entirely is exempt.  That is how to
- * keep commands out of a wide `out` rule. */
+/* Does the option `exclude` stop this message from the remote broker?  It does not
+ * apply to an `in` rule that it would cancel entirely.  A user can thus exclude
+ * command topics from a wide `out` rule, and still receive them. */
 static int is_excluded_on_way_in(const struct rules *r, const struct rule *rule,
     const char *topic, const struct mapping *to)
 {
@@ -86,7 +87,8 @@ enum match rules_map(const struct rules *r, enum side from, const char *topic,
     if (rule == NULL)
         return MATCH_NONE;
     size_t len = strlen(rule->prefix[from]);
-    /* "a/#" also matches "a", which does not have the prefix "a/" */
+    /* The topic may lack the prefix, because the filter "a/#" also matches "a".
+     * In that case nothing is stripped. */
     *out = (struct mapping){rule->prefix[other_side(from)],
         strncmp(topic, rule->prefix[from], len) == 0 ? topic + len : topic};
     if (r->excluded_count == 0)

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The topic rules of a [forward] section: which messages cross, and under which
- * name.  They mean what they mean in a mosquitto bridge.  Pure. */
+/* The topic rules of a [forward] section of the configuration: which messages are
+ * forwarded, and under which topic.  The rules mean the same as in a mosquitto
+ * bridge.  These functions do no I/O. */
 #ifndef POSTBAG_SRC_BRIDGE_RULES_H
 #define POSTBAG_SRC_BRIDGE_RULES_H
 
 #include <stddef.h>
 
-/* A broker.  The way out has its source at LOCAL, and the way in at REMOTE. */
+/* The two brokers of a forwarding rule.  An `out` rule forwards from LOCAL to
+ * REMOTE, and an `in` rule from REMOTE to LOCAL. */
 enum side { LOCAL, REMOTE };
 
 static inline enum side other_side(enum side side)
@@ -18,34 +20,37 @@ static inline enum side other_side(enum side side)
 struct rule {
     int is_source[2];
     int is_qos0;
-    char *prefix[2]; /* "": none */
-    char *filter[2]; /* the prefix and the pattern */
+    char *prefix[2]; /* "" if there is no prefix */
+    char *filter[2]; /* the prefix followed by the rule's pattern */
 };
 
 struct rules {
     struct rule *list;
     size_t count;
-    char **excluded; /* filters */
+    char **excluded; /* the topic filters of the option `exclude` */
     size_t excluded_count;
 };
 
 void rules_free(struct rules *r);
 
-/* Does any rule take messages from this side? */
+/* Does any rule forward messages from this broker? */
 int rules_have_source(const struct rules *r, enum side from);
 
-/* The name of a topic on the other side: `prefix`, then `rest`. */
+/* The topic that a message gets at the other broker: `prefix` followed by
+ * `rest`. */
 struct mapping {
     const char *prefix, *rest;
 };
 
 enum match { MATCH_NONE, MATCH_EXCLUDED, MATCH_CROSSES };
 
-/* `out` is filled if it crosses, and points into the rules and the topic. */
+/* Finds out whether the rules forward `topic` from the broker `from`.  After
+ * MATCH_CROSSES, *out is the topic at the other broker.  It points into the rules
+ * and into `topic`. */
 enum match rules_map(const struct rules *r, enum side from, const char *topic,
     struct mapping *out);
 
-/* Does `exclude` cover all topics of this local filter? */
+/* Does the option `exclude` cover every topic that this local filter matches? */
 int rules_exclude(const struct rules *r, const char *filter);
 
 /* Joins prefix and rest into a string that the caller frees.  NULL: no

@@ -8,10 +8,14 @@
 
 enum {
     PAUSE_MAX_MS = 1000,
-    REFUSED_PAUSE_MS = 30000, /* the broker logs each refusal */
+    /* The longest pause after a refused connect.  It is long because the broker
+     * logs each refusal. */
+    REFUSED_PAUSE_MS = 30000,
     CLOSE_US = 1000000,
     LEASE_CHECK_US = 2000000,
-    LEASE_WAIT_US = 20000 /* the first of a standby's growing pauses */
+    /* A standby relay's first pause between checks of the lease; later ones
+     * grow. */
+    LEASE_WAIT_US = 20000
 };
 
 static const struct link_options link_options = {.name = "local",
@@ -22,8 +26,9 @@ static const struct link_options link_options = {.name = "local",
     .start_jitter_ms = 1,
     .ack_timeout_ms = 60000,
     .session_expiry_s = UINT32_MAX,
-    /* mosquitto keeps this many beyond its max_queued_messages.  They wait
-       there and in TCP's buffers, not in our memory. */
+    /* mosquitto keeps this many messages in flight in addition to its
+     * max_queued_messages.  They wait in the broker and in TCP's buffers, not in
+     * our memory. */
     .receive_max = 10000,
     .will_payload = "0"};
 
@@ -38,13 +43,16 @@ struct site {
     struct endpoint endpoint;
     struct delivery delivery;
 
-    struct postbag_subscription last_request; /* see step_close */
-    int64_t close_us; /* 0: not closing; else its deadline */
+    /* A dummy UNSUBSCRIBE before closing.  Its answer shows that the broker has
+     * read our PUBACKs. */
+    struct postbag_subscription last_request;
+    /* The deadline for closing the connection, or 0 if it is not being closed. */
+    int64_t close_us;
     int64_t lease_pause_us;
     int is_broken;   /* we are not ending the connection ourselves */
-    int has_hung_up; /* the broker ended it over a refused message */
+    int has_hung_up; /* the broker disconnected over a refused message */
     int is_down;
-    int published_state; /* -1: none */
+    int published_state; /* the last value sent on state_topic; -1 if none */
     struct throttle failures;
 };
 
@@ -145,9 +153,11 @@ static void step_link(struct site *s, int64_t now_us)
     s->endpoint.subscriptions.is_announced = 0;
 }
 
-/* Closing a socket with unread data resets it, and the broker may then miss our
- * last PUBACKs.  The answer to one more request shows that it has read them,
- * and follows its own PUBACKs.  A pending CONNACK is awaited too. */
+/* Closes the connection gracefully, over several calls.  Closing a socket with
+ * unread data resets it, and the broker may then miss our last PUBACKs.  So we
+ * send a dummy UNSUBSCRIBE first.  Its answer shows that the broker has read our
+ * PUBACKs, and comes after the broker's own.  We also wait for a pending
+ * CONNACK. */
 static int64_t step_close(struct site *s, int64_t now_us)
 {
     struct intake *in = &s->endpoint.reader.intake;
@@ -183,7 +193,8 @@ static int64_t serve(struct site *s, int64_t now_us)
         s->published_state = state;
     int64_t at_us = endpoint_step(
         &s->endpoint, now_us, s->is_down || s->route->local.has_blocked_topics);
-    /* deliver only after the SUBACK, so that a disconnect has a clear cause */
+    /* Publish only after the SUBACK.  Otherwise we could not tell whether a filter
+     * or a message made the broker disconnect. */
     if (postbag__link_may_send(&s->link))
         at_ms = delivery_step(
             &s->delivery, atomic_exchange(&s->route->local.has_new_rows, 0));

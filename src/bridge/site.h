@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* One section's link to its local broker, and the thread that steps it. */
+/* A site is the connection of one [forward] section to its local broker, together
+ * with the thread that runs it. */
 #ifndef POSTBAG_SRC_BRIDGE_SITE_H
 #define POSTBAG_SRC_BRIDGE_SITE_H
 
@@ -7,14 +8,16 @@
 
 struct site;
 
-/* Borrows the context and the route.  Owns the transport, also after an error.
- * Starts no thread if the port has none. */
+/* Creates the connection to a local broker, and starts its thread if the platform
+ * has threads.  Borrows `ctx` and `r`.  Takes ownership of the transport, even
+ * after an error. */
 int site_start(struct site **out, struct bridge_context *ctx, struct route *r,
     struct postbag_transport *t, const char *client_id);
-/* Returns when to call again. */
+/* Does the work that is due on the connection to the local broker.  Returns when
+ * to call again, in microseconds since boot. */
 int64_t site_step(struct site *s);
-/* Stores and acknowledges what has arrived, then frees the site.  Accepts
- * NULL. */
+/* Stores and acknowledges the messages that have arrived from the local broker,
+ * disconnects and frees `s`.  Accepts NULL. */
 void site_stop(struct site *s);
 
 #endif

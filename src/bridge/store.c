@@ -9,9 +9,9 @@
 #include "engine/postbag.h"
 #include "schema/meta_keys.h"
 
-/* How long to wait for the write lock, in all and per try.  Paho may serve no
- * other connection meanwhile, but giving up costs a reconnect or a QoS 0
- * message. */
+/* How long to wait for SQLite's write lock, in total and per try.  The wait may
+ * stall Paho's other connections.  But giving up costs a reconnect, or loses a QoS
+ * 0 message. */
 enum { WAIT_MS = 2000, TRY_MS = 150 };
 
 static int open_database(struct store *s, const struct postbag_config *c)
@@ -24,8 +24,8 @@ static int open_database(struct store *s, const struct postbag_config *c)
     err = postbag__db_open_backed(&s->db, c->port, c->db_path,
         DB_WRITE | POSTBAG__TRAITS(c), DB_FULL, WAIT_MS);
     postbag__set_lock_wait(&s->db, TRY_MS);
-    /* Checking a message's headers takes small temporary tables.  Each would
-     * allocate and free a page cache of 85 KiB. */
+    /* Keep temporary tables in memory.  Checking a message's headers creates small
+     * ones, and each would otherwise allocate and free a page cache of 85 KiB. */
     return err == POSTBAG_OK
                ? postbag__exec(&s->db, "PRAGMA temp_store = MEMORY")
                : err;
@@ -88,7 +88,7 @@ int store_read_stream(struct store *s)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* If the writer cannot be reopened, store_begin tries again. */
+/* A failure to reopen the writer is ignored, because store_begin tries again. */
 void store_detach(struct store *s)
 {
     if (s->db.handle != NULL)
@@ -113,8 +113,9 @@ int store_explain(struct store *s, int err)
     return err;
 }
 
-/* The clock limits the wait too, since each try can take longer than TRY_MS on
- * a busy machine. */
+/* Begins a write transaction, and retries while the database is busy.  Both a
+ * count and a deadline limit the retries, since a try can take longer than TRY_MS
+ * on a busy machine. */
 int store_begin(struct store *s)
 {
     const struct postbag_port *port = s->lock.port;

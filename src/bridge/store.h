@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The database connection that all parts of a bridge share.  Hold its lock for
- * every call.  Never call the transport meanwhile, except `acknowledge`: its
- * callbacks wait for this lock.  db.fault describes each error.
+ * The store is the database connection that all parts of a bridge share.  Hold
+ * store_lock for every call.  While holding it, call no function of the transport
+ * except `acknowledge`, because the transport's callbacks wait for this lock.
+ * After an error, db.fault describes it.
  */
 #ifndef POSTBAG_SRC_BRIDGE_STORE_H
 #define POSTBAG_SRC_BRIDGE_STORE_H
@@ -11,7 +12,8 @@
 #include "db/db.h"
 #include "postbag/inbox.h"
 
-/* A commit that meets a full WAL is retried after the engine's checkpoint. */
+/* A commit that finds the disk full is retried up to FULL_RETRIES_MAX times.  Each
+ * retry first waits CHECKPOINT_WAIT_MS for the engine to checkpoint the WAL. */
 enum { CHECKPOINT_WAIT_MS = 20, FULL_RETRIES_MAX = 10 };
 enum { STREAM_DIGITS = 32 };
 
@@ -26,28 +28,31 @@ struct store {
     struct lock lock;
     struct db db;
     struct postbag_writer *writer;
-    struct postbag_wake *nap; /* never signalled */
+    struct postbag_wake *nap; /* never signalled; waiting on it is a sleep */
     struct store_options options;
-    uint64_t remote_broker;         /* a hash of its uri */
-    char stream[STREAM_DIGITS + 1]; /* the outbox's id, in hex */
+    uint64_t remote_broker;         /* a hash of the remote broker's URI */
+    char stream[STREAM_DIGITS + 1]; /* the outbox's stream id, in hex */
 };
 
 #define store_lock(s) lock_take(&(s)->lock)
 #define store_unlock(s) lock_give(&(s)->lock)
 
-/* Open the database if necessary, and write through this engine's gate. */
+/* Opens the database if necessary, and copies the engine's options.  Later
+ * transactions share that engine's write mutex. */
 int store_attach(struct store *s, struct postbag *engine);
-/* Go on without the engine. */
+/* Reopens the writer without the engine, so that storing goes on after the engine
+ * is closed. */
 void store_detach(struct store *s);
 void store_close(struct store *s);
-/* Read `stream`, which a restore changes. */
+/* Reads the stream id into s->stream again, since a restore of the database
+ * changes it. */
 int store_read_stream(struct store *s);
 
 /* Is it the relay's health topic, or one of its receipt topics? */
 int store_is_relay_topic(const struct store *s, const char *topic);
 
 int store_begin(struct store *s);
-/* Commit with a sync if err is POSTBAG_OK, else roll back. */
+/* Commits with a sync if `err` is POSTBAG_OK, and otherwise rolls back. */
 int store_end(struct store *s, int err);
 /* Returns err, the result of a call on the writer.  After an error, it copies
  * the writer's fault to db.fault. */

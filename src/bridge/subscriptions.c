@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See subscriptions.h.  The record is a text in outbox_meta: a line with
- * may_echo, then the filters, newest first.  Release 0.2.0 has its own record of
- * one filter.  It is kept up to date, for a rollback.
+ * Implements subscriptions.h.  A session's filters are stored as a text in
+ * outbox_meta.  Its first line is 1 if a subscription may lack No Local
+ * (may_echo), and otherwise 0.  The filters follow, one per line, newest first.
+ * Release 0.2.0 stores a single filter under another key.  That key is kept up to
+ * date, in case of a downgrade.
  */
 #include "bridge/subscriptions.h"
 
@@ -36,7 +38,9 @@ static int add_rules(struct subscriptions *s, const struct rules *rules)
     return err;
 }
 
-/* Unless the rules have changed, the filters keep their strikes. */
+/* Adds the filters that the current rules want, and moves them to the front of the
+ * list.  Unless the rules have changed, each filter keeps its count of unanswered
+ * SUBSCRIBEs. */
 static int add_wanted(struct subscriptions *s)
 {
     const struct routes *all = &s->ctx->routes;
@@ -59,7 +63,8 @@ static int add_wanted(struct subscriptions *s)
         if (f.is_stale)
             continue;
         f.qos0 = routes_count(all, s->broker, side, RULE_STORES, f.text) == 0;
-        /* a shared subscription cannot have No Local */
+        /* A shared subscription cannot have No Local, so our own messages may come
+         * back. */
         peer_of(s->ctx, s->broker)->may_echo |=
             postbag__filter_topics(f.text) != f.text;
         set->list[i] = set->list[s->wanted];
@@ -85,7 +90,9 @@ static int add_recorded(struct subscriptions *s, const char *text,
         postbag__filters_forget_stale(&s->filters);
         return POSTBAG_OK;
     }
-    /* 0.2.0 subscribed without No Local, and mosquitto 2.0 keeps that. */
+    /* Our own messages may come back if release 0.2.0 has used this session.  It
+     * subscribed without No Local, and mosquitto 2.0 keeps that setting when we
+     * subscribe again. */
     peer_of(s->ctx, s->broker)->may_echo |=
         text[0] == '1' || (legacy != NULL && strcmp(legacy, s->earlier) != 0);
     if (legacy != NULL && legacy[0] != '\0')
@@ -96,7 +103,9 @@ static int add_recorded(struct subscriptions *s, const char *text,
     return err;
 }
 
-/* Returns 1 if there is a record, 0 or an error. */
+/* Builds the list of filters from the rules and from those stored for the session.
+ * Returns 1 if the database had an entry for the session, 0 if not, or an
+ * error. */
 static int load(
     struct subscriptions *s, const char *session, unsigned is_present)
 {
@@ -118,7 +127,8 @@ static int load(
     return result;
 }
 
-/* text NULL: delete it.  Writes only if something has changed. */
+/* Stores `text` as the session's list of filters, or deletes the list if `text` is
+ * NULL.  Writes only if the list has changed. */
 static int write_record(
     const struct subscriptions *s, const char *session, const char *text)
 {
@@ -171,10 +181,11 @@ static int save(const struct subscriptions *s, const char *session)
     return err;
 }
 
-/* Call it before save.  A filter has moved if it is new to this session, and
- * more other sessions have recorded it than other sections want it now.
- * Messages that the broker queued for the old session do not reach this
- * session. */
+/* Warns if a filter has moved here from another [forward] section, because
+ * messages that the broker queued for the old session are lost.  A filter has
+ * moved if it is new to this session, and more other sessions have stored it than
+ * other sections want it now.  Call this before save(), which would make the
+ * filter no longer new. */
 static void report_moved_filter(
     const struct subscriptions *s, const char *session)
 {
@@ -208,7 +219,9 @@ int subscriptions_prepare(
     if (found < 0)
         return found;
     report_moved_filter(s, session);
-    /* Without the record, a stale filter costs traffic but leaks nothing. */
+    /* A failure to save the filters is only logged.  We may then fail to
+     * unsubscribe from an old filter later, which costs traffic, but its messages
+     * are not forwarded. */
     if (save(s, session) != POSTBAG_OK)
         host_log(&ctx->host, POSTBAG_LOG_WARNING, s->log_name,
             "cannot record the subscriptions: %s", ctx->store.db.fault.text);
@@ -257,7 +270,8 @@ void subscriptions_check_expiry(struct subscriptions *s)
             name_of(s), (unsigned long)granted_s);
 }
 
-/* Logs changes only. */
+/* Handles the broker's answer for one filter.  A refusal or a grant of only QoS 0
+ * is logged only if it differs from the previous answer. */
 static void take_answer(void *arg, struct session_filter *f, int reason)
 {
     const struct subscriptions *s = arg;

@@ -14,30 +14,36 @@
 struct subscriptions {
     struct bridge_context *ctx;
     struct route *broker;
-    const char *log_name;           /* for the log */
-    struct session_filters filters; /* the wanted ones first */
+    const char *log_name; /* the prefix of log lines */
+    /* The filters that the rules want come first, followed by those to unsubscribe
+     * from. */
+    struct session_filters filters;
 
     size_t wanted;
-    /* The filters recorded before this connection, each with its NUL, and then
-       "".  NULL until the first connection.  Guarded by the store's lock. */
+    /* The filters that the database listed for the session before this connection.
+     * Each ends with a NUL, and an empty string ends the list.  NULL until the
+     * first connection.  Guarded by store_lock. */
     char *earlier;
     int is_announced;
     struct throttle short_sessions;
 };
 
-/* After CONNACK, with the store's lock.  `session` names the session among
- * those of this side.  Returns 1 if the broker has lost it, which is logged and
- * counted; else 0 or an error. */
+/* Builds the session's list of filters, and saves it in the database.  Call it
+ * after the CONNACK, with store_lock held.  `session` is the name to save it
+ * under.  Returns 1 if the broker has lost the session, and otherwise 0 or an
+ * error. */
 int subscriptions_prepare(
     struct subscriptions *s, const char *session, unsigned is_present);
-/* Could two filters have matched this topic when the session's backlog was
- * queued?  Any thread, with the store's lock. */
+/* Could two filters have matched this topic when the broker queued the session's
+ * backlog?  Any thread may call this, with store_lock held. */
 int subscriptions_overlapped(const struct subscriptions *s, const char *topic);
-/* May a wanted filter be new to the session? */
+/* Might the rules now want a filter that the session did not have before? */
 int subscriptions_have_grown(const struct subscriptions *s);
-/* Log if the broker keeps the session for less than was asked. */
+/* Logs a warning if the broker granted a shorter session expiry than we asked
+ * for. */
 void subscriptions_check_expiry(struct subscriptions *s);
-/* Take and log the answers.  Returns how many wanted filters are refused. */
+/* Processes and logs the broker's answers to our SUBSCRIBE, and schedules a retry
+ * for refused filters.  Returns how many of the wanted filters are refused. */
 unsigned subscriptions_judge(struct subscriptions *s, int64_t now_us);
 void subscriptions_free(struct subscriptions *s);
 

@@ -13,7 +13,8 @@ static int applies(const struct bridge_context *ctx, const struct route *r,
            routes_count(&ctx->routes, r, from, RULE_STORES, topic) == 0;
 }
 
-/* Did the message come from the session's backlog, through a QoS 1 filter? */
+/* Did the broker queue this message for our session while we were away?  It does
+ * that through a QoS 1 filter.  drop_qos0 must not forward such a late message. */
 static int is_late(const struct peer *source, const struct arrival *a)
 {
     return a->qos > 0 && !source->is_read &&
@@ -21,7 +22,9 @@ static int is_late(const struct peer *source, const struct arrival *a)
                POSTBAG_HINT_ANSWERED;
 }
 
-/* These return 1 if it was queued, 0 for an echo, or an error. */
+/* pass_out and pass_in queue a message for the remote and the local broker.  They
+ * return 1 if it was queued, 0 if it is our own message that came back, or an
+ * error. */
 static int pass_out(struct bridge_context *ctx, const struct route *r,
     const struct postbag_frame *f, const struct postbag_frame *renamed)
 {
@@ -104,9 +107,10 @@ int transient_pass(
            routes_count(&ctx->routes, broker, from, RULE_STORES, f->topic) > 0;
 }
 
-/* A retained value is skipped while the other broker is down, but only if a
- * later replay can bring it.  A replay never brings a clear, and some brokers
- * do not replay. */
+/* With drop_qos0, a retained value is not stored while the other broker is down,
+ * provided that a later SUBSCRIBE will fetch it again.  That does not work for an
+ * empty value, which deletes the retained one, or with a broker that does not
+ * repeat its values. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a)
 {

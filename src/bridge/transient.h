@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The rules with QoS 0 of a section with drop_qos0.  Their messages go through
- * the other broker's direct queue at once, or are dropped.  Retained values are
- * stored instead, but only the current one after an outage.  Needs the store's
- * lock.
+ * Implements the option drop_qos0.  A message that matches only QoS 0 rules is not
+ * stored.  It goes to the other broker at once, through the queue in direct.h, or
+ * is dropped.  Retained values are still stored, but after an outage only the
+ * current one.  Callers hold the lock of ctx->store.
  */
 #ifndef POSTBAG_SRC_BRIDGE_TRANSIENT_H
 #define POSTBAG_SRC_BRIDGE_TRANSIENT_H
 
 #include "bridge/intake.h"
 
-/* Forwards the message for each such rule.  Returns 1 if it must be stored
- * too. */
+/* Forwards the message without storing it, for each [forward] section in which
+ * drop_qos0 applies to it.  Returns 1 if the message must also go through the
+ * database. */
 int transient_pass(
     struct bridge_context *ctx, struct route *broker, const struct arrival *a);
-/* Returns 1 if this section must not store a row for the message. */
+/* Returns 1 if, because of drop_qos0, the route `r` must not store the message. */
 int transient_skips(struct bridge_context *ctx, struct route *r, enum side from,
     const struct arrival *a);
 

@@ -8,7 +8,9 @@
 
 _Static_assert((int)DIRECT_TOKEN == (int)SUBSCRIBER_TOKEN, "tokens");
 
-/* state_topic is NULL, or a buffer as large as u->state_topic. */
+/* Returns what the current forwarding rules require of the remote connection.  If
+ * state_topic is not NULL, the remote state topic is copied to it.  It must be as
+ * large as u->state_topic. */
 static struct uplink_needs read_needs(const struct uplink *u, char *state_topic)
 {
     struct uplink_needs n = {0};
@@ -55,11 +57,14 @@ static void set_options(struct uplink *u, struct link_options *o)
         o->will_topic = u->state_topic;
         o->will_payload = "0";
     }
-    /* Our SUBACKs come after a backlog and a replay.  Sending does not wait for
-       them, so that an urgent message is not delayed. */
+    /* The SUBACKs for forwarding can be late, behind the session's backlog and the
+     * retained values.  Do not let sending wait for them, or an urgent message
+     * would be delayed. */
     u->engine->out.link.sends_early = u->engine->out.receive == NULL &&
                                       u->engine->out.listener.deliver == NULL;
-    if (u->engine->out.receive != NULL) /* the commands have their session */
+    /* The connection also receives commands, so its session options are already
+     * set. */
+    if (u->engine->out.receive != NULL)
         return;
     o->session_expiry_s =
         u->current.has_session ? u->engine->ctx.config->session_expiry_s : 0;
@@ -74,16 +79,19 @@ static void observe(void *arg, enum link_phase phase)
 
     if (phase == LINK_OPENING)
         set_options(u, &c->link.options);
-    /* A connection from before a reload may lack the session: record nothing. */
+    /* This connection predates a reload whose rules need a session, so it may have
+     * no session.  Mark it as prepared, so that no session is recorded for it. */
     else if (!u->current.has_session && read_needs(u, NULL).has_session)
         u->endpoint.prepared = c->link.generation;
-    /* Commands are acknowledged at once, which deferred PUBACKs would delay. */
+    /* Defer PUBACKs only if the connection receives no commands, because a command
+     * must be acknowledged at once. */
     if (u->current.is_active)
         endpoint_observe(
             &u->endpoint, phase, u->current.has_way_in && c->receive == NULL);
     if (phase == LINK_OPENED && u->state_topic[0] != '\0')
         (void)endpoint_send_state(&u->endpoint, u->state_topic, 1);
-    /* otherwise the link would log our SUBACKs as those of commands */
+    /* Mark the link as subscribed, or it would log the SUBACKs for forwarding as
+     * subscriptions to commands. */
     c->link.is_subscribed |= u->current.has_session && c->receive == NULL;
     ctx->remote.is_up = phase == LINK_OPENED;
     ctx->remote.is_refetching &= phase != LINK_OPENED;
@@ -126,7 +134,9 @@ static int64_t step(void *arg, int64_t now_us)
     const struct reader *r = &u->endpoint.reader;
     int is_up = l->state == LINK_UP && !l->is_leaving;
 
-    if (l->ends != u->refetch_ends) /* it has become an outage */
+    /* The reconnect to fetch unstored messages has failed, so this is now an
+     * ordinary outage. */
+    if (l->ends != u->refetch_ends)
         u->ctx->remote.is_refetching = 0;
     if ((atomic_exchange(&u->may_differ, 0) ||
             u->engine->out.change == LINK_CAME_UP) &&

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The bridge's share of the engine's outbound connection, as its subscriber.  No
- * Local needs the way in on the connection that sends.  The engine decides when
- * to connect, and its thread steps the endpoint.
+ * The uplink lets forwarding use the engine's connection to the remote broker.
+ * Forwarding must subscribe on the connection that also publishes, because No
+ * Local works per connection.  The engine decides when to connect, and its thread
+ * does the uplink's work.
  */
 #ifndef POSTBAG_SRC_BRIDGE_UPLINK_H
 #define POSTBAG_SRC_BRIDGE_UPLINK_H
 
 #include "bridge/endpoint.h"
 
-/* What the sections need of a connection. */
+/* What the [forward] sections require of the connection to the remote broker. */
 struct uplink_needs {
     int is_active, has_way_in, has_session, has_transient;
     uint64_t digest;
@@ -19,17 +20,25 @@ struct uplink {
     struct bridge_context *ctx;
     struct endpoint endpoint;
     struct engine *engine;
-    atomic_int has_store;  /* until it is set, the connection is not used */
-    atomic_int may_differ; /* the sections have changed */
+    /* Set once the bridge has opened the database.  Until then, forwarding does
+     * not use the connection. */
+    atomic_int has_store;
+    /* Set when the configuration was reloaded, so that `current` may be out of
+     * date. */
+    atomic_int may_differ;
 
     struct uplink_needs current;
-    uint32_t refetch_ends; /* the link's ends when is_refetching was set */
+    /* How many connections had ended when we began to reconnect to fetch unstored
+     * messages. */
+    uint32_t refetch_ends;
     char state_topic[4096];
 };
 
-/* Before the engine starts. */
+/* Hooks forwarding into the engine's connection.  Call it before the engine
+ * starts. */
 void uplink_attach(struct uplink *u, struct postbag *engine);
-/* After a change of the routes.  Reconnects if that is needed.  Any thread. */
+/* Call this, on any thread, after the forwarding rules have changed.  The engine
+ * reconnects if the new rules require it. */
 void uplink_follow_routes(struct uplink *u);
 
 #endif
