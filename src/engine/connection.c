@@ -95,8 +95,10 @@ int postbag__connection_drop(
     return POSTBAG_OK;
 }
 
-/* Some services reply on the connection that a request came from.  That is not
- * a command: an outbound connection may lead to another broker. */
+/* Passes an incoming message to the listener, the subscriber or the receiver of
+ * commands.  Some cloud services reply on a connection that only publishes.  Such a
+ * reply is dropped and not taken for a command, because that connection may lead to
+ * another broker than the one that sends commands. */
 static int on_arrived(
     void *arg, uint32_t generation, const struct postbag_frame *f)
 {
@@ -124,10 +126,10 @@ static int on_arrived(
     return err;
 }
 
-/* The transport buffers a whole packet before we can check its size, so ask the
- * broker to send no huge one (MQTT 5).  It drops those silently, so the limit
- * is generous: a command that is somewhat too large still arrives and becomes a
- * dead letter. */
+/* Returns the Maximum Packet Size that we announce to an MQTT 5 broker.  A limit is
+ * needed because the transport buffers a whole packet before we can check its size.
+ * The broker drops larger packets silently, so the limit is generous: a command
+ * that is somewhat too large still arrives and becomes a dead letter. */
 static uint32_t max_packet(uint32_t max_payload)
 {
     uint64_t bytes = 2 * (uint64_t)max_payload + PACKET_HEADROOM;
@@ -187,8 +189,8 @@ void postbag__connection_attach_inbound(
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg)
 {
-    /* With QoS 1 its messages would queue in a persistent session, and would
-       wait behind a command that cannot be stored. */
+    /* Subscribe with QoS 0.  With QoS 1 the listener's messages would pile up in a
+     * persistent session, and would wait behind a command that cannot be stored. */
     c->listener = (struct listener){.deliver = deliver,
         .arg = arg,
         .request = {.filter = filter, .qos0 = 1}};
@@ -201,8 +203,9 @@ static void log_refusal(const struct connection *c, const char *why)
         c->link.options.name, c->listener.request.filter, why);
 }
 
-/* A broker may refuse a filter by disconnecting.  After several such failures
- * the SUBSCRIBE is skipped, so that messages can still be sent. */
+/* Sends the listener's SUBSCRIBE.  A broker may refuse the topic filter by
+ * disconnecting.  So after UNANSWERED_MAX unanswered attempts the SUBSCRIBE is
+ * skipped, and messages can still be sent. */
 static void request(struct connection *c, int64_t now_us)
 {
     struct listener *l = &c->listener;
@@ -218,7 +221,7 @@ static void request(struct connection *c, int64_t now_us)
                    c->link.transport->ops, update_subscriptions)) {
         l->request.reason = POSTBAG_UNANSWERED;
         postbag__link_update(&c->link, now_us, &l->request, 1);
-    } else { /* here a refusal ends the connection */
+    } else { /* with this transport, a refused filter ends the connection */
         postbag__link_subscribe(&c->link, now_us, &l->request.filter, 1);
         l->request.reason = 0;
     }
@@ -249,7 +252,8 @@ void postbag__connection_listen_again(struct connection *c)
     int is_current =
         c->link.state == LINK_UP && l->generation == c->link.generation;
 
-    /* While a request is pending, the transport's thread may write its reason. */
+    /* Test is_pending first: while a SUBSCRIBE is pending, the transport's thread
+     * may write request.reason. */
     if (!l->is_pending && (!is_current || l->request.reason >= FIRST_ERROR))
         l->generation = 0;
 }

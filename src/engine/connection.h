@@ -11,41 +11,48 @@
 #include "mqtt/link.h"
 #include "mqtt/result_queue.h"
 
-/* Returns OK to acknowledge the message. */
+/* Handles an incoming message.  Returns POSTBAG_OK if the message is to be
+ * acknowledged. */
 typedef int connection_receiver(
     void *arg, uint32_t generation, const struct postbag_frame *f);
 
-/* Runs on the transport's thread.  Must not block or use the database. */
+/* Handles a message of the listener's subscription.  It runs on the transport's
+ * thread, and must not block or use the database. */
 typedef void connection_listener(void *arg, const struct postbag_frame *f);
 
 /* A subscription whose messages are not commands and are not stored. */
 struct listener {
-    connection_listener *deliver; /* NULL: there is none */
+    /* NULL if the connection has no listener */
+    connection_listener *deliver;
     void *arg;
     struct postbag_subscription request;
-    uint32_t generation; /* the connection of the last SUBSCRIBE */
-    unsigned unanswered; /* consecutive requests without an answer */
+    /* The number of the connection on which the last SUBSCRIBE was sent. */
+    uint32_t generation;
+    unsigned unanswered; /* consecutive SUBSCRIBEs without an answer */
     int is_pending;
 };
 
-/* A part outside the engine that shares the outbound connection: the bridge.
- * It subscribes through the link, and is the link's observer. */
+/* The callbacks of the bridge, which forwards messages between two brokers.  The
+ * bridge is outside the engine, but shares the outbound connection.  It subscribes
+ * through the link, and is the link's observer. */
 struct subscriber {
-    /* These run on the transport's thread.  The engine ignores claimed
-       messages.  `receive` also sees unclaimed messages, because PUBACKs must
-       be sent in order. */
+    /* `claims` returns whether an incoming message is for the subscriber, in which
+     * case the engine ignores the message.  `receive` also gets the unclaimed
+     * messages, because PUBACKs must be sent in order.  Both run on the transport's
+     * thread. */
     int (*claims)(void *arg, const struct postbag_frame *f);
     int (*receive)(void *arg, const struct postbag_frame *f, int is_claimed);
     /* Gets the results of the subscriber's own sends.  Their tokens are at
        least SUBSCRIBER_TOKEN, and less than twice that. */
     void (*settled)(void *arg, uint32_t token, int err, int reason);
-    /* After each step of the link.  Returns when to call again. */
+    /* Runs after each step of the link.  Returns the time of the next call. */
     int64_t (*step)(void *arg, int64_t now_us);
 };
 
 enum {
-    /* FlashMQ queues no more than this for us.  Messages that cannot be stored
-       yet wait in TCP's buffers, not in our memory. */
+    /* The MQTT Receive Maximum that we announce.  The broker FlashMQ queues no more
+     * messages than this for us.  Commands that cannot be stored yet wait in TCP's
+     * buffers, not in our memory. */
     RECEIVE_MAX = 512,
     SUBSCRIBER_TOKEN = 0x1000
 };
@@ -54,23 +61,30 @@ struct connection {
     const struct engine_context *ctx;
     struct link link;
     struct postbag_transport_events events;
-    struct result_queue *results; /* NULL: nothing is published here */
-    connection_receiver *receive; /* NULL: no command is accepted here */
+    /* NULL if this connection does not publish */
+    struct result_queue *results;
+    /* NULL if this connection takes no commands */
+    connection_receiver *receive;
     void *receive_arg;
     struct listener listener;
-    /* Set before the link starts, or NULL.  Its arg is link.observer. */
+    /* NULL if no bridge shares the connection.  Set it before the link starts.  Its
+     * callbacks get link.observer as their `arg`. */
     const struct subscriber *subscriber;
-    int64_t subscriber_us;   /* the subscriber's deadline */
-    enum link_change change; /* what this step did to the link */
-    /* the last connection that was dropped to refuse a command */
+    int64_t subscriber_us; /* when subscriber->step is next due */
+    /* Whether the link came up or went down in this step. */
+    enum link_change change;
+    /* The number of the last connection that we closed in order to refuse a
+     * command. */
     atomic_uint refused_generation;
 };
 
-/* transport may be NULL.  max_payload is the database's. */
+/* `transport` may be NULL.  `max_payload` is the payload limit that is stored in
+ * the database. */
 void postbag__connection_init(struct connection *c,
     const struct engine_context *ctx, const char *name,
     struct postbag_transport *transport, uint32_t max_payload);
-/* Queue the results of sends in `results`.  will_topic may be NULL. */
+/* Makes the connection publish: the result of each send is queued in `results`.
+ * will_topic may be NULL. */
 void postbag__connection_attach_outbound(struct connection *c,
     struct result_queue *results, const char *will_topic,
     const char *will_payload);
@@ -81,16 +95,18 @@ void postbag__connection_attach_inbound(
  * messages to `deliver`.  Call before the link starts. */
 void postbag__connection_listen(struct connection *c, const char *filter,
     connection_listener *deliver, void *arg);
-/* Step the subscriber, and send the listener's SUBSCRIBE if it is due.  Call
- * after both directions were polled. */
+/* Steps the subscriber, and sends the listener's SUBSCRIBE if that is due.  Call it
+ * after postbag__outbound_poll and postbag__inbound_poll. */
 void postbag__connection_subscribe(struct connection *c, int64_t now_us);
-/* If the broker refused the filter, ask once more in the next step. */
+/* If the broker has refused the listener's topic filter, this makes the next step
+ * subscribe again. */
 void postbag__connection_listen_again(struct connection *c);
-/* Count and log an unsolicited message.  `advice` ends the log line.  Returns
- * OK: refusing it would end the connection and interrupt other work. */
+/* Counts and logs an incoming message that nobody asked for.  `advice` is appended
+ * to the log line.  Returns POSTBAG_OK, because refusing the message would end the
+ * connection and interrupt other work. */
 int postbag__connection_drop(
     struct connection *c, const struct postbag_frame *f, const char *advice);
-/* The link's state, as named in the live state. */
+/* Returns "off", "down", "connecting" or "up", for the relay's state file. */
 const char *postbag__connection_state(const struct connection *c);
 
 #endif

@@ -11,7 +11,7 @@ struct engine_context {
     const struct postbag_port *port;
     const struct log *log;
     struct shared *shared;
-    struct db *db; /* db->fault also describes errors in options */
+    struct db *db; /* db->fault also holds the text of configuration errors */
     struct lease *lease;
 };
 
@@ -20,7 +20,8 @@ static inline int64_t earlier(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Metrics have one writer and order nothing, so a relaxed store is enough. */
+/* Only one thread writes a metric, and no other data depends on its value.  So a
+ * relaxed store is enough. */
 static inline void set_metric(atomic_uint *metric, uint32_t value)
 {
     atomic_store_explicit(metric, value, memory_order_relaxed);

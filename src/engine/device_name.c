@@ -10,7 +10,8 @@
 #include "base/utf8.h"
 #include "db/wal.h"
 
-/* Returns 1 if the name is the stored one, 0 or an error. */
+/* Reads the device's earlier name into n->previous.  Returns 1 if `name` is already
+ * the stored name, 0 if it is not, or an error. */
 static int load(struct device_name *n, struct lease *lease, const char *name)
 {
     struct stmt row = {0};

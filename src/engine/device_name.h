@@ -1,35 +1,36 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Explains refusals that the device's name may cause.  The usual ACL allows a
- * device only the topics of the name in its login.  So the name is suspect if it
- * differs from the certificate's, or from the one that the database had before.
- * Either can be intended, so it is reported only if the broker refuses
- * something.
+/* Detects a wrong device name, which may be why the broker refuses something.  The
+ * usual ACL allows a device only the topics that contain its login name.  So the
+ * name is suspect if it differs from the name in the certificate, or from the name
+ * that the database was used with before.  Either difference can be intended, so it
+ * is reported only if the broker refuses something.
  *
- * The table outbox_name has each destination's name and the one before it.  It
- * is created on demand.  Engine thread.
- */
+ * The table outbox_name has the current and the previous device name for each
+ * destination.  It is created on demand.  This code runs on the engine's thread. */
 #ifndef POSTBAG_SRC_DEVICE_NAME_H
 #define POSTBAG_SRC_DEVICE_NAME_H
 
 #include "engine/context.h"
 #include "mqtt/link.h"
 
-/* Start with zeros, also after the lease was acquired again. */
+/* Zero this struct at the start, and each time the lease is acquired. */
 struct device_name {
-    char previous[256];  /* "": the name has never changed */
-    char mismatch[256];  /* both names, in a sentence; "": none differs */
-    uint32_t generation; /* of the connection that mismatch describes */
+    char previous[256]; /* the device's earlier name; "" if it never changed */
+    /* A sentence that says which two names differ, or "" if the names agree. */
+    char mismatch[256];
+    uint32_t
+        generation; /* the number of the connection that `mismatch` is for */
     int is_stored, is_logged;
 };
 
-/* Store the name if it is new, and update the mismatch.  It needs the lease.  An
- * error is ignored, because a diagnosis must not stop the sending. */
+/* Stores the device's name if it is new, and updates n->mismatch.  The caller must
+ * hold the lease.  Errors are ignored, because a diagnosis must not stop the
+ * sending. */
 void postbag__device_name_step(struct device_name *n,
     const struct engine_context *ctx, const struct link *link);
 
-/* Returns the mismatch if is_refused, and otherwise "".  The first
- * mismatch that it returns is also logged. */
+/* Returns n->mismatch if is_refused is set, and otherwise "".  The first mismatch
+ * that is returned is also logged. */
 const char *postbag__device_name_report(
     struct device_name *n, const struct log *log, int is_refused);
 

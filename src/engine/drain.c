@@ -9,8 +9,8 @@ enum { READ_BUSY_MS = 100, POLL_MIN_US = 2000, POLL_MAX_US = 200000 };
 struct drain {
     struct postbag *p;
     struct db db;
-    struct postbag_wake *timer; /* never signalled */
-    int64_t upto;               /* the newest seq at the call */
+    struct postbag_wake *timer; /* never signalled; used only to sleep */
+    int64_t upto; /* the newest seq when postbag_drain was called */
 };
 
 static int report_losses(struct drain *d)
@@ -28,7 +28,8 @@ static int report_losses(struct drain *d)
                : POSTBAG_OK;
 }
 
-/* The result of postbag_drain if it returned now. */
+/* Returns POSTBAG_EAGAIN while messages up to d->upto are still to be delivered,
+ * and otherwise the final result of postbag_drain. */
 static int check_backlog(struct drain *d)
 {
     int result = postbag__pin(&d->db);
@@ -41,7 +42,9 @@ static int check_backlog(struct drain *d)
     return result == 1 || result == POSTBAG_EBUSY ? POSTBAG_EAGAIN : result;
 }
 
-/* Without a thread, the engine runs here.  It logs and retries its errors. */
+/* Waits until until_us.  If the engine has no thread, this runs its steps
+ * meanwhile.  The engine logs and retries its own errors, so they are not
+ * returned. */
 static void let_engine_work(struct drain *d, int64_t until_us)
 {
     const struct postbag_port *port = d->p->config.port;

@@ -45,7 +45,9 @@ static int set_up_tables(struct engine *e)
     return err;
 }
 
-/* The WAL may have filled the disk while no relay ran. */
+/* Tries to free disk space by adjusting the spare file, which holds space in
+ * reserve, and by a checkpoint.  The WAL may have filled the disk while no relay
+ * ran. */
 static int make_room(struct engine *e)
 {
     int err = postbag__spare_adjust(&e->db, e->ctx.port, 0);
@@ -55,8 +57,8 @@ static int make_room(struct engine *e)
                : err;
 }
 
-/* Frees space on a full disk.  The rest of the start may need to write, even if
- * the tables did not. */
+/* Frees space if the disk is full.  The rest of the engine's start may need to
+ * write, even if setting up the tables wrote nothing. */
 static void make_room_if_full(struct engine *e)
 {
     if (postbag__db_check_room(&e->db, e->ctx.port, 0) != POSTBAG_ENOSPC)
@@ -95,7 +97,8 @@ static int open_database(struct engine *e)
         make_room_if_full(e);
     if (err == POSTBAG_OK)
         err = postbag__witness_open(&e->witness, &e->db, c->port, &e->log);
-    /* from here on a step reports a deadline instead of waiting */
+    /* From now on, never wait for a lock.  A step that finds the database locked
+     * schedules a retry. */
     postbag__set_lock_wait(&e->db, 0);
     return err;
 }
@@ -251,7 +254,8 @@ void postbag__engine_close(struct engine *e)
 
 /* ---- errors and reports ---- */
 
-/* The database was restored or edited under the relay. */
+/* Returns 1 if the database was restored or edited while the relay ran, so that the
+ * relay's state in memory is stale. */
 static int must_reload(const struct engine *e)
 {
     return e->lease.anchor.change != ANCHOR_SAME;
@@ -264,7 +268,9 @@ static void handle_error(
         (err == POSTBAG_EFENCED && must_reload(e)))
         return;
     if (postbag__storage_note_error(&e->storage, now_us, what, err))
-        postbag__live_hurry(&e->live); /* show damage before it is repaired */
+        /* Update the relay's state file at once, so that it shows the damage before
+         * the repair. */
+        postbag__live_hurry(&e->live);
     if (err == POSTBAG_ECORRUPT)
         postbag__repair_schedule(&e->repair, now_us);
 }
@@ -278,7 +284,8 @@ static void report_traffic(
     facts->bytes_received += l->path.bytes_received;
 }
 
-/* Update the metrics and, as the lease owner, the live state. */
+/* Updates the metrics.  If this relay holds the lease, it also updates the state
+ * file. */
 static void report(struct engine *e, int64_t now_us)
 {
     struct live_facts facts = {
@@ -328,7 +335,8 @@ static void lose_lease(struct engine *e, int64_t now_us)
         "another relay took destination %s over; standing by", e->lease.dest);
 }
 
-/* The lease was acquired: continue from the saved cursors. */
+/* Call after the lease was acquired.  Loads the saved cursors and starts to
+ * connect. */
 static int start_serving(struct engine *e, int64_t now_us)
 {
     int err = postbag__sender_load(&e->sender);
@@ -339,7 +347,9 @@ static int start_serving(struct engine *e, int64_t now_us)
         postbag__lease_note_failed_start(&e->lease, now_us);
         return err;
     }
-    e->losses.read_s = 0; /* the previous owner may have just saved some */
+    /* Read the stored loss counts at once: the previous lease owner may have just
+     * changed them. */
+    e->losses.read_s = 0;
     postbag__losses_step(&e->losses, now_us, 1, 0);
     e->reclaim =
         (struct reclaim){.sender = &e->sender, .housekeeper = &e->housekeeper};
@@ -360,7 +370,8 @@ static int step_lease(struct engine *e, int64_t now_us)
     if (err == POSTBAG_OK)
         err = postbag__lease_step(
             &e->lease, now_us, postbag__held_queue_has_work(&e->sender.held));
-    /* the link is off after acquiring the lease, and after a stop and start */
+    /* If we own the lease but the link is off, the lease is new or the engine was
+     * restarted.  In both cases, start to serve. */
     if (err == POSTBAG_OK && e->lease.is_owner && e->out.link.state == LINK_OFF)
         return start_serving(e, now_us);
     return err;
@@ -368,7 +379,8 @@ static int step_lease(struct engine *e, int64_t now_us)
 
 /* ---- the step ---- */
 
-/* Returns 1 if another connection has committed. */
+/* Looks for new messages in the database.  Returns 1 if another connection has
+ * committed. */
 static int refresh(struct engine *e, int64_t now_us, unsigned reasons)
 {
     int changed = 0;
@@ -395,16 +407,19 @@ static int poll_links(struct engine *e, int64_t now_us)
     assert(!postbag__in_transaction(&e->db));
     postbag__worst_note(&worst, postbag__outbound_poll(&e->outbound, now_us));
     postbag__inbound_poll(&e->inbound, now_us);
-    if (e->inbound.polling.has_put) /* the watch sees only others' commits */
+    /* Polling has put a request into the outbox.  The watch notices only commits of
+     * other connections, so force it to report a change. */
+    if (e->inbound.polling.has_put)
         postbag__watch_forget(&e->watch, now_us);
     e->inbound.polling.has_put = 0;
     postbag__connection_subscribe(&e->out, now_us);
     return postbag__worst(&worst);
 }
 
-/* Must the cursor be saved now?  Only rows that the saved cursor has passed are
- * purged, and a few large rows can fill a small disk.  Kept replies that wait
- * for space, and postbag_drain, also depend on the saved cursor. */
+/* Returns whether the cursor must be saved now instead of with the next batch.
+ * That is so during a stop.  It is also so, once nothing is in flight, if disk
+ * space is low (only rows that the saved cursor has passed are purged), if replies
+ * wait for room in the outbox, or if postbag_drain waits. */
 static int must_save(const struct engine *e)
 {
     return e->is_draining ||
@@ -420,7 +435,8 @@ static int serve(struct engine *e, int64_t now_us)
     int err = step_lease(e, now_us);
 
     if (err == POSTBAG_OK && !e->lease.is_owner) {
-        /* a standby's links are off, and only take hints */
+        /* A standby does not connect.  Its links are stepped only so that they
+         * process calls of postbag_link_hint. */
         (void)postbag__link_step(&e->out.link, now_us);
         (void)postbag__link_step(&e->in.link, now_us);
         return e->is_awaited && e->lease.is_standby
@@ -429,7 +445,8 @@ static int serve(struct engine *e, int64_t now_us)
     }
     postbag__worst_note(
         &worst, err == POSTBAG_OK ? poll_links(e, now_us) : err);
-    /* also after an error: frames that the transport holds back must leave */
+    /* The transport may hold packets back in order to send them together.  Do this
+     * even after an error, so that those packets are released in time. */
     postbag__flow_cork(&e->sender.flow, now_us);
     if (err != POSTBAG_OK || worst.err == POSTBAG_EFENCED)
         return postbag__worst(&worst);
@@ -447,9 +464,9 @@ static int serve(struct engine *e, int64_t now_us)
     return postbag__worst(&worst);
 }
 
-/* A writer that commits back to back frees the lock only for microseconds, so
- * one try per step seldom gets it.  If the last step was locked out and another
- * connection has committed since, this step keeps trying for a short time. */
+/* Calls serve(), and waits briefly for the write lock if the last step failed to
+ * get it and another connection has committed since.  One try per step seldom
+ * succeeds against a busy writer, which frees the lock only for microseconds. */
 static int serve_contended(struct engine *e, int64_t now_us, int changed)
 {
     int err;
@@ -466,7 +483,9 @@ static void queue_replies(struct engine *e, int64_t now_us, int changed)
 {
     int count = postbag__inbound_queue_replies(&e->inbound, now_us, changed);
 
-    if (count > 0) /* the watch sees only others' commits */
+    /* Replies were put into the outbox.  The watch notices only commits of other
+     * connections, so force it to report a change. */
+    if (count > 0)
         postbag__watch_forget(&e->watch, now_us);
     else
         handle_error(e, now_us, "queue kept replies", count);
@@ -480,7 +499,7 @@ static void reclaim(
 
     if (err == POSTBAG_ENOSPC)
         postbag__housekeeper_note_full(&e->housekeeper, now_us);
-    if (err != POSTBAG_EFENCED) /* the lease's own step notices that */
+    if (err != POSTBAG_EFENCED) /* a lost lease is handled by step_lease() */
         handle_error(e, now_us, "make room", err);
 }
 
@@ -541,7 +560,8 @@ static int64_t next_deadline(struct engine *e, int64_t now_us)
         at, postbag__outbound_deadline(&e->outbound, now_us, e->is_draining));
 }
 
-/* After an error, overdue work waits too, so that the engine does not spin. */
+/* Returns the time of the next step.  After an error there is a pause even if work
+ * is overdue, so that the engine does not spin. */
 static int64_t plan_next_step(
     struct engine *e, int64_t now_us, int err, int has_sent)
 {
@@ -604,7 +624,8 @@ int postbag__engine_is_drained(const struct engine *e)
     return status.in_flight == 0 && !status.has_unsaved;
 }
 
-/* There is no later step, so this waits for other writers. */
+/* Releases the lease at shutdown.  No later step could retry, so this retries while
+ * other writers hold the lock. */
 static int release_lease(struct engine *e)
 {
     int err = POSTBAG_EBUSY;
@@ -632,7 +653,7 @@ void postbag__engine_shut(struct engine *e)
     if (!e->storage.has_moved)
         postbag__losses_step(&e->losses, now_us, 0, 1);
     postbag__live_hurry(&e->live);
-    report(e, now_us); /* while the lease is still held */
+    report(e, now_us); /* only the lease owner writes the state file */
     err = release_lease(e);
     if (was_owner)
         postbag__witness_step(

@@ -31,7 +31,7 @@
 #include "maintenance/detach.h"
 
 struct engine {
-    struct engine_context ctx; /* lets the parts reach the next four fields */
+    struct engine_context ctx; /* points to `log`, `shared`, `db` and `lease` */
     struct log log;
     struct shared shared;
     struct db db;
@@ -54,23 +54,25 @@ struct engine {
     struct file_witness witness;
     struct alarm alarm;
 
-    uint32_t commits;      /* db.commits at the last step */
-    int was_locked_out;    /* the last step could not get the write lock */
-    int is_draining;       /* set by postbag_stop: send nothing new */
-    atomic_int is_awaited; /* set by postbag_drain: postpone no work */
+    uint32_t commits;   /* db.commits at the last step */
+    int was_locked_out; /* the last step could not get the write lock */
+    int is_draining;    /* set by postbag_stop: send nothing new */
+    atomic_int
+        is_awaited; /* set by postbag_drain: send and save without delay */
 };
 
-/* Borrows config and consumers; owns config's transports, even on failure.
- * Checks every option before it touches storage: relay --check relies on it. */
+/* Borrows `config` and `consumers`.  Takes ownership of the transports in `config`,
+ * even on failure.  Every option is checked before storage is touched, which
+ * `postbag relay --check` relies on. */
 POSTBAG_CHECK int postbag__engine_open(struct engine *e,
     const struct postbag_config *config, const struct consumers *consumers,
     struct postbag_fault *why);
 void postbag__engine_close(struct engine *e);
-/* reasons: what ended the last wait; see enum postbag_wake_reason.  Errors
- * are logged. */
+/* Runs one step, and sets *next_us_out to the time of the next.  `reasons` says
+ * what ended the last wait (enum postbag_wake_reason).  Errors are logged. */
 int postbag__engine_step(
     struct engine *e, unsigned reasons, int64_t *next_us_out);
-/* Nothing is in flight and nothing is unsaved. */
+/* Returns 1 if no message is in flight and the relay's progress is saved. */
 int postbag__engine_is_drained(const struct engine *e);
 /* Disconnect, save what can be saved and release the lease. */
 void postbag__engine_shut(struct engine *e);

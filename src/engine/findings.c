@@ -37,8 +37,10 @@ void postbag__findings_take_stats(
 
 /* ---- from the database ---- */
 
-/* Urgent messages are due from their put.  So if bulk may have had to wait, the
- * age of the oldest urgent message is read too. */
+/* Grades the age of the backlog and the number of refused messages.  Time that bulk
+ * messages wait on purpose does not count as age.  Urgent messages never wait on
+ * purpose, so in that case the age of the oldest urgent message is read
+ * separately. */
 static int read_outbox(struct findings *f, const struct engine_context *ctx,
     const struct moment *now, struct postbag_status *s)
 {
@@ -57,7 +59,8 @@ static int read_outbox(struct findings *f, const struct engine_context *ctx,
     return err;
 }
 
-/* If no command is due, the query returns a time in the future, whose age is 0. */
+/* Grades the number of dead commands and the age of the oldest due command.  If no
+ * command is due, the query returns a time in the future, whose age is 0. */
 static int read_inbox(
     struct findings *f, struct db *db, const struct moment *now)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What `postbag check` would report with its default thresholds, for the health
- * message.  Engine thread. */
+/* Computes the findings for the health message.  A finding is a warning or critical
+ * condition that `postbag check` would report with its default thresholds.  This
+ * code runs on the engine's thread. */
 #ifndef POSTBAG_SRC_FINDINGS_H
 #define POSTBAG_SRC_FINDINGS_H
 
@@ -9,7 +10,7 @@
 #define FINDING_INDEX(name, warning, critical) FINDING_##name,
 enum { POSTBAG_FINDING_MAP(FINDING_INDEX) FINDING_KINDS };
 
-/* Room for the longest text. */
+/* FINDINGS_BYTES is enough for the longest output of postbag__findings_describe. */
 #define FINDING_TEXT(name, ...) ",'" #name "':'CRITICAL'"
 #define LOSS_TEXT(name) ",'" #name "':4294967295"
 enum {
@@ -23,9 +24,11 @@ struct findings {
     uint8_t grades[FINDING_KINDS + METER_PROBLEMS];
 };
 
-/* Grades one row of POSTBAG_FINDING_MAP. */
+/* Grades finding `id` as OK, warning or critical, by comparing `value` with the
+ * thresholds in POSTBAG_FINDING_MAP. */
 void postbag__findings_set(struct findings *f, int id, int64_t value);
-/* Grades the problems in the figures from postbag__losses_stats. */
+/* Grades each problem counter in *stats as OK, warning or critical.  Get *stats
+ * from postbag__losses_stats. */
 void postbag__findings_take_stats(
     struct findings *f, struct postbag_stats *stats, uint32_t now_s);
 /* Grades the findings that come from the database, and fills *status, which

@@ -8,11 +8,12 @@
 #include "base/lesser.h"
 #include "base/rfc3339.h"
 
-/* The minimum pause between messages.  Each failure doubles it, up to 43 min. */
+/* REST_US is the minimum pause between health messages.  Each failure doubles the
+ * pause, up to 43 minutes. */
 enum { REST_US = 5 * 1000000, DOUBLINGS = 9 };
 enum { READ_US = 60 * 1000000 };
-/* After an outage, the inbound link usually comes up just after the outbound
- * link. */
+/* The inbound link is reported as down only after this time, because after an
+ * outage it usually comes up just after the outbound link. */
 enum { INBOUND_GRACE_MS = 10000 };
 
 /* ---- the payload ---- */
@@ -99,7 +100,8 @@ static void publish(struct health *h, int64_t now_us, size_t len)
     h->due_us = now_us + (int64_t)h->ctx->config->health_interval_s * 1000000;
 }
 
-/* The pause starts at the result, so that a slow link also carries messages. */
+/* The pause before the next health message starts at this result, not at the send.
+ * So a slow link has time for outbox messages too. */
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us)
 {
@@ -110,8 +112,9 @@ void postbag__health_settle(
         h->is_refused = result->err == POSTBAG_EREFUSED;
     if (result->err == POSTBAG_OK)
         h->accepted = h->link->generation;
-    /* The health message may have ended the connection.  But if this connection
-       has accepted one before, the messages ahead of it are the likelier cause. */
+    /* Blame the health message for the lost connection, with one exception.  If
+     * this connection has accepted a health message before, outbox messages that
+     * were in flight ahead of this one are the likelier cause. */
     if (result->err == POSTBAG_ELINK &&
         (h->behind == 0 || h->accepted != h->link->generation))
         h->cut = h->link->generation;
@@ -141,7 +144,7 @@ static int is_on(const struct health *h)
            postbag__link_may_send(h->link);
 }
 
-/* When the next message is sent. */
+/* Returns when the next health message may be sent. */
 static int64_t next_us(const struct health *h)
 {
     return greater(h->due_us, h->rest_us);
@@ -195,7 +198,8 @@ void postbag__health_step(struct health *h, int64_t now_us, const char *stalled)
         publish(h, now_us, describe(h, now_us, &stats));
 }
 
-/* The timeout starts once the messages ahead of it are acknowledged. */
+/* The health message's PUBACK timeout starts only when all messages that were sent
+ * before it are acknowledged. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us)
 {
     if (h->answer_us == 0)
@@ -209,7 +213,8 @@ const char *postbag__health_gives_up(struct health *h, int64_t now_us)
     return "no PUBACK in time for the health message";
 }
 
-/* While the window is full, a PUBACK will wake the engine. */
+/* While the window is full, no deadline is needed, because the next PUBACK wakes
+ * the engine. */
 int64_t postbag__health_deadline(const struct health *h)
 {
     if (h->answer_us != 0)

@@ -18,12 +18,14 @@
 
 enum { HEALTH_BASE_BYTES = 512 };
 
-/* A change of these is published without waiting for the interval. */
+/* If one of these values changes, a health message is sent without waiting for
+ * health_interval_s. */
 struct health_news {
-    uint32_t connects; /* a reconnect may have triggered the will */
+    /* After a reconnect, the will may have replaced the retained health message. */
+    uint32_t connects;
     int is_paused, bulk_waits, has_held;
     int64_t dead;
-    const char *stalled; /* as in the live state; a static string */
+    const char *stalled; /* why writes fail, or ""; a static string */
 };
 
 /* Set the first group of fields, and zero the rest. */
@@ -32,30 +34,39 @@ struct health {
     struct sender *sender;
     const struct link *link;
     const struct losses *losses;
-    int64_t inbound_down_ms; /* as in the live state, but 0 while starting */
+    /* When the subscription to commands ended.  It is 0 while the inbound link is
+     * up, off or still starting. */
+    int64_t inbound_down_ms;
 
     struct health_news reported;
     struct findings findings, sent;
-    int64_t read_us;   /* when the database is next read for findings */
-    int64_t due_us;    /* the next periodic message */
-    int64_t rest_us;   /* earliest time for the next message */
-    int64_t answer_us; /* PUBACK deadline; 0: none is in flight */
-    uint64_t behind;   /* sends before this message; 0: all are acknowledged */
+    int64_t read_us; /* when the database is next read for findings */
+    int64_t due_us;  /* when the next periodic health message is due */
+    int64_t rest_us; /* earliest time for the next message */
+    /* PUBACK deadline; 0 if no health message is in flight */
+    int64_t answer_us;
+    /* The sender's count of sends when the health message was sent.  It is 0 once
+     * all those earlier sends are acknowledged. */
+    uint64_t behind;
     uint32_t failures; /* consecutive failures */
-    uint32_t cut; /* generation of the last connection that it may have ended */
-    uint32_t accepted; /* generation of the last connection that accepted it */
-    int is_refused;    /* the last PUBACK was a refusal */
+    /* The number of the last connection that a health message may have caused to
+     * end. */
+    uint32_t cut;
+    /* The number of the last connection on which a health message was accepted. */
+    uint32_t accepted;
+    int is_refused; /* the last PUBACK was a refusal */
     char text[HEALTH_BASE_BYTES + FINDINGS_BYTES];
 };
 
-/* Sends a health message if one is due.  Call it before rows are sent, with no
- * transaction open. */
+/* Sends a health message if one is due.  Call it before outbox messages are sent,
+ * with no transaction open. */
 void postbag__health_step(
     struct health *h, int64_t now_us, const char *stalled);
-/* Ignores the results of other messages. */
+/* Records the result of sending the health message.  Results of other messages are
+ * ignored. */
 void postbag__health_settle(
     struct health *h, const struct settled *result, int64_t now_us);
-/* For the live state: "off", "waiting", "accepted" or "refused". */
+/* Returns "off", "waiting", "accepted" or "refused", for the relay's state file. */
 const char *postbag__health_state(const struct health *h);
 /* Returns why the connection must be closed, or NULL if it can stay open. */
 const char *postbag__health_gives_up(struct health *h, int64_t now_us);

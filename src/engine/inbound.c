@@ -15,7 +15,7 @@ void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     in->polling.link = &connection->link;
     in->polling.lease = ctx->lease;
     in->polling.consumers = consumers;
-    if (connection->results != NULL) /* it also sends */
+    if (connection->results != NULL) /* the connection also publishes */
         in->polling.topics = ctx->config->reply_topics;
 }
 
@@ -36,13 +36,16 @@ void postbag__inbound_start(struct inbound *in, int64_t now_us)
 void postbag__inbound_poll(struct inbound *in, int64_t now_us)
 {
     struct link *l = &in->connection->link;
-    int is_shared = in->connection->results != NULL; /* outbound steps it */
+    /* A connection that also publishes was already stepped by the outbound side. */
+    int is_shared = in->connection->results != NULL;
     enum link_change change =
         is_shared ? in->connection->change : postbag__link_step(l, now_us);
 
     if (in->receiver != NULL)
         in->ops->step(in, change, now_us);
-    if (!is_shared && l->is_leaving) /* no PUBACK to wait for */
+    /* A planned disconnect can happen at once, because a connection that only
+     * receives waits for no PUBACK. */
+    if (!is_shared && l->is_leaving)
         postbag__link_leave(l, now_us);
 }
 

@@ -26,7 +26,7 @@ struct inbound_ops {
     void (*free_consumers)(struct consumers *c);
     int (*queue_replies)(struct inbound *in, int64_t now_us, int did_change);
     void (*close_replies)(struct reply_queue *q);
-    /* Call the rest only after prepare has succeeded. */
+    /* Call the following functions only after `prepare` has succeeded. */
     void (*close)(struct inbound *in);
     void (*step)(struct inbound *in, enum link_change change, int64_t now_us);
     void (*flush)(struct inbound *in, int64_t now_us);
@@ -38,7 +38,8 @@ struct inbound_ops {
 };
 
 struct inbound {
-    const struct inbound_ops *ops; /* NULL until reception is installed */
+    /* NULL until postbag__reception_install */
+    const struct inbound_ops *ops;
     const struct engine_context *ctx;
     struct connection *connection;
     const struct consumers *consumers;
@@ -47,12 +48,15 @@ struct inbound {
     struct redelivery redelivery;
     struct qos0_queue qos0;
     struct reply_queue replies;
-    struct receiver *receiver;   /* NULL: no consumers */
-    struct worker_pool *workers; /* NULL: no consumers */
-    int64_t log_us;              /* when the receiver has more to log */
+    /* NULL if there are no consumers */
+    struct receiver *receiver;
+    /* NULL if there are no consumers */
+    struct worker_pool *workers;
+    int64_t log_us; /* when the receiver's next log line is due */
 };
 
-/* *in must be all zeros.  consumers is borrowed, and may grow until prepare. */
+/* *in must be all zeros.  `consumers` is borrowed, and may grow until ops->prepare
+ * is called. */
 void postbag__inbound_init(struct inbound *in, const struct engine_context *ctx,
     struct connection *connection, const struct consumers *consumers);
 /* Call after the link and the workers have stopped.  *in may be all zeros. */
@@ -60,16 +64,18 @@ void postbag__inbound_close(struct inbound *in);
 
 /* The lease was acquired: connect, if there are consumers. */
 void postbag__inbound_start(struct inbound *in, int64_t now_us);
-/* Step the link and the session; only while the lease is held. */
+/* Steps the link and the MQTT session.  Call it only while the lease is held. */
 void postbag__inbound_poll(struct inbound *in, int64_t now_us);
-/* Store queued QoS 0 commands and log rejected ones; also as a standby. */
+/* Stores the QoS 0 commands that wait in memory, and logs rejected commands.  A
+ * standby calls this too. */
 void postbag__inbound_flush(struct inbound *in, int64_t now_us);
-/* Move kept replies to the outbox; only while the lease is held.  Returns their
- * number, or an error. */
+/* Moves replies that were kept in the inbox, for lack of room, to the outbox.  Does
+ * nothing unless the lease is held.  Returns the number of moved replies, or an
+ * error. */
 POSTBAG_CHECK int postbag__inbound_queue_replies(
     struct inbound *in, int64_t now_us, int did_change);
 int64_t postbag__inbound_deadline(const struct inbound *in);
-/* Update this direction's metrics and its fields of *facts. */
+/* Updates the metrics about commands, and the inbound fields of *facts. */
 void postbag__inbound_report(
     const struct inbound *in, struct live_facts *facts);
 

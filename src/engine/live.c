@@ -70,8 +70,8 @@ static const char *or_empty(const char *text)
     return text == NULL ? "" : text;
 }
 
-/* A list of live_values.h expands to a format with the first two macros, and to
- * its arguments with the other three. */
+/* FORMAT_AND_ARGS turns a list from live_values.h into printf arguments.  The
+ * *_FORMAT macros make the format string, and the *_ARG macros make the values. */
 #define NUMBER_FORMAT(name) #name "=%lld\n"
 #define TEXT_FORMAT(name, size) #name "=%s\n"
 #define NUMBER_ARG(name) , (long long)f->name
@@ -81,7 +81,8 @@ static const char *or_empty(const char *text)
     LIST(NUMBER_FORMAT, NUMBER_FORMAT, TEXT_FORMAT) \
     LIST(NUMBER_ARG, FLAG_ARG, TEXT_ARG)
 
-/* Fills l->text.  It has no timestamp, so it changes only when the facts do. */
+/* Formats the facts into l->text.  The text has no timestamp, so it changes only
+ * when the facts do. */
 static void describe(struct live *l, struct live_facts *f)
 {
 #define KEY(name, meaning) #name "\0"
@@ -111,7 +112,8 @@ static void describe(struct live *l, struct live_facts *f)
     append(l, FORMAT_AND_ARGS(LIVE_LAST_VALUES));
 }
 
-/* Runs on the writer thread if there is one, since the file system may hang. */
+/* Writes the state file.  This runs on the writer thread if there is one, because
+ * the file system may hang. */
 static void write_file(struct live *l)
 {
     const struct postbag_port *port = l->port;

@@ -24,7 +24,8 @@
 #include "postbag/port.h"
 #include "postbag/stats.h"
 
-/* The engine fills these for each step.  A text may be NULL, which means "". */
+/* The values for the relay's state file, which the engine fills in for each step.
+ * A NULL text is written as "". */
 struct live_facts {
 #define LIVE_FACT_NUMBER(name) int64_t name;
 #define LIVE_FACT_FLAG(name) int is_##name;
@@ -32,11 +33,13 @@ struct live_facts {
     LIVE_FIRST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
     LIVE_LAST_VALUES(LIVE_FACT_NUMBER, LIVE_FACT_FLAG, LIVE_FACT_TEXT)
     int is_owner;
-    uint64_t bytes_sent, bytes_received; /* These alone cause no write. */
+    /* A change of only these two counters does not cause the file to be
+     * rewritten. */
+    uint64_t bytes_sent, bytes_received;
     struct postbag_stats stats;
 };
 
-/* LIVE_BYTES is large enough for the longest text. */
+/* LIVE_BYTES is large enough for the longest possible content of the state file. */
 #define LIVE_PROBLEM_LINE(name, kind, severity, meaning) \
 #name "=4294967295 4294967295\n"
 enum { LIVE_BYTES = 3664 + sizeof(POSTBAG_PROBLEM_MAP(LIVE_PROBLEM_LINE)) };
@@ -48,25 +51,26 @@ struct live {
     char text[LIVE_BYTES], last[LIVE_BYTES];
     char boot[33];
     int64_t next_us;    /* earliest time for the next write */
-    uint32_t rate_from; /* messages delivered when the rate's interval began */
-    int64_t rate_us;    /* start of that interval */
-    int64_t rate_milli; /* messages per 1000 s; -1: not measured yet */
+    uint32_t rate_from; /* the delivered count at the time rate_us */
+    int64_t rate_us;    /* when the current measurement of the rate began */
+    int64_t rate_milli; /* messages per 1000 s; -1 until measured */
     int is_off;
     uint32_t poll_ms;     /* the longest time between steps; set after open */
-    int64_t heartbeat_us; /* when the next heartbeat is due */
+    int64_t heartbeat_us; /* when to rewrite the file even if nothing changed */
 
     /* The state of one write.  The writer thread owns these fields while
        is_writing is set. */
     char file[LIVE_BYTES + 160];
     int has_file, has_heartbeat;
-    struct postbag_fault fault; /* code 0: none to report */
+    struct postbag_fault fault; /* the last write's error, until it is logged */
     atomic_int is_writing, must_end;
-    struct postbag_thread *writer; /* NULL: the engine writes */
+    /* NULL if the engine writes the file itself */
+    struct postbag_thread *writer;
     struct postbag_wake *wake;
 };
 
-/* A run_dir of "none" turns the live state off.  ETOOBIG: the path is too
- * long. */
+/* Prepares the writing of the relay's state file.  If run_dir is "none", no file is
+ * written.  Returns POSTBAG_ETOOBIG if the file's path is too long. */
 POSTBAG_CHECK int postbag__live_open(struct live *l,
     const struct postbag_port *port, const char *run_dir, const char *db_path,
     const char *dest);
@@ -74,12 +78,13 @@ POSTBAG_CHECK int postbag__live_open(struct live *l,
  * for a write that is in progress. */
 void postbag__live_start(struct live *l);
 void postbag__live_stop(struct live *l);
-/* Writes the file if a write is due and the facts have changed.  After an
- * error, it logs a warning and does not write for a minute.  A read-only /run
- * must not stop the relay.  The step sets facts->rate_delivered_milli itself. */
+/* Writes the state file if a write is due and the facts have changed.  After an
+ * error it only logs a warning and pauses for a minute, because a read-only /run
+ * must not stop the relay.  This function sets facts->rate_delivered_milli
+ * itself. */
 void postbag__live_step(struct live *l, const struct log *log, int64_t now_us,
     struct live_facts *facts);
-/* Let the next step write at once. */
+/* Lets the next postbag__live_step write the file without the usual pause. */
 void postbag__live_hurry(struct live *l);
 /* Returns when the pause between writes ends, or INT64_MAX if no pause is
  * running. */

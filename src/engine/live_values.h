@@ -13,44 +13,45 @@
 #define POSTBAG_SRC_LIVE_VALUES_H
 
 /* clang-format off */
-/* These come before the values of stats.h. */
+/* In the state file, these values come before the counters of stats.h. */
 #define LIVE_FIRST_VALUES(NUMBER, FLAG, TEXT) \
     TEXT(link, 16)         /* "up", "connecting" or "down" */ \
     NUMBER(link_attempts)  /* failed attempts to connect */ \
-    NUMBER(next_try_ms)    /* the next attempt; 0: the link does not wait */ \
+    NUMBER(next_try_ms)    /* time of the next attempt to connect, or 0 */ \
     NUMBER(last_puback_ms) /* by the wall clock */ \
     NUMBER(put_seq)        /* the newest message that the relay has seen */ \
     NUMBER(rate_delivered_milli) /* messages per 1000 s; -1: not measured yet */ \
     TEXT(error, 280)       /* why the link is down; "": no error */ \
-    TEXT(inbound, 16)      /* as `link`, or "subscribing" or "off" */ \
+    TEXT(inbound, 16)      /* like `link`; also "subscribing" or "off" */ \
     NUMBER(wal_frames) \
-    NUMBER(server)         /* position in the server list, from 1; 0: not up */ \
-    NUMBER(own_certificate_end_s)    /* 0: unknown */ \
-    NUMBER(server_certificate_end_s) /* 0: unknown */ \
+    NUMBER(server)         /* position in the server list, from 1; 0 if down */ \
+    NUMBER(own_certificate_end_s)    /* expiry time; 0 if unknown */ \
+    NUMBER(server_certificate_end_s) /* expiry time; 0 if unknown */ \
     FLAG(held_full)        /* held_max_rows or held_max_bytes is reached */ \
-    TEXT(stalled, 16)      /* the cause of a write stall; "": none */ \
-    NUMBER(bulk_rate)      /* the option of this name, as are the next two */ \
+    TEXT(stalled, 16)      /* why database writes fail, or "" */ \
+    NUMBER(bulk_rate)      /* this and the next two copy the options */ \
     NUMBER(bulk_bytes_rate) \
     NUMBER(pace_all)
 
-/* These come after the values of stats.h.  Older relays omit some of them. */
+/* In the state file, these values come after the counters of stats.h.  Older relays
+ * omit some of them. */
 #define LIVE_LAST_VALUES(NUMBER, FLAG, TEXT) \
     TEXT(lease_owner, 33)  /* the relay's id in outbox_dest, in hex */ \
     FLAG(ram_chosen)       /* the database's path asks for a database in RAM */ \
     TEXT(inbound_error, 280) /* why the inbound link is down */ \
-    NUMBER(inbound_down_ms)  /* when the subscription ended; 0: up or off */ \
-    NUMBER(session_expiry_s) /* as the broker granted it; -1: unknown */ \
+    NUMBER(inbound_down_ms)  /* when the subscription ended; 0 if up or off */ \
+    NUMBER(session_expiry_s) /* as granted by the broker; -1 if unknown */ \
     FLAG(jitter)           /* the link waits for start_jitter_ms */ \
-    TEXT(refusal, 200)     /* topic and reason of the last refusal; "": none */ \
+    TEXT(refusal, 200)     /* topic and reason of the last refusal, or "" */ \
     NUMBER(refusal_ms)     /* the time of that refusal */ \
     NUMBER(needs_receipts) /* a lane's receipt window is full */ \
-    NUMBER(unanswered_ms)  /* since when a receipt question is repeated, or 0 */ \
-    NUMBER(unsaved)        /* delivered, but still pending in the database */ \
-    NUMBER(save_ms)        /* the time by which the relay will save those */ \
+    NUMBER(unanswered_ms)  /* since when receipt requests go unanswered, or 0 */ \
+    NUMBER(unsaved)        /* delivered messages not yet saved as delivered */ \
+    NUMBER(save_ms)        /* when the `unsaved` messages will be saved */ \
     NUMBER(batch_wait_ms)  /* the option of this name */ \
-    NUMBER(asked_ms)       /* first question about an unconfirmed row, or 0 */ \
-    TEXT(question, 16)     /* the last question: "none", "open" or "answered" */ \
-    TEXT(health, 16)       /* "off", "waiting", "accepted" or "refused" */ \
+    NUMBER(asked_ms)       /* when a missing receipt was first requested, or 0 */ \
+    TEXT(question, 16)     /* last receipt request: "none", "open", "answered" */ \
+    TEXT(health, 16)       /* health message: see postbag__health_state */ \
     NUMBER(has_refused)    /* some pending messages were refused */ \
     TEXT(wrong_name, 256)  /* why the device's name may cause refusals, or "" */
 /* clang-format on */

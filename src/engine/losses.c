@@ -13,7 +13,8 @@ static const struct meter_problem *meter_of(const struct losses *l, int kind)
         (enum postbag_problem_id)postbag__loss_ids[kind]);
 }
 
-/* Adds what is not saved yet to *total.  Returns the meter's count. */
+/* Sets *total to the stored total of this kind of loss, plus the losses that are
+ * not saved yet.  Returns this run's count. */
 static uint32_t add_unsaved(
     const struct losses *l, int kind, struct postbag_problem *total)
 {
@@ -35,7 +36,8 @@ void postbag__losses_stats(const struct losses *l, struct postbag_stats *out)
         (void)add_unsaved(l, i, stats_problem(out, postbag__loss_ids[i]));
 }
 
-/* The wall clock may jump, so it only dates what happened before the start. */
+/* Reads the stored loss totals.  The wall clock may jump, so after the first read a
+ * total whose count is unchanged keeps the time that it has in memory. */
 static int load(struct losses *l, const struct moment *now, uint32_t now_s)
 {
     struct meter_problem *meter = &l->ctx->shared->meter.limit_drops;
@@ -61,7 +63,8 @@ static int load(struct losses *l, const struct moment *now, uint32_t now_s)
     return POSTBAG_OK;
 }
 
-/* Reads again under the lock, since a standby adds its counts too. */
+/* Adds the unsaved losses to the stored totals.  It reads the totals again under
+ * the write lock, because a standby relay also adds to them. */
 static void save(struct losses *l, const struct moment *now, uint32_t now_s)
 {
     const struct engine_context *ctx = l->ctx;
@@ -85,12 +88,14 @@ static void save(struct losses *l, const struct moment *now, uint32_t now_s)
         return;
     memcpy(l->stored, totals, sizeof(totals));
     memcpy(l->saved, counts, sizeof(counts));
-    /* so a power cut forgets at most half of the uptime */
+    /* Save the ages again when the uptime has doubled, or after MAX_AGE_S.  A power
+     * cut then loses at most half of the uptime from them. */
     l->age_s = now_s + (now_s < MAX_AGE_S ? now_s : MAX_AGE_S);
 }
 
-/* Ages are saved a while longer, so that an alarm that has ended does not come
- * back. */
+/* Returns whether a save is due, for a new loss or to update the age of a recent
+ * loss.  An age is still saved for a while after the loss's alarm has ended, so
+ * that the alarm does not come back after a reboot. */
 static int must_save(const struct losses *l, uint32_t now_s, int is_last)
 {
     int is_age_due = l->ctx->lease->is_owner &&
@@ -115,7 +120,7 @@ void postbag__losses_step(
         l->is_current = 0;
     if (!is_save_due && (l->is_current || now_s < l->read_s))
         return;
-    /* whole seconds, so that no rounding adds up over many saves */
+    /* Use whole seconds, so that rounding errors do not add up over many saves. */
     now = postbag__moment_at(
         l->ctx->port, l->ctx->lease->boot, now_s * INT64_C(1000000));
     if (is_save_due)

@@ -29,9 +29,10 @@ void postbag__outbound_close(struct outbound *o)
     postbag__result_queue_free(&o->results);
 }
 
-/* Returns the first error.  While storage cannot record a result, it and those
- * behind it wait for the next step; otherwise the message would be sent again
- * and again.  Nothing waits once the connection has ended. */
+/* Records the queued send results, and returns the first error.  If the database
+ * cannot record a result now, that result and all later ones wait for the next
+ * step.  Otherwise the message would be sent again and again.  Once the connection
+ * has ended (has_ended), no result waits. */
 static int record_results(struct outbound *o, int64_t now_us, int has_ended)
 {
     int first = POSTBAG_OK;
@@ -50,7 +51,8 @@ static int record_results(struct outbound *o, int64_t now_us, int has_ended)
     return first;
 }
 
-/* What a disconnect by the broker says about the messages in flight. */
+/* Maps the cause of a broker's disconnect to whether, and how, the messages in
+ * flight are suspected of causing it. */
 static enum suspicion_end classify_disconnect(enum link_verdict verdict)
 {
     switch (verdict) {
@@ -68,7 +70,9 @@ static enum suspicion_end classify_disconnect(enum link_verdict verdict)
     return SUSPICION_NO_ROWS;
 }
 
-/* After a disconnect, when the transport has posted a result for every send. */
+/* Records the last results of a connection that has ended, and lets the sender
+ * judge whether a message caused the end.  By now the transport has posted a result
+ * for every send. */
 static int end_connection(
     struct outbound *o, int64_t now_us, enum suspicion_end end)
 {
@@ -80,7 +84,7 @@ static int end_connection(
     if (o->health.cut == l->generation)
         end = SUSPICION_NO_ROWS; /* the health message may be the cause */
     if (l->suback_us != 0 || o->connection->refused_generation == l->generation)
-        end = SUSPICION_NO_ROWS; /* or a filter, or a command */
+        end = SUSPICION_NO_ROWS; /* a SUBSCRIBE or a command may be the cause */
     if (end == SUSPICION_BLAME && in_flight > 0)
         postbag__log(o->ctx->log, POSTBAG_LOG_WARNING, l->error_code,
             "the reason may be one of the %lu messages in flight",
@@ -91,8 +95,8 @@ static int end_connection(
     return err;
 }
 
-/* Why to stop waiting for the broker, or NULL.  Timeouts do not apply while it
- * is the database that keeps us waiting. */
+/* Returns the reason if a PUBACK is overdue and the connection must be closed, or
+ * NULL.  No timeout applies while a result waits to be recorded in the database. */
 static const char *timeout_reason(struct outbound *o, int64_t now_us)
 {
     const char *why;
@@ -115,7 +119,9 @@ int postbag__outbound_poll(struct outbound *o, int64_t now_us)
 
     /* Recording the results must leave no transaction open for the link's step. */
     assert(!postbag__in_transaction(o->ctx->db));
-    if (o->is_up && l->state != LINK_UP) { /* a SUBSCRIBE could not be sent */
+    /* The link went down between two polls, because a SUBSCRIBE could not be
+     * sent. */
+    if (o->is_up && l->state != LINK_UP) {
         end = SUSPICION_NO_ROWS;
     } else if (why != NULL) {
         end = sender.has_id_conflict ? SUSPICION_NO_ROWS : SUSPICION_SILENCE;
@@ -178,7 +184,8 @@ int postbag__outbound_send(
     postbag__device_name_step(&o->name, o->ctx, &o->connection->link);
     postbag__health_step(&o->health, now_us, stall_reason);
     err = postbag__sender_step(o->sender, now_us);
-    /* the broker may have refused the subscription to the answers */
+    /* Another request for receipts was just sent.  The broker may have refused the
+     * subscription to the answers, so retry that subscription. */
     if (questions > 0 &&
         postbag__sender_status(o->sender).questions > questions)
         postbag__connection_listen_again(o->connection);
@@ -200,9 +207,10 @@ int64_t postbag__outbound_deadline(
     return earlier(at, postbag__sender_deadline(o->sender, now_us));
 }
 
-/* Does the broker refuse messages, the health report, a filter or the login?
- * Some brokers refuse the login for the topic of its will.  On MQTT 3.1.1, only
- * a missing receipt shows a refusal. */
+/* Returns whether the broker refuses messages, the health message, a topic filter
+ * or the login.  The login counts because some brokers refuse it if the will's
+ * topic is forbidden.  MQTT 3.1.1 cannot report a refused message, so there a
+ * missing receipt counts as a refusal. */
 static int is_refused(const struct outbound *o,
     const struct sender_status *sender, const struct live_facts *facts)
 {
@@ -261,7 +269,8 @@ void postbag__outbound_report(
     facts->error = is_up ? "" : l->error;
     facts->link_attempts = l->failures;
     facts->server = is_up ? l->info.server + 1 : 0;
-    /* also while the link is down: an expired certificate may be the cause */
+    /* Report these even while the link is down, because an expired certificate may
+     * be the cause. */
     facts->own_certificate_end_s = l->info.own_certificate_end_s;
     facts->server_certificate_end_s = l->info.server_certificate_end_s;
     if (l->state == LINK_WAITING)

@@ -20,12 +20,13 @@ struct outbound {
     struct device_name name;
     struct result_queue results;
     struct settled result; /* the last result taken from `results` */
-    int is_result_pending; /* it is not yet recorded in the database */
-    int is_up;             /* the link state last passed to the sender */
-    int is_login_refused;  /* the result of the last attempt that has ended */
+    /* `result` is not yet recorded in the database */
+    int is_result_pending;
+    int is_up;            /* the link state last passed to the sender */
+    int is_login_refused; /* the broker refused the last finished login */
 };
 
-/* *o must be all zeros.  Close after a failure too. */
+/* *o must be all zeros.  Call postbag__outbound_close even if this fails. */
 POSTBAG_CHECK int postbag__outbound_open(struct outbound *o,
     const struct engine_context *ctx, struct connection *connection,
     struct sender *sender);
@@ -33,8 +34,9 @@ void postbag__outbound_close(struct outbound *o);
 
 /* The lease was acquired: connect. */
 void postbag__outbound_start(struct outbound *o, int64_t now_us);
-/* Disconnect and record the last results.  allows_will is 0 if the destination
- * will still be served, so that the broker must not announce "offline". */
+/* Disconnects, and records the remaining send results.  Pass 0 for allows_will if a
+ * relay will go on serving the destination, so that the broker does not publish the
+ * will "offline". */
 POSTBAG_CHECK int postbag__outbound_stop(
     struct outbound *o, int64_t now_us, int allows_will);
 /* Record the results of sends, check timeouts and step the link. */
@@ -42,10 +44,11 @@ POSTBAG_CHECK int postbag__outbound_poll(struct outbound *o, int64_t now_us);
 /* Send the health message if it is due, then queued messages. */
 POSTBAG_CHECK int postbag__outbound_send(
     struct outbound *o, int64_t now_us, const char *stall_reason);
-/* is_draining: nothing more will be sent. */
+/* Returns when the next step is due.  Set is_draining during a stop, when nothing
+ * more will be sent. */
 int64_t postbag__outbound_deadline(
     const struct outbound *o, int64_t now_us, int is_draining);
-/* Update this direction's metrics and its fields of *facts. */
+/* Updates the metrics about sending, and the outbound fields of *facts. */
 void postbag__outbound_report(
     struct outbound *o, int64_t now_us, struct live_facts *facts);
 

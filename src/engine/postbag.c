@@ -62,7 +62,8 @@ int postbag_open(struct postbag **out, const struct postbag_config *config,
         return err;
     }
     p->db_path = postbag__db_path(&p->engine.db);
-    /* damage must not prevent the start, which may repair it */
+    /* Ignore a read error: a damaged database must not prevent the start, because
+     * the running engine may repair it. */
     if (postbag__loss_mark_read(&p->engine.db, p->config.dest, &p->losses) !=
         POSTBAG_OK)
         p->losses = (struct loss_mark){0};
@@ -130,7 +131,7 @@ void postbag_problem_add(
         return;
     problem->last_s = (unsigned)(now_us(p) / 1000000);
     problem->count += (unsigned)change;
-    postbag_wake(p); /* to write the live state */
+    postbag_wake(p); /* so that the engine updates its state file */
 }
 
 int postbag_is_owner(const struct postbag *p)
@@ -148,9 +149,11 @@ static int has_stopped(struct postbag *p)
     return p->is_drained || now_us(p) >= p->stop_us;
 }
 
-/* During a burst, nap to batch work; but not while messages wait for room in
- * the window, since the link would idle.  Nap after a failed write too: its
- * first bytes may have reached the WAL, which would wake us at once. */
+/* Waits until the next step, and returns what woke the engine.  During a burst of
+ * puts it first sleeps briefly, so that one step handles more messages.  It skips
+ * that sleep while messages wait for room in the window, because the link would
+ * idle.  It also sleeps after a failed write, which may have changed the -wal file
+ * and would then wake the engine at once. */
 static unsigned wait_until(struct postbag *p, int64_t until_us, int step_err)
 {
     const struct postbag_port *port = p->config.port;
@@ -179,7 +182,8 @@ static void run(void *arg)
         int err;
 
         note_due(p, now_us(p));
-        /* the step has logged its error and scheduled a retry */
+        /* An error needs no handling here: the step logs it and schedules a
+         * retry. */
         err = postbag__engine_step(&p->engine, reasons, &next_us);
         atomic_store(&p->is_owner, p->engine.lease.is_owner);
         if (atomic_load(&p->stop) && next_us > now_us(p) + DRAIN_POLL_US)
@@ -278,7 +282,8 @@ int postbag_step(struct postbag *p, int64_t *next_us_out)
     err = prepare(p);
     if (err != POSTBAG_OK)
         return err;
-    /* no thread waits on the wake here, so poll it for its reasons */
+    /* The engine has no thread that waits for events, so collect the pending wake
+     * reasons here, without blocking. */
     reasons &= ALL_REASONS;
     reasons |= port->wait(port->ctx, p->engine.shared.wake, 0);
     return postbag__engine_step(&p->engine, reasons, next_us_out);

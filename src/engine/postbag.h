@@ -12,17 +12,17 @@
 struct postbag {
     struct consumers consumers;
     const char *db_path;     /* absolute; borrowed from the engine */
-    struct loss_mark losses; /* losses that postbag_drain will not report */
+    struct loss_mark losses; /* earlier losses, which postbag_drain ignores */
     struct postbag_thread *thread;
     struct postbag_wake *nap; /* never signalled: for short sleeps */
     struct burst burst;
-    int is_prepared; /* receiver and workers exist; no more consumers */
+    int is_prepared; /* the inbox is open; no consumer can be added */
     int is_running;
-    int is_drained;      /* decides the result of postbag_stop */
-    atomic_uint due_s;   /* start of the thread's next or current step */
-    atomic_int is_owner; /* of the lease, after the thread's last step */
+    int is_drained;      /* the last stop left nothing in flight or unsaved */
+    atomic_uint due_s;   /* when the thread's next or current step is due */
+    atomic_int is_owner; /* the lease was held after the thread's last step */
     atomic_int stop;
-    int64_t stop_us; /* until when to wait for PUBACKs */
+    int64_t stop_us; /* a stop waits for PUBACKs until this time */
     struct postbag_config config;
     struct engine engine;
 };
@@ -34,8 +34,9 @@ static inline struct shared *postbag__engine_shared(struct postbag *p)
     return p == NULL ? NULL : &p->engine.shared;
 }
 
-/* Returns 1, and logs it, in a forked child.  The threads are missing there, and
- * the sockets and locks are the parent's. */
+/* Returns 1 and logs an error if the caller is a forked child.  A child must not
+ * use the handle: it lacks the threads, and the sockets and locks are the
+ * parent's. */
 int postbag__refuse_fork(const struct postbag *p);
 
 #endif

@@ -9,8 +9,9 @@
 #include "base/utf8.h"
 #include "inbox/template.h"
 
-/* Drops a message that no consumer wants.  A service's receipt is ignored, and
- * its rejection is logged. */
+/* Drops an incoming message that no consumer wants.  If the message is a cloud
+ * service's answer to one of ours, an acceptance is ignored and a rejection is
+ * logged. */
 static int drop(struct inbound *in, const struct postbag_frame *f,
     const struct request_rule *rule)
 {
@@ -30,7 +31,9 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
             "the service rejects our message: %s %s", raw, text);
         return POSTBAG_OK;
     }
-    if (rule->is_only_filter) /* we had to subscribe to more than we want */
+    /* The service allows only a filter that is wider than the consumers' filters,
+     * so unwanted messages are normal. */
+    if (rule->is_only_filter)
         return postbag__connection_drop(
             in->connection, f, ", which no consumer wants");
     (void)postbag__meter_count(&ctx->shared->meter.commands_unmatched,
@@ -41,7 +44,7 @@ static int drop(struct inbound *in, const struct postbag_frame *f,
         " change the client id");
 }
 
-/* Runs on the transport's thread. */
+/* Handles an incoming command, on the transport's thread. */
 static int receive(
     void *arg, uint32_t generation, const struct postbag_frame *f)
 {
@@ -72,7 +75,8 @@ static int receive(
         renamed.topic = topic;
         f = &renamed;
     }
-    /* for any QoS, this calls the receiver after the queued QoS 0 commands */
+    /* This handles every QoS.  It first stores the QoS 0 commands that wait in
+     * memory, so that commands stay in order. */
     err = postbag__qos0_accept(&in->qos0, in->receiver, generation, f, qos);
     if (qos == 0)
         return err;

@@ -9,7 +9,7 @@
 
 #include "engine/inbound.h"
 
-/* Set in->ops.  Call before a consumer is added. */
+/* Sets in->ops, which enables the inbox.  Call it before a consumer is added. */
 void postbag__reception_install(struct inbound *in);
 
 #endif

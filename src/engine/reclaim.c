@@ -7,9 +7,9 @@
 #include "schema/meta_keys.h"
 
 enum {
-    BETWEEN_US = 2 * 1000, /* lets other writers in */
+    BETWEEN_US = 2 * 1000, /* pause between deletions, for other writers */
     PAUSE_US = 1000 * 1000,
-    NEAR_LIMIT = 500, /* per mille */
+    NEAR_LIMIT = 500, /* per mille of max_rows or max_bytes */
     LEAST_SHARE_BYTES = 256 * 1024,
     ENOUGH_BYTES = 512 * 1024
 };
@@ -44,7 +44,8 @@ static int would_help(const struct room *room)
                room_reserve(room) + 2 * room->max_payload + ENOUGH_BYTES;
 }
 
-/* Returns 1 if another step should follow, 0 or an error. */
+/* Deletes one batch of the least valuable data.  Returns 1 if another call should
+ * follow, 0 if not, or an error. */
 static int free_some(struct reclaim *r)
 {
     const struct housekeeper *h = r->housekeeper;
@@ -53,7 +54,8 @@ static int free_some(struct reclaim *r)
     int most = r->has_failed ? 1 : EVICTION_ROWS;
     int result = postbag__evict_expired(&r->outbox, r->sender, most);
 
-    /* a WAL that has filled the disk gives that space back */
+    /* Delete nothing more if the WAL has grown large, because its space will be
+     * freed without a loss of data. */
     if (result != 0 || !h->space.must_yield || !would_help(room) ||
         room->wal_bytes / 2 > h->space.wal_bytes)
         return result;
@@ -78,7 +80,9 @@ int postbag__reclaim_step(struct reclaim *r, int64_t now_us, int may_delete)
     result = check_limits(r, now_us);
     if (result == POSTBAG_OK && h->space.must_yield &&
         h->purger.tried_us == now_us && h->purger.purge.deleted > 0)
-        result = 1; /* measure again first */
+        /* The purger has just deleted rows.  Measure the free space again before
+         * deleting more. */
+        result = 1;
     else if (result == POSTBAG_OK && (h->space.must_yield || r->is_near_limit))
         result = free_some(r);
     r->has_failed = result == POSTBAG_ENOSPC || (r->has_failed && result != 0);

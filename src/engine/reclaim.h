@@ -3,12 +3,12 @@
  * Frees space when the disk runs out.  The least valuable data is deleted first:
  *
  *   1. delivered messages (maintenance/purger.h)
- *   2. expired messages, also before max_rows or max_bytes is reached
- *   3. the replies that done commands keep for a repeat
- *   4. dead messages and dead commands beyond their shares
+ *   2. expired messages, which also go before max_rows or max_bytes is reached
+ *   3. the copies of replies that are kept to answer a repeated command
+ *   4. dead messages and dead commands, each beyond an eighth of the database
  *   5. with drop_oldest, the oldest bulk messages
  *
- * Nothing else is deleted.  Runs in each engine that has its lease.
+ * Nothing else is deleted.  This runs in each engine that holds its lease.
  */
 #ifndef POSTBAG_SRC_ENGINE_RECLAIM_H
 #define POSTBAG_SRC_ENGINE_RECLAIM_H
@@ -31,8 +31,8 @@ struct reclaim {
     struct inbox_yield inbox;
 };
 
-/* Call it after the housekeeper's step.  may_delete: the engine has the lease, and
- * the database is not damaged. */
+/* Deletes some data if space is short.  Call it after the housekeeper's step.  Set
+ * may_delete if the engine holds the lease and the database is not damaged. */
 POSTBAG_CHECK int postbag__reclaim_step(
     struct reclaim *r, int64_t now_us, int may_delete);
 

@@ -20,7 +20,8 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     struct postbag_transport *t = r->connection->link.transport;
 
     if (err == POSTBAG_OK) {
-        /* it may have filled the WAL, which its consumer needs next */
+        /* The disk was full before this command.  The command may have filled the
+         * WAL again, so ask for space: its handler must write next. */
         if (r->failures > 0 && r->err == POSTBAG_ENOSPC)
             postbag__note_full(ctx->shared);
         r->failures = 0;
@@ -45,9 +46,10 @@ int postbag__redelivery_note(struct redelivery *r, uint32_t generation,
     return POSTBAG_OK;
 }
 
-/* Is there space for the command?  After repeated failures only free disk space
- * counts, since a reader may keep the WAL from being reused.  If the free space
- * is unknown, it counts as enough. */
+/* Returns whether the disk has space for the command that could not be stored.
+ * After repeated failures, space inside the WAL does not count, because a reader
+ * may keep the WAL from being reused.  If the free space is unknown, it counts as
+ * enough. */
 static int has_disk_room(const struct redelivery *r)
 {
     const struct engine_context *ctx = r->connection->ctx;
@@ -75,9 +77,10 @@ static int reaches(int64_t amount, int64_t limit)
     return limit > 0 && amount >= limit;
 }
 
-/* The tests for free space and for the lock can be wrong, so they only delay
- * the attempt.  An inbox that is more than half full also delays it, since few
- * of the waiting commands might fit. */
+/* Returns whether to reconnect now, so that the broker redelivers the commands.  A
+ * full disk or a locked database only delays the reconnect, because those tests can
+ * be wrong.  An inbox that is more than half full also delays it, because few of
+ * the waiting commands might fit. */
 static int is_worth_trying(const struct redelivery *r, int64_t waited_ms)
 {
     const struct engine_context *ctx = r->connection->ctx;
@@ -113,7 +116,8 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     if (!is_waiting(r))
         return;
     if (r->planned != l->generation) {
-        /* the longest delay, not a random one: each attempt costs a delivery */
+        /* Use the longest backoff, not a random one.  Each reconnect uses up one of
+         * the limited deliveries that a cloud service allows for a command. */
         uint32_t delay_ms =
             postbag__backoff_ms(r->failures, l->options.reconnect_base_ms,
                 l->options.reconnect_cap_ms, UINT32_MAX);
@@ -130,7 +134,9 @@ void postbag__redelivery_step(struct redelivery *r, int64_t now_us)
     r->check_us = now_us + CHECK_US;
     if (!is_worth_trying(r, (now_us - r->since_us) / 1000))
         return;
-    if (r->err == POSTBAG_ENOSPC) { /* the command may need the whole WAL */
+    /* Have the WAL emptied, because the redelivered command may need all of its
+     * space. */
+    if (r->err == POSTBAG_ENOSPC) {
         postbag__note_full(ctx->shared);
         r->has_arrived = 0;
         r->expected_us = now_us + EXPECT_US;

@@ -1,46 +1,55 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Commands that cannot be stored, on a connection that also sends.
+/* Gets the broker to redeliver commands that could not be stored.
  *
- * The connection stays open, so that messages drain, and no further command on
- * it is acknowledged.  Only a new connection makes the broker send them again.
- * Services limit the deliveries of a command, so that reconnect waits until
- * storing is likely to work.
+ * A connection that also publishes stays open, so that the outbox drains, but
+ * acknowledges no further command.  Only a reconnect makes the broker send those
+ * commands again.  Cloud services limit how often they deliver a command, so the
+ * reconnect waits until storing is likely to work.
  *
- * A connection that only receives ends instead, and backs off.  That backoff
- * does not grow while a busy writer lets some commands through.
- */
+ * A connection that only receives is closed instead, and backs off.  That backoff
+ * does not grow if the database is merely busy and some commands get stored. */
 #ifndef POSTBAG_SRC_REDELIVERY_H
 #define POSTBAG_SRC_REDELIVERY_H
 
 #include "engine/connection.h"
 
-/* Set connection and zero the rest. */
+/* Set `connection`, and zero the other fields. */
 struct redelivery {
     struct connection *connection;
-    /* The transport's thread writes these, generation last. */
-    atomic_int err;         /* why the first command was not stored */
-    atomic_uint bytes;      /* that command's payload size */
-    atomic_uint failures;   /* connections since a command was last stored */
-    atomic_uint generation; /* of the last connection that withheld a PUBACK */
-    atomic_int has_arrived; /* a command arrived since this was cleared */
-    /* the last connection that stored a command */
+    /* The transport's thread sets the atomic fields.  It sets `generation` last, so
+     * the other fields are valid once `generation` has changed. */
+    atomic_int err;    /* why the first unacknowledged command was not stored */
+    atomic_uint bytes; /* the payload size of that command */
+    /* The number of connections that withheld a PUBACK since a command was last
+     * stored. */
+    atomic_uint failures;
+    /* The number of the last connection that withheld a PUBACK. */
+    atomic_uint generation;
+    /* A command has arrived since the reconnect that followed a full disk. */
+    atomic_int has_arrived;
+    /* The number of the last connection on which a command was stored. */
     atomic_uint stored_generation;
-    /* that connection then found the database locked */
+    /* The connection stored_generation later failed to store a command, because the
+     * database was locked. */
     atomic_int was_interrupted;
 
-    uint32_t planned; /* the generation that the times are for */
+    uint32_t planned; /* the connection that since_us and check_us are for */
     int64_t since_us, check_us;
-    int64_t expected_us; /* end of the wait for a command that found no room */
+    /* Until this time, we expect the redelivery of a command that did not fit on
+     * the disk. */
+    int64_t expected_us;
 };
 
-/* Is a PUBACK withheld on this connection?  Later ones must not overtake it. */
+/* Returns 1 if a command's PUBACK is withheld on this connection.  Later commands
+ * must then not be acknowledged either, because PUBACKs must stay in order. */
 int postbag__redelivery_is_due(const struct redelivery *r, uint32_t generation);
-/* Storing a QoS 1 command ended with err.  Returns the result for the event
- * `arrived`.  This and the function above run on the transport's thread. */
+/* Records that storing a QoS 1 command ended with `err`.  Returns the value that
+ * the transport's `arrived` callback must return.  This function and
+ * postbag__redelivery_is_due run on the transport's thread. */
 POSTBAG_CHECK int postbag__redelivery_note(struct redelivery *r,
     uint32_t generation, const struct postbag_frame *f, int err);
-/* Start the reconnect when it is time.  These run on the engine's thread. */
+/* Starts the reconnect that makes the broker redeliver, once storing is likely to
+ * work.  Both functions run on the engine's thread. */
 void postbag__redelivery_step(struct redelivery *r, int64_t now_us);
 int64_t postbag__redelivery_deadline(const struct redelivery *r);
 

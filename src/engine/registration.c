@@ -62,7 +62,8 @@ int postbag_queue_kept_replies(struct postbag *p)
     return POSTBAG_OK;
 }
 
-/* The consumer's own rule, or else the option. */
+/* Returns the consumer's own rule if it has one, and otherwise the engine's
+ * option. */
 static const char *word(const char *own, const char *option)
 {
     return own != NULL ? own : option;

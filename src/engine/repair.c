@@ -68,7 +68,8 @@ static int fix_tables(struct repair *r)
     return err;
 }
 
-/* Write what opening the engine would have written to this database. */
+/* Sets up a database that was restored or edited while the relay ran, as opening
+ * the engine would have done. */
 static int adopt_database(struct repair *r)
 {
     struct anchor *anchor = &r->ctx->lease->anchor;
@@ -79,7 +80,8 @@ static int adopt_database(struct repair *r)
             postbag__witness_recheck(r->witness, anchor->change == ANCHOR_LOG);
     if (err != POSTBAG_OK)
         return err;
-    /* if the rest fails, the retry must not draw another stream id */
+    /* Downgrade the recorded change now.  If a later call fails, the retry then
+     * does not create a second new stream id. */
     postbag__anchor_set_change(anchor, ANCHOR_CURSORS);
     err = postbag__settings_restore(r->settings);
     return err == POSTBAG_OK ? fix_tables(r) : err;
@@ -118,7 +120,8 @@ int postbag__repair_read_damage(struct repair *r)
     return err;
 }
 
-/* Nothing is left to send or save, yet some messages are not settled. */
+/* Returns 1 if nothing is left to send or save, although the ledger counts some
+ * messages as not settled. */
 static int is_unbalanced(const struct lease *lease)
 {
     const struct anchor *anchor = &lease->anchor;
@@ -135,10 +138,10 @@ static int is_unbalanced(const struct lease *lease)
     return 1;
 }
 
-/* Rows are missing if every lane has scanned past the number of known rows.
- * That is also briefly true after another connection has dropped rows.  So the
- * gap is confirmed only when a save, which reads the counters again, has passed
- * it.  Returns whether it is confirmed. */
+/* Sets r->has_gap if outbox rows seem to be missing: every lane has scanned up to a
+ * seq that exceeds the number of settled and waiting messages.  That is also
+ * briefly true after another connection has dropped rows.  So this returns 1 only
+ * once a saved cursor has passed the gap, because saving reads the ledger again. */
 static int check_for_gap(struct repair *r)
 {
     const struct anchor *anchor = &r->ctx->lease->anchor;
@@ -179,7 +182,8 @@ static void after_rebuild(struct repair *r, const struct recovered *done)
     postbag__storage_note_rebuild(r->storage);
     if (!done->is_end_lost)
         return;
-    /* the lost rows may have been sent: their numbers need another stream */
+    /* The newest rows are lost, so their seqs will be used again.  They may have
+     * been sent already, so force a new stream id. */
     if (r->ctx->lease->anchor.change < ANCHOR_LOG)
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_LOG);
     r->is_reload_logged = 1;
@@ -228,7 +232,8 @@ int postbag__repair_step(struct repair *r, int64_t now_us)
         log_discarded(r, done.lost);
     }
     postbag__sender_refresh_after_commit(r->sender);
-    /* the counters are correct by now, so the lanes must have missed rows */
+    /* The ledger is correct by now.  If it still counts unsettled messages, the
+     * lanes have missed rows, so make the relay reload. */
     if (r->ctx->lease->anchor.change == ANCHOR_SAME &&
         is_unbalanced(r->ctx->lease))
         postbag__anchor_set_change(&r->ctx->lease->anchor, ANCHOR_CURSORS);

@@ -24,25 +24,30 @@ struct repair {
 
     struct recovery recovery;
     int is_reload_logged;
-    int has_gap; /* the lanes have found fewer rows than were put */
+    int has_gap; /* some messages that were put are missing from the lanes */
     int has_check_failed;
 };
 
-/* The anchor has found a change and the links are stopped: discard what is in
- * memory and compete for the lease again. */
+/* Discards the relay's state in memory, and competes for the lease again.  Call it,
+ * with the links stopped, when the database was restored or edited while the relay
+ * ran. */
 POSTBAG_CHECK int postbag__repair_reload(struct repair *r, int64_t now_us);
-/* Corruption was seen: schedule a check. */
+/* Schedules a check for damage.  Call it when SQLite has reported corruption. */
 void postbag__repair_schedule(struct repair *r, int64_t now_us);
-/* Counts a restore that was found at opening, once.  Each step does that, but an
- * engine can stop before its first step. */
+/* If the engine found at its start that the database had been restored, this counts
+ * that once in the metrics.  Each step calls this.  The shutdown does too, because
+ * an engine can stop before its first step. */
 void postbag__repair_count_restore(struct repair *r, int64_t now_us);
-/* Check for damage and missing rows if that is due, and rebuild. */
+/* Checks for damage and missing rows if that is due, and rebuilds damaged
+ * tables. */
 POSTBAG_CHECK int postbag__repair_step(struct repair *r, int64_t now_us);
-/* Rows are missing and the check is still to come.  A purge would delete the
- * damaged page before the check sees it. */
+/* Returns 1 if rows are missing and the check for damage has not run yet.  Nothing
+ * may be purged meanwhile, because that could delete the damaged page before the
+ * check sees it. */
 int postbag__repair_suspects_damage(const struct repair *r);
 int64_t postbag__repair_deadline(const struct repair *r);
-/* Update the problem state database_damage from the database. */
+/* Sets the metric database_damage to how often damage was found in the database
+ * since its last vacuum. */
 POSTBAG_CHECK int postbag__repair_read_damage(struct repair *r);
 
 #endif

@@ -20,7 +20,8 @@
 
 enum { WEEK_S = 7 * 86400 };
 
-/* However long the session lasts, inbox_done_max_rows bounds the space. */
+/* The default may be very long.  That is safe, because inbox_done_max_rows still
+ * limits the space that done commands take. */
 uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c)
 {
     if (c->inbox_keep_s != 0)
@@ -42,8 +43,9 @@ static int check_dest(const struct engine_context *ctx)
     return postbag__dest_check_name(c->dest, &ctx->db->fault);
 }
 
-/* A short inbox_keep_s only gets a warning: such late redelivery is rare, and
- * there may be no space for more rows. */
+/* Checks the inbox options.  An inbox_keep_s below session_expiry_s only gets a
+ * warning, because such a late redelivery is rare, and the disk may have no space
+ * for more rows. */
 static int check_inbox(
     const struct engine_context *ctx, struct order_rules *order)
 {
@@ -81,7 +83,8 @@ static int check_profile_limits(
     return POSTBAG_OK;
 }
 
-/* Transports built against an older header have no check function. */
+/* Lets the transport check its settings against the broker profile.  A transport
+ * that was built against an older header has no `check`, and passes. */
 static int check_transport(const struct engine_context *ctx,
     struct postbag_transport *t, const struct postbag_profile *p)
 {
@@ -97,8 +100,8 @@ static int check_transport(const struct engine_context *ctx,
                : postbag__fail(&ctx->db->fault, err, "%s", why.text);
 }
 
-/* An easy mistake when one configuration is copied, and no broker reports
- * it. */
+/* Fails if both connections have the same client id.  That easily happens when a
+ * configuration is copied, and no broker reports it. */
 static int check_client_ids(const struct engine_context *ctx)
 {
     const struct postbag_transport *out = ctx->config->transport;
@@ -137,7 +140,8 @@ static int check_health(
         &ctx->db->fault, POSTBAG_EINVAL, "option health_topic: %s", why.text);
 }
 
-/* A device may send to a cloud service and take commands from elsewhere. */
+/* Returns 1 if the two transports log in as different devices.  For example, a
+ * gateway may send to a cloud service and take commands from another broker. */
 static int has_two_devices(const struct postbag_config *c)
 {
     const struct postbag_transport_ops *ops = c->transport->ops;
@@ -274,7 +278,9 @@ static int store_inbox_limits(const struct engine_context *ctx)
     return POSTBAG_OK;
 }
 
-/* A row takes up to twice its bytes in the file, and seldom less than 128. */
+/* Warns if a size limit allows more data than fits into `space` bytes.  The
+ * estimate is that a row takes up to twice its size in the file, and seldom less
+ * than 128 bytes. */
 static void warn_if_too_large(const struct engine_context *ctx, int64_t space,
     const char *prefix, uint32_t rows, uint32_t bytes)
 {
@@ -290,7 +296,9 @@ static void warn_if_too_large(const struct engine_context *ctx, int64_t space,
             (unsigned long)(has_bytes ? bytes : rows), (long long)space);
 }
 
-/* Only warnings: a database in RAM spares the flash and survives a crash. */
+/* Warns if the database is in RAM, or if a size limit may not fit on the disk.  A
+ * database in RAM is no error: it spares the flash, and survives a crash of the
+ * process. */
 static void warn_of_disk(
     const struct engine_context *ctx, const struct limits *l)
 {
@@ -348,8 +356,9 @@ static int store_limits(const struct engine_context *ctx)
     return ctx->config->min_free_bytes == 0 ? POSTBAG_OK : store_min_free(ctx);
 }
 
-/* An unknown destination is taken for a typo unless dest_from is set: messages
- * would wait for it forever. */
+/* Adds the destination to the database if it is new and dest_from is set.  Without
+ * dest_from, an unknown name is refused as a typo, because messages would wait for
+ * that destination forever. */
 static int store_dest(const struct engine_context *ctx)
 {
     const char *dest = ctx->config->dest;
@@ -371,7 +380,8 @@ static int store_dest(const struct engine_context *ctx)
     return err;
 }
 
-/* Without the option, the destination's stored profile applies. */
+/* Stores the option `profile` for the destination.  If the option is not set, this
+ * reads and checks the stored profile. */
 static int store_profile(struct settings *s)
 {
     const struct engine_context *ctx = s->ctx;
@@ -383,8 +393,9 @@ static int store_profile(struct settings *s)
     return err == POSTBAG_OK ? check_profile(s) : err;
 }
 
-/* A checkpoint of one small page endangers the others in its sector, and the WAL
- * has no copy of those. */
+/* Warns if sector_padding is on but a page is smaller than a sector.  A power cut
+ * during a checkpoint of one page can then damage the other pages in its sector,
+ * and the WAL has no copy of those. */
 static int warn_of_small_pages(const struct engine_context *ctx)
 {
     enum { SECTOR_BYTES = 4096 };

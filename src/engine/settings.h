@@ -13,20 +13,24 @@
 
 struct settings {
     const struct engine_context *ctx;
-    const struct postbag_profile *profile; /* the option's or the stored one */
-    struct order_rules order; /* for consumers without their own rules */
-    uint32_t max_payload;     /* the database's */
-    int is_single;            /* config.transport also receives commands */
+    /* From the option, or else the database. */
+    const struct postbag_profile *profile;
+    struct order_rules
+        order;            /* default rules for the version order of commands */
+    uint32_t max_payload; /* the limit that is stored in the database */
+    int is_single;        /* config.transport also receives commands */
 };
 
-/* Option inbox_keep_s, or its default, which follows session_expiry_s. */
+/* Returns the option inbox_keep_s.  If that is 0, returns session_expiry_s, but at
+ * least a week. */
 uint32_t postbag__settings_inbox_keep_s(const struct postbag_config *c);
 
-/* Check what a range cannot express.  Touches no storage. */
+/* Checks the options for errors that their numeric ranges cannot catch.  It does
+ * not touch storage. */
 POSTBAG_CHECK int postbag__settings_check(
     struct settings *s, const struct engine_context *ctx);
-/* Store the options that are set and log what changes.  For the others the
- * database keeps its values. */
+/* Stores the options that are set in the database, and logs each change.  For an
+ * option that is not set, the database keeps its value. */
 POSTBAG_CHECK int postbag__settings_store(struct settings *s);
 /* Store the profile and limits again, in a database that was restored. */
 POSTBAG_CHECK int postbag__settings_restore(const struct settings *s);

@@ -13,8 +13,9 @@ enum {
     MAX_DAMAGE_PAUSE_US = 5 * 1000000
 };
 
-/* Commits to a new file at the path are invisible to this connection, and its
- * own writes to the old file would never be read. */
+/* If the database file was replaced, the relay must stop sending.  This connection
+ * would not see commits to the new file, and nobody would read its writes to the
+ * old file. */
 int postbag__storage_check_file(struct storage_state *s, int64_t now_us)
 {
     int had_moved = s->has_moved;
@@ -40,7 +41,9 @@ static int write_error(const struct storage_state *s)
     return s->access_error != POSTBAG_OK ? s->access_error : s->commit_error;
 }
 
-/* Even a commit that fails can wear the flash, so the pause doubles. */
+/* Makes a test commit if the WAL shows that a commit has failed, or if the last
+ * test failed.  Returns 1 if the test fails.  Even a failed commit can wear the
+ * flash, so the pause between tests doubles. */
 static int test_commit(struct storage_state *s, int64_t now_us)
 {
     struct db *db = s->ctx->db;
@@ -73,7 +76,9 @@ int postbag__storage_test_writes(struct storage_state *s, int64_t now_us,
     int was_failing = write_error(s) != POSTBAG_OK;
     int has_failed = 0;
 
-    if (has_changed) /* retest: the commit may not have been synced */
+    /* Another commit has succeeded, but perhaps without an fsync.  So repeat the
+     * test commit soon, instead of clearing the error. */
+    if (has_changed)
         s->commit_test_us = 0;
     if (now_us < s->write_test_us)
         return 0;
@@ -152,7 +157,8 @@ void postbag__storage_note_rebuild(struct storage_state *s)
     s->damage_us = 0;
 }
 
-/* Failed reads are retried, so corruption that has not recurred is gone. */
+/* Corruption counts as gone if it was not seen for LOG_DAMAGE_US.  Failed reads are
+ * retried, so lasting corruption would have shown again. */
 int postbag__storage_is_damaged(const struct storage_state *s, int64_t now_us)
 {
     return s->damage_us != 0 && now_us - s->damage_us < LOG_DAMAGE_US;

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 struct write_stall {
-    int err; /* of the last write; POSTBAG_OK: it succeeded */
+    int err; /* the result of the last write */
     int is_reported;
     int64_t since_us;
     int64_t quiet_us; /* earliest time for the next report */
@@ -22,8 +22,9 @@ enum write_stall_change {
     WRITE_STALL_OVER
 };
 
-/* After each step: its result, and whether it committed anything.  Errors other
- * than EBUSY, ENOSPC and EIO change nothing. */
+/* Call it after each step, with the step's result and whether the step committed
+ * anything.  Returns whether a stall has begun or ended.  Errors other than EBUSY,
+ * ENOSPC and EIO change nothing. */
 enum write_stall_change postbag__write_stall_note(
     struct write_stall *s, int64_t now_us, int err, int wrote);
 
