@@ -33,8 +33,9 @@ const char *postbag__db_library_name(void)
     return sqlite3_libversion();
 }
 
-/* Runs a query, because JSON may be a build option or an automatically loaded
- * extension.  json_each also needs virtual tables. */
+/* Checks that SQLite has the JSON functions.  Only a query can tell, because they
+ * may come from a build option or from an automatically loaded extension.
+ * json_each also needs virtual tables. */
 static int check_json(struct postbag_fault *why)
 {
     static atomic_int has_json;
@@ -80,7 +81,7 @@ int postbag__db_checkpoint_is_sound(int version)
     return version >= 3044006 && version < 3045000;
 }
 
-/* ---- creating the handle: file name, VFS and traits ---- */
+/* ---- creating the handle: file name, VFS and URI parameters ---- */
 
 static const char single_vfs[] = "unix-excl";
 
@@ -98,7 +99,9 @@ static char *uri_of(const char *path, const char *query)
     return uri == NULL ? NULL : sqlite3_mprintf("%z%s", uri, query);
 }
 
-/* Keeps SQLite from taking a path that starts with "file:" for a URI. */
+/* Returns the name to pass to sqlite3_open_v2, which is a URI if there is a
+ * `query`.  A plain path that starts with "file:" gets the prefix "./", so that
+ * SQLite does not take it for a URI. */
 static char *name_of(const char *path, const char *query)
 {
     const char *here = strncmp(path, "file:", 5) == 0 ? "./" : "";
@@ -121,14 +124,15 @@ static int open_name(
     return postbag__db_fault_at(db, rc, path);
 }
 
-/* A reader changes neither the file nor the WAL.  `query` is a URI query, or
- * NULL. */
+/* Opens a connection that changes neither the database file nor the WAL.  `query`
+ * is a URI query, or NULL. */
 static int connect_reader(struct db *db, const char *path, const char *query)
 {
     int err;
 
-    /* on a read-only handle unix-excl acts like the default VFS: it excludes no
-       other process and creates a -shm */
+    /* With single_process, even a reader opens read-write.  On a read-only handle
+     * the VFS unix-excl would exclude no other process, and would create a -shm
+     * file. */
     err = open_name(db, path, query,
         (db->traits & DB_SINGLE) != 0 ? SQLITE_OPEN_READWRITE
                                       : SQLITE_OPEN_READONLY);
@@ -161,13 +165,13 @@ unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding)
 
 /* ---- opening ---- */
 
-/*
- * SQLite's own busy handler sleeps up to 100 ms and then starves beside a
- * writer that commits back to back.  Ours sleeps 0.2 to 1 ms, jittered.  A
- * short wait must hit the gap of a few microseconds between two commits, so it
- * tries in bursts, at about 10 us a try.  It still sleeps between them, or the
- * writer could not run on a single CPU.
- */
+/* The busy handler.  SQLite's own handler sleeps up to 100 ms, and so rarely gets
+ * the lock from a writer that commits without pause.  This one sleeps for a random
+ * 0.2 to 1 ms.
+ *
+ * With a short timeout, a try must hit the gap of a few microseconds between two
+ * commits.  So the handler then tries in bursts, at about 10 us per try.  It still
+ * sleeps between bursts, or the writer could not run on a single CPU. */
 static int wait_for_lock(void *arg, int tries)
 {
     struct db *db = arg;
@@ -206,9 +210,10 @@ static int check_encoding(struct db *db)
         "the database encoding must be UTF-8");
 }
 
-/* A foreign database has no outbox and is not about to get one: the mode is not
- * DB_CREATE, or our table names are taken.  Its journal mode is left alone, and
- * the schema check refuses it later. */
+/* Sets *out if this is some other program's database: it has no outbox and will not
+ * get one, because the mode is not DB_CREATE or our table names are taken.  The
+ * caller leaves the journal mode of such a database alone, and the schema check
+ * refuses it later. */
 static int is_foreign(struct db *db, enum db_open_mode mode, int *out)
 {
     int64_t ours = 0;
@@ -367,20 +372,21 @@ static int configure(struct db *db, const struct postbag_port *port,
         err = postbag__exec(db, sync == DB_FULL ? "PRAGMA synchronous=FULL"
                                                 : "PRAGMA synchronous=NORMAL");
     db->sync = sync;
-    /* see last_close.h */
+    /* Keep the -wal and -shm files when the connection closes.
+     * postbag__close_and_clear_wal deals with the WAL instead. */
     (void)sqlite3_file_control(
         db->handle, "main", SQLITE_FCNTL_PERSIST_WAL, &persist);
     if (err != POSTBAG_OK || port == NULL)
         return err;
-    /* a new WAL is opened by the first read */
+    /* Read once, so that SQLite opens a new WAL before postbag__guard_open looks at
+     * the files. */
     err = postbag__exec(db, "PRAGMA schema_version");
     return err == POSTBAG_OK ? postbag__guard_open(db, port) : err;
 }
 
-/*
- * SQLite gives the same error for a lack of permission, of inodes, and of space
- * for a new -wal or -shm file. This asks the port, to distinguish them.
- */
+/* Turns EIO into ENOSPC if the open failed for lack of inodes, or of space for a
+ * new -wal or -shm file.  SQLite reports both like a missing permission, so this
+ * asks the port for the free space. */
 static int explain_open(
     struct db *db, const struct postbag_port *port, const char *path, int err)
 {
@@ -400,10 +406,10 @@ static int explain_open(
     return err;
 }
 
-/* SQLite frees the -shm file's blocks at the first open or the last close, and
- * another program may take them.  This frees a part of the spare file to
- * replace them, and returns 1 if it did.  Many parts may be needed, if root has
- * used its reserved blocks. */
+/* Shrinks the spare file, which holds disk space in reserve, and returns 1 if that
+ * freed space.  SQLite frees the -shm file's blocks at the first open or the last
+ * close, and another program may take them.  Many calls may be needed if root has
+ * used the file system's reserved blocks. */
 static int free_spare_space(struct db *db, const struct postbag_port *port)
 {
     const char *path;
@@ -486,7 +492,8 @@ int postbag__db_open(struct db *db, const char *path, unsigned how,
 static int tolerate_corruption(struct db *db)
 {
     (void)sqlite3_extended_result_codes(db->handle, 1);
-    /* so that a truncated file or one bad schema row does not hide the rest */
+    /* With writable_schema, a truncated file or one bad schema row does not make
+     * the whole database unreadable. */
     return postbag__exec(db, "PRAGMA trusted_schema=ON;PRAGMA mmap_size=0;"
                              "PRAGMA writable_schema=ON");
 }
@@ -507,8 +514,8 @@ int postbag__db_open_damaged(
     return err == POSTBAG_OK ? err : fail_open(db, err);
 }
 
-/* Is the file with this suffix missing beside the database (symbolic links
- * resolved)?  0 if unknown. */
+/* Returns 1 if the file named by the database's real path plus `end` is missing.
+ * Returns 0 if it exists, or if that is unknown. */
 static int lacks_side_file(struct db *db, const char *end)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);

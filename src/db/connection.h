@@ -9,29 +9,31 @@ enum db_open_mode {
     DB_READ,
     DB_WRITE,
     DB_CREATE,
-    DB_ALONE,  /* DB_WRITE, exclusive until close; EBUSY if already open */
+    /* Like DB_WRITE, but locks out all other connections until it is closed.  Fails
+     * with EBUSY if another connection is open. */
+    DB_ALONE,
     DB_SCRATCH /* DB_CREATE without WAL mode, as for ":memory:" */
 };
 
 unsigned postbag__db_traits(uint32_t single_process, uint32_t sector_padding);
-/* Returns the traits that the configuration of an engine or an admin selects. */
+/* Returns the traits (the flags DB_SINGLE and DB_PADDED) that the options in the
+ * configuration `c` select. */
 #define POSTBAG__TRAITS(c) \
     postbag__db_traits((c)->single_process, (c)->sector_padding)
-/*
- * Fails with ESTORAGE if a borrowed connection lacks one of these traits. The
- * fault says how to open the connection correctly.
- */
+/* Fails with ESTORAGE if the application's connection was not opened as `traits`
+ * (DB_SINGLE, DB_PADDED) requires.  The error text says how to open it
+ * correctly. */
 POSTBAG_CHECK int postbag__db_demand_traits(struct db *db, unsigned traits);
 
-/*
- * Opens a connection in WAL mode, without automatic checkpoints and with a
- * small cache. `how` is an enum db_open_mode, or-ed with the traits. After a
- * failure the connection is closed; closing it again is harmless.
- */
+/* Opens a connection in WAL mode, without automatic checkpoints and with a small
+ * cache.  `how` is an enum db_open_mode, optionally or-ed with DB_SINGLE and
+ * DB_PADDED.  After a failure the connection is closed; closing it again is
+ * harmless. */
 POSTBAG_CHECK int postbag__db_open(struct db *db, const char *path,
     unsigned how, enum db_sync sync, uint32_t busy_ms);
-/* The same for a process's first connection, which also allocates the -shm
- * file (postbag__shm_back).  If it writes, it gets a guard (guard.h). */
+/* Like postbag__db_open, but for a process's first connection.  It also allocates
+ * disk blocks for the -shm file.  A connection that writes also gets a guard, which
+ * detects that the database files were replaced (guard.h). */
 POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
     const struct postbag_port *port, const char *path, unsigned how,
     enum db_sync sync, uint32_t busy_ms);
@@ -42,12 +44,11 @@ POSTBAG_CHECK int postbag__db_open_backed(struct db *db,
  */
 POSTBAG_CHECK int postbag__db_open_damaged(
     struct db *db, const char *path, unsigned traits, int is_frozen);
-/*
- * A fallback for when opening with DB_READ, or with postbag__db_open_damaged
- * (is_damaged), has failed with EIO. A copy on read-only media that lacks its
- * -shm or -wal file cannot be in use. So this reads it without locks, including
- * its WAL if there is one. In all other cases it returns EIO again.
- */
+/* Opens a copy of a database on read-only media.  Call it after opening with
+ * DB_READ, or with postbag__db_open_damaged (set is_damaged), has failed with EIO.
+ * A copy that lacks its -shm or -wal file cannot be in use.  So this reads it
+ * without locks, including its WAL if there is one.  For any other file it returns
+ * EIO again. */
 POSTBAG_CHECK int postbag__db_open_copy(
     struct db *db, const char *path, int is_damaged);
 void postbag__db_close(struct db *db);
@@ -70,8 +71,9 @@ POSTBAG_CHECK int postbag__db_check_writable(struct db *db);
 /* Wraps the application's connection.  It must belong to this SQLite library
  * and use UTF-8, and WAL unless it is in memory. */
 POSTBAG_CHECK int postbag__db_borrow(struct db *db, struct sqlite3 *handle);
-/* Releases a borrowed connection, without linking the code that closes a file.
- * Do not call it after a fork. */
+/* Frees what Postbag has attached to the application's connection, and leaves the
+ * connection open.  Unlike postbag__db_close, it does not link the code that closes
+ * a file.  Do not call it after a fork. */
 void postbag__db_give_back(struct db *db);
 
 /* Checks that SQLite is new enough and was built with threads and JSON. */

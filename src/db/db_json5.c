@@ -75,7 +75,8 @@ static const char *skip_blanks(const char *at)
 
 /* ---- strings ---- */
 
-/* `at` follows the backslash.  An escaped NUL would cut the value short, so it
+/* Rewrites one JSON5 escape as JSON, and returns the position after it.  `at`
+ * points after the backslash.  An escaped NUL would cut the value short, so it
  * becomes an escape that no version of SQLite accepts. */
 static const char *put_escape(sqlite3_str *out, const char *at)
 {
@@ -192,7 +193,9 @@ static void rewrite(sqlite3_str *out, const char *at)
     while (*(at = skip_blanks(at)) != '\0') {
         const char first = *at;
 
-        if (first == '/') { /* not a comment: malformed from here on */
+        /* This slash starts no valid comment, so output text that is malformed
+         * too. */
+        if (first == '/') {
             sqlite3_str_appendall(out, "/!");
             return;
         }
@@ -231,7 +234,9 @@ static void json_function(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     }
     out = sqlite3_str_new(sqlite3_context_db_handle(ctx));
     rewrite(out, text);
-    put(out, " ", 1); /* an empty string would be finished as NULL */
+    /* Append a space, because sqlite3_str_finish returns NULL for an empty
+     * string. */
+    put(out, " ", 1);
     err = sqlite3_str_errcode(out);
     json = sqlite3_str_finish(out);
     if (err == SQLITE_TOOBIG)

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The keys of outbox_meta that src/db uses.  schema/meta_keys.h has the rest,
- * and explains the comments. */
+/* The keys of the table outbox_meta that src/db uses.  The other keys are in
+ * schema/meta_keys.h, which also explains the form of the comments. */
 #ifndef POSTBAG_SRC_DB_DB_META_KEYS_H
 #define POSTBAG_SRC_DB_DB_META_KEYS_H
 
-/* Present, with the value 1, if commits are padded. See db/padding.c. */
+/* Present, with the value 1, if the option sector_padding is on.  See
+ * db/padding.c. */
 #define META_SECTOR_PADDING "sector_padding"
-/* 4096 random bytes, the filler of a padded commit. See db/padding.c. */
+/* 4096 random bytes, which are rewritten to fill the last disk sector of a commit.
+ * See db/padding.c. */
 #define META_PADDING "padding"
 /* The WAL size that was passed to postbag_prepare. See db/wal.c. */
 #define META_WAL_PREPARED_BYTES "wal_prepared_bytes"

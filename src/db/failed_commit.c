@@ -24,15 +24,13 @@ static int is_zero(const unsigned char field[4])
     return (field[0] | field[1] | field[2] | field[3]) == 0;
 }
 
-/*
- * Returns 1 if SQLite's recovery would find no commit after the first `frames`
- * frames. Recovery stops at a frame that has no page number, or whose salts
- * differ from the header's.
+/* Returns 1 if WAL recovery would find no commit after the first `frames` frames.
+ * Recovery stops at a frame that has no page number, or whose salts differ from the
+ * header's.
  *
- * With may_erase, this erases the first such commit frame, and no other. After
- * a failed restart of the WAL, the frames here are already checkpointed, and
- * recovery must apply either all of them or none.
- */
+ * With may_erase, this erases the first commit frame that it finds, and no later
+ * one.  After a failed restart of the WAL, the frames that it sees are already
+ * checkpointed, and recovery must apply either all of them or none. */
 static int clear_tail(sqlite3_file *wal, int64_t frames, int may_erase)
 {
     unsigned char header[WAL_HEADER_BYTES];
@@ -66,7 +64,8 @@ int postbag__erase_failed_commit(struct db *db)
         return (db->traits & DB_PADDED) == 0;
     if (clear_tail(wal, index[INDEX_MAX_FRAME], 0))
         return 1;
-    /* Without the write lock, those frames might belong to another writer. */
+    /* Take the write lock before erasing.  Without it, the frames after the last
+     * commit might belong to another writer's transaction. */
     if (sqlite3_exec(db->handle, "BEGIN IMMEDIATE", NULL, NULL, NULL) !=
         SQLITE_OK)
         return 0;

@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Keeps a commit that has failed on a full disk from reappearing after a crash.
- *
+/* Keeps a commit that has failed on a full disk from reappearing after a crash.
  * SQLite may run out of space after it has written the commit frame, above all
- * while it pads the WAL to a full sector.  It then rolls back in memory only,
- * and recovery would accept the frames.  So that commit frame is erased.
- */
+ * while it pads the WAL to a full sector.  It then rolls back only in memory, and
+ * WAL recovery would accept the frames.  So this module erases that commit
+ * frame. */
 #ifndef POSTBAG_SRC_DB_FAILED_COMMIT_H
 #define POSTBAG_SRC_DB_FAILED_COMMIT_H
 
 #include "db/handle.h"
 
-/* Call it once the transaction is over.  Returns 1 if the commit cannot
- * reappear, and 0 if it still may.  Leaves db->fault unchanged. */
+/* Erases the commit frame of a commit that failed on a full disk.  Call it once the
+ * transaction is over.  Returns 1 if the commit cannot reappear after a crash, and
+ * 0 if it still may.  Leaves db->fault unchanged. */
 POSTBAG_CHECK int postbag__erase_failed_commit(struct db *db);
 
 #endif

@@ -11,7 +11,8 @@
 
 /* ---- result codes ---- */
 
-/* Matches the RAISE texts of the stored triggers. */
+/* Maps a constraint error to a Postbag error, by the text that Postbag's triggers
+ * pass to RAISE. */
 static int constraint_error(const char *text)
 {
     if (strstr(text, "outbox is full") != NULL ||
@@ -74,11 +75,9 @@ static int error_of(int extended, const char *text)
     }
 }
 
-/*
- * SQLite's code for a full disk or quota names only the operation that failed,
- * so this checks errno. A failed sync stays EIO, because the state of the disk
- * is unknown.
- */
+/* Returns 1 if an I/O error was caused by a full disk or quota.  SQLite's code
+ * names only the operation that failed, so this checks errno.  A failed sync does
+ * not count, because the state of the disk is then unknown. */
 static int is_out_of_space(struct db *db, int extended)
 {
     int cause = db->handle == NULL ? 0 : sqlite3_system_errno(db->handle);
@@ -108,12 +107,14 @@ int postbag__db_fault_at(struct db *db, int rc, const char *path)
         err = POSTBAG_ENOSPC;
         text = "storage is full or a quota is exceeded";
     }
-    if (extended == SQLITE_IOERR_GETTEMPPATH) /* as with a read-only root */
+    /* This error occurs, for example, if the root file system is read-only. */
+    if (extended == SQLITE_IOERR_GETTEMPPATH)
         text = "no folder for temporary files: set SQLITE_TMPDIR";
     if (err == POSTBAG_EIO && extended == SQLITE_IOERR_SHMMAP)
         text = "the -shm file cannot be mapped: storage without mmap needs"
                " option single_process";
-    /* our triggers' prefix is redundant in a Postbag error */
+    /* Remove the prefix "postbag: " of our triggers' messages, which is redundant
+     * in a Postbag error. */
     if (strncmp(text, ours, strlen(ours)) == 0)
         text += strlen(ours);
     if (err != POSTBAG_OK) {
@@ -137,10 +138,12 @@ int postbag__db_last(struct db *db)
 
 /* ---- which file failed, and why ---- */
 
-/* SQLite's message names neither the file nor the reason.  Some failures, such
- * as a failed COMMIT, do not set sqlite3_system_errno. */
+/* SQLite's error message names neither the file nor the reason, so the code below
+ * works them out.  It cannot rely on sqlite3_system_errno, which some failures,
+ * such as a failed COMMIT, do not set. */
 
-enum { PATH_BYTES = 600 }; /* SQLite's unix VFS takes 512 */
+/* SQLite's unix VFS allows paths of up to 512 bytes. */
+enum { PATH_BYTES = 600 };
 
 struct reason {
     const char *db_path;
@@ -176,9 +179,10 @@ static int access_error(const char *path)
     return is_allowed ? 0 : errno;
 }
 
-/* Looks for a file that denies access, or for a missing file whose directory
- * does.  Returns 1 if it finds one.  SQLite's errno is unreliable here, because
- * it may come from a second, read-only attempt. */
+/* Looks for a database file that denies access, or for a missing one whose
+ * directory does.  Returns 1 if it finds one, and sets r->path and r->errnum.
+ * SQLite's own errno is unreliable after a failed open, because it may come from a
+ * second, read-only attempt. */
 static int find_refused(struct reason *r, int skip_database)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};

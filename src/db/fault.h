@@ -8,16 +8,19 @@
 
 /* Returns the error for `rc`; POSTBAG_OK for SQLITE_OK, _ROW and _DONE. */
 int postbag__db_fault(struct db *db, int rc);
-/* The same while opening, when SQLite cannot report the path yet. */
+/* Like postbag__db_fault, for use while opening, when SQLite cannot report the
+ * database's path yet. */
 int postbag__db_fault_at(struct db *db, int rc, const char *path);
-/* The same for the connection's last call, including the application's. */
+/* Like postbag__db_fault, for the result of the last SQLite call on this
+ * connection, even if the application made that call. */
 int postbag__db_last(struct db *db);
 /*
  * Adds the affected file and the system's reason to db->fault, whose cause must
  * be SQLite's extended code. `errnum` is errno as SQLite left it.
  */
 void postbag__db_name_file(struct db *db, const char *path, int errnum);
-/* EIO if a new connection would not be allowed to write. */
+/* Returns POSTBAG_EIO if the file permissions would not let a new connection
+ * write. */
 POSTBAG_CHECK int postbag__db_check_access(struct db *db);
 
 #endif

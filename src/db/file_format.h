@@ -16,7 +16,8 @@ enum {
     FORMAT_HEADER_BYTES = 100,
     FORMAT_WAL_PAGE_SIZE_AT = 8,
     FORMAT_WAL_HEADER_BYTES = 32,
-    FORMAT_FRAME_HEADER_BYTES = 24 /* the header starts with the page number */
+    FORMAT_FRAME_HEADER_BYTES =
+        24 /* a frame header starts with the page number */
 };
 
 static inline uint32_t postbag__format_u32(const unsigned char *at)

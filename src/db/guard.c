@@ -13,8 +13,8 @@ static int64_t process_id(const struct postbag_port *port)
                : 0;
 }
 
-/* The id of the file that now has the WAL's name.  Returns 0 if there is none,
- * and guard.wal_id if that cannot be determined. */
+/* Returns the id of the file that now has the WAL's name.  Returns 0 if there is no
+ * such file, and the id from the time of opening if the lookup fails. */
 static uint64_t wal_id(const struct db *db)
 {
     const struct postbag_port *port = db->guard.port;
@@ -46,13 +46,14 @@ static int explain(struct db *db, int err)
 
 int postbag__guard_open(struct db *db, const struct postbag_port *port)
 {
-    if (postbag__db_file(db) == NULL) /* in memory */
+    if (postbag__db_file(db) == NULL) /* an in-memory database needs no guard */
         return POSTBAG_OK;
     db->guard.port = port;
     db->guard.process = process_id(port);
     if (POSTBAG__PORT_HAS(port, file_id))
         db->guard.wal_id = wal_id(db);
-    /* the port's locks would keep SQLite from taking an exclusive one */
+    /* In EXCLUSIVE locking mode, skip the guard's own file locks.  They would keep
+     * SQLite from taking its exclusive lock. */
     if (!POSTBAG__PORT_HAS(port, guard_new) || postbag__db_is_exclusive(db))
         return POSTBAG_OK;
     db->guard.index = postbag__db_wal_index(db);

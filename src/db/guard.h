@@ -23,8 +23,9 @@ POSTBAG_CHECK int postbag__guard_open(
     struct db *db, const struct postbag_port *port);
 void postbag__guard_close(struct db *db);
 
-/* Was the guard opened by another process, which has forked this one?  The
- * connection must then not be used, not even to roll back.  Any thread. */
+/* Returns 1 if the connection was opened before a fork, by the parent of this
+ * process.  The connection must then not be used, not even to roll back.  Any
+ * thread may call this. */
 int postbag__is_forked(const struct db *db);
 /* Returns ESTATE if postbag__is_forked is true, and otherwise OK. */
 POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
@@ -33,7 +34,8 @@ POSTBAG_CHECK int postbag__guard_check_process(struct db *db);
  * postbag__guard_check takes it again, unless another process has committed.
  */
 void postbag__guard_note_write_lock(struct db *db);
-/* May another process have committed during this write transaction? */
+/* Returns 1 if another process may have committed during this write transaction,
+ * which is possible if the write lock was lost. */
 int postbag__guard_is_overtaken(const struct db *db);
 /*
  * Checks that a commit now would not be lost. Returns ESTATE if the process has

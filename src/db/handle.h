@@ -16,7 +16,7 @@ struct postbag_port;
 
 /* How durable a commit is: SQLite's `synchronous` in WAL mode. */
 enum db_sync {
-    DB_NORMAL = 1, /* a power cut may undo it; no fsync */
+    DB_NORMAL = 1, /* a power cut may undo the commit; no fsync */
     DB_FULL = 2    /* on disk when commit returns */
 };
 
@@ -27,7 +27,8 @@ enum db_trait {
     DB_TRAITS = DB_SINGLE | DB_PADDED
 };
 
-/* See guard.h. */
+/* The state that is needed to detect, before a commit, that the database files were
+ * replaced or their locks were lost.  See guard.h. */
 struct db_guard {
     const struct postbag_port *port; /* NULL if there is no guard */
     struct postbag_guard *locks;     /* NULL if the port has no guard locks */
@@ -38,7 +39,8 @@ struct db_guard {
     uint32_t seen;
 };
 
-/* See statement.h.  A compiled statement takes 2 to 20 KiB. */
+/* How many compiled statements a connection caches.  Each one takes between 2 KiB
+ * and 20 KiB. */
 enum { DB_CACHED_STATEMENTS = 32 };
 struct db_cache {
     struct db_idle {
@@ -58,21 +60,25 @@ struct db {
     enum db_sync sync;
     unsigned traits;  /* enum db_trait */
     uint32_t busy_ms; /* longest wait for another process's lock */
-    /* Saves busy_ms during a write turn (write_turn.h). */
+    /* The value of busy_ms before postbag__turn_take changed it.
+     * postbag__turn_release restores it. */
     uint32_t own_busy_ms;
     uint32_t random;  /* random state for the jitter of lock waits */
     uint32_t commits; /* the number of calls to postbag__commit */
-    /* On a borrowed connection, the rowid of our own last INSERT. */
+    /* On the application's connection, the rowid of Postbag's last INSERT.  It is
+     * kept here so that the application's last_insert_rowid does not change. */
     int64_t last_rowid;
     struct db_guard guard;
     struct postbag_fault fault; /* the last error */
 };
 
-/* Changes with each commit that this connection has made or seen. */
+/* Returns a number that changes with each commit that this connection has made or
+ * seen. */
 unsigned postbag__db_data_version(struct db *db);
 /* SQLite's handle of the database file, or NULL. */
 struct sqlite3_file *postbag__db_file(struct db *db);
-/* The same for the WAL; NULL before the connection's first read. */
+/* Returns SQLite's handle of the -wal file, or NULL before the connection's first
+ * read. */
 struct sqlite3_file *postbag__db_wal(struct db *db);
 /*
  * Returns the WAL index's header as 32-bit words, valid until close. Returns
@@ -80,16 +86,17 @@ struct sqlite3_file *postbag__db_wal(struct db *db);
  * SQLite's private memory.
  */
 const volatile uint32_t *postbag__db_wal_index(struct db *db);
-/* Positions in that header: the last commit's frame number, and the database's
- * size in pages after it. */
+/* Positions of 32-bit words in the WAL index's header: the frame number of the last
+ * commit, and the database's size in pages after that commit. */
 enum { INDEX_MAX_FRAME = 4, INDEX_PAGES = 5 };
 enum { INDEX_CHECKSUM = 11 };
-/* Absolute path of the file, symbolic links resolved; borrowed until close. */
+/* Returns the absolute path of the database file, with symbolic links resolved.
+ * The string is valid until the connection is closed. */
 const char *postbag__db_path(const struct db *db);
 
 /* 1 if the open file was moved, deleted or replaced. */
 int postbag__db_has_moved(struct db *db);
-/* Is its locking_mode EXCLUSIVE?  Also 1 if that cannot be read. */
+/* Returns 1 if the connection's locking_mode is EXCLUSIVE, or cannot be read. */
 int postbag__db_is_exclusive(struct db *db);
 
 #endif

@@ -7,14 +7,16 @@
 #include "db/file_format.h"
 
 struct mask {
-    sqlite3_io_methods methods; /* first, so pMethods points to the mask */
+    sqlite3_io_methods
+        methods; /* must be first: pMethods is cast to this struct */
     const sqlite3_io_methods *real;
     sqlite3_file *file;
     int drops_freelist;
 };
 
-/* Page 1 is recognized by its magic string, since it has no fixed offset in the
- * WAL. */
+/* An xRead that zeroes the auto-vacuum fields, and optionally the freelist fields,
+ * in page 1.  It recognizes page 1 by its magic string, because that page has no
+ * fixed offset in the WAL. */
 static int read_masked(sqlite3_file *file, void *to, int len, sqlite3_int64 at)
 {
     static const char magic[] = FORMAT_MAGIC;
@@ -50,7 +52,8 @@ int postbag__with_masked_header(
     err = transact(ctx);
     for (struct mask *m = masks; m < masks + 2 && m->file != NULL; m++)
         m->file->pMethods = m->real;
-    /* after a rollback, the masked page must not reach another transaction */
+    /* Empty the page cache again.  After a rollback, the altered page 1 must not be
+     * used by another transaction. */
     (void)sqlite3_db_release_memory(db->handle);
     return err;
 }

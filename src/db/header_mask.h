@@ -13,8 +13,10 @@
 
 #include "db/handle.h"
 
-/* Calls `transact`, which runs one transaction on db, and returns its result.
- * db has read the database before, and has no active statement. */
+/* Calls `transact`, which must run one transaction on `db`, and returns its result.
+ * During the call the file's header reads as if auto-vacuum were off and, with
+ * drops_freelist, as if the freelist were empty.  `db` must have read the database
+ * before, and must have no active statement. */
 POSTBAG_CHECK int postbag__with_masked_header(
     struct db *db, int drops_freelist, int (*transact)(void *ctx), void *ctx);
 

@@ -15,10 +15,11 @@
 enum { WAL_HEADER_BYTES = 32 };
 
 struct closing {
-    sqlite3_io_methods methods; /* first, so pMethods points to this struct */
+    sqlite3_io_methods
+        methods; /* must be first: pMethods is cast to this struct */
     const sqlite3_io_methods *real;
     sqlite3_file *database;
-    const volatile uint32_t *index; /* may be NULL */
+    const volatile uint32_t *index; /* the WAL index's header, or NULL */
     int64_t page_size;
 };
 
@@ -49,7 +50,8 @@ static int erase_header(const struct closing *c, sqlite3_file *wal)
         memcmp(header, zeros, sizeof(zeros)) == 0)
         return SQLITE_OK;
     trim_database(c);
-    /* another connection may have copied the frames without a sync */
+    /* Sync the database file before the WAL is invalidated.  Another connection may
+     * have checkpointed the frames without a sync. */
     rc = c->database->pMethods->xSync(c->database, SQLITE_SYNC_NORMAL);
     if (rc != SQLITE_OK)
         return rc;
@@ -59,9 +61,10 @@ static int erase_header(const struct closing *c, sqlite3_file *wal)
     return rc == SQLITE_OK ? c->real->xSync(wal, SQLITE_SYNC_NORMAL) : rc;
 }
 
-/* ---- the calls on a WAL that closes ---- */
+/* ---- wrappers for the WAL's file methods during the close ---- */
 
-/* A VFS may find its state through pMethods, so each call gets the real ones. */
+/* Restores the WAL file's real methods for one call, because a VFS may find its own
+ * state through pMethods.  rewrap() installs the wrappers again. */
 static const struct closing *unwrap(sqlite3_file *wal)
 {
     const struct closing *c = (const struct closing *)wal->pMethods;
@@ -112,7 +115,7 @@ void postbag__close_and_clear_wal(struct db *db)
 {
     struct closing c = {.database = postbag__db_file(db)};
     sqlite3_file *wal = NULL;
-    /* Callers read it after the close. */
+    /* Keep the last error, because callers read db->fault after the close. */
     const struct postbag_fault fault = db->fault;
     int persists = -1;
 
@@ -139,7 +142,9 @@ void postbag__close_and_clear_wal(struct db *db)
         wal->pMethods = &c.methods;
         if (sqlite3_close(db->handle) == SQLITE_OK)
             return;
-        /* a handler has kept a statement, so SQLite closes later */
+        /* A command handler has left a statement unfinalized, so SQLite will close
+         * the connection only later.  Remove the wrappers, which live on this
+         * stack. */
         wal->pMethods = c.real;
     }
     (void)sqlite3_close_v2(db->handle);

@@ -9,13 +9,13 @@
 
 #include "db/handle.h"
 
-/* Stores the option if this connection pads. */
+/* Stores the option sector_padding in the database, if this connection was opened
+ * with it. */
 POSTBAG_CHECK int postbag__padding_store(struct db *db);
 
-/*
- * Returns 1 if the option is stored but this connection does not pad, 0 if not,
- * or an error. Damage is not reported here, but left to later checks.
- */
+/* Returns 1 if the database has sector_padding stored but this connection was
+ * opened without it, 0 if not, or an error.  Corruption is not reported here, but
+ * left to later checks. */
 POSTBAG_CHECK int postbag__padding_is_missing(struct db *db);
 
 /* Fills the last sector of a commit with a second, filler commit, which a power

@@ -28,7 +28,8 @@ struct scan {
 /* ---- observing reads ---- */
 
 struct tap {
-    sqlite3_io_methods methods; /* first, so pMethods points to the tap */
+    sqlite3_io_methods
+        methods; /* must be first: pMethods is cast to this struct */
     const sqlite3_io_methods *real;
     sqlite3_file *file;
     struct scan *scan;
@@ -89,11 +90,10 @@ static void report(struct scan *s, const char *text, int is_about_freelist)
         s->result = s->check->finding(s->check->ctx, text);
 }
 
-/*
- * Do these findings mean that the freelist may be damaged? A truncated list may
- * hide such a finding. Unused pages are listed last, so a list that includes
- * them has omitted nothing else.
- */
+/* Returns 1 if the output of quick_check means that the freelist may be damaged.
+ * Output that was cut off at MAX_FINDINGS lines may hide such damage, so it counts
+ * too.  The exception is output that reaches the "never used" pages, which are
+ * listed last. */
 static int casts_doubt_on_freelist(const char *text)
 {
     int lines = 1;
@@ -105,11 +105,10 @@ static int casts_doubt_on_freelist(const char *text)
            (lines >= MAX_FINDINGS && strstr(text, "never used") == NULL);
 }
 
-/*
- * Reads only the first result row, which has all findings about pages. SQLite
- * checks the table rows afterwards, so an ESCHEMA from the step is due to an
- * expression of the application, and is ignored.
- */
+/* Runs a quick_check pragma and reports its first result row, which has all
+ * findings about pages.  SQLite checks the table rows afterwards.  So an ESCHEMA
+ * from the step comes from an expression in the application's schema, and is
+ * ignored. */
 static int quick_check(struct scan *s, const char *pragma)
 {
     struct stmt x;
@@ -211,7 +210,8 @@ int postbag__check_pages(struct db *db, struct page_check *check)
     if (err == POSTBAG_OK)
         err = postbag__db_pragma(&s.reader, "page_size", &s.page_size);
     if (err == POSTBAG_OK) {
-        /* a virtual table may need a tokenizer that we lack */
+        /* Drop the virtual table modules, so that SQLite opens no virtual table.
+         * One might need a tokenizer that only the application has. */
         (void)sqlite3_drop_modules(s.reader.handle, NULL);
         err = check->hides_views ? run_without_views(&s) : run_tapped(&s);
     }

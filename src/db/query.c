@@ -15,7 +15,7 @@ static int bind_sized(sqlite3_stmt *to, int index, int kind, va_list *args)
 
     if (kind == SQL_ARG_NO_BLOB)
         return SQLITE_OK;
-    if (bytes == NULL) /* SQLite would bind NULL */
+    if (bytes == NULL) /* for a NULL pointer, SQLite would bind SQL NULL */
         bytes = "";
     if (kind == SQL_ARG_BLOB)
         return sqlite3_bind_blob64(to, index, bytes, len, SQLITE_STATIC);
@@ -36,7 +36,8 @@ static int bind_columns(sqlite3_stmt *to, int *index, va_list *args)
     return rc;
 }
 
-/* Binds one argument after *index.  A parameter that is skipped is NULL. */
+/* Binds one argument to the parameter after *index, and advances *index.  A
+ * parameter that gets no value stays NULL. */
 static int bind_argument(sqlite3_stmt *to, int *index, int kind, va_list *args)
 {
     if (kind == SQL_ARG_COLUMNS)
@@ -58,7 +59,8 @@ static int bind_argument(sqlite3_stmt *to, int *index, int kind, va_list *args)
     return bind_sized(to, *index, kind, args);
 }
 
-/* Opens the statement, binds it, steps to the first row and reads that. */
+/* Opens the statement, binds its arguments, steps to the first row and fills the
+ * SQL_TO variables.  Returns 1, 0 if there is no row, or an error. */
 static int start(struct db *db, struct stmt *s, const char *sql, va_list *args)
 {
     int err = postbag__stmt_open(db, s, sql);

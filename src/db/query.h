@@ -17,13 +17,15 @@
 
 #include "db/statement.h"
 
-/* SQL_RUN(db, text, arguments...) runs it to its end: OK or an error. */
+/* SQL_RUN(db, text, arguments...) runs a statement to its end.  Returns POSTBAG_OK
+ * or an error. */
 #define SQL_RUN(db, ...) postbag__sql_run(db, __VA_ARGS__, SQL_END)
 
-/* SQL_FIND(db, text, arguments..., SQL_TO(&a), ...) looks for a first row: 1, 0
- * if there is none, or an error.  The row's columns go to the SQL_TO places. */
+/* SQL_FIND(db, text, arguments..., SQL_TO(&a), ...) reads the first row of a query
+ * into the SQL_TO variables.  Returns 1, 0 if there is no row, or an error. */
 #define SQL_FIND(db, ...) postbag__sql_find(db, __VA_ARGS__, SQL_END)
-/* The same where a row must exist: OK, ENOTFOUND or another error. */
+/* Like SQL_FIND, for a row that must exist.  Returns POSTBAG_OK, POSTBAG_ENOTFOUND
+ * or another error. */
 #define SQL_GET(db, ...) postbag__sql_require_row(db, SQL_FIND(db, __VA_ARGS__))
 
 /*
@@ -38,7 +40,8 @@
  *     postbag__finish(&s);
  */
 #define SQL_SELECT(db, s, ...) postbag__sql_select(db, s, __VA_ARGS__, SQL_END)
-/* The same where a row must exist: OK, ENOTFOUND or another error. */
+/* Like SQL_SELECT, for a row that must exist.  Returns POSTBAG_OK,
+ * POSTBAG_ENOTFOUND or another error. */
 #define SQL_GET_ROW(db, s, ...) \
     postbag__sql_require_row(db, SQL_SELECT(db, s, __VA_ARGS__))
 
@@ -49,19 +52,20 @@
 #define SQL_INT(value) SQL_ARG_INT, ((int64_t){(value)})
 /* A NULL pointer binds NULL. */
 #define SQL_TEXT(text) SQL_ARG_TEXT, ((const char *){(text)})
-/* In these three, a NULL pointer binds an empty value. */
+/* In the next three macros, a NULL pointer binds an empty value. */
 #define SQL_BLOB(bytes, len) SQL_SIZED(SQL_ARG_BLOB, bytes, len)
 #define SQL_TEXT_N(bytes, len) SQL_SIZED(SQL_ARG_TEXT_N, bytes, len)
 #define SQL_TEXT_OR_BLOB(is_text, bytes, len) \
     SQL_SIZED((is_text) ? SQL_ARG_TEXT_N : SQL_ARG_BLOB, bytes, len)
-/* These two bind NULL unless is_set.  They evaluate is_set more than once. */
+/* The next two macros bind NULL unless is_set is true.  They evaluate is_set more
+ * than once. */
 #define SQL_INT_IF(is_set, value) \
     (is_set) ? SQL_ARG_INT : SQL_ARG_NO_INT, ((int64_t){(is_set) ? (value) : 0})
 #define SQL_BLOB_IF(is_set, bytes, len) \
     SQL_SIZED((is_set) ? SQL_ARG_BLOB : SQL_ARG_NO_BLOB, \
         (is_set) ? (bytes) : NULL, (is_set) ? (len) : 0)
-/* Columns of another statement's current row, whatever their types, bound to
- * `count` parameters. */
+/* Binds `count` columns of the current row of the statement `from`, whatever their
+ * types, to the next `count` parameters. */
 #define SQL_COLUMNS(from, first, count) \
     SQL_ARG_COLUMNS, ((struct stmt *){(from)}), (int)(first), (int)(count)
 /*
@@ -72,7 +76,8 @@
 
 /* ---- behind the macros ---- */
 
-/* Each argument is passed as one of these, followed by its values. */
+/* The SQL_* macros pass each argument as one of these tags, followed by its
+ * values. */
 enum sql_arg {
     SQL_END,
     SQL_ARG_TO,

@@ -9,7 +9,8 @@
 
 enum { MAX_FUNCTIONS = 1000 };
 
-/* Sorts every new text after the stored one, which SQLite passes first. */
+/* A collation under which every new text sorts after the stored text, which SQLite
+ * passes as `a`. */
 static int compare(
     void *is_descending, int a_len, const void *a, int b_len, const void *b)
 {
@@ -36,7 +37,9 @@ static void return_null(sqlite3_context *ctx, int argc, sqlite3_value **argv)
     sqlite3_result_null(ctx);
 }
 
-/* SQLite has no callback for a missing function; only its error names it. */
+/* Defines the SQL function that the last error names as unknown, as a dummy that
+ * returns NULL.  Returns 1 on success.  The error text must be parsed, because
+ * SQLite has no callback for a missing function. */
 static int add_missing_function(struct db *reader)
 {
     static const char prefix[] = "unknown function: ";
@@ -91,7 +94,8 @@ int postbag__define_imposter(struct db *db, int64_t root, const char *create)
 
     (void)sqlite3_test_control(
         SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 1, (int)root);
-    err = postbag__check_compiles(db, create); /* this defines the table */
+    /* Compiling is enough to define the table. */
+    err = postbag__check_compiles(db, create);
     (void)sqlite3_test_control(
         SQLITE_TESTCTRL_IMPOSTER, db->handle, "main", 0, 0);
     return err;

@@ -18,8 +18,8 @@ static sqlite3_stmt *cache_remove(struct db_cache *c, unsigned at)
     return handle;
 }
 
-/* The address is compared first, for speed.  The text is compared too, because
- * a buffer at that address may now hold other SQL. */
+/* Searches the cache by the address of the SQL text first, for speed.  The text is
+ * compared too, because a buffer at that address may now hold other SQL. */
 int postbag__stmt_open(struct db *db, struct stmt *out, const char *sql)
 {
     struct db_cache *c = &db->cache;
@@ -71,7 +71,8 @@ void postbag__stmt_cache_clear(struct db *db)
 
 /* ---- rows ---- */
 
-/* Preserves the application's last_insert_rowid on a borrowed connection. */
+/* Steps the statement.  On the application's own connection, it preserves the
+ * application's last_insert_rowid. */
 static int step(struct stmt *s)
 {
     struct db *db = s->db;

@@ -54,11 +54,12 @@ POSTBAG_CHECK int postbag__exec_all(
     postbag__exec_all(db, list, sizeof(list) / sizeof((list)[0]))
 /* Puts a statement into the cache before its first use. */
 POSTBAG_CHECK int postbag__precompile(struct db *db, const char *sql);
-/* Compiles a statement anew, without running it.  For callers that treat an
- * error of the statement as a sign of a damaged row, and must rule out the
- * other causes. */
+/* Compiles a statement anew, without running it.  A caller that takes a statement's
+ * error for a sign of a damaged row uses this to rule out that the SQL or the
+ * schema is at fault. */
 POSTBAG_CHECK int postbag__check_compiles(struct db *db, const char *sql);
-/* Looks the column up in the schema of "main", as the last statement saw it. */
+/* Returns 1 if the table in "main" has this column, according to the schema that
+ * the connection last loaded. */
 int postbag__has_column(struct db *db, const char *table, const char *column);
 int64_t postbag__changes(struct db *db);
 int64_t postbag__last_rowid(struct db *db);

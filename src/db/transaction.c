@@ -27,9 +27,10 @@ int postbag__begin(struct db *db, enum db_sync sync)
     return err;
 }
 
-/* A commit reaches the WAL before the WAL index.  If the index then lacks
- * memory or space, the commit may be on disk and reappear at recovery.  So may
- * one that found the WAL full, unless it is erased. */
+/* Returns the error to report for a failed COMMIT: `err`, or EIO if the outcome is
+ * unknown.  A commit reaches the WAL before the WAL index.  If the index then lacks
+ * memory or space, the commit may be on disk and reappear after a crash.  So may a
+ * commit that ran out of space in the WAL, unless its commit frame is erased. */
 static int commit_error(struct db *db, int err)
 {
     struct postbag_fault first;
@@ -82,11 +83,12 @@ void postbag__rollback(struct db *db)
         (void)sqlite3_step(db->rollback);
         (void)sqlite3_reset(db->rollback);
     }
-    /* not postbag__exec, which could overwrite db->fault */
+    /* Fall back to plain SQL.  Avoid postbag__exec, which could overwrite the error
+     * in db->fault. */
     if (postbag__in_transaction(db))
         (void)sqlite3_exec(db->handle, "ROLLBACK", NULL, NULL, NULL);
-    /* SQLite has adopted the other process's commit, but still caches the pages
-       from before it. */
+    /* Another process has committed during this transaction.  SQLite now knows of
+     * that commit but still caches older pages, so empty the cache. */
     if (is_overtaken)
         (void)sqlite3_db_release_memory(db->handle);
 }
@@ -136,9 +138,9 @@ static int authorize(void *arg, int action, const char *a, const char *b,
                : SQLITE_OK;
 }
 
-/* Nonzero turns a commit into a rollback.  After an error has ended the
- * handler's transaction, each further statement would otherwise commit on its
- * own. */
+/* The commit hook.  A nonzero result turns a commit into a rollback.  Without this,
+ * once an error has ended a command handler's transaction, each further statement
+ * of the handler would commit on its own. */
 static int veto_commit(void *arg)
 {
     return *(const int *)arg;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Begins and ends transactions, and keeps a handler from doing so. */
+/* Begins and ends transactions, and keeps a command handler from doing so. */
 #ifndef POSTBAG_SRC_DB_TRANSACTION_H
 #define POSTBAG_SRC_DB_TRANSACTION_H
 

@@ -7,10 +7,12 @@
 #include "base/error.h"
 #include "db/file_format.h"
 
-/* In a random block, about 2 bytes repeat the one before. */
+/* A block of encrypted data looks random: only about 2 of its 512 bytes equal the
+ * byte before.  MAX_REPEATS is far above that. */
 enum { BLOCK = 512, MAX_BLOCKS = 512, MAX_REPEATS = 24 };
 
-/* A plain file has runs of zeros in its first pages, even if it is damaged. */
+/* Returns 1 if all of the file's first blocks look random.  An unencrypted database
+ * has runs of zeros in its first pages, even if it is damaged. */
 static int looks_encrypted(sqlite3_file *file)
 {
     unsigned char block[BLOCK];
@@ -43,7 +45,8 @@ static uint32_t number_at(sqlite3_file *file, int64_t at)
                : 0;
 }
 
-/* The newest version of SQLite that any copy of page 1 names. */
+/* Returns the newest SQLite version that has written the database, according to
+ * page 1 in the file and its copies in the WAL. */
 static uint32_t newest_writer(struct db *db)
 {
     sqlite3_file *wal = postbag__db_wal(db);

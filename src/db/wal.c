@@ -15,7 +15,8 @@
 #include "db/transaction.h"
 #include "postbag/port.h"
 
-/* The file grows in chunks. The smaller one is used if there is a target size. */
+/* The database file is preallocated in chunks.  SMALL_CHUNK_BYTES is used if the
+ * file has a target size. */
 enum { CHUNK_BYTES = DB_AHEAD_BYTES / 2, SMALL_CHUNK_BYTES = 32 * 1024 };
 
 int postbag__db_slim(struct db *db)
@@ -50,7 +51,8 @@ int postbag__sync_wal(struct db *db)
 {
     sqlite3_file *wal = postbag__db_wal(db);
 
-    /* before the first read there is no WAL file to sync, and nothing seen */
+    /* Before the connection's first read, the WAL is not open.  The connection has
+     * seen no commit then, so there is nothing to sync. */
     if (wal == NULL)
         return POSTBAG_OK;
     return postbag__db_fault(db, wal->pMethods->xSync(wal, SQLITE_SYNC_NORMAL));
@@ -90,7 +92,8 @@ int postbag__db_touch(struct db *db)
         " ON CONFLICT(key) DO UPDATE SET value = value + 1");
 }
 
-/* SQLite applies the limit in the commit that restarts the WAL. */
+/* SQLite applies journal_size_limit in the commit that restarts the WAL, so this
+ * sets the limit and makes a small commit. */
 int postbag__wal_cut(struct db *db, int64_t bytes)
 {
     int err = limit_wal(db, bytes);
@@ -104,7 +107,8 @@ int postbag__wal_cut(struct db *db, int64_t bytes)
     if (err == POSTBAG_OK)
         return limit_wal(db, -1);
     postbag__rollback(db);
-    /* not through postbag__exec, which could overwrite the fault */
+    /* Remove the limit again.  Avoid postbag__exec, which could overwrite the error
+     * in db->fault. */
     (void)sqlite3_exec(
         db->handle, "PRAGMA main.journal_size_limit=-1", NULL, NULL, NULL);
     return err;
@@ -181,8 +185,8 @@ static void allocate_file(
             SQLITE_OK ||
         size % chunk == 0)
         return;
-    /* a checkpoint would round the size up with a hole, which reserves no
-       space */
+    /* The allocation failed, so turn chunks off.  Otherwise a checkpoint would
+     * round the file size up with a hole, which reserves no disk space. */
     set_chunk(file, 0);
 }
 
@@ -196,9 +200,9 @@ int64_t postbag__db_file_bytes(struct db *db)
                : 0;
 }
 
-/* The smallest valid size of the file.  SQLite reports corruption if it is
- * shorter than its last commit says.  That size includes the space allocated
- * ahead if the file was once opened without a WAL. */
+/* Returns the smallest valid size of the database file.  SQLite reports corruption
+ * if the file is shorter than the size in its last commit.  If the file was once
+ * opened without a WAL, that size includes the preallocated space. */
 static int64_t least_size(struct db *db, int64_t page_size)
 {
     const volatile uint32_t *index = postbag__db_wal_index(db);
@@ -224,8 +228,9 @@ static int64_t wanted_size(int64_t used_bytes, int64_t file_bytes)
     return file_bytes > used_bytes ? file_bytes : used_bytes;
 }
 
-/* Checks the real size, because other connections' checkpoints truncate the
- * file.  A failure is ignored: the next checkpoint reports its cause. */
+/* Reads the file's real size each time, because checkpoints of other connections
+ * truncate the file.  A failure to grow the file is ignored: the next checkpoint
+ * reports its cause. */
 int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes)
 {
@@ -239,8 +244,8 @@ int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     if (file == NULL || file->pMethods->xFileSize(file, &size) != SQLITE_OK ||
         (pages > 0 && size >= wanted_size(pages * page_size, file_bytes)))
         return POSTBAG_OK;
-    /* the frame's checksum was not verified, so the file is grown only by
-       SQLite's own page count */
+    /* `pages` came from a WAL frame whose checksum was not verified.  So ask SQLite
+     * for the page count before growing the file. */
     err = SQL_GET(db, "PRAGMA main.page_count", SQL_TO(&pages));
     wanted = wanted_size(pages * page_size, file_bytes);
     if (err != POSTBAG_OK || size >= wanted)
@@ -265,9 +270,9 @@ void postbag__db_grow_to(struct db *db, int64_t bytes)
     (void)checkpoint_lock(db, SQLITE_SHM_UNLOCK);
 }
 
-/* A complete checkpoint truncates the file to its pages, rounded up to a chunk.
- * So the chunk becomes the size to keep; above 2 GiB it is halved to fit an
- * int. */
+/* A complete checkpoint truncates the file to its pages, rounded up to SQLite's
+ * chunk size.  So this sets the chunk size to the file size that must be kept.
+ * Above 2 GiB, the chunk size is halved until it fits an int. */
 int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out)
 {
@@ -294,10 +299,8 @@ int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     return POSTBAG_OK;
 }
 
-/*
- * Truncates the file itself, because a checkpoint does so only if it has copied
- * a frame.
- */
+/* This truncates the file explicitly, because a checkpoint does so only if it has
+ * copied a frame. */
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep)
 {
     sqlite3_file *file = postbag__db_file(checkpoints);
@@ -354,8 +357,8 @@ static int check_room(
     err = file_shortfall(db, page_size, wanted, &shortfall);
     if (err == POSTBAG_OK)
         err = postbag__wal_bytes(db, &wal);
-    /* The WAL grows first, by all that the transaction has added, and again if
-     * the row is updated before the database file has grown. */
+    /* Count the WAL too.  It grows first, by all that the transaction has added.
+     * It grows again if the row is updated before the database file has grown. */
     needed = shortfall + wanted + (shortfall > wanted ? shortfall : wanted);
     if (is_drain)
         needed = shortfall + (wanted > wal ? wanted - wal : 0);
@@ -378,7 +381,8 @@ int postbag__db_check_room_to_drain(
     return check_room(db, port, bytes, 1);
 }
 
-/* SQLite's xFileSize also asks for the file's times: see port/linux/inode.c. */
+/* Prefers the port's file_size to SQLite's xFileSize, which also asks for the
+ * file's timestamps.  That can cause extra inode writes (port/linux/inode.c). */
 int postbag__wal_bytes(struct db *db, int64_t *out)
 {
     const struct postbag_port *port = db->guard.port;
@@ -413,7 +417,8 @@ static int is_current_frame(sqlite3_file *wal, const unsigned char header[32],
     return memcmp(frame + 8, header + 16, 8) == 0;
 }
 
-/* Binary search for the first stale frame among `count`. */
+/* Returns how many of the WAL's `count` frames are current, by a binary search for
+ * the first frame that is left over from before the WAL restarted. */
 static int64_t count_frames(sqlite3_file *wal, const unsigned char header[32],
     uint32_t page_size, int64_t count)
 {
@@ -505,7 +510,8 @@ static int no_space(struct db *db)
         ENOSPC);
 }
 
-/* Errors other than lack of space are left for SQLite to report. */
+/* Maps one region of the -shm file and allocates its disk blocks.  Only a lack of
+ * space is an error here.  Other errors are left for SQLite to report. */
 static int allocate_region(struct db *db, const struct postbag_port *port,
     sqlite3_file *file, int region)
 {
@@ -536,8 +542,8 @@ int postbag__shm_back(
     return err;
 }
 
-/* SQLite unmaps the index only if it opened the WAL.  The file stays, because
- * other connections may use it. */
+/* SQLite unmaps the -shm file only if it has opened the WAL, so this does it
+ * otherwise.  The file is not deleted, because other connections may use it. */
 void postbag__shm_forget(struct db *db)
 {
     sqlite3_file *file = shm_owner(db);

@@ -14,12 +14,13 @@ int postbag__db_is_wal(struct db *db);
 /* Size of the -wal file; 0 before the first read of the connection. */
 POSTBAG_CHECK int postbag__wal_bytes(struct db *db, int64_t *out);
 
-/* Frees the parsed schema and the cache (300 KiB) of a connection that only
- * pins and checkpoints. */
+/* Frees the parsed schema and the page cache (300 KiB).  Use it on a connection
+ * that only holds read snapshots and runs checkpoints. */
 POSTBAG_CHECK int postbag__db_slim(struct db *db);
-/* A read transaction that pins its snapshot until postbag__rollback. */
+/* Begins a read transaction, which keeps its snapshot until postbag__rollback. */
 POSTBAG_CHECK int postbag__pin(struct db *db);
-/* The same without reading a table, so the schema is not loaded again. */
+/* Like postbag__pin, but reads no table.  So the schema that postbag__db_slim has
+ * freed is not loaded again. */
 POSTBAG_CHECK int postbag__pin_slim(struct db *db);
 /* Make every commit that this connection can see durable: sync the WAL. */
 POSTBAG_CHECK int postbag__sync_wal(struct db *db);
@@ -37,15 +38,14 @@ POSTBAG_CHECK int postbag__db_touch(struct db *db);
 /* Shrinks a fully checkpointed WAL to `bytes`, by a small commit that restarts
  * it.  A reader can prevent the restart; the size then stays. */
 POSTBAG_CHECK int postbag__wal_cut(struct db *db, int64_t bytes);
-/*
- * These read and store the WAL size that postbag_prepare allocated. It is 0 if
- * none is recorded.
- */
+/* These read and store the WAL size that postbag_prepare allocated.  The size is 0
+ * if none is recorded. */
 POSTBAG_CHECK int postbag__wal_prepared(struct db *db, int64_t *bytes_out);
 POSTBAG_CHECK int postbag__wal_set_prepared(struct db *db, int64_t bytes);
 enum { WAL_PREPARED_DEFAULT_BYTES = 4 * 1024 * 1024 };
 
-/* Margins are given for SQLite's default page size. */
+/* Safety margins for disk space are defined for this page size, which is SQLite's
+ * default. */
 enum { DB_USUAL_PAGE_BYTES = 4096 };
 /* Scales a margin up for pages that are larger than the default. */
 static inline int64_t db_scale(int64_t bytes, int64_t page_size)
@@ -70,43 +70,44 @@ static inline int64_t db_header_bytes(int64_t bytes, int64_t page_size)
 enum { DB_AHEAD_BYTES = 256 * 1024 };
 /* The size of the database file; 0 if it is unknown. */
 int64_t postbag__db_file_bytes(struct db *db);
-/* Would a checkpoint shrink the file? Always false if file_bytes is 0. */
+/* Returns 1 if the database file is so far above its target size, file_bytes, that
+ * a checkpoint would shrink it.  Returns 0 if file_bytes is 0. */
 int postbag__db_is_too_large(
     struct db *db, int64_t page_size, int64_t file_bytes);
-/*
- * Grows the file in chunks, as far as there is space. It uses the file handle
- * of `checkpoints`. `frames` comes from postbag__wal_frames. Returns 1 if the
- * file has grown, 0 if not, or an error.
- */
+/* Preallocates the database file up to file_bytes, or DB_AHEAD_BYTES beyond its
+ * pages if file_bytes is 0, as far as there is space.  `checkpoints` is the
+ * connection that runs checkpoints, whose file handle is used.  `frames` comes from
+ * postbag__wal_frames.  Returns 1 if the file has grown, 0 if not, or an error. */
 POSTBAG_CHECK int postbag__db_grow_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t frames, int64_t file_bytes);
 /* Grows the file to at least `bytes`, if there is space and no checkpoint
  * runs. */
 void postbag__db_grow_to(struct db *db, int64_t bytes);
-/*
- * Between these two calls, checkpoints on `checkpoints` do not shrink the file
- * below *keep_out. Pass that size to the second call if the whole WAL was
- * copied, and 0 otherwise. db must hold the write lock, because a checkpoint
- * could double the file if the database grew meanwhile.
- */
+/* Call these two around a checkpoint on the connection `checkpoints`, so that the
+ * database file keeps its preallocated space.  If the whole WAL was copied, pass
+ * *keep_out to the second call, which cuts the file to that size.  Otherwise pass
+ * 0.  `db` must hold the write lock, because the checkpoint could double the file
+ * if the database grew meanwhile. */
 POSTBAG_CHECK int postbag__db_keep_ahead(struct db *db, struct db *checkpoints,
     int64_t page_size, int64_t file_bytes, int64_t *keep_out);
 void postbag__db_end_keep_ahead(struct db *checkpoints, int64_t keep);
-/* Returns ENOSPC unless the files or the disk have space for the open
- * transaction's writes, a row of `bytes`, and a margin for the drain.  SQLite
- * commits whatever fits into the WAL.  If it does not also fit into the
- * database file, no checkpoint succeeds again, and soon every write fails. */
+/* Returns ENOSPC unless the files or the disk have space for the open transaction's
+ * writes, a row of `bytes`, and a margin that the relay needs to send the backlog.
+ * The check is needed because SQLite commits whatever fits into the WAL.  If that
+ * data does not also fit into the database file, no checkpoint succeeds again, and
+ * soon every write fails. */
 POSTBAG_CHECK int postbag__db_check_room(
     struct db *db, const struct postbag_port *port, int64_t bytes);
-/* The same for a row that the drain itself writes, which may use the margin. */
+/* Like postbag__db_check_room, but for a row that the relay writes in order to send
+ * the backlog.  Such a row may use the margin. */
 POSTBAG_CHECK int postbag__db_check_room_to_drain(
     struct db *db, const struct postbag_port *port, int64_t bytes);
 /* Frames written since the WAL last restarted, committed or not; 0 without a
  * WAL.  An estimate, because writers keep running. */
 POSTBAG_CHECK int postbag__wal_frames(struct db *db, int64_t *out);
-/* 1 if no frame follows the last visible commit, so that any further commit must
- * first write to the WAL.  0 if one does, or if that is unknown, as it is
- * without a guard. */
+/* Returns 1 if no WAL frame follows the last visible commit, so that no commit is
+ * under way.  Returns 0 if a frame follows or if that is unknown, as it always is
+ * on a connection without db->guard. */
 int postbag__wal_ends_with_commit(struct db *db);
 
 /* Allocates the blocks of the -shm file for a WAL of so many frames, or returns

@@ -17,9 +17,10 @@ void postbag__watch_init(struct watch *w, struct db *db, uint32_t poll_ms)
     w->db = db;
 }
 
-/* Schedules the next poll.  A new version (`moved`) ends the search.  The
- * caller passes 0 if this step also had a file event: the version may come from
- * an earlier commit, and the event from one that is not visible yet. */
+/* Schedules the next poll.  After a write to the -wal file, polls are frequent
+ * until a new data_version (`moved`) shows the commit.  The caller passes 0 for
+ * `moved` if this step also had a file event, because that event may belong to a
+ * later commit that is not visible yet. */
 static void plan(struct watch *w, int64_t now_us, int moved)
 {
     if (moved)

@@ -18,11 +18,12 @@
 
 struct watch {
     struct db *db;
-    struct stmt version_pragma; /* open from watch_step to watch_let_go */
+    /* Stays open from postbag__watch_step until postbag__watch_let_go. */
+    struct stmt version_pragma;
     int64_t version;
     int64_t poll_us; /* longest interval between two polls */
     int64_t next_us;
-    int64_t until_us; /* end of the search after an event */
+    int64_t until_us; /* end of the fast polling after a -wal file event */
     int64_t step_us;
 };
 

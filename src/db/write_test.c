@@ -45,8 +45,9 @@ uint32_t postbag__uncommitted_frame(struct db *db)
         return 0;
     at = (header[9] << 16 | header[10] << 8) + (int64_t)sizeof(frame);
     at = at * index[INDEX_MAX_FRAME] + (int64_t)sizeof(header);
+    /* A frame whose salts differ from the header's is left from an older WAL. */
     if (wal->pMethods->xRead(wal, frame, sizeof(frame), at) != SQLITE_OK ||
-        memcmp(frame + 8, header + 16, 8) != 0) /* the salts of an older WAL */
+        memcmp(frame + 8, header + 16, 8) != 0)
         return 0;
     memcpy(&checksum, frame + 16, sizeof(checksum));
     return checksum | 1u;

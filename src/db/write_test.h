@@ -13,17 +13,13 @@
 #include "base/shared.h"
 #include "db/handle.h"
 
-/*
- * Returns EIO if the database's files cannot be opened for writing. It writes
- * nothing. lock_path names an existing lock file in the same folder.
- */
+/* Returns EIO if the database's files cannot be opened for writing.  It writes
+ * nothing.  lock_path names an existing lock file in the database's folder. */
 POSTBAG_CHECK int postbag__test_access(
     struct db *db, const struct postbag_port *port, const char *lock_path);
 
-/*
- * Returns a nonzero fingerprint of the frame after the last commit, or 0 if
- * there is no such frame.
- */
+/* Returns a nonzero fingerprint of the WAL frame that follows the last commit, or 0
+ * if there is no such frame. */
 uint32_t postbag__uncommitted_frame(struct db *db);
 
 /*

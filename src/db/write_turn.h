@@ -1,18 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A write turn has three steps: enter the process's gate, wait for SQLite's
- * write lock, and run BEGIN IMMEDIATE. SQLite's lock is unfair, so the threads
- * of a process first queue at the gate.
+/* A write turn is a thread's exclusive time to write.  It starts in three steps:
+ * enter the gate, wait for SQLite's write lock, and run BEGIN IMMEDIATE.  The gate
+ * is a fair lock at which the threads of one process queue, because SQLite's lock
+ * is unfair.
  *
  * lock_ms is the longest wait for another process during the turn; 0 keeps the
- * connection's own timeout. After an error, such as EBUSY, neither the gate nor
+ * connection's own timeout.  After an error, such as EBUSY, neither the gate nor
  * the lock is held.
  *
- * If the engine finds the database locked, it tries again with backoff. If
- * others have committed meanwhile, it polls the lock briefly, to get it between
- * two of their commits. Reserving more rows per turn instead would cause more
- * duplicates after a crash.
- */
+ * If the engine finds the database locked, it tries again with backoff.  If other
+ * connections have committed meanwhile, it polls the lock briefly, to get it
+ * between two of their commits.  Reserving more rows per turn instead would cause
+ * more duplicates after a crash. */
 #ifndef POSTBAG_SRC_DB_WRITE_TURN_H
 #define POSTBAG_SRC_DB_WRITE_TURN_H
 
@@ -20,28 +19,36 @@
 #include "db/handle.h"
 
 enum {
-    TURN_GATE_MS = 50, /* the engine's wait at the gate */
+    TURN_GATE_MS = 50, /* longest wait for other threads of this process */
     /* Long enough to get the lock between two commits of a busy writer. */
     TURN_POLL_MS = 20
 };
 
-/* Begins a turn that has one transaction. */
+/* Waits for this process's other writers, and begins a write transaction.  End it
+ * with postbag__turn_end. */
 POSTBAG_CHECK int postbag__turn_begin(
     struct db *db, struct shared *shared, enum db_sync sync, uint32_t lock_ms);
-/* The same, with one time limit for the gate and the lock together. */
+/* Like postbag__turn_begin, but wait_ms limits the total wait for other threads and
+ * other processes. */
 POSTBAG_CHECK int postbag__turn_begin_within(
     struct db *db, struct shared *shared, enum db_sync sync, uint32_t wait_ms);
-/* Commits if err is POSTBAG_OK; else rolls back and returns err. */
+/* Commits if `err` is POSTBAG_OK, and otherwise rolls back and returns `err`.  Then
+ * the next thread may write. */
 POSTBAG_CHECK int postbag__turn_end(
     struct db *db, struct shared *shared, int err);
 
-/* Starts a turn for several transactions, which the caller begins and ends. */
+/* Waits for this process's other writers, and keeps them out until
+ * postbag__turn_release.  The caller begins and ends its own transactions
+ * meanwhile. */
 POSTBAG_CHECK int postbag__turn_take(
     struct db *db, struct shared *shared, uint32_t gate_ms, uint32_t lock_ms);
-/* Ends either kind of turn, and rolls back what is open. */
+/* Rolls back any open transaction, and lets the next thread write.  It ends
+ * postbag__turn_take or postbag__turn_begin. */
 void postbag__turn_release(struct db *db, struct shared *shared);
 
-/* Sets the connection's own lock timeout.  Call it outside a turn. */
+/* Sets how long the connection waits for another process's lock.  Do not call it
+ * between postbag__turn_take and postbag__turn_release, which restores the old
+ * value. */
 void postbag__set_lock_wait(struct db *db, uint32_t ms);
 
 #endif
