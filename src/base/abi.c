@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Structs grow at their end only; see abi.h. */
+/* Public structs only ever grow at their end, so two versions of a struct agree up
+ * to the smaller struct_size. */
 #include "base/abi.h"
 
 #include <string.h>

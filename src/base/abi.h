@@ -23,7 +23,7 @@ POSTBAG_CHECK int postbag__hand_out(void *to, const void *from, size_t size);
  * before it. */
 #define POSTBAG__PORT_HAS(p, member) \
     POSTBAG__HAS(struct postbag_port, p, member)
-/* The same for a transport's table of functions. */
+/* Like POSTBAG__PORT_HAS, for a transport's table of functions. */
 #define POSTBAG__TRANSPORT_HAS(ops, member) \
     POSTBAG__HAS(struct postbag_transport_ops, ops, member)
 #define POSTBAG__HAS(type, p, member) \

@@ -25,7 +25,7 @@ void postbag__arena_free(struct arena *a);
 /* Adds a NUL-terminated copy and returns its offset.  Returns ARENA_NONE if
  * `bytes` is NULL or memory runs out. */
 ptrdiff_t postbag__arena_add(struct arena *a, const void *bytes, size_t len);
-/* The same for len bytes that the caller fills. */
+/* Like postbag__arena_add, but leaves the `len` bytes for the caller to fill. */
 ptrdiff_t postbag__arena_reserve(struct arena *a, size_t len);
 /* Extend the copy that was added last. */
 void postbag__arena_append(struct arena *a, const void *bytes, size_t len);

@@ -11,9 +11,9 @@ size_t postbag__base64_length(size_t len)
 
 void postbag__base64(char *out, const void *bytes, size_t len)
 {
-    static const char alphabet[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-        "abcdefghijklmnopqrstuvwxyz0123456789+/="; /* = is 64 */
+    /* The padding character is at index 64. */
+    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                                   "abcdefghijklmnopqrstuvwxyz0123456789+/=";
     const unsigned char *in = bytes;
 
     for (size_t i = 0; i < len; i += 3) {

@@ -14,7 +14,8 @@
 enum { BURST_NAP_US = 4000 };
 
 struct burst {
-    int64_t since_us, newest; /* start time and count of this interval */
+    int64_t since_us,
+        newest; /* the time and the count when this interval began */
     int is_on;
 };
 

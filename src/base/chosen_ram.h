@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-/* Whether the path, as written, is below a folder that is known to be volatile. */
+/* Returns 1 if the path, as written, is in a folder that is known to be in RAM.
+ * The user then chose a database in RAM on purpose. */
 static inline int is_ram_chosen(const char *path)
 {
     return (strncmp(path, "/tmp/", 5) == 0 || strncmp(path, "/run/", 5) == 0 ||

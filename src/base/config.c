@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Everything here comes from the one table in options.h. */
+/* The names, defaults and ranges of all options come from POSTBAG_OPTION_MAP in
+ * options.h. */
 #include "base/config.h"
 
 #include <stddef.h>
@@ -12,7 +13,9 @@
 #include "postbag/transport.h"
 
 struct option {
-    const char *words; /* name, NUL, then a number's unit or a text's default */
+    /* Two strings in a row: the option's name, and then its unit (for a number) or
+     * its default (for a text). */
+    const char *words;
     uint16_t offset, is_text;
     uint32_t def, min, max;
 };
@@ -103,9 +106,9 @@ const char *postbag__config_default(const char *name)
     return after_name(find(name));
 }
 
-/* These options are sent with messages or name topics.  A broker disconnects on
- * a control character (MQTT 5, 1.5.4), so every message would be
- * dead-lettered. */
+/* Checks that the options which end up in messages or topics are valid MQTT text.
+ * A broker disconnects on a control character (MQTT 5, 1.5.4), so every message
+ * would become a dead letter. */
 static int check_texts(
     const struct postbag_config *c, struct postbag_fault *why)
 {

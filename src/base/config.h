@@ -15,8 +15,8 @@ void postbag__config_free(struct postbag_config *c);
  * Returns EINVAL, with a fault that names the option, if it is out of range. */
 POSTBAG_CHECK int postbag__config_u32(
     const char *name, uint32_t *value, struct postbag_fault *why);
-/* The effective max_attempts.  The config keeps 0 for this option if it is
- * unset. */
+/* Returns the value of max_attempts to use.  The configuration keeps 0 for this
+ * option if it is unset, so the default is applied here. */
 static inline uint32_t max_attempts_of(uint32_t option)
 {
     return option != 0 ? option : 12;

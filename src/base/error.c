@@ -10,7 +10,8 @@
 #define NAME(name, value, text) #name "\0"
 #define TEXT(name, value, text) text "\0"
 
-/* `words` has one string for each code, then one for an unknown code. */
+/* Returns the string for `code` from `words`, which holds consecutive strings: one
+ * for each error code, and a last one for an unknown code. */
 static const char *word_of(int code, const char *words)
 {
     static const int16_t codes[] = {POSTBAG_OK, POSTBAG_ERROR_MAP(CODE)};
@@ -49,7 +50,8 @@ int postbag__fail(struct postbag_fault *why, int code, const char *format, ...)
         return code;
     why->code = code;
     why->cause = 0;
-    why->text[sizeof(why->text) - 1] = '\0'; /* see postbag__fault_set_old */
+    /* Clear the flag that postbag__fault_set_old keeps in the last byte. */
+    why->text[sizeof(why->text) - 1] = '\0';
     va_start(args, format);
     (void)vsnprintf(why->text, sizeof(why->text), format, args);
     va_end(args);
@@ -68,7 +70,8 @@ int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
         return code;
     (void)snprintf(head, sizeof(head), "%.100s: ", what);
     if (errnum != 0) {
-        /* The text of a known errno is a constant. */
+        /* strerror is thread-safe here, because the text of a known errno is a
+         * constant. */
         /* NOLINTNEXTLINE(concurrency-mt-unsafe) */
         (void)snprintf(tail, sizeof(tail), ": %s", strerror(errnum));
     }
@@ -77,7 +80,8 @@ int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
         (void)postbag__fail(why, code, "%s%s%s", head, path, tail);
     } else {
         path += len - (room - 3);
-        while (((unsigned char)*path & 0xc0) == 0x80) /* inside a character */
+        /* Do not start inside a UTF-8 character. */
+        while (((unsigned char)*path & 0xc0) == 0x80)
             path++;
         (void)postbag__fail(why, code, "%s...%s%s", head, path, tail);
     }
@@ -92,8 +96,8 @@ int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from)
     return from->code;
 }
 
-/* The public struct has no field for this, so the mark is the last byte of its
- * text, after the terminator. */
+/* The public struct has no field for the "old" flag.  So the flag is the last byte
+ * of the text buffer, after the terminating NUL. */
 void postbag__fault_set_old(struct postbag_fault *fault)
 {
     fault->text[sizeof(fault->text) - 2] = '\0';

@@ -11,17 +11,17 @@ __attribute__((format(printf, 3, 4)))
 #endif
 int postbag__fail(struct postbag_fault *why, int code, const char *format, ...);
 
-/* The same for a file: "what: path: the system's reason", with errnum (0:
- * unknown) as the cause.  A path that does not fit loses its beginning.  what
- * may be why->text. */
+/* Like postbag__fail, with the text "what: path: the system's reason".  errnum
+ * becomes the fault's cause, and is 0 if unknown.  A path that does not fit loses
+ * its beginning.  `what` may point to why->text. */
 int postbag__fail_file(struct postbag_fault *why, int code, const char *what,
     const char *path, int errnum);
 
 /* Copy a fault to *why (may be NULL) and return its code. */
 int postbag__pass(struct postbag_fault *why, const struct postbag_fault *from);
 
-/* After set_old, is_new returns 0 until the next failure fills the fault.  The
- * fault stays readable. */
+/* After postbag__fault_set_old, postbag__fault_is_new returns 0 until the next
+ * failure fills the fault.  The fault's code and text stay readable. */
 void postbag__fault_set_old(struct postbag_fault *fault);
 int postbag__fault_is_new(const struct postbag_fault *fault);
 

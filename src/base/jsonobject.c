@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Members are written in the order given (RFC 8259), and duplicate names are
- * not removed.  Any thread, each with an object of its own. */
+/* Members are written in the order given (RFC 8259), and duplicate names are not
+ * removed.  Threads may use these functions at once, on separate objects. */
 #include "base/jsonobject.h"
 
 #include <stdio.h>

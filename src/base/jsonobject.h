@@ -20,10 +20,11 @@ struct jsonobject {
     int failed;
 };
 
-/* Bytes that are not UTF-8 become U+FFFD. */
+/* Adds one member to the object.  Bytes that are not valid UTF-8 become U+FFFD. */
 void postbag__jsonobject_add(
     struct jsonobject *j, const char *name, const char *value);
-/* Release with postbag__free. */
+/* Returns the finished JSON text, or NULL if memory ran out.  Free it with
+ * postbag__free. */
 char *postbag__jsonobject_end(struct jsonobject *j);
 
 #endif

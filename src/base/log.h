@@ -22,7 +22,8 @@ void postbag__log(
 void postbag__log_fault(const struct log *log, int level, const char *what,
     const struct postbag_fault *fault);
 
-/* Limits how often a recurring line is logged.  Zeroed, it allows the next. */
+/* Limits how often a recurring line is logged.  A zeroed struct allows the next
+ * line at once. */
 struct log_limit {
     int64_t next_us; /* monotonic time from which a line is allowed */
 };

@@ -16,7 +16,8 @@ struct meter_histogram {
     atomic_uint buckets[POSTBAG_BUCKETS];
 };
 
-/* A row of POSTBAG_PROBLEM_MAP.  For a STATE, assign to count. */
+/* The value of one problem in POSTBAG_PROBLEM_MAP.  For a problem of kind STATE,
+ * assign to `count` directly. */
 struct meter_problem {
     atomic_uint count, last_s;
     atomic_uint quiet_s; /* no log line before this time */
@@ -39,7 +40,8 @@ enum { POSTBAG_PROBLEM_MAP(METER_INDEX) METER_PROBLEMS };
 /* The names of the problems in their order, each ended by a NUL. */
 extern const char postbag__problem_names[];
 
-/* The problems are consecutive fields. */
+/* Returns the field of *s for problem number `id`.  The problems are consecutive
+ * fields, which start at no_subscribers. */
 static inline struct postbag_problem *stats_problem(
     struct postbag_stats *s, size_t id)
 {
@@ -47,8 +49,8 @@ static inline struct postbag_problem *stats_problem(
                     id * sizeof(struct postbag_problem));
 }
 
-/* Count one occurrence of a COUNTER.  Returns 1 if the caller should log it:
- * the first time, and then at most once in ten minutes. */
+/* Counts one occurrence of a problem of kind COUNTER.  Returns 1 if the caller
+ * should log it: the first time, and then at most once in ten minutes. */
 int postbag__meter_count(struct meter_problem *p, int64_t now_us);
 
 /* Returns NULL for an unknown id. */
@@ -57,7 +59,7 @@ struct meter_problem *postbag__meter_problem(
 
 /* Records a duration.  A negative one counts as 0. */
 void postbag__meter_observe(struct meter_histogram *h, int64_t ms);
-/* Fill all but struct_size. */
+/* Copies the metrics to *out.  It sets every field except struct_size. */
 void postbag__meter_read(const struct meter *m, struct postbag_stats *out);
 
 #endif

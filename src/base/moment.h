@@ -7,14 +7,15 @@
 
 #include "postbag/port.h"
 
-/* A message stores only this many bytes of the boot id, which are enough to
- * tell boots apart.  With all 16, a 1 KiB page held two messages of 256 bytes
+/* A message stores only this many bytes of the boot id, which are enough to tell
+ * boots apart.  With all 16, a 1 KiB page would hold two messages of 256 bytes
  * instead of three. */
 enum { BOOT_MARK = 8 };
 
 struct moment {
     int64_t wall_ms;
-    int64_t mono_ms;  /* CLOCK_BOOTTIME; 0: not recorded */
+    /* CLOCK_BOOTTIME, or 0 if not recorded */
+    int64_t mono_ms;
     uint8_t boot[16]; /* the boot that mono_ms belongs to */
 };
 
@@ -41,9 +42,9 @@ int64_t postbag__moment_wall_ms(
 int64_t postbag__moment_age_ms(
     const struct moment *then, const struct moment *now);
 
-/* The latest valid deadline, given that none is set more than most_ms ahead.  A
- * later one was stored before CLOCK_BOOTTIME restarted, as in a container's
- * time namespace.  Callers treat such a deadline as expired. */
+/* Returns the latest plausible deadline, given that no deadline is set more than
+ * most_ms ahead.  A later deadline was stored before CLOCK_BOOTTIME restarted, as
+ * in a container's time namespace.  Callers treat such a deadline as expired. */
 int64_t postbag__moment_furthest(int64_t now_ms, int64_t most_ms);
 
 #endif

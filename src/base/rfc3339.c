@@ -48,8 +48,8 @@ static void put_number(char *last, unsigned n)
 
 void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
 {
-    static const int64_t latest = 253402300799999;   /* the end of 9999 */
-    static const int64_t earliest = -62135596800000; /* the start of 1 */
+    static const int64_t latest = 253402300799999;   /* the end of year 9999 */
+    static const int64_t earliest = -62135596800000; /* the start of year 1 */
     int64_t ms = wall_ms > latest ? latest : wall_ms;
     int64_t s;
     int64_t days;
@@ -72,7 +72,8 @@ void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE])
     put_number(out + 22, (unsigned)(ms - s * 1000));
 }
 
-/* '0' in the pattern stands for a digit, 'T' for either case. */
+/* Returns 1 if `text` starts with `pattern`.  In the pattern, '0' matches any
+ * digit, and 'T' matches 'T' or 't'. */
 static int starts_like(const char *text, const char *pattern)
 {
     for (; *pattern != '\0'; pattern++, text++) {
@@ -135,7 +136,8 @@ static int skip(const char **at, const char *set)
     return is_in;
 }
 
-/* Two digits after an optional separator.  Reads nothing unless it returns 1. */
+/* Reads two digits after an optional separator, and returns 1.  Otherwise it
+ * returns 0 and does not advance *at. */
 static int take_field(const char **at, const char *separators, int *out)
 {
     const char *text = *at;
@@ -151,13 +153,15 @@ static int take_field(const char **at, const char *separators, int *out)
 /* The inverse of date_of. */
 static int64_t days_of(int year, int month, int day)
 {
-    int64_t y = year + 400 - (month <= 2); /* one era later: never negative */
+    /* Add one era of 400 years, so that `y` is never negative. */
+    int64_t y = year + 400 - (month <= 2);
 
     return y * 365 + y / 4 - y / 100 + y / 400 +
            (153 * ((month + 9) % 12) + 2) / 5 + day - 1 - 719468 - 146097;
 }
 
-/* Is the rest of the text a zone, or empty? */
+/* Reads a time zone as minutes east of UTC.  Returns 1 if `text` is exactly one
+ * zone, or is empty. */
 static int read_zone(const char *text, int *minutes_out)
 {
     int hours = 0;

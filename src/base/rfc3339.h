@@ -13,8 +13,9 @@ void postbag__rfc3339(int64_t wall_ms, char out[RFC3339_SIZE]);
 /* Is the whole text a date-time of RFC 3339, 5.6?  1 or 0. */
 int postbag__rfc3339_is_valid(const char *text);
 
-/* Reads a date and time of ISO 8601, with or without separators and seconds;
- * without a zone it is UTC.  1, or 0 if the text is NULL or something else. */
+/* Reads an ISO 8601 date and time, with or without separators and seconds.  A time
+ * without a zone is UTC.  Returns 1, or 0 if the text is NULL or not such a
+ * time. */
 int postbag__iso8601_read(const char *text, int64_t *wall_ms_out);
 
 #endif

@@ -23,7 +23,8 @@ static uint32_t rotate(uint32_t x, unsigned n)
     return x >> n | x << (32 - n);
 }
 
-/* w[0..15] is the block; the rest follows from it. */
+/* Computes the message schedule: w[0..15] is the block, and the other words are
+ * derived from those. */
 static void expand(uint32_t w[64], const uint8_t block[64])
 {
     for (size_t i = 0; i < 16; i++)

@@ -16,8 +16,8 @@ struct sha256 {
 
 void postbag__sha256_begin(struct sha256 *h);
 void postbag__sha256_add(struct sha256 *h, const void *bytes, size_t len);
-/* A field of a record: its length goes before it, so that "ab", "c" and "a",
- * "bc" differ.  NULL counts as empty. */
+/* Adds one field of a record to the hash, preceded by its length, so that "ab", "c"
+ * and "a", "bc" differ.  NULL counts as empty. */
 void postbag__sha256_field(struct sha256 *h, const void *bytes, size_t len);
 void postbag__sha256_end(struct sha256 *h, uint8_t out[SHA256_BYTES]);
 /* Hashes a single buffer. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The durable mark moves forward only, in 32-bit arithmetic; the gate is the
- * port's. */
+/* The newest seq that is known to be on disk is kept as its low 32 bits.  It only
+ * moves forward, and is compared modulo 2^32. */
 #include "base/shared.h"
 
 static int is_ahead(uint32_t a, uint32_t b)

@@ -8,8 +8,9 @@
 #include "base/abi.h"
 #include "base/error.h"
 
-/* Call directly after the port, with errno cleared before it: a port need not
- * set errno. */
+/* Fills *why from errno, unless `err` is OK or EBUSY.  Call it directly after the
+ * port's function.  Clear errno before that function, because a port need not set
+ * errno. */
 static int explain(
     struct postbag_fault *why, int err, const char *what, const char *path)
 {

@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The small files that belong to a database: locks, the witness, the live
- * state.  Like SQLite's -wal and -shm they get the owner and mode of the
- * database, so that one run as root does not lock the service out.  An error
- * fills *why (may be NULL) with the path and the system's reason.  Any thread.
- */
+/* Handles the small files that belong to a database: the lock files, the file that
+ * detects a restored database, and the relay's state file.  Like SQLite's -wal and
+ * -shm files they get the owner and mode of the database, so that a run as root
+ * does not lock the service out.  An error fills *why, which may be NULL, with the
+ * path and the system's reason.  Any thread may call these functions. */
 #ifndef POSTBAG_SRC_SIDE_FILE_H
 #define POSTBAG_SRC_SIDE_FILE_H
 
 #include "postbag/port.h"
 #include "postbag/postbag.h"
 
-/* As the port's lock_file.  EBUSY leaves *why as it is. */
+/* Locks the file `path` with the port's lock_file.  If it is already locked, this
+ * returns EBUSY and leaves *why unchanged. */
 POSTBAG_CHECK int postbag__side_lock(const struct postbag_port *port,
     const char *db_path, const char *path, struct postbag_lock **out,
     struct postbag_fault *why);
 
-/* As the port's replace_file. */
+/* Replaces the content of the file `path`, with the port's replace_file. */
 POSTBAG_CHECK int postbag__side_replace(const struct postbag_port *port,
     const char *db_path, const char *path, const void *buf, size_t len,
     struct postbag_fault *why);
 
-/* As the port's read_file, which it must have. */
+/* Reads the file `path` with the port's read_file, which must not be NULL. */
 POSTBAG_CHECK int postbag__side_read(const struct postbag_port *port,
     const char *path, void *buf, size_t size, size_t *len_out,
     struct postbag_fault *why);
@@ -34,11 +34,13 @@ const char *postbag__side_reason(const struct postbag_fault *fault);
 void postbag__side_inherit(
     const struct postbag_port *port, const char *db_path, const char *path);
 
-/* As the port's storage_check, for the database itself. */
+/* Fails if the database is on a network file system, or is mounted without its
+ * folder. */
 POSTBAG_CHECK int postbag__storage_check(const struct postbag_port *port,
     const char *db_path, struct postbag_fault *why);
-/* Refuses only a file that is mounted without its folder.  Tools may still open
- * a copy on a network file system. */
+/* Fails if the database file is mounted without its folder.  Unlike
+ * postbag__storage_check it allows a network file system, where tools may open a
+ * copy. */
 POSTBAG_CHECK int postbag__mount_check(const struct postbag_port *port,
     const char *db_path, struct postbag_fault *why);
 

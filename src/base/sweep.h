@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Paces repeated passes over a table, so that they cost the same per second
- * whatever its size.  Pure. */
+ * whatever the table's size.  It does no I/O. */
 #ifndef POSTBAG_SRC_BASE_SWEEP_H
 #define POSTBAG_SRC_BASE_SWEEP_H
 
@@ -15,7 +15,8 @@ struct sweep {
     int64_t next_us; /* earliest time of the next step */
 };
 
-/* The pass has ended; the next one starts after that row. */
+/* Ends a pass, and schedules the next one, which starts after the row `after`.  The
+ * pause grows with the number of skipped rows. */
 static inline void sweep_restart(struct sweep *s, int64_t after, int64_t now_us)
 {
     *s = (struct sweep){.after = after,

@@ -14,7 +14,8 @@ static int is_shared(const char *filter)
     return strncmp(filter, share_prefix, sizeof(share_prefix) - 1) == 0;
 }
 
-/* What follows "$share/<group>/"; NULL: the group is missing or wrong. */
+/* Returns the text after "$share/<group>/", or NULL if the group is missing or
+ * invalid. */
 static const char *after_group(const char *filter)
 {
     const char *group = filter + sizeof(share_prefix) - 1;
@@ -90,7 +91,8 @@ int postbag__filter_covers(const char *filter, const char *other)
             return 0;
         filter += len;
         other += other_len;
-        if (*filter == '\0' || *other == '\0') /* a/# also matches a */
+        /* The filter "a/#" also matches the topic "a". */
+        if (*filter == '\0' || *other == '\0')
             return *filter == *other || strcmp(filter, "/#") == 0;
     }
     return 1;
@@ -130,8 +132,8 @@ int postbag__filter_matches(const char *filter, const char *topic)
 
 /* ---- lists ------------------------------------------------------------- */
 
-/* Copy the list's next filter without the spaces around it.  Returns where
- * the one after it begins; NULL: that was the last. */
+/* Copies the list's first filter to `out`, without the spaces around it.  Returns
+ * the rest of the list, or NULL after the last filter. */
 static const char *take(const char *list, char *out, size_t size)
 {
     size_t len = strcspn(list, ",");
@@ -151,7 +153,8 @@ static const char *take(const char *list, char *out, size_t size)
     return rest;
 }
 
-/* Longer than the option that holds such a list may be. */
+/* The buffer size for one filter.  It exceeds the maximum length of an option that
+ * holds a list of filters. */
 enum { LIST_FILTER_MAX = 1024 };
 
 int postbag__filters_match(const char *list, const char *topic)

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * MQTT topic filters (MQTT 5, 4.7 and 4.8.2), pure.
- *
- * "$share/<group>/<filter>" is a filter too; only <filter> is compared.
- */
+/* Validates and matches MQTT topic filters (MQTT 5, 4.7 and 4.8.2).
+ * "$share/<group>/<filter>" is a filter too, of which only <filter> is compared. */
 #ifndef POSTBAG_SRC_TOPICFILTER_H
 #define POSTBAG_SRC_TOPICFILTER_H
 
@@ -21,13 +18,15 @@ int postbag__filter_matches(const char *filter, const char *topic);
 const char *postbag__filter_topics(const char *filter);
 /* Does `filter` match every topic that `other` matches? */
 int postbag__filter_covers(const char *filter, const char *other);
-/* Can a topic match both?  Because of a bridge's prefix, a wildcard of `output`
- * may follow other characters in its level. */
+/* Returns 1 if some topic matches both filters.  `output` describes the topics that
+ * a bridge publishes.  The bridge adds a prefix, so a wildcard in `output` may
+ * follow other characters in its level. */
 int postbag__filters_overlap(const char *output, const char *filter);
 /* Does any filter of a comma-separated list select the topic?  Spaces around a
  * filter are ignored.  An invalid filter selects nothing.  1 or 0. */
 int postbag__filters_match(const char *list, const char *topic);
-/* Is each filter of such a list valid?  The empty list is.  1 or 0. */
+/* Returns 1 if every filter in the comma-separated list is valid, or if the list is
+ * empty. */
 int postbag__filters_are_valid(const char *list);
 
 #endif

@@ -19,7 +19,8 @@ static size_t sequence_length(unsigned char lead)
     return lead >= 0xf0 && lead <= 0xf4 ? 4 : 0;
 }
 
-/* The second byte rules out overlong forms, surrogates, > U+10FFFF. */
+/* Checks a sequence's second byte, to reject overlong forms, surrogates and code
+ * points above U+10FFFF. */
 static int second_is_valid(unsigned char lead, unsigned char second)
 {
     if (lead == 0xe0)
@@ -48,7 +49,8 @@ static size_t character(const unsigned char *p, size_t left)
     return n;
 }
 
-/* A fast path: most texts are all printable ASCII, which is always valid. */
+/* Returns how many leading bytes are printable ASCII.  This is a fast path: most
+ * texts have only such bytes, which are always valid. */
 static size_t plain_prefix(const unsigned char *p, size_t len)
 {
     size_t i = 0;

@@ -9,8 +9,8 @@
  * The empty text is valid.  postbag_is_mqtt_text (transport.h) is stricter. */
 int postbag__utf8_is_valid(const char *text, size_t len);
 
-/* Bytes of the first character; 0 if it is malformed, a control character or
- * invisible. */
+/* Returns the length of the first character in bytes, or 0 if that character is
+ * malformed, a control character or invisible. */
 size_t postbag__utf8_printable(const char *text);
 /* Copies at most size - 1 bytes, cut between characters.  Malformed bytes and
  * those of control or invisible characters become '?'. */
