@@ -31,7 +31,8 @@ static int stop_at_first(void *ctx, const struct row *row)
     " AND seq > acked AND seq <= ?2 AND priority = lane" \
     " AND ifnull(o.dest = ?1, 1)"
 
-/* The index of urgent rows is used only with a literal "priority > 0". */
+/* The query repeats "priority > 0", because SQLite uses the partial index of urgent
+ * rows only if that condition appears literally. */
 int postbag__has_backlog(struct db *db, const char *dest, int64_t upto)
 {
     const struct dest d = {.db = db, .name = dest};

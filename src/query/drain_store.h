@@ -5,12 +5,13 @@
 
 #include "db/db.h"
 
-/* Changes when a message ends without being delivered. */
+/* A summary of a destination's dropped and dead messages.  postbag_drain compares
+ * two summaries to find out whether a message was lost in between. */
 struct loss_mark {
     /* Dropped messages.  Coalesced ones do not count, since their successor is
        delivered. */
     int64_t dropped;
-    int64_t dead; /* a checksum of the dead letters; 0: none */
+    int64_t dead; /* the sum of the dead messages' seqs; 0 if none */
 };
 
 POSTBAG_CHECK int postbag__loss_mark_read(

@@ -66,14 +66,11 @@ static inline int database_is_short_of_room(const struct postbag_database *d)
     return d->lacks_room && d->disk_fill < 1000;
 }
 
-/*
- * Returns how long a bulk message of this age has been due.  Its waits for the
- * bulk window and for a fuller batch do not count.  A message that was queued
- * before the window last opened stays due after it closes: the window was too
- * short, or the link was down.
- *
- * now_ms and opened_s count from boot.  opened_s is 0 if no window has opened.
- */
+/* Returns how long a bulk message of this age has been due.  Time that it waits on
+ * purpose does not count: for a fuller batch, or for the period in which bulk may
+ * be sent (the window).  A message that was queued before the window last opened
+ * stays due after the window closes, because it should have been sent.  now_ms and
+ * opened_s count from boot.  opened_s is 0 if no window has opened. */
 static inline int64_t bulk_due_ms(int64_t age_ms, int64_t now_ms,
     uint32_t opened_s, int is_closed, int64_t batch_wait_ms)
 {

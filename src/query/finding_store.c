@@ -10,15 +10,16 @@
 #include "schema/names.h"
 #include "schema/recreated_sql.h"
 
-/* A WAL up to this size gives its space back as the disk fills.  A larger one
- * is not being checkpointed. */
+/* A WAL up to this size counts as available space, because it shrinks when the disk
+ * fills.  A larger WAL is not being checkpointed. */
 enum { USUAL_WAL_BYTES = 4 << 20 };
-/* This plus two maximum payloads is about the reserve that room.c denies to
- * puts. */
+/* Puts are refused while some disk space is still free (room.c).  That reserve is
+ * about this size plus two maximum payloads. */
 enum { RESERVE_BYTES = 192 * 1024 };
 
-/* Returns the per mille of Postbag's disk space that is taken by the pages in
- * use, min_free_bytes and the reserve. */
+/* Returns how full the disk is, per mille of the space that Postbag can use.
+ * min_free_bytes and the reserve count as used.  The result is 1000 once bulk puts
+ * are refused. */
 static int64_t disk_fill(const struct room *r, int64_t pages, int64_t wal_bytes)
 {
     int64_t used = pages * r->page_size - r->free_page_bytes + r->bulk_floor;
@@ -57,8 +58,9 @@ int postbag__disk_read(struct db *db, const struct postbag_port *port,
     return err == POSTBAG_EFULL ? POSTBAG_OK : err;
 }
 
-/* After a reboot, only the wall clock gives the age of the `recreated` notice.
- * If that clock is not set, the notice is no longer reported. */
+/* A table that was created again is reported only for a while.  After a reboot,
+ * only the wall clock can tell how long ago that was.  If that clock is not set,
+ * the table is no longer reported. */
 int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out)
 {
@@ -79,8 +81,8 @@ int postbag__dropped_tables_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* "+state" avoids the index of retries, whose order would read the same table
- * page many times. */
+/* The "+" in "+state" keeps SQLite from using the index of retries, whose order
+ * would read the same table page many times. */
 int postbag__refused_read(
     struct db *db, const char *dest, int64_t most, struct postbag_status *out)
 {

@@ -11,10 +11,12 @@
 /* Fills page_bytes and the fields about free disk space. */
 POSTBAG_CHECK int postbag__disk_read(struct db *db,
     const struct postbag_port *port, struct postbag_database *out);
-/* Fills the fields `missing` and `recreated`. */
+/* Fills out->missing and out->recreated, which name Postbag's tables that were
+ * dropped, and those that were recently created again. */
 POSTBAG_CHECK int postbag__dropped_tables_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
-/* Fills held_refused, and stops counting at `most`. */
+/* Counts the held messages that wait after a refusal by the broker, into
+ * out->held_refused.  Counting stops at `most`. */
 POSTBAG_CHECK int postbag__refused_read(
     struct db *db, const char *dest, int64_t most, struct postbag_status *out);
 

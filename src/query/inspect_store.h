@@ -13,7 +13,8 @@ POSTBAG_CHECK int postbag__list_inbox(struct db *db,
     const struct postbag_inbox_filter *filter,
     int (*each)(void *ctx, const struct postbag_inbox_row *row), void *ctx);
 
-/* ENOTFOUND: no command matches. */
+/* Calls `each` for the command with this arrival number, or for all commands with
+ * this id if `arrival` is 0.  Returns ENOTFOUND if none matches. */
 POSTBAG_CHECK int postbag__show_commands(struct db *db, int64_t arrival,
     const void *id, size_t id_len,
     int (*each)(void *ctx, const struct postbag_inbox_detail *command),

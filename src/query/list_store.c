@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A listing merges six sources in seq order: the four lanes of the log, bounded
- * by their cursors, outbox_held and outbox_owed.  Each source starts with a
- * seek.  Runs on any thread, with its own connection.
- */
+/* A listing merges six sources in seq order: the four lanes of the log, the table
+ * outbox_held, and the table outbox_owed, which keeps messages until their receipt
+ * comes.  Each source starts with an index seek.  This code runs on any thread that
+ * has its own connection. */
 #include "query/list_store.h"
 
 #include <stdlib.h>
@@ -28,11 +27,12 @@ struct list {
     struct cursor cursors[LANES];
     struct stmt sources[SOURCES];
     int has_row[SOURCES];
-    struct arena unconfirmed; /* seqs, sorted */
+    struct arena unconfirmed; /* the seqs of the unconfirmed messages, sorted */
     size_t unconfirmed_count;
 };
 
-/* Wraps the row that a callback gets, because the released struct cannot grow. */
+/* Adds a field to the row that a callback gets.  The public struct postbag_row
+ * cannot grow without breaking compatibility. */
 struct listed {
     struct postbag_row row;
     int is_unconfirmed;
@@ -62,9 +62,9 @@ static int state_of(const char *name)
     return i;
 }
 
-/* ---- columns, the same from either table ---- */
+/* ---- result columns, the same for all three tables ---- */
 
-/* o is the message: a row of the log, a held row or an owed row. */
+/* In this SQL, `o` is the message's row in outbox, outbox_held or outbox_owed. */
 #define STATE POSTBAG__ROW_STATE(POSTBAG__LOST_COVERS_ROW)
 /* clang-format off */
 #define SELECT_MESSAGE \
@@ -79,12 +79,14 @@ static int state_of(const char *name)
     "NULL, o.state, o.attempts, o.error, o.dead_ms"
 #define SELECT_OWED SELECT_MESSAGE \
     "NULL, 'published', max(o.attempts, 1), NULL, NULL"
-/* The further columns that postbag__show_row reads, except for the reason. */
+/* The extra columns that postbag__show_row reads.  Each query adds one more, the
+ * reason for a drop. */
 #define DETAILS \
     ", o.payload, o.type, o.content_type, o.headers, o.key_version," \
     " o.ttl_ms, o.retain"
 
-/* The rows of destination ?1, each in one table only. */
+/* These clauses select the messages of destination ?1.  They exclude each other, so
+ * a message that is in several tables is listed once. */
 #define FROM_LOG \
     " FROM outbox_dest d CROSS JOIN outbox o CROSS JOIN outbox_cursor c" \
     " ON c.dest = d.name AND c.lane = o.priority" \
@@ -198,7 +200,8 @@ static int read_cursors(struct list *l)
     return err;
 }
 
-/* Whether rows of the log can be in this state.  The others are in outbox_held. */
+/* Returns 1 if messages in this state are read from the log.  Messages in the other
+ * states are read from outbox_held. */
 static int is_of_log(int state)
 {
     return state < POSTBAG_ROW_RETRY || state > POSTBAG_ROW_DEAD;
@@ -217,12 +220,14 @@ static const char *wanted(const struct list *l)
         " AND CASE WHEN ?6 IS NULL THEN NOT " POSTBAG__ROW_IS_PASSED \
         " ELSE " STATE " = ?6 END ORDER BY o.seq"
 
-/* The index of urgent rows is used only with a literal "priority > 0". */
+/* Starts the query for one lane of the log.  Returns 1 if it has a row, 0 if not,
+ * or an error.  Urgent lanes add a literal "priority > 0", without which SQLite
+ * would not use their partial index. */
 static int select_lane(struct list *l, int lane)
 {
     const struct cursor *c = &l->cursors[lane];
     int state = l->filter->state;
-    /* The lane's rows in the wanted state are among (lo, hi]. */
+    /* Only rows with lo < seq <= hi can be in the wanted state. */
     int64_t lo = l->filter->after_seq;
     int64_t hi = INT64_MAX;
 
@@ -243,8 +248,8 @@ static int select_lane(struct list *l, int lane)
         SQL_TEXT(l->filter->topic_prefix), SQL_INT(lane), SQL_TEXT(wanted(l)));
 }
 
-/* Steps a source to its first row: 1, 0 or an error.  A source that the filter
- * excludes is not read. */
+/* Starts the query of one source (a lane, HELD or OWED).  Returns 1 if it has a
+ * row, 0 if not, or an error.  A source that the filter excludes is not read. */
 static int select_source(struct list *l, int source)
 {
     const struct postbag_row_filter *f = l->filter;
@@ -338,7 +343,8 @@ static int seq_of_id(
     return found;
 }
 
-/* Steps to the message in the table that has it: 1, 0 or an error. */
+/* Looks for the message `seq` in outbox_held, outbox and outbox_owed, in that
+ * order.  Returns 1 with `s` on its row, 0 if no table has it, or an error. */
 static int select_message(struct list *l, struct stmt *s, int64_t seq)
 {
     int found = SQL_SELECT(l->db, s,

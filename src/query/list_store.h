@@ -11,12 +11,14 @@ typedef int (*postbag__each_row)(void *ctx, const struct postbag_row *row);
 /* Call these in a read transaction, with a destination that is not NULL.  They
  * return OK, an error, or the nonzero result of `each`. */
 
-/* ENOTFOUND: no such destination. */
+/* Calls `each` for every message that matches the filter, in seq order.  Returns
+ * ENOTFOUND if the destination does not exist. */
 POSTBAG_CHECK int postbag__list_rows(struct db *db,
     const struct postbag_row_filter *filter, postbag__each_row each, void *ctx);
 
-/* Selects by id, or by seq if id is NULL.  ENOTFOUND: no such message or
- * destination.  Otherwise returns the result of `each`. */
+/* Calls `each` for the message with this id, or with this seq if `id` is NULL, and
+ * returns its result.  Returns ENOTFOUND if the message or the destination does not
+ * exist. */
 POSTBAG_CHECK int postbag__show_row(struct db *db, const char *dest,
     int64_t seq, const struct postbag_id *id, postbag__each_row each,
     void *ctx);

@@ -11,11 +11,13 @@
 #define ID(name) POSTBAG_PROBLEM_##name,
 const uint8_t postbag__loss_ids[] = {POSTBAG_LOSS_MAP(ID)};
 
-/* The stored array: when it was saved, then a count and an age for each kind. */
+/* Positions in the stored JSON array.  It starts with the time of saving, followed
+ * by a count and an age for each kind of loss. */
 enum { WALL_MS, MONO_MS, BOOT, PAIRS, NUMBERS = PAIRS + 2 * LOSS_TOTALS };
 enum { MAX_AGE_S = 1 << 29 };
 
-/* A record that is missing or malformed reads as zeros. */
+/* Reads the destination's JSON array of loss counts into `n`.  If the array is
+ * missing or malformed, `n` keeps its zeros. */
 static int read_numbers(struct db *db, const char *dest, int64_t n[NUMBERS])
 {
     struct stmt s;

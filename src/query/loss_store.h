@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The totals of POSTBAG_LOSS_MAP, in the key losses/<dest> of outbox_meta. */
+/* Stores the all-time count of each kind of loss in POSTBAG_LOSS_MAP.  The counts
+ * are in the table outbox_meta, under the key losses/<dest>. */
 #ifndef POSTBAG_SRC_LOSS_STORE_H
 #define POSTBAG_SRC_LOSS_STORE_H
 
@@ -14,8 +15,9 @@ enum { POSTBAG_LOSS_MAP(LOSS_INDEX) LOSS_TOTALS };
 /* The enum postbag_problem_id of each total. */
 extern const uint8_t postbag__loss_ids[LOSS_TOTALS];
 
-/* Times are converted to this boot.  Drops by a limit are counted in
- * outbox_lost, since any writer's trigger can add to them. */
+/* Reads the stored loss counts, with their times converted to seconds since this
+ * boot.  Messages that a size limit dropped are counted from outbox_lost, because
+ * any writer's trigger can drop them. */
 POSTBAG_CHECK int postbag__losses_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_problem out[LOSS_TOTALS]);
 POSTBAG_CHECK int postbag__losses_write(struct db *db, const char *dest,

@@ -13,8 +13,9 @@
 
 /* ---- the file ---- */
 
-/* Each of these conditions has a partial index.  Done commands are counted in
- * inbox_sum, and claimed ones are the remaining open rows. */
+/* Each of these conditions has a partial index, so its rows are cheap to count.
+ * The number of done commands comes from the table inbox_sum.  Claimed commands are
+ * its open_rows minus the UNFINISHED rows. */
 #define UNFINISHED " FROM inbox WHERE state IN ('due', 'deferred')"
 #define DEFERRED " FROM inbox WHERE state = 'deferred'"
 #define DEAD " FROM inbox WHERE state = 'dead'"
@@ -60,7 +61,8 @@ int postbag__kept_replies_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* Reads the first due command of each consumer. */
+/* Only the first due command of each consumer is read, because it is that
+ * consumer's oldest. */
 int postbag__oldest_due_read(
     struct db *db, const struct moment *now, struct postbag_database *out)
 {
@@ -109,7 +111,8 @@ int postbag__waiting_read(struct db *db, struct postbag_database *out)
     return err;
 }
 
-/* Copies the name that `s` has found, if any, and finishes it. */
+/* Copies the destination name from the row of `s`, if `found` is 1, and finishes
+ * the statement. */
 static int take_name(struct stmt *s, int found, char out[65])
 {
     if (found == 1)
@@ -211,15 +214,17 @@ int postbag__held_states_read(
     return err;
 }
 
-/* The lanes are merged in the order of the log, so each page is read once.
- * SQLite uses the index of urgent rows only with a literal "priority > 0". */
+/* Selects the pending rows of an urgent lane.  The caller merges the lanes in seq
+ * order, so that each page is read once.  SQLite uses the partial index of urgent
+ * rows only with a literal "priority > 0". */
 #define PENDING(lane) \
     "SELECT seq, " lane ", " DROP_BYTES \
     " FROM outbox o WHERE priority = " lane \
     " AND priority > 0 AND seq > " ACKED(lane)
 #define AND_PENDING(lane) " UNION ALL " PENDING(lane)
 
-/* Lane 0 gets the pending rows that are in no urgent lane. */
+/* Only the urgent lanes are scanned.  Lane 0's counts are the pending totals minus
+ * those of the urgent lanes. */
 int postbag__backlog_read(struct db *db, const char *dest,
     const struct postbag_status *status, struct postbag_backlog *out)
 {
@@ -247,7 +252,8 @@ int postbag__backlog_read(struct db *db, const char *dest,
         SQL_TEXT(dest), SQL_TO(&out->purge_lag));
 }
 
-/* The oldest urgent row: the first pending one of a lane, or a held one. */
+/* The oldest urgent message is either the first pending row of an urgent lane, or a
+ * held row.  The query takes the one with the lowest seq. */
 int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out)
 {
@@ -269,8 +275,9 @@ int postbag__urgent_age_read(
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* No done row is read: a consumer's total comes from the index of ids.  Claims
- * have no index, and are searched for from the newest row until all are found. */
+/* The query reads no row of a done command: it subtracts the other states from the
+ * consumer's total, which comes from the index of ids.  Claimed commands have no
+ * index, so they are searched for from the newest row back, until all are found. */
 int postbag__consumers_read(struct db *db, const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx)
 {

@@ -12,13 +12,15 @@
 /* Reads the statistics of the database file and the inbox. */
 POSTBAG_CHECK int postbag__database_read(
     struct db *db, struct postbag_database *out);
-/* Fills the waiting rows and bytes, and their usage of the limits. */
+/* Fills the number of waiting rows and bytes, and how much of max_rows and
+ * max_bytes they use. */
 POSTBAG_CHECK int postbag__waiting_read(
     struct db *db, struct postbag_database *out);
 /* Fills wal_used_bytes.  page_bytes must be set. */
 POSTBAG_CHECK int postbag__wal_used_read(
     struct db *db, struct postbag_database *out);
-/* Fills kept_replies and kept_reply_age_ms. */
+/* Fills the number of replies that wait in the inbox for room in the outbox, and
+ * the age of the oldest. */
 POSTBAG_CHECK int postbag__kept_replies_read(
     struct db *db, const struct moment *now, struct postbag_database *out);
 /* Fills oldest_due_age_ms and oldest_due_consumer.  inbox_due must be set. */
@@ -31,12 +33,14 @@ POSTBAG_CHECK int postbag__backlog_read(struct db *db, const char *dest,
 /* Reads the value for urgent_age_ms in struct postbag_backlog. */
 POSTBAG_CHECK int postbag__urgent_age_read(
     struct db *db, const char *dest, const struct moment *now, int64_t *out);
-/* As postbag_admin_consumers.  Scans the inbox. */
+/* Calls `each` with the command counts of every consumer, for
+ * postbag_admin_consumers.  It scans the inbox. */
 POSTBAG_CHECK int postbag__consumers_read(struct db *db,
     const struct moment *now,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
 
-/* Splits status->held by state, by counting index entries. */
+/* Counts how many of the held messages are in the states retry, behind and suspect.
+ * status->held must be set. */
 POSTBAG_CHECK int postbag__held_states_read(
     struct db *db, const char *dest, struct postbag_status *status);
 

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Status needs only seeks.  The log is dense, so the rows put equal the newest
- * seq; the bytes put are the last running total plus the few rows after it;
- * settled counts are stored with the cursors.  Any thread, on its own
- * connection.
- */
+/* The status is read without scanning the backlog.  Seqs have no gaps, so the
+ * number of messages ever put is the newest seq.  The bytes ever put are the last
+ * stored running total, plus the few rows after it.  The settled counts are stored
+ * with the cursors.  This code runs on any thread that has its own connection. */
 #include "query/status_store.h"
 
 #include <stdio.h>
@@ -21,7 +19,8 @@ enum {
     LANES = 4,
     /* most rows scanned for the destination's oldest pending row */
     SCAN_ROWS = 10000,
-    /* how far after the first urgent row an older bulk row is searched for */
+    /* The search for the oldest bulk row ends this many seqs after the first
+     * pending urgent row. */
     SCAN_PAST_URGENT = 64,
     RATE_WINDOW_MS = 10000,
     RATE_LEAST_MS = 100
@@ -76,7 +75,8 @@ static int read_totals(
     int err = SQL_GET(
         db, "SELECT ifnull(max(seq), 0) FROM outbox", SQL_TO(&out->put));
 
-    /* No running total means that no row was put. */
+    /* outbox_sum holds the running totals of bytes.  It is empty if nothing was
+     * ever put. */
     if (err == POSTBAG_OK)
         err = SQL_GET(db,
             "SELECT " POSTBAG__BYTES_PUT("") " FROM outbox_sum LIMIT 1",
@@ -117,8 +117,9 @@ static int read_lost(
 #define HELD_BYTES \
     "(length(CAST(h.topic AS BLOB)) + length(CAST(h.payload AS BLOB)))"
 
-/* The cursors have the totals.  A row that was held ahead of its cursor still
- * counts as pending. */
+/* Reads the counts and bytes of held and dead messages, from the totals in
+ * outbox_cursor.  It subtracts the rows that their lane's cursor has not passed
+ * yet, because those still count as pending. */
 static int read_held(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -138,7 +139,9 @@ static int read_held(
         SQL_TO(&out->dead_bytes));
 }
 
-/* A lane's crash mark is stale once its row is settled. */
+/* Counts the messages that are suspected of crashing the relay (deaths > 0).  A
+ * lane's cursor names such a message in `tried`, which no longer counts once the
+ * cursor has passed that message. */
 static int read_trial(
     struct db *db, const char *dest, struct postbag_status *out)
 {
@@ -211,7 +214,8 @@ static int read_waiting_rows(struct db *db, const char *dest,
     }
     if (out->held <= 0)
         return POSTBAG_OK;
-    /* Replays are skipped: they have not been waiting since their put. */
+    /* Skip the copies that an operator queued to be sent again (`replay`), because
+     * they have not been waiting since their put. */
     found = SQL_SELECT(db, &s,
         "SELECT created_ms, boot, mono_ms FROM outbox_held WHERE dest = ?1"
         " AND state <> 'dead' AND NOT replay ORDER BY seq LIMIT 1",
@@ -225,13 +229,14 @@ static int64_t per_1000_s(int64_t rows, int64_t ms)
 {
     enum { SECONDS = 1000000 };
 
-    /* A damaged log may give any count. */
+    /* Avoid an overflow: a damaged log may give any number of rows. */
     return rows > INT64_MAX / SECONDS ? INT64_MAX : rows * SECONDS / ms;
 }
 
-/* The log is dense, so a row's seq and age give the rate since then.  Step back
- * 1, 2, 4... rows until one is old enough.  The rows within the window set a
- * lower bound, so that a long silence does not hide a burst after it. */
+/* Estimates the rate of puts, per 1000 s.  Seqs have no gaps, so a row's seq and
+ * age give the rate since that row.  This steps back 1, 2, 4...  rows until a row
+ * is RATE_WINDOW_MS old.  The younger rows give a lower bound, so that a long
+ * silence does not hide a burst after it. */
 static int read_rate(
     struct db *db, const struct moment *now, int64_t put, int64_t *rate)
 {

@@ -11,8 +11,9 @@
 #include "postbag/admin.h"
 #include "postbag/stats.h"
 
-/* The cost does not grow with the backlog.  It leaves the split of `held` to
- * postbag__held_states_read.  ENOTFOUND: no such destination. */
+/* Fills *out, at a cost that does not grow with the backlog.  To split out->held by
+ * state, call postbag__held_states_read afterwards.  Returns ENOTFOUND if the
+ * destination does not exist. */
 POSTBAG_CHECK int postbag__status_read(struct db *db, const char *dest,
     const struct moment *now, struct postbag_status *out);
 
