@@ -18,16 +18,19 @@
 #include "common/progress.h"
 #include "postbag/linux.h"
 
-/* The cost of a commit, on average.  The byte counts are -1 if the kernel does
- * not report them. */
+/* The average cost of one commit.  The byte counts are -1 if the kernel does not
+ * report them. */
 struct wear {
     int64_t file_bytes;
     int64_t device_bytes; /* includes other processes' writes */
-    int64_t year_bytes;   /* a year of device_bytes, or else of file_bytes */
+    /* Bytes written per year: from device_bytes if that is known, else from
+     * file_bytes. */
+    int64_t year_bytes;
     int64_t commit_us, slowest_us;
 };
 
-/* After WARM_COMMITS the WAL has its final size and is overwritten in place. */
+/* The first WARM_COMMITS commits are not measured.  After them, the WAL has its
+ * final size and is overwritten in place. */
 enum { WARM_COMMITS = 600, SECTOR = 512 };
 
 struct bench {
@@ -38,9 +41,11 @@ struct bench {
     struct postbag *relay;
     sqlite3 *db;
     struct postbag_writer *writer;
-    int64_t commits_done; /* in all runs */
-    struct wear alone;    /* each commit updates a row of application state */
-    struct wear both;     /* each commit also queues a message */
+    int64_t commits_done; /* counts all runs, for the progress bar */
+    /* The cost of a commit that only updates a row of application state. */
+    struct wear alone;
+    /* The cost of a commit that updates that row and queues a message. */
+    struct wear both;
 };
 
 static volatile sig_atomic_t is_interrupted;
@@ -64,7 +69,8 @@ static int64_t number_in(const char *path, int n)
     return number;
 }
 
-/* Bytes written by this thread, which excludes the progress bar's output. */
+/* Return the bytes that this thread has written.  The progress bar has its own
+ * thread, so its output is not counted. */
 static int64_t bytes_written(void)
 {
     enum { WCHAR = 2 };
@@ -127,7 +133,7 @@ static int open_writer(struct bench *b)
 
     (void)snprintf(uri, sizeof(uri), "file:%s?psow=%d", b->database.db_path,
         !b->database.sector_padding);
-    /* If this fails, run_sql reports it. */
+    /* If the open fails, run_sql below reports the error. */
     (void)sqlite3_open_v2(uri, &b->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
         b->database.single_process ? "unix-excl" : NULL);
     config.db = b->db;
@@ -156,8 +162,9 @@ static int commit(struct bench *b, const struct postbag_message *m)
                : cli_fail(b->folder, postbag_writer_fault(b->writer));
 }
 
-/* Let the relay send and take the PUBACK, then advance the clock to the next
- * commit.  At a lower message rate, fewer messages share one cursor write. */
+/* Let the relay send the message and handle its PUBACK.  Then advance the
+ * simulated clock to the time of the next commit.  That time matters: at a lower
+ * message rate, fewer messages share one write of the cursor. */
 static int step_relay(struct bench *b)
 {
     int64_t then_us = b->sink.now_us + INT64_C(86400000000) / b->per_day;
@@ -165,7 +172,9 @@ static int step_relay(struct bench *b)
     int err = POSTBAG_OK;
 
     for (int i = 0; i < 3 && err == POSTBAG_OK; i++) {
-        if (i == 2) /* the interval is longer than the first two steps */
+        /* The first two steps take less simulated time than the pause between
+         * two commits, so this moves the clock forward. */
+        if (i == 2)
             b->sink.now_us = then_us;
         err = postbag_step(b->relay, &next_us);
     }
@@ -180,7 +189,8 @@ static int run_commits(struct bench *b, const struct postbag_message *m,
     const struct postbag_port *real = postbag_linux_port();
     int64_t sectors = sectors_written();
     int64_t bytes = bytes_written();
-    /* --count has no upper limit, so a huge one leaves the total unknown. */
+    /* The progress bar's total.  A huge --count could overflow it, so it is then
+     * 0, which means unknown. */
     int64_t total = b->commits > INT32_MAX ? 0 : WARM_COMMITS + 2 * b->commits;
     int code = CLI_OK;
 
@@ -210,7 +220,8 @@ static int run_commits(struct bench *b, const struct postbag_message *m,
     return code;
 }
 
-/* Fill b->alone and b->both.  Returns an exit code. */
+/* Run the benchmark, and store the results in b->alone and b->both.  Returns an
+ * exit code. */
 static int measure(struct bench *b)
 {
     static char payload[BENCH_MAX_PAYLOAD];

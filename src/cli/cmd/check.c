@@ -38,7 +38,7 @@ static const struct {
 #define HUNG_TEXT \
     "stalled (the relay does not react: see its log, or restart it)"
 
-/* The thresholds of one check, as grade_of takes them. */
+/* The values from which one check reports a warning or a critical finding. */
 struct bounds {
     int64_t warn, crit;
 };
@@ -53,7 +53,8 @@ static const struct all_bounds defaults = {POSTBAG_FINDING_MAP(DEFAULT)};
 
 struct finding {
     enum grade grade;
-    const char *check, *dest; /* dest NULL: about the whole database */
+    /* `dest` is NULL for a finding about the whole database. */
+    const char *check, *dest;
     char text[320];
 };
 
@@ -61,13 +62,15 @@ struct check {
     struct survey survey;
     struct all_bounds bounds;
     int64_t pending, oldest_s, most_dead; /* maxima over all destinations */
-    int64_t unconfirmed, unconfirmed_s;   /* likewise */
-    int has_receipts;                     /* some destination uses receipts */
-    const char *dest;                     /* the destination being checked */
-    /* Some destination's bulk waits.  This is printed, but is not a finding. */
+    int64_t unconfirmed, unconfirmed_s; /* also maxima over all destinations */
+    int has_receipts;                   /* some destination uses receipts */
+    const char *dest;                   /* the destination being checked */
+    /* Set if some destination holds back its bulk messages (option bulk_hours).
+     * The output mentions this, but it does not affect the exit code. */
     int bulk_waits;
     enum grade worst;
-    /* There is room for one finding per check. */
+    /* Each check adds at most one finding.  This has room for all checks of the
+     * database and of each destination. */
     struct finding found[13 + (10 + PROBLEM_COUNT) * SURVEY_DESTS];
     int count;
 };
@@ -102,7 +105,8 @@ static void find(struct check *c, enum grade grade, const char *check,
 static void check_messages(struct check *c, const struct report *r)
 {
     const struct postbag_status *s = &r->status;
-    /* Delivered messages stay pending for up to ack_delay_ms. */
+    /* A delivered message still counts as pending until the relay saves its
+     * cursor, for up to ack_delay_ms.  Its age must not raise an alarm. */
     int is_all_delivered = s->held == 0 && report_unsaved(r) == s->pending;
     int64_t age_ms = is_all_delivered ? 0 : r->due_age_ms;
     int64_t unconfirmed_ms = problem_unconfirmed_ms(r);
@@ -132,8 +136,9 @@ static void check_messages(struct check *c, const struct report *r)
     c->bulk_waits |= report_bulk_waits(r);
 }
 
-/* Whether the file system itself is read-only, and not only this mount of it.
- * A relay cannot report that if its run_dir is on the same file system. */
+/* Whether the file system that holds `path` is read-only itself, and not only in
+ * this mount.  A relay cannot report that condition if its state file (in
+ * run_dir) is on the same file system. */
 static int is_file_system_read_only(const char *path)
 {
     FILE *mounts = fopen("/proc/self/mountinfo", "re");
@@ -210,9 +215,10 @@ static void check_dest(struct check *c, const struct report *r)
     check_messages(c, r);
 }
 
-/* Whether the database is in RAM although its path does not ask for that.  A
- * running relay's path counts too, since it may differ in a container.  A
- * relative path is judged by the current folder as the shell names it. */
+/* Whether the database is on a RAM file system although its path does not show
+ * that the user chose one.  The path that a running relay uses can show that
+ * choice too, since it may differ in a container.  For a relative path, the
+ * shell's name for the current folder is examined. */
 static int is_in_ram_by_mistake(const struct report *r)
 {
     const char *path = r->args->words[0];
@@ -264,8 +270,8 @@ static void check_all(struct check *c)
 
 /* ---- output ------------------------------------------------------------ */
 
-/* Print text with "|" escaped, since that would start the performance data.
- * Some of the text comes from a broker. */
+/* Print text with each "|" escaped, because Nagios takes that character for the
+ * start of the performance data.  Some of the text comes from a broker. */
 static void put_text(const char *text)
 {
     for (;;) {
@@ -291,7 +297,8 @@ static void put_finding(const struct finding *f)
 static void put_figure(
     const char *name, int64_t value, const char *unit, const struct bounds *b)
 {
-    /* Nagios thresholds are the highest values that are still good. */
+    /* Our thresholds are the lowest bad values, but Nagios expects the highest
+     * good values.  So subtract 1. */
     (void)printf(
         " %s=%jd%s;%jd;%jd", name, value, unit, b->warn - 1, b->crit - 1);
 }
@@ -343,9 +350,9 @@ static void print_json(const struct check *c, struct json *j, const char *name)
 
 /* ---- the command ------------------------------------------------------- */
 
-/* Apply the given thresholds; 0 keeps the default.  If the warning threshold is
- * at or above the default critical one, that default becomes twice the warning
- * threshold. */
+/* Return the thresholds to use: `warn` and `crit`, or the default from `usual`
+ * where one of them is 0.  If `warn` reaches the default critical threshold,
+ * that default is raised to twice `warn`. */
 static struct bounds bounds_of(int64_t warn, int64_t crit, struct bounds usual)
 {
     if (warn >= usual.crit)
@@ -390,8 +397,8 @@ int cli_check(const struct args *args)
 
 /* ---- stalls that a relay cannot report itself -------------------------- */
 
-/* Each probe returns at once if nothing looks wrong.  Otherwise it watches for
- * up to WATCH_MS. */
+/* The tests for a stuck write lock and a hung relay return at once if nothing
+ * looks wrong.  Otherwise they poll every PAUSE_MS, for up to WATCH_MS. */
 enum { WATCH_MS = 5000, PAUSE_MS = 50 };
 /* Layout of SQLite's -shm file.  Each commit changes the header. */
 enum { HEADER_BYTES = 48, WRITE_LOCK_AT = 120 };
@@ -407,8 +414,9 @@ static int has_writer(int fd, char header[HEADER_BYTES])
            pread(fd, header, HEADER_BYTES, 0) == HEADER_BYTES;
 }
 
-/* Whether one transaction keeps the write lock.  The caller must have no
- * connection to the database, since closing a file releases its locks. */
+/* Whether a single transaction holds the write lock for all of WATCH_MS.  The
+ * caller must have no connection to the database, because closing the -shm file
+ * here would release that connection's POSIX locks. */
 static int is_write_lock_stuck(const char *db_path)
 {
     int64_t end_ms = when_boot_ms() + WATCH_MS;
@@ -439,9 +447,10 @@ static int is_overdue(int64_t at_ms)
     return at_ms > 0 && at_ms < when_boot_ms();
 }
 
-/* Whether a running relay has missed a new message or one of its own deadlines,
- * and then does not update its state.  This detects a hang sooner than
- * report.is_hung, and needs no heartbeat. */
+/* Whether a running relay hangs.  It hangs if it has missed a new message or one
+ * of its own deadlines, and then does not rewrite its state file within
+ * WATCH_MS.  This detects a hang sooner than `is_hung` in struct report, and
+ * also works for a relay that does not rewrite the file periodically. */
 static int is_relay_hung(const struct report *r)
 {
     const struct live *l = &r->live;

@@ -6,16 +6,20 @@
 #include "cmd/cmd.h"
 #include "state/report.h"
 
-/* Run the checks on a survey, after survey_end.  This also looks for a hung
- * relay and a stuck write lock, and watches each suspect for up to 5 seconds. */
+/* Run the checks on a survey (the collected state of the database and its
+ * relays).  Call this after survey_end.  It also looks for a hung relay and a
+ * stuck write lock, which can take up to 5 seconds for each relay and for the
+ * lock. */
 enum delivery check_diagnose(const struct survey *survey);
-/* Print the findings of the last check_diagnose: as lines if j is NULL, otherwise
- * as the member "check" of j. */
+/* Print the findings of the last check_diagnose.  If `j` is NULL, they are
+ * printed as lines of text, and otherwise as the JSON member "check". */
 void check_repeat(struct json *j);
-/* Run the checks, and print the worst grade, the findings and an empty line. */
+/* Run the checks.  Print the overall result (such as OK or WARNING), then the
+ * findings, then an empty line. */
 void check_print_verdict(const struct survey *survey);
-/* Call `each` for every finding.  dest is NULL for a finding about the whole
- * database.  Returns the exit code of check. */
+/* Run the checks, and call `each` for every finding.  `dest` is NULL for a
+ * finding about the whole database.  Returns the exit code that `postbag check`
+ * would have. */
 int check_list(const struct survey *survey,
     void (*each)(void *ctx, const char *check, const char *dest, int code),
     void *ctx);

@@ -8,17 +8,18 @@
 
 enum { BENCH_MAX_PAYLOAD = 65536 };
 
-/* The result of doctor's tests of the relays. */
+/* What `postbag doctor` has found out about the delivery of messages. */
 enum delivery {
-    DELIVERY_FINE,     /* no findings, or no relay is running */
-    DELIVERY_DOUBTFUL, /* a stall cannot be ruled out */
+    DELIVERY_FINE, /* no findings, or no relay is running */
+    /* `postbag check` has findings, so the relay may be stalled. */
+    DELIVERY_DOUBTFUL,
     DELIVERY_STALLED,
     DELIVERY_REFUSED /* a step of --end-to-end has failed */
 };
 
-/* Run verify and print its findings in the format that args ask for.  JSON goes
- * into the member `name` of the open object, or is the whole document if name
- * is NULL.  Returns an exit code. */
+/* Verify the database, and print the findings in the output format of `args`.
+ * JSON output becomes the member `name` of the object that is open in `j`, or
+ * the whole document if `name` is NULL.  Returns an exit code. */
 int cli_findings(const struct args *args, struct json *j, const char *name,
     enum delivery delivery);
 

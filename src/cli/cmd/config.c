@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The command config, from which firmware in any language learns the device's
- * name and database. */
+/* `postbag config` prints the device's name and the database path from the
+ * configuration file, so that firmware in any language can read them. */
 #include <string.h>
 
 #include "cmd/cmd.h"

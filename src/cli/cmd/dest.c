@@ -23,8 +23,9 @@ static const struct column columns[] = {
 };
 enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
 
-/* Destinations are fetched one at a time, because an admin callback must not
- * call the admin. */
+/* The state of a search for the next destination to print.  The names are
+ * fetched one at a time, because the callback that receives a name is not
+ * allowed to call postbag_admin_status. */
 struct next {
     int to_skip; /* the number of names that are already printed */
     char name[NAME_SIZE];
@@ -45,7 +46,8 @@ static int add_rows(struct postbag_admin *a, struct rows *rows)
     for (int printed = 0;; printed++) {
         struct next next = {.to_skip = printed};
         struct postbag_status s = {.struct_size = sizeof(s)};
-        /* This is pick's 1, or POSTBAG_OK after the last name, or an error. */
+        /* The result is 1 if pick() has found a name, POSTBAG_OK if no name is
+         * left, or an error. */
         int result = postbag_admin_destinations(a, pick, &next);
 
         if (result != 1)
@@ -96,7 +98,8 @@ int cli_dest_add(const struct args *args)
     return cli_finish(a, err, "not added", "check with postbag dest ls");
 }
 
-/* Remove the destination, and print the counts that it had just before. */
+/* Remove the destination, and print how many pending, held, dead and unconfirmed
+ * messages it had. */
 int cli_dest_remove(const struct args *args)
 {
     struct postbag_status s = {.struct_size = sizeof(s)};

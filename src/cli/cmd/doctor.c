@@ -27,7 +27,7 @@
 struct storage_probe {
     int is_in_ram;   /* a power cut loses everything */
     int64_t sync_us; /* median time to write and sync one page */
-    int cause;       /* errno; 0: it was measured */
+    int cause;       /* errno of the failed measurement, or 0 */
 };
 
 /* ---- storage ----------------------------------------------------------- */
@@ -42,8 +42,9 @@ static int by_size(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* Time fsync on a temporary file beside the database.  Each write overwrites in
- * place, as a commit does in a reused WAL. */
+/* Measure how long a sync takes, on a temporary file beside the database.  Each
+ * write overwrites the same page, as a commit overwrites pages of a reused
+ * WAL. */
 static void probe_storage(const char *db_path, struct storage_probe *out)
 {
     static const char page[4096] = "postbag doctor";
@@ -128,7 +129,8 @@ static int examine(struct doctor *d, const struct args *args)
     return CLI_OK;
 }
 
-/* Take the destination and run_dir from the configuration. */
+/* Like examine(), but take the destination and run_dir from the file of
+ * --config.  If no relay runs, also test the login at that file's broker. */
 static int examine_configured(struct doctor *d, const struct args *args)
 {
     static struct config read;
@@ -148,7 +150,8 @@ static int examine_configured(struct doctor *d, const struct args *args)
     config_wipe(&read);
     if (code != CLI_OK)
         return code;
-    /* Never probe while a relay may be running: the broker would disconnect it. */
+    /* The test login uses the relay's client id, so the broker would disconnect
+     * a running relay.  Log in only if the relay is certainly stopped. */
     if (r->relay == RELAY_STOPPED)
         probe_login(c, d->brokers);
     if (r->relay == RELAY_STOPPED || r->live.is_known)
@@ -156,7 +159,8 @@ static int examine_configured(struct doctor *d, const struct args *args)
     return CLI_OK;
 }
 
-/* Run the steps of --end-to-end.  With d->steps.prints, each prints its line. */
+/* Run the steps of --end-to-end.  If d->steps.prints is set, each step prints
+ * its result. */
 static void test_end_to_end(struct doctor *d)
 {
     const struct report *r = &d->survey.dests[0];
@@ -177,7 +181,7 @@ static enum delivery delivery_of(const struct doctor *d)
 
 /* ---- plain text -------------------------------------------------------- */
 
-/* Print a line; on a terminal, it begins with the mark. */
+/* Print a line.  On a terminal, it begins with a status mark such as "[ ok ]". */
 OUT_FORMAT(2, 3) static void line(enum mark mark, const char *format, ...)
 {
     va_list args;
@@ -243,7 +247,8 @@ static void limit_plain(const char *name, uint32_t value)
 
 static void certificate_marked(const char *whose, int64_t end_s)
 {
-    enum { SOON_S = 30 * 86400 }; /* as in the relay's log */
+    /* Warn 30 days before the certificate expires, as the relay's log does. */
+    enum { SOON_S = 30 * 86400 };
     int64_t left_s = end_s - when_wall_ms() / 1000;
 
     if (end_s == 0)
@@ -299,8 +304,8 @@ static void libraries_plain(void)
             : "");
 }
 
-/* On a terminal, the database comes before the library versions.  In a pipe,
- * the versions come first. */
+/* Print the diagnosis as text.  On a terminal, the lines about the database come
+ * before the library versions.  In a pipe, the versions come first. */
 static int print_plain(struct doctor *d, const struct args *args)
 {
     struct json unused = {.to = stdout, .is_first = 1};
@@ -411,7 +416,8 @@ static int diagnose(struct doctor *d, const struct args *args)
     return cli_error(CLI_REFUSED, "%s", d->brokers[0].error);
 }
 
-/* A device from a fleet's image has no database before its first start. */
+/* Run --end-to-end although the database does not exist.  A device that was
+ * flashed with a fleet's image has no database before its first start. */
 static int test_without_database(struct doctor *d, const struct args *args)
 {
     struct json j = {.to = stdout, .is_first = 1};

@@ -55,7 +55,8 @@ static int archive_row(void *ctx, const struct postbag_row *row)
     return ferror(x->to) ? failed(x) : 0;
 }
 
-/* A pipe cannot be synced, so its reader is trusted to store the data. */
+/* Flush and sync the archive file.  A pipe cannot be synced.  That is not an
+ * error: the program that reads the pipe is trusted to store the data. */
 static int archive_sync(void *ctx)
 {
     struct archive *x = ctx;
@@ -132,8 +133,8 @@ int cli_archive(const struct args *args)
 
 #define TIME_FORMS "2026-11-30, 2026-11-30T08:15:00Z or ...+01:00"
 
-/* Parse the value of the flag `name` into *seq or *ms, which the caller has set
- * to 0.  Returns an exit code. */
+/* Parse the value of the flag `name`.  A sequence number is stored in *seq, and
+ * a time in *ms.  The other output is not changed.  Returns an exit code. */
 static int read_bound(
     const char *name, const char *text, int64_t *seq, int64_t *ms)
 {
@@ -167,7 +168,9 @@ static int check_seq(struct postbag_admin *a, const struct args *args,
         .dest = args->dest,
         .after_seq = (seq - SLACK) / 2};
 
-    /* Sequence numbers can have gaps, so also look for a later row. */
+    /* Accept the number unless it is more than about twice the count of puts.
+     * Sequence numbers can have gaps, so also accept it if a stored row has at
+     * least about half that number. */
     if (seq <= SLACK || postbag_admin_status(a, args->dest, &s) != POSTBAG_OK ||
         later.after_seq <= s.put ||
         postbag_admin_list(a, &later, stop_at_row, NULL) != POSTBAG_OK)
@@ -195,7 +198,8 @@ int cli_replay(const struct args *args)
         read_bound("--from", args->from, &which.from_seq, &which.from_ms);
     if (code == CLI_OK && args->to != NULL)
         code = read_bound("--to", args->to, &which.to_seq, &which.to_ms);
-    /* 0 means no bound, but --to 1970-01-01 must match nothing. */
+    /* A to_ms of 0 means "no upper bound".  But --to 1970-01-01 also parses as
+     * 0, and must match nothing. */
     if (args->to != NULL && which.to_seq == 0 && which.to_ms == 0)
         which.to_ms = -1;
     if (code == CLI_OK)
@@ -222,8 +226,8 @@ int cli_replay(const struct args *args)
 
 /* ---- purge -------------------------------------------------------------- */
 
-/* Purge in batches to show progress.  The total is only an estimate for the
- * progress bar, which also works without it. */
+/* Purge in batches, so that the progress bar can advance.  b.purge_lag estimates
+ * the bar's total.  If it cannot be read, the bar has no total. */
 int cli_purge(const struct args *args)
 {
     enum { PART = 8192 };
@@ -258,9 +262,10 @@ int cli_purge(const struct args *args)
 
 /* ---- vacuum ------------------------------------------------------------ */
 
-/* Warn if the database was repaired.  Scripts run vacuum without --yes, so this
- * asks for confirmation only on a terminal.  Errors other than a lock are left
- * for the vacuum itself to report. */
+/* Warn if the database was once repaired after damage, because a vacuum destroys
+ * the messages that the repair could not reach.  Ask for confirmation only on a
+ * terminal, since scripts run vacuum without --yes.  A locked database fails
+ * here; other errors are left for the vacuum to report. */
 static int warn_of_repairs(const struct args *args)
 {
     const struct postbag_admin_config config = cli_config(args, 0);

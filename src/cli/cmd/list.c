@@ -9,8 +9,9 @@
 #include "postbag/admin.h"
 #include "state/report.h"
 
-/* End a listing and close the admin.  err is the listing's result, which is 1
- * if rows_add stopped it at the limit.  Returns an exit code. */
+/* Finish printing a list, and close `a`.  `err` is the result of the library's
+ * list call.  It is 1, which is no failure, if rows_add stopped that call at the
+ * row limit.  Returns an exit code. */
 static int finish(struct rows *rows, struct postbag_admin *a,
     const struct args *args, int err)
 {
@@ -121,12 +122,17 @@ struct tail {
     const struct args *args;
     struct messages messages;
     struct postbag_row_filter filter;
-    int64_t start_seq; /* the newest seq at the start */
-    int64_t missed;    /* newer messages that this page skipped */
-    int read;          /* rows read in this page */
+    /* The newest seq when the command started. */
+    int64_t start_seq;
+    /* How many messages that were put after the start are missing from this page
+     * of rows. */
+    int64_t missed;
+    int read; /* rows read in this page */
 };
 
-/* The log has consecutive numbers, so a gap counts the messages not shown. */
+/* Add a row to the output if its topic matches --topic.  Sequence numbers are
+ * consecutive, so a gap before the row is the number of messages that were
+ * missed. */
 static int add_new_row(void *ctx, const struct postbag_row *row)
 {
     struct tail *t = ctx;
@@ -141,8 +147,10 @@ static int add_new_row(void *ctx, const struct postbag_row *row)
     return add_row(&t->messages, row);
 }
 
-/* Read a page at a time, and write it between two transactions.  A stalled
- * reader of the output must not keep the WAL from being reset. */
+/* Print the newest rows, and with --follow keep printing new ones.  Each page of
+ * rows is written only after its read transaction has ended.  Otherwise a
+ * blocked stdout would keep that transaction open, and the WAL could not be
+ * reset. */
 static int follow(struct tail *t, struct postbag_admin *a)
 {
     struct pollfd reader = {.fd = fileno(stdout)};

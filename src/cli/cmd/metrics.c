@@ -23,8 +23,10 @@
 struct exposition {
     FILE *to;
     const char *db;
-    const char *name;       /* of the current family */
-    const char *of, *which; /* label name and value; `of` NULL: none */
+    const char *name; /* name of the current metric family */
+    /* The name (`of`) and value (`which`) of a label that each sample gets.
+     * There is no such label if `of` is NULL. */
+    const char *of, *which;
 };
 
 /* Start a metric family. */
@@ -45,7 +47,9 @@ static void expose_family(
         x, name, help, strstr(name, "_total") != NULL ? "counter" : "gauge");
 }
 
-/* One label with invalid UTF-8 would make the collector reject the file. */
+/* Print name="value".  If the value is not valid text, its unprintable and
+ * non-ASCII bytes are escaped.  Invalid UTF-8 in one label would make the
+ * Prometheus collector reject the whole file. */
 static void put_label(FILE *to, const char *name, const char *value)
 {
     int is_text = postbag_is_mqtt_text(value, strlen(value));
@@ -84,13 +88,16 @@ static void expose(const struct exposition *x, const char *labels, double value)
 
 /* ---- the collected values ----------------------------------------------- */
 
-/* Clients that claim commands choose their own names, so limit the series. */
+/* The most consumers that get their own time series.  A limit is needed because
+ * a client that claims commands can use any consumer name. */
 enum { CONSUMERS = 64 };
 
 struct metrics {
     struct survey survey;
-    struct postbag_backlog backlogs[SURVEY_DESTS]; /* struct_size 0: unknown */
-    /* The last entry sums the consumers beyond the limit. */
+    /* An entry whose struct_size is 0 could not be read. */
+    struct postbag_backlog backlogs[SURVEY_DESTS];
+    /* The extra, last entry holds the sums of all consumers after the first
+     * CONSUMERS. */
     struct postbag_consumer consumers[CONSUMERS + 1];
     char names[CONSUMERS][65];
     int consumer_count;
@@ -99,7 +106,8 @@ struct metrics {
 
 /* ---- per-destination metrics from a table ------------------------------ */
 
-/* The values that are computed from a report.  A negative one is unknown. */
+/* Metric values that are derived from a destination's report.  A negative value
+ * means unknown. */
 struct computed {
     int64_t relay_up, state_missing, connected, inbound_connected;
     int64_t session_expiry_s, stalled, takeover_age_s;
@@ -112,7 +120,8 @@ static struct computed compute(const struct report *r)
 
     if (r->relay != RELAY_UNKNOWN)
         c.relay_up = r->relay == RELAY_RUNS;
-    /* Without the relay's state, an outage cannot be detected. */
+    /* Without the relay's state file, an outage cannot be detected.  So a
+     * missing file has its own metric. */
     c.state_missing = r->relay != RELAY_STOPPED && !l->is_known;
     if (r->relay == RELAY_STOPPED)
         c.connected = 0;
@@ -123,8 +132,8 @@ static struct computed compute(const struct report *r)
         c.inbound_connected = strcmp(l->inbound, "up") == 0;
     c.session_expiry_s = l->session_expiry_s;
     c.stalled = r->is_hung || l->stalled[0] != '\0';
-    /* A takeover is reported as an age, because the relay's counter restarts at 1
-       and so would show no increase. */
+    /* A lease takeover is reported as the time since it happened.  A counter
+     * would not show it: each new relay that takes over counts from 1 again. */
     if (l->stats.takeovers != 0)
         c.takeover_age_s = when_boot_ms() / 1000 - l->stats.takeover_s;
     return c;
@@ -134,12 +143,16 @@ static struct computed compute(const struct report *r)
 enum source { OF_STATUS, OF_STATS, OF_LIVE, OF_RECEIPTS, OF_COMPUTED };
 
 static const struct series {
-    const char *name, *help; /* NULL: continues the previous family */
+    /* If both are NULL, the row is another sample of the previous row's metric. */
+    const char *name, *help;
     const char *labels;
     size_t
-        offset; /* in struct computed for OF_COMPUTED, else in struct report */
+        /* The value's offset: in struct computed for OF_COMPUTED, otherwise in
+         * struct report. */
+        offset;
     enum source source;
-    int per; /* divisor to get the base unit */
+    /* The value is divided by this, such as 1000 to turn ms into seconds. */
+    int per;
 } series[] = {
 #define STATUS(field, per) offsetof(struct report, status.field), OF_STATUS, per
 #define STATS(field) offsetof(struct report, live.stats.field), OF_STATS, 1
@@ -243,7 +256,8 @@ static const struct series {
         COMPUTED(takeover_age_s)},
 };
 
-/* Label the following samples with destination i. */
+/* Give the following samples the label of destination i, and return that
+ * destination's report. */
 static const struct report *turn_to(struct metrics *m, int i)
 {
     m->x.of = "dest";
@@ -269,11 +283,13 @@ static int read_value(
         return *value >= 0;
     if (s->source == OF_STATUS || s->source == OF_RECEIPTS)
         return r->has_status;
-    /* A live value of 0 is unknown. */
+    /* The remaining sources come from the relay's state file, which must be
+     * current.  For OF_LIVE, a value of 0 also means unknown. */
     return report_link_is_known(r) && (s->source == OF_STATS || *value != 0);
 }
 
-/* Print the histogram at `offset` in the report of each destination. */
+/* Print one histogram for each destination.  `offset` is the histogram's
+ * position in struct report. */
 static void put_histogram(
     struct metrics *m, const char *name, const char *help, size_t offset)
 {
@@ -362,7 +378,8 @@ static void put_finding(
 
 /* ---- per-lane and per-consumer metrics --------------------------------- */
 
-/* Print the `count` values at `offset` in each backlog: one, or one per lane. */
+/* Print one field of struct postbag_backlog for each destination.  The field is
+ * at `offset` and has `count` values: either a single value, or one per lane. */
 static void put_backlogs(struct metrics *m, size_t offset, int count)
 {
     for (int i = 0; i < m->survey.count; i++) {
@@ -484,8 +501,8 @@ static int add_consumer(void *ctx, const struct postbag_consumer *c)
     int i = m->consumer_count;
     struct postbag_consumer *sum;
 
-    /* Reuse the last entry for a consumer beyond the limit, and for a name that
-       equals the previous one after truncation. */
+    /* Add this consumer's counts to the previous entry in two cases: the array
+     * is full, or the two names are equal once they are cut to fit m->names. */
     if (i > CONSUMERS || (i > 0 && strncmp(m->names[i - 1], c->name,
                                        sizeof(m->names[0]) - 1) == 0))
         i--;
@@ -522,7 +539,7 @@ static int gather(struct metrics *m, const struct args *args)
     return code;
 }
 
-/* Whether path is the database or one of its side files. */
+/* Whether `path` is the database or a file that belongs to it, such as its -wal. */
 static int is_the_database(const char *db, const char *path)
 {
     char real[PATH_MAX];
@@ -547,7 +564,8 @@ static int replace(struct metrics *m, const char *path)
         return cli_error(CLI_USAGE,
             "%s: would overwrite the database or one of its files", path);
     (void)snprintf(fresh, sizeof(fresh), "%s.%ld", path, (long)getpid());
-    (void)unlink(fresh); /* A killed run may have left it. */
+    /* A killed run with the same pid may have left this file behind. */
+    (void)unlink(fresh);
     to = fopen(fresh, "wxe");
     if (to == NULL)
         return cli_errno(CLI_ERROR, path);

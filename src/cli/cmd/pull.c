@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The commands inbox next, inbox done and inbox fail, with which a script pulls
- * commands.  They call the functions of postbag/inbox.h on a writer. */
+/* The commands inbox next, inbox done and inbox fail.  A script uses them to
+ * fetch an inbox command and to report its result.  They call the functions of
+ * postbag/inbox.h on a struct postbag_writer. */
 #include <poll.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -20,12 +21,14 @@ enum { BUSY_MS = 5000, POLL_MS = 100, MOST_BYTES = 16777216 };
 
 struct puller {
     const struct args *args;
-    struct postbag_admin *admin; /* checks the file, and reads whole rows */
+    /* Used to validate the database file, and to read all fields of a command. */
+    struct postbag_admin *admin;
     sqlite3 *db;
     struct postbag_writer *writer;
 };
 
-/* Build a URI for the database, since psow can be set only in a URI. */
+/* Build an SQLite URI for the database.  --sector-padding needs the parameter
+ * psow=0, which can be given only in a URI. */
 static char *uri_of(const struct args *args)
 {
     sqlite3_str *uri = sqlite3_str_new(NULL);
@@ -212,11 +215,12 @@ static int report(const struct puller *p, int err)
 
 struct completion {
     struct puller *puller;
-    const struct postbag_message *reply; /* NULL: none */
+    const struct postbag_message *reply; /* NULL if there is no reply */
     int err;
 };
 
-/* A response topic that is not allowed is the sender's mistake, and must not
+/* Queue `m` as the reply to the command `d`.  A forbidden response topic only
+ * causes a warning.  It is the mistake of the command's sender, and must not
  * make the script repeat its work. */
 static int queue_reply(struct postbag_writer *w,
     const struct postbag_inbox_detail *d, const struct postbag_message *m)
@@ -242,7 +246,8 @@ static int queue_reply(struct postbag_writer *w,
                                                                : err;
 }
 
-/* This runs under the write lock, so the row is current. */
+/* Queue the reply, if any, and mark the command as done.  The caller holds the
+ * write lock, so no other process can have changed the row `d`. */
 static int complete(void *ctx, const struct postbag_inbox_detail *d)
 {
     struct completion *c = ctx;
@@ -271,7 +276,8 @@ static int mark_done(
     return code;
 }
 
-/* The caller frees *buffer.  Its untouched pages use no memory. */
+/* Read the reply's payload from a file, or from stdin for "-".  The caller frees
+ * *buffer.  The buffer is large, but its untouched pages use no memory. */
 static int read_reply(const char *path, char **buffer, size_t *len)
 {
     int is_stdin = strcmp(path, "-") == 0;

@@ -11,8 +11,8 @@
 #include "ini/text_file.h"
 #include "postbag/transport.h"
 
-/* The upper limit of max_payload, plus one byte to detect longer input.
- * Untouched pages of the buffer use no memory. */
+/* MOST_BYTES is the highest possible max_payload, plus one byte to detect longer
+ * input.  The buffer is large, but its untouched pages use no memory. */
 enum { MOST_BYTES = 16777216 + 1, BOM_BYTES = 3 };
 static char payload_buffer[MOST_BYTES + BOM_BYTES];
 
@@ -59,7 +59,8 @@ static int refuse(
     const struct postbag_fault *why = postbag_admin_fault(a);
     struct postbag_status s = {.struct_size = sizeof(s)};
 
-    /* The id is nonzero if the put got as far as its COMMIT. */
+    /* The id is set only if the put reached its COMMIT.  After an I/O error in
+     * the COMMIT, the message may or may not be stored. */
     if (why->code == POSTBAG_EIO && memcmp(id, &none, sizeof(none)) != 0)
         return cli_error(CLI_UNKNOWN,
             "unknown whether it was queued: %s; retry with --id %s: that "
@@ -67,7 +68,8 @@ static int refuse(
             why->text, AS_ID(id));
     if (why->code != POSTBAG_EINVAL)
         return cli_fail("not queued", why);
-    /* An invalid message is an error, but not a usage error. */
+    /* cli_fail would return CLI_USAGE here, but an invalid message is not a
+     * mistake in the command line. */
     (void)cli_error(CLI_ERROR, "not queued: %s", why->text);
     if (dest != NULL && postbag_admin_status(a, dest, &s) == POSTBAG_ENOTFOUND)
         return CLI_NOT_FOUND;
@@ -81,8 +83,9 @@ static int put(struct postbag_admin *a, const struct postbag_message *m)
 
     if (postbag_admin_put(a, m, &id) != POSTBAG_OK)
         return refuse(a, m->dest, &id);
-    /* With --id, fail if another message is stored under that id.  The lookup may
-     * find nothing, since a relay may have delivered and purged the message. */
+    /* With --id, the put also succeeds if that id is already stored.  Report an
+     * error if the stored message differs from this one.  Finding no message is
+     * fine, since a relay may have delivered and purged it. */
     if (m->id != NULL &&
         postbag_admin_show(a, m->dest, 0, m->id, compare, &c) == POSTBAG_OK &&
         c.difference != NULL)
@@ -97,7 +100,7 @@ static int put(struct postbag_admin *a, const struct postbag_message *m)
 /* ---- where payloads come from ------------------------------------------ */
 
 struct source {
-    FILE *from; /* NULL: the command line */
+    FILE *from; /* NULL if -m gave the payload */
     const char *name;
 };
 
@@ -143,8 +146,9 @@ static int refuse_size(void)
         CLI_ERROR, "not queued: payload is larger than max_payload");
 }
 
-/* Read the whole input as the payload.  Bytes beyond max_payload are counted
- * but not stored.  The limit is looked up only if the input is long. */
+/* Read the whole input as the payload.  Bytes beyond max_payload are counted but
+ * not stored.  max_payload is read from the database only if the input exceeds
+ * SHORT_BYTES. */
 static int read_payload(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {
@@ -173,8 +177,9 @@ static int read_payload(
     return CLI_OK;
 }
 
-/* Commit each line as it arrives: a pipe may be silent for hours.  Skip blank
- * lines, because an empty retained message clears its topic. */
+/* Queue each input line as a message.  Each line is committed as it arrives,
+ * because a pipe may then be silent for hours.  Blank lines are skipped, because
+ * an empty retained message would clear its topic's retained value. */
 static int put_lines(
     struct postbag_admin *a, struct source *s, struct postbag_message *m)
 {

@@ -24,7 +24,8 @@ static int check_selection(const struct args *args, struct postbag_id *id)
 }
 
 struct next_dead {
-    const char *parent; /* NULL: any topic */
+    /* Select only this topic and those below it.  NULL selects every topic. */
+    const char *parent;
     int64_t seq;
     int is_selected;
 };
@@ -40,7 +41,7 @@ static int take_next(void *ctx, const struct postbag_row *row)
 }
 
 /* Discards or requeues dead messages one at a time, oldest first.  Messages that
- * are dead-lettered meanwhile may be included. */
+ * become dead during the loop may be included. */
 static int repair_each(struct postbag_admin *a, const struct args *args,
     int discards, int64_t *count)
 {
@@ -87,7 +88,8 @@ static void explain_topic(
     topic_counts_free(&t);
 }
 
-/* Says why nothing was selected.  --all is silent if no message is refused. */
+/* Explains why the command found no message to discard or requeue.  With --all,
+ * it prints something only if refused messages are waiting. */
 static void explain_none(
     struct postbag_admin *a, const struct args *args, int discards)
 {

@@ -50,7 +50,8 @@ static int left_out_plain(
     return 0;
 }
 
-/* The JSON callbacks each append an object to one array, in the order found. */
+/* Each of the three *_json callbacks below appends one object to the JSON array
+ * "found". */
 static int table_json(void *ctx, const char *name, int64_t rows,
     int64_t damaged, int64_t holes, const char *why)
 {
@@ -154,7 +155,8 @@ static int salvage(const struct args *args, struct postbag_salvaged *s,
     return err;
 }
 
-/* Delete the output of a failed salvage, since it would look complete. */
+/* Delete the new database after a failed salvage, so that nobody takes it for a
+ * complete copy. */
 static void remove_output(const char *to)
 {
     static const char *const ends[] = {"", "-wal", "-shm", "-journal"};

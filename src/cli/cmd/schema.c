@@ -45,8 +45,8 @@ int cli_init(const struct args *args)
     if (args->dest != NULL && args->profile == NULL)
         return cli_error(CLI_USAGE, "--dest needs --profile; to add a "
                                     "destination, use postbag dest add");
-    /* This is only a warning, since an image may be built before its partitions
-     * exist. */
+    /* An unmounted partition is only a warning, since a system image may be
+     * built before its partitions exist. */
     if (fstab_is_unmounted(config.db_path, point))
         (void)cli_error(CLI_OK,
             "warning: %s is not mounted, and its mount will hide this database",
@@ -76,7 +76,8 @@ static int print_schema(const struct args *args, const char *done)
     if (code != CLI_OK)
         return code;
     int err = postbag_admin_schema(a, &s);
-    /* A higher version, such as the one for receipts, is left unchanged. */
+    /* The database can have a higher schema version than s.known, for example
+     * because it uses receipts.  Such a schema is left unchanged. */
     if (err == POSTBAG_OK)
         (void)printf("schema %jd: %s\n", s.version,
             s.version > s.known ? "nothing to do" : done);

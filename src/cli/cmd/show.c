@@ -39,7 +39,7 @@ static int print_message(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Parse a positive number.  Returns 0 if the text is not one. */
+/* Parse a positive number.  Returns 0 for any other text. */
 static int64_t number_of(const char *text)
 {
     char *end;

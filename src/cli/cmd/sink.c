@@ -59,11 +59,14 @@ void sink_init(struct sink *s)
         .disconnect = disconnect,
         .destroy = destroy};
 
-    /* The clock starts a day after boot, so that rows have their usual size. */
+    /* The clock starts at one day after boot.  SQLite stores small integers in
+     * fewer bytes, so times near 0 would make the rows smaller than usual. */
     *s = (struct sink){.transport = {&ops},
         .port = *postbag_linux_port(),
         .now_us = INT64_C(86400) * 1000000};
-    s->port.ctx = s; /* the Linux port does not use ctx */
+    /* The Linux port's own functions ignore ctx, so it is free to point at the
+     * sink. */
+    s->port.ctx = s;
     s->port.mono_us = read_clock;
     s->port.wait = skip_wait;
 }

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A transport and a port for benchmarks.  The transport sends nothing and
- * acknowledges each message at once.  The port is the Linux port with a clock
- * that advances only when the engine waits or the caller sets now_us.  Not
- * thread-safe.
- */
+/* A fake transport and port (the interface to the operating system) for
+ * benchmarks.  The transport sends nothing and acknowledges each message at
+ * once.  The port is the Linux port with a simulated clock, which advances only
+ * when the engine waits or the caller sets now_us.  Not thread-safe. */
 #ifndef POSTBAG_CLI_SINK_H
 #define POSTBAG_CLI_SINK_H
 
@@ -15,7 +13,7 @@ struct sink {
     struct postbag_transport transport;
     struct postbag_port port;
     const struct postbag_transport_events *up;
-    int64_t now_us; /* each wait adds a millisecond */
+    int64_t now_us; /* the simulated clock; each wait adds 1 ms */
     int is_offline; /* if set, connecting fails */
 };
 

@@ -36,7 +36,8 @@ static void begin(const char *label)
     out_text(text.to, "%-*s", LABEL_WIDTH, label);
 }
 
-/* Print a whole line.  It is escaped, so an argument may be a user's text. */
+/* Print a label and a whole line.  Control characters are escaped, so the
+ * arguments may be untrusted text. */
 OUT_FORMAT(2, 3) static void line(const char *label, const char *format, ...)
 {
     va_list args;
@@ -48,7 +49,8 @@ OUT_FORMAT(2, 3) static void line(const char *label, const char *format, ...)
     (void)fputc('\n', text.to);
 }
 
-/* `fill` is the usage of the share for priority 0, per mille. */
+/* Return the "FULL" remark for a size limit, or "".  `fill` says how much of the
+ * part of the limit that priority 0 may use is taken, in thousandths. */
 static const char *full_note(int64_t waiting, int64_t limit, int64_t fill)
 {
     if (waiting >= limit)
@@ -85,7 +87,8 @@ static void inbox_plain(const struct survey *s)
     if (d->kept_replies != 0)
         line("", "%jd replies wait to enter the outbox, the oldest for %s",
             d->kept_replies, AS_SPAN(d->kept_reply_age_ms));
-    /* If such a command is delivered again, it runs again. */
+    /* These commands' ids are forgotten early, so a redelivery would run them
+     * again.  That deserves a line. */
     if (d->inbox_forgotten != 0)
         line("",
             "%jd done commands deleted before inbox_keep_s expired"
@@ -110,8 +113,9 @@ static void database_plain(const struct survey *s)
             AS_BYTES(d->min_free_bytes),
             d->room_bytes <= d->min_free_bytes ? "; FULL" : "");
     inbox_plain(s);
-    /* The usage of a limit is shown as the next put sees it, so that a refused
-       put never shows as "0 %".  The slowest destination determines it. */
+    /* Show each limit's usage as the next put would count it, so that the line
+     * never says "0 %" while puts are refused.  That usage is the backlog of the
+     * slowest destination. */
     if (d->max_rows != 0)
         line("limit", "%jd %% of max_rows, %jd messages, used by %s%s",
             d->waiting_rows * 100 / d->max_rows, d->max_rows, d->rows_dest,
@@ -123,7 +127,8 @@ static void database_plain(const struct survey *s)
             full_note(d->waiting_bytes, d->max_bytes, d->bytes_fill));
 }
 
-/* Begin a line with a number that should be zero, in red if it is not. */
+/* Begin a line with its label and the count `n`.  Any count but 0 indicates a
+ * problem, and is printed in red. */
 static void begin_alarm(const struct report *r, const char *label, int64_t n)
 {
     int has_color = n != 0 && out_has_color(r->args);
@@ -133,7 +138,8 @@ static void begin_alarm(const struct report *r, const char *label, int64_t n)
         out_color_end(has_color));
 }
 
-/* Print the messages that are pending or wait for a receipt. */
+/* Print the number and age of the pending messages, and of those that wait for a
+ * receipt. */
 static void backlog_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
@@ -167,7 +173,7 @@ static void backlog_plain(const struct report *r)
             AS_SPAN(when_boot_ms() - r->live.unanswered_ms));
 }
 
-/* Print the held and dead messages, and the likely cause. */
+/* Print the numbers of held and dead messages, and their likely cause. */
 static void held_plain(const struct report *r)
 {
     const struct postbag_status *s = &r->status;
@@ -256,8 +262,8 @@ static void lease_plain(const struct report *r)
     const struct postbag_status *s = &r->status;
     const char *relay = relay_names[r->relay];
 
-    /* A running relay's lease may be expired, because the owner renews it only
-       while a standby relay waits. */
+    /* An expired lease is normal for a running relay, so it is not shown then.
+     * A relay renews its lease only while a standby relay waits. */
     if (!r->has_status)
         line("relay", "%s; lease unknown", relay);
     else if (s->lease == POSTBAG_LEASE_EXPIRED && r->relay == RELAY_RUNS)
@@ -273,7 +279,8 @@ static void lease_plain(const struct report *r)
             s->epoch);
 }
 
-/* A relay can be stalled while its link is up. */
+/* Explain why the relay is stalled, if it is.  This has its own line, because a
+ * relay can be stalled while it is connected to the broker. */
 static void stalled_plain(const char *cause)
 {
     if (strcmp(cause, "locked") == 0)
@@ -327,7 +334,8 @@ static void link_plain(const struct report *r)
             is_current ? l->stats.in_flight : 0);
 }
 
-/* Print the inbound link, the traffic and the certificates of a running relay. */
+/* Print a running relay's connection for commands, its traffic and the expiry of
+ * its certificates. */
 static void connections_plain(const struct live *l)
 {
     if (strcmp(l->inbound, "off") != 0) {

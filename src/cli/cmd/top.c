@@ -15,7 +15,7 @@
 #include "common/when.h"
 #include "state/report.h"
 
-/* ---- the terminal, in plain ANSI; without one, frames are appended ------ */
+/* ---- the terminal (ANSI codes); a pipe gets one screen after another ---- */
 
 static struct termios original;
 static int has_keys;
@@ -29,7 +29,9 @@ static void note_signal(int number)
 
 static void screen_begin(void)
 {
-    static char frame[16384]; /* One write per frame avoids flicker. */
+    /* stdout gets a buffer for a whole screen, because a single write avoids
+     * flicker. */
+    static char frame[16384];
     struct termios keys;
 
     (void)setvbuf(stdout, frame, _IOFBF, sizeof(frame));
@@ -61,9 +63,11 @@ enum { NEWEST = 8, INTERVAL_MS = 1000, INDENT = 2 };
 
 struct top {
     struct survey now, before;
-    /* These include the deliveries that the relay has not saved yet. */
+    /* Delivered messages of each destination, at this update and at the previous
+     * one.  The counts include deliveries that the relay has not saved yet. */
     int64_t delivered[SURVEY_DESTS], delivered_before[SURVEY_DESTS];
-    int64_t at_ms, span_ms; /* the time of this update, and since the last */
+    /* The time of this update, and the time since the previous update. */
+    int64_t at_ms, span_ms;
 };
 
 static void put_head(const struct survey *s)
@@ -239,7 +243,7 @@ static int put_newest(struct survey *s)
 
 /* ---- the command ------------------------------------------------------- */
 
-/* Survey the database and print one frame.  Returns an exit code. */
+/* Read the current state, and print one screen.  Returns an exit code. */
 static int refresh(struct top *t, const struct args *args)
 {
     int64_t now_ms = when_boot_ms();
@@ -281,7 +285,7 @@ int cli_top(const struct args *args)
     do
         code = refresh(&t, args);
     while (code == CLI_OK && ++frames != args->count && screen_wait(wait_ms));
-    /* Restore the terminal.  The last frame stays on it. */
+    /* Restore the terminal's settings.  The last screen stays visible. */
     if (has_keys)
         (void)tcsetattr(STDIN_FILENO, TCSANOW, &original);
     return code;

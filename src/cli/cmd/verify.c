@@ -11,7 +11,7 @@
 struct check {
     struct json *json;
     int64_t findings;
-    int is_in_ledger; /* the JSON has reached the destinations */
+    int is_in_ledger; /* the JSON array "destinations" is open */
     int is_damaged;   /* at least one page of the file is damaged */
 };
 
@@ -80,7 +80,8 @@ static int finding_json(
     return 0;
 }
 
-/* Close the array of findings, or the object of the previous destination. */
+/* Close what is open in the JSON output.  The first call closes "findings" and
+ * opens "destinations".  Each later call closes one destination's object. */
 static void end_part(struct check *c)
 {
     json_close(c->json, ']');
@@ -139,7 +140,9 @@ static void print_verdict(struct check *c, int is_json, enum delivery delivery)
         json_close(c->json, '}');
     } else if (c->findings == 0) {
         mark_line(MARK_OK);
-        /* Beside a line that is marked as failed, "sound" would mislead. */
+        /* Other lines of doctor's output may report a failure, and "sound" would
+         * seem to contradict them.  So print that word only to a pipe or file,
+         * and only if delivery is fine. */
         if (mark_is_shown() || delivery == DELIVERY_REFUSED)
             (void)puts("the database is consistent");
         else if (delivery == DELIVERY_FINE)
