@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Words and options of a command line. */
+/* The parsed arguments and options of a command line. */
 #ifndef POSTBAG_CLI_ARGS_H
 #define POSTBAG_CLI_ARGS_H
 
 #include <stdint.h>
 
-/* How to print. */
+/* The output format, which -o selects. */
 enum format { FORMAT_TABLE, FORMAT_JSON, FORMAT_JSONL, FORMAT_CSV };
 #define FORMATS "table, json, jsonl, csv"
 
@@ -14,7 +14,9 @@ struct args {
     const char *command;  /* the command's name */
     const char *words[3]; /* the positional arguments */
     int word_count;
-    int is_db_in_config; /* words[0] has yet to be read from --config */
+    /* Set if DB was omitted.  The path in words[0] must then be replaced by the
+     * database that the --config file names. */
+    int is_db_in_config;
     int format;
     const char *output;
     const char *dest, *run_dir, *config, *uri;

@@ -16,13 +16,15 @@ int cli_find(const struct args *args);
 int cli_open(
     struct postbag_admin **out, const struct args *args, unsigned writable);
 
-/* Close the database after a call that returned err.  Returns CLI_OK, or reports
- * the failure with cli_undone.  hint is NULL if the call only read. */
+/* Close `a` after a library call that returned `err`, and return an exit code.
+ * A failure is reported with cli_undone(what, hint, ...).  Pass a NULL `hint` if
+ * the call wrote nothing. */
 int cli_finish(
     struct postbag_admin *a, int err, const char *what, const char *hint);
 
-/* Warn if this consumer is unknown; name may be NULL.  It is not an error,
- * because the consumer's relay may start later. */
+/* Warn if the database does not know the consumer `name`.  Does nothing if
+ * `name` is NULL.  An unknown consumer is not an error, because its relay may
+ * start later. */
 void cli_warn_of_consumer(struct postbag_admin *a, const char *name);
 
 /* Parse a message id.  Returns an exit code. */

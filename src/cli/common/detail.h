@@ -16,8 +16,10 @@
 struct detail {
     struct json json;
     int is_json, has_color;
-    int is_begun;             /* a record has been printed */
-    const char *payload_form; /* text, hex or base64; NULL: not shown */
+    int is_begun; /* a record has been printed */
+    /* The value of --payload: "text", "hex" or "base64".  If NULL, the payload
+     * is not printed. */
+    const char *payload_form;
 };
 
 void detail_init(struct detail *d, const struct args *args);
@@ -25,7 +27,8 @@ void detail_init(struct detail *d, const struct args *args);
 void detail_begin(struct detail *d);
 void detail_end(struct detail *d);
 
-/* `name` is the JSON key.  In a line it is the label, with blanks for "_". */
+/* Print one field.  `name` is its JSON key.  In text output, `name` is the
+ * line's label, with a space for each "_". */
 void detail_text(struct detail *d, const char *name, const char *text);
 void detail_state(struct detail *d, const char *state);
 void detail_number(struct detail *d, const char *name, int64_t n);
@@ -36,7 +39,8 @@ void detail_flag(struct detail *d, const char *name, int is_true);
 /* Print the bytes as text if is_text is set, and otherwise in hex. */
 void detail_bytes(struct detail *d, const char *name, const void *bytes,
     size_t len, int is_text);
-/* The attributes of a message that the application set. */
+/* Print the fields of a message that the application chose, such as its topic
+ * and key. */
 void detail_message(struct detail *d, const struct postbag_row *row);
 /* Print the payload if --payload asks for it.  This must be the last field. */
 void detail_payload(struct detail *d, const void *bytes, size_t len);

@@ -38,7 +38,7 @@ const char *cli_last_error(void)
 
 int cli_errno(int exit_code, const char *what)
 {
-    /* Only the main thread calls this. */
+    /* strerror is safe here, because only the main thread calls cli_errno. */
     const char *why = strerror(errno); /* NOLINT(concurrency-mt-unsafe) */
 
     return cli_error(exit_code, "%s: %s", what, why);

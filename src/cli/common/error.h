@@ -13,12 +13,12 @@ enum exit_code {
     CLI_USAGE = 2,
     CLI_NOT_FOUND = 3,
     CLI_LOCKED = 4,
-    CLI_REFUSED = 5, /* by the broker */
+    CLI_REFUSED = 5, /* the broker refused something */
     CLI_UNSOUND = 6, /* verify or doctor found something wrong */
     CLI_UNKNOWN = 7  /* the storage failed; the result is unknown */
 };
 
-/* check uses the exit codes of Nagios instead. */
+/* `postbag check` returns these Nagios exit codes instead of enum exit_code. */
 enum check_code { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL, CHECK_UNKNOWN };
 
 /* Set the prefix of error lines, such as "postbag put".  It is not copied. */
@@ -31,24 +31,28 @@ __attribute__((format(printf, 2, 3))) int cli_error(
 const char *cli_last_error(void);
 /* Print "what: strerror(errno)" and return exit_code. */
 int cli_errno(int exit_code, const char *what);
-/* What to append to the text of a library error, or "". */
+/* Return advice to append to the text of this library error, or "" if there is
+ * none. */
 const char *cli_advice(const struct postbag_fault *fault);
 /* Print a library error and return its exit code. */
 int cli_fail(const char *what, const struct postbag_fault *fault);
 
-/* Like cli_fail, for a failed write.  After an I/O error the commit may or may
- * not have happened; hint then says how to find out.  If hint is NULL, nothing
- * was written, and this is the same as cli_fail. */
+/* Like cli_fail, but for a call that writes.  After an I/O error, the commit may
+ * or may not have happened.  This then returns CLI_UNKNOWN and prints `hint`,
+ * which tells the user how to find out.  With a NULL `hint`, it is the same as
+ * cli_fail. */
 int cli_undone(
     const char *what, const char *hint, const struct postbag_fault *fault);
 
-/* Is a user at a terminal? */
+/* Whether stdin and stderr are terminals, so that the user can answer a prompt. */
 int cli_can_ask(void);
-/* CLI_OK if --yes is given, or the user confirms `what` at the terminal. */
+/* Ask the user to confirm the action `what`.  Returns CLI_OK if the user agrees
+ * or gave --yes, and otherwise the exit code of an error. */
 int cli_agree(const struct args *args, const char *what);
 
-/* Whether the error says that the file is not a database; it may be encrypted.
- * For verify that is a finding. */
+/* Whether the error says that the file is not a database, which also happens if
+ * the file is encrypted.  `postbag verify` reports such an error as a
+ * finding. */
 int cli_is_no_database(const struct postbag_fault *fault);
 
 #endif

@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The longest mount point above the path in this table, or "". */
+/* Set `out` to the longest mount point that contains `path`, or to "".  `table`
+ * is a file in the format of /etc/fstab. */
 static void find_point(const char *table, const char *path, char out[PATH_MAX])
 {
     FILE *file = setmntent(table, "re");
@@ -19,7 +20,9 @@ static void find_point(const char *table, const char *path, char out[PATH_MAX])
         return;
     while (!feof(file) && !ferror(file)) {
         if (getmntent_r(file, &m, line, sizeof(line)) == NULL)
-            continue; /* musl also returns NULL for a line that is too long */
+            /* NULL need not be the end of the file: musl also returns it for a
+             * line that is too long. */
+            continue;
         size_t len = strlen(m.mnt_dir);
 
         while (len > 0 && m.mnt_dir[len - 1] == '/')

@@ -6,8 +6,8 @@
 
 #include <limits.h>
 
-/* Is this absolute path on a partition that /etc/fstab lists, but that is not
- * mounted?  Then `point` is its mount point. */
+/* Whether the absolute `path` is on a partition that /etc/fstab lists but that
+ * is not mounted.  If so, `point` receives the partition's mount point. */
 int fstab_is_unmounted(const char *path, char point[PATH_MAX]);
 
 #endif

@@ -16,8 +16,11 @@ enum { MOST_LINES = 200, WITHIN_MS = 60000, LINE_BYTES = 4096 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t until_ms;
-static long lines;   /* rate-limited lines this minute, logged or not */
-static long dropped; /* lines that the queue dropped, not yet reported */
+/* The lines in this minute that count against the rate limit, including
+ * suppressed lines. */
+static long lines;
+/* The lines lost to a full stderr queue, which the log has not mentioned yet. */
+static long dropped;
 
 static const char *prefix_of(int level)
 {

@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* The marks that begin the lines of doctor and setup. */
+/* The status marks, such as "[ ok ]" and "[FAIL]", that begin the output lines
+ * of doctor and setup. */
 #ifndef POSTBAG_CLI_MARK_H
 #define POSTBAG_CLI_MARK_H
 
 #include "common/out.h"
 
-/* MARK_NONE: not tested, or only a fact. */
+/* MARK_NONE is for a line that only informs, or for something that was not
+ * tested. */
 enum mark { MARK_NONE, MARK_OK, MARK_WARN, MARK_FAIL };
 
-/* Prints the mark to stdout, padded to the width of the longest. */
+/* Prints a status mark such as "[ ok ]" to stdout.  All marks have the same
+ * width. */
 void mark_print(enum mark mark, int has_color);
 
-/* From now on, mark_line prints marks if stdout is a terminal. */
+/* Enable mark_line, provided that stdout is a terminal. */
 void mark_lines(const struct args *args);
-/* Print the mark only if mark_lines enabled marks.  Piped output has none,
- * since scripts read it. */
+/* Like mark_print, but print nothing unless mark_lines has enabled marks.  Piped
+ * output gets no marks, since scripts read it. */
 void mark_line(enum mark mark);
 /* Does mark_line print marks? */
 int mark_is_shown(void);

@@ -73,7 +73,8 @@ void out_vtext(FILE *to, const char *format, va_list args)
     char *whole = NULL;
     va_list again;
 
-    /* Only a long text needs memory.  Without memory, its start is printed. */
+    /* Memory is allocated only for a text that does not fit in `start`.  If the
+     * allocation fails, the text is printed truncated. */
     va_copy(again, args);
     int len = vsnprintf(start, sizeof(start), format, args);
     if (len >= (int)sizeof(start) && vasprintf(&whole, format, again) < 0) {
@@ -104,7 +105,8 @@ void out_line(FILE *to, const char *format, ...)
     (void)fputc('\n', to);
 }
 
-/* JSON cannot hold invalid UTF-8, so such bytes become U+FFFD. */
+/* Print text as a quoted JSON string.  JSON cannot hold invalid UTF-8, so
+ * invalid bytes become U+FFFD. */
 static void put_json(FILE *to, const char *text, size_t len)
 {
     const unsigned char *s = (const unsigned char *)text;

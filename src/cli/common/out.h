@@ -16,21 +16,23 @@
 /* Print text, with control characters and invalid UTF-8 as \xNN. */
 void out_plain(FILE *to, const char *text, size_t len);
 
-/* Format a text of any length and print it as out_plain does, so an argument
- * may be a user's text.  Newlines, tabs and colour codes are escaped too, also in
- * the format.  Use %jd for an int64_t.  out_line appends a real newline. */
+/* Like printf, but the result is escaped as by out_plain, so the arguments may
+ * be untrusted text.  Newlines, tabs and colour codes are escaped too, even
+ * those in the format.  Use %jd for an int64_t.  out_line appends a real
+ * newline. */
 #define OUT_FORMAT(at, first) __attribute__((format(printf, at, first)))
 OUT_FORMAT(2, 3) void out_text(FILE *to, const char *format, ...);
 OUT_FORMAT(2, 3) void out_line(FILE *to, const char *format, ...);
 OUT_FORMAT(2, 0) void out_vtext(FILE *to, const char *format, va_list args);
 
-/* Is it valid UTF-8, which json_text_n prints without loss? */
+/* Whether the text is valid UTF-8.  Only then does json_text_n print it without
+ * loss. */
 int out_is_utf8(const char *text, size_t len);
 
-/* Fill out with the hex digits of as many bytes as fit, and return it. */
+/* Write the hex digits of as many bytes as fit into `out`, and return `out`. */
 const char *hex_of(char *out, size_t size, const void *bytes, size_t len);
 
-/* Print the encoded bytes, without a newline. */
+/* Print the bytes in hex or in base64, without a newline. */
 void hex_print(FILE *to, const void *bytes, size_t len);
 void base64_print(FILE *to, const void *bytes, size_t len);
 
@@ -38,23 +40,26 @@ void base64_print(FILE *to, const void *bytes, size_t len);
 
 struct json {
     FILE *to;
-    int is_first;   /* the next value is the first of its object or array */
-    int is_unknown; /* while it is set, all numbers are null */
+    int is_first; /* the next value is the first of its object or array */
+    /* While this is set, json_number prints null instead of the number. */
+    int is_unknown;
 };
 
-/* With name NULL, the value is an array element or the whole document. */
+/* Each json_* function prints a member with the key `name`.  If `name` is NULL,
+ * it prints an array element or the whole document instead. */
 void json_open(struct json *j, const char *name, char bracket);
 void json_close(struct json *j, char bracket);
 /* Prints null if text is NULL. */
 void json_text(struct json *j, const char *name, const char *text);
 void json_text_n(
     struct json *j, const char *name, const char *text, size_t len);
-/* Bytes, encoded by hex_print or base64_print; the result needs no escaping. */
+/* Prints the bytes as a string, encoded by `print`.  That must be hex_print or
+ * base64_print, since its output is not escaped. */
 void json_bytes(struct json *j, const char *name,
     void (*print)(FILE *to, const void *bytes, size_t len), const void *bytes,
     size_t len);
 void json_number(struct json *j, const char *name, int64_t n);
-/* A number, or null if it is not known. */
+/* Prints the number `n`, or null if is_known is 0. */
 void json_maybe(struct json *j, const char *name, int64_t n, int is_known);
 void json_bool(struct json *j, const char *name, int is_true);
 /* Prints the time in UTC, as in RFC 3339, or null for 0. */
@@ -62,7 +67,8 @@ void json_time(struct json *j, const char *name, int64_t ms);
 
 /* ---- times, sizes, rates and ids ---------------------------------------- */
 
-/* Each words_* function fills a struct words and returns its text. */
+/* A buffer for a short text.  Each words_* function formats a value into it, and
+ * returns the text. */
 struct words {
     char text[48];
 };
@@ -73,7 +79,8 @@ const char *words_bytes(struct words *buf, int64_t n);         /* "1.2 MiB" */
 const char *words_rate(struct words *buf, int64_t per_1000_s); /* "2.5/s" */
 const char *words_id(struct words *buf, const struct postbag_id *id);
 
-/* The same texts, valid until the end of the enclosing block. */
+/* These call the words_* functions with a temporary buffer.  The text is valid
+ * until the end of the enclosing block. */
 #define AS_TIME(ms) words_time(&(struct words){""}, ms)
 #define AS_SPAN(ms) words_span(&(struct words){""}, ms)
 #define AS_BYTES(n) words_bytes(&(struct words){""}, n)
@@ -84,7 +91,8 @@ const char *words_id(struct words *buf, const struct postbag_id *id);
 int out_is_for_terminal(const struct args *args);
 /* Whether to use colours on stdout. */
 int out_has_color(const struct args *args);
-/* Start and end of the colour of a state; "" without colours. */
+/* The escape sequences that start and end the colour for a state such as "dead".
+ * Both are "" if has_color is 0. */
 const char *out_color(int has_color, const char *state);
 const char *out_color_end(int has_color);
 

@@ -30,8 +30,9 @@ static struct {
     int is_drawn;
 } bar;
 
-/* A stopped terminal must not stop the work, and a job in the background must
- * not draw over the shell's prompt. */
+/* Whether the bar may be drawn now.  It may not if the write would block, as on
+ * a terminal stopped with Ctrl-S.  Nor may a background job draw over the
+ * shell's prompt. */
 static int can_draw(void)
 {
     struct pollfd out = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -41,8 +42,8 @@ static int can_draw(void)
            poll(&out, 1, 0) == 1 && out.revents == POLLOUT;
 }
 
-/* A wrapped line could not be redrawn, so a narrow terminal gets a shorter bar,
- * only the figures, or nothing. */
+/* Draw the bar.  A line that wraps could not be redrawn in place, so a narrow
+ * terminal gets a shorter bar, only the numbers, or nothing. */
 static void draw(int64_t taken_us)
 {
     int is_total_known = bar.total > 0;

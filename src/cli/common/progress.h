@@ -14,15 +14,16 @@
 void progress_begin(const char *what);
 /* Change the label, for a new phase of the work. */
 void progress_rename(const char *what);
-/* A total of 0, the initial value, means unknown.  The bar then shows only
- * activity. */
+/* Set how much of the work is done.  A total of 0, the initial value, means
+ * unknown.  The bar then moves, but shows no percentage. */
 void progress_set(int64_t done, int64_t total);
 /* Erase the bar briefly, so that a line can be printed. */
 void progress_hide(void);
 /* Erase and stop the bar, if there is one.  Call this before printing
  * anything. */
 void progress_end(void);
-/* End the bar, and on a terminal print "COUNT done in TIME". */
+/* End the bar.  On a terminal, also print a summary such as "12 archived in 3.0
+ * s", where `done` is the word "archived". */
 void progress_total(int64_t count, const char *done);
 
 #endif

@@ -73,7 +73,7 @@ static void put_csv_text(const char *text)
     out_text(stdout, "%s\"", text);
 }
 
-/* A cell without a value stays empty. */
+/* Print one row as CSV.  A cell without a value stays empty. */
 static void put_csv(const struct rows *r, const struct cell *cells)
 {
     for (int i = 0; i < r->count; i++) {
@@ -112,7 +112,8 @@ void rows_limit(struct rows *r, const struct args *args)
     r->left = args->limit == 0 ? ROWS : args->limit;
 }
 
-/* Print what precedes the first row, unless that has been done. */
+/* Print the headings, or the opening bracket of a JSON array.  Only the first
+ * call prints. */
 static void begin(struct rows *r)
 {
     char heading[32];

@@ -10,24 +10,27 @@ struct rows {
     int format;
     const struct column *columns;
     int count;
-    int is_begun;  /* the header is printed */
-    int64_t left;  /* rows still allowed; -1: no limit */
-    int is_cut;    /* the limit cut the list short */
-    int is_fitted; /* a table on a terminal */
+    int is_begun; /* the header is printed */
+    int64_t left; /* rows still allowed; -1: no limit */
+    int is_cut;   /* the limit cut the list short */
+    /* The output is a table on a terminal, whose columns are fitted to the
+     * terminal's width. */
+    int is_fitted;
     struct json json;
     struct table table;
 };
 
 void rows_begin(struct rows *r, const struct args *args,
     const struct column *columns, int count);
-/* Limit the list to --limit rows, or 50. */
+/* Limit the list to the number of rows given with --limit, or to 50 by default. */
 void rows_limit(struct rows *r, const struct args *args);
-/* Returns nonzero, which stops a listing, if the row exceeds the limit. */
+/* Add a row to the list.  If the row limit is already reached, it adds nothing
+ * and returns 1, so that a callback can stop the library's iteration. */
 int rows_add(struct rows *r, const struct cell *cells);
-/* Print the rows that a terminal's table still holds. */
+/* Print the buffered rows.  Only a table on a terminal buffers rows. */
 void rows_flush(struct rows *r);
-/* End the list.  If is_ok is 0, the caller reports an error, so an empty list
- * prints nothing. */
+/* End the list.  Pass is_ok = 0 if the caller is going to report an error.  An
+ * empty list then prints nothing, not even its headings. */
 void rows_end(struct rows *r, int is_ok);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See stderr_queue.h.  Callers fill one buffer while the thread writes the
- * other, so only a backlog touches more than their first pages. */
+/* See stderr_queue.h.  Callers fill one buffer while the writer thread empties
+ * the other.  Unless lines pile up, only the first page of each buffer is
+ * touched, so the large buffers use little memory. */
 #include "common/stderr_queue.h"
 
 #include <assert.h>
@@ -19,13 +20,14 @@ enum { SYNC_US = 200 * 1000, BUDGET_US = 1000 * 1000, PERIOD_US = 60000000 };
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static char buffers[2][BUFFER_BYTES];
-static int filling; /* index of the callers' buffer */
-static size_t used; /* bytes in it */
+static int filling; /* index of the buffer that callers fill */
+static size_t used; /* bytes in the buffer that callers fill */
 static bool must_end;
 static struct postbag_thread *writer;
 static struct postbag_wake *progress;
 static atomic_uint unwritten; /* bytes in both buffers */
-static atomic_bool is_behind; /* a wait timed out; lines are still queued */
+/* Set when stderr_queue_sync times out, and cleared once the queue is empty. */
+static atomic_bool is_behind;
 
 /* A write error loses the line, since there is nowhere to report it. */
 static void write_line(const char *text, size_t len)
@@ -83,8 +85,8 @@ static size_t take(const char **text_out)
     return len;
 }
 
-/* The port blocks all signals here, so SIGPIPE, SIGXFSZ and SIGTTOU neither end
- * nor stop the process. */
+/* The writer thread.  It starts with all signals blocked, so a SIGPIPE, SIGXFSZ
+ * or SIGTTOU from its writes neither ends nor stops the process. */
 static void run(void *unused)
 {
     const char *text;
@@ -128,7 +130,9 @@ void stderr_queue_stop(void)
     } while (!wait_until(port->mono_us(port->ctx) + STALLED_US) &&
              unwritten != before);
     if (unwritten > 0)
-        return; /* the thread ends with the process */
+        /* The writer thread is stuck, so do not join it.  It ends with the
+         * process. */
+        return;
     (void)pthread_mutex_lock(&lock);
     must_end = true;
     (void)pthread_cond_signal(&changed);

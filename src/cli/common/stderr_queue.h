@@ -10,7 +10,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Start the thread; call this once.  Without it, each caller writes directly. */
+/* Start the writer thread.  Call this only once.  While that thread does not
+ * run, stderr_queue_add writes to standard error directly. */
 void stderr_queue_start(void);
 /* Wait until the queued lines are written.  Give up after a second without
  * progress. */
@@ -19,10 +20,10 @@ void stderr_queue_stop(void);
 /* Queue whole lines.  Returns false, and drops them, if the queue is full.  Any
  * thread may call this. */
 bool stderr_queue_add(const char *text, size_t len);
-/* Wait briefly for the thread to write the queued lines.  A healthy log then
- * has each line before the next event, even a crash.  This does not wait if the
- * thread has not caught up since the last call, and waits at most one second
- * per minute.  Only one thread may call it at a time. */
+/* Wait briefly until the queued lines are written, so that a crash right
+ * afterwards does not lose them.  The waits total at most one second per minute.
+ * After a timeout, calls do not wait until the queue has become empty.  Only one
+ * thread may call this at a time. */
 void stderr_queue_sync(void);
 
 #endif

@@ -66,15 +66,17 @@ static int least_width(const struct table *t, int i)
     return (int)greater(least, (int)strlen(c->name));
 }
 
-/* A column without data gets the last rank, except for the main counts. */
+/* Return the rank of column i.  A narrow terminal omits the highest ranks first.
+ * A column whose cells are all empty or zero gets LAST_RANK, unless it is a
+ * number column with a rank below RANK_EXTRA. */
 static int rank_of(const struct table *t, int i)
 {
     const struct column *c = &t->columns[i];
 
     if (t->has_data[i] || (c->kind == CELL_NUMBER && c->rank < RANK_EXTRA))
         return c->rank;
-    /* Without data in column 0 there are no rows, so all columns keep their
-     * rank. */
+    /* If even column 0 has no data, the table has no rows.  Then every column
+     * keeps its own rank. */
     return t->has_data[0] ? LAST_RANK : c->rank;
 }
 
@@ -92,7 +94,8 @@ static void add_columns(
         }
 }
 
-/* The shortened texts share the room equally. */
+/* Distribute the remaining width equally among the text columns that are too
+ * narrow for their cells. */
 static void widen_texts(const struct table *t, struct layout *l)
 {
     int before;
@@ -212,8 +215,10 @@ static void put_headings(const struct table *t)
     }
 }
 
-/* Adopt the layout, and return whether a heading moves.  A last column of text
- * may change its width without that. */
+/* Copy the column widths of `l` into the table.  Returns whether a heading
+ * moves, so that the headings must be printed again.  Resizing the last column
+ * moves no heading, unless that column holds numbers, which are
+ * right-aligned. */
 static int take_layout(struct table *t, const struct layout *l)
 {
     int last = last_shown(t);
@@ -253,7 +258,8 @@ void table_flush(struct table *t)
 
 /* ---- collecting ---- */
 
-/* The escaped text of a cell, which the caller frees, or NULL without memory. */
+/* Return the escaped text of a cell, which the caller frees.  Returns NULL if
+ * memory runs out. */
 static char *text_of(const struct column *c, const struct cell *v)
 {
     char *text = NULL;

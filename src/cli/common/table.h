@@ -8,8 +8,9 @@
 
 #include "common/out.h"
 
-/* If a column is too wide, TEXT loses its end, TOPIC its start and TIME its
- * date or its time of day.  The other kinds are never shortened. */
+/* The kind of a column decides how a cell that is too wide is shortened.
+ * CELL_TEXT loses its end, and CELL_TOPIC its start.  CELL_TIME shows only the
+ * date or only the time of day.  The other kinds are never shortened. */
 enum cell_kind {
     CELL_TEXT,
     CELL_TOPIC,
@@ -19,25 +20,28 @@ enum cell_kind {
     CELL_STATE
 };
 
-/* No text is shortened to make room for a column of this rank or higher. */
+/* A column of this rank or higher is optional.  It is shown only if it fits
+ * without shortening the text of other columns. */
 enum { RANK_EXTRA = 10 };
 
 struct column {
     const char *name; /* JSON key; upper-cased as the heading */
-    int width;        /* used in a pipe, and on a wide enough terminal */
+    /* The column's width in a pipe, and its minimum width on a wide terminal. */
+    int width;
     enum cell_kind kind;
-    int rank; /* a narrow terminal leaves out the highest first */
+    /* A narrow terminal omits the columns with the highest rank first. */
+    int rank;
 };
 
 struct cell {
-    const char *text; /* NULL: none */
-    int64_t number;   /* for CELL_NUMBER, or CELL_TIME in ms */
+    const char *text; /* NULL if the cell has no text */
+    int64_t number;   /* the value of a CELL_NUMBER, or of a CELL_TIME in ms */
 };
 
 enum { TABLE_COLUMNS = 16, TABLE_PAGE_ROWS = 64 };
 
 struct page_cell {
-    char *text; /* as printed; owned */
+    char *text; /* escaped text; table_flush frees it */
     int64_t number;
 };
 
@@ -50,13 +54,16 @@ struct table {
     int page_rows;
     int longest[TABLE_COLUMNS];  /* width of the widest cell so far */
     int has_data[TABLE_COLUMNS]; /* some cell was neither empty nor zero */
-    int widths[TABLE_COLUMNS];   /* as last printed; 0: left out */
+    /* The column widths that were last printed. 0 means that the column was
+     * omitted. */
+    int widths[TABLE_COLUMNS];
 };
 
-/* The column's name in capitals.  Fills and returns out. */
+/* Write the column's name in capitals to `out`, and return `out`. */
 const char *table_heading(char out[32], const struct column *c);
 
-/* The cell as text, not yet escaped; "-" if it has no value.  May use buf. */
+/* Return the cell as unescaped text, or "-" if it has no value.  The result may
+ * point into `buf`. */
 const char *table_cell_text(
     struct words *buf, const struct column *c, const struct cell *v);
 

@@ -14,7 +14,7 @@ enum { DEFAULT_WIDTH = 80, MAX_WIDTH = 65535 };
 int terminal_width(int fd)
 {
     struct winsize size = {0};
-    /* No thread changes the environment. */
+    /* getenv is safe here, because no thread changes the environment. */
     const char *columns = getenv("COLUMNS"); /* NOLINT(concurrency-mt-unsafe) */
     char *end;
     long width;
@@ -32,8 +32,9 @@ int terminal_width(int fd)
 
 /* ---- the width of text ---- */
 
-/* A character that the C library does not know counts as wide, so that its line
- * still fits. */
+/* Return the width of one non-ASCII character in terminal columns.  A character
+ * that the C library does not know counts as two, so that its line is sure to
+ * fit. */
 static int non_ascii_width(const char *text, size_t len)
 {
     static locale_t utf8;
@@ -116,7 +117,8 @@ void folded_begin(struct folded *f)
         f->to = stdout;
 }
 
-/* A word that is longer than a line, such as a path, stays whole. */
+/* Print text, and wrap its lines between words.  A word that is longer than a
+ * line, such as a path, is not split. */
 static void put_folded(const char *text, int width, int indent)
 {
     int column = 0;

@@ -7,18 +7,19 @@
 #include <stddef.h>
 #include <stdio.h>
 
-/* The size that the terminal reports, else COLUMNS, else 80.  0: fd is not a
- * terminal. */
+/* Return the width that the terminal reports.  If it reports none, return
+ * $COLUMNS, or 80.  Returns 0 if `fd` is not a terminal. */
 int terminal_width(int fd);
 
 int terminal_text_width(const char *text);
-/* The length in bytes of the longest start of text that fits the width. */
+/* Return the length in bytes of the longest prefix of `text` that fits in
+ * `width` columns. */
 size_t terminal_prefix(const char *text, int width);
-/* The longest end of text that fits the width. */
+/* Return the longest suffix of `text` that fits in `width` columns. */
 const char *terminal_suffix(const char *text, int width);
 
-/* Lines for stdout.  On a terminal, long ones are folded between words.  They
- * may contain the colours of out_color. */
+/* Collects lines for stdout.  On a terminal, folded_end wraps the long lines
+ * between words.  The lines may contain the colour codes of out_color. */
 struct folded {
     FILE *to; /* the stream that the caller prints to */
     char *text;
@@ -26,7 +27,8 @@ struct folded {
 };
 
 void folded_begin(struct folded *f);
-/* Print the lines.  The continuation of a folded line is indented by `indent`. */
+/* Print the collected lines.  Where a line is wrapped, its continuation is
+ * indented by `indent` columns. */
 void folded_end(struct folded *f, int indent);
 
 #endif

@@ -24,7 +24,8 @@ static int take_number(const char **at, int digits, int most)
     return n > most ? -1 : n;
 }
 
-/* Read the character a or b.  Returns 0 for a, 1 for b, and otherwise -1. */
+/* Consume the next character if it is `a` or `b`.  Returns 0 for `a`, 1 for `b`,
+ * and -1 for any other character. */
 static int take_one(const char **at, char a, char b)
 {
     if (**at != a && **at != b)
@@ -54,12 +55,14 @@ static int take_date(const char **at, int64_t *seconds)
     if (tm.tm_mon < 0 || take_one(at, '-', '-') < 0)
         return -1;
     day = tm.tm_mday = take_number(at, 2, 31);
-    /* timegm moves a day that the month lacks into the next month. */
+    /* timegm turns a date such as 31 February into one in March.  That changes
+     * tm_mday, which is how the next line detects an invalid day. */
     *seconds = (int64_t)timegm(&tm);
     return day > 0 && tm.tm_mday == day ? 0 : -1;
 }
 
-/* Read a fraction of a second, truncated to milliseconds; -1 without digits. */
+/* Read the digits after the decimal point, and return them as whole
+ * milliseconds.  Returns -1 if there is no digit. */
 static int take_fraction(const char **at)
 {
     int ms = 0;
@@ -118,7 +121,8 @@ int when_read(const char *text, int64_t *ms)
     *ms = seconds * 1000;
     if (*text == '\0')
         return 0;
-    if (*text == ' ') /* as date --rfc-3339 writes it */
+    /* `date --rfc-3339` writes a space instead of the T. */
+    if (*text == ' ')
         ++text;
     else if (take_one(&text, 'T', 't') < 0)
         return -1;
@@ -158,6 +162,7 @@ int when_is_synchronized(void)
     const struct postbag_port *port = postbag_linux_port();
     struct timex state = {0};
 
-    /* The port also reports a synchronized clock if it cannot read the state. */
+    /* is_clock_unsynced also returns 0 if it cannot read the kernel's clock
+     * state.  So first check with adjtimex that the state is readable. */
     return adjtimex(&state) >= 0 && !port->is_clock_unsynced(port->ctx);
 }

@@ -14,7 +14,8 @@ int when_read(const char *text, int64_t *ms);
 int64_t when_wall_ms(void);
 int64_t when_boot_ms(void);
 int64_t when_boot_us(void);
-/* Was the wall clock ever set?  Does something (NTP) keep it right? */
+/* Whether the wall clock has been set, and whether a service such as NTP keeps
+ * it synchronized. */
 int when_is_set(void);
 int when_is_synchronized(void);
 
