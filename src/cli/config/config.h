@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: MIT */
-/* Operations on a configuration (ini/config.h) that only the command needs. */
+/* Operations on a configuration (ini/config.h) that the postbag program needs,
+ * but the library does not. */
 #ifndef POSTBAG_CLI_CONFIG_H
 #define POSTBAG_CLI_CONFIG_H
 
 #include "common/args.h"
 #include "ini/config.h"
 
-/* Copy the configuration for one database (see databases.h).  `name` replaces
- * the * in db, and each %n in the other options except passwords.  With "",
- * nothing is replaced.  Returns an exit code. */
+/* Copy `c` to `out` for one of the databases that the * in option `db` matches.
+ * `name` is the matched text.  It replaces that *, and each %n in the other
+ * options except passwords.  If `name` is "", nothing is replaced.  Returns an
+ * exit code. */
 int config_for(const struct config *c, const char *name, struct config *out);
 
-/* The option, or its default. */
+/* Return the option session_expiry_s, or its default if it is not set. */
 uint32_t config_session_expiry_s(const struct postbag_config *engine);
 
-/* Equal digests mean equal values.  The engine's digest leaves out [forward]. */
+/* Hashes of the option values, with which a reload detects changes.
+ * config_engine_digest leaves out the [forward] sections. */
 uint64_t config_digest(const struct config *c);
 uint64_t config_engine_digest(const struct config *c);
 uint64_t config_section_digest(const struct section *s);

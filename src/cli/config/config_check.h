@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* relay --check. */
+/* Validates a configuration, for `postbag relay --check`. */
 #ifndef POSTBAG_CLI_CONFIG_CHECK_H
 #define POSTBAG_CLI_CONFIG_CHECK_H
 
@@ -10,8 +10,9 @@
  * config_read does. */
 int config_check(const struct config *c);
 
-/* Warn of each exec whose program is missing; it may be installed later.
- * `name` is the database's name (see databases.h). */
+/* Warn of each `exec` option whose program is missing.  That is no error, since
+ * the program may be installed later.  `name` is the database's name, which
+ * replaces %n in `exec`. */
 void config_warn_of_programs(const struct config *c, const char *name);
 
 #endif

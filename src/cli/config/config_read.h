@@ -8,19 +8,21 @@
 /* Like ini_read, with errors and warnings on stderr.  Returns an exit code. */
 int config_read(struct config *out, const char *path);
 
-/* Like config_read, but sets is_location and needs_name in struct ini_reader. */
+/* Like config_read, but read only `db` and the options that say how to open and
+ * watch the database.  If needs_name is set, also read client_id. */
 int config_read_location(struct config *out, const char *path, int needs_name);
 
 /* Build the relay's configuration from --config, or from DB and --uri.  Returns
  * an exit code. */
 int config_of_args(struct config *out, const struct args *args);
 
-/* As cli_fail, but if the library refused an option of the file, the message
- * names the file and the line in the place of `what`. */
+/* Like cli_fail.  But if the error is about an option in the configuration file,
+ * the message begins with that file and line instead of `what`. */
 int config_fail(
     const struct config *c, const char *what, const struct postbag_fault *why);
 
-/* The exit code for a result of a function in ini/. */
+/* Convert the result of a configuration function such as ini_read to an exit
+ * code. */
 int config_exit_code(int err);
 
 #endif

@@ -35,7 +35,8 @@ int databases_check(const struct config *c)
     return CLI_OK;
 }
 
-/* A locked or damaged file counts too.  Its engine will report the problem. */
+/* Whether the file has Postbag's tables.  A locked or damaged file is assumed to
+ * have them, so that its engine starts and reports the problem. */
 static int has_outbox(const struct config *c, const char *path)
 {
     const struct args args = {

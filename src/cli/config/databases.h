@@ -11,24 +11,28 @@
 
 enum { DATABASES_MOST = 32, DATABASE_NAME = 65 };
 
-/* The names are sorted, and all unused bytes are zero.  Without a *, there is
- * one name: "". */
+/* The databases that option `db` matches.  Each name is the text that the *
+ * matched.  The names are sorted, and all unused bytes are zero.  If `db` has no
+ * *, there is a single name, "". */
 struct databases {
-    unsigned neighbors[DATABASES_MOST]; /* other databases on the same disk */
+    /* For each database, how many of the others are on the same disk. */
+    unsigned neighbors[DATABASES_MOST];
     int count;
     char names[DATABASES_MOST][DATABASE_NAME];
 };
 
-/* Check that the options suit the * in db, if it has one.  Returns an exit
- * code. */
+/* If option `db` has a *, check that the pattern is valid, and that options such
+ * as client_id contain %n, so that each database gets its own value.  Returns an
+ * exit code. */
 int databases_check(const struct config *c);
 
-/* Find the matching databases that exist now and have an outbox.  No outbox is
- * created in a file that merely matches.  Returns an exit code, as config_read
- * does. */
+/* Find the existing databases that option `db` matches.  With a *, a matching
+ * file without Postbag's tables is skipped, so the relay never creates tables in
+ * it.  Returns an exit code. */
 int databases_find(const struct config *c, struct databases *out);
 
-/* Copy the configuration for the database at this path.  Returns an exit code. */
+/* Copy `c` to `out`, with * and %n filled in for the database at `path`.
+ * Returns an exit code, which is an error if `c` is not for that database. */
 int databases_pick(
     const struct config *c, const char *path, struct config *out);
 

@@ -26,7 +26,8 @@ struct address {
     long port;
 };
 
-/* The address of the first URI in a list.  The library has checked the syntax. */
+/* Return the host and port of the first URI in a comma-separated list.  The
+ * library has already checked the syntax. */
 static struct address address_of(const char *uri)
 {
     struct address a = {.port = 8883};
@@ -69,7 +70,7 @@ struct checked {
     struct rules rules;
 };
 
-/* A rule in its section. */
+/* A forwarding rule, together with the [forward] section that contains it. */
 struct placed {
     const struct checked *in;
     const struct rule *rule;
@@ -88,8 +89,9 @@ static int is_mqtt_3(const struct postbag_paho_config *mqtt)
     return mqtt->mqtt_version == 4;
 }
 
-/* Whether a's output can be b's input in the same direction.  That is possible
- * if one broker is at both ends. */
+/* Whether a message that rule `a` forwards could be forwarded again by rule `b`,
+ * in the same direction.  That can happen only if the local broker is also the
+ * remote broker. */
 static int feeds(const struct config *c, struct placed a, struct placed b)
 {
     if (!is_among(a.in->mqtt->uri, c->mqtt.uri) ||
@@ -102,7 +104,8 @@ static int feeds(const struct config *c, struct placed a, struct placed b)
     return 0;
 }
 
-/* Does `out` exclude every topic that it would publish to this filter? */
+/* Whether the `exclude` option of the rule `out` covers every local topic that
+ * the rule would forward to the remote topic filter `filter`. */
 static int spares_remote(struct placed out, const char *filter)
 {
     char local[2 * FORWARD_TOPIC_MAX + 1];
@@ -115,8 +118,10 @@ static int spares_remote(struct placed out, const char *filter)
     return rules_exclude(&out.in->rules, local);
 }
 
-/* Return "local" or "remote" if that broker would send our own messages back,
- * and otherwise NULL.  MQTT 3.1.1 has no No Local option to prevent that. */
+/* Find a broker that would send the messages that one of the two rules forwards
+ * back to the other rule.  Returns "local", "remote", or NULL if there is none.
+ * This happens only with MQTT 3.1.1, which lacks the No Local subscription
+ * option. */
 static const char *echoing_broker(
     const struct config *c, struct placed out, struct placed in)
 {
@@ -133,8 +138,8 @@ static const char *echoing_broker(
     return NULL;
 }
 
-/* Whether both rules would forward the same message.  Sections forward
- * independently, so it would arrive twice. */
+/* Whether both rules would forward the same message.  Each [forward] section
+ * forwards on its own, so that message would arrive twice. */
 static int duplicates(struct placed a, struct placed b)
 {
     if (!is_among(a.in->mqtt->uri, b.in->mqtt->uri) ||
@@ -175,7 +180,7 @@ static int check_rules(const struct config *c, struct placed a, struct placed b)
 
 enum { RULE_TEXT_BYTES = 420 };
 
-/* Fills and returns out. */
+/* Describe the rule for a warning, such as "a/# out to gw/a/#".  Returns `out`. */
 static const char *describe(const struct rule *r, char out[RULE_TEXT_BYTES])
 {
     const char *incoming = r->is_source[LOCAL] ? "both with" : "in from";
@@ -194,7 +199,8 @@ static void warn(const struct config *c, struct placed p, const char *text)
         describe(p.rule, rule), text);
 }
 
-/* Do b's prefixes only extend a's, both by the same text? */
+/* Whether appending one and the same text to the local and the remote prefix of
+ * rule `a` gives the prefixes of rule `b`. */
 static int extends(const struct rule *a, const struct rule *b)
 {
     size_t local = strlen(a->prefix[LOCAL]);
@@ -205,9 +211,10 @@ static int extends(const struct rule *a, const struct rule *b)
            strcmp(b->prefix[LOCAL] + local, b->prefix[REMOTE] + remote) == 0;
 }
 
-/* Whether `taker` would forward a message that `sender` publishes at side `at`
- * to a place other than its origin.  The guard against echoes stops that
- * too. */
+/* Whether the rule `sender` publishes messages at the broker `at` that the rule
+ * `taker` would forward onward, to another broker or topic than they came from.
+ * Such a chain does not work, because the relay ignores messages that it has
+ * published itself. */
 static int is_chained(struct placed sender, enum side at, struct placed taker)
 {
     int is_one_site = is_among(sender.in->mqtt->uri, taker.in->mqtt->uri);
@@ -311,8 +318,10 @@ static int check_pair(
     return code;
 }
 
-/* Whether an incoming rule overlaps a consumer's filter on a single connection.
- * A message cannot be acknowledged for only one of the two. */
+/* Whether commands and forwarded messages share one connection, and a rule that
+ * forwards from the remote broker overlaps a consumer's filter.  That cannot
+ * work: a message has one PUBACK, which cannot be sent for only the rule or only
+ * the consumer. */
 static int shares_commands(const struct config *c, const struct rules *r)
 {
     for (int i = 0; i < c->section_count && config_has_single_connection(c);

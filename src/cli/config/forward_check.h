@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The rules of [forward NAME] sections that go beyond single values.  Functions
- * return an exit code, and name the file and line of a mistake. */
+/* Checks of the [forward NAME] sections that involve more than one option.  The
+ * checking functions return an exit code, and print the file and line of a
+ * mistake. */
 #ifndef POSTBAG_CLI_FORWARD_CHECK_H
 #define POSTBAG_CLI_FORWARD_CHECK_H
 
@@ -8,15 +9,17 @@
 
 /* Check all [forward] sections, without connecting. */
 int forwards_check(const struct config *c);
-/* After forwards_check: warn of rules that work differently in a mosquitto
- * bridge. */
+/* Warn of forwarding rules that behave differently here than in a mosquitto
+ * bridge.  Call this after forwards_check has passed. */
 void forwards_advise(const struct config *c);
 
-/* Whether forwarding needs a persistent session at the remote broker.  It does
- * for incoming rules, and to learn that retained values may be lost. */
+/* Whether forwarding needs a persistent session at the remote broker.  A rule
+ * that forwards from that broker needs one.  So does the option `retain`,
+ * because a lost session shows that the broker may have lost its retained values
+ * too. */
 int forwards_keep_session(const struct config *c);
 
-/* Create the transport of one section. */
+/* Create the MQTT transport to the local broker of the [forward] section `s`. */
 int forward_transport(const struct config *c, const struct section *s,
     const char *client_id, struct postbag_transport **out);
 

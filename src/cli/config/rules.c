@@ -45,8 +45,10 @@ static struct span take_word(struct span *line)
     return word;
 }
 
-/* After the pattern, a word that starts with # or ; begins a comment.  Returns
- * the number of words, or WORDS_MAX + 1 if there are more. */
+/* Split the value of a `topic` line into words.  A word that starts with ;
+ * begins a comment.  So does one that starts with #, unless it is the first
+ * word, the topic pattern.  Returns the number of words, or WORDS_MAX + 1 if
+ * there are too many. */
 static int split(struct span line, struct span words[WORDS_MAX])
 {
     for (int count = 0;; count++) {
@@ -79,8 +81,8 @@ static int looks_like_prefix(struct span word)
     return word.len == 0 || word.text[word.len - 1] == '/';
 }
 
-/* Detect likely typing mistakes.  mosquitto would take them as part of a
- * topic. */
+/* Return an error text if the words have a likely typing mistake, or else NULL.
+ * mosquitto would silently take such a mistake as part of a topic. */
 static const char *typing_mistake(const struct span *words, int count)
 {
     static const char *const quotes[] = {
@@ -120,7 +122,9 @@ static const char *parse(struct span line, struct parsed *out)
         return "has a QoS other than 0, 1 or 2";
     out->is_qos0 = !has_qos || *words[at].text == '0';
     at += has_qos;
-    /* Without a QoS, a mistyped direction would pass for a prefix. */
+    /* If the QoS is omitted, a mistyped direction could be taken for a prefix.
+     * So in that case there must be both prefixes or none.  If the direction is
+     * omitted too, the first prefix must be empty or end in a slash. */
     if (count - at > 2 ||
         (!has_qos && at < count &&
             (count - at != 2 || (at == 1 && !looks_like_prefix(words[at])))))
@@ -233,7 +237,8 @@ static int add_rule(struct rules *r, const struct parsed *p)
         struct span pattern = p->pattern;
         char *whole = join(span_of(""), pattern);
 
-        /* A share group belongs to the subscription, not to the topics. */
+        /* A leading $share/GROUP/ applies only at the broker where the rule
+         * subscribes.  Remove it from the pattern for the other broker. */
         if (whole != NULL && !p->is_source[side])
             pattern =
                 skip(pattern, (size_t)(postbag__filter_topics(whole) - whole));

@@ -11,8 +11,9 @@
 const char *rules_topic_objection(struct span line);
 const char *rules_exclude_objection(const char *text);
 
-/* Build the rules from values that have passed the checks above.  Returns -1 if
- * memory runs out.  Free *out in either case. */
+/* Build the rules of a [forward] section.  Its `topic` and `exclude` values must
+ * have passed the two functions above.  Returns -1 if memory runs out.  Call
+ * rules_free on `out` even then. */
 int rules_read(struct rules *out, const struct forward_keys *keys);
 
 #endif
