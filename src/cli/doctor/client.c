@@ -10,7 +10,8 @@
 
 enum { UP = 1, LOST = 2, SETTLED = 4, SUBSCRIBED = 8, ARRIVED = 16 };
 
-/* The relay's limits for a silent peer, on a fast and on a slow link. */
+/* How long to wait for a silent broker, as the relay does: QUIET_MS, or
+ * SLOW_QUIET_MS if a round trip takes at least SLOW_ROUND_TRIP_MS. */
 enum { QUIET_MS = 13000, SLOW_QUIET_MS = 60000, SLOW_ROUND_TRIP_MS = 400 };
 enum { LONGEST_CONNECT_MS = 600000, CONNECT_TRIES = 3 };
 
@@ -52,7 +53,8 @@ static void on_settled(
 
     (void)token;
     (void)text;
-    if (err == POSTBAG_ELINK) /* on_lost has the cause */
+    /* The connection was lost, and on_lost reports why. */
+    if (err == POSTBAG_ELINK)
         return;
     c->puback_reason = reason;
     note(c, SETTLED);
@@ -64,7 +66,9 @@ static void on_subscribed(void *ctx, uint32_t generation)
     note(ctx, SUBSCRIBED);
 }
 
-/* Returning an error closes the connection, so no PUBACK is sent then either. */
+/* Note whether the awaited message has arrived.  No message may be acknowledged.
+ * If the transport cannot withhold the PUBACK, return an error, which closes the
+ * connection before a PUBACK is sent. */
 static int on_arrived(
     void *ctx, uint32_t generation, const struct postbag_frame *f)
 {
@@ -114,7 +118,8 @@ static int64_t quiet_limit_ms(struct postbag_path path)
     return path.round_trip_ms < SLOW_ROUND_TRIP_MS ? QUIET_MS : SLOW_QUIET_MS;
 }
 
-/* err is the result of sending the request.  Returns 0 or CLIENT_FAILED. */
+/* Wait for the broker's answer to a request.  `err` is the result of sending
+ * that request, and `event` signals the answer.  Returns 0 or CLIENT_FAILED. */
 static int wait_for_answer(struct client *c, int err, unsigned event)
 {
     if (err != POSTBAG_OK && err != POSTBAG_ELINK)
@@ -134,7 +139,8 @@ static void disconnect(struct client *c)
     c->is_started = 0;
 }
 
-/* Returns like wait_for. */
+/* Make one attempt to connect.  Returns 1 on success, 0 after a timeout, or
+ * CLIENT_FAILED. */
 static int try_connect(struct client *c, const struct postbag_connect *options)
 {
     int is_fixed = options->timeout_ms != LONGEST_CONNECT_MS;
@@ -159,8 +165,9 @@ static int try_connect(struct client *c, const struct postbag_connect *options)
     return result;
 }
 
-/* Ends an attempt that has timed out.  Returns whether the transport suspects the
- * path, and will try in another way. */
+/* Ends a connection attempt that has timed out.  Returns whether the transport
+ * has raised a new warning about the network path.  If so, it will connect
+ * differently next time, so another attempt is worthwhile. */
 static int has_stalled(struct client *c)
 {
     struct postbag_transport *t = c->transport;
@@ -193,7 +200,8 @@ int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
         return fail(c, "cannot create a file descriptor to wait on");
     if (options.timeout_ms == 0)
         options.timeout_ms = LONGEST_CONNECT_MS;
-    /* The broker then sends only one of the session's commands, not all. */
+    /* With a Receive Maximum of 1, the broker sends this client only one of the
+     * commands that wait in the relay's session, not all of them. */
     options.receive_max = 1;
     do {
         options.generation++;

@@ -15,9 +15,10 @@ enum { CLIENT_FAILED = -1 };
 /* MQTT 5 reason codes. */
 enum { REASON_NO_SUBSCRIBERS = 0x10, REASON_FIRST_ERROR = 0x80 };
 
-/* The caller zeroes it first. */
+/* The caller must zero this struct before client_connect. */
 struct client {
-    /* Set before connecting: a text that identifies the awaited message. */
+    /* client_await waits for a message whose payload contains this text.  Set it
+     * before connecting. */
     const char *awaited;
     struct postbag_link link; /* valid once connected */
     char error[280];          /* why the last call failed */
@@ -28,16 +29,17 @@ struct client {
     struct postbag_subscription request;
     struct postbag_wake *wake;
     int is_started;
-    /* Events write the fields below, and then set their bit here. */
+    /* A bit for each event that has happened.  The transport's callbacks write
+     * the fields below first, and then set their bit. */
     atomic_uint seen;
     int lost_err, puback_reason;
     char lost_text[280];
 };
 
-/* Tries up to three addresses of the first server.  The broker disconnects any
- * other client with this client id.  With a timeout_ms of 0, it waits as long as
- * the handshake makes progress.  Returns 0 or CLIENT_FAILED; call client_close
- * after either. */
+/* Connects to the first broker in mqtt->uri, and tries up to three of its
+ * addresses.  The broker disconnects any other client that has the same client
+ * id.  If options.timeout_ms is 0, this waits as long as the handshake makes
+ * progress.  Returns 0 or CLIENT_FAILED.  Call client_close in both cases. */
 int client_connect(struct client *c, const struct postbag_paho_config *mqtt,
     struct postbag_connect options);
 /* Disconnects cleanly, so the broker publishes no will. */

@@ -15,13 +15,16 @@
 #include "common/mark.h"
 
 enum {
-    JOURNAL_BLOCKS = 3, /* a descriptor, the inode and a commit block */
+    /* One commit of the ext4 journal writes a descriptor, the inode and a commit
+     * block. */
+    JOURNAL_BLOCKS = 3,
     DEFAULT_COMMIT_S = 5,
     EXAMPLE_PAUSE_S = 10,
     DAY_S = 86400
 };
 
-/* Only the driver of ext3 and ext4 has this file. */
+/* Whether the device holds an ext3 or ext4 file system with a journal.  Only
+ * their driver provides the file journal_task in /sys. */
 static int has_journal(dev_t device)
 {
     char path[PATH_MAX + 32];
@@ -42,8 +45,10 @@ static int has_journal(dev_t device)
     return first != EOF && first != '<';
 }
 
-/* The seconds between two journal commits; 0 with lazytime, or if the mount is
- * not listed.  A line's third field is the device, and its last the options. */
+/* Return the seconds between two commits of the file system's journal.  Returns
+ * 0 if the device is mounted with lazytime, or is not in mountinfo.  In each
+ * line of mountinfo, the third field is the device and the last has the
+ * options. */
 static long commit_interval_s(dev_t device)
 {
     FILE *file = fopen("/proc/self/mountinfo", "re");

@@ -3,8 +3,9 @@
 #ifndef POSTBAG_CLI_DOCTOR_LAZYTIME_H
 #define POSTBAG_CLI_DOCTOR_LAZYTIME_H
 
-/* Prints a line if the file is on ext3 or ext4 with a journal, and that is
- * mounted without lazytime.  The figure is calculated, not measured. */
+/* Prints how many written bytes the mount option lazytime would save.  It prints
+ * only if `path` is on ext3 or ext4 with a journal and without lazytime.  The
+ * saving is calculated, not measured. */
 void lazytime_advise(const char *path);
 
 #endif

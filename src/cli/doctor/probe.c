@@ -11,9 +11,12 @@
 
 #define OFFLINE "{\"state\":\"offline\"}"
 
-/* A back end gets 10 s to answer.  If none subscribes, it gets 4 s to start. */
+/* The test asks the back end for a receipt up to QUESTIONS times, and waits
+ * ANSWER_MS for each answer.  If the broker reports no subscriber, it gives up
+ * after UNHEARD_QUESTIONS, which leaves a back end 4 s to start. */
 enum { QUESTIONS = 5, UNHEARD_QUESTIONS = 3, ANSWER_MS = 2000 };
-/* The expiry keeps the broker from storing a question for an absent back end. */
+/* The test's messages expire, so that the broker does not keep a receipt request
+ * for a back end that is offline. */
 enum { QUESTION_EXPIRY_S = 30 };
 enum { TOPIC_BYTES = 255 + sizeof("/answer") };
 
@@ -21,7 +24,9 @@ struct probe {
     struct steps *steps;
     const struct config *config;
     struct client client;
-    char nonce[33]; /* also used as the stream, so no real message matches */
+    /* Identifies the answer to our receipt request.  It is also the request's
+     * stream id, so the request matches no real message. */
+    char nonce[33];
 };
 
 static int is_set(const char *option)
@@ -36,16 +41,19 @@ static struct postbag_connect outbound_options(const struct config *c)
     struct postbag_connect options = {
         .timeout_ms = c->engine.connect_timeout_ms};
 
-    /* A clean session would delete what the broker keeps for the relay.  Firmware
-       can have consumers that are not in the file. */
+    /* Keep the session if the relay may use it, because a clean start would
+     * delete the messages that the broker keeps for the relay.  This does not
+     * depend on [consumer] sections, since firmware can add consumers in its
+     * code. */
     if (forwards_keep_session(c) ||
         (config_has_single_connection(c) && c->mqtt.client_id != NULL))
         options.session_expiry_s = config_session_expiry_s(&c->engine);
     return options;
 }
 
-/* Only this connection has the will, which some brokers refuse.  The others may
- * be closed by the broker, which would then publish it. */
+/* Of all test connections, only this one sets the relay's will, to find out
+ * whether the broker accepts it.  The broker may close the later connections
+ * over a refusal, and would then publish their will. */
 void probe_login(const struct config *c, struct login *out)
 {
     struct postbag_connect options = outbound_options(c);
@@ -64,8 +72,10 @@ void probe_login(const struct config *c, struct login *out)
     client_close(&client);
 }
 
-/* Returns whether the broker granted a request on this topic, and otherwise
- * fails the step.  Many brokers refuse by closing the connection. */
+/* Returns whether the broker granted a publish or subscription on `topic`.  If
+ * not, it marks `step` as failed.  `reason` is the broker's reason code, or
+ * CLIENT_FAILED.  That counts as a refusal, because many brokers refuse by
+ * closing the connection. */
 static int is_granted(struct probe *p, const struct client *client,
     enum step step, const char *topic, int reason)
 {
@@ -115,8 +125,10 @@ static int publish_question(struct probe *p, const char *topic)
     return publish_text(p, topic, text);
 }
 
-/* mosquitto grants every subscription, and then withholds the messages that its
- * ACL forbids.  An answer of our own shows that; back ends ignore answers. */
+/* Whether the broker's ACL forbids reading the topic for receipt answers.
+ * mosquitto grants every subscription, and then silently withholds forbidden
+ * messages.  So publish an answer ourselves, and see whether it comes back.
+ * Back ends ignore answers. */
 static int is_reading_denied(struct probe *p, const char *topic)
 {
     char text[128];
@@ -129,7 +141,9 @@ static int is_reading_denied(struct probe *p, const char *topic)
            client_await(&p->client, ANSWER_MS) == 0;
 }
 
-/* Returns whether the step has its result.  *reason is the last PUBACK's code. */
+/* Ask the back end for a receipt, several times if necessary.  Returns 1 if the
+ * result of STEP_RECEIPT has been set, and 0 if no answer came.  *reason
+ * receives the reason code of the last PUBACK. */
 static int ask_back_end(struct probe *p, const char *ask, int *reason)
 {
     for (int i = 1; i <= QUESTIONS; i++) {
@@ -151,7 +165,8 @@ static void test_receipt(struct probe *p, int needs_back_end)
 {
     char ask[TOPIC_BYTES];
     char answer[TOPIC_BYTES];
-    /* With QoS 0, no answer stays in the session. */
+    /* Subscribe with QoS 0, so that the broker keeps no answer in the relay's
+     * session. */
     struct postbag_subscription request = {
         .filter = receipt_topic(p, "answer", answer), .qos0 = 1};
     int reason = client_subscribe(&p->client, request);
@@ -203,7 +218,8 @@ static int test_publish(struct probe *p)
     return 1;
 }
 
-/* The subscriptions stay in the session, as the relay's own would. */
+/* Subscribe to the filter of each [consumer] section.  The subscriptions are
+ * left in the broker's session, since the relay makes the same ones. */
 static int subscribe_consumers(struct probe *p, struct client *client)
 {
     const struct config *c = p->config;
@@ -269,8 +285,8 @@ void probe_steps(struct steps *s, const struct login *login, int needs_back_end)
         steps_set_connection(s, login->error, NULL);
         return;
     }
-    /* The zero id is the fallback, but it could match an earlier test's
-     * answer. */
+    /* The nonce is a random id.  If none can be made, use zeros, at the risk of
+     * matching the answer to an earlier test. */
     if (postbag_id_new(postbag_linux_port(), &id) != POSTBAG_OK)
         id = (struct postbag_id){0};
     (void)hex_of(p.nonce, sizeof(p.nonce), &id, sizeof(id));

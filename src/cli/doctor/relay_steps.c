@@ -9,10 +9,12 @@
 #include "base/lesser.h"
 #include "common/when.h"
 
-/* The wait is a little longer than the relay's for a silent broker. */
+/* WAIT_MS is a little longer than the relay waits for a silent broker, so that
+ * the relay's own error appears in time. */
 enum { WAIT_MS = 15000, JITTER_MAX_MS = 60000, PAUSE_MS = 50 };
 
-/* Is the relay waiting for the result of a step? */
+/* Whether the relay still waits for its connection, its subscription, the PUBACK
+ * of its health message, or the answer to a receipt request. */
 static int is_undecided(const struct config *c, const struct live *l)
 {
     if (!l->stats.connected)
@@ -24,10 +26,11 @@ static int is_undecided(const struct config *c, const struct live *l)
            (strcmp(l->question, "open") == 0 && l->unanswered_ms == 0);
 }
 
-/* The steps' texts quote nothing from the configuration file, since the relay
- * may not have read its current version. */
+/* The result texts below avoid quoting the configuration file, since the running
+ * relay may have read an older version of it. */
 
-/* Some brokers close the connection after each refusal. */
+/* Whether the broker seems to have closed the connection because it refused a
+ * message.  Some brokers do that after each refusal. */
 static int has_hung_up(const struct live *l)
 {
     enum { SOON_S = 5 };
@@ -40,8 +43,8 @@ static int has_hung_up(const struct live *l)
                (strcmp(l->health, "refused") == 0 && l->stats.delivered == 0));
 }
 
-/* Whether the configuration file changed after the relay connected.  A reload
- * would have made a new connection. */
+/* Whether the configuration file changed after the relay connected.  If so, the
+ * relay still uses the old version, because a reload would have reconnected. */
 static int is_file_newer(const struct config *c, const struct live *l)
 {
     int64_t connected_for_s = when_boot_ms() / 1000 - l->stats.since_s;
@@ -53,7 +56,8 @@ static int is_file_newer(const struct config *c, const struct live *l)
     return file_age_s >= 0 && file_age_s + 1 < connected_for_s;
 }
 
-/* Set the steps up to the login, or the one that ended the connection. */
+/* If the relay is connected, record the results of the steps from the name
+ * lookup to the login.  Otherwise record the step that failed. */
 static void set_connection(struct steps *s, const struct live *l)
 {
     if (l->stats.connected) {

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* The end-to-end steps, from the state of a running relay.  A connection of our
- * own would make the broker disconnect that relay. */
+/* Derives the results of `doctor --end-to-end` from the state file of a running
+ * relay.  Doctor must not connect itself then: it would use the same client id,
+ * and the broker would disconnect the relay. */
 #ifndef POSTBAG_CLI_DOCTOR_RELAY_STEPS_H
 #define POSTBAG_CLI_DOCTOR_RELAY_STEPS_H
 
 #include "doctor/steps.h"
 #include "state/report.h"
 
-/* Sets the steps that the configuration uses.  Waits while the relay is making
- * its first attempt at a step. */
+/* Records in `s` the result of each step that applies to the configuration.  If
+ * the relay is still making its first attempt at a step, this waits for the
+ * result. */
 void relay_steps(struct steps *s, const struct report *r);
 
 #endif

@@ -46,7 +46,7 @@ static const char *identity(const struct config *c, char *out, size_t size)
 {
     char name[POSTBAG_PAHO_NAME_SIZE];
 
-    /* A user name without a password may be a token. */
+    /* A user name without a password may be a secret token, so do not print it. */
     if (c->mqtt.username != NULL && c->mqtt.password == NULL &&
         c->mqtt.password_file == NULL)
         return "the user of option username";
@@ -133,7 +133,8 @@ struct cause steps_find_cause(const char *error)
     return (struct cause){"", STEP_CONNECT, 0, network};
 }
 
-/* All brokers of a list have TLS or none. */
+/* Whether the brokers in `uri` use TLS.  Testing the first is enough, because a
+ * list cannot mix brokers with and without TLS. */
 static int has_tls(const char *uri)
 {
     uri += strspn(uri, " \t");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The results of the end-to-end test, one for each step of a message's way. */
+/* The results of the end-to-end test, which has one step for each stage between
+ * the device and the back end. */
 #ifndef POSTBAG_CLI_DOCTOR_STEPS_H
 #define POSTBAG_CLI_DOCTOR_STEPS_H
 
@@ -10,7 +11,7 @@
     "start postbag-backend, and let it read and write the device's topics in " \
     "the broker's ACL"
 
-/* In the order in which they happen. */
+/* The steps of the end-to-end test, in the order in which they run. */
 enum step {
     STEP_LOOKUP,
     STEP_CONNECT,
@@ -37,25 +38,31 @@ struct steps {
 __attribute__((format(printf, 4, 5))) void steps_set(
     struct steps *s, enum step step, enum mark mark, const char *format, ...);
 
-/* What a transport's error means. */
+/* Maps the text of a connection error to the step that failed and to a remedy. */
 struct cause {
-    const char *words; /* part of the error's text */
+    const char *words; /* the error's text contains this */
     enum step step;
-    int proves_earlier; /* the steps before it have passed */
-    const char *remedy; /* to append; "": the error's text already has one */
+    /* The error proves that the steps before `step` have passed. */
+    int proves_earlier;
+    /* Advice to append to the error's text.  It is "" if that text already has
+     * advice. */
+    const char *remedy;
 };
 
 struct cause steps_find_cause(const char *error);
 
-/* Sets the steps up to the login.  error is the transport's text, or NULL if the
- * broker has accepted the connection.  path_warning may be NULL. */
+/* Records the results of the steps from the name lookup to the login.  `error`
+ * is the transport's error text, or NULL if the broker has accepted the
+ * connection.  `path_warning` is a warning about the network path, or NULL. */
 void steps_set_connection(
     struct steps *s, const char *error, const char *path_warning);
 
-/* What a relay's error suggests about the path, or NULL. */
+/* Return advice about the MTU if the relay's error suggests that the network
+ * drops large packets, and otherwise NULL. */
 const char *steps_path_warning(const char *error);
 
-/* Fails a step because the broker refused `what`, and names the ACL. */
+/* Marks `step` as failed because the broker refused `what`.  The result's text
+ * tells the user what to check in the broker's ACL. */
 void steps_refuse(
     struct steps *s, enum step step, const char *what, const char *why);
 
