@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See consumers.h.  The program runs as the slow part, outside any transaction.
- * The handler then only queues its output as the reply. */
+/* See consumers.h.  A consumer's `exec` program runs outside any transaction, as
+ * the slow function of postbag_on_slow.  The handler that follows it, inside a
+ * transaction, only queues the program's output as the reply. */
 #include "relay/consumers.h"
 
 #include <errno.h>
@@ -22,13 +23,16 @@
 
 enum { LOGGED_LINES = 8 };
 
-/* Used only by the consumer's thread. */
+/* The state of a consumer that runs a program for each command.  Only that
+ * consumer's thread uses it. */
 struct exec_handler {
     struct exec_handler *next;
     const struct consumer_keys *keys;
     char **argv;
-    struct run_lock lock; /* also has the database's path and name */
-    char *output; /* the last run's stdout, until its result is recorded */
+    /* Also holds the database's path and name. */
+    struct run_lock lock;
+    /* The program's standard output, kept until the command's result is stored. */
+    char *output;
     size_t output_len;
     char error[1024]; /* why the last run failed */
 };
@@ -79,8 +83,9 @@ static void put_id(
     (void)fputc('\0', to);
 }
 
-/* The command's attributes, and the few variables of the relay that cannot hold a
- * secret.  Returns 0, or ENOMEM. */
+/* Build the program's environment.  It has the command's attributes, and
+ * inherits only a few of the relay's variables, which cannot hold a secret.
+ * Returns 0 or ENOMEM. */
 static int make_environment(struct environment *out,
     const struct postbag_command *cmd, const char *db_path, const char *run_id)
 {
@@ -123,7 +128,7 @@ static int make_environment(struct environment *out,
     return 0;
 }
 
-/* ---- the slow part ----------------------------------------------------- */
+/* ---- running the program ----------------------------------------------- */
 
 /* Log only the last lines of standard error, since the log may be on flash. */
 static void log_errors(const struct exec_handler *h,
@@ -145,7 +150,8 @@ static void log_errors(const struct exec_handler *h,
     }
 }
 
-/* The outcome of a run.  Unless it is POSTBAG_DONE, h->error gets the reason. */
+/* Map the way the program ended to the command's outcome.  Unless that is
+ * POSTBAG_DONE, write the reason to h->error. */
 static enum postbag_outcome judge(
     struct exec_handler *h, const struct program_result *r)
 {
@@ -227,8 +233,9 @@ static enum postbag_outcome run(void *ctx, const struct postbag_command *cmd)
     h->output_len = r.output_len;
     if (r.end != PROGRAM_EXITED || outcome != POSTBAG_REJECT)
         return outcome;
-    /* The reason for the sender is the first line of standard output.  Standard
-     * error is not meant for the sender. */
+    /* The program has rejected the command.  The first line of its standard
+     * output is the reason that the command's sender gets.  Standard error is
+     * only logged. */
     h->output[r.output_len] = '\0';
     h->output[strcspn(h->output, "\r\n")] = '\0';
     return postbag_reject(cmd, h->output);
@@ -265,7 +272,8 @@ static enum postbag_outcome reply(
         .priority = h->keys->reply_priority};
     int err = postbag_reply_or_keep(w, cmd, &m);
 
-    /* The program has acted, so an impossible reply does not fail the command. */
+    /* The program has already done its work.  So if its reply can never be
+     * queued, the command still counts as done, and does not run again. */
     if (err == POSTBAG_EREFUSED || err == POSTBAG_ETOOBIG ||
         err == POSTBAG_EINVAL)
         log_line(h, cmd, POSTBAG_LOG_WARNING, "done without a reply: %s",
@@ -296,7 +304,9 @@ static struct exec_handler *add_handler(struct exec_handler **list,
     return h->argv != NULL ? h : NULL;
 }
 
-/* h is NULL for a consumer whose commands are pulled. */
+/* Register the consumer of section `s` with the engine.  `h` is NULL if the
+ * section has no `exec`; another program then fetches its commands from the
+ * inbox. */
 static int subscribe(
     struct postbag *p, const struct section *s, struct exec_handler *h)
 {
@@ -318,7 +328,9 @@ static int subscribe(
 int consumers_subscribe(struct exec_handler **list, struct postbag *p,
     const struct config *c, const char *name)
 {
-    /* Replies of a section that has been removed may still wait to be queued. */
+    /* Replies that found no room in the outbox wait in the inbox.  Have the
+     * engine queue them even if their [consumer] section has since been
+     * removed. */
     if (postbag_queue_kept_replies(p) != POSTBAG_OK)
         return cli_error(CLI_ERROR, "the engine is running already");
     for (int i = 0; i < c->section_count; i++) {

@@ -16,7 +16,7 @@
 static pthread_mutex_t feed_lock = PTHREAD_MUTEX_INITIALIZER;
 static int64_t next_feed_ms = INT64_MAX;
 
-/* No other thread changes the environment. */
+/* getenv is safe here, because no other thread changes the environment. */
 static const char *variable(const char *name)
 {
     return getenv(name); /* NOLINT(concurrency-mt-unsafe) */
@@ -34,8 +34,8 @@ int notify(const char *text)
         errno = ENAMETOOLONG;
         return -1;
     }
-    /* The name is a path, or it is in Linux's abstract namespace and has "@" for
-     * the leading NUL. */
+    /* NOTIFY_SOCKET is either a path or a name in Linux's abstract socket
+     * namespace.  In an abstract name, "@" stands for the leading NUL byte. */
     memcpy(to.sun_path, name, name_len);
     if (name[0] == '@')
         to.sun_path[0] = '\0';
@@ -55,7 +55,8 @@ int notify_watchdog_ms(void)
 {
     const char *text = variable("WATCHDOG_USEC");
     const char *pid = variable("WATCHDOG_PID");
-    /* The watchdog applies only to the named process, not to its children. */
+    /* If WATCHDOG_PID is set, the watchdog is meant only for that process, and
+     * not for a child that inherited the variables. */
     int is_for_us = pid == NULL || strtol(pid, NULL, 10) == (long)getpid();
     long long us = text != NULL && is_for_us ? strtoll(text, NULL, 10) : 0;
 

@@ -10,15 +10,17 @@
  * NOTIFY_SOCKET is unset, and otherwise -1 with errno set. */
 int notify(const char *text);
 
-/* The interval for WATCHDOG=1: half the watchdog's timeout, or -1 if it is
- * off. */
+/* Return how often to send WATCHDOG=1, which is half the watchdog's timeout.
+ * Returns -1 if the watchdog is off. */
 int notify_watchdog_ms(void);
 
-/* While the main thread waits for programs, the threads that supervise them
- * feed the watchdog.  Each program has a time limit, so a hang still shows. */
+/* Say whether the main thread is waiting for consumers' `exec` programs to end.
+ * While it waits, the threads that run those programs send WATCHDOG=1 in its
+ * place.  Each program has a time limit, so the watchdog still detects a
+ * hang. */
 void notify_set_waiting(int is_waiting);
-/* Send WATCHDOG=1 if it is due and the main thread is waiting.  Any thread may
- * call this, and often. */
+/* A thread that runs an `exec` program calls this, as often as it likes.  It
+ * sends WATCHDOG=1 if that is due and notify_set_waiting(1) is in effect. */
 void notify_program_runs(void);
 
 #endif

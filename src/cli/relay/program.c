@@ -19,15 +19,16 @@
 
 enum { STOP_GRACE_MS = 3000, KILL_AFTER_MS = 1000, POLL_MAX_MS = 100 };
 
-/* The child's descriptors.  REPORT closes at exec, or carries the errno of a
- * failed start. */
+/* The pipes to the child, numbered as its descriptors.  The REPORT pipe closes
+ * when exec succeeds.  If the start fails, the child writes its errno to
+ * REPORT. */
 enum { INPUT, OUTPUT, ERRORS, REPORT, PIPES };
 
 struct child {
     const struct program *program;
     struct program_result *result;
     pid_t pid;
-    struct pollfd ours[PIPES]; /* fd -1: closed */
+    struct pollfd ours[PIPES]; /* the parent's ends; fd is -1 once closed */
     int theirs[PIPES];
     size_t written;
 };
@@ -41,8 +42,8 @@ static void close_fd(int *fd)
 
 /* ---- in the child: async-signal-safe calls only ------------------------ */
 
-/* Paho's sockets and the descriptors that the relay inherited lack
- * close-on-exec. */
+/* Close all descriptors from `first` upwards.  This is needed because Paho's
+ * sockets, and the descriptors that the relay inherited, lack close-on-exec. */
 static void close_from(int first, long limit)
 {
 #ifdef SYS_close_range
@@ -53,7 +54,8 @@ static void close_from(int first, long limit)
         (void)close(fd);
 }
 
-/* Returns only on failure, with errno set. */
+/* Set up the child process, and exec the program.  Returns only on failure, with
+ * errno set. */
 static void become_program(struct child *c, pid_t parent, long fd_limit)
 {
     sigset_t none;
@@ -76,7 +78,9 @@ static void become_program(struct child *c, pid_t parent, long fd_limit)
 
 /* ---- starting ---------------------------------------------------------- */
 
-/* The child's end is moved above the numbers that dup3 will overwrite. */
+/* Create pipe i.  The child's end gets a descriptor of at least PIPES, so that
+ * the child's dup3 calls onto 0 to 3 cannot overwrite it.  Returns 0 or an
+ * errno. */
 static int open_pipe(struct child *c, int i)
 {
     int ends[2];
@@ -106,7 +110,7 @@ static int fork_child(struct child *c)
     _exit(write(c->theirs[REPORT], &err, sizeof(err)) < 0 ? 126 : 127);
 }
 
-/* Returns 0 or an errno. */
+/* Create the pipes, and start the program.  Returns 0 or an errno. */
 static int start(struct child *c)
 {
     int err = 0;
@@ -129,8 +133,8 @@ static int start(struct child *c)
 
 /* ---- the pipes --------------------------------------------------------- */
 
-/* Return the number of bytes that a read or write moved.  Close the pipe at the
- * end of the file or after an error. */
+/* Handle the result `n` of a read or write on pipe i, and return the number of
+ * bytes transferred.  Closes the pipe at end of file or after an error. */
 static size_t moved(struct child *c, int i, ssize_t n)
 {
     if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
@@ -138,8 +142,8 @@ static size_t moved(struct child *c, int i, ssize_t n)
     return n > 0 ? (size_t)n : 0;
 }
 
-/* Write to standard input and read standard output, as far as they are ready.
- * The program need not read all of its input. */
+/* Write to the program's standard input and read its standard output, without
+ * blocking.  It is no error if the program leaves some input unread. */
 static void exchange(struct child *c)
 {
     const struct program *p = c->program;
@@ -157,8 +161,9 @@ static void exchange(struct child *c)
                 p->output_max + 1 - *len));
 }
 
-/* Read standard error and keep its end.  The reads are limited, since the
- * program may refill the pipe as fast as it is read. */
+/* Read the program's standard error, and keep only the last bytes.  The number
+ * of reads is limited, since the program may refill the pipe as fast as it is
+ * read. */
 static void read_errors(struct child *c)
 {
     enum { MOST_READS = 1024 };
@@ -179,7 +184,8 @@ static void read_errors(struct child *c)
 
 /* ---- waiting ----------------------------------------------------------- */
 
-/* The child stays a zombie, so that its process group id is not reused. */
+/* Whether the child has ended.  WNOWAIT leaves it a zombie, so that its process
+ * group id cannot be reused before terminate() signals that group. */
 static int has_ended(const struct child *c)
 {
     siginfo_t info = {0};
@@ -197,9 +203,10 @@ int program_is_stop_pending(void)
            (sigismember(&set, SIGTERM) == 1 || sigismember(&set, SIGINT) == 1);
 }
 
-/* Poll the pipes, and return the next timeout.  The pipes do not show the exit,
- * since the program's children may keep them open.  So check again soon after
- * each event, and less often while nothing happens. */
+/* Wait up to pause_ms for the pipes, and return the length of the next pause.
+ * The program's exit may not close the pipes, since its children can keep them
+ * open.  So the caller polls for the exit: soon after each event on a pipe, and
+ * less often while nothing happens. */
 static int next_pause_ms(struct child *c, int pause_ms)
 {
     if (poll(c->ours, PIPES, pause_ms) > 0)
@@ -213,7 +220,8 @@ static enum program_end serve(struct child *c)
     int64_t stop_ms = INT64_MAX;
 
     for (int pause_ms = 1;; pause_ms = next_pause_ms(c, pause_ms)) {
-        /* Test this before the reads, so that they get the last output. */
+        /* Test for the exit before reading.  If the program has ended, the reads
+         * below then get all of its output. */
         int is_over = has_ended(c);
         int64_t now_ms = when_boot_ms();
 

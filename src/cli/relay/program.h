@@ -12,28 +12,29 @@
 #include <stdint.h>
 
 struct program {
-    char *const *argv; /* the first is looked up in PATH */
+    char *const *argv; /* argv[0] is looked up in PATH */
     char *const *env;
     const char *input;
     size_t input_len;
     char *output; /* room for output_max + 1 bytes */
     size_t output_max;
     uint32_t timeout_ms;
-    /* Called in the child once it leads a session.  Returns 0, or -1 with
-     * errno. */
+    /* Called in the child process, after setsid and before exec.  Returns 0, or
+     * -1 with errno set. */
     int (*on_start)(void *ctx);
     void *ctx;
 };
 
 enum program_end {
-    PROGRAM_EXITED,      /* number is the exit code */
-    PROGRAM_SIGNALLED,   /* number is the signal */
-    PROGRAM_NOT_STARTED, /* number is errno */
+    PROGRAM_EXITED,      /* `number` in the result is the exit code */
+    PROGRAM_SIGNALLED,   /* `number` is the signal */
+    PROGRAM_NOT_STARTED, /* `number` is the errno */
     /* In the cases below, the program and its process group get SIGTERM and
      * then SIGKILL. */
     PROGRAM_TIMED_OUT,
     PROGRAM_OVERFLOWED,
-    PROGRAM_INTERRUPTED /* SIGTERM or SIGINT has been pending for 3 s */
+    /* The relay has had a SIGTERM or SIGINT pending for 3 s. */
+    PROGRAM_INTERRUPTED
 };
 
 struct program_result {
@@ -44,7 +45,8 @@ struct program_result {
     size_t errors_len;
 };
 
-/* Any thread may call this.  SIGPIPE must be ignored, and SIGCHLD must not be. */
+/* Run the program, and wait until it ends.  Any thread may call this.  The
+ * process must ignore SIGPIPE, and must not ignore SIGCHLD. */
 void program_run(const struct program *p, struct program_result *out);
 
 /* Whether SIGTERM or SIGINT is pending.  If so, no program should start. */

@@ -33,7 +33,8 @@
 
 enum { ONCE_POLL_MS = 200, LOCKED_RETRY_MS = 200 };
 
-/* The configuration, and the databases that matched it when it was read. */
+/* A configuration, and the databases that its option `db` matched when the file
+ * was read. */
 struct plan {
     struct config config;
     struct databases databases;
@@ -43,9 +44,12 @@ struct relay {
     const struct args *args;
     struct plan plans[2]; /* the current plan, and a spare for a reload */
     struct plan *plan;
-    struct served slots[DATABASES_MOST];   /* a running entry must not move */
-    struct served *served[DATABASES_MOST]; /* in the plan's order */
-    /* The exit code of each start.  CLI_LOCKED means that it is retried. */
+    /* A running engine points to its slot, so the slots are never moved. */
+    struct served slots[DATABASES_MOST];
+    /* The slots in use, in the order of plan->databases. */
+    struct served *served[DATABASES_MOST];
+    /* The exit code from starting each database in `served`.  A start that
+     * returned CLI_LOCKED is retried. */
     int codes[DATABASES_MOST];
     int count;
     int signals; /* the signalfd */
@@ -62,8 +66,8 @@ static void notify_or_warn(const char *state)
             strerror(errno)); /* NOLINT(concurrency-mt-unsafe) */
 }
 
-/* Send WATCHDOG=1, unless a relay's thread is stuck.  Without it, the service
- * manager restarts this process. */
+/* Send WATCHDOG=1, unless an engine's thread is stuck.  If these notifications
+ * stop, the service manager restarts this process. */
 static void feed_watchdog(struct relay *r, int interval_ms)
 {
     int64_t late_s = 0;
@@ -85,8 +89,10 @@ static void feed_watchdog(struct relay *r, int interval_ms)
 
 /* ---- wait -------------------------------------------------------------- */
 
-/* SQLite maps the -shm file, so a write to it cannot return an error.  Exiting
- * here is as safe as a crash.  Any other SIGBUS takes its default action. */
+/* The handler for SIGBUS.  SQLite maps the -shm file into memory, so a disk
+ * error in that file raises SIGBUS instead of returning an error.  Explain that
+ * and exit, which is as safe for the data as a crash.  Any other SIGBUS takes
+ * its default action. */
 static void explain_bus_error(int number, siginfo_t *info, void *context)
 {
     static const char text[] = "postbag relay: the -shm file cannot be used: "
@@ -118,7 +124,9 @@ static int catch_signals(struct relay *r)
     (void)sigaddset(&set, SIGCHLD);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGXFSZ, SIG_IGN);
-    (void)signal(SIGCHLD, SIG_DFL); /* if ignored, exit codes are lost */
+    /* If SIGCHLD were inherited as ignored, waitpid could not return the exit
+     * codes of programs. */
+    (void)signal(SIGCHLD, SIG_DFL);
     if (pthread_sigmask(SIG_BLOCK, &set, NULL) == 0)
         r->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     if (r->signals < 0)
@@ -135,27 +143,29 @@ static int wait_for_signal(struct relay *r, int timeout_ms)
 
     if (poll(&p, 1, timeout_ms) <= 0)
         return 0;
-    /* Read all pending signals together, since they do not arrive in the order in
-     * which they were sent. */
+    /* Collect all pending signals before acting on any, since the kernel does
+     * not deliver them in the order in which they were sent. */
     while (read(r->signals, &info, sizeof(info)) == (ssize_t)sizeof(info))
         has_come[info.ssi_signo] = 1;
 
-    /* As a container's first process, or as a subreaper, the relay adopts the
-     * processes whose parents have ended.  The kernel gives them to the main
-     * thread.  __WNOTHREAD leaves the children of other threads alone, so programs
-     * keep their exit codes. */
+    /* Reap orphaned processes.  The relay inherits them if it is a container's
+     * first process or a subreaper, and the kernel makes them children of the
+     * main thread. __WNOTHREAD skips the children of other threads, which are
+     * the consumers' programs.  Those threads need the exit codes. */
     while (waitpid(-1, NULL, WNOHANG | __WNOTHREAD) > 0)
         continue;
 
     r->must_end = has_come[SIGTERM] || has_come[SIGINT];
     if (r->must_end) {
-        /* Leave SIGTERM pending, so that running programs are stopped
-         * (program.h). */
+        /* Reading the signal has consumed it.  Raise SIGTERM again and leave it
+         * pending, because that tells the consumers' threads to stop their
+         * programs. */
         (void)kill(getpid(), SIGTERM);
         return 1;
     }
-    /* If both SIGUSR1 (network up) and SIGUSR2 (down) came, SIGUSR1 wins.  A wrong
-     * "up" costs one attempt, but a wrong "down" a long wait. */
+    /* If both SIGUSR1 (network up) and SIGUSR2 (network down) came, assume "up".
+     * A wrong "up" only causes one failed attempt to connect, but a wrong "down"
+     * causes a long wait. */
     if (has_come[SIGUSR1] || has_come[SIGUSR2])
         for (int i = 0; i < r->count; i++)
             postbag_link_hint(r->served[i]->postbag, has_come[SIGUSR1]);
@@ -197,7 +207,8 @@ static void release(struct served *d)
     d->args = NULL;
 }
 
-/* The slot that already serves this database, or else an unused one. */
+/* Return the slot that already serves the database `name`, or else assign it an
+ * unused slot. */
 static struct served *slot_for(struct relay *r, const char *name)
 {
     struct served *unused = NULL;
@@ -208,7 +219,8 @@ static struct served *slot_for(struct relay *r, const char *name)
         else if (strcmp(r->slots[i].name, name) == 0)
             return &r->slots[i];
     }
-    assert(unused != NULL); /* start releases the surplus slots first */
+    /* A slot is free, because start() first releases those of removed databases. */
+    assert(unused != NULL);
     unused->args = r->args;
     (void)snprintf(unused->name, sizeof(unused->name), "%s", name);
     return unused;
@@ -227,9 +239,9 @@ static int wait_and_retry(struct relay *r, int timeout_ms)
     return 0;
 }
 
-/* Stop the databases that the plan lacks, start or update its own, and wait until
- * at least one runs.  A database that fails has logged the cause, and does not
- * stop the others. */
+/* Switch to `plan`.  Stop the engines of the databases that it does not list,
+ * and start or update the others.  Then wait until at least one engine runs.  If
+ * a database fails to start, the cause is logged and the others go on. */
 static int start(struct relay *r, struct plan *plan)
 {
     const struct databases *all = &plan->databases;
@@ -284,8 +296,8 @@ static int is_unchanged(const struct plan *old, const struct plan *next)
                sizeof(next->databases.names)) == 0;
 }
 
-/* Reload the configuration.  If the new one fails, its error has been logged, and
- * the old one continues. */
+/* Reload the configuration.  If the new configuration cannot be read or started,
+ * log the error and continue with the old one. */
 static int reload(struct relay *r)
 {
     struct plan *old = r->plan;
@@ -298,7 +310,8 @@ static int reload(struct relay *r)
         relay_log(
             "", POSTBAG_LOG_ERROR, "continuing with the old configuration");
     } else if (count_of(r, CLI_OK) == r->count && is_unchanged(old, next)) {
-        /* Certificates and passwords in separate files may be new. */
+        /* The configuration is unchanged, but the certificate and password files
+         * may have changed.  A reconnect reads them again. */
         for (int i = 0; i < r->count; i++)
             postbag_reconnect(r->served[i]->postbag);
     } else {
@@ -418,7 +431,7 @@ static int relay(struct relay *r)
 
 /* ---- --options and --check --------------------------------------------- */
 
-/* Print the keys as Markdown tables, for docs/configuration.md. */
+/* Print the configuration options as Markdown tables, for docs/configuration.md. */
 static void print_rows(const struct option_row *rows, int count)
 {
     for (int i = 0; i < count; i++) {

@@ -23,7 +23,8 @@ enum { KILL_AFTER_MS = 1000 };
 
 /* ---- the file ---------------------------------------------------------- */
 
-/* The file name has a hash, because a consumer's name may contain slashes. */
+/* Hash a consumer's name for use in its lock file's name.  The name itself
+ * cannot be used, because it may contain slashes. */
 static unsigned long long hash_of(const char *name)
 {
     return hash_bytes(HASH_START, name, strlen(name));
@@ -36,8 +37,8 @@ static int set_lock(int fd, short type)
     return fcntl(fd, F_OFD_SETLK, &whole);
 }
 
-/* This and the next two functions return 0 or an errno.  EAGAIN means that
- * another relay has the lock. */
+/* Open and lock the consumer's lock file.  Returns 0 or an errno, as do
+ * write_run and read_run.  EAGAIN means that another relay holds the lock. */
 static int open_locked(struct run_lock *l)
 {
     const struct postbag_port *port = postbag_linux_port();
@@ -64,8 +65,9 @@ static int write_run(int fd, const struct run *run)
     return len == sizeof(*run) ? 0 : ENOSPC;
 }
 
-/* A new file is written here already, so that a full disk does not cost the
- * command an attempt. */
+/* Read the record of the last program run from the lock file.  A new file is
+ * filled with an empty record now.  A full disk is then noticed before the
+ * program starts, and does not use up one of the command's attempts. */
 static int read_run(int fd, struct run *out)
 {
     if (pread(fd, out, sizeof(*out), 0) == sizeof(*out))
@@ -76,10 +78,11 @@ static int read_run(int fd, struct run *out)
 
 /* ---- finding survivors in /proc ---------------------------------------- */
 
-/* Survivors are the processes that remain from an interrupted run.  The program
- * led a session, so the members of that session belong to the run.  A process
- * that has started another session is recognized by POSTBAG_RUN in its
- * environment.  It may be a daemon that is meant to stay. */
+/* Survivors are the processes that remain after a run of a consumer's program
+ * was interrupted.  The program was a session leader, so every member of its
+ * session is a survivor.  A survivor that has started its own session is
+ * recognized by POSTBAG_RUN in its environment.  Such a process may be a daemon
+ * that is meant to keep running. */
 
 /* Field numbers in /proc/PID/stat.  TICK_MS is the tolerance for a start time,
  * which is counted in clock ticks. */
@@ -92,7 +95,9 @@ struct process {
     int64_t started_ms;
 };
 
-/* One process id of each kind, or 0. */
+/* Processes that remain from an interrupted run: the pid of one that is in the
+ * run's session (`member`), and of one that has left it (`detached`).  Each is 0
+ * if there is no such process. */
 struct survivors {
     int member;
     int detached;
@@ -101,8 +106,10 @@ struct survivors {
 struct search {
     const struct run *run;
     int signal;
-    int is_confirmed; /* a member is known to belong to the run */
-    int is_reused;    /* a newer process leads a session with this id */
+    /* Some process in the session certainly stems from the run. */
+    int is_confirmed;
+    /* The run's session id now belongs to a newer, unrelated session. */
+    int is_reused;
     struct survivors found;
 };
 
@@ -121,8 +128,8 @@ static int64_t field(const char *state, int number)
     return state == NULL ? 0 : strtoll(state, NULL, 10);
 }
 
-/* Returns 0 or an errno.  The process name may contain any character, even
- * ")". */
+/* Read /proc/PID/stat.  Returns 0 or an errno.  The fields are counted from the
+ * last ")", because the process name before it may contain any character. */
 static int read_process(int pid, struct process *out)
 {
     char text[1024];
@@ -162,8 +169,10 @@ static int has_variable(int pid, const struct run *run)
     return found;
 }
 
-/* Once all members have ended, the session id can be reused.  So at least one
- * member must have RUN_VARIABLE, or must have started during the run. */
+/* Record in `s` whether process `p` remains from the run.  A matching session id
+ * is no proof, since the id can be reused after the whole session has ended.
+ * The session is confirmed as the run's only if one of its processes has the
+ * run's RUN_VARIABLE, or started before the run's timeout. */
 static void examine(struct search *s, const struct process *p)
 {
     const struct run *run = s->run;
@@ -185,7 +194,8 @@ static void signal_member(struct search *s, const struct process *p)
         (void)kill(p->pid, s->signal);
 }
 
-/* Visits the other living processes that are not older than the run. */
+/* Calls `visit` for each living process, except this one, that did not start
+ * before s->run.  Returns 0 or an errno. */
 static int walk(
     struct search *s, void (*visit)(struct search *, const struct process *))
 {
@@ -211,8 +221,9 @@ static int walk(
     return result;
 }
 
-/* Sends `signal`, unless it is 0, to the members of the session.  Returns 0, or
- * an errno if some processes could not be examined. */
+/* Finds the processes that remain from `run`.  Unless `signal` is 0, it is sent
+ * to those that are still in the run's session.  Returns 0, or an errno if some
+ * processes could not be examined. */
 static int find_survivors(
     const struct run *run, int signal, struct survivors *out)
 {
@@ -221,7 +232,10 @@ static int find_survivors(
 
     if (s.is_reused || !s.is_confirmed)
         s.found.member = 0;
-    /* The program has started this relay, and perhaps its supervisor. */
+    /* This relay is itself in the run's session, so the interrupted program has
+     * started it, and perhaps its supervisor too.  Signalling the session could
+     * kill that supervisor.  So treat its processes as detached, which get no
+     * signal. */
     if (s.found.member != 0 && getsid(0) == run->session)
         s.found = (struct survivors){.detached = s.found.member};
     *out = s.found;
@@ -229,7 +243,8 @@ static int find_survivors(
                                                        : err;
 }
 
-/* Returns 0 if /proc does not show this process's namespace. */
+/* Identify the current boot and PID namespace.  Returns 1, or 0 if /proc does
+ * not belong to this process's namespace or the boot id is unknown. */
 static int read_pid_space(struct pid_space *out)
 {
     const struct postbag_port *port = postbag_linux_port();
@@ -261,8 +276,9 @@ static void warn(const struct run_lock *l, const char *what, int pid)
     journal_write(POSTBAG_LOG_WARNING, l->db_name, text);
 }
 
-/* Returns 0 once no survivor blocks the next run, EAGAIN until then, or another
- * errno. */
+/* End the processes that remain from the interrupted run `old`: first with
+ * SIGTERM, and in a later call with SIGKILL.  Returns 0 once the next run may
+ * start, EAGAIN while it must wait, or another errno. */
 static int end_survivors(struct run_lock *l, const struct run *old)
 {
     int is_first = l->waiting_since_ms == 0;
@@ -316,7 +332,8 @@ int run_lock_try(struct run_lock *l)
     return err == 0;
 }
 
-/* Unlock first: another thread's child may hold a copy of the descriptor. */
+/* Closing alone might not release the lock, because a child that another thread
+ * has just forked can hold a copy of the descriptor.  So unlock explicitly. */
 void run_lock_release(struct run_lock *l)
 {
     if (l->fd < 0)
@@ -328,8 +345,9 @@ void run_lock_release(struct run_lock *l)
 
 /* ---- a run ------------------------------------------------------------- */
 
-/* Unlike when_boot_ms, it includes the offset of a time namespace, as the start
- * times in /proc do. */
+/* Return the time since boot, on the same clock as the process start times in
+ * /proc.  Unlike when_boot_ms, that clock includes the offset of a time
+ * namespace. */
 static int64_t proc_time_ms(void)
 {
     struct timespec now = {0};
@@ -359,7 +377,9 @@ int run_lock_note_start(void *lock)
     return errno == 0 ? 0 : -1;
 }
 
-/* If the write fails, the next run ends the background processes. */
+/* Clear the record of the run in the lock file.  If this write fails, the run
+ * looks interrupted, so its background processes are killed before the next
+ * run. */
 void run_lock_note_exit(struct run_lock *l)
 {
     static const struct run none;

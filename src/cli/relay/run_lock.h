@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Lets only one program of a consumer run at a time, across relays and their
- * crashes.  A relay locks the file <db>-exec-<hash of the consumer> for each
- * run.  The file describes the run until the program has exited by itself.  A
- * relay that finds such a description ends the run's surviving processes before
- * it starts another program.  The file is never synced, since no process
- * survives a power cut.
- */
+/* Ensures that a consumer's `exec` program runs only once at a time, even with
+ * several relays or after a crash.  For each run, the relay locks the file
+ * <db>-exec-<hash of the consumer>, and records the run in it.  The record is
+ * cleared when the program exits by itself.  So a relay that finds a record
+ * knows that a run was interrupted, and ends that run's remaining processes
+ * before it starts the program again.  The file is never synced, since no
+ * process survives a power cut. */
 #ifndef POSTBAG_CLI_RUN_LOCK_H
 #define POSTBAG_CLI_RUN_LOCK_H
 
@@ -17,37 +16,45 @@
 /* The boot and the PID namespace within which process ids are valid. */
 struct pid_space {
     uint8_t boot[16];
-    uint64_t inode;          /* of the namespace; inodes are reused */
-    int64_t init_started_ms; /* start of process 1; 0: hidden */
+    /* The PID namespace's inode.  It is not unique, because a later namespace
+     * can reuse it. */
+    uint64_t inode;
+    /* When process 1 started, or 0 if /proc hides that process. */
+    int64_t init_started_ms;
 };
 
-/* The lock file stores this struct as raw bytes.  It is used only within the
- * same pid_space. */
+/* The record of one run of a consumer's program.  The lock file stores it as raw
+ * bytes.  A record from another boot or PID namespace (`space`) is ignored. */
 struct run {
     struct pid_space space;
-    int64_t session;             /* 0: no run */
-    int64_t before_ms, after_ms; /* boot time, around the fork */
+    int64_t session; /* the program's session id; 0 if there is no run */
+    /* Times since boot, just before and just after the fork. */
+    int64_t before_ms, after_ms;
     int64_t timeout_ms;
     char id[48]; /* the value of RUN_VARIABLE */
 };
 
-/* The owner sets the three strings, sets fd to -1, and zeroes the rest. */
+/* Before the first use, set the three strings, set fd to -1, and zero the rest. */
 struct run_lock {
     const char *db_path, *db_name, *consumer;
     int fd;
-    struct run run;           /* the next or current one */
-    int64_t waiting_since_ms; /* start of the wait for survivors; 0: none */
+    struct run run; /* the run that is prepared or in progress */
+    /* When the wait for the processes of an interrupted run began, or 0 if there
+     * is no such wait. */
+    int64_t waiting_since_ms;
     int logged_error;
 };
 
-/* Returns 1 if a program may start.  Does not block; call it again after 0. */
+/* Try to take the lock, without blocking.  Returns 1 if the consumer's program
+ * may start.  After 0, call it again later. */
 int run_lock_try(struct run_lock *l);
 /* Call this before the fork.  Returns the value for RUN_VARIABLE. */
 const char *run_lock_prepare(struct run_lock *l, uint32_t timeout_ms);
-/* Call this in the child, once it leads a session.  It is async-signal-safe.
- * Returns 0, or -1 with errno set. */
+/* Record the run in the lock file.  Call this in the child, after setsid.  It is
+ * async-signal-safe.  Returns 0, or -1 with errno set. */
 int run_lock_note_start(void *lock);
-/* The program has exited by itself, so its background processes may stay. */
+/* Record that the program has exited by itself.  Processes that it left in the
+ * background are then not killed before the next run. */
 void run_lock_note_exit(struct run_lock *l);
 void run_lock_release(struct run_lock *l);
 

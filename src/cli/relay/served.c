@@ -34,7 +34,7 @@ enum { GRACE_MS = 5000, PROBE_WAIT_MS = 2000, HURRY_MS = 10 };
 
 void relay_log(const char *name, int level, const char *format, ...)
 {
-    char text[4096]; /* the journal cuts a longer line anyway */
+    char text[4096]; /* journal_write cuts a longer line anyway */
     va_list args;
 
     va_start(args, format);
@@ -44,7 +44,8 @@ void relay_log(const char *name, int level, const char *format, ...)
     journal_write(level, name, text);
 }
 
-/* Any thread may call this. */
+/* The log callback of the engine and of forwarding.  It also notes refusals and
+ * fatal storage errors for the main thread.  Any thread may call it. */
 static void log_line(void *ctx, const struct postbag_log_line *line)
 {
     struct served *d = ctx;
@@ -55,7 +56,9 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
         relay_log(d->name, line->level, "%s", line->text);
     if (line->code == POSTBAG_ESTORAGE && line->level == POSTBAG_LOG_ERROR) {
         atomic_store(&d->needs_restart, 1);
-        (void)kill(getpid(), SIGCHLD); /* only wakes the main thread */
+        /* SIGCHLD serves only to wake the main thread, which then sees
+         * needs_restart. */
+        (void)kill(getpid(), SIGCHLD);
     }
 }
 
@@ -63,7 +66,8 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
 
 static int read_status(struct served *d, struct postbag_status *out)
 {
-    assert(d->admin != NULL); /* --once, and the engine is open */
+    /* d->admin is open with --once, as long as the engine is open. */
+    assert(d->admin != NULL);
     *out = (struct postbag_status){.struct_size = sizeof(*out)};
     if (postbag_admin_status(d->admin, d->config.engine.dest, out) !=
         POSTBAG_OK)
@@ -71,8 +75,9 @@ static int read_status(struct served *d, struct postbag_status *out)
     return CLI_OK;
 }
 
-/* The database lags behind our own count, but it also has the messages that
- * another relay delivers.  After an error, the last count stays. */
+/* The number of delivered messages is the higher of two counts.  This engine's
+ * own count is more recent, but the database's count includes what another relay
+ * delivers.  After an error, the previous counts are returned. */
 struct served_count served_count(struct served *d)
 {
     struct postbag_status s = {.struct_size = sizeof(s)};
@@ -89,13 +94,17 @@ struct served_count served_count(struct served *d)
     return d->count;
 }
 
-/* The facts from which served_outcome decides. */
+/* The facts from which served_outcome decides whether `relay --once` can exit. */
 struct backlog {
     struct postbag_status status;
-    int is_bulk_blocked;  /* the window for bulk is closed */
-    int has_only_blocked; /* no message is pending, except for blocked bulk */
-    int untried_count;    /* held messages that await their first attempt */
-    int were_held_all_tried; /* no held message is worth waiting for */
+    /* The relay may not send bulk messages now (option bulk_hours). */
+    int is_bulk_blocked;
+    /* Bulk is blocked, and no urgent message is pending. */
+    int has_only_blocked;
+    int untried_count; /* held messages that await their first attempt */
+    /* Every held message that can be sent has had an attempt, so --once need not
+     * wait for held messages. */
+    int were_held_all_tried;
 };
 
 /* Count the held messages that could be sent, but have had no attempt since they
@@ -109,10 +118,10 @@ static int count_untried(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/* Whether the engine may still deliver messages that were held at the start.  It
- * sends due retries and the probe at the start of a connection.  So this is true
- * while a message is in flight, and for PROBE_WAIT_MS after the first connection
- * or the last delivery. */
+/* Whether the engine may still be about to deliver messages that were already
+ * held when it started.  It sends due retries and probes just after it connects.
+ * So this returns 1 while a message is in flight, and until PROBE_WAIT_MS after
+ * the first connection or the latest delivery. */
 static int is_retrying_held(struct served *d)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
@@ -127,7 +136,8 @@ static int is_retrying_held(struct served *d)
            when_boot_ms() - d->quiet_since_ms < PROBE_WAIT_MS;
 }
 
-/* The caller sets b->is_bulk_blocked and zeroes the rest.  Returns an exit code. */
+/* Fill `b` from the database.  The caller sets b->is_bulk_blocked and zeroes the
+ * rest.  Returns an exit code. */
 static int read_backlog(struct served *d, struct backlog *b)
 {
     const char *dest = d->config.engine.dest;
@@ -144,8 +154,8 @@ static int read_backlog(struct served *d, struct backlog *b)
     if (code != CLI_OK)
         return code;
 
-    /* Each held message gets one attempt.  If the broker refuses it, --once does
-     * not wait for its backoff. */
+    /* --once waits until each held message has had one attempt.  If the broker
+     * refuses that attempt, --once does not wait for the next retry. */
     int64_t held_before = b->status.held;
     if (held_before != 0 && !b->status.paused && is_retrying_held(d))
         return CLI_OK;
@@ -156,14 +166,15 @@ static int read_backlog(struct served *d, struct backlog *b)
     if (b->untried_count > 0)
         return CLI_OK;
 
-    /* A held message may have been delivered while the list was read.  So the
-     * list counts only if the number of held messages is still the same. */
+    /* A held message may have been delivered while the held messages were being
+     * listed.  So trust the list only if their number has not changed. */
     code = read_status(d, &b->status);
     b->were_held_all_tried = b->status.held == held_before;
     return code;
 }
 
-/* Log how many messages are in this state, and the command that lists them. */
+/* Log a warning such as "3 messages are dead", with the postbag command that
+ * lists them.  Logs nothing if `count` is 0. */
 static void log_count(
     struct served *d, int64_t count, const char *state, const char *command)
 {
@@ -191,9 +202,14 @@ int served_outcome(struct served *d)
         return code;
     const struct postbag_status *s = &b.status;
 
-    /* The run is over when nothing is left to wait for, or when the engine has
-     * logged a refusal by the broker.  While bulk is blocked, receipts are not
-     * awaited, because lost bulk could not be sent again. */
+    /* --once ends when nothing is left to wait for, or when the engine has
+     * logged a refusal by the broker.
+     *
+     * It does not wait for bulk messages that are blocked (option bulk_hours),
+     * since they may stay blocked for hours.  So the result can be CLI_OK while
+     * bulk messages are still pending; a later run sends them.  Nor does it wait
+     * for receipts then, because a bulk message that the back end lacks could
+     * not be sent again. */
     int awaits_pending = s->pending != 0 && !b.has_only_blocked;
     int awaits_receipts = s->unconfirmed != 0 && !b.is_bulk_blocked;
     int is_finished =
@@ -208,9 +224,11 @@ int served_outcome(struct served *d)
     if (is_finished)
         return CLI_OK;
 
-    /* A paused destination would never finish.  But with receipts, the database
-     * may have begun the pause, to stop an older relay that knows no receipts.
-     * Our engine ends such a pause before its first attempt to connect. */
+    /* With a paused destination, --once would wait for ever, so report an error.
+     * There is one exception.  With receipts, the database itself may have set
+     * the pause, to stop an older relay that does not support receipts.  This
+     * engine lifts such a pause before it first tries to connect, so wait until
+     * then. */
     int has_tried_to_connect = stats.connects > 0 || stats.lost_network > 0 ||
                                stats.lost_refused > 0 || stats.lost_timeout > 0;
     int may_resume_itself = s->receipts && !has_tried_to_connect;
@@ -218,7 +236,11 @@ int served_outcome(struct served *d)
         return cli_error(CLI_ERROR, "%s: paused: see postbag resume",
             d->config.engine.db_path);
 
-    /* If another relay has the lease, a drain ends that relay's batch_wait_ms. */
+    /* If another relay holds the lease, it may be keeping bulk messages back for
+     * up to its batch_wait_ms.  While postbag_drain runs, our standby engine
+     * asks that relay to send them now.  Only this side effect is wanted, so the
+     * drain gets just HURRY_MS (10 ms), and its timeout is ignored.  The caller
+     * polls for the delivery. */
     if (!postbag_is_owner(d->postbag) &&
         postbag_drain(d->postbag, HURRY_MS) == POSTBAG_ENOMEM)
         return cli_error(CLI_ERROR, "out of memory");
@@ -231,7 +253,8 @@ _Static_assert((int)SECTIONS_MOST <= (int)BRIDGE_SECTIONS_MAX &&
                    (int)SECTION_NAME_MAX == (int)ROUTE_NAME_MAX,
     "the bridge's limits");
 
-/* Returns 0 if memory runs out.  Free *o in either case. */
+/* Fill *o from the [forward] section `s`.  Returns 0 if memory runs out.  The
+ * caller must free *o even then. */
 static int read_route_options(const struct section *s, struct route_options *o)
 {
     const struct forward_keys *k = &s->keys.forward;
@@ -268,8 +291,10 @@ static int start_section(
     return code;
 }
 
-/* Pass the [forward] sections to the bridge.  With is_once, no local broker is
- * connected.  Returns an exit code, and logs nothing for CLI_LOCKED. */
+/* Pass the [forward] sections to the bridge, which forwards messages between
+ * local brokers and the remote one.  Then connect to the local brokers, unless
+ * is_once is set.  Returns an exit code.  It logs nothing if that code is
+ * CLI_LOCKED. */
 static int configure_forwarding(
     struct bridge *b, const struct config *c, int is_once)
 {
@@ -288,7 +313,9 @@ static int configure_forwarding(
     }
     for (size_t i = 0; i < count; i++)
         list[i].keeps_session = list[i].retain && c->mqtt.client_id != NULL;
-    if (is_once && count == 0) /* the service's sections are not removed */
+    /* A --once run without [forward] sections must not remove those that the
+     * regular relay has stored in the database. */
+    if (is_once && count == 0)
         return CLI_OK;
     int err = bridge_configure(b, list, count, &why);
     if (err != POSTBAG_OK)
@@ -302,7 +329,9 @@ static int configure_forwarding(
 
 /* ---- start and stop ---------------------------------------------------- */
 
-/* The start is retried repeatedly, so only a new reason is logged. */
+/* Log why the engine cannot start yet, and return CLI_LOCKED.  The start is
+ * retried again and again, so a reason is logged only if it differs from the
+ * last one. */
 static int wait_because(struct served *d, const char *reason)
 {
     char text[sizeof(d->waits_for)];
@@ -322,7 +351,8 @@ static int open_engine(struct served *d)
     char folder[RUN_DIR_BYTES];
     char path[PATH_MAX];
 
-    /* Adjust a copy, or a reload would take the adjustments for changed options. */
+    /* Change only a copy of the options.  If d->config changed, the next reload
+     * would see a difference from the file and restart the engine. */
     struct postbag_config c = d->config.engine;
     no_proxy_apply(d->config.mqtt.uri);
     if (ini_transports_new(&c, &d->config, has_consumers, &why) != POSTBAG_OK)
@@ -334,7 +364,9 @@ static int open_engine(struct served *d)
         c.run_dir = postbag__run_dir_fallback(folder);
     if (d->args->once && c.batch_max > 1)
         c.batch_wait_ms = 0;
-    if (d->has_run) /* the jitter is for a power-up, not a reload */
+    /* The random delay before connecting is meant for a power-up, so skip it
+     * after a reload. */
+    if (d->has_run)
         c.start_jitter_ms = 1;
 
     atomic_store(&d->needs_restart, 0);
@@ -344,15 +376,16 @@ static int open_engine(struct served *d)
         relay_log(d->name, POSTBAG_LOG_NOTICE,
             RUN_DIR_DEFAULT " is not writable, so the live state is in %s",
             folder);
-    /* Services rely on the relay creating the database.  It is still worth a
-     * warning, since a mistyped path has the same effect. */
+    /* Creating the database is no error, because services rely on it.  But warn,
+     * since a mistyped path also creates a new database. */
     if (is_new && realpath(c.db_path, path) != NULL)
         relay_log(
             d->name, POSTBAG_LOG_WARNING, "created a new database: %s", path);
 
     if (err == POSTBAG_EBUSY)
         return wait_because(d, "another process keeps the database locked");
-    /* The database is writable, but its -wal or -shm file is not. */
+    /* SQLITE_READONLY here means that the database is writable, but its -wal or
+     * -shm file is not.  Wait for that to be fixed, except with --once. */
     if (err == POSTBAG_EIO && (why.cause & 0xff) == SQLITE_READONLY &&
         !d->args->once)
         return wait_because(d, why.text);
@@ -360,7 +393,8 @@ static int open_engine(struct served *d)
                              : config_fail(&d->config, c.db_path, &why);
 }
 
-/* Open the admin after the engine, which may have created the tables. */
+/* Open the connection that --once uses to watch the backlog, and record the
+ * initial counts.  Call this after open_engine, which creates missing tables. */
 static int open_admin(struct served *d)
 {
     const struct args args = {.words = {d->config.engine.db_path},
@@ -394,7 +428,8 @@ void served_share_disk(struct served *d, unsigned neighbors)
         atomic_store(&postbag__engine_shared(d->postbag)->neighbors, neighbors);
 }
 
-/* After a failure, the caller closes what has been opened. */
+/* Open the engine, add its consumers and forwarding, and start it.  After a
+ * failure, the caller closes whatever was opened. */
 static int start_engine(struct served *d)
 {
     const struct config *c = &d->config;
@@ -441,7 +476,8 @@ int served_retry(struct served *d)
     return code;
 }
 
-/* The engine goes on sending until its running programs have ended. */
+/* Stop and close the engine.  It goes on sending messages until its consumers'
+ * running programs have ended. */
 static void stop_engine(struct served *d)
 {
     if (d->postbag == NULL)
@@ -462,13 +498,16 @@ void served_stop(struct served *d)
     d->bridge = NULL;
 }
 
-/* Returns 1 if the running engine can stay, and otherwise stops it.  Forwarding
- * changes first, since the engine may have to wait for a program. */
+/* Try to apply the configuration `c` without restarting the engine.  Returns 1
+ * if that worked.  Otherwise it stops the engine and returns 0.  The [forward]
+ * sections are applied first, since stopping the engine may have to wait for a
+ * consumer's program. */
 static int change_in_place(struct served *d, const struct config *c)
 {
     const struct postbag_config *old = &d->config.engine;
 
-    /* Forwarding cannot keep its database connection if one of these differs. */
+    /* If one of these options has changed, forwarding needs a new database
+     * connection too.  So stop forwarding as well as the engine. */
     if (d->postbag == NULL || strcmp(c->engine.db_path, old->db_path) != 0 ||
         c->engine.single_process != old->single_process ||
         c->engine.sector_padding != old->sector_padding) {

@@ -21,32 +21,41 @@ struct served_count {
 /* The caller sets the first two fields. */
 struct served {
     const struct args *args;
-    char name[DATABASE_NAME];    /* see databases.h */
-    struct config config;        /* the engine was opened with this */
-    struct postbag *postbag;     /* NULL: the engine is not running */
+    /* The text that the * in option `db` matched, or "" if there is no *. */
+    char name[DATABASE_NAME];
+    struct config config;        /* the engine's configuration */
+    struct postbag *postbag;     /* NULL while the engine is not running */
     struct postbag_admin *admin; /* open only with --once */
-    unsigned neighbors;          /* see served_share_disk */
-    int has_run;                 /* so the next start is a reload */
+    /* How many other databases of this relay are on the same disk. */
+    unsigned neighbors;
+    /* The engine has run before, so its next start is a reload. */
+    int has_run;
     struct exec_handler *handlers;
-    struct bridge *bridge; /* stays while the engine restarts */
+    /* Forwards messages for the [forward] sections.  It is kept while the engine
+     * restarts. */
+    struct bridge *bridge;
     int64_t dead_before, delivered_before;
     struct served_count count;
-    int had_held;       /* messages were held at the start */
-    uint32_t delivered; /* the engine's count, unchanged since quiet_since_ms */
+    int had_held; /* messages were held at the start */
+    /* The engine's count of delivered messages, which has not changed since
+     * quiet_since_ms. */
+    uint32_t delivered;
     int64_t quiet_since_ms;
     atomic_int is_refused;
-    atomic_int needs_restart; /* its files were replaced, or its locks lost */
-    char waits_for[256];      /* why the last start failed, as it was logged */
+    /* Set if the database files were replaced, or the locks on them were lost. */
+    atomic_int needs_restart;
+    char waits_for[256]; /* why the last start failed, as it was logged */
 };
 
-/* Log a line, and hide the progress bar for it.  `name` is the database's name, or
- * "" for the whole relay.  Any thread may call this. */
+/* Log a line, and hide the progress bar while it is printed.  `name` is the name
+ * of the database that the line is about, or "" if it is about the whole relay.
+ * Any thread may call this. */
 __attribute__((format(printf, 3, 4))) void relay_log(
     const char *name, int level, const char *format, ...);
 
-/* Start the engine, or change only what differs from its configuration.  `c` is
- * copied.  CLI_LOCKED means that the database cannot be written now.  That has
- * been logged; call served_retry later. */
+/* Start the engine with a copy of the configuration `c`.  If the engine already
+ * runs, apply only the changes.  CLI_LOCKED means that the database cannot be
+ * written now.  The reason has then been logged; call served_retry later. */
 int served_apply(struct served *d, const struct config *c);
 int served_retry(struct served *d);
 /* Set how many other databases of this relay are on the same disk. */
@@ -55,10 +64,13 @@ void served_share_disk(struct served *d, unsigned neighbors);
 void served_stop(struct served *d);
 
 enum { SERVED_NOT_YET = -1 };
-/* For --once, while the engine runs: the exit code once everything is sent or the
- * broker has refused something, and SERVED_NOT_YET until then. */
+/* For --once, while the engine runs.  Returns SERVED_NOT_YET until there is
+ * nothing left to wait for or the broker has refused something, and then the
+ * exit code.  Bulk messages that option bulk_hours holds back are not waited
+ * for, so they can still be pending after CLI_OK. */
 int served_outcome(struct served *d);
-/* For --once: the current counts, or those at the time of the stop. */
+/* Return the progress of --once.  After the engine has stopped, this returns the
+ * final counts. */
 struct served_count served_count(struct served *d);
 
 #endif
