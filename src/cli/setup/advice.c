@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See advice.h.  plan_make has refused control characters in all texts. */
+/* See advice.h.  The plan's texts are printed without escaping, because
+ * plan_make has rejected control characters in them. */
 #include "setup/advice.h"
 
 #include <assert.h>
@@ -76,7 +77,8 @@ void advice_acl(const struct plan *p)
 
 /* ---- the service -------------------------------------------------------- */
 
-/* The length of NAME if the file is /etc/postbag/NAME.ini, else 0. */
+/* If `config` is /etc/postbag/NAME.ini, return the length of NAME, which is the
+ * service's instance name.  Otherwise return 0. */
 static int instance_len(const char *config)
 {
     if (!is_below(config, PLAN_CONFIG_FOLDER))
@@ -89,7 +91,8 @@ static int instance_len(const char *config)
                : 0;
 }
 
-/* A file in a folder that the unit's ProtectHome or PrivateTmp hides, or NULL. */
+/* Return a file of the plan that the systemd service could not see, because
+ * ProtectHome or PrivateTmp hides its folder.  Returns NULL if there is none. */
 static const char *hidden_file(const struct plan *p)
 {
     static const char *const folders[] = {
@@ -124,7 +127,8 @@ static void put_drop_in(const struct plan *p, int len, const char *name)
         len, name);
 }
 
-/* The unit's instance is the first len bytes of name. */
+/* Print how to start the relay as the systemd service postbag-relay@INSTANCE.
+ * INSTANCE is the first `len` bytes of `name`. */
 static void advise_of_systemd(const struct plan *p, int len, const char *name)
 {
     if (hidden_file(p) != NULL) {
@@ -187,7 +191,8 @@ static void advise_of_start(const struct plan *p)
     else if (p->init == INIT_SYSTEMD)
         (void)printf(
             "    runuser -u %s -- postbag relay --config %s\n", user, config);
-    else /* BusyBox has no runuser, and OpenWrt no su */
+    /* BusyBox has no runuser and OpenWrt has no su, so use start-stop-daemon. */
+    else
         (void)printf("    start-stop-daemon -S -p /dev/null -c %s "
                      "-x /usr/bin/postbag -- relay --config %s\n",
             user, config);

@@ -7,7 +7,8 @@
 
 /* Print the lines for mosquitto's acl_file. */
 void advice_acl(const struct plan *p);
-/* Print how far messages are safe, the ACL, and how to start the relay. */
+/* Print all advice: whether receipts are on, the lines for the broker's ACL, and
+ * how to start the relay. */
 void advice_all(const struct plan *p);
 
 #endif

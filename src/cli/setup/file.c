@@ -23,12 +23,15 @@
 enum { DRAFT_BYTES = PATH_MAX + sizeof(DRAFT_SUFFIX) };
 enum { VALUE_BYTES = 2 * PATH_MAX };
 
-/* How the reader treats a key's value: see config_value.h. */
+/* The kind of a value, which decides how the configuration parser treats quotes
+ * and comment signs in it.  A LITERAL is never quoted. */
 enum syntax { LITERAL, PATH, TOPIC };
 
 /* ---- values ------------------------------------------------------------- */
 
-/* Writes ${ as $${, except for the ${device} in a fleet's file. */
+/* Copies `text` to `out` with each ${ written as $${, so that the parser does
+ * not take it for a variable.  In a configuration for a fleet, ${device} is a
+ * real variable and stays as it is. */
 static void escape(const struct plan *p, const char *text, char *out)
 {
     for (; *text != '\0'; text++) {
@@ -51,8 +54,9 @@ static int is_read_as(
     return read.len == strlen(value) && memcmp(read.text, value, read.len) == 0;
 }
 
-/* The file has no escapes for quotes.  If no pair of quotes can hold a value,
- * it is printed anyway, and file_try refuses it. */
+/* Write the line "key = value", with the first kind of quotes that lets the
+ * parser read the value back unchanged.  The syntax has no escape for a quote.
+ * If no kind works, the line is written anyway, and file_try then rejects it. */
 static void put(FILE *to, const struct plan *p, const char *key,
     enum syntax syntax, const char *text)
 {
@@ -249,8 +253,8 @@ static void put_mqtt_section(FILE *to, const struct plan *p)
         (void)fputs("keepalive_s = 230s\n", to);
 }
 
-/* The file has the settings of port/dist/production.ini and cellular.ini; a test
- * compares them. */
+/* Write the whole configuration file.  Its settings match
+ * port/dist/production.ini and cellular.ini, and a test checks that. */
 static void put_file(FILE *to, const struct plan *p)
 {
     put_head(to, p);
@@ -271,7 +275,9 @@ static void put_file(FILE *to, const struct plan *p)
 
 /* ---- the draft ---------------------------------------------------------- */
 
-/* A user name without other credentials, or a URL's query, may be a token. */
+/* Whether the configuration file may contain a secret.  A URL's query may be a
+ * token, and so may a user name without a password or certificate.  A PKCS#11
+ * key may include its PIN. */
 static int may_hold_secret(const struct plan *p)
 {
     return strchr(p->url, '?') != NULL ||
@@ -284,7 +290,9 @@ static int fill(FILE *to, const struct plan *p)
 {
     int fd = fileno(to);
 
-    /* Some file systems have no modes; the reader then refuses a secret. */
+    /* A failure of fchmod is ignored, since some file systems have no
+     * permissions.  On those, the configuration parser refuses a file that holds
+     * a secret. */
     if (!may_hold_secret(p))
         (void)fchmod(fd, 0644);
     else if (p->owner.uid != geteuid() &&
@@ -294,7 +302,8 @@ static int fill(FILE *to, const struct plan *p)
     return fflush(to) != 0 || ferror(to) ? -1 : fsync(fd);
 }
 
-/* Writes a temporary file beside the real one, and sets its path. */
+/* Writes the configuration to a temporary file beside p->config, and stores that
+ * file's name in `path`. */
 static int write_draft(const struct plan *p, char path[DRAFT_BYTES])
 {
     (void)snprintf(path, DRAFT_BYTES, "%s" DRAFT_SUFFIX, p->config);
@@ -338,7 +347,8 @@ static int check_values(const struct plan *p, const struct config *c)
     return CLI_OK;
 }
 
-/* Strip the draft's path from the reader's line, since the draft is temporary. */
+/* Print a message of the configuration parser without the file name at its
+ * start.  That name is of a temporary file, and would confuse the user. */
 static void print_line(void *ctx, const struct postbag_log_line *line)
 {
     const struct plan *p = ctx;
@@ -353,14 +363,17 @@ static void print_line(void *ctx, const struct postbag_log_line *line)
 int file_try(const struct plan *p, struct config *out)
 {
     static struct plan draft;
-    /* Setup must write nothing that firmware would refuse. */
+    /* Parse as strictly as firmware does, so that setup never writes a file that
+     * firmware would refuse. */
     const struct ini_reader reader = {
         .log = print_line, .log_ctx = &draft, .is_firmware = 1};
     char path[DRAFT_BYTES];
 
     draft = *p;
     draft.has_receipts = 1;
-    /* The machine that builds a fleet's image may have no machine id. */
+    /* A fleet's configuration gets the device's name from a source such as the
+     * machine id, which this build machine may lack.  So test with a fixed
+     * name. */
     if (p->is_fleet)
         (void)snprintf(draft.name, sizeof(draft.name), "device");
     draft.is_fleet = 0;
@@ -384,7 +397,8 @@ int file_create(const struct plan *p)
 
     if (code != CLI_OK)
         return code;
-    /* Unlike rename, link replaces no file.  But FAT has no links. */
+    /* Use link, because rename would overwrite an existing file.  FAT has no
+     * hard links, so fall back to rename there. */
     int result = link(draft, p->config);
     if (result != 0 && errno == EPERM && lstat(p->config, &info) != 0)
         result = rename(draft, p->config);

@@ -6,11 +6,13 @@
 #include "config/config.h"
 #include "setup/plan.h"
 
-/* Reads the file as the relay will, but with receipts, and checks that it has
- * the plan's values.  The plan must outlive out.  Leaves no file. */
+/* Writes the planned configuration to a temporary file, with receipts switched
+ * on, and parses it into `out` as the relay will.  Checks that the parsed values
+ * equal the plan's, and deletes the file.  The plan must outlive `out`. */
 int file_try(const struct plan *p, struct config *out);
 
-/* Creates the whole file or none, also if the power fails.  Never replaces one. */
+/* Creates the configuration file atomically, even if the power fails.  It never
+ * overwrites an existing file. */
 int file_create(const struct plan *p);
 
 #endif

@@ -13,10 +13,12 @@
 #include "postbag/transport.h"
 #include "text.h"
 
-/* The longest topic that setup builds from the name must fit into 255 bytes. */
+/* The longest device name.  The limit keeps every topic that setup builds from
+ * the name within 255 bytes. */
 enum { NAME_MAX_BYTES = 200 };
 
-/* A line end in a value would begin another option. */
+/* Check that a flag's value can be written to the configuration file.  Control
+ * characters are rejected, since a newline would start another option there. */
 static int check_text(const char *flag, const char *text, size_t size)
 {
     if (text[0] == '\0')
@@ -46,8 +48,8 @@ static int exists(const char *path)
     return access(path, F_OK) == 0;
 }
 
-/* A container without any init may be building an image, so it counts as
- * systemd. */
+/* Detect the init system.  If none is found, assume systemd, because this may be
+ * a container that builds a system image. */
 static enum init find_init(void)
 {
     if (exists("/run/systemd/system"))
@@ -61,7 +63,8 @@ static enum init find_init(void)
     return exists("/etc/inittab") ? INIT_OTHER : INIT_SYSTEMD;
 }
 
-/* Such a system builds no images, so a fleet's devices are like itself. */
+/* Whether this is an OpenWrt or BusyBox system.  Nobody builds images on those,
+ * so setup can assume that a fleet's devices are like this machine. */
 static int is_embedded(const struct plan *p)
 {
     return p->init == INIT_PROCD || p->init == INIT_BUSYBOX;
@@ -76,7 +79,8 @@ static int read_machine_id(uint8_t id[16])
 
 /* ---- paths -------------------------------------------------------------- */
 
-/* Links stay unresolved, since they often lead to the newest certificate. */
+/* Store `path` in `out` as an absolute path.  Symbolic links are not resolved,
+ * since a link often points to whichever certificate is the newest. */
 static int set_path(char out[PATH_MAX], const char *flag, const char *path)
 {
     char folder[PATH_MAX];
@@ -171,8 +175,9 @@ static int ask_for_name(struct plan *p)
     return set_name(p, "the name", line);
 }
 
-/* The name is never the host name, which all devices of one image share.  With
- * --offline, this machine may only be building that image. */
+/* Choose the device's name.  The host name is never used, because all devices
+ * with the same image share it.  With --offline, this machine's id is not used
+ * either, since the machine may only be building that image. */
 static int choose_name(struct plan *p, const struct args *args)
 {
     struct postbag_fault why;
@@ -243,7 +248,9 @@ static int set_owner(struct plan *p, const char *name)
 
     p->owner.uid = geteuid();
     p->owner.gid = getegid();
-    if (name != NULL && p->is_fleet) /* the user may exist only in the image */
+    /* The user may exist only in the fleet's image, so do not look it up on this
+     * machine. */
+    if (name != NULL && p->is_fleet)
         return set_text(p->owner.name, sizeof(p->owner.name), "--owner", name);
     if (name != NULL && (user = getpwnam(name)) == NULL)
         return cli_error(CLI_USAGE,

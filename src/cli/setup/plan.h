@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What setup is going to write: its flags, checked and with their defaults. */
+/* The plan of what setup will write.  It holds the values of setup's flags,
+ * validated and completed with defaults. */
 #ifndef POSTBAG_CLI_SETUP_PLAN_H
 #define POSTBAG_CLI_SETUP_PLAN_H
 
@@ -9,19 +10,21 @@
 #include "common/args.h"
 #include "postbag/paho.h"
 
-/* The systemd unit has these two folders too. */
+/* The systemd unit uses the same two folders. */
 #define PLAN_CONFIG_FOLDER "/etc/postbag"
 #define PLAN_DB_FOLDER "/var/lib/postbag"
-/* The name in a file for a whole fleet. */
+/* The variable that stands for the device's name in a configuration that a whole
+ * fleet shares. */
 #define PLAN_FLEET_NAME "${device}"
-/* With this --name, the certificate gives that variable its value. */
+/* With this value for --name, each device takes ${device} from its own
+ * certificate. */
 #define PLAN_CERTIFIED_NAME "${certificate}"
-/* Where a device without a machine id keeps that name. */
+/* A fleet's device that has no machine id reads its name from this file. */
 #define PLAN_NAME_FILE PLAN_CONFIG_FOLDER "/name"
 
 enum init { INIT_SYSTEMD, INIT_PROCD, INIT_BUSYBOX, INIT_SYSV, INIT_OTHER };
 
-/* Texts that are not used are empty. */
+/* A string that does not apply is empty. */
 struct plan {
     const char *url;
     char name[POSTBAG_PAHO_NAME_SIZE];
@@ -29,7 +32,8 @@ struct plan {
     /* The identity that the broker's ACL sees: the user name, or the
      * certificate's name. */
     char acl_user[1024];
-    /* Absolute, since a service starts in another folder. */
+    /* These paths are absolute, since a service runs in another working
+     * directory. */
     char config[PATH_MAX], db[PATH_MAX];
     char ca_file[PATH_MAX], cert_file[PATH_MAX], key_file[PATH_MAX];
     char password_file[PATH_MAX];
@@ -45,12 +49,15 @@ struct plan {
     /* Where a fleet's devices get their names. */
     enum { NAME_MACHINE_ID, NAME_FILE, NAME_CERTIFICATE } name_source;
     int is_mqtt_311;
-    int may_move_db; /* db is the default, and the target is like this system */
-    /* Not set by plan_make. */
+    /* Setup may choose a better folder for `db`.  Set if --db was not given, and
+     * the device's folders are like this machine's. */
+    int may_move_db;
+    /* storage_set_limits sets these two, after plan_make. */
     int64_t max_bytes, inbox_max_bytes;
 };
 
-/* Changes nothing on disk.  Returns an exit code. */
+/* Fills `p` from setup's arguments.  It changes nothing on disk.  Returns an
+ * exit code. */
 int plan_make(struct plan *p, const struct args *args);
 
 #endif

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* See setup.h.  The file comes last, so setup can run again after a failure. */
+/* See setup.h.  The configuration file is written last.  Setup refuses to
+ * overwrite that file, so this order lets the user run it again after a
+ * failure. */
 #include "setup/setup.h"
 
 #include <grp.h>
@@ -24,12 +26,14 @@ enum { NO_BACK_END = 100, NO_MQTT_5 };
 
 struct setup {
     struct plan plan;
-    struct config config; /* as the relay will read it, but with receipts */
+    /* The planned configuration as the relay will parse it, but always with
+     * receipts on. */
+    struct config config;
     int has_color;
-    int may_fall_back; /* to MQTT 3.1.1 */
+    int may_fall_back; /* MQTT 3.1.1 may be tried if MQTT 5 fails */
 };
 
-/* ---- the owner's work --------------------------------------------------- */
+/* ---- work that runs as the relay's user --------------------------------- */
 
 /* Runs the work as the relay's user, so that it fails where the relay would.
  * It may run in a child process, so only its exit code comes back. */
@@ -57,7 +61,9 @@ static int as_owner(const struct setup *s, int (*work)(const struct setup *s))
     return WEXITSTATUS(status);
 }
 
-/* A broker without MQTT 5 refuses the version, or closes the connection. */
+/* Whether the login seems to have failed because the broker lacks MQTT 5.  Such
+ * a broker refuses the version or closes the connection.  In both cases, the
+ * error text names the option mqtt_version. */
 static int lacks_mqtt_5(const struct login *login)
 {
     return login->link.mqtt_version == 0 &&
@@ -72,7 +78,8 @@ static int test_broker(const struct setup *s)
     steps = (struct steps){
         .config = &s->config, .prints = 1, .has_color = s->has_color};
     probe_login(&s->config, &login);
-    /* One closed connection must not downgrade the device for good. */
+    /* Try MQTT 5 a second time.  A connection that closed by chance must not put
+     * the device on MQTT 3.1.1 permanently. */
     if (s->may_fall_back && lacks_mqtt_5(&login))
         probe_login(&s->config, &login);
     if (s->may_fall_back && lacks_mqtt_5(&login))
@@ -135,13 +142,16 @@ static int prepare(struct setup *s, const struct args *args)
         code = check_places(p, args);
     if (code != CLI_OK)
         return code;
-    /* Without receipts, a relay would stop keeping the unconfirmed messages. */
+    /* If an existing database uses receipts, keep them on.  A relay that is
+     * configured without receipts would stop keeping its unconfirmed
+     * messages. */
     if (!p->is_fleet && storage_has_receipts(p->db))
         p->has_receipts = 1;
     code = storage_set_limits(p);
 
-    /* The database's folder must belong to the owner, even if the configuration
-     * file goes into it too. */
+    /* If the configuration file goes into the database's folder, create that
+     * folder first, for the relay's user.  Otherwise the next call would create
+     * it for the current user. */
     size_t folder_len = (size_t)(strrchr(p->db, '/') + 1 - p->db);
     if (code == CLI_OK && !p->is_fleet &&
         strncmp(p->config, p->db, folder_len) == 0)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The setup command: tests the way to the back end, and then creates the
+/* The setup command.  It tests the broker and the back end, and then creates the
  * database and the configuration file. */
 #ifndef POSTBAG_CLI_SETUP_H
 #define POSTBAG_CLI_SETUP_H

@@ -18,18 +18,22 @@
 
 enum { KIB = 1024, MIB = KIB * KIB };
 
-/* A backlog takes up to 2.3 times its bytes in the file, if messages have 50
- * bytes or more, so a quarter of the free space leaves room for the rest. */
+/* max_bytes gets a quarter of the free space, within these bounds.  The database
+ * file takes up to 2.3 times max_bytes (for messages of at least 50 bytes),
+ * which still leaves room on the disk. */
 enum { OUTBOX_SHARE = 4, OUTBOX_MIN = 256 * KIB, OUTBOX_MAX = 1024 * MIB };
-/* INBOX_MAX is the option's default. */
+/* inbox_max_bytes gets a sixteenth of the free space, within these bounds.
+ * INBOX_MAX is that option's default. */
 enum { INBOX_SHARE = 16, INBOX_MIN = 128 * KIB, INBOX_MAX = 64 * MIB };
-/* The disk of a fleet's devices is unknown; this is production.ini's value. */
+/* max_bytes for a fleet, whose disk size is unknown.  production.ini has the
+ * same value. */
 enum { FLEET_OUTBOX_BYTES = 100 * MIB };
-/* A commit writes whole pages, so small ones wear the flash less. */
+/* The page size of a new database.  A commit writes whole pages, so small pages
+ * wear the flash less. */
 enum { NEW_PAGE_BYTES = KIB };
 
-/* The nearest existing path above the file.  It may be something other than a
- * folder. */
+/* Set `out` to the nearest ancestor of `path` that exists.  That ancestor is not
+ * necessarily a folder. */
 static void nearest_folder(const char *path, char out[PATH_MAX])
 {
     struct stat info;
@@ -42,7 +46,9 @@ static void nearest_folder(const char *path, char out[PATH_MAX])
     } while (lstat(out, &info) != 0 && strcmp(out, "/") != 0);
 }
 
-/* get_access is the remedy if only permission is lacking. */
+/* Check that `path` can be created in its nearest existing folder.  The error
+ * message suggests choosing another path with `flag`.  If only the permission is
+ * missing, it first gives the advice in `get_access`. */
 static int check_folder(
     const char *path, const char *flag, const char *get_access)
 {
@@ -88,7 +94,8 @@ void storage_choose_lasting(char db[PATH_MAX])
 
     if (access(db, F_OK) == 0 || is_lasting(db))
         return;
-    /* In an empty mount point, a later mount would hide the database. */
+    /* Use /data only if a partition is mounted on it.  Otherwise a later mount
+     * would hide the database. */
     int is_data_mounted = stat("/", &root) == 0 && stat("/data", &data) == 0 &&
                           root.st_dev != data.st_dev;
     if (is_data_mounted && is_lasting(in_data))
@@ -130,7 +137,8 @@ int storage_set_limits(struct plan *p)
     if (statvfs(folder, &disk) != 0)
         return cli_errno(CLI_ERROR, folder);
     int64_t room = (int64_t)disk.f_bavail * (int64_t)disk.f_frsize;
-    /* The existing database's backlog and free pages count as room. */
+    /* An existing database's size counts as free space, since the backlog can
+     * reuse its pages. */
     if (stat(p->db, &db) == 0)
         room += db.st_size;
     p->max_bytes = lesser(greater(room / OUTBOX_SHARE, OUTBOX_MIN), OUTBOX_MAX);
@@ -141,7 +149,8 @@ int storage_set_limits(struct plan *p)
 
 /* ---- creating ----------------------------------------------------------- */
 
-/* As in the systemd unit, Postbag's own folder goes to its first user. */
+/* Whether `folder` is /var/lib/postbag, is empty and belongs to root.  Setup may
+ * then give it to the relay's user, as the systemd unit would. */
 static int is_unclaimed(const char *folder)
 {
     struct stat info;

@@ -5,26 +5,31 @@
 
 #include "setup/plan.h"
 
-/* Checks that we could create the file, and says what to do if not.  flag is the
- * one that names it. */
+/* Checks that the file `path` could be created, and prints what to do if not.
+ * `flag` is the command-line flag with which the user can choose another
+ * path. */
 int storage_check(const char *path, const char *flag);
 
-/* Replaces the default path if it is in RAM or read-only, unless the database
- * exists or no usual folder is better. */
+/* If the default database path `db` is in RAM or read-only, replaces it with a
+ * path under /data or /srv.  `db` is not changed if the database exists, or if
+ * neither folder is persistent and writable. */
 void storage_choose_lasting(char db[PATH_MAX]);
 
-/* Does this database exist, and have receipts switched on?  1 or 0. */
+/* Returns 1 if the database exists and has receipts switched on, and otherwise
+ * 0. */
 int storage_has_receipts(const char *db);
 
-/* Sets the plan's limits from the free space where its database will be. */
+/* Sets the plan's max_bytes and inbox_max_bytes from the free space on the
+ * database's disk. */
 int storage_set_limits(struct plan *p);
 
-/* Creates the missing folders above the file.  If the last one is new and owner
- * is not NULL, it becomes that user's. */
+/* Creates the missing folders of the file `path`.  If the innermost folder is
+ * new and `owner` is not NULL, that folder is given to `owner`.  So is an empty
+ * /var/lib/postbag that belongs to root. */
 int storage_make_folders(const char *path, const struct owner *owner);
 
-/* Creates a private database, or adds the tables to an existing one.  Call it
- * as the owner. */
+/* Creates a database that only its owner can access, or adds Postbag's tables to
+ * an existing database.  Call this as the user p->owner. */
 int storage_make_database(const struct plan *p);
 
 #endif
