@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Reads the live state.  A killed relay leaves its state file behind, so only
- * the lock, which the kernel releases, shows whether a relay runs.
- */
+/* Reads a relay's state file, and tests its lock file.  A killed relay leaves
+ * its state file behind.  So only the lock, which the kernel releases, shows
+ * whether a relay runs. */
 #include "state/live.h"
 
 #include <dirent.h>
@@ -34,7 +33,7 @@ static const struct field {
     const char *key;
     enum type type;
     size_t offset;
-    size_t size; /* of a STRING */
+    size_t size; /* buffer size, for the type STRING */
 } fields[] = {
     {"mono_ms", INT64, offsetof(struct live, written_ms), 0},
     TEXT_ROW(boot, 33)
@@ -49,7 +48,7 @@ static const struct field {
 };
 /* clang-format on */
 
-/* Parse the value of one line into its field. */
+/* Parse the value from one line of the state file into the field `f` of `out`. */
 static void take(struct live *out, const struct field *f, char *value)
 {
     void *to = (char *)out + f->offset;
@@ -75,7 +74,9 @@ static void take(struct live *out, const struct field *f, char *value)
 }
 
 static struct {
-    struct postbag_port port; /* port.boot_id is NULL until one is adopted */
+    /* port.boot_id is NULL until live_adopt_boot has taken over a relay's boot
+     * id. */
+    struct postbag_port port;
     uint8_t boot[16];
 } adopted;
 
@@ -170,7 +171,8 @@ int live_find(const char *folder, const char *lease_owner, char *path,
     return is_found;
 }
 
-/* Return the enum relay_life for the lock file whose path joins the arguments. */
+/* Test whether a relay holds the lock file whose path is `db`, `middle` and
+ * `dest` concatenated.  Returns an enum relay_life. */
 static int state_of_lock(const char *db, const char *middle, const char *dest)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -217,7 +219,8 @@ int live_any_relay(const char *db_path)
     if (folder == NULL)
         return RELAY_UNKNOWN;
     while (life != RELAY_RUNS) {
-        /* No other thread reads this directory stream. */
+        /* readdir is safe here, because no other thread uses this directory
+         * stream. */
         entry = readdir(folder); /* NOLINT(concurrency-mt-unsafe) */
         if (entry == NULL)
             break;

@@ -16,41 +16,49 @@
 
 enum relay_life { RELAY_UNKNOWN, RELAY_STOPPED, RELAY_RUNS };
 
-/* Relays up to release 0.4.0 write neither asked_ms nor lease_owner. */
+/* The value of asked_ms if the state file lacks it.  Relays up to release 0.4.0
+ * write neither asked_ms nor lease_owner. */
 #define LIVE_ASKED_UNKNOWN INT64_MIN
-/* An initializer of struct live. */
+/* Initializes a struct live for a relay whose state has not been read. */
 #define LIVE_UNKNOWN .session_expiry_s = -1, .asked_ms = LIVE_ASKED_UNKNOWN
 
 struct live {
-    /* The file exists, and the lease owner wrote it during this boot. */
+    /* Set if the state file exists, and a relay that held the lease wrote it
+     * during this boot. */
     int is_known;
-    char boot[33];        /* boot id, in hex */
-    int64_t written_ms;   /* when the file was written */
-    int64_t heartbeat_ms; /* longest time between rewrites; 0: unknown */
+    char boot[33];      /* boot id, in hex */
+    int64_t written_ms; /* when the file was written */
+    /* The relay rewrites the file at least this often. 0 means unknown. */
+    int64_t heartbeat_ms;
 #define LIVE_NUMBER(name) int64_t name;
 #define LIVE_TEXT(name, size) char name[size];
     LIVE_FIRST_VALUES(LIVE_NUMBER, LIVE_NUMBER, LIVE_TEXT)
     LIVE_LAST_VALUES(LIVE_NUMBER, LIVE_NUMBER, LIVE_TEXT)
-    int64_t bytes_sent, bytes_received; /* IP bytes; 0: none, or unknown */
+    /* Traffic to and from the broker, with TCP/IP headers. 0 can also mean
+     * unknown. */
+    int64_t bytes_sent, bytes_received;
     struct postbag_stats stats;
 };
 
 /* Read the state file.  If it is missing or unreadable, is_known is 0. */
 void live_read(struct live *out, const char *path);
 
-/* Search folder for the state of this lease owner, whatever the file's name and
- * boot id.  Returns 1 and fills path and boot if it is there. */
+/* Search `folder` for the state file of the relay with the id `lease_owner`,
+ * whatever the file's name and boot id.  If it is found, set `path` and `boot`
+ * to its path and boot id, and return 1. */
 int live_find(const char *folder, const char *lease_owner, char *path,
     size_t size, char boot[33]);
 
-/* Some containers have a boot id of their own.  From now on, use that of a relay
- * that is known to run.  Returns 1 if it differs from the one used so far. */
+/* From now on, take `boot` as the id of the current boot.  It must come from a
+ * relay that is known to run.  This is needed because a relay in a container can
+ * see another boot id than this process.  Returns 1 if the id has changed. */
 int live_adopt_boot(const char *boot);
-/* The Linux port, with the adopted boot id. */
+/* Return the Linux port.  After live_adopt_boot, its boot_id function reports
+ * the adopted id. */
 const struct postbag_port *live_port(void);
 
-/* Return the enum relay_life of the destination's relay.  This tests the
- * relay's lock without taking it. */
+/* Return whether the destination's relay runs, as an enum relay_life.  This
+ * tests the relay's lock file without locking it. */
 int live_relay(const char *db_path, const char *dest);
 /* Like live_relay, for any destination.  It does not open the database. */
 int live_any_relay(const char *db_path);

@@ -39,7 +39,8 @@ static void explain(char *out, size_t size, const glob_t *found)
 
 int locate_config(struct args *args, const char *words)
 {
-    static char path[PATH_MAX]; /* args points to it */
+    /* Static, because args->config will point to it. */
+    static char path[PATH_MAX];
     glob_t found = {0};
     char why[320];
     int code = CLI_OK;
@@ -63,8 +64,10 @@ int locate_config(struct args *args, const char *words)
 
 int locate_database(struct args *args)
 {
-    static struct config c; /* args points into it */
-    /* A put is for all destinations, and init needs one only for a profile. */
+    static struct config c; /* static, because `args` will point into it */
+    /* Most commands take their default for --dest from the file.  `put` does
+     * not, since a message goes to all destinations by default.  `init` does so
+     * only with --profile. */
     int takes_dest = strcmp(args->command, "init") == 0
                          ? args->profile != NULL
                          : strcmp(args->command, "put") != 0;

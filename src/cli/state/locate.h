@@ -9,8 +9,9 @@
  * command's arguments for the error message.  Returns an exit code. */
 int locate_config(struct args *args, const char *words);
 
-/* Take the database path from the file args->config.  The file also supplies
- * the database flags that the command line omits.  Returns an exit code. */
+/* Read the database's path from the file args->config into args->words[0].  The
+ * file also supplies run_dir, dest, single_process and sector_padding, unless
+ * the command line gives them.  Returns an exit code. */
 int locate_database(struct args *args);
 
 #endif

@@ -13,8 +13,8 @@
 
 const struct problem problems[PROBLEM_COUNT + 1] = {POSTBAG_PROBLEM_MAP(ROW)};
 
-/* Return the relay's count or the stored one, whichever is higher.  Either may
- * be the newer one. */
+/* Return the problem's count from the relay's state file or from the database,
+ * whichever is higher.  Either source can be the more recent one. */
 static const struct postbag_problem *value_of(
     const struct problem *p, const struct report *r)
 {

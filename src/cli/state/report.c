@@ -55,15 +55,17 @@ int64_t report_unsaved(const struct report *r)
 {
     const struct live *l = &r->live;
     int64_t put_since = r->reserved.new_bulk + r->reserved.new_urgent;
-    /* The relay's count is stale once it has saved those messages.  It has if the
-       deadline has passed, or if fewer of the older messages are pending. */
+    /* The count in the state file is out of date once the relay has saved those
+     * deliveries in the database.  That is so if the time for saving has passed,
+     * or if the count exceeds the pending messages that were put before the file
+     * was written. */
     int is_stale = when_boot_ms() >= l->save_ms ||
                    l->unsaved > r->status.pending - put_since;
 
     return report_link_is_known(r) && !is_stale ? l->unsaved : 0;
 }
 
-/* The pending messages that the broker has not acknowledged. */
+/* Return the number of pending messages that the broker has not acknowledged. */
 static int64_t undelivered(const struct report *r)
 {
     return r->status.pending - report_unsaved(r);
@@ -90,9 +92,16 @@ static int can_send(const struct report *r)
            !r->live.needs_receipts;
 }
 
-/* Whether the relay holds bulk messages back to fill a batch (batch_wait_ms).
- * Its state does not say so.  It follows if the relay could send, only bulk
- * messages are unsent, and they are not overdue. */
+/* Whether the relay is keeping bulk messages back to fill a batch
+ * (batch_wait_ms).  The state file does not say so.  It is inferred if the relay
+ * could send, only bulk messages are unsent, and none of them is overdue.
+ *
+ * The state file says how many messages are in flight or delivered, but not
+ * which.  So the code below compares counts.  More messages in flight than there
+ * are urgent ones means that some bulk is in flight.  More urgent messages than
+ * are delivered or in flight means that an urgent one is unsent.  Undelivered
+ * messages beyond those in flight and the newly put urgent ones are taken for
+ * unsent bulk. */
 static int waits_for_batch(const struct report *r)
 {
     const struct live *l = &r->live;
@@ -108,9 +117,15 @@ static int waits_for_batch(const struct report *r)
         return 0;
     if (has_bulk_in_flight || has_unsent_urgent || !has_unsent_bulk)
         return 0;
-    /* Nothing is overdue if the due age is 0.  In two cases that age belongs to a
-       message that is already sent: the previous batch is delivered but not
-       saved, or an urgent message has passed the waiting ones. */
+    /* What remains is to check that no unsent bulk message is overdue.  That is
+     * certain if due_age_ms is 0.  But due_age_ms can also be the age of a
+     * message that is already sent, and is then ignored.  There are two such
+     * cases:
+     * - It is the age of the previous batch, which is delivered but not yet
+     *   saved.  More messages are unsaved than are urgent, and there is no
+     *   backlog.
+     * - It is the age of an urgent message, which is due from its put.  Even the
+     *   oldest message is still within batch_wait_ms. */
     int is_age_of_last_batch = unsaved > urgent && is_all_reserved(r);
     int is_age_of_urgent =
         urgent + new_urgent > 0 && r->status.oldest_age_ms <= l->batch_wait_ms;
@@ -123,7 +138,9 @@ int64_t report_in_flight(const struct report *r)
     int keeps_up = can_send(r) && r->status.sending >= r->status.pending;
     int may_delay_bulk = r->live.batch_wait_ms != 0 || r->live.stats.bulk_waits;
 
-    /* A relay that keeps up has also sent what was put since it wrote its state. */
+    /* The state file can be a second old.  If the relay has reserved every
+     * pending message, assume that it has also sent those put since then, except
+     * for bulk that it may delay. */
     if (!keeps_up)
         return reported;
     return reported + r->reserved.new_urgent +
@@ -144,7 +161,9 @@ struct postbag_status report_shown_status(const struct report *r)
 
     s.pending -= unsaved;
     s.delivered += unsaved;
-    /* The oldest message may be a delivered one, unless it may be a held one. */
+    /* s.oldest_ms may belong to a message that is delivered but not yet saved,
+     * and is corrected below.  With held messages, it may belong to one of those
+     * instead, so it is left alone. */
     if (unsaved == 0 || s.held > 0)
         return s;
     /* Show the oldest undelivered message instead, if its put time is plausible. */
@@ -169,7 +188,8 @@ const char *report_waiting_for(const struct report *r)
         return "the start jitter";
     if (strcmp(l->link, "up") != 0)
         return "a connection";
-    /* While receipts arrive, a full receipt window only limits the rate. */
+    /* A full receipt window is not reported while receipts arrive and the
+     * backlog shrinks, because it then only slows the sending. */
     if (l->needs_receipts &&
         (l->unanswered_ms != 0 || report_empty_in_ms(r) < 0))
         return "receipts";
@@ -183,7 +203,8 @@ static int is_delivered(const struct report *r, const struct postbag_row *row)
            row->seq <= r->reserved.delivered_to[row->priority];
 }
 
-/* Whether a reserved message is known to wait for its batch. */
+/* Whether a reserved message is known to be unsent because the relay waits for a
+ * fuller batch. */
 static int is_unsent(const struct report *r, const struct postbag_row *row)
 {
     return row->state == POSTBAG_ROW_SENDING && row->priority == 0 &&
@@ -217,7 +238,8 @@ int64_t report_empty_in_ms(const struct report *r)
 
     if (undelivered(r) == 0)
         return 0;
-    /* In these cases, the drain rate does not determine the time. */
+    /* In these cases the backlog is not draining steadily, so the drain rate
+     * gives no estimate. */
     if (r->status.paused || report_bulk_waits(r) || waits_for_batch(r) ||
         report_is_all_in_flight(r) || report_has_refused(r))
         return -1;
@@ -246,22 +268,26 @@ void certificate_plain(const char *whose, int64_t end_s)
     certificate_print(stdout, whose, end_s);
 }
 
-/* ---- taking a survey --------------------------------------------------- */
+/* ---- reading the database and the relays' state files ------------------ */
 
-/* Handle a library call's result.  Damage is recorded, and the survey goes on.
- * Any other error is printed.  Returns an exit code. */
+/* Handle the result of a library call.  If the error means a damaged database,
+ * record it in `s` and return CLI_OK, so that the other values are still read.
+ * Print any other error, and return its exit code. */
 static int note_result(
     struct survey *s, int err, const struct postbag_fault *why)
 {
     if (err == POSTBAG_OK)
         return CLI_OK;
-    /* If the outbox could be opened, ESCHEMA means that one of its tables has
-       changed. */
+    /* ESCHEMA from opening means that the file has no usable outbox.  After a
+     * successful open, it means that a table was altered or dropped, which is
+     * damage. */
     int is_damage = err == POSTBAG_ECORRUPT || cli_is_no_database(why) ||
                     (err == POSTBAG_ESCHEMA && s->admin != NULL);
     s->is_full = err == POSTBAG_ENOSPC;
     if (!is_damage)
         return cli_fail(s->args->words[0], why);
+    /* ESQLITE gets here only if its text says "not a database".  The library
+     * returns that instead of ECORRUPT if the file looks encrypted. */
     s->may_be_encrypted = err == POSTBAG_ESQLITE;
     if (s->damage[0] == '\0')
         (void)snprintf(
@@ -276,8 +302,9 @@ int survey_note(struct survey *s, int err)
     return note_result(s, err, postbag_admin_fault(s->admin));
 }
 
-/* Fill r->due_age_ms and r->unconfirmed_due_ms.  Without the relay's state, they
- * are the times since the put. */
+/* Fill r->due_age_ms and r->unconfirmed_due_ms: the ages of the oldest messages,
+ * less the time for which the relay may delay bulk.  Without the relay's state
+ * file, they are the full times since the put. */
 static int read_due_ages(struct survey *s, struct report *r)
 {
     const struct live *l = &r->live;
@@ -287,22 +314,27 @@ static int read_due_ages(struct survey *s, struct report *r)
     r->unconfirmed_due_ms = r->status.unconfirmed_age_ms;
     if (!report_link_is_known(r))
         return POSTBAG_OK;
-    /* An unconfirmed message has been sent, so a closed window does not matter. */
+    /* An unconfirmed message has already been sent.  So pass 0 for bulk_waits:
+     * it does not matter whether bulk is held back now. */
     r->unconfirmed_due_ms = bulk_due_ms(r->status.unconfirmed_age_ms,
         when_boot_ms(), l->stats.bulk_began_s, 0, l->batch_wait_ms);
     int64_t bulk_ms = bulk_due_ms(r->status.oldest_age_ms, when_boot_ms(),
         l->stats.bulk_began_s, l->stats.bulk_waits != 0, l->batch_wait_ms);
     if (bulk_ms == r->status.oldest_age_ms)
         return POSTBAG_OK;
-    /* Urgent messages are due from their put, so one may have been due longer. */
+    /* bulk_ms treats the oldest message as bulk.  Urgent messages are never
+     * delayed on purpose, so a younger urgent message may have been due for
+     * longer. */
     int err = postbag_admin_backlog(s->admin, r->dest, &b);
     r->due_age_ms = greater(b.urgent_age_ms, bulk_ms);
     return err;
 }
 
-/* Read the state file of this lease owner in `folder`.  If owner is NULL, read
- * the file that is named after the database's path.  It replaces r->live unless
- * that is valid and newer: an earlier relay may have left a file behind. */
+/* Read a relay's state file from `folder` into r->live.  `owner` is the id of
+ * the relay to look for.  If it is NULL, read the file whose name is derived
+ * from the database's path.  r->live is kept if it is valid and the file is
+ * invalid or not newer, since an earlier relay may have left that file
+ * behind. */
 static int read_live_in(
     struct survey *s, struct report *r, const char *owner, const char *folder)
 {
@@ -329,7 +361,8 @@ static int read_live_in(
     return POSTBAG_OK;
 }
 
-/* Call read_live_in for each folder that a relay of this user may use. */
+/* Call read_live_in for each folder in which a relay that runs as `user` may
+ * keep its state file. */
 static int read_live_of_user(
     struct survey *s, struct report *r, const char *owner, uid_t user)
 {
@@ -342,8 +375,9 @@ static int read_live_of_user(
     return err;
 }
 
-/* Fill r->live from --run-dir.  Without that flag, search the default folder, and
- * the folders of this user and of the user who owns the database. */
+/* Fill r->live from the relay's state file in --run-dir.  Without that flag,
+ * search the default run_dir, and also the fallback folders of the current user
+ * and of the database's owner. */
 static int read_live(struct survey *s, struct report *r, const char *owner)
 {
     struct stat db;
@@ -358,10 +392,15 @@ static int read_live(struct survey *s, struct report *r, const char *owner)
     return err;
 }
 
-/* The live state is read first, so that the status is never older than it. */
+/* Fill r->live from the relay's state file, and r->status from the database.
+ * The file is read first, so that r->status is never older than r->live. */
 static int read_live_and_status(struct survey *s, struct report *r)
 {
-    const char *writer = r->live.lease_owner; /* "" for an old relay */
+    /* `writer` is the id of the relay that wrote the state file, or "" for an
+     * old release that writes no id.  It points into r->live, so it gets its
+     * value from read_live below.  `owner` is the id of the relay that holds the
+     * lease according to the database. */
+    const char *writer = r->live.lease_owner;
     char owner[sizeof(r->live.lease_owner)];
     int err = read_live(s, r, NULL);
 
@@ -374,9 +413,10 @@ static int read_live_and_status(struct survey *s, struct report *r)
         owner, sizeof(owner), r->status.owner, sizeof(r->status.owner));
     if (r->live.is_known && (writer[0] == '\0' || strcmp(writer, owner) == 0))
         return POSTBAG_OK;
-    /* The file is missing, or belongs to another relay.  That happens if a relay
-       in a container knows the database by another path.  So search for the file
-       of the lease owner. */
+    /* The state file is missing, or was not written by the lease owner.  The
+     * file's name is derived from the database's path, which can differ for a
+     * relay in a container.  So search all state files for the lease owner's
+     * id. */
     r->live = (struct live){LIVE_UNKNOWN};
     err = read_live(s, r, owner);
     if (err != POSTBAG_OK || !r->live.is_known)
@@ -384,7 +424,8 @@ static int read_live_and_status(struct survey *s, struct report *r)
     return postbag_admin_status(s->admin, r->dest, &r->status);
 }
 
-/* Whether the relay's heartbeat is later than a slow step can explain. */
+/* Whether the relay hangs.  It must rewrite its state file every heartbeat_ms,
+ * and counts as hung if it is more than SLOW_STEP_MS late. */
 static int is_hung(const struct report *r)
 {
     enum { SLOW_STEP_MS = 15000 };
@@ -398,7 +439,8 @@ static int is_hung(const struct report *r)
 
 enum { RESERVED_ROWS = 2048 };
 
-/* The reserved messages that the relay's state covers, oldest first. */
+/* The reserved messages that the relay had already seen when it wrote its state
+ * file, oldest first. */
 struct reserved_rows {
     struct report *report;
     int count;
@@ -408,11 +450,16 @@ struct reserved_rows {
     } at[RESERVED_ROWS];
 };
 
-/* Count one reserved message, and keep it if the relay's state covers it.  Returns
- * 1, which ends the listing, if it cannot be kept. */
+/* Count one reserved message in the report.  If the relay had seen the message
+ * when it wrote its state file, also append it to the list in `ctx`.  Returns 1,
+ * which stops the iteration, if the list is full or the lane is invalid. */
 static int add_reserved(void *ctx, const struct postbag_row *row)
 {
-    enum { NEW_MS = 3000 }; /* The relay writes its state each second. */
+    /* A message that is newer than the state file counts as just sent only if it
+     * was put within NEW_MS.  The relay rewrites the file within a second, and
+     * the rest is a margin.  If the file still lacks an older message, the relay
+     * is lagging and may not have sent it. */
+    enum { NEW_MS = 3000 };
     struct reserved_rows *rows = ctx;
     struct reserved *out = &rows->report->reserved;
     int is_bulk = row->priority == 0;
@@ -436,21 +483,22 @@ static int add_reserved(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-/*
- * Work out which reserved messages are certainly delivered, and which is the
- * oldest of the others.  The relay's state has only the number of delivered ones.
+/* Work out which reserved messages are certainly delivered, and which of the
+ * rest is the oldest.  The relay's state file says only how many are delivered.
  *
  * Each lane is delivered in order, so its undelivered messages are its newest.
- * But all the undelivered messages might be in one lane.  So that many of each
- * lane's newest messages are in doubt, and the older ones are delivered.
- */
+ * If N messages are undelivered in total, all N might be in the same lane.  So
+ * the newest N messages of each lane are in doubt, and all older ones are
+ * delivered. */
 static void find_delivered(struct report *r, const struct reserved_rows *rows)
 {
     int64_t delivered = report_unsaved(r);
     int64_t others = rows->count - delivered;
     int64_t in_flight = r->live.stats.in_flight;
-    /* While a backlog drains, the number is stale at once.  So it is used only if
-       the other messages are few and in flight, or if they wait for a batch. */
+    /* While a backlog drains, the state file's count of delivered messages is
+     * out of date at once.  So use it only if the undelivered messages
+     * (`others`) are few and all in flight, or if they wait for a fuller
+     * batch. */
     int has_bulk_backlog = !is_all_reserved(r) && r->reserved.bulk != 0;
     int keeps_up =
         others <= in_flight && in_flight < delivered && !has_bulk_backlog;
@@ -458,9 +506,15 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
         delivered > 0 && others >= 0 && (keeps_up || waits_for_batch(r));
     int64_t newer_in_lane[REPORT_LANES] = {0};
 
+    /* Walk from the newest message to the oldest.  In each lane, skip the
+     * `in_doubt` newest messages.  The next one is the newest that is certainly
+     * delivered.  Each skipped message overwrites oldest_undelivered_ms, which
+     * therefore ends with the oldest of them. */
     for (int i = rows->count - 1; i >= 0; i--) {
         const struct reserved_row *row = &rows->at[i];
-        /* An undelivered urgent message never waits, so it is in flight. */
+        /* How many of this lane's newest messages may be undelivered.  An urgent
+         * message is sent without waiting, so in an urgent lane these are at
+         * most the messages in flight. */
         int64_t in_doubt = row->lane == 0 ? others : lesser(others, in_flight);
 
         assert(row->lane < REPORT_LANES);
@@ -472,7 +526,8 @@ static void find_delivered(struct report *r, const struct reserved_rows *rows)
     }
 }
 
-/* Fill r->reserved.  It is all zero if the messages cannot all be listed. */
+/* Fill r->reserved from the messages in the state "sending".  It stays all zero
+ * if listing them fails or there are too many. */
 static void read_reserved(struct survey *s, struct report *r)
 {
     const struct postbag_row_filter filter = {.struct_size = sizeof(filter),
@@ -489,7 +544,9 @@ static void read_reserved(struct survey *s, struct report *r)
         r->reserved = (struct reserved){0};
 }
 
-/* Record the command and return 1 if it is a forward that was refused. */
+/* Look for a forwarded message that the local broker refused.  If this inbox row
+ * is one, store its topic and the reason in the report, and return 1 to stop the
+ * search. */
 static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
 {
     struct report *r = ctx;
@@ -503,11 +560,13 @@ static int note_local_refusal(void *ctx, const struct postbag_inbox_row *row)
     return 1;
 }
 
-/* Fill a report whose `dest` is set.  Returns the library's error. */
+/* Fill the report for the destination r->dest.  Returns POSTBAG_OK or a library
+ * error. */
 static int read_report(struct survey *s, struct report *r)
 {
-    /* Forwards that are accepted leave the inbox, so one that the local broker
-       refuses is soon among the oldest. */
+    /* A message for the local broker waits in the inbox until that broker
+     * accepts it.  So a refused message is soon among the oldest due rows, and
+     * searching the first 1000 is enough. */
     const struct postbag_inbox_filter oldest_due = {
         .struct_size = sizeof(oldest_due), .state = "due", .limit = 1000};
 
@@ -531,14 +590,18 @@ static int read_report(struct survey *s, struct report *r)
     return found < 0 ? found : POSTBAG_OK;
 }
 
-/* Add an empty report for a destination.  It is filled later, because an admin
- * callback must not call the admin.  Returns 1 if the survey is full. */
+/* Add an empty report for a destination.  It is filled later, because a callback
+ * of postbag_admin_destinations must not use the admin connection.  If s->dests
+ * is full, print an error and return 1. */
 static int add_dest(void *ctx, const char *dest)
 {
     struct survey *s = ctx;
     struct report *r = s->dests + s->count;
 
     s->has_more = s->count == SURVEY_DESTS;
+    /* cli_error returns its first argument.  This 1 is not an exit code: it
+     * stops the iteration, and is positive so that read_database does not take
+     * it for a library error. */
     if (s->has_more)
         return cli_error(
             1, "more than %d destinations: see --dest", SURVEY_DESTS);
@@ -592,7 +655,9 @@ int survey_take(struct survey *s, const struct args *args)
 
     if (code != CLI_OK || !s->has_adopted_boot)
         return code;
-    /* The ages and the lease were computed with the wrong boot id: start again. */
+    /* The relay sees another boot id than this process, as in some containers.
+     * The ages and the lease's state were computed with our id, so read
+     * everything again with the relay's id. */
     survey_end(s);
     return take_once(s, args);
 }
@@ -609,7 +674,8 @@ void report_take(
         *r = (struct report){.args = args};
 }
 
-/* Record the command if it has an error and is the newest such command so far. */
+/* Store this inbox command in the survey if it has an error and is the newest
+ * such command so far. */
 static int note_failed(void *ctx, const struct postbag_inbox_row *row)
 {
     struct survey *s = ctx;

@@ -11,13 +11,21 @@
 
 enum { REPORT_LANES = 4 };
 
-/* What the relay's state says about the messages that the database calls
- * "sending".  They are only reserved: some are delivered, and others wait. */
+/* What is known about the reserved messages, which the database calls "sending".
+ * Not all of them are in flight.  Some are already delivered, and some are still
+ * unsent.  The relay's state file helps to tell them apart. */
 struct reserved {
-    int64_t bulk, urgent;         /* messages that the relay's state covers */
-    int64_t new_bulk, new_urgent; /* messages put just after it was written */
-    int64_t delivered_to[REPORT_LANES]; /* last delivered seq of each lane */
-    int64_t oldest_undelivered_ms; /* the put time of that message; 0: none */
+    /* The numbers of reserved messages that the relay had seen when it wrote
+     * that file. */
+    int64_t bulk, urgent;
+    /* The numbers of reserved messages that were put after the file was written,
+     * and within the last 3 s. */
+    int64_t new_bulk, new_urgent;
+    /* For each lane, the highest seq that is certainly delivered, or 0. */
+    int64_t delivered_to[REPORT_LANES];
+    /* The put time of the oldest reserved message that may be undelivered, or 0
+     * if there is none. */
+    int64_t oldest_undelivered_ms;
 };
 
 /* The state of one destination and its relay. */
@@ -25,16 +33,22 @@ struct report {
     const struct args *args;
     char dest[65];
     struct postbag_status status;
-    int has_status; /* 0: the status could not be read */
-    /* Age of the oldest message, less its wait for the bulk window or a batch. */
+    int has_status; /* 0 if `status` could not be read */
+    /* How long the oldest message has been due.  That is its age, less the time
+     * for which the relay may delay it (options bulk_hours and
+     * batch_wait_ms). */
     int64_t due_age_ms;
-    int64_t unconfirmed_due_ms;  /* the same for the oldest unconfirmed one */
-    struct postbag_stats losses; /* the stored totals */
+    /* Like due_age_ms, for the oldest unconfirmed message. */
+    int64_t unconfirmed_due_ms;
+    /* The counts of lost messages that the database has recorded. */
+    struct postbag_stats losses;
     struct live live;
     struct reserved reserved;
-    /* Topic and reason of a forward that the local broker refused; "" if none. */
+    /* The topic of a forwarded message that the local broker refused, and the
+     * reason.  It is "" if there is no such message. */
     char local_refusal[200];
-    int is_hung; /* the relay runs, but its heartbeat has stopped */
+    /* The relay runs, but no longer rewrites its state file. */
+    int is_hung;
     char live_path[512];
     int relay; /* enum relay_life */
 };
@@ -43,39 +57,49 @@ enum { SURVEY_DESTS = 16 };
 
 struct survey {
     const struct args *args;
-    struct postbag_admin *admin; /* NULL: too damaged to be opened */
+    /* NULL if the database is too damaged to open. */
+    struct postbag_admin *admin;
     struct postbag_database database;
-    int has_database; /* 0: `database` could not be read */
+    int has_database; /* 0 if `database` could not be read */
     int may_be_encrypted;
-    int is_full;      /* the disk has no room to open it */
-    char damage[280]; /* the first damage error; "": all was readable */
+    /* The database could not be read because the disk is full. */
+    int is_full;
+    /* The first error that indicated damage, or "" if everything was readable. */
+    char damage[280];
     struct report dests[SURVEY_DESTS];
     int count, has_more;
-    int has_adopted_boot; /* a boot id was adopted after admin was opened */
-    /* The newest command with an error, after survey_take_failed; 0: none. */
+    /* Set if live_adopt_boot switched to a relay's boot id after `admin` was
+     * opened.  The survey must then be taken again. */
+    int has_adopted_boot;
+    /* The arrival number, consumer and error of the newest failed command.
+     * survey_take_failed sets them.  failed_arrival is 0 if no command has
+     * failed. */
     int64_t failed_arrival;
     char failed_consumer[65], failed_error[256];
 };
 
-/* Survey the database args->words[0], for args->dest or all destinations.
- * Damage is not a failure: the values that it hides stay unknown.  Returns an
- * exit code.  Call survey_end even after a failure. */
+/* Collect in `s` the state of the database args->words[0], and of the
+ * destination args->dest or else of all destinations.  A damaged database is not
+ * a failure: the unreadable values are just marked as unknown.  Returns an exit
+ * code.  Call survey_end even after a failure. */
 int survey_take(struct survey *s, const struct args *args);
-/* Add the newest command that has failed and is not done to the survey.
- * Returns an exit code. */
+/* Find the newest inbox command that has failed and is not done, and store it in
+ * the failed_* fields of `s`.  Returns an exit code. */
 int survey_take_failed(struct survey *s);
-/* Handle the result of another call on s->admin as survey_take does: record
- * damage, and report other errors.  Returns an exit code. */
+/* Handle the result `err` of a library call on s->admin.  An error that means
+ * damage is recorded in `s`, and any other error is printed.  Returns an exit
+ * code. */
 int survey_note(struct survey *s, int err);
 void survey_end(struct survey *s);
 
-/* Read the report of args->dest that report_row_state needs, for commands that
- * show messages.  The report stays empty after an error, or if the output is
- * not for a terminal. */
+/* Fill `r` for the destination args->dest, so that a command that lists messages
+ * can call report_row_state.  The report stays empty after an error, or if the
+ * output is not for a terminal. */
 void report_take(
     struct report *r, struct postbag_admin *a, const struct args *args);
-/* The state to show for a row.  A reserved message shows as "delivered" or
- * "pending" if the relay's state proves that. */
+/* Return the state to show for a row.  The database calls a reserved message
+ * "sending".  This returns "delivered" or "pending" instead if the relay's state
+ * file shows that the message is already delivered, or still unsent. */
 const char *report_row_state(
     const struct report *r, const struct postbag_row *row);
 /* The attempts to show for a row.  The database counts a reservation as an
@@ -84,22 +108,29 @@ int64_t report_row_attempts(
     const struct report *r, const struct postbag_row *row);
 
 const char *report_run_dir(const struct report *r);
-/* Whether the live state is current.  The file of a killed relay is stale. */
+/* Whether r->live is current: the state file is valid, and the relay is not
+ * known to have stopped.  A killed relay leaves an outdated file behind. */
 int report_link_is_known(const struct report *r);
 const char *report_link_name(const struct report *r);
-/* Whether a relay runs and says that the window for bulk is closed. */
+/* Whether a running relay reports that it may not send bulk messages now (option
+ * bulk_hours or postbag_allow_bulk). */
 int report_bulk_waits(const struct report *r);
-/* Topic and reason of the relay's latest refusal; NULL: none is known. */
+/* Return the topic and reason of the latest message that the broker refused, or
+ * NULL if none is known. */
 const char *report_refusal(const struct report *r);
-/* Whether refused messages wait, as held or as pending ones. */
+/* Whether any messages that the broker has refused still wait, in the state held
+ * or pending. */
 int report_has_refused(const struct report *r);
 /* What the pending messages wait for, such as "receipts"; NULL if unknown. */
 const char *report_waiting_for(const struct report *r);
-/* Pending messages that are delivered, which the relay has yet to save. */
+/* Return how many messages are delivered, but still count as pending because the
+ * relay has not saved its cursor yet. */
 int64_t report_unsaved(const struct report *r);
-/* r->status; on a terminal, report_unsaved counts as delivered. */
+/* Return r->status for display.  On a terminal, messages that are delivered but
+ * not yet saved count as delivered instead of pending. */
 struct postbag_status report_shown_status(const struct report *r);
-/* Messages in flight, including those too new for the relay's state. */
+/* Estimate the number of messages in flight, including those that were put after
+ * the relay last wrote its state file. */
 int64_t report_in_flight(const struct report *r);
 /* Whether some messages are not delivered yet, but the relay has sent them all. */
 int report_is_all_in_flight(const struct report *r);

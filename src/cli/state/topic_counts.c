@@ -35,7 +35,9 @@ static struct topic_count *find(
     return &t->topics[t->count++];
 }
 
-/* A requeued dead letter keeps its error, so this can find too many topics. */
+/* Count one message for its topic.  A message counts as refused if its stored
+ * error is a refusal.  A requeued dead message keeps its old error, so a topic
+ * can be marked as refused although the broker accepts it now. */
 static int add_row(void *ctx, const struct postbag_row *row)
 {
     struct topic_counts *t = ctx;
@@ -59,7 +61,8 @@ static int add_row(void *ctx, const struct postbag_row *row)
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args)
 {
-    /* The states that can add a topic come first. */
+    /* Only a dead or refused message adds a topic to the list.  Read those
+     * states first, so that the topic's other messages are counted too. */
     static const int states[] = {POSTBAG_ROW_DEAD, POSTBAG_ROW_SUSPECT,
         POSTBAG_ROW_RETRY, POSTBAG_ROW_BEHIND, POSTBAG_ROW_SENDING,
         POSTBAG_ROW_PENDING};

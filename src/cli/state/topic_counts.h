@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The dead and waiting messages of the topics that --topic selects for a repair. */
+/* Counts the dead and waiting messages of each topic that --topic selects, for
+ * `dead requeue` and `dead discard`. */
 #ifndef POSTBAG_CLI_TOPIC_COUNTS_H
 #define POSTBAG_CLI_TOPIC_COUNTS_H
 
@@ -15,15 +16,18 @@ struct topic_counts {
         int is_refused;
     } topics[TOPIC_COUNTS_MAX]; /* topics with a dead or refused message */
     int count;
-    int has_more;    /* more such topics exist than could be stored */
+    /* More topics have such messages than `topics` could store. */
+    int has_more;
     int64_t waiting; /* waiting messages of all selected topics */
 };
 
-/* Is `topic` the parent or below it?  The parent may end with a slash. */
+/* Whether `topic` equals the topic `parent` or is below it.  `parent` may end
+ * with a slash. */
 int topic_is_within(const char *topic, const char *parent);
 
-/* Count the messages of args->dest within args->topic.  Returns the library's
- * error.  Call topic_counts_free even after a failure. */
+/* Count the messages of the destination args->dest whose topic is args->topic or
+ * below it.  Returns POSTBAG_OK or a library error.  Call topic_counts_free even
+ * after a failure. */
 int topic_counts_read(
     struct topic_counts *out, struct postbag_admin *a, const struct args *args);
 void topic_counts_free(struct topic_counts *t);
