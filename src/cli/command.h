@@ -10,12 +10,14 @@ struct command {
     const char *name;  /* one or two words */
     const char *words; /* positional arguments, for the usage line */
     int min_words, max_words;
-    const char *flags; /* flag names, with a space on both sides */
-    /* The possible exit codes besides 0, 1 and 2, as digits.  NULL means that
-     * the command uses enum check_code. */
+    /* The names of the accepted flags, each with a space on both sides. */
+    const char *flags;
+    /* The exit codes that the command can return besides 0, 1 and 2, as a string
+     * of digits such as "34".  NULL means that it returns enum check_code
+     * instead. */
     const char *exits;
     const char *example; /* a shell command line */
-    const char *help;    /* the first line is the summary */
+    const char *help;    /* its first line is the summary */
     int (*run)(const struct args *args);
 };
 
@@ -31,11 +33,13 @@ extern const int group_count;
 /* Returns NULL if no group has this name. */
 const struct group *group_find(const char *name);
 
-/* The word that selects the command in this group (NULL: at the top level), or
- * NULL if it is not there. */
+/* Return the word that selects `command` within `group`, such as "ls" for "dead
+ * ls" in the group "dead".  A NULL group stands for the one-word commands.
+ * Returns NULL if the command is not in the group. */
 const char *command_word(const struct command *command, const char *group);
 
-/* The exit codes; the index is the code. */
+/* The name and description of an exit code.  The tables below are indexed by the
+ * code. */
 struct exit_row {
     const char *name, *help;
 };

@@ -13,8 +13,9 @@
 #define OPEN " config wait single-process sector-padding "
 #define PRINT " output no-color" OPEN
 #define LIST PRINT "csv "
-/* The command only reads, so without DB it may use the only configuration
- * file. */
+/* Marks a command that only reads.  If the user omits DB, such a command takes
+ * the database from the .ini file in /etc/postbag, provided that there is
+ * exactly one. */
 #define READS " reads"
 
 static int cli_completion(const struct args *args)

@@ -11,7 +11,8 @@
 /* What to offer for a flag's value or a positional argument, in the syntax of
  * each shell. */
 struct offer {
-    const char *noun; /* what zsh calls such an argument; NULL: no offer */
+    /* The argument's description in zsh, or NULL if there is nothing to offer. */
+    const char *noun;
     char bash[128], zsh[160], fish[160];
 };
 
@@ -20,7 +21,7 @@ static const struct offer files = {"database", "FILES", "_files", "-F"};
 static const struct offer folders = {"database", "FOLDERS", "_files -/",
     "-f -a '(__fish_complete_directories)'"};
 
-/* Offer the words of "a, b, c". */
+/* Build an offer of the words in `values`, which is a list such as "a, b, c". */
 static struct offer offer_list(const char *values)
 {
     struct offer o = {.noun = "word"};
@@ -53,8 +54,8 @@ static struct offer offer_for_word(const struct command *command)
     return strstr(command->words, "DB") != NULL ? files : nothing;
 }
 
-/* The first line of text, with the given escapes for ' and ].  The result is
- * valid until the next call. */
+/* Return the first line of `text`, with each ' replaced by `quote` and each ] by
+ * `bracket`.  The result is valid until the next call. */
 static const char *escaped(
     const char *text, const char *quote, const char *bracket)
 {
@@ -123,7 +124,8 @@ static const char bash_tail[] =
     "\n"
     "complete -F _postbag postbag\n";
 
-/* The commands of a group, or with NULL the top-level commands and groups. */
+/* Print the bash case that offers the commands of `group`.  If `group` is NULL,
+ * it offers the one-word commands and the group names. */
 static void bash_names(const struct command *commands, const char *group)
 {
     const char *before = "";
@@ -186,7 +188,8 @@ static const char *zsh_text(const char *text)
     return escaped(text, "'\\''", "\\]");
 }
 
-/* A flag's line looks like '(-o --output)'{-o+,--output=}'[help]:FORMAT:(a b)'. */
+/* Print the zsh case that completes one command.  Each flag becomes a line such
+ * as '(-o --output)'{-o+,--output=}'[help]:FORMAT:(a b)'. */
 static void zsh_command(const struct command *c)
 {
     const struct offer first = offer_for_word(c);
@@ -215,7 +218,8 @@ static void zsh_command(const struct command *c)
     (void)puts("\n        ;;");
 }
 
-/* The commands of a group, or with NULL the top-level commands and groups. */
+/* Print a zsh array of the commands of `group`.  If `group` is NULL, the array
+ * has the one-word commands and the group names. */
 static void zsh_names(const struct command *commands, const char *group)
 {
     (void)puts("        commands=(");

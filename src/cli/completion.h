@@ -5,7 +5,7 @@
 
 #include "command.h"
 
-/* Returns an exit code. */
+/* Print the completion script for `shell`.  Returns an exit code. */
 int completion_print(const struct command *commands, const char *shell);
 
 #endif

@@ -244,8 +244,9 @@ static int has_word(const char *list, const char *word)
     return 0;
 }
 
-/* A switch may share its name with a flag that takes a value.  The command's row
- * in `meanings` then selects between them. */
+/* Two flags may have the same name if only one of them takes a value, as with
+ * --offline.  The command's row in `meanings` then decides which of the two it
+ * gets. */
 const struct flag *flag_next(
     const struct command *command, const struct flag *previous)
 {
@@ -270,7 +271,7 @@ struct flag_use flag_use(const struct flag *flag, const struct command *command)
         if (strcmp(meanings[i].command, command->name) == 0 &&
             strcmp(meanings[i].flag, flag->name) == 0)
             return meanings[i].use;
-    /* Only lists can be printed as CSV. */
+    /* Only the commands that print lists accept --output csv. */
     if (strcmp(flag->name, "output") == 0 && has_word(command->flags, "csv"))
         use.values = FORMATS;
     return use;
@@ -278,7 +279,8 @@ struct flag_use flag_use(const struct flag *flag, const struct command *command)
 
 /* ---- values ------------------------------------------------------------ */
 
-/* The index of text in "a, b, c", or -1. */
+/* Return the position of `text` in `values`, a list such as "a, b, c".  Returns
+ * -1 if it is not in the list. */
 static int flag_value(const char *values, const char *text)
 {
     size_t len = strlen(text);
@@ -342,7 +344,8 @@ static void list_options(
     *letters = '\0';
 }
 
-/* code is a value that list_options gave to getopt_long. */
+/* Return the flag for `code`, a result of getopt_long: either the flag's letter,
+ * or FIRST_LONG plus its index. */
 static const struct flag *flag_of(const struct command *command, int code)
 {
     const struct flag *f = flag_next(command, NULL);
@@ -398,8 +401,9 @@ static int set_flag(struct args *out, const struct flag *f,
         choices(values), text);
 }
 
-/* Whether DB was omitted.  A single word is taken for the database, unless it
- * looks like a message's number or id. */
+/* Whether the user omitted DB from a command that only reads, so that the
+ * default configuration file must supply it.  If there is one positional
+ * argument, it is taken for DB unless it looks like a message's number or id. */
 static int lacks_database(const struct args *args,
     const struct command *command, int count, const char *word)
 {
@@ -420,8 +424,8 @@ static int take_words(
     struct args *out, const struct command *command, int argc, char **argv)
 {
     int count = argc - optind;
-    /* --config stands for DB and becomes the first word.  Only doctor also
-     * takes both. */
+    /* --config FILE takes the place of the DB argument, so FILE becomes words[0]
+     * for now.  Only doctor also accepts --config together with DB. */
     int first = out->config != NULL && strncmp(command->words, "DB", 2) == 0 &&
                 (count == 0 || strcmp(command->name, "doctor") != 0);
 

@@ -9,8 +9,9 @@
 
 #include "command.h"
 
-/* A bare number is milliseconds for MS, seconds for SPAN and bytes for SIZE;
- * quantity.h has the other ways to write them. */
+/* The kind of value that a flag takes.  A number without a unit means
+ * milliseconds for FLAG_MS, seconds for FLAG_SPAN and bytes for FLAG_SIZE.  A
+ * unit may be given too, as in 5m or 64K. */
 enum flag_kind {
     FLAG_SWITCH,
     FLAG_TEXT,
@@ -22,18 +23,23 @@ enum flag_kind {
 
 /* How a flag is described for one command. */
 struct flag_use {
-    const char *value;  /* placeholder; FILE, OUT and DIR are paths */
-    const char *values; /* two or more, as "a, b, c"; NULL: any */
+    /* The value's placeholder in the help, such as "NAME".  The shells complete
+     * FILE, OUT and DIR as paths. */
+    const char *value;
+    /* The allowed values (at least two), written as "a, b, c".  NULL allows any
+     * value. */
+    const char *values;
     const char *help;
 };
 
 struct flag {
     const char *name;
-    char letter; /* 0: long only */
+    char letter; /* the short option, or 0 if there is none */
     enum flag_kind kind;
-    size_t offset; /* in struct args */
+    size_t offset; /* offset of the flag's field in struct args */
     int64_t min, max;
-    struct flag_use use; /* unless the command overrides it */
+    /* The default description.  A command can override it. */
+    struct flag_use use;
 };
 
 /* Step through the flags that the command accepts.  Pass NULL to get the first.

@@ -58,7 +58,7 @@ void help_command(const struct command *command)
 
 static const struct section {
     const char *title;
-    const char *names[8]; /* of commands and groups */
+    const char *names[8]; /* names of commands and command groups */
 } sections[] = {
     {"Set up", {"setup", "config", "init", "migrate", "bench"}},
     {"Send", {"put", "relay", "pause", "resume", "dest"}},
@@ -98,7 +98,8 @@ static void put_group(FILE *to, const struct group *group)
     (void)fprintf(to, "%-*s  %s\n", NAME_WIDTH - 1, left, group->help);
 }
 
-/* The title stands in the margin, so that the list takes no more lines. */
+/* Print one section of the command list.  Its title goes into the left margin of
+ * the first line, so that it needs no line of its own. */
 static void put_section(FILE *to, const struct section *section)
 {
     const char *title = section->title;
@@ -133,7 +134,7 @@ void help_usage(FILE *to, const char *group)
             (void)fputs("  ", to);
             put_command(to, &command_table[i], GROUP_NAME_WIDTH);
         }
-    /* Without commas, the codes fit into one line. */
+    /* The exit codes are listed without commas, so that they fit on one line. */
     (void)fputs("Exit:", to);
     for (int i = 0; i < EXITS; i++)
         (void)fprintf(to, " %d=%s", i, exit_rows[i].name);

@@ -23,7 +23,7 @@ static int run(
 
     (void)snprintf(name, sizeof(name), "postbag %s", command->name);
     cli_set_name(name);
-    argv[0] = name; /* getopt's messages begin with it */
+    argv[0] = name; /* getopt starts its error messages with argv[0] */
     code = wants_help ? CLI_OK : args_parse(&args, command, argc, argv);
     if (code == CLI_OK && !wants_help && args.is_db_in_config)
         code = locate_database(&args);
@@ -33,13 +33,14 @@ static int run(
         help_command(command);
     else
         code = command->run(&args);
-    /* A failed command has already printed its error.  CLI_UNSOUND is different:
-     * its findings are on stdout, which must be checked too. */
+    /* A failed command has already printed its error.  But with CLI_UNSOUND, the
+     * findings went to stdout, so go on and check that they were written. */
     if (code != CLI_OK && code != CLI_UNSOUND)
         return code;
     if (fflush(stdout) != 0)
         return cli_errno(CLI_ERROR, "output");
-    /* The errno of an earlier write is stale by now. */
+    /* An earlier write may have failed.  Its errno is lost by now, so the
+     * message gives no cause. */
     if (ferror(stdout))
         return cli_error(
             CLI_ERROR, "output: the write failed, so it is incomplete");
@@ -55,7 +56,8 @@ static int is_same(char typed, char c)
     return tolower((unsigned char)typed) == c;
 }
 
-/* The number of letters to add, remove, change or swap with their neighbour. */
+/* Return the edit distance between `typed` and `word`: how many letters must be
+ * added, removed, changed or swapped with a neighbour. */
 static int edits(const char *typed, int n, const char *word, int m)
 {
     int d[LONGEST + 1][LONGEST + 1];
@@ -93,7 +95,9 @@ static int distance(const char *typed, const char *name)
     return count <= (n > 4 ? 2 : 1) ? count : FAR;
 }
 
-/* Lower is closer.  A match of both words beats a match of one. */
+/* Rate how close the typed words `first` and `second` are to the command `name`.
+ * A lower score is closer.  Matching both words scores better than matching
+ * one. */
 static int score(const char *name, const char *first, const char *second)
 {
     const char *space = strchr(name, ' ');
@@ -107,11 +111,13 @@ static int score(const char *name, const char *first, const char *second)
     both = distance(first, name) + distance(second, space + 1);
     if (both < FAR)
         return both;
-    /* The user may have left out the group's word. */
+    /* The user may have typed only the command's second word, such as "requeue"
+     * for "dead requeue". */
     return is_group ? FAR : 2 * distance(first, space + 1) + 2;
 }
 
-/* The names with the lowest score so far, as `"a" or "b"`. */
+/* The command names that are closest so far to what the user typed, formatted as
+ * `"a" or "b"`. */
 struct closest {
     char names[160];
     int score;
@@ -128,9 +134,10 @@ static void consider(struct closest *c, const char *name, int points)
         len == 0 ? "" : " or ", name);
 }
 
-/* Report an unknown command, and suggest the closest names.  first and second
- * are the words that were typed; second may be "".  The second word belongs to
- * the name only after a group. */
+/* Report an unknown command, and suggest the closest names.  `first` and
+ * `second` are the words that the user typed; `second` may be "".  `group` is
+ * NULL unless `first` names a group such as "dead".  Only then does the message
+ * quote `second`. */
 static int reject_command(
     const char *group, const char *first, const char *second)
 {
@@ -171,7 +178,8 @@ static int explain(int wants_help, int argc, char **argv)
 
 /* ---- finding the command ----------------------------------------------- */
 
-/* The number of words in argv that name the command; 0: no match. */
+/* Return how many words of argv spell the command's name (1 or 2), or 0 if argv
+ * names another command. */
 static int match(const struct command *command, int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], command->name) == 0)

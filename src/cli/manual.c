@@ -18,7 +18,8 @@
 /* scdoc takes these characters for markup unless they are escaped. */
 #define MARKUP "\\*_`#"
 
-/* Does an option begin here? */
+/* Whether a command-line option, such as --all, begins at position `at` of
+ * `text`. */
 static int is_option(const char *text, const char *at)
 {
     const char *name = at + strspn(at, "-");
@@ -53,7 +54,8 @@ static char *summary(const struct command *c)
     return text;
 }
 
-/* The name, such as "postbag-dead-ls", is valid until the next call. */
+/* Return the name of the command's man page, such as "postbag-dead-ls".  It is
+ * valid until the next call. */
 static const char *page_name(const struct command *c)
 {
     static char name[48];
@@ -96,7 +98,7 @@ static void put_command_page(const struct command *c)
     char *purpose = summary(c);
 
     purpose[0] = (char)tolower((unsigned char)purpose[0]);
-    purpose[strlen(purpose) - 1] = '\0'; /* without its full stop */
+    purpose[strlen(purpose) - 1] = '\0'; /* remove the full stop */
     begin_page(page_name(c), 1, purpose);
     (void)printf("\n# SYNOPSIS\n\n*postbag %s* ", c->name);
     put_text(c->words);
@@ -161,7 +163,8 @@ static void put_option(const struct option_row *o)
 {
     (void)printf("*%s*\n\t", o->name);
     put_text(o->help);
-    /* The text continues after "++", so it needs no indent. */
+    /* In scdoc, "++" breaks the line within the same paragraph, so the next line
+     * needs no tab. */
     (void)printf("++\n%lu to %lu %s", (unsigned long)o->min,
         (unsigned long)o->max, o->is_text ? "bytes" : o->unit);
     if (o->standard[0] != '\0') {

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Functions that the command replaces for Paho.  recv and SSL_read only observe
- * what Paho reads: see postbag_paho_note_read.  writev lets Paho survive a
- * connection reset over plain TCP: see postbag_paho_writev. */
-#undef _FORTIFY_SOURCE /* it would define recv inline */
+/* The postbag program overrides three library functions that Paho calls.  recv
+ * and SSL_read pass the bytes that Paho reads to postbag_paho_note_read.  writev
+ * calls postbag_paho_writev, which lets Paho survive a connection reset over
+ * plain TCP. */
+/* With fortification, the headers define recv inline, which would clash with the
+ * recv below. */
+#undef _FORTIFY_SOURCE
 #include <dlfcn.h>
 #include <pthread.h>
 #include <string.h>
@@ -13,12 +16,14 @@
 
 struct ssl_st;
 
-/* Weak, so that a static link takes the original instead of failing. */
+/* The overrides are weak symbols.  A static link then takes the library's own
+ * function, instead of failing on a duplicate symbol. */
 #define REPLACEMENT __attribute__((weak, visibility("default")))
 
 REPLACEMENT int SSL_read(struct ssl_st *ssl, void *bytes, int size);
 
-/* Where the original wins, the linker's --wrap sends the calls here. */
+/* A static link takes OpenSSL's own SSL_read instead of our weak one.  The
+ * linker option --wrap then sends Paho's calls to __wrap_SSL_read. */
 int __real_SSL_read(struct ssl_st *ssl, void *bytes, int size);
 int __wrap_SSL_read(struct ssl_st *ssl, void *bytes, int size);
 
