@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See postbag/app.h and app.h. */
+/* Opens and closes a `struct postbag_app`: an engine, a database connection and a
+ * writer.  postbag/app.h documents the public functions. */
 #include "app.h"
 
 #include <sqlite3.h>
@@ -35,8 +36,9 @@ int postbag__app_report(const struct app *a, int code, const char *text)
 
 /* ---- opening ---- */
 
-/* Copies an optional struct of any version into a zeroed one of ours.  Returns 0
- * if its struct_size is unset, or if it has a field set that we do not know. */
+/* Copies a caller's optional struct, which may come from another release, into the
+ * zeroed struct `to`.  Returns 0 if the caller's struct_size is unset, or if the
+ * caller has set a field that this release does not know. */
 static int adopt(void *to, size_t size, const void *from)
 {
     const unsigned char *bytes = from;
@@ -100,7 +102,8 @@ int postbag__app_prepare(
     return POSTBAG_OK;
 }
 
-/* The database is opened by URI, because SQLite's parameter psow needs one. */
+/* Opens the application's own database connection.  It opens the file by URI,
+ * because sector padding needs SQLite's URI parameter `psow`. */
 static int open_connection(struct app *a, const struct postbag_config *c)
 {
     sqlite3_str *text = sqlite3_str_new(NULL);
@@ -154,7 +157,8 @@ int postbag__app_set_up(struct app *a, const struct app_settings *s)
         "the setup function failed");
 }
 
-/* The engine's connection closes last, so that the WAL keeps its blocks. */
+/* Closes and frees everything.  The engine closes last: its connection keeps the
+ * WAL file and its disk blocks, which the application's would delete. */
 static void release(struct app *a)
 {
     postbag_writer_close(a->parts.writer);
@@ -185,8 +189,8 @@ static int open_engine(struct app *a, struct app_settings *s)
     struct postbag_fault why = {0};
     int err = postbag_paho_new(&c->transport, &s->mqtt, &why);
 
-    /* The transport for commands connects only if there is a consumer.  The will
-     * belongs to the connection that sends. */
+    /* Commands get a second transport, which connects only if the setup function
+     * adds a consumer.  Only the connection that sends has a last will. */
     if (err == POSTBAG_OK && s->app.setup != NULL && !c->single_connection) {
         struct postbag_paho_config mqtt = s->mqtt;
         char id[NAME_BYTES];
@@ -209,7 +213,8 @@ int postbag_app_open(struct postbag_app **out, const char *db_path,
     const struct postbag_app_config *config)
 {
     struct app_settings s = {0};
-    char source[NAME_BYTES]; /* a truncated source is too long anyway */
+    /* If the text does not fit, the engine refuses it as too long anyway. */
+    char source[NAME_BYTES];
 
     if (out == NULL)
         return POSTBAG_EINVAL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The steps that postbag_app_open and postbag_app_open_file share, in their
- * order.  Each logs the cause of a failure. */
+/* The steps that postbag_app_open and postbag_app_open_file share, in the order in
+ * which they run.  Each step logs the cause of a failure. */
 #ifndef POSTBAG_PORT_APP_H
 #define POSTBAG_PORT_APP_H
 
@@ -11,14 +11,16 @@
 struct app_file;
 
 struct app {
-    struct postbag_app parts; /* first: the caller holds a pointer to it */
+    /* This member must be first: the caller's pointer to it is cast back. */
+    struct postbag_app parts;
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;
-    int log_level;      /* of the default log */
-    char *reply_topics; /* borrowed by the writer */
+    int log_level;      /* the most verbose level that is printed to stderr */
+    char *reply_topics; /* a copy of the option, which the writer points to */
     char *device;
     pid_t process;
-    struct app_file *file; /* while postbag_app_open_file calls setup */
+    /* The configuration file.  It is set only during postbag_app_open_file. */
+    struct app_file *file;
 };
 
 /* The caller's settings with the defaults filled in. */
@@ -34,18 +36,22 @@ int postbag__app_report(const struct app *a, int code, const char *text);
 /* Returns NULL if there is no memory. */
 struct app *postbag__app_new(void);
 
-/* Copy config into the zeroed s, and choose the log and the port. */
+/* Copies `config` into `s`, which must be zeroed.  Uses the default log and the
+ * Linux port unless `config` names its own. */
 int postbag__app_read_settings(struct app *a, struct app_settings *s,
     const struct postbag_app_config *config);
 
-/* Before the engine is opened: set the log's level and copy the name. */
+/* Sets the log level and copies the device's name.  Call this before the engine is
+ * opened. */
 int postbag__app_prepare(
     struct app *a, const struct postbag_config *c, const char *device);
 
-/* After it: open the connection and the writer, and call the setup function. */
+/* Opens the database connection and the writer, and calls the application's setup
+ * function.  Call this after the engine is opened. */
 int postbag__app_set_up(struct app *a, const struct app_settings *s);
 
-/* Start the engine and set *out.  If that fails or err is an error, release a. */
+/* Ends the opening: starts the engine and sets *out.  If `err` is an error or the
+ * start fails, frees `a` instead and returns the error. */
 int postbag__app_finish(struct postbag_app **out, struct app *a, int err);
 
 #endif

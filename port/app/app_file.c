@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_app_open_file and postbag_app_on.  They have their own file because
- * calling one links the configuration reader and the inbox into a program. */
+/* postbag_app_open_file and postbag_app_on.  They have their own source file, so
+ * that only a program that calls them links the configuration reader and the
+ * inbox. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,7 @@
 struct app_file {
     unsigned char is_subscribed[SECTIONS_MOST];
     char run_dir[RUN_DIR_BYTES];
-    struct config config; /* all its sections are consumers */
+    struct config config; /* has no [forward] section, only [consumer] ones */
 };
 
 /* ---- reading ---- */
@@ -28,13 +29,15 @@ static int is_set(const struct app_settings *s, const struct option_row *o)
                            : (const char *)&s->engine;
     const void *field = base + o->offset;
 
-    if (strcmp(o->name, "inbound_client_id") == 0) /* only in a file */
+    /* No public struct has this option, so a program cannot have set it. */
+    if (strcmp(o->name, "inbound_client_id") == 0)
         return 0;
     return o->is_text ? *(const char *const *)field != NULL
                       : *(const uint32_t *)field != 0;
 }
 
-/* Makes the same checks as `postbag relay --check`. */
+/* Reads the configuration file and checks it as `postbag relay --check` does.  It
+ * is an error if the program has also set an option itself. */
 static int read_and_check(
     struct config *c, const char *path, const struct app_settings *s)
 {
@@ -110,8 +113,10 @@ int postbag_app_on(struct postbag_app *app, const char *consumer,
         consumer, names);
 }
 
-/* Each consumer gets its own copy of a command.  Beside the firmware's own
- * consumers, a section could collect copies that nobody pulls. */
+/* Subscribes each [consumer] section that got no handler, so that its commands can
+ * be pulled.  If the firmware has added consumers with postbag_on, this only warns:
+ * each consumer gets its own copy of a command, so such a section could collect
+ * copies that nobody pulls. */
 static int subscribe_rest(struct app *a)
 {
     const struct config *c = &a->file->config;
@@ -151,7 +156,8 @@ static int open_engine(
         s->engine.run_dir = postbag__run_dir_fallback(a->file->run_dir);
     if (postbag_open(&a->parts.engine, &s->engine, &why) != POSTBAG_OK)
         return config_report_fault(c, c->engine.db_path, &why);
-    /* The replies of a removed section may still wait. */
+    /* Queue the replies that still wait in the inbox.  They may belong to a
+     * consumer whose section has since been removed from the file. */
     return postbag_queue_kept_replies(a->parts.engine);
 }
 
@@ -163,7 +169,8 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
 
     if (err != POSTBAG_OK)
         return err;
-    /* The options are the file's; only the port and the callbacks are kept. */
+    /* Take all options from the file.  Keep only the caller's port and
+     * callbacks. */
     s->engine = c->engine;
     s->engine.port = given.port;
     s->engine.log = given.log;
@@ -178,7 +185,8 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
         return err;
 
     err = postbag__app_set_up(a, s);
-    /* postbag_on returns ESTATE if there is no connection for commands. */
+    /* Without client_id there is no connection for commands, and postbag_on returns
+     * ESTATE.  Report the missing option as the cause. */
     if (c->mqtt.client_id == NULL &&
         (postbag_consumer_count(a->parts.engine) > 0 || err == POSTBAG_ESTATE))
         return config_report(
@@ -186,8 +194,9 @@ static int open_parts(struct app *a, struct app_settings *s, const char *path)
     return err == POSTBAG_OK ? subscribe_rest(a) : err;
 }
 
-/* The engine and the transports copy their options, so the file's contents are
- * freed afterwards. */
+/* Opens the engine, the connection and the writer from the file at `path`.  The
+ * file's contents can then be freed, because the engine and the transports copy
+ * their options. */
 static int open_with_file(
     struct app *a, struct app_settings *s, const char *path)
 {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Without option run_dir, the live state is in /run/postbag.  For a user who
- * cannot write there, it is in /dev/shm/postbag-UID-XXXXXX.  That folder has a
- * random name and mode 700.  A folder of another owner is never used.
+ * Chooses the folder for a relay's run-time files if the option run_dir is unset.
+ * The default is /run/postbag.  A user who cannot write there gets
+ * /dev/shm/postbag-UID-XXXXXX, with a random suffix and mode 700.  Such a folder is
+ * never used if another user owns it.
  */
 #ifndef POSTBAG_PORT_RUN_DIR_H
 #define POSTBAG_PORT_RUN_DIR_H
@@ -13,13 +14,14 @@
 
 enum { RUN_DIR_BYTES = 64 };
 
-/* Finds this user's own folder.  Relays that start together may each create one,
- * so `index` selects among them, from 0.  Returns 1 if that folder exists. */
+/* Finds the user's private run folder in /dev/shm, and writes its path to `out`.
+ * Relays that start together may each create such a folder, so `index` selects
+ * among them, from 0.  Returns 1 if that folder exists. */
 int postbag__run_dir_of_user(uid_t user, int index, char out[RUN_DIR_BYTES]);
 
-/* For a relay: fills and returns `own` with the user's own folder, created if
- * need be.  Returns NULL if the default is to be used, because it is writable or
- * no folder can be created. */
+/* Returns the user's private run folder in /dev/shm, stored in `own`, and creates
+ * it if necessary.  Returns NULL if the relay should use /run/postbag, because that
+ * is writable or because no private folder can be created. */
 const char *postbag__run_dir_fallback(char own[RUN_DIR_BYTES]);
 
 #endif

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See check.h.  Only the library can validate its options, so this opens an
- * engine on a port that has no storage. postbag_open checks the options first,
- * and stops when it asks whether the database can live there.
+ * Checks a configuration without opening its database.  Only the library can
+ * validate its options, so this code calls postbag_open with a port whose storage
+ * check always fails.  postbag_open validates the options before that check, so
+ * POSTBAG_ESTORAGE means that they are valid.
  */
 #include "ini/check.h"
 
@@ -52,7 +53,8 @@ static int try_consumer(const struct config *c,
         why->code = POSTBAG_EINVAL;
         return 0;
     }
-    /* The consumer's own values are tried as the engine's options. */
+    /* Validate the consumer's version rules by passing them as the engine's options
+     * of the same names. */
     engine.version_gap = keys->versions.gap;
     engine.version_repeat = keys->versions.repeat;
     engine.version_back = keys->versions.back;
@@ -77,7 +79,8 @@ int ini_check_options(const struct config *c)
     return POSTBAG_OK;
 }
 
-/* The PIN file of a pkcs11: URI; NULL if none, or if it is percent-encoded. */
+/* Returns the path of the PIN file that a pkcs11: URI names, stored in `path`.
+ * Returns NULL if the URI names no file, or if the path is percent-encoded. */
 static const char *pin_file(const char *key_file, char path[PATH_MAX])
 {
     static const char attribute[] = "pin-source=";
@@ -92,7 +95,8 @@ static const char *pin_file(const char *key_file, char path[PATH_MAX])
     return strchr(path, '%') == NULL ? path : NULL;
 }
 
-/* A missing file is only a warning, because the relay waits for it. */
+/* Warns of each unusable file that these MQTT options name.  A missing file is not
+ * an error, because the relay waits for it to appear. */
 static void warn_of_files(
     const struct config *c, const struct postbag_paho_config *mqtt)
 {
@@ -105,7 +109,7 @@ static void warn_of_files(
         {"ca_file", mqtt->ca_file, PEM},
         {"ca_path", mqtt->ca_path, FOLDER},
         {"cert_file", mqtt->cert_file, PEM},
-        /* A URI names no file, and may hold the PIN. */
+        /* Skip a pkcs11: URI.  It is no path, and a warning could show its PIN. */
         {"key_file", text_is_pkcs11(mqtt->key_file) ? NULL : mqtt->key_file,
             PEM},
         {"key_file: pin-source", pin_file(mqtt->key_file, pin_path), SECRET},

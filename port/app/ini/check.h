@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The checks of a file that has been read.  They open no database and no
- * connection. */
+/* Checks a configuration after its file has been read.  The checks open no database
+ * and no network connection. */
 #ifndef POSTBAG_INI_CHECK_H
 #define POSTBAG_INI_CHECK_H
 

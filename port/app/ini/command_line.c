@@ -10,7 +10,8 @@
 
 #include "text.h"
 
-/* The quote that is open after character c; 0: none. */
+/* Returns the quote character that is open after reading `c`, or 0 if none is.
+ * `quote` is the one that was open before `c`. */
 static char quote_after(char quote, char c)
 {
     if (quote == 0 && (c == '"' || c == '\''))
@@ -20,8 +21,8 @@ static char quote_after(char quote, char c)
     return quote;
 }
 
-/* Take the next word, with its quotes, from the front of *rest.  It is empty at
- * the end and at a comment. */
+/* Takes the next word, with its quotes, from the front of *rest.  The returned word
+ * is empty at the end of the line and at a comment. */
 static struct span next_word(struct span *rest)
 {
     size_t start = text_blanks(rest->text, rest->len);
@@ -87,7 +88,8 @@ const char *command_line_objection(const char *line)
     return quote != 0 ? "has a quote that is not closed" : NULL;
 }
 
-/* Returns the end of the copy. */
+/* Copies `word` without its quotes, and replaces each %n by `name` unless that is
+ * empty.  Returns the position after the copy's NUL. */
 static char *copy_word(char *to, struct span word, const char *name)
 {
     char quote = 0;
@@ -112,7 +114,8 @@ static char *copy_word(char *to, struct span word, const char *name)
 char **command_line_split(const char *line, const char *name)
 {
     struct span rest = {line, strlen(line)};
-    /* An upper bound on the words plus the NULL, and on the number of %n. */
+    /* A word with its blank, or a %n, takes at least two bytes.  So `most` bounds
+     * both the length of the array and the number of %n. */
     size_t most = rest.len / 2 + 2;
     char **words = (char **)calloc(
         1, most * (sizeof(*words) + strlen(name)) + rest.len + 1);

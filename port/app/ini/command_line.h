@@ -1,24 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The value of exec: a program and its arguments, separated by blanks.  Single
- * or double quotes keep blanks, # and ; in a word.  A backslash is an ordinary
- * character, and nothing is expanded.
+ * Parses the value of the configuration key `exec`: a program and its arguments,
+ * separated by blanks.  Inside single or double quotes, blanks, # and ; are part of
+ * a word.  A backslash is an ordinary character, and nothing is expanded.
  */
 #ifndef POSTBAG_INI_COMMAND_LINE_H
 #define POSTBAG_INI_COMMAND_LINE_H
 
 #include "ini/ini_line.h"
 
-/* The command line in rest (as in struct ini_line), without its comment. */
+/* Returns the command line without a trailing comment.  `rest` is the text that
+ * follows "exec =" in the configuration file. */
 struct span command_line_of(const char *rest);
 
 /* Returns NULL if the line is valid, or else an error text to print after the
  * key. */
 const char *command_line_objection(const char *line);
 
-/* Returns a NULL-terminated array of the words, in one block for free(), or NULL
- * if there is no memory.  If name is not empty, it replaces each %n
- * (databases.h). */
+/* Splits the line into a NULL-terminated array of words, which one free() releases.
+ * Returns NULL if there is no memory.  If `name`, the name of a database, is not
+ * empty, it replaces each %n. */
 char **command_line_split(const char *line, const char *name);
 
 #endif

@@ -44,7 +44,8 @@ struct postbag_paho_config config_inbound_mqtt(
 
     (void)snprintf(id, INBOUND_ID_BYTES, "%s-commands", mqtt.client_id);
     mqtt.client_id = c->inbound_client_id != NULL ? c->inbound_client_id : id;
-    config_drop_will(&mqtt); /* it belongs to the connection that sends */
+    /* Only the connection that sends has a last will. */
+    config_drop_will(&mqtt);
     return mqtt;
 }
 
@@ -53,7 +54,7 @@ void config_wipe(struct config *c)
     explicit_bzero(c->texts, c->used);
 }
 
-/* ---- questions --------------------------------------------------------- */
+/* ---- queries ---- */
 
 int config_count(const struct config *c, enum section_type type)
 {
@@ -97,7 +98,8 @@ int config_report(const struct config *c, int err, const char *format, ...)
     return err;
 }
 
-/* The library's refusals begin with "NAME" or "option NAME". */
+/* Finds the option by its name in the fault's text.  When the library refuses an
+ * option, that text begins with "NAME" or "option NAME". */
 int config_line_of(const struct config *c, const struct postbag_fault *why)
 {
     const char *name = why->text;

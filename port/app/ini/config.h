@@ -5,34 +5,38 @@
 
 #include "ini/sections.h"
 
-/* Room for every text at its longest. */
+/* These macros add up the longest allowed value of every text option. */
 #define CONFIG_ROOM_U32(max) 0
 #define CONFIG_ROOM_STR(max) ((max) + 1)
 #define CONFIG_ROOM(kind, name, def, min, max, unit, help) \
     +CONFIG_ROOM_##kind(max)
 enum {
-    CONFIG_TEXT_BYTES = 4096 /* db */ + 256 /* inbound_client_id */ +
+    CONFIG_TEXT_BYTES = 4096 /* for the option db */ +
+                        256 /* for inbound_client_id */ +
                         SECTION_TEXT_BYTES POSTBAG_OPTION_MAP(CONFIG_ROOM)
                             POSTBAG_PAHO_OPTION_MAP(CONFIG_ROOM)
 };
 
-/* Too large for a stack. */
+/* A parsed configuration file.  The struct is too large for a stack. */
 struct config {
     struct postbag_config engine;
     struct postbag_paho_config mqtt;
     const char *inbound_client_id;
-    const char *path; /* borrowed; for messages */
+    const char *path; /* the file's path, for error messages; not owned */
     void (*log)(void *ctx, const struct postbag_log_line *line);
     void *log_ctx;
-    int lines[OPTION_COUNT]; /* each option's line number; 0: not given */
+    /* The line that sets each option, or 0 if the file does not set it. */
+    int lines[OPTION_COUNT];
     unsigned char uses_variable[OPTION_COUNT];
     size_t used;
     int section_count;
     struct section sections[SECTIONS_MOST]; /* in the file's order */
-    char texts[CONFIG_TEXT_BYTES];          /* what the options point to */
+    /* The values of all text options are stored here. */
+    char texts[CONFIG_TEXT_BYTES];
 };
 
-/* Where the value of an option, or of a section's key, is kept. */
+/* These return the address of the field that stores the value of `o`: a global
+ * option, or a key of the section `s`. */
 void *config_field(const struct config *c, const struct option_row *o);
 void *config_section_field(const struct section *s, const struct option_row *o);
 /* Add bytes to `texts`.  Returns 0 if there is no room. */
@@ -41,8 +45,10 @@ int config_append(struct config *c, const char *text, size_t len);
 /* Clear all options of the will. */
 void config_drop_will(struct postbag_paho_config *mqtt);
 
-/* The options of the connection for commands.  They may point into `id`. */
-enum { INBOUND_ID_BYTES = 512 }; /* the library refuses an id this long */
+/* A client ID that is cut to this size is still refused as too long. */
+enum { INBOUND_ID_BYTES = 512 };
+/* Returns the MQTT options of the connection that receives commands.  The result's
+ * client_id may point to the buffer `id`. */
 struct postbag_paho_config config_inbound_mqtt(
     const struct config *c, char id[INBOUND_ID_BYTES]);
 
@@ -52,21 +58,24 @@ int config_count(const struct config *c, enum section_type type);
 /* Does the value of this option contain a ${NAME}? */
 int config_uses_variable(const struct config *c, const char *key);
 
-/* Would commands come on the connection that sends? */
+/* Returns 1 if one MQTT connection would both send messages and receive
+ * commands. */
 int config_has_single_connection(const struct config *c);
 
 /* Overwrite all texts, since they may include passwords. */
 void config_wipe(struct config *c);
 
-/* Log an error, or with POSTBAG_OK a warning.  Returns err. */
+/* Logs an error, or a warning if `err` is POSTBAG_OK.  Returns `err`. */
 __attribute__((format(printf, 3, 4))) int config_report(
     const struct config *c, int err, const char *format, ...);
 
-/* The line of the option that the library refused; 0: none in the file. */
+/* Returns the number of the line that sets the option which the fault `why` names.
+ * Returns 0 if the file sets no such option. */
 int config_line_of(const struct config *c, const struct postbag_fault *why);
 
-/* Log a fault, prefixed with the file and line of its option, or else with
- * `what`.  Returns its code. */
+/* Logs the fault `why` and returns its code.  If the fault is about an option in
+ * the file, the text begins with the path and line number; otherwise with
+ * `what`. */
 int config_report_fault(
     const struct config *c, const char *what, const struct postbag_fault *why);
 

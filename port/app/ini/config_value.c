@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See config_value.h.  Release 0.1.0 took quotes, # and "none" as part of a
- * value.  The login, session and data of an existing device may depend on that
- * reading.  So identities, secrets and existing paths are still read literally.
+ * Extracts an option's value from its line.  Release 0.1.0 treated quotes, # and
+ * "none" as part of the value.  An existing device's login, session and data may
+ * depend on that.  So identities, secrets and the paths of existing files are still
+ * read literally.
  */
 #include "ini/config_value.h"
 
@@ -43,8 +44,8 @@ static int is_path(const struct option_row *o)
            ends_with(o->name, "_path") || ends_with(o->name, "_dir");
 }
 
-/* Does the file exist?  If the path has * or %n (databases.h), any match
- * counts. */
+/* Returns 1 if the file exists.  A path with * or %n stands for several databases'
+ * files, and then any matching file counts. */
 static int exists(struct span path)
 {
     char name[PATH_MAX];
@@ -65,8 +66,9 @@ static int exists(struct span path)
     return result == 0;
 }
 
-/* Returns a warning that names what the literal text has beyond the plain value,
- * or NULL if they are the same. */
+/* Compares a value as written (`literal`) with the same value without quotes,
+ * comment and special spaces (`plain`).  Returns a warning that names the
+ * difference, or NULL if there is none. */
 static const char *surplus(
     struct span literal, struct span plain, int is_quoted)
 {
@@ -100,8 +102,9 @@ static const char *literal_warning(
     return NULL;
 }
 
-/* A second command after a semicolon only gets a warning, because release 0.2.0
- * accepted it as a comment. */
+/* Reads the value of the key `exec`.  A semicolon starts a comment.  If the comment
+ * looks like a second command, that is only a warning, because release 0.2.0
+ * accepted such a line. */
 static struct config_value exec_value(const char *rest)
 {
     struct config_value value = {.span = command_line_of(rest)};
@@ -124,8 +127,8 @@ struct config_value config_value_read(
     struct span literal = ini_literal(rest);
     const char *extra = surplus(literal, plain, is_quoted);
     int is_word_none = o->is_text && !is_quoted && span_is(plain, "none");
-    /* For an option with a default, such as dest or run_dir, "none" is a
-       value. */
+    /* The word "none" unsets only an option that has no default.  For options such
+     * as `dest` or `run_dir`, it is an ordinary value. */
     int is_none = is_word_none && o->standard[0] == '\0';
 
     if (strcmp(o->name, "exec") == 0 && !is_none)

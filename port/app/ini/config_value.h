@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Extracts an option's value from a configuration line.  For most options,
- * comments, quotes and "none" are interpreted.  For some, the text stays as
- * written. */
+/* Extracts an option's value from a configuration line.  For most options, comments
+ * and quotes are removed, and "none" means unset.  Identities, secrets and existing
+ * paths stay as written. */
 #ifndef POSTBAG_INI_CONFIG_VALUE_H
 #define POSTBAG_INI_CONFIG_VALUE_H
 
@@ -9,19 +9,21 @@
 #include "ini/options.h"
 
 struct config_value {
-    struct span span; /* empty: not given */
-    int is_none;      /* not given, by the word "none" */
+    struct span span; /* the value; empty if the option is unset */
+    int is_none;      /* the word "none" has unset the option */
     /* NULL, or a warning that says how the value was read, if the user may have
        meant something else.  It is printed after the key, and never shows the
        value. */
     const char *warning;
 };
 
-/* rest: as in struct ini_line. */
+/* Returns the value of option `o`.  `rest` is the text that follows the = or : in
+ * the option's line. */
 struct config_value config_value_read(
     const struct option_row *o, const char *rest);
 
-/* A warning for a valid text that is seldom meant that way, or NULL. */
+/* Returns a warning if the value `text` is valid but probably a mistake, such as a
+ * comma in a topic filter.  Otherwise returns NULL. */
 const char *config_value_doubt(const struct option_row *o, const char *text);
 
 #endif

@@ -78,8 +78,9 @@ static struct span unquote(struct span all)
     return (struct span){NULL, 0};
 }
 
-/* Where the comment begins, or len.  A # inside double quotes, as in a JSON
- * path, begins none. */
+/* Returns the offset at which a trailing comment begins, or `len` if there is no
+ * comment.  A # inside double quotes, as in a JSON path, does not begin a
+ * comment. */
 static size_t comment_at(const char *rest, size_t len, int has_filters)
 {
     char last = ',';

@@ -7,7 +7,7 @@
 
 #include "ini/names.h"
 
-/* A part of the line. */
+/* A piece of text that need not end with a NUL. */
 struct span {
     const char *text;
     size_t len;
@@ -17,22 +17,23 @@ enum ini_kind { INI_COMMENT, INI_SECTION, INI_PAIR, INI_INVALID };
 
 struct ini_line {
     enum ini_kind kind;
-    struct span name; /* of the section, or the key */
-    const char *rest; /* of a pair: all that follows its = or : */
+    struct span name; /* the section's name, or the key */
+    const char *rest; /* for INI_PAIR: the text after the = or : */
 };
 
 struct ini_line ini_line_read(const char *line);
 
-/* The value in rest as release 0.1.0 read it: up to a semicolon that follows
- * a blank, without ASCII white space around it. */
+/* Returns the value in `rest` as release 0.1.0 read it.  The value ends at a
+ * semicolon that follows a blank.  Only ASCII white space is trimmed. */
 struct span ini_literal(const char *rest);
 
-/* The value in rest without blanks of any kind, a pair of quotes around it and
- * a comment.  In a list of topic filters, a # that begins a filter or a level
- * is no comment.  is_quoted is set to 0 or 1. */
+/* Returns the value in `rest`, without a trailing comment and without surrounding
+ * blanks or quotes.  Sets *is_quoted to 1 if it had quotes, else to 0.  With
+ * has_filters, a # that begins a topic filter or a level is a wildcard, and does
+ * not begin a comment. */
 struct span ini_value(const char *rest, int has_filters, int *is_quoted);
 
-/* Is it this word, in any case? */
+/* Returns 1 if `s` equals `word`, ignoring case. */
 int span_is(struct span s, const char *word);
 
 #endif

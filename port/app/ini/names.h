@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The linker's names for this folder's functions and tables.  In the static
- * library, a name such as config_check could collide with one of the firmware.
- * The test package_linked finds a name that is missing here. */
+/* Adds the prefix postbag__ to the linker symbols of this folder.  In the static
+ * library, a plain name such as config_count could collide with a name in the
+ * firmware.  The test package_linked fails if a symbol is missing here. */
 #ifndef POSTBAG_INI_NAMES_H
 #define POSTBAG_INI_NAMES_H
 

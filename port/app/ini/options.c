@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* One row per option, from the same macros that make the structs. */
+/* The table of options, with one row for each.  The X-macros that define the
+ * configuration structs also generate these rows. */
 #include "ini/options.h"
 
 #include <ctype.h>
@@ -22,7 +23,8 @@ const struct option_row option_rows[OPTION_COUNT] = {
     {"postbag", "db", 1, offsetof(struct postbag_config, db_path), 1, 4095, "",
         "", "the application's database; required"},
     POSTBAG_OPTION_MAP(ENGINE_ROW) POSTBAG_PAHO_OPTION_MAP(PAHO_ROW)
-    /* Only a file has this option.  Its field follows the library's struct. */
+    /* No public struct has this option.  Its value is stored in `struct config`,
+     * directly after the member `mqtt`, which explains the offset. */
     {"mqtt", "inbound_client_id", 1, sizeof(struct postbag_paho_config), 1, 255,
         "", "",
         "only in a file: client ID of the connection for commands; unset: "

@@ -12,14 +12,15 @@
 
 #define OPTION_ONE(kind, name, def, min, max, unit, help) +1
 enum {
-    OPTION_COUNT = 2 /* db, inbound_client_id */
-    POSTBAG_OPTION_MAP(OPTION_ONE) POSTBAG_PAHO_OPTION_MAP(OPTION_ONE)
+    /* The X-macros lack two options: `db` and `inbound_client_id`. */
+    OPTION_COUNT =
+        2 POSTBAG_OPTION_MAP(OPTION_ONE) POSTBAG_PAHO_OPTION_MAP(OPTION_ONE)
 };
 
 struct option_row {
     const char *section, *name;
     int is_text;
-    size_t offset; /* in the struct of its section */
+    size_t offset; /* of the option's field in its section's struct */
     uint32_t min, max;
     const char *standard; /* the default */
     const char *unit, *help;
@@ -31,31 +32,33 @@ extern const struct option_row option_rows[OPTION_COUNT];
  * there is none. */
 const struct option_row *option_find(const char *section, const char *name);
 
-/* Likewise, in any table. */
+/* Finds an option by name among the `count` given rows, ignoring case and treating
+ * - as _.  Returns NULL if there is none. */
 const struct option_row *option_among(
     const struct option_row *rows, int count, const char *name);
 
 /* The option of any section that a mistyped name most resembles, or NULL. */
 const struct option_row *option_nearest(const char *name);
 
-/* Likewise, in any table. */
+/* Returns the one of the `count` given rows whose name most resembles the mistyped
+ * `name`, or NULL if none is close. */
 const struct option_row *option_nearest_among(
     const struct option_row *rows, int count, const char *name);
 
 /* The kind of quantity that a numeric option takes. */
 enum quantity option_quantity(const struct option_row *o);
 
-/* If the option accepts "unlimited", returns 1 and sets *out to the number for
- * it. */
+/* If the option accepts the value "unlimited", sets *out to the number that stands
+ * for it and returns 1.  Otherwise returns 0. */
 int option_unlimited(const struct option_row *o, uint32_t *out);
 
-/* Is its value one of a few fixed words, whose case does not matter? */
+/* Is the option's value one of a few fixed words, whose case does not matter? */
 int option_is_keyword(const struct option_row *o);
 
-/* Is its value a single MQTT topic filter? */
+/* Is the option's value a single MQTT topic filter? */
 int option_is_filter(const struct option_row *o);
 
-/* Is its value a password itself, and not the path of one? */
+/* Is the option's value a password, rather than the path of a password file? */
 int option_is_secret(const struct option_row *o);
 
 #endif

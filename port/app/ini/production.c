@@ -41,8 +41,8 @@ static int is_loopback(const char *host)
            (starts_with(host, "localhost") && len == strlen("localhost"));
 }
 
-/* Either all brokers of a list use TLS or none does, so the first scheme
- * decides. */
+/* Returns 1 if `uri` reaches another host without TLS.  In a list of brokers,
+ * either all use TLS or none does, so only the first scheme is checked. */
 static int is_in_clear(const char *uri)
 {
     if (!starts_with(uri, "tcp:") && !starts_with(uri, "mqtt:") &&
@@ -56,8 +56,9 @@ static int is_in_clear(const char *uri)
     return 0;
 }
 
-/* Can all users read the file, while its username or URI may be a token?  That is
- * only a guess, so it is a warning.  A password in such a file is an error. */
+/* Returns 1 if all users can read the configuration file, and its `username` or
+ * `uri` may contain an access token.  That is only a guess, so it causes a warning,
+ * whereas a password in such a file is an error. */
 static int shows_token(const struct config *c)
 {
     const char *user = c->mqtt.username;
@@ -83,8 +84,8 @@ static int has_bulk_replies(const struct config *c)
     return 0;
 }
 
-/* A command's sender takes the first reply, which may be a rejection by the other
- * consumer. */
+/* Warns if two consumers can receive the same command.  The command's sender takes
+ * the first reply, which may be a rejection from the wrong consumer. */
 static void warn_of_overlap(
     const struct config *c, const struct section *a, const struct section *b)
 {

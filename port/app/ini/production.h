@@ -5,9 +5,10 @@
 
 #include "ini/config.h"
 
-/* Log one warning for each such setting. */
+/* Logs one warning for each setting that is harmful in production. */
 void production_warn(const struct config *c);
-/* Log only the warnings about replies.  A relay also does this when it starts. */
+/* Logs only the production warnings that concern replies to commands.  A relay also
+ * calls this when it starts. */
 void production_warn_of_replies(const struct config *c);
 
 #endif

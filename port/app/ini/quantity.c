@@ -8,7 +8,7 @@
 
 #include "text.h"
 
-/* Each name is followed by a blank. */
+/* A value and all its spellings.  In `names`, a blank follows each spelling. */
 struct word {
     const char *names;
     int64_t value;

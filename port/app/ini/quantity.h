@@ -11,17 +11,18 @@
 enum quantity {
     QUANTITY_COUNT,
     QUANTITY_MS,          /* 500ms, 90s, 5m, 1.5h, 1h30m, 7d, 2w */
-    QUANTITY_SECONDS,     /* likewise, if it makes whole seconds */
+    QUANTITY_SECONDS,     /* the same forms, if they give whole seconds */
     QUANTITY_BYTES,       /* 64K, 16M, 16MiB (powers of 1024); 16MB (of 1000) */
     QUANTITY_BOOLEAN,     /* true, yes, on; false, no, off */
-    QUANTITY_MQTT_VERSION /* 3.1.1 is 4 */
+    QUANTITY_MQTT_VERSION /* "3.1.1" is read as 4, its protocol level */
 };
 
-/* Returns 0, or -1 if the text is not such a quantity, is negative, or exceeds
- * int64_t. */
+/* Parses `text` into *out.  Returns 0, or -1 if the text is not a quantity of this
+ * kind, is negative, or exceeds int64_t. */
 int quantity_read(enum quantity kind, const char *text, int64_t *out);
 
-/* For an error message: the other ways to write it, as ", or ..."; or "". */
+/* Returns the end of an error message, which lists the forms that this kind accepts
+ * besides a bare number: ", or a size such as ...".  It may be empty. */
 const char *quantity_forms(enum quantity kind);
 
 #endif

@@ -29,7 +29,8 @@ _Static_assert(
         offsetof(struct config, mqtt) + sizeof(struct postbag_paho_config),
     "its row in options.c has this offset");
 
-/* Each buffer may hold a secret.  The struct is too large for a stack. */
+/* The buffers for reading one file.  Each may hold a secret, and is wiped after
+ * use.  The struct is too large for a stack. */
 struct buffers {
     char stream[BUFSIZ];
     char line[LINE_BYTES + 1];
@@ -45,12 +46,14 @@ struct reading {
     FILE *file;
     int line;
     char section[NAME_BYTES];
-    struct section *named;       /* the current section, if it has a name */
-    struct variables *variables; /* NULL before [variables] */
-    int literal_use_line;        /* line of the first ${ before [variables] */
+    /* The current [consumer NAME] or [forward NAME] section, or NULL. */
+    struct section *named;
+    struct variables *variables; /* NULL until [variables] is reached */
+    /* The first line that has a ${ before the section [variables], or 0. */
+    int literal_use_line;
     int has_secret;
-    int has_no_will; /* will_topic = none */
-    int err;         /* of the first error */
+    int has_no_will; /* the file says "will_topic = none" */
+    int err;         /* the code of the first error */
 };
 
 /* Logs only the first error, because later ones may follow from it.  The message
@@ -89,14 +92,15 @@ static int has_variable(struct span value)
     return memmem(value.text, value.len, "${", 2) != NULL;
 }
 
-/* Returns 0 after an error. */
+/* Replaces each ${NAME} in *value.  Returns 1, or 0 after it has logged an
+ * error. */
 static int expand(struct reading *r, const char *key, struct span *value)
 {
     if (!has_variable(*value))
         return 1;
     if (r->variables == NULL && r->literal_use_line == 0)
         r->literal_use_line = r->line;
-    /* In exec, it may be meant for a shell. */
+    /* Do not warn for the key `exec`, where a ${ may be meant for a shell. */
     if (r->variables == NULL && !r->reader->is_location &&
         strcmp(key, "exec") != 0)
         warn(r, key, "contains ${, which stays as it is without [variables]");
@@ -217,7 +221,8 @@ static void set_text(
 
 static void refuse_key(struct reading *r, const char *name)
 {
-    const char *dot = strrchr(name, '.'); /* section.key */
+    /* A user may have written the key as "section.key". */
+    const char *dot = strrchr(name, '.');
     const struct option_row *near = option_nearest(dot ? dot + 1 : name);
     const struct section_kind *owner = NULL;
     const struct option_row *own = NULL;
@@ -245,7 +250,8 @@ static void refuse_key(struct reading *r, const char *name)
     refuse(r, "there is no key \"%s\" in [%s]%s", name, r->section, hint);
 }
 
-/* A password option, or a URL with a password or a PIN in it. */
+/* Returns 1 if the value is a password, or a URL that contains a password or
+ * PIN. */
 static int holds_secret(const struct option_row *o, struct span value)
 {
     const char *mark = strcmp(o->name, "proxy") == 0      ? "@"
@@ -270,7 +276,8 @@ static void take_value(
     int is_variable = r->variables != NULL && has_variable(value.span);
     if (is_variable && r->named == NULL)
         r->out->uses_variable[o - option_rows] = 1;
-    /* A password that is nothing but a variable is not in the file. */
+    /* Note whether the file itself holds a secret, and so must be private.  A value
+     * that is only a ${NAME} does not count. */
     r->has_secret |= holds_secret(o, value.span) &&
                      !(is_variable && value.span.text[0] == '$' &&
                          strchr(value.span.text, '}') ==
@@ -283,7 +290,8 @@ static void take_value(
         set_number(r, o, value.span);
 }
 
-/* `topic` may repeat, and has its own syntax.  Its lines form one text. */
+/* Reads a `topic` line of a [forward] section.  This key may repeat, so all its
+ * values are joined into one text, separated by newlines. */
 static void take_rule(struct reading *r, const char *rest)
 {
     struct config *c = r->out;
@@ -315,7 +323,8 @@ static void take_rule(struct reading *r, const char *rest)
     }
 }
 
-/* The rest of a `topic` line as mosquitto.conf has it, without =; or NULL. */
+/* Recognizes a `topic` line that was pasted from mosquitto.conf, and so has no =.
+ * Returns the text after the word "topic", or NULL for any other line. */
 static const char *pasted_rule(const char *line)
 {
     line += strspn(line, " \t");
@@ -540,8 +549,8 @@ static void check_values(struct reading *r)
     check_file(r, "password_file", c->mqtt.password_file);
     check_file(r, "key_file", c->mqtt.key_file);
     check_file(r, "psk_file", c->mqtt.psk_file);
-    /* Without key_file, the private key is in cert_file.  This is only a warning,
-     * since such a file has always been accepted. */
+    /* Without key_file, the private key is in cert_file.  If all users can access
+     * that file, only warn, because earlier releases accepted it. */
     const char *combined = c->mqtt.key_file == NULL ? c->mqtt.cert_file : NULL;
     if (r->err == POSTBAG_OK && combined != NULL &&
         stat(combined, &info) == 0 && (info.st_mode & S_IRWXO) != 0)
@@ -560,11 +569,12 @@ static void read_file(struct reading *r)
         fail_with_errno(r, errno == ENOENT ? POSTBAG_ENOTFOUND : POSTBAG_EIO);
         return;
     }
-    /* The stream's own buffer would be freed with the passwords in it. */
+    /* Give stdio a buffer that we can wipe.  It would free its own buffer with the
+     * passwords still in it. */
     (void)setvbuf(r->file, r->buffers->stream, _IOFBF, BUFSIZ);
     take_lines(r);
-    /* Wipe these only if they were used, because pages that are never written
-     * cost no memory. */
+    /* Wipe the buffers for variables only if they were used, because pages that are
+     * never written cost no memory. */
     if (r->variables != NULL) {
         explicit_bzero(r->variables, sizeof(*r->variables));
         explicit_bzero(r->buffers->expanded, LINE_BYTES);
@@ -578,7 +588,8 @@ static void read_file(struct reading *r)
     explicit_bzero(r->buffers->stream, BUFSIZ);
 }
 
-/* Leaves sections and texts alone: pages that are never written cost no memory. */
+/* Clears *out, except for its large arrays `sections` and `texts`.  Their pages
+ * cost no memory as long as they are not written. */
 void ini_begin(
     struct config *out, const char *path, const struct ini_reader *reader)
 {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See sections.h.  A new key is a field in its struct and a row here. */
+/* The keys of the [consumer] and [forward] sections.  To add a key, add a row here
+ * and a field to the section's struct in sections.h. */
 #include "ini/sections.h"
 
 #include <string.h>

@@ -17,10 +17,11 @@ enum {
 
 enum { EXEC_TIMEOUT_MS = 30000, EXEC_MAX_OUTPUT = 65536 };
 
-/* In the structs of keys, NULL and 0 mean "not given". */
+/* The values of a [consumer] section.  NULL or 0 means that the file does not set
+ * the key.  The same holds for struct forward_keys. */
 struct consumer_keys {
     const char *filter;
-    const char *exec; /* see command_line.h */
+    const char *exec; /* the program to run for a command, with its arguments */
     uint32_t exec_timeout_ms, exec_max_output;
     const char *reply_content_type;
     uint32_t reply_priority, reply_ttl_ms;
@@ -36,14 +37,14 @@ struct forward_keys {
     const char *prefix;
     const char *exclude;
     const char *state_topic, *remote_state_topic;
-    uint32_t retain; /* 1 unless given */
+    uint32_t retain; /* defaults to 1, unlike the other keys */
     uint32_t coalesce;
     uint32_t drop_qos0;
     uint32_t mark_incoming;
     uint32_t priority;
     uint32_t ttl_ms;
     uint32_t topic_as_key;
-    struct postbag_paho_config mqtt; /* of the local broker */
+    struct postbag_paho_config mqtt; /* how to connect to the local broker */
 };
 
 /* Indexes of section_kinds. */
@@ -51,9 +52,10 @@ enum section_type { SECTION_CONSUMER, SECTION_FORWARD, SECTION_TYPES };
 
 struct section_kind {
     const char *name;
-    const struct option_row *rows; /* with offsets into section.keys */
+    /* The section's keys.  Their offsets are relative to `section.keys`. */
+    const struct option_row *rows;
     int row_count;
-    int required_count; /* number of leading rows that are required */
+    int required_count; /* the first this many rows are required keys */
 };
 
 extern const struct section_kind section_kinds[SECTION_TYPES];
@@ -62,15 +64,17 @@ struct section {
     enum section_type type;
     char name[SECTION_NAME_MAX + 1];
     int line;
-    int lines[SECTION_KEYS_MOST]; /* each key's line number; 0: not given */
+    /* The line that sets each key, or 0 if the file does not set it. */
+    int lines[SECTION_KEYS_MOST];
     union {
         struct consumer_keys consumer;
         struct forward_keys forward;
     } keys;
 };
 
-/* Read the text between the brackets as "KIND NAME".  Returns an enum
- * section_type, or -1 for any other section.  The name may be empty. */
+/* Parses the text between a header's brackets as "KIND NAME".  Returns the enum
+ * section_type of KIND, or -1 if KIND is neither "consumer" nor "forward".  Sets
+ * *name_out to NAME, which may be empty. */
 int section_header_read(struct span header, struct span *name_out);
 
 #endif

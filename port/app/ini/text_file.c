@@ -7,8 +7,9 @@
 
 #include "text.h"
 
-/* Checks that the start of the file is text, without consuming it.  A pipe is not
- * checked here, because reading ahead could block. */
+/* Looks at the start of the file without consuming it.  Returns an error text if
+ * the file is not plain text, else NULL.  A pipe is not checked here, because
+ * reading ahead could block. */
 static const char *peek(FILE *from)
 {
     char start[512];

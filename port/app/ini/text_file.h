@@ -14,11 +14,12 @@ struct text_file {
     FILE *from;
     char *line; /* NUL-terminated; may also contain NUL bytes */
     size_t size;
-    uint64_t max_bytes; /* of the whole file; 0: no limit */
+    uint64_t max_bytes; /* the largest allowed file, or 0 for no limit */
 
     size_t len;
-    long long number;      /* of the line, from 1 */
-    const char *objection; /* after TEXT_REFUSED: "is UTF-16, ..." */
+    long long number; /* the current line's number, from 1 */
+    /* The reason for TEXT_REFUSED, such as "is UTF-16, ...". */
+    const char *objection;
     uint64_t bytes;
     int is_after_cr;
 };
@@ -26,12 +27,13 @@ struct text_file {
 enum text_result {
     TEXT_LINE,
     TEXT_END,
-    TEXT_LONG_LINE, /* it has size bytes or more */
+    TEXT_LONG_LINE, /* the line does not fit into the buffer */
     TEXT_REFUSED,
-    TEXT_FAILED /* see errno */
+    TEXT_FAILED /* a read failed, and errno says why */
 };
 
-/* Never waits for a byte beyond the line's end: a pipe may stay silent. */
+/* Reads the next line into f->line.  It never reads beyond the end of that line,
+ * because on a pipe that could block. */
 enum text_result text_file_next(struct text_file *f);
 
 #endif

@@ -5,9 +5,9 @@
 
 #include "ini/config.h"
 
-/* Set engine->transport, and engine->inbound if the engine receives commands on
- * a connection of their own.  That needs client_id.  Returns as
- * postbag_paho_new. */
+/* Creates engine->transport.  If `receives` is set and commands use a separate
+ * connection, also creates engine->inbound, which requires client_id.  The results
+ * are those of postbag_paho_new. */
 int ini_transports_new(struct postbag_config *engine, const struct config *c,
     int receives, struct postbag_fault *why);
 

@@ -68,9 +68,9 @@ static const struct variable *resolve(
 
 /* ---- definitions ------------------------------------------------------- */
 
-/* Stores the text without a byte order mark and without surrounding blanks and
- * line ends.  Trailing NULs go too, because a device tree's property ends with
- * one. */
+/* Stores `text` as the variable's value, without a byte order mark and without
+ * surrounding blanks and line ends.  Trailing NULs are removed too, because a file
+ * from the device tree ends with a NUL. */
 static int set_value(
     struct variables *v, struct variable *to, const char *text, size_t len)
 {
@@ -206,7 +206,8 @@ static const char *forbidden_in(const char *key)
     return strcmp(key, "db") == 0 ? "*" : "";
 }
 
-/* Takes one piece off `rest`: a ${NAME}, a $${ or a character. */
+/* Consumes one ${NAME}, one $${ or one character from the front of `rest`.  Sets
+ * *piece to the text that it expands to. */
 static int take_piece(
     struct variables *v, const char *key, struct span *rest, struct span *piece)
 {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The section [variables]: names for what differs between devices, and their use
- * as ${NAME} in other values.  Functions return 0, or -1 with `objection` set;
- * it never shows a value, which may be a secret. */
+/* The [variables] section of a configuration.  It names values that differ between
+ * devices, which other keys then use as ${NAME}. The functions return 0, or -1 with
+ * an error text in `objection`.  That text never shows a value, which may be a
+ * secret. */
 #ifndef POSTBAG_INI_VARIABLES_H
 #define POSTBAG_INI_VARIABLES_H
 
@@ -9,22 +10,24 @@
 
 enum { VARIABLES_MOST = 32, VARIABLE_NAME_MAX = 32, VARIABLE_VALUE_MAX = 1023 };
 
-/* Start with zeros. */
+/* The variables that are defined so far.  Zero the struct before use. */
 struct variables {
     int count;
     struct variable {
         char name[VARIABLE_NAME_MAX + 1];
         char value[VARIABLE_VALUE_MAX + 1];
-        int is_unread; /* reading failed; value has the error text */
+        /* The value could not be read, and `value` holds the error text. */
+        int is_unread;
     } list[VARIABLES_MOST];
     char objection[200];
 };
 
-/* source: hostname, machine-id, env:NAME, file:PATH or certificate:PATH. */
+/* Defines the variable `name` and reads its value from `source`, which is hostname,
+ * machine-id, env:NAME, file:PATH or certificate:PATH. */
 int variables_define(struct variables *v, struct span name, struct span source);
 
-/* Replace each ${NAME} in the value of this key, and each $${ by ${.  The result
- * is in `out`, which has `size` bytes. */
+/* Replaces each ${NAME} in *value by that variable's value, and each $${ by ${.
+ * Writes the result to `out`, which has `size` bytes, and points *value to it. */
 int variables_expand(struct variables *v, const char *key, struct span *value,
     char *out, size_t size);
 
