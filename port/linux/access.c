@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Give a file or a directory the owner and mode of another file.  Any thread.
+ * Gives a file or a directory the owner and mode of another file.  Any thread may
+ * call these functions.
  *
- * As in SQLite, only root changes an owner or a group: under a system call
- * filter such as systemd's ~@privileged, even a failing fchown is fatal.
- * Failures are ignored, since some file systems have no owners.
+ * As in SQLite, only root tries to change an owner or a group, because under a
+ * system call filter such as systemd's ~@privileged, even a failing fchown kills
+ * the process.  Failures are ignored, since some file systems have no owners.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -19,7 +20,8 @@
 #define WRITE_ALL (S_IWUSR | S_IWGRP | S_IWOTH)
 #define SEARCH_ALL (S_IXUSR | S_IXGRP | S_IXOTH)
 
-/* Whether the file now belongs to the users that model's mode is meant for. */
+/* Tries to give the file the owner and group of `model`.  Returns true if the
+ * model's mode then admits the same users on this file. */
 static bool take_owner(int fd, const struct stat *now, const struct stat *model)
 {
     if (now->st_uid == model->st_uid && now->st_gid == model->st_gid)
@@ -36,13 +38,16 @@ void postbag__linux_copy_access(int fd, const struct stat *model)
 
     if (fstat(fd, &now) != 0)
         return;
-    /* Root must not give away a file that was linked into the directory. */
+    /* Skip a file with several hard links.  A user could have linked another file
+     * here, so that root would change its owner. */
     if (!S_ISDIR(now.st_mode) && (!S_ISREG(now.st_mode) || now.st_nlink != 1))
         return;
-    /* With another owner, the mode alone would shut the model's readers out. */
+    /* If the owner could not be copied, keep the file's read permissions.
+     * Otherwise users who can read `model` could not read this file. */
     if (!take_owner(fd, &now, model))
         mode |= now.st_mode & READ_ALL;
-    /* A directory may come to hold files of other users' databases. */
+    /* Let all users search a directory, because it may later also hold files for
+     * other users' databases. */
     if (S_ISDIR(now.st_mode))
         mode |= SEARCH_ALL | (now.st_mode & S_ISGID);
     if ((now.st_mode & ~(mode_t)S_IFMT) != mode)

@@ -4,7 +4,9 @@
  *
  * The monotonic clock is CLOCK_BOOTTIME, because a lease or a TTL must keep
  * running during a suspend.  All processes that use a database compare its
- * values, so the offset of a time namespace is subtracted.  Any thread.
+ * values, so the offset of a time namespace is subtracted.
+ *
+ * Any thread may call these functions.
  */
 #include <fcntl.h>
 #include <pthread.h>
@@ -37,8 +39,9 @@ int64_t postbag__linux_wall_ms(void *ctx)
 
 static int64_t namespace_offset_us;
 
-/* The second line is "boottime SECONDS NANOSECONDS".  A kernel without time
-   namespaces has no such file. */
+/* Reads the offset that a time namespace adds to CLOCK_BOOTTIME.  The file's second
+ * line is "boottime SECONDS NANOSECONDS".  A kernel without time namespaces has no
+ * such file, and the offset stays 0. */
 static void read_namespace_offset(void)
 {
     char text[128] = {0};

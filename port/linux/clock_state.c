@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reports whether the wall clock is synchronized, as by NTP.  Any thread.
+ * Reports whether the wall clock is synchronized, as by NTP.  Any thread may call
+ * this.
  *
- * That needs adjtimex, and a seccomp filter may kill a process for that call,
- * as systemd's @system-service does.  Under a filter, a child process tries it
- * first.
+ * The answer comes from adjtimex.  A seccomp filter, such as systemd's
+ * @system-service, may kill a process for that call.  So under a filter, a child
+ * process tries the call first.
  */
 #include <errno.h>
 #include <sched.h>
@@ -29,8 +30,9 @@ static int try_call(void *unused)
     return adjtimex(&state) < 0;
 }
 
-/* The child sends no SIGCHLD, so the application cannot see or reap it.  It has
- * its own copy of the stack, and may grow it either way. */
+/* Returns 1 if a child process can call adjtimex without an error and without being
+ * killed.  The child sends no SIGCHLD, so the application cannot see or reap it.
+ * Its stack starts in the middle of the array, so it may grow up or down. */
 static int child_survives(void)
 {
     static _Alignas(16) char stack[2 * STACK_BYTES];
@@ -44,9 +46,10 @@ static int child_survives(void)
     return ended > 0 && status == 0;
 }
 
-/* BusyBox's ntpd sets STA_PLL once it follows a server, but no error estimates,
- * so the kernel restores STA_UNSYNC a second after each update.  Other daemons
- * that set STA_PLL also set STA_NANO or an estimate. */
+/* Returns 1 if BusyBox's ntpd seems to keep the clock, in which case STA_UNSYNC is
+ * misleading.  That daemon sets STA_PLL once it follows a server, but sets no error
+ * estimate.  So the kernel sets STA_UNSYNC again a second after each update.  Other
+ * daemons that set STA_PLL also set STA_NANO or an estimate. */
 static int is_kept_by_busybox(const struct timex *state)
 {
     return (state->status & (STA_PLL | STA_NANO)) == STA_PLL &&

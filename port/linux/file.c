@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Replaces a file atomically: writes a new one beside it, and renames that over
- * the old one.  There is no fsync, because these files hold live state, which
- * is worthless after a reboot, or notes whose loss is harmless.  Any thread; of
- * two concurrent calls, the later rename wins.
+ * Replaces a file atomically: writes a new file beside it, and renames that over
+ * the old file.  There is no fsync, because the contents are worthless after a
+ * reboot, or harmless to lose.
+ *
+ * Any thread may call this.  Of two concurrent calls, the later rename wins.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -26,7 +27,8 @@ static int name_new(char name[PATH_MAX], const char *path)
     return len < 0 || len >= PATH_MAX ? ENAMETOOLONG : 0;
 }
 
-/* Leaves the name of the new file in name. */
+/* Creates a temporary file beside `path`, and its directory if that is missing.
+ * Stores the new file's name in `name`. */
 static int open_new(const char *path, char name[PATH_MAX], int *fd_out)
 {
     int cause = name_new(name, path);
@@ -62,7 +64,8 @@ static int write_all(int fd, const char *at, size_t len)
     return 0;
 }
 
-/* The new file keeps the owner and mode of the one at path. */
+/* Writes the new file `fd` and closes it.  If a file exists at `path`, the new file
+ * gets its owner and mode. */
 static int fill(int fd, const char *path, const void *buf, size_t len)
 {
     struct stat old;

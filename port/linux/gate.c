@@ -9,7 +9,9 @@
  * queue.  The queue is empty whenever the gate is free.
  *
  * A struct waiter is on its thread's stack.  It is signalled under the mutex,
- * so that the thread cannot have returned yet.  Any thread.
+ * so that the thread cannot have returned yet.
+ *
+ * Any thread may call these functions.
  */
 #include <pthread.h>
 #include <stdbool.h>
@@ -27,7 +29,7 @@ struct waiter {
 struct postbag_gate {
     pthread_mutex_t mutex;
     struct waiter *first;
-    struct waiter **end; /* where the next waiter is linked in */
+    struct waiter **end; /* the `next` of the last waiter, or `first` */
     bool held;
 };
 
@@ -80,7 +82,7 @@ static void sleep_for(
     struct timespec at = {0};
 
     (void)clock_gettime(CLOCK_MONOTONIC, &at);
-    /* rounded up: waking early would mean a second, tiny sleep */
+    /* Round up, because waking early would cause a second, tiny sleep. */
     left_us += at.tv_nsec / 1000 + 1;
     at.tv_sec += (time_t)(left_us / 1000000);
     at.tv_nsec = (long)(left_us % 1000000) * 1000;
@@ -88,7 +90,8 @@ static void sleep_for(
     (void)pthread_cond_timedwait(&me->called, &g->mutex, &at);
 }
 
-/* true: the gate was handed over. */
+/* Queues the caller, and waits until a leaving thread hands it the lock.  Returns
+ * false if until_us comes first. */
 static bool wait_turn(
     struct postbag_gate *g, struct waiter *me, int64_t until_us)
 {

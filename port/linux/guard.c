@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Keeps other processes from deleting a WAL that this one uses.
+ * A guard keeps other processes from deleting a WAL that this process uses.
  *
- * SQLite's POSIX locks end when the process closes any descriptor of the file.
- * The next process to open the database then assumes that it is the only user:
- * it resets the -shm file and deletes the WAL.  A guard repeats the two locks
- * that prevent this as open-file-description locks, which only their own
- * descriptor can drop.
+ * A process loses SQLite's POSIX locks when it closes any descriptor of the file.
+ * The next process to open the database then assumes that it is the only user: it
+ * resets the -shm file and deletes the WAL.  Two of SQLite's locks prevent that.  A
+ * guard takes those two again as open-file-description locks, which survive the
+ * closing of other descriptors.
  *
- * It borrows SQLite's descriptors, since closing one of its own would drop the
- * locks.  SQLite closes none of them while a connection is in WAL mode.
+ * A guard uses SQLite's own descriptors, because closing a descriptor that it had
+ * opened would drop SQLite's locks.  SQLite keeps its descriptors open while a
+ * connection is in WAL mode.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -30,22 +31,27 @@ enum {
 };
 
 struct descriptor {
-    int fd; /* -1: none */
+    int fd; /* -1 if the file is not open */
     dev_t device;
     ino_t inode;
 };
 
 struct postbag_guard {
     struct descriptor db;
-    struct descriptor shm; /* none: SQLite locks the database exclusively */
-    /* Guards share descriptors, so each locks its own byte of the shared range.
-       Two may pick the same one, so each check locks it again. */
+    /* Its fd is -1 if SQLite locks the database exclusively, without a -shm
+     * file. */
+    struct descriptor shm;
+    /* The byte of SQLite's shared-lock range that this guard locks.  The guards of
+     * a process use the same descriptor, so each needs its own byte.  Two may still
+     * pick the same byte, and one may unlock it, so every check locks it again. */
     off_t byte;
     pid_t process;
-    unsigned freed; /* freed_guards when it last locked the -shm file */
+    /* The value of freed_guards when this guard last locked the -shm file. */
+    unsigned freed;
 };
 
-/* Counts from 1.  Only freeing a guard can remove the lock on a -shm file. */
+/* The number of guards that were freed, plus 1.  Only freeing a guard can unlock a
+ * -shm file, so the lock needs renewing only when this number has changed. */
 static atomic_uint freed_guards = 1;
 
 /* This process's open descriptors for the files of one database. */
@@ -61,9 +67,9 @@ int64_t postbag__linux_process_id(void *ctx)
 
 /* ---- SQLite's descriptors ---- */
 
-/* Like fstat, which ThreadSanitizer reports as a race if another thread has
- * just opened the descriptor.  That is no real race, since /proc lists only
- * open descriptors. */
+/* Does the same as fstat.  ThreadSanitizer reports fstat itself as a race if
+ * another thread has just opened the descriptor.  The report is false, because the
+ * descriptor comes from /proc, which lists only open ones. */
 static int stat_borrowed(int fd, struct stat *info)
 {
     return fstatat(fd, "", info, AT_EMPTY_PATH);
@@ -83,7 +89,8 @@ static struct descriptor *by_suffix(struct open_files *f, const char *suffix)
                : NULL;
 }
 
-/* Takes the first descriptor that was opened the way SQLite does. */
+/* Stores `fd` in *d if *d is still empty and `fd` looks like a descriptor of
+ * SQLite: open for reading and writing, and with close-on-exec. */
 static void consider(struct descriptor *d, int fd)
 {
     struct stat info;
@@ -102,7 +109,7 @@ static void find_open_files(const char *path, struct open_files *f)
     f->db.fd = f->shm.fd = f->wal.fd = f->deleted.fd = -1;
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread has the stream */
     while (folder != NULL && (entry = readdir(folder)) != NULL) {
-        char name[1024]; /* twice SQLite's longest */
+        char name[1024]; /* twice the longest path that SQLite allows */
         ssize_t len =
             readlinkat(dirfd(folder), entry->d_name, name, sizeof(name) - 1);
 
@@ -116,7 +123,8 @@ static void find_open_files(const char *path, struct open_files *f)
     free(real);
 }
 
-/* The number of links of its file, or -1 if it was closed or reused. */
+/* Returns the number of hard links to the descriptor's file, which is 0 once the
+ * file is deleted.  Returns -1 if the descriptor was closed or reused. */
 static long links(const struct descriptor *d)
 {
     struct stat info;
@@ -129,7 +137,8 @@ static long links(const struct descriptor *d)
 
 /* ---- locks ---- */
 
-/* Returns 0 only if another lock is in the way. */
+/* Locks or unlocks the byte at offset `at`.  Returns 0 if another lock conflicts.
+ * Any other failure counts as success, and returns 1. */
 static int set_lock(int fd, short type, off_t at)
 {
     struct flock range = {
@@ -138,7 +147,8 @@ static int set_lock(int fd, short type, off_t at)
     return fcntl(fd, F_OFD_SETLK, &range) == 0 || errno != EAGAIN;
 }
 
-/* Does this process hold a POSIX write lock there?  1, 0, or -1 if unknown. */
+/* Returns 1 if `process` holds a POSIX write lock on the byte at offset `at`, 0 if
+ * it does not, and -1 if that is unknown. */
 static int has_write_lock(int fd, off_t at, pid_t process)
 {
     struct flock range = {
@@ -149,8 +159,9 @@ static int has_write_lock(int fd, off_t at, pid_t process)
     return range.l_type == F_WRLCK && range.l_pid == process;
 }
 
-/* Takes the write lock again as a POSIX lock, so that SQLite releases it at the
- * end of the transaction. */
+/* Takes SQLite's WAL write lock again after this process has lost it.  It is a
+ * POSIX lock, so that SQLite releases it at the end of the transaction.  Returns
+ * EBUSY if another writer holds the lock, or has changed *version meanwhile. */
 static int retake_write_lock(
     int fd, const volatile uint32_t *version, uint32_t expected)
 {
@@ -197,8 +208,9 @@ int postbag__linux_guard_check(void *ctx, struct postbag_guard *g,
                : POSTBAG_OK;
 }
 
-/* The lock on the -shm file is common to all guards.  If others remain, it ends
- * when SQLite closes that file. */
+/* Releases the guard's locks and frees it.  All guards share one lock on the -shm
+ * file.  That lock is kept if others still lock the database, and then ends when
+ * SQLite closes the -shm file. */
 void postbag__linux_guard_free(void *ctx, struct postbag_guard *g)
 {
     struct flock others = {.l_type = F_WRLCK,
@@ -226,7 +238,8 @@ int postbag__linux_guard_new(
 
     *out = NULL;
     find_open_files(path, &f);
-    if (f.db.fd < 0) /* no /proc, or a VFS without such files */
+    /* There is nothing to guard without /proc, or if the VFS opens no such file. */
+    if (f.db.fd < 0)
         return POSTBAG_OK;
     if (has_write_lock(f.db.fd, SHARED_FIRST, process) == 1)
         f.shm.fd = -1;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reads small files and the machine id.  Any thread.
+ * Reads small files and the machine id.  Any thread may call these functions.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -58,8 +58,9 @@ static int is_set_by_kernel(void)
            strstr(options, " systemd.machine_id=") != NULL;
 }
 
-/* With a read-only root, systemd mounts the id from a tmpfs.  It is a new one at
-   each boot, unless the kernel's command line sets it. */
+/* Returns 1 if the machine id at `path` changes at each boot.  With a read-only
+ * root, systemd generates the id and mounts it from a tmpfs.  Such an id is stable
+ * only if the kernel's command line sets it. */
 static int is_transient(const char *path)
 {
     enum { TMPFS_TYPE = 0x01021994 };
@@ -69,8 +70,8 @@ static int is_transient(const char *path)
            !is_set_by_kernel();
 }
 
-/* The id has 32 hex digits (machine-id(5)).  Without systemd, D-Bus provides
- * it. */
+/* Reads the machine id, which has 32 hex digits (see machine-id(5)).  On a system
+ * without systemd, it comes from D-Bus's file. */
 int postbag__linux_machine_id(void *ctx, uint8_t out[16])
 {
     static const char *const paths[] = {

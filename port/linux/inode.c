@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A file's inode number and size, without asking for its times.  Since Linux
- * 6.13, stat makes the file's next write update the inode, however soon it
- * comes.  For the WAL that can be one more device write in each commit.
+ * Reads a file's inode number and size, without asking for its timestamps.  Since
+ * Linux 6.13, after a stat the file's next write always updates the timestamps in
+ * the inode.  For the WAL, that can cost one more device write in each commit.
  *
- * The file is not opened: closing a descriptor would drop SQLite's locks.  Any
- * thread.
+ * The file is not opened, because closing a descriptor would drop SQLite's locks.
+ * Any thread may call these functions.
  */
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -27,8 +27,9 @@ _Static_assert(sizeof(struct inode) == 256, "the size of struct statx");
 /* STATX_INO and STATX_SIZE */
 enum { INODE_NUMBER = 0x100, INODE_SIZE = 0x200 };
 
-/* An old kernel or a seccomp filter may refuse statx with any error, so stat
- * decides whether the file is missing. */
+/* Reads the `wanted` field with statx, and falls back to stat on any failure.  An
+ * old kernel or a seccomp filter may refuse statx with any error, so only stat can
+ * tell whether the file is missing. */
 static int read_inode(const char *path, unsigned wanted, struct inode *out)
 {
     struct stat info;

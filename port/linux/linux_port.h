@@ -18,9 +18,10 @@
 int64_t postbag__linux_wall_ms(void *ctx);
 int64_t postbag__linux_mono_us(void *ctx);
 int postbag__linux_boot_id(void *ctx, uint8_t out[16]);
-/* The time until mono_us reaches until_us, or 0 if it has.  It is at most an
- * hour, so that sums do not overflow.  The kernel sleeps by CLOCK_MONOTONIC,
- * which stops during a suspend, so call this again after each sleep. */
+/* Returns the microseconds until the monotonic time until_us, or 0 if it has
+ * passed.  The result is at most an hour, so that sums do not overflow.  Call this
+ * again after each sleep: the kernel's timeouts stop during a suspend, but our
+ * monotonic clock does not. */
 int64_t postbag__linux_left_us(int64_t until_us);
 
 /* random.c */
@@ -77,9 +78,11 @@ void postbag__linux_inherit_access(
     void *ctx, const char *path, const char *from);
 void postbag__linux_make_directory(
     void *ctx, const char *path, const char *from);
-/* The same for an open file or directory. */
+/* Gives the open file or directory `fd` the owner and mode of `model`. */
 void postbag__linux_copy_access(int fd, const struct stat *model);
-/* Create the last directory of path; from may be NULL.  0 or errno. */
+/* Creates the directory that contains `path`, but not its ancestors.  It gets the
+ * owner and mode of the file `from`, unless that is NULL.  Returns 0 or an
+ * errno. */
 int postbag__linux_make_parent(const char *path, const char *from);
 
 /* identity.c */
@@ -99,7 +102,7 @@ int postbag__linux_is_copy_on_write(void *ctx, const char *path);
 /* ram.c */
 struct statfs;
 int postbag__linux_is_in_ram(const struct statfs *fs);
-/* The machine's memory; 0 if unknown. */
+/* Returns the size of the machine's RAM, or 0 if it is unknown. */
 int64_t postbag__linux_ram_bytes(void);
 
 /* clock_state.c */

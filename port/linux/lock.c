@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Locks on Postbag's own lock files.  Any thread.
+ * Locks on Postbag's own lock files.  Any thread may call these functions.
  *
  * These are open-file-description locks, which belong to one descriptor.  So
  * two holders in one process exclude each other, and closing another descriptor
@@ -22,7 +22,7 @@ struct postbag_lock {
     int fd;
 };
 
-/* 0, or errno */
+/* Locks or unlocks the file without waiting.  Returns 0 or an errno. */
 static int set_lock(int fd, short type)
 {
     /* a start and length of 0 mean the whole file */
@@ -65,7 +65,8 @@ void postbag__linux_unlock_file(void *ctx, struct postbag_lock *l)
     (void)ctx;
     if (l == NULL)
         return;
-    /* After close() alone, a forked child's copy would keep the lock. */
+    /* Unlock explicitly.  After close() alone, a forked child's copy of the
+     * descriptor would keep the lock. */
     (void)set_lock(l->fd, F_UNLCK);
     (void)close(l->fd);
     free(l);

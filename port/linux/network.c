@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See network.h.  Used by wake.c on the thread that waits. */
+/* Notices new routes, removed addresses and the end of a suspend.  wake.c calls
+ * these functions on the thread that waits for events. */
 #include "network.h"
 
 #include <linux/rtnetlink.h>
@@ -10,7 +11,7 @@
 
 #include "linux_port.h"
 
-/* A connection survives a shorter suspend. */
+/* A shorter suspend is not reported, because a connection survives it. */
 #define SUSPEND_US 5000000
 #define READS_MAX 64
 
@@ -25,7 +26,8 @@ static int64_t suspended_us(void)
     return boot_us - (int64_t)awake.tv_sec * 1000000 - awake.tv_nsec / 1000;
 }
 
-/* The kernel cancels such a timer when the clock is set, and at a resume. */
+/* Arms a timer that never expires.  The kernel cancels it when the clock is set or
+ * the system resumes, and that makes the descriptor readable. */
 static void arm(const struct network *n)
 {
     static const struct itimerspec never;
@@ -59,8 +61,9 @@ void postbag__linux_network_close(struct network *n)
         (void)close(n->resumes);
 }
 
-/* Each event is one datagram.  A new address shows as a local route, for IPv6
-   only once it is usable. */
+/* Reads the pending netlink events, one datagram each.  A new address is noticed by
+ * the local route that the kernel adds for it.  For IPv6, that route appears only
+ * once the address is usable. */
 unsigned postbag__linux_network_read(const struct network *n)
 {
     struct {

@@ -6,17 +6,19 @@
 #include <stdint.h>
 
 struct network {
-    int routes;           /* netlink socket, or -1 */
-    int resumes;          /* timerfd, or -1 */
+    int routes;           /* netlink socket for route events, or -1 */
+    int resumes;          /* timerfd that reports a resume, or -1 */
     int64_t suspended_us; /* total time in suspend since boot */
 };
 
-/* May be called again.  A descriptor that the system refuses stays -1. */
+/* Opens both descriptors, after closing any that are open.  If the system refuses a
+ * descriptor, it stays -1. */
 void postbag__linux_network_open(struct network *n);
 void postbag__linux_network_close(struct network *n);
-/* Read from `routes`.  Returns bits of enum postbag_wake_reason. */
+/* Reads the events from n->routes.  Returns bits of enum postbag_wake_reason. */
 unsigned postbag__linux_network_read(const struct network *n);
-/* Returns POSTBAG_RESUMED or 0.  Set is_readable if `resumes` is readable. */
+/* Returns POSTBAG_RESUMED if the system has been suspended for 5 s or more since
+ * the last call, else 0.  Set is_readable if n->resumes is readable. */
 unsigned postbag__linux_network_resumed(struct network *n, int is_readable);
 
 #endif

@@ -18,7 +18,7 @@
 #define SYS_futex SYS_futex_time64
 #endif
 
-/* 0 or errno. */
+/* Has the kernel write to `word` without changing it.  Returns 0 or an errno. */
 static int touch(volatile char *word)
 {
     uint32_t nobody = 0;

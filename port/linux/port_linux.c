@@ -4,8 +4,9 @@
 #include "linux_port.h"
 #include "postbag/linux.h"
 
-/* A static link takes deflate.c only on request, which our CMake target and
- * pkg-config file make.  So a link line without zlib still works. */
+/* This reference is weak, so that a static link without zlib still works.  Such a
+ * link includes deflate.c only if it asks for the symbol, as our CMake target and
+ * pkg-config file do. */
 #pragma weak postbag__linux_deflate
 
 #define V1_FUNCTIONS \

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Decides whether a file system is in RAM.  Any thread.
+ * Decides whether a file system is in RAM.  Any thread may call this.
  *
- * An overlay reports the figures of its upper layer, but not its type, and a
- * file system on zram looks like any other.  Both are recognized by a mount
- * that is known to be in RAM and has the same figures.
+ * The type from statfs is not enough.  An overlay reports the sizes of its upper
+ * layer but not that layer's type, and a file system on zram looks like any other.
+ * So this code looks for a mount that is known to be in RAM and reports the same
+ * sizes.
  */
 #include <mntent.h>
 #include <stdatomic.h>
@@ -24,7 +25,7 @@ static int is_overlay(const struct statfs *fs)
     return (uint32_t)fs->f_type == OVERLAY;
 }
 
-/* Whether fs is on the mount m, and that is in RAM. */
+/* Returns 1 if the mount `m` is in RAM and holds the file system `fs`. */
 static int is_on_ram_mount(const struct statfs *fs, const struct mntent *m)
 {
     int is_tmpfs = strcmp(m->mnt_type, "tmpfs") == 0;
@@ -35,9 +36,11 @@ static int is_on_ram_mount(const struct statfs *fs, const struct mntent *m)
     if (!(is_ram_disk || (is_tmpfs && is_overlay(fs))) ||
         statfs(m->mnt_dir, &other) != 0 || other.f_blocks != fs->f_blocks)
         return 0;
-    if (is_tmpfs) /* unless another mount covers it */
+    /* Check the type too, because a later mount may hide this tmpfs. */
+    if (is_tmpfs)
         return (uint32_t)other.f_type == TMPFS && other.f_files == fs->f_files;
-    /* a partition can have the same size */
+    /* A disk partition can have the same size as this RAM disk, so also compare the
+     * number of free inodes or the file system's id. */
     return is_overlay(fs)
                ? other.f_ffree == fs->f_ffree
                : memcmp(&other.f_fsid, &fs->f_fsid, sizeof(fs->f_fsid)) == 0;
@@ -52,7 +55,7 @@ static int has_ram_mount(const struct statfs *fs)
 
     if (mounts == NULL)
         return 0;
-    /* musl also returns NULL for a line that is too long */
+    /* Do not stop at NULL, which musl also returns for a line that is too long. */
     while (!is_found && !feof(mounts) && !ferror(mounts))
         is_found = getmntent_r(mounts, &m, line, sizeof(line)) != NULL &&
                    is_on_ram_mount(fs, &m);
@@ -67,9 +70,10 @@ int64_t postbag__linux_ram_bytes(void)
     return sysinfo(&info) == 0 ? (int64_t)info.totalram * info.mem_unit : 0;
 }
 
-/* For an upper layer that an initramfs or a container's host has mounted where
- * this process cannot see it.  A ramfs has no size.  A tmpfs reserves no
- * blocks, and by default has one inode for every two pages of RAM. */
+/* Guesses from its sizes whether an overlay's upper layer is in RAM.  This process
+ * cannot see that layer's mount if an initramfs or a container's host has made it.
+ * A ramfs reports no blocks.  A tmpfs reserves no blocks, and by default has one
+ * inode for every two pages of RAM. */
 static int has_figures_of_ram(const struct statfs *fs)
 {
     int64_t ram = postbag__linux_ram_bytes();
@@ -79,7 +83,8 @@ static int has_figures_of_ram(const struct statfs *fs)
                                     implied > ram - ram / 8 && implied <= ram);
 }
 
-/* FNV-1a of the fields that identify a file system.  Even, and never 0. */
+/* Returns a cache key for the file system: an FNV-1a hash of the fields that
+ * identify it.  The key is never 0, and its lowest bit is free for a flag. */
 static unsigned key_of(const struct statfs *fs)
 {
     uint32_t words[4] = {
@@ -92,11 +97,13 @@ static unsigned key_of(const struct statfs *fs)
     return key << 2 | 2u;
 }
 
-/* Puts ask for the free space often, so the answers are cached. */
+/* Returns 1 if the file system is in RAM.  The answer is cached, because puts check
+ * the free space often, and each check calls this. */
 int postbag__linux_is_in_ram(const struct statfs *fs)
 {
     enum { SLOTS = 13 };
-    static atomic_uint answers[SLOTS]; /* a key, plus 1 if it is in RAM */
+    /* Each slot holds a result of key_of, plus 1 if that file system is in RAM. */
+    static atomic_uint answers[SLOTS];
     unsigned key = key_of(fs);
     unsigned answer = answers[key % SLOTS];
 

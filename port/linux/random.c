@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Random bytes and UUIDs.  Early in boot both wait until the kernel has
- * entropy, so that two devices never produce the same values.  Any thread.
+ * Random bytes and UUIDs, for any thread.  Early in boot, both functions wait until
+ * the kernel has entropy, so that two devices never produce the same values.
  */
 #include <stdatomic.h>
 #include <sys/random.h>
@@ -28,18 +28,20 @@ int postbag__linux_random(void *ctx, void *buf, size_t len)
 }
 
 /*
- * Two traps would give two messages the same ID, and a consumer would drop one
- * as a duplicate:
+ * Generates a random UUID.  Two library quirks could give two messages the same id,
+ * and the receiver would drop one as a duplicate:
  * - A statically linked Paho (1.3.12 and older) silently replaces uuid_generate
- *   with its own, seeded with the second.  It has no uuid_generate_random.
- * - Without kernel entropy, libuuid waits a second and then seeds from the time
- *   and process ID, the same across a fleet that boots in 1970.  So wait first.
+ *   with its own, seeded with the current second.  So call uuid_generate_random.
+ * - Without kernel entropy, libuuid waits a second and then seeds from the time and
+ *   the process ID.  These are equal across a fleet that boots in 1970.  So wait
+ *   for entropy first.
  *
  * libuuid 2.38 reseeds random(3), which changes the application's sequence.
  */
 int postbag__linux_uuid(void *ctx, uint8_t out[16])
 {
-    static atomic_int has_entropy; /* the kernel never loses it again */
+    /* Once the kernel has entropy it keeps it, so one wait is enough. */
+    static atomic_int has_entropy;
 
     if (!has_entropy) {
         uint8_t probe;

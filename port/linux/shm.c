@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Turns copy-on-write off for SQLite's -shm file on btrfs.  Otherwise each of its
- * mapped pages needs new space after every writeback, and on a full disk a write
- * to it raises SIGBUS.  Only an empty file can take the flag.  Any thread.
+ * mapped pages needs new space after every writeback, and on a full disk a write to
+ * such a page raises SIGBUS.  The flag can be set only on an empty file.  Any
+ * thread may call this.
  */
 #include <fcntl.h>
 #include <limits.h>
@@ -18,8 +19,9 @@
 #define BTRFS 0x9123683Eu
 #define OVERLAY 0x794C7630u
 
-/* SQLite's first connection discards the content anyway.  musl's ioctl takes an
- * int, which these requests overflow. */
+/* Empties the -shm file and turns copy-on-write off for it.  Emptying is safe,
+ * because SQLite's first connection discards the content anyway.  syscall() is used
+ * because these request numbers overflow the int that musl's ioctl takes. */
 static void set_no_cow(int fd)
 {
     int flags = 0;
@@ -27,7 +29,7 @@ static void set_no_cow(int fd)
     if (syscall(SYS_ioctl, fd, FS_IOC_GETFLAGS, &flags) != 0 ||
         (flags & FS_NOCOW_FL) != 0 || ftruncate(fd, 0) != 0)
         return;
-    /* btrfs cannot compress such a file */
+    /* Clear the compression flags, which btrfs refuses together with NOCOW. */
     flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
     (void)syscall(SYS_ioctl, fd, FS_IOC_SETFLAGS, &flags);
 }
@@ -52,7 +54,8 @@ void postbag__linux_prepare_shm(void *ctx, const char *path, int is_unused)
         database.st_mode & 0666);
     if (fd < 0)
         return;
-    /* Root must not cut a file that was linked into the directory. */
+    /* Skip a file with several hard links.  A user could have linked another file
+     * here, so that root would truncate it. */
     if (fstat(fd, &shm) == 0 && S_ISREG(shm.st_mode) && shm.st_nlink == 1) {
         if (shm.st_size == 0)
             postbag__linux_copy_access(fd, &database);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Our threads block signals, which belong to the application.  But a child of
- * system() or posix_spawn() inherits the mask, so a command handler must not
- * run with all signals blocked.
+ * Our threads block signals, because signals belong to the application.  But a
+ * child of system() or posix_spawn() inherits the mask, so a command handler must
+ * not run with all signals blocked.
  *
- * Linux gives a signal to the main thread unless that blocks it.  So a handler
- * needs to block only the signals that the application blocks.  The application
- * may block more at any time, and only /proc shows the mask of another thread.
- * Without /proc, signals stay blocked.
+ * Linux gives a signal to the main thread unless that thread blocks it.  So while a
+ * handler runs, its thread needs to block only the signals that the application
+ * blocks.  These can change at any time, so they are read from /proc, which alone
+ * shows another thread's mask.  Without /proc, all signals stay blocked.
  */
 #include "signals.h"
 
@@ -25,16 +25,23 @@
 enum {
     START_WAIT_MS = 100,
     SETTLE_WAIT_MS = 20,
-    LIBC_SIGNAL = 33 /* only the C library blocks it, with all others */
+    /* Only the C library blocks this signal, when it briefly blocks all signals to
+     * start a thread or process. */
+    LIBC_SIGNAL = 33
 };
 
 static _Thread_local struct {
-    pid_t starter;     /* 0: this thread is no worker */
-    sigset_t reserved; /* inherited, or ever seen in a sigwait() */
-    sigset_t mask;     /* for handlers */
+    /* The thread that started this one, or 0 if this thread runs no handlers. */
+    pid_t starter;
+    /* Signals that stay blocked: those that were blocked when this thread was
+     * started, and those that the application was seen to sigwait() for. */
+    sigset_t reserved;
+    /* The signals to block while a command handler runs. */
+    sigset_t mask;
 } worker;
 
-/* With one of these blocked, a fault bypasses the application's handler. */
+/* Sets this thread's signal mask, but leaves the signals of faults unblocked.  If
+ * they were blocked, a crash would bypass the application's signal handler. */
 static void set_mask(sigset_t mask, sigset_t *before)
 {
     static const int faults[] = {
@@ -73,8 +80,9 @@ static void read_proc(
     (void)close(fd);
 }
 
-/* During sigwait(), the kernel shows the awaited signals as not blocked.  They
-   are the first argument of the system call. */
+/* If `thread` is in sigwait(), adds the signals that it waits for to
+ * worker.reserved.  The kernel shows those signals as not blocked, so they are read
+ * from the first argument of the thread's system call. */
 static void reserve_awaited(pid_t thread)
 {
     char text[48] = "";
@@ -100,7 +108,8 @@ static void reserve_awaited(pid_t thread)
 
 enum thread_state { UNKNOWN, SPAWNING, BUSY, ASLEEP };
 
-/* Add the signals that a thread blocks. */
+/* Adds the signals that `thread` blocks to *mask, and returns the thread's
+ * state. */
 static enum thread_state add_blocked(pid_t thread, sigset_t *mask)
 {
     static const char key[] = "\nSigBlk:\t";
@@ -127,7 +136,9 @@ static enum thread_state add_blocked(pid_t thread, sigset_t *mask)
     return strstr(status, "\nState:\tS") != NULL ? ASLEEP : BUSY;
 }
 
-/* Returns 0 if a thread is spawning, since its mask is then only temporary. */
+/* Sets worker.mask from the signals that the application blocks now.  Returns 0
+ * without doing so if the application is just starting a thread or process, because
+ * its mask is then only temporary. */
 static int update_mask(void)
 {
     pid_t main_thread = getpid();
@@ -144,8 +155,9 @@ static int update_mask(void)
     return 1;
 }
 
-/* Keeps pending signals blocked, because this thread would otherwise receive
- * one that is meant for another.  Returns 1 if it has added any to the mask. */
+/* Adds all pending signals to worker.mask.  If they were unblocked, this thread
+ * would receive a signal that is meant for another thread.  Returns 1 if the mask
+ * has changed. */
 static int keep_pending_blocked(void)
 {
     sigset_t pending;
@@ -159,7 +171,8 @@ static int keep_pending_blocked(void)
     return found;
 }
 
-/* A failed write of ours or of the log callback leaves these pending. */
+/* Discards a pending SIGPIPE or SIGXFSZ, which would otherwise arrive when signals
+ * are unblocked.  A failed write by Postbag or the log callback raises them. */
 static void discard_write_signals(void)
 {
     sigset_t set;
@@ -176,8 +189,9 @@ void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited)
     worker.starter = starter;
     worker.reserved = *inherited;
     (void)sigfillset(&worker.mask);
-    /* A stored command is due at once.  Let the starter reach its main loop
-       first, since it may block signals on the way. */
+    /* A command from an earlier run may be handled at once.  So first wait until
+     * the thread that started us sleeps, presumably in its main loop.  It may block
+     * more signals before it gets there. */
     for (int ms = 0; ms < START_WAIT_MS; ms++) {
         enum thread_state state = add_blocked(starter, &worker.mask);
 

@@ -6,9 +6,11 @@
 #include <signal.h>
 #include <sys/types.h>
 
-/* Block all signals except those of faults; before may be NULL. */
+/* Blocks all signals in this thread, except faults such as SIGSEGV.  Stores the old
+ * mask in *before, unless that is NULL. */
 void postbag__linux_block_signals(sigset_t *before);
-/* Call first on a worker, with the ID and mask of the thread that started it. */
+/* Prepares the signal mask of a new thread that runs command handlers.  Call this
+ * first on that thread, with the ID and mask of the thread that started it. */
 void postbag__linux_worker_signals(pid_t starter, const sigset_t *inherited);
 
 #endif

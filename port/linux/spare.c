@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The spare file.  Its blocks are allocated but never written, so it does not
- * wear the flash.  Any thread. */
+/* The spare file, DATABASE-reserved-space, reserves disk space that can be freed
+ * when the disk is full.  Its blocks are allocated but never written, so it does
+ * not wear the flash.  Any thread may resize it. */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -9,7 +10,8 @@
 
 #include "linux_port.h"
 
-/* Root must not cut a file that was linked into the directory. */
+/* Returns 1 for a regular file with a single hard link.  A user could have linked
+ * another file here, so that root would truncate it. */
 static int is_plain_file(const struct stat *s)
 {
     return S_ISREG(s->st_mode) && s->st_nlink == 1;

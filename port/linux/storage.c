@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The file system under a path: its type and its free space.  Any thread. */
+/* Finds the type and the free space of the file system that holds a path.  Any
+ * thread may call these functions. */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -38,7 +39,7 @@ static const uint32_t copy_on_write_magic[] = {
     0xCA451A4E, /* bcachefs */
 };
 
-/* 0 or errno. */
+/* Calls statfs, again after EINTR.  Returns 0 or an errno. */
 static int stat_fs(const char *path, struct statfs *fs)
 {
     while (statfs(path, fs) != 0)
@@ -47,7 +48,7 @@ static int stat_fs(const char *path, struct statfs *fs)
     return 0;
 }
 
-/* Returns 0 if the name is too long. */
+/* Copies the folder part of `path` to `folder`.  Returns 0 if it is too long. */
 static int get_folder(const char *path, char folder[PATH_MAX])
 {
     const char *slash = strrchr(path, '/');
@@ -58,7 +59,8 @@ static int get_folder(const char *path, char folder[PATH_MAX])
     return put >= 0 && put < PATH_MAX;
 }
 
-/* As stat_fs, for the folder of path, which need not exist itself. */
+/* Calls statfs on the folder that contains `path`, so the file itself need not
+ * exist.  Returns 0 or an errno. */
 static int stat_folder_fs(const char *path, struct statfs *fs)
 {
     char folder[PATH_MAX];
@@ -86,8 +88,8 @@ static long mount_id(const char *path)
     return id == NULL ? 0 : strtol(id + strlen("mnt_id:"), NULL, 10);
 }
 
-/* Is the file mounted without its folder?  It then gets a second -wal and -shm
- * in this folder, which corrupts it. */
+/* Returns 1 if the database file is bind-mounted without its folder.  SQLite would
+ * then create a second -wal and -shm in this folder, and corrupt the database. */
 static int is_mounted_alone(const char *path)
 {
     char folder[PATH_MAX];
@@ -103,7 +105,8 @@ static int is_mounted_alone(const char *path)
     return own != 0 && of_folder != 0 && own != of_folder;
 }
 
-/* cause is the result of stat_fs. */
+/* Returns POSTBAG_ESTORAGE if `fs` is a network file system.  `cause` is the errno
+ * from reading `fs`, or 0. */
 static int check_local(int cause, const struct statfs *fs)
 {
     if (cause != 0)
@@ -115,8 +118,8 @@ static int check_local(int cause, const struct statfs *fs)
     return POSTBAG_OK;
 }
 
-/* Replace path by the target of the link there.  Returns 1 if it did, 0 if
-   there is no link, or an error. */
+/* If `path` is a symbolic link, replaces it by the link's target and returns 1.
+ * Returns 0 if it is not a link, or a negative error code. */
 static int follow(char path[PATH_MAX])
 {
     char target[PATH_MAX];
@@ -139,8 +142,9 @@ static int follow(char path[PATH_MAX])
     return 1;
 }
 
-/* SQLite's WAL needs a shared mapping and reliable locks, which network file
-   systems lack.  FUSE is allowed: its backend is unknown and often local. */
+/* Refuses a database on a network file system, which lacks the shared mapping and
+ * reliable locks that SQLite's WAL needs.  FUSE is allowed, because the storage
+ * behind it is unknown and often local. */
 int postbag__linux_storage_check(void *ctx, const char *path)
 {
     char real[PATH_MAX];
@@ -172,18 +176,21 @@ int postbag__linux_room(void *ctx, const char *path, struct postbag_room *out)
         cause = stat_folder_fs(path, &fs);
     if (cause != 0)
         return postbag__linux_error(cause);
-    /* Unlike f_bfree, f_bavail excludes blocks reserved for root and ext4. */
+    /* Unlike f_bfree, f_bavail excludes the blocks that are reserved for root or
+     * for ext4's own use. */
     out->free_bytes = (int64_t)fs.f_bavail * (int64_t)fs.f_frsize;
     out->size_bytes = (int64_t)fs.f_blocks * (int64_t)fs.f_frsize;
     out->free_files = fs.f_files == 0 ? -1 : (int64_t)fs.f_ffree;
     out->is_in_ram = postbag__linux_is_in_ram(&fs);
-    if (out->is_in_ram && fs.f_blocks == 0) /* it has no limit of its own */
+    /* A file system in RAM that reports no size is limited only by the RAM. */
+    if (out->is_in_ram && fs.f_blocks == 0)
         out->free_bytes = out->size_bytes = postbag__linux_ram_bytes();
     return POSTBAG_OK;
 }
 
-/* An overlay reports the figures of its upper layer, but not its type.  JFFS2,
- * UBIFS and btrfs can be recognized by their lack of an inode count. */
+/* Returns 1 if the file system never overwrites data in place.  An overlay hides
+ * the type of its upper layer.  But it reports that layer's inode count, which is 0
+ * for JFFS2, UBIFS and btrfs. */
 int postbag__linux_is_copy_on_write(void *ctx, const char *path)
 {
     struct statfs fs;

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Threads.  A worker runs the application's handlers, so it gets the stack and
- * priority of a thread that the application creates, but no real-time policy.
+ * Starts and joins threads.
  *
- * The others have SCHED_BATCH and a nice value, never SCHED_IDLE: a thread that
- * is preempted while it holds SQLite's write lock holds up the firmware, so it
- * must get some time at any load.  Lowering the priority may be refused (by a
- * sandbox); the thread then keeps its inherited priority.
+ * A worker is a thread that runs the application's command handlers.  It gets the
+ * stack size and priority of an application thread, but no real-time policy.
+ *
+ * All other threads get SCHED_BATCH and a nice value.  SCHED_IDLE is never used: a
+ * preempted thread that holds SQLite's write lock blocks the firmware, so it must
+ * get some CPU time at any load.  If a sandbox refuses the lower priority, the
+ * thread keeps the priority that it inherited.
  */
 #include <pthread.h>
 #include <sched.h>
@@ -22,8 +24,9 @@
 #include "signals.h"
 
 #define STACK_BYTES ((size_t)256 * 1024)
-#define USUAL_BYTES ((size_t)8 * 1024 * 1024) /* of ulimit -s */
-#define GUARD_BYTES ((size_t)64 * 1024)       /* a multiple of the page size */
+/* The usual value of `ulimit -s`. */
+#define USUAL_BYTES ((size_t)8 * 1024 * 1024)
+#define GUARD_BYTES ((size_t)64 * 1024) /* a multiple of the page size */
 
 struct postbag_thread {
     pthread_t id;
@@ -33,7 +36,8 @@ struct postbag_thread {
     char name[16]; /* the kernel's limit, including the NUL */
     pid_t starter;
     sigset_t starter_mask;
-    char *mapping; /* a worker's stack, with its guard */
+    /* The stack and guard pages of a thread that runs handlers, else NULL. */
+    char *mapping;
     size_t mapping_bytes;
 };
 
@@ -66,7 +70,9 @@ static void *run_thread(void *arg)
     return NULL;
 }
 
-/* glibc takes the default from ulimit -s.  musl ignores that, and has 128 KiB. */
+/* Returns the stack size for a thread that runs the application's handlers.
+ * glibc's default follows `ulimit -s`.  musl's default is only 128 KiB, so without
+ * glibc the limit is read here. */
 static size_t default_stack_bytes(const pthread_attr_t *attr)
 {
     size_t bytes = 0;
@@ -82,13 +88,15 @@ static size_t default_stack_bytes(const pthread_attr_t *attr)
     return bytes > STACK_BYTES ? bytes : STACK_BYTES;
 }
 
-/* A stack of the default size, of which mlockall() pins only STACK_BYTES. */
+/* Maps a stack of the default size for the thread.  If the application has called
+ * mlockall(), only STACK_BYTES of the stack stay locked in RAM. */
 static int map_stack(struct postbag_thread *t, pthread_attr_t *attr)
 {
     size_t bytes = default_stack_bytes(attr);
     char *mapping = mmap(NULL, GUARD_BYTES + bytes, PROT_NONE,
         MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-    if (mapping == MAP_FAILED) /* as under a low RLIMIT_MEMLOCK */
+    /* A low RLIMIT_MEMLOCK can refuse the mapping.  Use a small stack then. */
+    if (mapping == MAP_FAILED)
         return pthread_attr_setstacksize(attr, STACK_BYTES);
     t->mapping = mapping;
     t->mapping_bytes = GUARD_BYTES + bytes;
@@ -150,7 +158,8 @@ int postbag__linux_thread_start(void *ctx, struct postbag_thread **out,
 void postbag__linux_thread_join(void *ctx, struct postbag_thread *t)
 {
     (void)ctx;
-    /* A handler has called exit(), and a destructor stops the engine. */
+    /* A thread cannot join itself.  It gets here if a command handler calls exit()
+     * and a destructor then stops the engine. */
     if (pthread_equal(t->id, pthread_self()))
         return;
     (void)pthread_join(t->id, NULL);

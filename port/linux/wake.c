@@ -19,8 +19,9 @@
 #include "watch.h"
 
 struct postbag_wake {
-    int bell; /* eventfd */
-    /* wake() was called since the last wait, so further calls need no write. */
+    int bell; /* the eventfd that wake() writes to */
+    /* Set if wake() was called since the last wait.  Further calls then skip the
+     * write to the eventfd. */
     atomic_int has_rung;
     struct watch watch;
     struct network network;
@@ -77,8 +78,9 @@ void postbag__linux_wake(void *ctx, struct postbag_wake *w)
     (void)put;
 }
 
-/* Clears a pending wake-up, and returns true if there was one.  The read comes
- * first: after the exchange it could consume the write of a new wake-up. */
+/* Clears a pending wake-up, and returns true if there was one.  The eventfd is read
+ * before has_rung is cleared.  In the other order, the read could consume the write
+ * of a new wake-up. */
 static bool silence(struct postbag_wake *w, bool is_readable)
 {
     uint64_t rings;

@@ -27,8 +27,8 @@
 
 #define QUEUE_BYTES 4096
 
-/* IN_ATTRIB, not IN_DELETE_SELF: unlink() changes the link count at once, but
-   the inode lives on while somebody holds it open. */
+/* Deletion is detected with IN_ATTRIB, because unlink() changes the link count at
+ * once.  IN_DELETE_SELF comes only when nobody has the file open any more. */
 #define FILE_EVENTS (IN_MODIFY | IN_ATTRIB | IN_MOVE_SELF)
 #define FOLDER_EVENTS (IN_CREATE | IN_MOVED_TO | IN_ONLYDIR)
 
@@ -39,7 +39,7 @@ void postbag__linux_watch_init(struct watch *w)
 
 static void forget(struct watch *w, int *wd)
 {
-    /* EINVAL when the kernel has dropped it already */
+    /* The call fails harmlessly if the kernel has already dropped the watch. */
     if (*wd >= 0)
         (void)inotify_rm_watch(w->fd, *wd);
     *wd = -1;
@@ -79,7 +79,8 @@ static int keep_path(struct watch *w, const char *path)
     return POSTBAG_OK;
 }
 
-/* 0, or errno: ENOENT when there is no file. */
+/* Watches the file that is now at w->path, in place of any earlier one.  Returns 0
+ * or an errno, which is ENOENT if there is no file. */
 static int watch_file(struct watch *w)
 {
     int wd = inotify_add_watch(w->fd, w->path, FILE_EVENTS);
@@ -91,15 +92,16 @@ static int watch_file(struct watch *w)
     return cause;
 }
 
-/* Watches the file that now has the name, or its folder if there is no such
- * file.  Returns false if neither can be watched; no watch is then left. */
+/* Watches the file at w->path, or its folder if the file does not exist.  Returns
+ * false if neither can be watched; no watch is then left. */
 static bool arm(struct watch *w)
 {
     int cause = watch_file(w);
 
     if (cause == ENOENT) {
         w->folder_wd = inotify_add_watch(w->fd, w->folder, FOLDER_EVENTS);
-        /* the file may have appeared between the two calls */
+        /* Try the file again, since it may have appeared before the folder was
+         * watched. */
         cause = watch_file(w);
         if (cause == ENOENT)
             return w->folder_wd >= 0;
@@ -132,7 +134,8 @@ bool postbag__linux_watch_ready(struct watch *w)
     return arm(w) && w->file_wd >= 0;
 }
 
-/* true: the file was written, or may have been. */
+/* Handles one inotify event.  Returns true if the watched file was written, or may
+ * have been. */
 static bool take(struct watch *w, const struct inotify_event *e)
 {
     if (e->mask & IN_Q_OVERFLOW) {
@@ -164,8 +167,8 @@ bool postbag__linux_watch_drain(struct watch *w)
 
     if (w->path == NULL)
         return false;
-    /* A short read means that the queue is empty.  Reading until EAGAIN might
-       never end beside a fast writer. */
+    /* Read until a short read shows that the queue was empty.  Reading until EAGAIN
+     * might never end while another process writes fast. */
     do {
         ssize_t at = 0;
 

@@ -6,20 +6,21 @@
 #include <stdbool.h>
 
 struct watch {
-    int fd;           /* -1: nothing was ever watched */
-    int file_wd;      /* -1: not watched */
-    int folder_wd;    /* -1: not watched */
-    char *path;       /* NULL: nothing is watched */
-    char *folder;     /* of path */
-    const char *name; /* last part of path, within path */
+    int fd;           /* the inotify descriptor, or -1 before first use */
+    int file_wd;      /* inotify's watch of the file, or -1 */
+    int folder_wd;    /* inotify's watch of the folder, or -1 */
+    char *path;       /* the watched file, or NULL if there is none */
+    char *folder;     /* the folder that contains `path` */
+    const char *name; /* points to the file name within `path` */
 };
 
 void postbag__linux_watch_init(struct watch *w);
 void postbag__linux_watch_free(struct watch *w);
-/* POSTBAG_OK, ENOMEM, EIO; on failure nothing is watched. */
+/* Starts watching the file at `path`, in place of any earlier one.  Returns
+ * POSTBAG_OK, ENOMEM or EIO.  After a failure, nothing is watched. */
 int postbag__linux_watch_set(struct watch *w, const char *path);
-/* Call before each sleep, to restore a watch that was lost.  Returns true if
- * the file exists again, since it may have been written. */
+/* Restores the inotify watch if it was lost.  Call this before each sleep.  Returns
+ * true if it watches the file again, because a write may have been missed. */
 bool postbag__linux_watch_ready(struct watch *w);
 /* Reads the queued events.  Returns true if the file was or may have been
  * written. */
