@@ -12,8 +12,9 @@
 #include "text.h"
 #include "workarounds/workarounds.h"
 
-/* HAProxy, as Debian configures it, closes a WebSocket after 50 s of silence,
-   and nginx after 60 s.  Paho's PINGREQ can be 6 s late. */
+/* The default keep alive over WebSocket.  It must prevent idle timeouts: HAProxy,
+ * as Debian configures it, closes a WebSocket after 50 s of silence, and nginx
+ * after 60 s.  Paho's PINGREQ can be 6 s late. */
 #define WEBSOCKET_KEEPALIVE_S 40
 
 /* ---- copying ------------------------------------------------------------- */
@@ -86,7 +87,8 @@ static int copy_values(struct postbag_paho_config *out,
     return err;
 }
 
-/* The caller's struct may be older or newer.  Unknown fields must be zero. */
+/* Copies the caller's struct, which may come from an older or newer release.  Fails
+ * if it has set a field that this release does not know. */
 static int copy_struct(struct postbag_paho_config *out,
     const struct postbag_paho_config *in, struct postbag_fault *why)
 {
@@ -118,7 +120,7 @@ static unsigned is_alpn(const char *names)
     return 1;
 }
 
-/* The first option that is set and requires TLS, or NULL. */
+/* Returns the name of the first option that is set and requires TLS, or NULL. */
 static const char *tls_option(const struct postbag_paho_config *c)
 {
     static const uint16_t tls[] = {AT(server_name), AT(ca_file), AT(ca_path),
@@ -159,10 +161,11 @@ static int check_tls(const struct postbag_paho_config *c,
 }
 
 struct pair {
-    uint16_t one, other; /* offsets */
+    uint16_t one, other; /* offsets of two options in the config struct */
 };
 
-/* Options that require or exclude each other. */
+/* Refuses an option that lacks another option which it needs, and two options that
+ * exclude each other. */
 static int check_pairs(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
@@ -213,7 +216,7 @@ static int check_will(
     return POSTBAG_OK;
 }
 
-/* Options that are sent as MQTT strings or as the TLS server name. */
+/* Validates the options that are sent as MQTT strings or as the TLS server name. */
 static int check_texts(
     const struct postbag_paho_config *c, struct postbag_fault *why)
 {
@@ -226,7 +229,7 @@ static int check_texts(
                 "%s: is not UTF-8, or has control characters",
                 name_at(texts[i]));
     }
-    /* OpenSSL would accept any subdomain. */
+    /* With a leading dot, OpenSSL would accept a certificate for any subdomain. */
     if (c->server_name != NULL && c->server_name[0] == '.')
         return postbag__paho_refuse(
             why, POSTBAG_EINVAL, "server_name: must not begin with a dot");
@@ -249,12 +252,12 @@ static int check(const struct postbag_paho_config *c, struct servers *servers,
         err = postbag__paho_proxy_check(servers->is_tls, why);
     if (err != POSTBAG_OK)
         return err;
-    /* MQTT 3.1.1 (3.1.3.1) allows an empty client ID only with a clean
-       session. */
+    /* Without client_id, the broker must assign an ID.  MQTT 3.1.1 (3.1.3.1) allows
+     * that only with a clean session. */
     if (c->client_id == NULL && c->mqtt_version == 4)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
             "client_id: is required when mqtt_version is 4");
-    /* MQTT 3.1.1, 3.1.2.9 */
+    /* MQTT 3.1.1 (3.1.2.9) forbids a password without a user name. */
     if (c->mqtt_version == 4 && c->password != NULL && c->username == NULL &&
         c->credentials == NULL)
         return postbag__paho_refuse(why, POSTBAG_EINVAL,
@@ -344,9 +347,10 @@ int postbag__paho_check(struct postbag_transport *base,
     return check_keepalive(c, p, why);
 }
 
-/* Would the two transports take over each other's session?  They cannot without
-   a client ID, because the broker assigns one to each.  Two spellings of one
-   broker are not detected. */
+/* Returns 1 if two transports have the same client ID and URI, so that each would
+ * take over the other's session.  Without a client ID they cannot, because the
+ * broker assigns one to each.  Two different URIs for one broker are not
+ * detected. */
 int postbag__paho_is_rival(
     const struct postbag_transport *base, const struct postbag_transport *other)
 {

@@ -79,7 +79,7 @@ int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why)
     if (err == POSTBAG_OK)
         err = copy(&t->password, "password", password, why);
     t->has_padded_password = is_padded(t->password);
-    /* MQTT 3.1.1, 3.1.2.9 */
+    /* MQTT 3.1.1 (3.1.2.9) forbids a password without a user name. */
     if (err == POSTBAG_OK && !postbag__paho_is_v5(t) && t->username == NULL &&
         t->password != NULL)
         err = postbag__paho_refuse(why, POSTBAG_ELINK,

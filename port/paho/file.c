@@ -14,7 +14,7 @@
 #include "paho_transport.h"
 #include "text.h"
 
-/* Four times the size of a distribution's CA bundle. */
+/* The largest file that is read: about four times a distribution's CA bundle. */
 #define FILE_MAX_BYTES 1048576
 
 int postbag__paho_refuse_file(
@@ -70,8 +70,8 @@ static int read_file(struct bytes *out, int fd, const char *option,
     return err;
 }
 
-/* A FIFO or a device must not hold up the engine: neither open nor read may
-   wait. */
+/* Reads a whole file.  It is opened non-blocking, so that a FIFO or a device at
+ * `path` cannot hold up the engine. */
 int postbag__paho_file_read(struct bytes *out, const char *option,
     const char *path, struct postbag_fault *why)
 {
@@ -84,9 +84,9 @@ int postbag__paho_file_read(struct bytes *out, const char *option,
     return err;
 }
 
-/* Keeps the file's one line, with its spaces but without a byte order mark and
-   the blank lines around it.  Returns NULL, or the reason why there is no such
-   line. */
+/* Reduces a secret file's contents to their single line.  Spaces in the line stay;
+ * a byte order mark and surrounding blank lines are removed.  Returns NULL, or an
+ * error text if the file is not one line of text. */
 static const char *keep_line(struct bytes *b)
 {
     char *text = (char *)b->data;

@@ -3,9 +3,10 @@
  * Checks that the Paho libraries in the process are usable, and keeps our own
  * library loaded.
  *
- * Paho's four libraries export the same names, and the first one loaded wins,
- * even for calls within another.  libpaho-mqtt3a thus replaces all of 3as.  3c
- * and 3cs replace only MQTTProperties_*, which then use their heap.
+ * Paho's four libraries export the same names, and the first one loaded wins, even
+ * for calls within another.  So libpaho-mqtt3a, which lacks TLS, can replace all of
+ * libpaho-mqtt3as.  The synchronous libraries, 3c and 3cs, replace only the
+ * MQTTProperties_* functions, which then allocate from the wrong library's heap.
  */
 #include <dlfcn.h>
 #include <link.h>
@@ -14,7 +15,7 @@
 
 #include "paho_transport.h"
 
-/* A link line without -ldl must still work before glibc 2.34. */
+/* dlopen is weak, so that linking without -ldl still works before glibc 2.34. */
 #pragma weak dlopen
 
 struct search {
@@ -39,7 +40,7 @@ static int search_object(struct dl_phdr_info *object, size_t size, void *arg)
     return 0;
 }
 
-/* The library that contains an address, or "". */
+/* Returns the path of the shared library that contains `address`, or "". */
 static const char *path_of(uintptr_t address)
 {
     struct search s = {address, ""};
@@ -89,8 +90,8 @@ int postbag__paho_libraries_check(
             "uri: ssl:// needs libpaho-mqtt3as, but Paho's functions come from "
             "%s, which has no TLS; link libpaho-mqtt3as instead, or first",
             async_library());
-    /* With different allocators, one library would pass the other's tracked
-       blocks to free(). */
+    /* Refuse a mix of two Paho libraries if only the asynchronous one tracks its
+     * heap.  The other library would pass the tracked blocks to plain free(). */
     if (postbag__paho_is_v5(t) && postbag__paho_mixture_warning() != NULL &&
         Heap_get_info != NULL &&
         strcmp(name_of((uintptr_t)Heap_get_info), async_library()) == 0)
@@ -114,7 +115,9 @@ int postbag__paho_check_receiving(
         version);
 }
 
-/* Unlike -z nodelete, this needs no flag from a plugin that links us in. */
+/* Keeps this library loaded after dlclose, by opening it again with RTLD_NODELETE.
+ * The linker flag -z nodelete would do the same, but every plugin that links
+ * Postbag statically would have to set it. */
 void postbag__paho_stay_loaded(void)
 {
     const char *path = path_of((uintptr_t)&once);

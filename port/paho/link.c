@@ -17,10 +17,10 @@
 #include "workarounds/workarounds.h"
 
 #define QOS_NOT_SUPPORTED 0x9B
-/* The same refusal in MQTT 5 and in 3.1.1. */
+/* The CONNACK codes for a refused client ID, in MQTT 5 and in MQTT 3.1.1. */
 #define CLIENT_ID_NOT_VALID 0x85
 #define CLIENT_ID_REJECTED 2
-/* The limit of the client_id option. */
+/* The longest client ID, in bytes, that the option client_id accepts. */
 #define CLIENT_ID_MAX 255
 
 static void report_lost(struct paho *t, int err, int reason, const char *text)
@@ -75,7 +75,7 @@ enum link_state postbag__paho_link_state(struct paho *t)
     return state;
 }
 
-/* ---- up ------------------------------------------------------------------ */
+/* ---- the connection is established ---- */
 
 static uint32_t get_number(
     const MQTTProperties *p, enum MQTTPropertyCodes id, uint32_t otherwise)
@@ -93,9 +93,10 @@ static void keep_id(struct paho *t, char *id)
     s->assigned_id = id;
 }
 
-/* Paho does not reuse an assigned client ID, so each CONNECT would start a new
-   session.  That is also the worst outcome if the ID cannot be kept.  Paho
-   passes on any bytes, even those that it could not send again. */
+/* Stores the client ID that the broker assigned, for the next CONNECT.  Paho does
+ * not reuse it, so each connection would start a new session.  An ID that is not
+ * valid MQTT text is ignored, because Paho could not send it; that only costs a new
+ * session. */
 static void keep_assigned_id(struct paho *t, const MQTTProperties *p)
 {
     MQTTProperties *props = (MQTTProperties *)(uintptr_t)p;
@@ -134,8 +135,9 @@ static void connected(
     postbag__paho_tls_forget(t);
     postbag__paho_tls_report(t, link);
     postbag__paho_target_worked(t);
-    /* If we drop a connection here, it has still created a session on the
-       broker.  The next connection must not report that session as present. */
+    /* The checks below may drop this connection, but the broker has already created
+     * an empty session for it.  Remember that, so that the next connection does not
+     * report that session as present. */
     if (t->sessionless_server == link->server + 1)
         link->session_present = 0;
     if (!link->session_present)
@@ -156,7 +158,7 @@ static void connected(
         return;
     }
     if (!mark_up(t)) {
-        postbag__paho_socket_shut(t); /* disconnect has begun */
+        postbag__paho_socket_shut(t); /* we are already disconnecting */
         return;
     }
     if (!link->session_present)
@@ -203,11 +205,12 @@ static void on_connected5(void *ctx, MQTTAsync_successData5 *d)
     connected(t, &link, get_number(p, MQTTPROPERTY_CODE_MAXIMUM_QOS, 2) == 0);
 }
 
-/* ---- lost ---------------------------------------------------------------- */
+/* ---- the connection fails or is lost ---- */
 
-/* Explain Paho's two generic messages.  A TLS port closes the connection after
-   a plain CONNECT.  So may a broker without MQTT 5, such as RabbitMQ 3.10;
-   others answer with a 3.1.1 CONNACK (issue 1543). */
+/* Replaces Paho's two generic failure messages by their likely causes.  A TLS port
+ * closes the connection after an unencrypted CONNECT.  So may a broker without MQTT
+ * 5, such as RabbitMQ 3.10; other such brokers answer with a 3.1.1 CONNACK (Paho
+ * issue 1543). */
 static const char *explain(const struct paho *t, const char *message)
 {
     if (message == NULL)
@@ -235,7 +238,8 @@ static int is_login_refused(int code)
     return code == 0x86 || code == 0x87 || code == 4 || code == 5;
 }
 
-/* The options to check after this CONNACK code of MQTT 5 or 3.1.1. */
+/* Returns advice to append to the error message for a CONNACK code of MQTT 5 or
+ * 3.1.1, or "".  The advice names the options to check. */
 static const char *advice_for(int code, unsigned is_v5)
 {
     if (is_v5 && (code == 0x84 || code == 1))
@@ -249,8 +253,9 @@ static void refused_by(struct paho *t, int code, const char *where)
     unsigned is_v5 = postbag__paho_is_v5(t);
     if (code == CLIENT_ID_NOT_VALID || code == CLIENT_ID_REJECTED)
         keep_id(t, NULL);
-    /* The cause may be a keep alive that we lengthened.  MQTT 3.1.1 has no code
-       for that, so go back to the original value. */
+    /* The broker may have refused because we lengthened the keep alive.  MQTT 3.1.1
+     * has no code that says so, so return to the original keep alive after any
+     * refusal. */
     if (!is_v5)
         (void)postbag__paho_adopt_keepalive(
             t, t->servers.list[t->server].keepalive_s);
@@ -263,7 +268,8 @@ static void refused_by(struct paho *t, int code, const char *where)
     report_lost(t, POSTBAG_EREFUSED, code, text);
 }
 
-/* A positive code is the broker's CONNACK code.  Any other is Paho's error. */
+/* Reports a failed connection attempt.  A positive `code` is the broker's CONNACK
+ * code.  Any other value is an error code of Paho. */
 static void failed(struct paho *t, int code, const char *message)
 {
     char text[TLS_TEXT_BYTES + HOST_BYTES + 240];
@@ -272,7 +278,7 @@ static void failed(struct paho *t, int code, const char *message)
     postbag__paho_target_text(t, where, sizeof(where));
     if ((code <= 0 || advice_for(code, 0)[0] != '\0') &&
         postbag__paho_session_failed(t)) {
-        t->hop->tries--; /* the same address again */
+        t->hop->tries--; /* retry the same address, with a full handshake */
         report_lost(t, POSTBAG_EAGAIN, 0,
             "TLS: the attempt to resume a session failed");
         return;
@@ -303,7 +309,9 @@ static void on_failed5(void *ctx, MQTTAsync_failureData5 *d)
     failed(ctx, postbag__paho_connack_code(d), d->message);
 }
 
-/* Returns 1 if the keep alive has cut off a download, and reports that. */
+/* If the connection ended because an incoming message took longer than the keep
+ * alive allows, reports the loss with that cause and returns 1.  Otherwise returns
+ * 0. */
 static unsigned report_cut_download(struct paho *t)
 {
     char text[TEXT_BYTES * 2];
@@ -336,7 +344,8 @@ static void on_connection_lost(void *ctx, char *cause)
     report_lost(t, POSTBAG_ELINK, 0, text);
 }
 
-/* Append "; <property>" if present, with control characters replaced. */
+/* If the MQTT property `id` is present, appends "; " and its text to `out`.
+ * Control characters become '?'. */
 static void append_property(
     char *out, size_t size, MQTTProperties *p, enum MQTTPropertyCodes id)
 {
@@ -352,8 +361,9 @@ static void append_property(
     }
 }
 
-/* MQTT 5 only.  Paho then closes the socket without calling on_connection_lost
-   (issue 1619). */
+/* Paho calls this when an MQTT 5 broker sends DISCONNECT.  It then closes the
+ * socket without calling on_connection_lost (Paho issue 1619), so the loss is
+ * reported here. */
 static void on_disconnected(
     void *ctx, MQTTProperties *props, enum MQTTReasonCodes reason)
 {
@@ -382,8 +392,9 @@ static int add_number(
     return postbag__paho_error(MQTTProperties_add(p, &property));
 }
 
-/* The broker publishes a will when the session ends, so the session must last
-   at least as long as the will's delay (MQTT 5, 3.1.2.5). */
+/* Returns the Session Expiry Interval for the CONNECT.  It is at least the will's
+ * delay, because the broker would publish the will early if the session ended first
+ * (MQTT 5, 3.1.2.5). */
 static uint32_t session_expiry(
     const struct paho *t, const struct postbag_connect *c)
 {
@@ -419,7 +430,8 @@ static int set_callbacks(struct paho *t, MQTTAsync_messageArrived *on_message)
     return rc == MQTTASYNC_SUCCESS ? POSTBAG_OK : POSTBAG_ESTATE;
 }
 
-/* Always set the version: the default falls back to MQTT 3.1 (issue 1341). */
+/* Sets the connect options for MQTT 3.1.1.  The version must be explicit, because
+ * Paho's default falls back to MQTT 3.1 (Paho issue 1341). */
 static void fill_v3(MQTTAsync_connectOptions *o, unsigned is_clean)
 {
     o->MQTTVersion = MQTTVERSION_3_1_1;
@@ -439,10 +451,12 @@ static void fill_v5(
     o->onFailure5 = on_failed5;
 }
 
-/* The core owns the window, retries and reconnects.  At its own in-flight limit
-   Paho sends one window a second (issue 1457).  Its reconnect races (issue
-   496).  Its server list stays at the last URI (issue 1661) and, in newer
-   versions, prints while it connects. */
+/* Sets the connect options that all MQTT versions share.  The engine limits the
+ * messages in flight, retries and reconnects, so Paho's own features stay off:
+ * - At its in-flight limit, Paho sends only one window a second (issue 1457).
+ * - Its automatic reconnect has a race (issue 496).
+ * - Its server list stays at the last URI (issue 1661), and newer versions print
+ *   while they use it. */
 static void fill_common(MQTTAsync_connectOptions *o, struct paho *t,
     const struct postbag_connect *c)
 {
@@ -469,7 +483,8 @@ static MQTTAsync_willOptions will_options(
     return will;
 }
 
-/* Everything is copied by MQTTAsync_connect. */
+/* The data that the connect options point to.  MQTTAsync_connect copies all of it,
+ * so it can be on the stack. */
 struct connect_parts {
     MQTTAsync_willOptions will;
     MQTTProperties properties, will_properties;
@@ -514,7 +529,7 @@ int postbag__paho_link_begin(
     else
         fill_v3(&o, is_clean);
     if (t->tunnel != NULL) {
-        /* Paho 1.3.15 and 1.3.16 need the scheme. */
+        /* Paho 1.3.15 and 1.3.16 need the prefix "http://" in a proxy's address. */
         (void)snprintf(parts.proxy, sizeof(parts.proxy), "http://%s",
             postbag__paho_tunnel_address(t->tunnel));
         if (postbag__paho_proxy_needs_override())

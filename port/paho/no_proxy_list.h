@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * no_proxy as curl reads it: "*", or domains, addresses and CIDR networks,
- * separated by commas or blanks.  Inline, like text.h, because the transport
- * and the command share it.
+ * Matches a host against the environment variable no_proxy, as curl does.  The
+ * variable holds "*", or domains, addresses and CIDR networks, separated by commas
+ * or blanks.  The functions are inline, because both the transport and the
+ * `postbag` command use them.
  */
 #ifndef POSTBAG_PAHO_NO_PROXY_LIST_H
 #define POSTBAG_PAHO_NO_PROXY_LIST_H
@@ -15,7 +16,8 @@
 
 enum { NO_PROXY_ITEM_BYTES = 300 };
 
-/* Copy the next item of a list and move on; 0 at the end. */
+/* Copies the next item of *list to `item`, and advances *list past it.  Returns 0
+ * if there are no more items. */
 static inline int no_proxy_next_item(
     const char **list, char item[NO_PROXY_ITEM_BYTES])
 {
@@ -27,7 +29,7 @@ static inline int no_proxy_next_item(
     return len > 0;
 }
 
-/* Cuts the scheme, the port and the brackets off. */
+/* Returns the host in `uri`, without scheme, port and brackets.  Modifies `uri`. */
 static inline const char *no_proxy_host_of(char *uri)
 {
     char *scheme_end = strstr(uri, "://");
@@ -100,7 +102,8 @@ static inline int no_proxy_is_listed(const char *host, const char *list)
     return 0;
 }
 
-/* The list in the environment; "" if there is none. */
+/* Returns the environment variable no_proxy or NO_PROXY, or "" if both are
+ * unset. */
 static inline const char *no_proxy_list(void)
 {
     /* NOLINTBEGIN(concurrency-mt-unsafe): Paho reads the environment too */

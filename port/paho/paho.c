@@ -17,7 +17,9 @@
 
 #define EXITING "no connection: the process is exiting, and OpenSSL shuts down"
 
-/* The configured ID, or the one this broker assigned, or "" to ask for one. */
+/* Returns the client ID for the CONNECT: the configured one, or else the one that
+ * this broker assigned earlier.  Otherwise returns "", which asks the broker for
+ * one. */
 static const char *client_id(const struct paho *t)
 {
     const char *assigned = t->servers.list[t->server].assigned_id;
@@ -35,9 +37,10 @@ static void set_state(struct paho *t, enum link_state state)
 
 /* ---- connect ------------------------------------------------------------- */
 
-/* Paho must not store or queue messages.  Its persistence crashes, leaks and
-   restores out of order (issues 998, 1373, 1374, 1388) and does not delay a
-   PUBACK.  Its offline queue drops messages without a callback (issue 1542). */
+/* Creates the Paho client for this attempt, without persistence and without an
+ * offline queue.  Paho's persistence crashes, leaks, restores out of order (Paho
+ * issues 998, 1373, 1374, 1388) and does not delay a PUBACK.  Its offline queue
+ * drops messages without a callback (issue 1542). */
 static int create_handle(struct paho *t)
 {
     MQTTAsync_createOptions o = MQTTAsync_createOptions_initializer;
@@ -138,7 +141,8 @@ static int check_attempt(struct paho *t, struct postbag_fault *why)
     postbag__paho_exit_note_attempt(t);
     if (uses_openssl(t) && postbag__paho_exit_phase() != EXIT_NONE)
         return postbag__paho_refuse(why, POSTBAG_ELINK, EXITING);
-    /* A kept session delivers messages without a SUBSCRIBE. */
+    /* Check now that Paho can receive safely, because a persistent session delivers
+     * messages even without a SUBSCRIBE. */
     if (t->request.session_expiry_s > 0 || t->request.receive_max > 0)
         return postbag__paho_check_receiving(&t->base, why);
     return POSTBAG_OK;
@@ -194,8 +198,9 @@ static void end_connection(struct paho *t)
     t->up = NULL;
 }
 
-/* Runs at process exit (tls_exit.c).  If it ends the connection, the engine
-   sees an ordinary loss. */
+/* Runs at process exit, and ends a connection that could use OpenSSL after its
+ * cleanup.  An established connection may go on until that cleanup begins.  The
+ * engine sees an ordinary loss of the connection. */
 static void *leave_openssl(void *transport)
 {
     struct paho *t = transport;
@@ -231,7 +236,7 @@ static int connect_link(struct postbag_transport *base,
     if (get_ready(t))
         err = s->is_numeric ? start_attempt(t) : look_up(t, s->host);
     if (postbag__paho_link_state(t) == LINK_LOST)
-        err = POSTBAG_OK; /* the event has the cause */
+        err = POSTBAG_OK; /* the `lost` event has reported the cause */
     if (err != POSTBAG_OK)
         end_connection(t);
     postbag__paho_resolver_unlock(t->resolver);
@@ -244,8 +249,9 @@ static void disconnect_link(struct postbag_transport *base, unsigned abort)
     postbag__paho_resolver_lock(t->resolver);
     enum ending ending = postbag__paho_path_ending(t);
     unsigned was_started = t->up != NULL;
-    /* An abort must not send DISCONNECT, which would cancel the will.  Else
-       keep the socket open: an arriving message can still be acknowledged. */
+    /* An abort shuts the socket down first, so that Paho cannot send DISCONNECT,
+     * which would cancel the will.  Otherwise the socket stays open, so that a
+     * message that is just arriving can still be acknowledged. */
     if (abort)
         postbag__paho_socket_shut(t);
     end_connection(t);

@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The state of the transport, and the functions that its files share.
- * README.md is the map of the files.
+ * The state of the transport, and the functions that its files share.  README.md
+ * lists the files.
  *
  * Threads.  The engine's thread connects, sends and disconnects.  Paho's two
- * threads, one pair per process, run the callbacks; while the transport is
- * corked they also send.  Each DNS lookup and each tunnel has a thread of
- * its own; see also threads.c.
+ * threads, one pair per process, run the callbacks.  They also send the messages
+ * that are queued in struct cork.  Each DNS lookup has its own thread, and so does
+ * each tunnel (our WebSocket and proxy client).
  *
- * Lock order, outermost first: the resolver's lock, the handle lock, Paho's
- * global mutex, paho.lock or the TLS hook's lock, the lock of tls.c, of a
- * tunnel or of the deferred PUBACKs.  Paho takes its mutex in every call and holds it around every
- * callback.  To avoid a deadlock, never call Paho or raise an event while
- * holding a later lock.
+ * Lock order, outermost first:
+ * 1. the resolver's lock
+ * 2. the lock in handles.c
+ * 3. Paho's global mutex
+ * 4. paho.lock, or the lock in tls_hook.c
+ * 5. the lock of tls.c, of a tunnel or of the deferred PUBACKs
+ *
+ * Paho takes its mutex in every call and holds it around every callback.  To avoid
+ * a deadlock, never call Paho or raise an event while holding a lock of level 4 or
+ * 5.
  */
 #ifndef POSTBAG_PAHO_TRANSPORT_H
 #define POSTBAG_PAHO_TRANSPORT_H
@@ -23,58 +28,73 @@
 
 #include "postbag/paho.h"
 
-/* Limit of unacknowledged messages, far below the 65535 packet IDs at which
-   Paho's sends fail (issue 53). */
+/* The most messages that can be in flight.  It is far below the 65535 packet IDs,
+ * because Paho's sends fail when those run out (Paho issue 53). */
 #define SLOT_COUNT 1024
-/* Give up on a peer that acknowledges no data for at least this long. */
+/* The shortest TCP_USER_TIMEOUT that we set.  TCP ends the connection if the peer
+ * acknowledges no data for that long. */
 #define USER_TIMEOUT_MS 30000u
 #define TEXT_BYTES 160 /* size of an error message */
 #define TLS_TEXT_BYTES 256
 #define HOST_BYTES 256 /* a DNS name has at most 253 */
 #define ALIAS_BYTES (HOST_BYTES + 16)
-#define STRING_MAX 65535u    /* longest MQTT string */
-#define PAHO_NO_MEMORY (-99) /* in no public header of Paho */
-/* A DNS lookup with glibc uses less than a quarter of this stack. */
+#define STRING_MAX 65535u /* longest MQTT string */
+/* Paho's code for "out of memory", which its public headers lack. */
+#define PAHO_NO_MEMORY (-99)
+/* The stack size of our helper threads.  A DNS lookup with glibc uses less than a
+ * quarter of it. */
 #define SMALL_STACK_BYTES 131072u
 
-/* Part of Paho's heap tracking, which PAHO_HIGH_PERFORMANCE leaves out. */
+/* This symbol is NULL if Paho was built with PAHO_HIGH_PERFORMANCE, which leaves
+ * out its heap tracking.  We only test whether it exists. */
 extern void *Heap_get_info(void) __attribute__((weak, visibility("default")));
 
 struct addrinfo;
 
 /* One broker of the uri option, or the proxy. */
 struct server {
-    char host[HOST_BYTES]; /* without brackets */
+    char host[HOST_BYTES]; /* a name or an IP address, without brackets */
     unsigned is_numeric;   /* host is an IP address */
     unsigned port;
-    char good[HOST_BYTES]; /* the address that worked last, see target.c */
-    uint32_t tries;        /* attempts since an address last worked */
-    struct tls_session *session; /* tls_session.c; NULL: none */
-    char *assigned_id; /* client ID from this broker; it names our session */
-    const char *path;  /* WebSocket path, without a NUL; or NULL */
+    char good[HOST_BYTES];       /* the IP address that worked last, or "" */
+    uint32_t tries;              /* attempts since an address last worked */
+    struct tls_session *session; /* the TLS session to resume, or NULL */
+    /* The client ID that this broker assigned, or NULL.  It is reused to keep the
+     * session. */
+    char *assigned_id;
+    /* The WebSocket path, which does not end with a NUL.  NULL for plain MQTT. */
+    const char *path;
     size_t path_len;
     uint32_t keepalive_s;
-    unsigned is_keepalive_fixed; /* by the user or the broker */
-    unsigned keepalive_shift;    /* workarounds/keepalive.c */
-    unsigned is_tunneled;        /* see tunnel.c */
+    /* The user or the broker chose keepalive_s, so we must not lengthen it. */
+    unsigned is_keepalive_fixed;
+    /* On a slow link, keepalive_s is doubled this many times. */
+    unsigned keepalive_shift;
+    /* The connection goes through our own WebSocket and proxy client, the
+     * tunnel. */
+    unsigned is_tunneled;
     unsigned is_proxied;
-    unsigned segment_step; /* segments.c; 0: full size */
-    unsigned
-        may_be_outage; /* the last step followed a stall of unknown cause */
+    /* How far the TCP segment size was reduced after stalls.  0 means full size. */
+    unsigned segment_step;
+    /* segment_step was last raised after a stall that may have been just an
+     * outage. */
+    unsigned may_be_outage;
 };
 
 struct servers {
     struct server *list;
     size_t count; /* at least 1 */
     unsigned is_tls;
-    unsigned has_tunnel, has_direct; /* some use a tunnel; some do not */
-    struct server proxy;             /* port 0: none */
-    char *proxy_login;               /* "user:password", or NULL */
+    /* Whether any server is reached through a tunnel, and whether any is not. */
+    unsigned has_tunnel, has_direct;
+    struct server proxy; /* its port is 0 if there is no proxy */
+    /* The proxy's "user:password", or NULL. */
+    char *proxy_login;
 };
 
-/* The callback context of one send.  Paho's own token cannot serve: it is the
-   packet ID, which is reused, and the PUBACK can arrive before MQTTAsync_send
-   has returned it (issue 24). */
+/* A slot identifies one message in flight to Paho's callbacks.  Paho's own token
+ * cannot do that: it is the packet ID, which is reused, and the PUBACK can arrive
+ * before MQTTAsync_send has returned the token (Paho issue 24). */
 struct slot {
     struct paho *owner;
     uint32_t token;
@@ -82,56 +102,70 @@ struct slot {
     struct slot *next; /* in the free list */
 };
 
-/* Messages that send has accepted but not yet passed to Paho. */
+/* The queue of messages that postbag__paho_send has accepted but not yet passed to
+ * Paho.  They wait here while the engine has "corked" the transport to send a
+ * burst. */
 struct cork {
     struct queued *first, *last;
     size_t count;
-    unsigned is_flushing; /* a thread is passing the first to Paho */
+    /* A thread is passing the first queued message to Paho. */
+    unsigned is_flushing;
 };
 
-/* See workarounds/deferred_pubacks.c, whose lock guards this. */
+/* The PUBACKs that we hold back until the engine has committed their messages.  The
+ * lock in workarounds/deferred_pubacks.c guards this struct. */
 struct deferred_pubacks {
-    struct paho *next; /* in the list of connections that defer */
+    struct paho *next; /* the next connection that holds PUBACKs back */
     unsigned is_listed;
     unsigned char *bytes; /* PUBACKs that Paho believes it has written */
     size_t start, end, capacity;
-    /* The number of bytes that may be sent.  It can exceed the number held. */
+    /* How many bytes of PUBACKs the engine has allowed to be sent.  The engine may
+     * allow a PUBACK before Paho writes it, so this can exceed the bytes that are
+     * held. */
     size_t allowed;
-    unsigned is_paho_midway; /* Paho wrote only part of a packet */
-    int64_t written_s;       /* when the broker last got a packet */
+    /* Paho has written only part of a packet, so no PUBACK may be sent now. */
+    unsigned is_paho_midway;
+    int64_t written_s; /* when we last wrote a packet to the broker */
 };
 
-/* See tls_exit.c, whose lock guards this. */
+/* What is needed to end this transport's connection when the process exits.  The
+ * lock in tls_exit.c guards this struct. */
 struct at_exit {
     struct paho *next;
     void *(*leave)(void *transport);
-    _Atomic pid_t process; /* the process that made the last attempt */
+    /* The process in which this transport last tried to connect. */
+    _Atomic pid_t process;
     pthread_t thread;
     unsigned has_thread;
 };
 
-/* The message that is arriving; see path.c. */
+/* Tracks the incoming message that Paho has read only in part.  Paho does not show
+ * it, so path.c infers it from TCP's byte counts. */
 struct download {
-    int64_t base;      /* bytes received minus bytes sent, at its start */
-    uint32_t since_ms; /* earliest time at which it can have begun */
-    unsigned was_late; /* an earlier message outlasted the keep alive */
-    uint32_t late_ms;  /* when that message arrived */
+    /* The socket's bytes received minus its bytes sent, when the message began. */
+    int64_t base;
+    uint32_t since_ms; /* the earliest time at which it can have begun */
+    /* An earlier message took longer to arrive than the keep alive allows. */
+    unsigned was_late;
+    uint32_t late_ms; /* when that late message had arrived */
 };
 
 /* How an attempt or a connection ended. */
 enum ending {
     ENDED_OTHERWISE,
-    ENDED_UNREACHABLE,     /* TCP did not connect */
-    ENDED_UNANSWERED,      /* TCP connected; the handshake got no answer */
-    ENDED_HANDSHAKE_STALL, /* likewise, and segments were lost */
-    ENDED_STALL,           /* data stopped moving after the CONNACK */
+    ENDED_UNREACHABLE, /* TCP did not connect */
+    ENDED_UNANSWERED,  /* TCP connected; the handshake got no answer */
+    /* As ENDED_UNANSWERED, and there are signs that TCP segments were lost. */
+    ENDED_HANDSHAKE_STALL,
+    ENDED_STALL, /* data stopped moving after the CONNACK */
 };
 
 enum link_state {
-    LINK_NONE,       /* no attempt, no handle */
-    LINK_CONNECTING, /* neither `up` nor `lost` was reported yet */
+    LINK_NONE, /* not connecting, and there is no Paho handle */
+    /* The engine has got neither the event `up` nor the event `lost` yet. */
+    LINK_CONNECTING,
     LINK_UP,
-    LINK_LOST, /* `lost` was reported */
+    LINK_LOST, /* the engine has got the event `lost` */
 };
 
 struct paho {
@@ -139,70 +173,100 @@ struct paho {
     struct postbag_paho_config config; /* owns its strings */
     struct servers servers;
     struct resolver *resolver;
-    unsigned is_corked;       /* engine's thread only */
-    unsigned has_idle_handle; /* workarounds/idle_handle.c */
+    /* The engine is sending a burst, so messages are queued in `cork`.  Only the
+     * engine's thread uses this flag. */
+    unsigned is_corked;
+    /* This transport holds a reference to the unconnected handle that keeps Paho's
+     * threads running. */
+    unsigned has_idle_handle;
     unsigned defers_pubacks;
     struct at_exit at_exit;
-    char certificate_name[POSTBAG_PAHO_NAME_SIZE]; /* at the last attempt */
-    uint64_t bytes_sent, bytes_received;           /* of earlier connections */
-    /* At exit another thread destroys the handle.  Code that uses the handle
-       takes the read lock with tryrdlock, since it may run in a callback. */
+    /* The common name in our client certificate, as of the last connection
+     * attempt. */
+    char certificate_name[POSTBAG_PAHO_NAME_SIZE];
+    /* The traffic of all connections that have ended. */
+    uint64_t bytes_sent, bytes_received;
+    /* Protects `handle`, which another thread destroys when the process exits.
+     * Code that uses the handle takes the read lock with tryrdlock, because it may
+     * run in a Paho callback and must not wait there. */
     pthread_rwlock_t handle_in_use;
 
     /* The current connection. */
-    MQTTAsync handle;         /* NULL during the DNS lookup */
-    MQTTProperty *properties; /* reused by each send */
+    MQTTAsync handle; /* NULL during the DNS lookup */
+    /* The array for a PUBLISH's properties, which each send reuses. */
+    MQTTProperty *properties;
     size_t property_capacity;
-    uint32_t server;              /* index into servers */
-    const char *host_name;        /* that server's host */
-    struct server *hop;           /* that server, or its proxy */
-    char target_host[HOST_BYTES]; /* the hop's address, without brackets */
-    struct tunnel *tunnel;        /* NULL: Paho connects to the broker itself */
+    uint32_t server;       /* the broker's index in servers.list */
+    const char *host_name; /* that broker's host name */
+    /* What TCP connects to: the broker, or the proxy if one is used. */
+    struct server *hop;
+    /* The IP address of `hop`, without brackets. */
+    char target_host[HOST_BYTES];
+    /* Our WebSocket and proxy client, or NULL if Paho connects to the broker
+     * itself. */
+    struct tunnel *tunnel;
     struct postbag_connect request;
     const struct postbag_transport_events *up;
     uint32_t generation;
-    uint32_t address_round;   /* see struct postbag_path */
-    uint32_t keepalive_s;     /* the value sent in the CONNECT */
-    unsigned needs_keepalive; /* ended because the keep alive was too short */
-    _Atomic uint32_t first_trip_ms; /* round trip at CONNECT, then at CONNACK */
-    /* When first_trip_ms was measured.  Before that, when the DNS lookup or the
-       TCP connect began. */
+    /* How often all of the host's addresses have been tried without success. */
+    uint32_t address_round;
+    uint32_t keepalive_s; /* the keep alive that the CONNECT announced */
+    /* The connection ended because its keep alive was too short for a transfer. */
+    unsigned needs_keepalive;
+    /* TCP's round-trip time, measured when CONNECT is sent and again at the
+     * CONNACK. */
+    _Atomic uint32_t first_trip_ms;
+    /* The time at which first_trip_ms was measured.  Until then, the time at which
+     * the DNS lookup or the TCP connect began. */
     _Atomic uint32_t answered_ms;
-    _Atomic int
-        tls_fd; /* a duplicate of Paho's socket during TLS's handshake */
+    _Atomic int tls_fd; /* our copy of the socket in the TLS handshake */
     uint32_t user_timeout_ms;
-    char connect_line[272];   /* how Paho traces its CONNECT */
-    struct paho *next_traced; /* workarounds/socket_trace.c */
-    uint32_t max_packet;      /* the broker's limit; 0: none */
+    /* The text by which we recognize this connection's CONNECT in Paho's trace. */
+    char connect_line[272];
+    /* The next transport that waits for its CONNECT to appear in Paho's trace. */
+    struct paho *next_traced;
+    uint32_t max_packet; /* the broker's Maximum Packet Size, or 0 */
     unsigned is_retain_refused;
-    /* The current round of two-way subscriptions, and its state; see
-       subscribe.c.  The lock guards both. */
+    /* A round is one call that subscribes to filters whose topics are forwarded in
+     * both directions.  These are the latest round's number, and whether the broker
+     * has answered it.  `lock` guards both. */
     unsigned round;
     enum { ROUND_NONE, ROUND_SENT, ROUND_ANSWERED } round_state;
-    /* 1 + the index of the server whose CONNACK said "no session" without the
-       engine learning of it; 0 if there is none. */
+    /* Set if a broker's CONNACK said "no session", but we dropped the connection
+     * before the engine learned that.  It is that broker's index plus 1, or else
+     * 0. */
     unsigned sessionless_server;
-    unsigned has_filter_ids; /* the broker has Subscription Identifiers */
+    /* The broker supports Subscription Identifiers. */
+    unsigned has_filter_ids;
     struct deferred_pubacks deferred;
-    uint32_t session_expiry_s;  /* as granted; MQTT 5 */
-    unsigned arrived_qos;       /* of the message being delivered */
+    /* The Session Expiry Interval that an MQTT 5 broker has granted. */
+    uint32_t session_expiry_s;
+    unsigned arrived_qos;       /* the QoS of the message that is arriving */
     unsigned arrived_id;        /* its packet ID */
-    unsigned arrived_filter_id; /* see subscribe.c; 0: none */
+    unsigned arrived_filter_id; /* its lowest Subscription Identifier, or 0 */
     unsigned arrived_retain;
-    int paho_fd;                       /* valid in Paho's callbacks */
-    struct postbag_subscription plain; /* see subscribe.c */
-    char *username, *password;         /* of the next CONNECT */
-    unsigned has_padded_password;      /* it begins or ends with a blank */
-    struct tls *tls;                   /* NULL without TLS */
-    char tls_alias[ALIAS_BYTES];       /* workarounds/tls_hook.c */
-    struct paho *next_tls;             /* likewise */
+    /* Paho's own socket descriptor.  It is valid only in Paho's callbacks. */
+    int paho_fd;
+    /* The callback context that all requests of postbag__paho_subscribe share. */
+    struct postbag_subscription plain;
+    char *username, *password; /* the credentials for the next CONNECT */
+    /* The password begins or ends with a blank, which may explain a refused
+     * login. */
+    unsigned has_padded_password;
+    struct tls *tls; /* this attempt's TLS state, or NULL */
+    /* The broker's IP address in a spelling that is unique to this attempt.  Paho
+     * sends it as SNI, by which tls_hook.c recognizes our handshake. */
+    char tls_alias[ALIAS_BYTES];
+    /* The next transport that expects a TLS handshake. */
+    struct paho *next_tls;
 
     pthread_mutex_t lock; /* guards the fields below */
     enum link_state state;
-    int fd;             /* our duplicate of Paho's socket, or -1 */
-    size_t ungranted;   /* filters that wait for their SUBACK */
-    unsigned is_shut;   /* fd was shut down: deliver no more messages */
-    unsigned is_traced; /* workarounds/socket_trace.c */
+    int fd;           /* our duplicate of Paho's socket, or -1 */
+    size_t ungranted; /* filters that wait for their SUBACK */
+    /* `fd` was shut down, so incoming messages no longer go to the engine. */
+    unsigned is_shut;
+    unsigned is_traced; /* this transport needs Paho's trace to be on */
     struct download download;
     struct cork cork;
     size_t used_slots;
@@ -220,48 +284,54 @@ static inline unsigned postbag__paho_is_v5(const struct paho *t)
     return t->config.mqtt_version == 5;
 }
 
-/* error.c.  Fill why, unless it is NULL, and return code. */
+/* error.c.  These fill *why, unless it is NULL, and return the error code. */
 int postbag__paho_refuse(struct postbag_fault *why, int code,
     const char *format, ...) __attribute__((format(printf, 3, 4)));
 int postbag__paho_no_memory(struct postbag_fault *why);
-/* Translate the return code of a Paho function. */
+/* Translates the return code of a Paho function into a Postbag error code. */
 int postbag__paho_error(int rc);
 
 /* version.c */
 unsigned postbag__paho_has_tls(void);
 
-/* libraries.c.  The check returns EINVAL if the loaded Paho libraries cannot
-   serve this transport. */
+/* libraries.c.  Returns EINVAL if the Paho libraries that are loaded cannot serve
+ * this transport, for example because they lack TLS. */
 int postbag__paho_libraries_check(
     const struct paho *t, struct postbag_fault *why);
-const char *postbag__paho_mixture_warning(void); /* or NULL */
+/* Returns a warning if two Paho libraries replace each other's functions, or
+ * NULL. */
+const char *postbag__paho_mixture_warning(void);
 int postbag__paho_check_receiving(
     struct postbag_transport *base, struct postbag_fault *why);
 /* Keep this library loaded after dlclose, because threads and OpenSSL's
    callbacks outlive a transport. */
 void postbag__paho_stay_loaded(void);
 
-/* threads.c.  Start a SCHED_OTHER thread that blocks all signals except those
-   of faults.  OK or ENOMEM. */
+/* threads.c.  Starts a SCHED_OTHER thread that blocks all signals except faults
+ * such as SIGSEGV.  Returns OK or ENOMEM. */
 int postbag__paho_thread_start(
     pthread_t *out, size_t stack_bytes, void *(*run)(void *), void *arg);
 void postbag__paho_engine_runs(struct postbag_transport *base, unsigned is_on);
-/* Like MQTTAsync_connect. */
+/* Calls MQTTAsync_connect on a helper thread, so that Paho's threads do not inherit
+ * the caller's priority and signal mask.  Returns its result. */
 int postbag__paho_launch(MQTTAsync handle, const MQTTAsync_connectOptions *o);
 /* Was this process forked while an engine ran?  Paho's threads are then gone. */
 int postbag__paho_is_forked(void);
 
-/* tls_exit.c, or tls_none.c.  Once t has made an attempt, leave(t) runs on a
-   thread of its own as each phase begins. */
+/* tls_exit.c, or tls_none.c.  Process exit has two phases: it has begun, and then
+ * OpenSSL is being cleaned up.  At the start of each phase, leave(t) runs on a new
+ * thread for each watched transport `t` that has ever tried to connect. */
 enum exit_phase { EXIT_NONE, EXIT_BEGUN, EXIT_NO_OPENSSL };
 enum exit_phase postbag__paho_exit_phase(void);
 void postbag__paho_exit_watch(struct paho *t, void *(*leave)(void *transport));
 void postbag__paho_exit_note_attempt(struct paho *t);
 void postbag__paho_exit_forget(struct paho *t);
-/* Call it before any use of OpenSSL without a transport. */
+/* Installs our handlers for process exit.  Code that uses OpenSSL without a
+ * transport must call this first. */
 void postbag__paho_exit_prepare(void);
 
-/* config.c.  Fill t->config and t->servers; call free even after an error. */
+/* config.c.  Fills t->config and t->servers from the caller's options.  Call
+ * postbag__paho_config_free afterwards, even after an error. */
 int postbag__paho_config_load(struct paho *t,
     const struct postbag_paho_config *in, struct postbag_fault *why);
 void postbag__paho_config_free(struct paho *t);
@@ -272,45 +342,55 @@ int postbag__paho_is_rival(const struct postbag_transport *base,
 int postbag__paho_is_other_device(const struct postbag_transport *base,
     const struct postbag_transport *other);
 
-/* uri.c.  The result points into c. */
+/* uri.c.  Parses the options `uri` and `proxy` into *out, which then points into
+ * the strings of `c`. */
 int postbag__paho_servers_parse(struct servers *out,
     const struct postbag_paho_config *c, struct postbag_fault *why);
-/* "host:port", with brackets around an IPv6 address; port 0 is left out. */
+/* Writes "host:port" to `out`, with brackets around an IPv6 address.  A port of 0
+ * is left out. */
 void postbag__paho_host_and_port(
     const char *host, unsigned port, char *out, size_t size);
 /* Decodes in place.  Returns 0 for an invalid escape or for %00. */
 unsigned postbag__paho_percent_decode(char *text);
 
-/* target.c.  Choose the server of an attempt and return its first hop; then
-   choose one of the hop's addresses. */
+/* target.c.  Selects broker number `n` for the next attempt.  Returns the server
+ * that TCP must connect to: that broker, or the proxy. */
 const struct server *postbag__paho_target_server(struct paho *t, uint32_t n);
-/* Returns ELINK if Paho can use none of these addresses. */
+/* Chooses one of the addresses from the DNS lookup for this attempt.  Returns ELINK
+ * if Paho can use none of them. */
 int postbag__paho_target_pick(struct paho *t, const struct addrinfo *list);
-/* The broker has answered: prefer this address next time. */
+/* Records that the broker answered at the current address, so that the next attempt
+ * prefers that address. */
 void postbag__paho_target_worked(struct paho *t);
-/* The address as a URI for Paho: "tcp://[2001:db8::1]:1883". */
+/* Formats the current address as a URI for Paho: "tcp://[2001:db8::1]:1883". */
 void postbag__paho_target_uri(const struct paho *t, char *out, size_t size);
-/* The address for error messages: "broker.example (192.0.2.1:1883)". */
+/* Formats the current address for messages: "broker.example (192.0.2.1:1883)". */
 void postbag__paho_target_text(const struct paho *t, char *out, size_t size);
 
-/* tunnel.c, or tls_none.c.  start sets t->tunnel; the others need it. */
+/* tunnel.c, or tls_none.c.  A tunnel is a thread that copies Paho's bytes to and
+ * from the broker, over WebSocket or through a proxy.  This function starts one and
+ * sets t->tunnel, which the functions below take. */
 int postbag__paho_tunnel_start(struct paho *t);
-/* Where Paho must connect: "127.0.0.1:40000". */
+/* Returns the tunnel's loopback address, such as "127.0.0.1:40000", to which Paho
+ * must connect. */
 const char *postbag__paho_tunnel_address(const struct tunnel *n);
-/* The socket that leads to the broker; valid once the broker has answered. */
+/* Returns the tunnel's socket to the broker.  It is valid once the broker has
+ * answered. */
 int postbag__paho_tunnel_socket(struct tunnel *n);
-/* Describe why the tunnel failed; 0 if nothing is known. */
+/* Writes why the tunnel failed to `out`.  Returns 0 if no cause is known. */
 unsigned postbag__paho_tunnel_why(struct tunnel *n, char *out, size_t size);
-/* Pass on what Paho has written so far, and nothing after it. */
+/* Sends the broker what Paho has written so far, and discards all later writes. */
 void postbag__paho_tunnel_shut(struct tunnel *n);
-/* Call after destroying the handle. */
+/* Ends the tunnel and frees it.  Destroy the Paho handle first. */
 void postbag__paho_tunnel_free(struct tunnel *n);
 
-/* file.c.  Fill why from errno and return ELINK. */
+/* file.c.  Fills *why with the option, the path and errno's text.  Returns
+ * ELINK. */
 int postbag__paho_refuse_file(
     struct postbag_fault *why, const char *option, const char *path);
-/* Read a whole file, or the single line of a secret, and append a NUL.  After
-   ELINK or ENOMEM there is nothing to free. */
+/* The contents of a file, followed by a NUL.  file_read reads a whole file, and
+ * secret_read reads a file's single line.  If they fail, with ELINK or ENOMEM,
+ * there is nothing to free. */
 struct bytes {
     unsigned char *data;
     size_t len;
@@ -321,7 +401,8 @@ int postbag__paho_secret_read(struct bytes *out, const char *option,
     const char *path, struct postbag_fault *why);
 void postbag__paho_bytes_free(struct bytes *b);
 
-/* credentials.c.  Fill t->username and t->password; wipe after errors too. */
+/* credentials.c.  `take` sets t->username and t->password for the next CONNECT.
+ * Call `wipe` afterwards, even after an error. */
 int postbag__paho_credentials_take(struct paho *t, struct postbag_fault *why);
 void postbag__paho_credentials_wipe(struct paho *t);
 
@@ -330,15 +411,16 @@ void postbag__paho_credentials_wipe(struct paho *t);
 int postbag__paho_tls_prepare(struct paho *t, struct postbag_fault *why);
 void postbag__paho_tls_end(struct paho *t);
 void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out);
-/* Fill in the expiry times of the certificates. */
+/* Stores in *link when our certificate and the broker's expire. */
 void postbag__paho_tls_report(const struct paho *t, struct postbag_link *link);
-/* Did the handshake of this attempt start? */
+/* Returns 1 if the TLS handshake of this connection attempt has started. */
 unsigned postbag__paho_tls_is_begun(const struct paho *t);
-/* Describe why it failed; 0 if nothing is known. */
+/* Writes why the TLS handshake failed to `out`.  Returns 0 if no cause is known. */
 unsigned postbag__paho_tls_why(const struct paho *t, char *out, size_t size);
 
-/* tls_session.c, or tls_none.c.  The server has ended the attempt: returns 1 if
-   it was offered a session, which may be the cause. */
+/* tls_session.c, or tls_none.c.  Call session_failed after a failed attempt.  It
+ * returns 1 if the attempt tried to resume a TLS session, which may be the
+ * cause. */
 unsigned postbag__paho_session_failed(const struct paho *t);
 void postbag__paho_session_free(struct tls_session *kept);
 
@@ -348,34 +430,40 @@ int postbag__paho_link_begin(
 /* Shut the socket down and report the loss, once per connection. */
 void postbag__paho_link_drop(
     struct paho *t, int err, int reason, const char *text);
-/* Call before a send.  If the message needs a new connection with a longer keep
-   alive, this reports the current one as lost and returns ELINK. */
+/* Checks before a send that the keep alive is long enough to transfer `bytes` on
+ * this link.  If not, reports the connection as lost and returns ELINK, so that the
+ * engine reconnects with a longer keep alive. */
 int postbag__paho_link_admit(struct paho *t, size_t bytes);
-/* Like postbag__paho_error.  A code without a translation drops the connection
-   with Paho's text, and gives ELINK. */
+/* Translates Paho's return code `rc` into a Postbag error.  For an unexpected code,
+ * it drops the connection with Paho's error text and returns ELINK. */
 int postbag__paho_link_result(struct paho *t, const char *action, int rc);
 enum link_state postbag__paho_link_state(struct paho *t);
 uint32_t postbag__paho_session_expiry(struct postbag_transport *base);
 
-/* socket.c.  Duplicate and configure Paho's descriptor; EPROTO if invalid. */
+/* socket.c.  Keeps a duplicate of Paho's socket `fd`, and sets its options.
+ * Returns EPROTO if `fd` is not a connected socket. */
 int postbag__paho_socket_adopt(struct paho *t, int fd);
-/* OK: writable; EAGAIN: its buffer is full; ELINK: the peer is gone. */
+/* Polls the socket.  Returns OK if it is writable, EAGAIN if its buffer is full,
+ * and ELINK if the peer is gone. */
 int postbag__paho_socket_ready(struct paho *t);
-/* Afterwards nothing is sent on this connection, in particular no PUBACK. */
+/* Shuts the socket down, so that Paho can send nothing more, not even a PUBACK. */
 void postbag__paho_socket_shut(struct paho *t);
 /* Turn Nagle's algorithm on or off. Turning it off sends the buffered bytes. */
 void postbag__paho_socket_gather(struct paho *t, unsigned is_on);
 void postbag__paho_socket_close(struct paho *t);
 
-/* path.c.  Call end after destroying the handle, and before closing sockets. */
-uint32_t postbag__paho_now_ms(void); /* wraps */
+/* path.c.  Returns a monotonic time, which wraps around. */
+uint32_t postbag__paho_now_ms(void);
 void postbag__paho_path_note_answer(struct paho *t, int fd);
-/* Call in the callback for the CONNACK and for each incoming message. */
+/* Records that a whole packet has arrived.  Call this in Paho's callbacks for the
+ * CONNACK and for each incoming message. */
 void postbag__paho_path_note_packet(struct paho *t);
-/* Call in the callback for a lost connection.  Returns 1 if a download
-   outlasted the keep alive. */
+/* Returns 1 if the connection was lost because an incoming message took longer than
+ * the keep alive allows.  Call this in Paho's callback for a lost connection. */
 unsigned postbag__paho_path_is_download_cut(struct paho *t);
-/* Call before shutting the socket down. */
+/* path_ending tells how the connection ended; call it before shutting the socket
+ * down.  Call path_end after destroying the Paho handle, and before closing the
+ * sockets. */
 enum ending postbag__paho_path_ending(struct paho *t);
 void postbag__paho_path_end(struct paho *t);
 void postbag__paho_inspect(
@@ -383,15 +471,17 @@ void postbag__paho_inspect(
 int postbag__paho_is_stranded(struct postbag_transport *base);
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken);
 
-/* segments.c.  plan chooses the next connection's segment size, and limit sets it
-   on a socket before connect.  warning is NULL at full size. */
+/* segments.c reduces the TCP segment size after a stall.  `plan` chooses the size
+ * for the next connection, and `limit` sets it on a socket before connect().
+ * `warning` returns a text while the size is reduced, else NULL. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending);
 void postbag__paho_segments_limit(const struct paho *t, int fd);
 const char *postbag__paho_segments_warning(const struct paho *t);
 
 /* tcp.c */
 void postbag__paho_socket_no_delay(int fd);
-/* Call after POLLERR.  Returns 1 if the connection is healthy despite it. */
+/* Call this when poll() reports POLLERR.  Returns 1 if the connection is healthy
+ * all the same. */
 int postbag__paho_socket_is_alive(int fd);
 
 /* send.c */
@@ -399,7 +489,8 @@ void postbag__paho_send_init(struct paho *t);
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token);
 void postbag__paho_cork(struct postbag_transport *base, unsigned is_on);
-/* Fail every unsettled message.  Call after destroying the handle. */
+/* Reports ELINK for every message that still has no result.  Call this after
+ * destroying the Paho handle. */
 void postbag__paho_send_end(struct paho *t);
 
 /* subscribe.c */

@@ -19,21 +19,29 @@
 enum {
     TIMEOUT_TRIPS = 30,
     TIMEOUT_MAX_MS = 300000,
-    OUTAGE_MS = 10000,    /* duration of unanswered retransmissions */
-    LONG_BACKOFF = 4,     /* TCP then waits 16 times its usual timeout */
-    BACKLOG_BYTES = 1024, /* more than a few PUBACKs and a DISCONNECT */
+    /* Retransmissions that stay unanswered for this long count as an outage. */
+    OUTAGE_MS = 10000,
+    /* After this many doublings of TCP's retransmission timeout, a new connection
+     * is likely to be faster than waiting. */
+    LONG_BACKOFF = 4,
+    /* More bytes than this are messages, not just a few PUBACKs and a
+     * DISCONNECT. */
+    BACKLOG_BYTES = 1024,
     SLOW_TRIP_US = 1000000,
     STALL_MS = 1000,  /* shortest silence that counts as a stall */
-    SMALL_BYTES = 536 /* a segment size that every path carries */
+    SMALL_BYTES = 536 /* a TCP segment size that every network carries */
 };
 
 struct sample {
     struct tcp_info tcp;
-    int waiting;    /* bytes that the peer has not acknowledged */
-    int fd;         /* -1: unknown; stays open only if is_up */
+    int waiting; /* bytes that the peer has not acknowledged */
+    /* The socket, or -1 if it is unknown.  Use it only if is_up is set, since it
+     * may otherwise be closed. */
+    int fd;
     unsigned is_up; /* the CONNACK has come */
     unsigned is_lost;
-    /* We wait for an answer that may be queued behind an incoming message. */
+    /* We wait for a SUBACK, or for a PUBACK on a connection that also receives.
+     * That answer may be queued behind an incoming message. */
     unsigned is_awaiting;
     int64_t incoming; /* bytes of a message that is still arriving */
     union {
@@ -73,10 +81,12 @@ static void restart_download(struct paho *t, const struct sample *s)
     t->download.since_ms = postbag__paho_now_ms();
 }
 
-/* Needs the resolver's lock, or a callback of Paho.
-
-   Paho does not show a partly read message.  But no answer is much larger than
-   its request, so only such a message makes us receive more than we send. */
+/* Fills *s with the socket's current state.  The caller must hold the resolver's
+ * lock, or run in a callback of Paho.
+ *
+ * Paho does not show a partly read message, so its size is estimated as the growth
+ * of bytes received minus bytes sent.  That works because no answer of the broker
+ * is much larger than our request. */
 static void take_sample(struct paho *t, struct sample *s)
 {
     pthread_mutex_lock(&t->lock);
@@ -121,8 +131,8 @@ static void add_bytes(
     *received += i->tcpi_bytes_received + headers * i->tcpi_segs_in;
 }
 
-/* Scale the timeout with the round trip, because a retransmission waits in the
-   modem's queue like any other packet. */
+/* Scales TCP_USER_TIMEOUT with the round-trip time.  On a slow link, a
+ * retransmission waits in the modem's queue like any other packet. */
 static void adapt_user_timeout(struct paho *t, const struct sample *s)
 {
     uint32_t ms = round_trip_ms(s) * TIMEOUT_TRIPS;
@@ -138,7 +148,8 @@ static unsigned is_retrying(const struct sample *s)
     return s->tcp.tcpi_retransmits > 0 || s->tcp.tcpi_probes > 0;
 }
 
-/* Paho and the broker both give up after 1.5 times the keep alive. */
+/* Returns 1 if nothing was received for 1.4 times the keep alive.  That is just
+ * short of 1.5 times, at which Paho and the broker both give up. */
 static unsigned missed_ping(const struct paho *t, const struct sample *s)
 {
     return s->is_up && s->tcp.tcpi_last_data_recv >= t->keepalive_s * 1400;
@@ -150,9 +161,10 @@ static unsigned is_downloading(const struct paho *t, const struct sample *s)
            s->tcp.tcpi_last_data_recv < t->keepalive_s * 1000;
 }
 
-/* Paho sends no second ping while the answer to the first waits behind a
-   download, so the broker gives up.  Its kernel may still deliver the rest of the
-   message, but the PUBACK is then too late. */
+/* Records that a whole packet has arrived, and whether it took so long that the
+ * broker will disconnect.  Paho sends no second ping while the first PINGRESP waits
+ * behind a large incoming message, so the broker gives up.  The rest of the message
+ * may still arrive, but our PUBACK is then too late. */
 void postbag__paho_path_note_packet(struct paho *t)
 {
     struct sample s;
@@ -191,9 +203,10 @@ static unsigned has_seen_gap(const struct sample *s)
 #endif
 }
 
-/* An outbound stall shows as a large segment that TCP retransmits without
-   success.  In an inbound stall, the peer's TCP acknowledges our packets, but
-   no answer arrives. */
+/* Classifies how the connection ended, to detect a network that drops large
+ * packets.  If outgoing data has stalled, TCP retransmits a large segment without
+ * success.  If incoming data has stalled, the peer's TCP acknowledges our packets,
+ * but no answer arrives. */
 enum ending postbag__paho_path_ending(struct paho *t)
 {
     struct sample s;
@@ -263,15 +276,18 @@ int postbag__paho_is_stranded(struct postbag_transport *base)
                  : socket(s.local.any.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return 0;
-    s.local.in6.sin6_port = 0; /* IPv4 has it in the same place */
+    /* Bind to any port.  The port field has the same offset for IPv4 and IPv6. */
+    s.local.in6.sin6_port = 0;
     int is_gone =
         bind(fd, &s.local.any, sizeof(s.local)) != 0 && errno == EADDRNOTAVAIL;
     (void)close(fd);
     return is_gone || (is_retrying(&s) && s.tcp.tcpi_backoff >= LONG_BACKOFF);
 }
 
-/* Segments that arrive behind a lost one are progress too.  So is a download,
-   since the PUBACKs wait behind it. */
+/* Returns 1 if a transfer is under way, and sets *taken to a counter that grows
+ * with its progress.  Segments that the peer received after a lost one count as
+ * progress.  So do the bytes of an incoming message, since our PUBACKs wait behind
+ * it. */
 int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
 {
     struct paho *t = postbag__paho_of(base);
@@ -288,8 +304,10 @@ int postbag__paho_transfers(struct postbag_transport *base, uint64_t *taken)
     return 1;
 }
 
-/* After an ordinary close, the kernel would go on sending the backlog beside the
-   next connection, which repeats it.  A reset discards it. */
+/* Adds the connection's traffic to the totals, and chooses the next keep alive.  If
+ * the link is stalled, or slow with much data waiting, also makes the close a TCP
+ * reset.  After an ordinary close, the kernel would go on sending that data, while
+ * the next connection sends the same messages again. */
 void postbag__paho_path_end(struct paho *t)
 {
     static const struct linger reset = {.l_onoff = 1};

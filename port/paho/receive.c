@@ -22,16 +22,18 @@
 
 #include "paho_transport.h"
 
-/* Paho's strings have no final NUL.  This holds terminated copies until the
-   event `arrived` returns. */
+/* Holds NUL-terminated copies of an incoming message's strings, because Paho's
+ * strings have no NUL.  The copies last until the engine's `arrived` callback
+ * returns. */
 struct texts {
     struct postbag_property *users;
     char *next;
     void *block;
 };
 
-/* MQTT forbids a NUL in a text, but a broker may pass one on.  It must not end
- * the text, so it becomes two bytes: see struct postbag_frame. */
+/* Returns the bytes needed for a terminated copy of `s`.  MQTT forbids a NUL inside
+ * a string, but a broker may pass one on.  The copy has the two bytes of
+ * POSTBAG_ENCODED_NUL in its place, so that the string does not end early. */
 static size_t copy_bytes(const MQTTLenString *s)
 {
     size_t bytes = (size_t)s->len + 1;
@@ -100,7 +102,8 @@ static void take_property(
         f->is_text = p->value.byte != 0;
         break;
     case MQTTPROPERTY_CODE_MESSAGE_EXPIRY_INTERVAL:
-        /* 0 means less than a second: the broker has rounded down. */
+        /* The broker rounds the time down, so 0 means less than a second.  Use 1,
+         * because an expiry_s of 0 would mean that the message never expires. */
         f->expiry_s = p->value.integer4 > 0 ? p->value.integer4 : 1;
         break;
     case MQTTPROPERTY_CODE_CONTENT_TYPE:
@@ -121,7 +124,8 @@ static void take_property(
     }
 }
 
-/* A message for several filters may list their identifiers in any order. */
+/* Returns the message's lowest Subscription Identifier, or 0 if it has none.  A
+ * message that matches several filters may list their identifiers in any order. */
 static unsigned lowest_filter_id(const MQTTProperties *p)
 {
     unsigned lowest = 0;
@@ -176,7 +180,7 @@ int postbag__paho_on_message(
     void *ctx, char *topic, int topic_len, MQTTAsync_message *m)
 {
     struct paho *t = ctx;
-    /* Paho may give 0 for the length of a topic without a NUL. */
+    /* Paho may pass a topic_len of 0, which means that the topic is a C string. */
     const MQTTLenString name = {
         topic_len > 0 ? topic_len : (int)strlen(topic), topic};
     postbag__paho_path_note_packet(t);

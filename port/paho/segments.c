@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Smaller TCP segments for a path that drops large packets and does not report
- * its MTU.  After a stall, the next connection has a smaller maximum segment
- * size.  The SYN announces it, so it applies in both directions.
+ * Reduces the TCP segment size for a network that drops large packets without
+ * reporting its MTU.  After a stall, the next connection has a smaller maximum
+ * segment size.  The SYN announces that size, so it applies in both directions.
  *
- * The size must be set before connect, which Paho's socket does not allow.  Such
- * a connection therefore goes through a tunnel.
+ * The size must be set before connect(), which is impossible on Paho's socket.
+ * Such a connection therefore goes through our own socket in tunnel.c.
  */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -14,7 +14,7 @@
 
 #include "paho_transport.h"
 
-/* The two limits fit the smallest MTU of IPv6 and of IPv4. */
+/* 1220 bytes fit the minimum MTU of IPv6, and 536 bytes fit that of IPv4. */
 enum { STEP_FULL, STEP_SMALL, STEP_SMALLEST };
 static const int segment_bytes[] = {[STEP_SMALL] = 1220, [STEP_SMALLEST] = 536};
 
@@ -23,9 +23,11 @@ static unsigned is_loopback(const char *address)
     return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }
 
-/* An outage or a hung broker can look like such a path.  Small segments add
-   under 1 % to a transfer, so later connections keep them.  The smallest add 6
-   %, so they need better evidence and last for one connection. */
+/* Chooses the next connection's TCP segment size from how this one ended.  An
+ * outage or a hung broker can look like a network that drops large packets.
+ * STEP_SMALL adds under 1 % of traffic, so later connections keep it.
+ * STEP_SMALLEST adds 6 %, so it needs a clear stall and lasts for only one
+ * connection. */
 void postbag__paho_segments_plan(struct paho *t, enum ending ending)
 {
     struct server *s = t->hop;

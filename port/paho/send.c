@@ -103,7 +103,8 @@ static void on_failed(void *ctx, MQTTAsync_failureData *d)
     settle(ctx, POSTBAG_ELINK, 0, NULL);
 }
 
-/* Pass on the broker's Reason String, truncated. */
+/* Reports a refused message to the engine, with the broker's Reason String if there
+ * is one.  A long string is truncated. */
 static void refused(struct slot *s, int reason, MQTTProperties *p)
 {
     const MQTTProperty *property =
@@ -145,7 +146,8 @@ static int publish(struct paho *t, const struct publish *m)
     int rc = MQTTAsync_send(
         t->handle, m->topic, (int)m->payload_len, m->payload, 1, m->retain, &r);
     pthread_rwlock_unlock(&t->handle_in_use);
-    /* Only this error is the message's fault. */
+    /* Only invalid UTF-8 is the message's fault.  Other errors concern the
+     * connection. */
     return rc == MQTTASYNC_BAD_UTF8_STRING
                ? POSTBAG_EINVAL
                : postbag__paho_link_result(t, "publish", rc);
@@ -153,14 +155,15 @@ static int publish(struct paho *t, const struct publish *m)
 
 /* ---- properties ---------------------------------------------------------- */
 
-/* A property list that points into the frame; Paho copies it in send.
-   MQTTProperties_add would copy it again, under Paho's global heap lock. */
+/* Builds the property list of a PUBLISH.  The list points into the caller's frame,
+ * and MQTTAsync_send copies it.  MQTTProperties_add is avoided, because it would
+ * make a second copy, under Paho's global heap lock. */
 struct builder {
     MQTTProperties list;
     int err;
 };
 
-/* The array is kept for the next send. */
+/* Makes t->properties large enough for this frame.  Later sends reuse the array. */
 static int reserve_properties(struct paho *t, const struct postbag_frame *f)
 {
     enum { STANDARD_PROPERTIES = 5 };
@@ -183,7 +186,8 @@ static MQTTLenString string_of(struct builder *b, const void *bytes, size_t len)
     };
 }
 
-/* bytes is the encoded size of the value (MQTT 5, 2.2.2.2). */
+/* Appends a property to the list.  `bytes` is the encoded size of its value (MQTT
+ * 5, 2.2.2.2). */
 static void add(struct builder *b, const MQTTProperty *p, size_t bytes)
 {
     if ((size_t)b->list.length > REMAINING_MAX)
@@ -239,19 +243,20 @@ static int build(struct builder *b, const struct postbag_frame *f)
     return b->err;
 }
 
-/* ---- the cork ------------------------------------------------------------ */
+/* ---- queueing messages during a burst ---- */
 
 /*
- * While the transport is corked, the callback of the next PUBACK passes queued
- * messages to Paho.  MQTTAsync_send needs the mutex that Paho's threads hold
- * for all their work.  The engine's thread would sleep on it for each message,
- * whereas a callback holds it already.  tests/bench/README.md has figures.
+ * The engine "corks" the transport while it sends a burst.  Messages are then
+ * queued here, and the callback of the next PUBACK passes them to Paho.  That is
+ * faster, because MQTTAsync_send needs Paho's global mutex.  A callback already
+ * holds it, whereas the engine's thread would wait for it for each message.
+ * tests/bench/README.md has figures.
  *
- * Nagle's algorithm is on meanwhile, because Paho writes each packet alone and
- * a TCP segment for each costs more CPU time than the write.
+ * Nagle's algorithm is on meanwhile.  Paho writes each packet separately, and a TCP
+ * segment for each costs more CPU time than the write.
  *
- * Order is kept: only the engine's thread appends, one thread at a time
- * flushes, and a message stays in the queue until Paho has it.
+ * Order is kept: only the engine's thread appends, one thread at a time flushes,
+ * and a message stays in the queue until Paho has it.
  */
 struct queued {
     struct queued *next;
@@ -327,8 +332,9 @@ static void drop_first(struct cork *c)
     free(p);
 }
 
-/* Pass the queue to Paho, unless the peer has gone meanwhile.  These sends have
-   returned already, so an error can only be reported by dropping the link. */
+/* Passes the queued messages to Paho, unless the peer has gone.  The engine was
+ * already told that these sends succeeded, so an error can only be reported by
+ * dropping the connection. */
 static void flush(struct paho *t)
 {
     struct cork *c = &t->cork;
@@ -385,7 +391,9 @@ static size_t varint_size(size_t number)
     return bytes;
 }
 
-/* Paho ignores Maximum Packet Size, and the broker would disconnect. */
+/* Returns EINVAL if the PUBLISH would be too large for MQTT or for this broker.
+ * Paho ignores the broker's Maximum Packet Size, and the broker would
+ * disconnect. */
 static int check_size(const struct paho *t, const struct postbag_frame *f,
     const MQTTProperties *p)
 {
@@ -404,14 +412,15 @@ static int check_size(const struct paho *t, const struct postbag_frame *f,
 }
 
 /*
- * Poll the socket first, so that a stalled or dead link gets no new messages.
- * Paho queues unwritten data without limit and resumes a second late (issues
- * 721, 1153).  For a failed write, see workarounds/write_guard.c.  Messages that
- * join the cork's queue share the polls of its first message and of flush.
+ * Publishes one message.  The socket is polled first, so that a stalled or dead
+ * link gets no new messages: Paho would queue unwritten data without limit, and
+ * resume a second late (Paho issues 721, 1153).  During a burst, only the first
+ * message that enters our queue polls, and flush() polls again.
  *
- * Before 1.3.15, destroying a handle leaks the topic and payload of its queued
- * messages: at most window_bytes.  At full speed on loopback 17 were queued on
- * average (without the cork 0.5 on two CPUs, and 17 on one).
+ * Paho before 1.3.15 leaks the topic and payload of each message that is still in
+ * its own queue when the handle is destroyed.  That is at most window_bytes.  At
+ * full speed on loopback, Paho's queue held 17 messages on average.  Without our
+ * queue it held 0.5 on two CPUs, and 17 on one.
  */
 int postbag__paho_send(struct postbag_transport *base,
     const struct postbag_frame *f, uint32_t token)
@@ -420,7 +429,8 @@ int postbag__paho_send(struct postbag_transport *base,
     struct builder b = {.list = MQTTProperties_initializer};
     struct slot *s = NULL;
     int err;
-    if (f->retain && t->is_retain_refused) /* Paho does not check */
+    /* The broker does not support RETAIN, and Paho does not check that. */
+    if (f->retain && t->is_retain_refused)
         return POSTBAG_EINVAL;
     err = reserve_properties(t, f);
     b.list.array = t->properties;
@@ -456,7 +466,8 @@ void postbag__paho_send_end(struct paho *t)
     while (t->cork.count > 0)
         drop_first(&t->cork);
     pthread_mutex_unlock(&t->lock);
-    /* Also covers commands that Paho dropped silently when out of memory. */
+    /* Fail each message that is still in flight.  This includes any send that Paho
+     * dropped without a callback because it was out of memory. */
     for (size_t i = 0; i < SLOT_COUNT; i++) {
         if (t->slots[i].is_used)
             settle(&t->slots[i], POSTBAG_ELINK, 0, NULL);

@@ -2,9 +2,9 @@
 /*
  * The connection's socket: its options, its state, and shutting it down.
  *
- * We keep a duplicate of the descriptor, because Paho closes its own without
- * notice and the number may then be reused.  With a tunnel, Paho's socket is
- * only the first of two on the way to the broker.
+ * We keep a duplicate of the descriptor, because Paho closes its own without notice
+ * and the number may then be reused.  With WebSocket or a proxy, Paho's socket
+ * leads only to our tunnel, which has a second socket to the broker.
  */
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -15,14 +15,16 @@
 
 #include "workarounds/workarounds.h"
 
-/* The socket that leads to the broker, given our duplicate of Paho's. */
+/* Returns the socket that leads to the broker: the tunnel's if there is a tunnel,
+ * or else `fd`, our duplicate of Paho's socket. */
 static int remote_of(const struct paho *t, int fd)
 {
     return t->tunnel != NULL ? postbag__paho_tunnel_socket(t->tunnel) : fd;
 }
 
-/* Paho sets no options, so a dead peer would be noticed late.  Errors are
-   ignored: none of these is worth losing the connection. */
+/* Turns on TCP's keepalive and user timeout.  Paho sets neither, so a dead peer
+ * would be noticed late.  Errors are ignored, because the connection works without
+ * them. */
 static void set_options(int fd)
 {
     int on = 1;
@@ -32,7 +34,7 @@ static void set_options(int fd)
         fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
-/* Call with the lock held. */
+/* Replaces our duplicate of Paho's socket by `fd`.  The caller holds t->lock. */
 static void set_socket(struct paho *t, int fd)
 {
     if (t->fd >= 0)
@@ -49,8 +51,9 @@ int postbag__paho_socket_adopt(struct paho *t, int fd)
     socklen_t len = sizeof(peer);
     if (fd < 0 || getpeername(fd, (struct sockaddr *)&peer, &len) != 0)
         return POSTBAG_EPROTO;
-    /* Otherwise a child process could keep the connection open after we exit.
-       Until the CONNACK the descriptor is unknown and stays inheritable. */
+    /* Set close-on-exec, or a child process could keep the connection open after we
+     * exit.  This cannot be done earlier, because we learn Paho's descriptor only
+     * with the CONNACK. */
     (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
     t->paho_fd = fd;
     fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
@@ -89,7 +92,8 @@ static int state_of(struct paho *t, int fd)
     if (p.revents & (POLLHUP | POLLRDHUP | POLLNVAL))
         return POSTBAG_ELINK;
     if ((p.revents & POLLERR) && !postbag__paho_socket_is_alive(p.fd)) {
-        /* we consumed the error, so Paho would not see it */
+        /* The check has cleared the socket's error, so Paho would not see it.  Shut
+         * the socket down to make Paho notice. */
         postbag__paho_socket_shut(t);
         return POSTBAG_ELINK;
     }

@@ -2,15 +2,18 @@
 /*
  * SUBSCRIBE and UNSUBSCRIBE, and their answers.
  *
- * With RETAIN as published, a replay of a retained message looks like a new
- * one.  So a two-way filter is subscribed twice: first with the replay and an
- * odd Subscription Identifier, then without it and with the next even one.  The
- * upper bits of an identifier hold the number of the round of requests.  They
- * distinguish the session's backlog from the messages that the current round
- * has caused.
+ * A two-way filter is one whose topics are forwarded in both directions between two
+ * brokers.  It uses Retain As Published, so a stored retained message that the
+ * broker replays looks like a new message.  To tell them apart, the filter is
+ * subscribed twice.  The first SUBSCRIBE asks for the replay and has an odd
+ * Subscription Identifier.  The second asks for none and has the next even one.
  *
- * A request may be made while others are pending, also from the event `up`.
- * `subscribed` is then reported when all are answered.
+ * Each call that subscribes to such filters is a round, whose number is in the
+ * identifiers' upper bits.  It distinguishes older messages in the session from
+ * those that the current round has caused.
+ *
+ * A request may be made while others are pending, also from the event `up`.  The
+ * event `subscribed` is reported when all are answered.
  */
 #include <stdio.h>
 #include <string.h>
@@ -22,7 +25,9 @@
 
 enum { SEND_RETAINED = 0, SEND_RETAINED_IF_NEW = 1, SEND_NO_RETAINED = 2 };
 
-enum { IDS_PER_ROUND = 1 << 14, ROUNDS = 127 }; /* an ID fits in three bytes */
+/* A Subscription Identifier is round * IDS_PER_ROUND plus a number for the filter.
+ * With these limits, its encoding fits in three bytes. */
+enum { IDS_PER_ROUND = 1 << 14, ROUNDS = 127 };
 
 static void note_answer(struct paho *t)
 {
@@ -40,10 +45,10 @@ static void refused(struct paho *t, int reason)
     postbag__paho_link_drop(t, POSTBAG_EREFUSED, reason, text);
 }
 
-/* The context of each request is its struct postbag_subscription.  All requests
-   of the operation `subscribe` share t->plain.  For those, a grant below QoS 1
-   ends the connection: QoS 0 can lose commands, and that operation has no other
-   way to report it. */
+/* Handles a SUBACK or UNSUBACK, and tells the engine once all requests are
+ * answered.  The requests of postbag__paho_subscribe all share t->plain, which
+ * cannot return a result.  So for them, a refusal ends the connection.  So does a
+ * grant of QoS 0, which can lose commands. */
 static void answered(struct postbag_subscription *request, int reason)
 {
     struct paho *t = request->transport_data;
@@ -78,8 +83,8 @@ static void on_granted5(void *ctx, MQTTAsync_successData5 *d)
     answered(ctx, (int)d->reasonCode);
 }
 
-/* Any other code means that the connection died, which is reported
-   separately. */
+/* Handles a failed request only if the broker refused it.  A lower code means that
+ * the connection died, which another callback reports. */
 static void on_refused(void *ctx, MQTTAsync_failureData *d)
 {
     if (d->code >= SUBACK_REFUSED)
@@ -104,8 +109,9 @@ static int expect_answers(struct paho *t, size_t count)
     return state == LINK_LOST ? POSTBAG_ELINK : POSTBAG_ESTATE;
 }
 
-/* The identifier is a hash of the filter's text, not its position, because
-   messages in the session outlive a change of the filter list. */
+/* Returns the filter's part of its Subscription Identifier, an even number.  It is
+ * a hash of the filter's text and not a position in the list, because messages in
+ * the broker's session outlive a change of that list. */
 static unsigned even_id(const char *filter)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
@@ -138,8 +144,9 @@ unsigned postbag__paho_replay_hints(
     pthread_mutex_lock(&t->lock);
     if (t->round_state == ROUND_ANSWERED)
         hints |= POSTBAG_HINT_ANSWERED;
-    /* An identifier without a round number comes from an older release or from
-       the broker. */
+    /* Flag a message whose Subscription Identifier is from an earlier round of
+     * subscribing.  Round 0 proves nothing: such an identifier comes from an older
+     * release or from the broker. */
     unsigned round = t->arrived_filter_id / IDS_PER_ROUND;
     if (round != 0 && (round != t->round || t->round_state == ROUND_NONE))
         hints |= POSTBAG_HINT_OLD_ID;
@@ -147,8 +154,9 @@ unsigned postbag__paho_replay_hints(
     return is_replay ? hints | POSTBAG_HINT_REPLAY : hints;
 }
 
-/* The first round number is arbitrary, so that it seldom equals the last one of
-   an earlier process. */
+/* Advances the round number, which goes into the Subscription Identifiers of the
+ * next requests.  The first number comes from the clock, so that it seldom equals
+ * the last one that an earlier process used. */
 static void begin_round(struct paho *t)
 {
     struct timespec now = {0};
@@ -165,7 +173,10 @@ static void on_first_granted(void *ctx, MQTTAsync_successData5 *d)
     note_answer(ctx);
 }
 
-/* Only the second answer is reported. */
+/* Subscribes to the filter twice: first with retained messages and an odd
+ * Subscription Identifier, then without them and with the next even one.  An odd
+ * identifier thus marks a replayed message.  The engine gets only the second
+ * SUBACK. */
 static int subscribe_twice(struct paho *t, const char *filter, int qos,
     MQTTAsync_responseOptions *second)
 {
@@ -187,8 +198,9 @@ static int subscribe_twice(struct paho *t, const char *filter, int qos,
     return MQTTAsync_subscribe(t->handle, filter, qos, second);
 }
 
-/* Send one packet per filter.  In a packet with several filters, Paho reports a
-   refusal as success, and it leaks the options when the connection dies. */
+/* Sends a SUBSCRIBE or UNSUBSCRIBE for a single filter.  With several filters in
+ * one packet, Paho reports a refusal as success, and leaks the options if the
+ * connection dies. */
 static int send_request(
     struct paho *t, const char *filter, struct postbag_subscription *request)
 {
@@ -219,7 +231,8 @@ static int send_request(
         rc = MQTTAsync_subscribe(t->handle, filter, !request->qos0, &r);
     pthread_rwlock_unlock(&t->handle_in_use);
     int err = postbag__paho_link_result(t, "subscribe", rc);
-    /* The event `lost` has the cause, which an error here would hide. */
+    /* If the connection is lost, return OK.  The engine gets the cause with the
+     * event `lost`, and an error here would hide that cause. */
     return postbag__paho_link_state(t) == LINK_LOST ? POSTBAG_OK : err;
 }
 

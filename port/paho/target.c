@@ -32,7 +32,8 @@ const struct server *postbag__paho_target_server(struct paho *t, uint32_t n)
     return t->hop;
 }
 
-/* Paho drops the interface that a link-local address needs. */
+/* Returns 1 for an IPv4 or IPv6 address that Paho can connect to.  A link-local
+ * IPv6 address is unusable, because Paho drops its interface (the scope id). */
 static unsigned is_usable(const struct addrinfo *a)
 {
     if (a->ai_family != AF_INET6)
@@ -41,8 +42,8 @@ static unsigned is_usable(const struct addrinfo *a)
     return in6->sin6_scope_id == 0;
 }
 
-/* Copy the family's usable address number n (from 0) to out.  Returns 0 if
-   there is no such address. */
+/* Writes usable address number `n` (from 0) to `out` as text, counting only IPv6 or
+ * only IPv4 addresses.  Returns 0 if there is no such address. */
 static unsigned find(
     const struct addrinfo *list, unsigned is_v6, uint32_t n, char *out)
 {

@@ -7,7 +7,8 @@
 
 #include "paho_transport.h"
 
-/* Otherwise a PUBLISH waits for the TCP acknowledgement of the last one. */
+/* Turns Nagle's algorithm off.  With it, a PUBLISH would wait until TCP has
+ * acknowledged the previous one. */
 void postbag__paho_socket_no_delay(int fd)
 {
     int on = 1;

@@ -27,8 +27,9 @@ static inline size_t text_bom(const char *text, size_t len)
     return text_prefix(text, len, "\xEF\xBB\xBF");
 }
 
-/* The length of the blank at the start, else 0: ASCII white space, and the
- * spaces that come with text copied from web pages and word processors. */
+/* Returns the length in bytes of the blank character at the start of the text, or
+ * 0.  Blanks are ASCII white space, and the Unicode spaces that come with text
+ * copied from web pages and word processors. */
 static inline size_t text_blank(const char *text, size_t len)
 {
     const unsigned char *u = (const unsigned char *)text;
@@ -64,7 +65,8 @@ static inline int text_is_pkcs11(const char *value)
     return value != NULL && strncasecmp(value, "pkcs11:", 7) == 0;
 }
 
-/* Why a file that begins with these bytes cannot be read as text, or NULL. */
+/* Returns an error text if a file that begins with these bytes is UTF-16, UTF-32 or
+ * binary.  Otherwise returns NULL. */
 static inline const char *text_objection(const char *start, size_t len)
 {
     static const char utf16[] = "is UTF-16, save it as UTF-8";
@@ -77,7 +79,8 @@ static inline const char *text_objection(const char *start, size_t len)
         return utf16;
     if (memchr(start, '\0', len) == NULL)
         return NULL;
-    /* Without a byte order mark: every second byte of ASCII is zero. */
+    /* Detect UTF-16 without a byte order mark: for ASCII characters, every second
+     * byte is zero. */
     int alternates = len >= 4;
     for (size_t i = 1; i < len && i < 8; i++)
         alternates &= (start[i] == '\0') != (start[i - 1] == '\0');

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Starting threads: ours, and Paho's.
+ * Starts threads, both ours and Paho's.
  *
- * MQTTAsync_connect starts Paho's two threads, which inherit the caller's
- * priority and signal mask and also serve the application's own clients.  So a
- * launcher thread makes that call.  Raising a priority needs privileges, so the
- * caller of postbag_start creates one launcher, which stays while engines run.
- * If no engine runs, each call starts its own launcher.
+ * MQTTAsync_connect starts Paho's two threads.  They inherit the caller's priority
+ * and signal mask, and they also serve the application's own Paho clients.  So a
+ * helper thread, the launcher, makes that call.
+ *
+ * The engine's thread has a low priority, and raising a priority needs privileges.
+ * So the thread that calls postbag_start creates the launcher, which stays while
+ * any engine runs.  If no engine runs, each connect starts its own launcher.
  */
 #include <errno.h>
 #include <semaphore.h>
@@ -17,11 +19,12 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards launcher */
 static struct {
-    _Atomic pid_t process; /* the process that it runs in; 0: none */
+    /* The process in which the launcher thread runs, or 0 if it does not run. */
+    _Atomic pid_t process;
     unsigned users;
     pthread_t thread;
     sem_t asked, answered;
-    MQTTAsync handle; /* NULL: end the thread */
+    MQTTAsync handle; /* the handle to connect, or NULL to end the thread */
     const MQTTAsync_connectOptions *options;
     int result;
 } launcher;
@@ -42,7 +45,9 @@ int postbag__paho_thread_start(
         (void)sigdelset(&mask, faults[i]);
     (void)pthread_sigmask(SIG_SETMASK, &mask, &before);
     int error = pthread_create(out, &attributes, run, arg);
-    if (error == EINVAL) /* thread-local data does not fit that stack */
+    /* EINVAL means that the program's thread-local data does not fit the small
+     * stack.  Try again with the default size. */
+    if (error == EINVAL)
         error = pthread_create(out, NULL, run, arg);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)pthread_attr_destroy(&attributes);
@@ -70,7 +75,8 @@ static void *serve(void *arg)
     }
 }
 
-/* Returns 1 if the launcher runs.  Call release in either case. */
+/* Adds a user of the launcher thread, and starts the thread if necessary.  Returns
+ * 1 if it runs.  Call release() afterwards, whatever the result. */
 static unsigned acquire(void)
 {
     launcher.users++;

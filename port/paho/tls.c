@@ -47,7 +47,8 @@ static void record_error(struct tls *s, const char *text)
 
 /* ---- the handshake, on Paho's threads ------------------------------------ */
 
-/* Record why OpenSSL rejects a certificate, and never override it. */
+/* OpenSSL's verify callback.  It records why a certificate was rejected, and never
+ * changes OpenSSL's verdict. */
 static int on_verify(int is_good, X509_STORE_CTX *ctx)
 {
     char text[TLS_TEXT_BYTES];
@@ -88,7 +89,8 @@ static unsigned on_psk(SSL *ssl, const char *hint, char *identity,
 }
 #endif
 
-/* SNI is for names only (RFC 6066, 3). */
+/* Sets the name or IP address that the broker's certificate must have.  Only a name
+ * is also sent as SNI, which forbids addresses (RFC 6066, 3). */
 static unsigned set_name(SSL *ssl, struct tls *s)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
@@ -99,7 +101,9 @@ static unsigned set_name(SSL *ssl, struct tls *s)
            SSL_set_tlsext_host_name(ssl, s->name) == 1;
 }
 
-/* Not SSL_use_cert_and_key, which fails with a key of libp11's provider. */
+/* Sets our client certificate, key and chain, if we have them.
+ * SSL_use_cert_and_key would be shorter, but it fails with a key from libp11's
+ * PKCS#11 provider. */
 static unsigned set_certificate(SSL *ssl, const struct tls *s)
 {
     return s->certificate == NULL ||
@@ -114,8 +118,9 @@ static unsigned set_alpn(SSL *ssl, const struct tls *s)
            SSL_set_alpn_protos(ssl, s->alpn, s->alpn_len) == 0;
 }
 
-/* Allow only PSK cipher suites; with others a certificate would be accepted
-   instead.  Not every broker supports a PSK with TLS 1.3. */
+/* Sets up the pre-shared key, if there is one.  Only PSK cipher suites are allowed,
+ * or the broker could authenticate with a certificate instead.  TLS is limited to
+ * 1.2, because not every broker supports a PSK with 1.3. */
 static unsigned set_psk(SSL *ssl, const struct tls *s)
 {
     if (s->psk_len == 0)
@@ -137,7 +142,8 @@ static void on_start(SSL *ssl, struct tls *s)
     } else if (s->session != NULL) {
         postbag__paho_session_offer(ssl, s->session);
     }
-    postbag__paho_socket_no_delay(SSL_get_fd(ssl)); /* for the CONNECT */
+    /* Turn Nagle's algorithm off now, so that it does not delay the CONNECT. */
+    postbag__paho_socket_no_delay(SSL_get_fd(ssl));
     pthread_mutex_lock(&tls_lock);
     s->is_begun = 1;
     pthread_mutex_unlock(&tls_lock);
@@ -234,7 +240,8 @@ unsigned postbag__paho_tls_is_begun(const struct paho *t)
     return is_begun;
 }
 
-/* The likely cause of an error that OpenSSL reports during the handshake. */
+/* Returns a question to append to OpenSSL's handshake error `reason`, which
+ * suggests the likely cause.  Returns "" if there is no suggestion. */
 static const char *hint(const struct paho *t, const char *reason)
 {
     static const char *const no_tls[] = {
@@ -248,7 +255,8 @@ static const char *hint(const struct paho *t, const char *reason)
     return "";
 }
 
-/* OpenSSL's line is thread:error:code:library:function:reason:file:line:... */
+/* Records the reason from one line of OpenSSL's error queue.  The line has the form
+ * thread:error:code:library:function:reason:file:line:... */
 static int on_error(const char *line, size_t len, void *ctx)
 {
     struct paho *t = ctx;
@@ -272,13 +280,15 @@ void postbag__paho_tls_options(struct paho *t, MQTTAsync_SSLOptions *out)
     *out = (MQTTAsync_SSLOptions)MQTTAsync_SSLOptions_initializer;
     out->enableServerCertAuth = 1;
     out->disableDefaultTrustStore = 1;
-    /* set_name checks the server's name, because Paho knows only an address. */
+    /* Turn off Paho's host name check, because Paho is given only an IP address.
+     * set_name() makes OpenSSL check the name instead. */
     out->verify = 0;
     out->ssl_error_cb = on_error;
     out->ssl_error_context = t;
 }
 
-/* Like Paho's context, this one has no trust store. */
+/* Creates a TLS client on the tunnel's socket `fd`.  Its context has no trust
+ * store, so the handshake fails unless on_start() has applied all our settings. */
 SSL *postbag__paho_tls_client(struct paho *t, int fd)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());

@@ -1,17 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * OpenSSL 3 frees its state in an exit handler, while threads still use it, and
- * before the destructors of C++ globals, which may stop the engine.
+ * Keeps connections from using OpenSSL after its cleanup at process exit.
  *
- * The first user of OpenSSL can turn that handler off, so we do.  If the
- * application was first, we leave OpenSSL in two steps:
- * - Our own exit handler, which runs earlier, ends TLS attempts and allows no
- *   more.  Paho crashes if it starts a handshake once the cleanup has begun.
- * - When the cleanup begins, established connections end.  Until then, another
- *   exit handler can still deliver messages and disconnect in order.
+ * OpenSSL 3 frees its state in an exit handler.  Threads may still use it then, and
+ * the destructors of C++ globals, which may stop the engine, have not yet run.  The
+ * first user of OpenSSL can turn that handler off, so we do.
+ *
+ * If the application used OpenSSL first, we stop using it in two steps:
+ * - Our own exit handler, which runs earlier, ends TLS attempts and allows no more.
+ *   Paho crashes if it starts a handshake once the cleanup has begun.
+ * - When the cleanup begins, established connections end.  Until then, another exit
+ *   handler can still deliver messages and disconnect in order.
  *
  * exit() may be called from a callback that holds our locks or Paho's.  So each
- * connection is ended by a thread, for which we wait a limited time.
+ * connection is ended by a new thread, for which we wait a limited time.
  */
 #include <openssl/crypto.h>
 #include <stdatomic.h>
@@ -24,7 +26,9 @@
 #define WAIT_S 5
 
 static _Atomic enum exit_phase phase;
-static _Atomic pid_t process; /* a forked child must leave the sockets alone */
+/* The process that last tried to connect.  When a forked child exits, it must not
+ * end that process's connections. */
+static _Atomic pid_t process;
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct paho *transports; /* linked by at_exit.next */
@@ -43,7 +47,9 @@ void postbag__paho_exit_note_attempt(struct paho *t)
 static void enter(enum exit_phase next)
 {
     struct timespec deadline;
-    if (phase >= next) /* the application has called OPENSSL_cleanup */
+    /* The phase is already reached if the application itself called
+     * OPENSSL_cleanup. */
+    if (phase >= next)
         return;
     phase = next;
     if (process != getpid())
@@ -76,8 +82,9 @@ static void on_cleanup(void)
     enter(EXIT_NO_OPENSSL);
 }
 
-/* OpenSSL accepts a new allocator only until its first allocation.  That shows
-   whether it has been used. */
+/* Returns 1 if nothing in the process has used OpenSSL yet.  It tests whether
+ * OpenSSL still accepts a new allocator, which it does only until its first
+ * allocation. */
 static unsigned is_openssl_unused(void)
 {
     CRYPTO_malloc_fn allocate = NULL;

@@ -29,7 +29,8 @@ int64_t postbag__paho_tls_end_of(const X509 *certificate)
 
 /* ---- reading PEM files --------------------------------------------------- */
 
-/* OpenSSL skips a byte order mark, but reads no lines that end in CR alone. */
+/* Reads a PEM file, and turns each lone CR into LF, because OpenSSL cannot read
+ * such line ends.  A byte order mark can stay, since OpenSSL skips it. */
 static int read_pem(struct bytes *out, const char *option, const char *path,
     struct postbag_fault *why)
 {
@@ -37,7 +38,8 @@ static int read_pem(struct bytes *out, const char *option, const char *path,
     if (err != POSTBAG_OK)
         return err;
     const char *what = text_objection((const char *)out->data, out->len);
-    /* PEM followed by zeros, as read from a flash partition, is fine. */
+    /* Accept a file with zero bytes if it contains PEM.  A dump of a flash
+     * partition is padded with zeros. */
     if (what != NULL && memmem(out->data, out->len, "-----BEGIN", 10) == NULL) {
         postbag__paho_bytes_free(out);
         return postbag__paho_refuse(why, POSTBAG_ELINK,
@@ -49,7 +51,8 @@ static int read_pem(struct bytes *out, const char *option, const char *path,
     return POSTBAG_OK;
 }
 
-/* Without a callback OpenSSL would ask on the terminal. */
+/* Gives OpenSSL the password of an encrypted key, and notes that it was asked for.
+ * Without this callback, OpenSSL would ask on the terminal. */
 static int on_key_password(char *out, int size, int is_writing, void *ctx)
 {
     struct key_attempt *a = ctx;
@@ -113,7 +116,8 @@ static int load_ca_file(
     return err;
 }
 
-/* OpenSSL reads a certificate from the folder only when it needs it. */
+/* Adds the folder ca_path to the trust store.  OpenSSL reads a certificate from the
+ * folder only when it needs one, so check here that the folder is readable. */
 static int load_ca_path(
     struct tls *s, const char *path, struct postbag_fault *why)
 {
@@ -153,7 +157,8 @@ static int load_store(struct tls *s, const struct postbag_paho_config *c,
 
 /* ---- the client certificate and its key ---------------------------------- */
 
-/* The first certificate is ours, the others lead to its CA. */
+/* Parses cert_file.  Its first certificate is our own, and the rest form the chain
+ * to the CA. */
 static int parse_chain(
     struct tls *s, BIO *bio, const char *path, struct postbag_fault *why)
 {
@@ -201,8 +206,10 @@ static unsigned can_sign(EVP_PKEY *key)
     return is_signed;
 }
 
-/* A TPM checks the password only when the key signs.  So a new password is
-   tested here, under tls_key_guard.c, instead of failing in each handshake. */
+/* Parses a private key in PEM form.  A key in a TPM checks its password only when
+ * it signs.  So a password that has not yet worked is tested here with a signature.
+ * If it is wrong, tls_key_guard.c prevents further tries, which would lock the
+ * TPM. */
 static int parse_key(struct key_attempt *a, struct postbag_fault *why)
 {
     BIO *bio = BIO_new_mem_buf(a->source, (int)a->source_len);
@@ -243,7 +250,8 @@ static int load_chain(
     return err;
 }
 
-/* a->path is NULL for a pkcs11: URI, which may hold the PIN. */
+/* Checks that the private key belongs to our certificate.  For a pkcs11: URI,
+ * a->path is NULL: the URI may hold the PIN, so the error must not show it. */
 static int check_key(
     const struct tls *s, const struct key_attempt *a, struct postbag_fault *why)
 {
@@ -353,7 +361,8 @@ static int load_psk(struct tls *s, const struct postbag_paho_config *c,
 
 /* ---- loading everything -------------------------------------------------- */
 
-/* Encode "a,b" in wire format, as 1 a 1 b.  config.c has validated the list. */
+/* Encodes the comma-separated ALPN names for the wire, where a length byte precedes
+ * each name.  config.c has already validated the list. */
 static void load_alpn(struct tls *s, const char *names)
 {
     while (names != NULL) {
@@ -365,8 +374,8 @@ static void load_alpn(struct tls *s, const char *names)
     }
 }
 
-/* Drop the trailing dot of a name such as "example.org.", because no
-   certificate has it. */
+/* Stores the name that the broker's certificate must have.  A trailing dot, as in
+ * "example.org.", is dropped, because certificates never have one. */
 static void load_name(struct tls *s, const char *name)
 {
     unsigned char address[sizeof(struct in6_addr)];

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A token or a TPM locks itself after a few wrong PINs, and the core retries
- * for ever.  So a PIN or password that a key has rejected is never presented to
- * it again by this process.  Every private key is loaded through here.
+ * Protects against a PIN lockout.  A PKCS#11 token or a TPM locks itself after a
+ * few wrong PINs, and the engine reconnects for ever.  So this process never
+ * presents a PIN or password again to a key that has rejected it.  Every private
+ * key is loaded through this file.
  */
 #include <openssl/sha.h>
 #include <stdlib.h>
@@ -11,9 +12,12 @@
 #include "tls_state.h"
 
 struct record {
-    unsigned char digest[SHA256_DIGEST_LENGTH]; /* of the key and the PIN */
+    /* A hash of the PIN and of the key's file contents or URI. */
+    unsigned char digest[SHA256_DIGEST_LENGTH];
     unsigned has_worked;
-    struct postbag_fault rejection; /* code 0: none */
+    /* The error with which the key rejected this PIN.  Its code is 0 if it has
+     * not. */
+    struct postbag_fault rejection;
     struct record *next;
 };
 

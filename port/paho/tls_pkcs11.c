@@ -10,15 +10,16 @@
 #include "text.h"
 #include "tls_state.h"
 
-/* pkcs11-provider's file: a DER sequence of a description and the URI. */
+/* The PEM label of pkcs11-provider's key files.  Such a file holds no key, but a
+ * DER sequence of a description and a pkcs11: URI. */
 #define PEM_LABEL "PKCS#11 PROVIDER URI"
 
 struct request {
-    char *uri;         /* without the PIN */
+    char *uri;         /* the pkcs11: URI without the PIN */
     char *attributes;  /* a copy of the URI, cut into pieces */
-    size_t size;       /* size of each of these two buffers */
+    size_t size;       /* the size of `uri`, and of `attributes` */
     struct bytes file; /* contents of the pin-source file */
-    const char *pin;   /* NULL: none */
+    const char *pin;   /* the PIN, or NULL if there is none */
     /* The URI is from a PEM file.  Its module-* attributes are then ignored, as
        pkcs11-provider does. */
     unsigned is_from_pem;
@@ -47,7 +48,9 @@ static int take_pin(
     return err;
 }
 
-/* The engine takes ';' between any attributes, also those of the query. */
+/* Copies the URI to r->uri without its PIN attributes, and sets r->pin from them.
+ * The copy separates all attributes with ';', which libp11's OpenSSL engine accepts
+ * even for those of the query part. */
 static int parse(struct request *r, const char *uri, struct postbag_fault *why)
 {
     r->size = strlen(uri) + 1;
@@ -115,13 +118,14 @@ static char *uri_in(const unsigned char *der, long len)
     return uri;
 }
 
-/* OpenSSL could decode this file too, but it would log in to the token several
-   times per attempt. */
+/* Loads the key if the PEM file holds a pkcs11: URI, and otherwise does nothing.
+ * OpenSSL could decode such a file itself, but it would log in to the token several
+ * times per attempt, which soon locks the token if the PIN is wrong. */
 int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
     const char *pin, struct postbag_fault *why)
 {
     static char no_password[] =
-        ""; /* with NULL, OpenSSL may ask the terminal */
+        ""; /* if this were NULL, OpenSSL might prompt on the terminal */
     struct request r = {.pin = pin, .is_from_pem = 1};
     unsigned char *der = NULL;
     long len = 0;

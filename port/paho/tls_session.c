@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Resuming TLS sessions, which saves sending both certificate chains.
+ * Resumes TLS sessions, which saves sending both certificate chains.  A transport
+ * keeps the last session of each broker in memory.
  *
- * Each server of a transport keeps its last session, in memory.  A resumed
- * handshake checks no certificate.  So a session is offered only if our
- * credentials are unchanged and unexpired, and the server's chain passes the
- * current trust store.  After a day the server gets to check ours again.
+ * A resumed handshake checks no certificate.  So a session is offered only if our
+ * credentials are unchanged and unexpired, and the broker's chain passes the
+ * current trust store.  After a day, a full handshake lets the broker check our
+ * certificate again.
  */
 #include <openssl/err.h>
 #include <stdlib.h>
@@ -18,11 +19,12 @@ enum { LIFETIME_S = 86400 };
 
 struct tls_session {
     SSL_SESSION *last;
-    STACK_OF(X509) * chain; /* the server's, from the full handshake */
-    time_t verified_s;      /* when that was */
+    /* The broker's certificate chain, from the last full handshake. */
+    STACK_OF(X509) * chain;
+    time_t verified_s; /* the time of that handshake */
     unsigned char identity[SHA256_DIGEST_LENGTH];
     _Atomic unsigned has_worked; /* the last handshake led to a connection */
-    _Atomic unsigned is_offered; /* in this attempt */
+    _Atomic unsigned is_offered; /* this attempt tries to resume `last` */
 };
 
 static time_t wall_s(void)
@@ -102,8 +104,9 @@ void postbag__paho_session_prepare(struct paho *t)
     (void)ERR_pop_to_mark();
 }
 
-/* Store and offer only copies, because OpenSSL invalidates the session of a
-   connection that breaks. */
+/* OpenSSL calls this with each new TLS session, which we store for the next
+ * attempt.  We store and offer only copies, because OpenSSL invalidates the session
+ * of a connection that breaks. */
 static int on_session(SSL *ssl, SSL_SESSION *session)
 {
     struct tls_session *kept = postbag__paho_tls_of(ssl)->session;
@@ -119,7 +122,8 @@ static int on_session(SSL *ssl, SSL_SESSION *session)
 
 void postbag__paho_session_offer(SSL *ssl, struct tls_session *kept)
 {
-    SSL_CTX *context = SSL_get_SSL_CTX(ssl); /* of this connection only */
+    /* Changing the context is safe, because no other connection uses it. */
+    SSL_CTX *context = SSL_get_SSL_CTX(ssl);
     SSL_SESSION *copy = kept->last != NULL ? SSL_SESSION_dup(kept->last) : NULL;
     (void)SSL_CTX_set_session_cache_mode(
         context, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);

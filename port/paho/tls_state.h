@@ -12,104 +12,124 @@
 #define PSK_IDENTITY_BYTES 129
 #define PSK_BYTES 256
 
-/* Reference-counted.  The transport owns one reference, and so does each SSL
-   object that uses it. */
+/* The TLS settings and results of one connection attempt.  The transport holds one
+ * reference to this struct, and so does each SSL object that uses it. */
 struct tls {
     unsigned owners;
 
     /* These fields do not change once they are loaded. */
-    char name[HOST_BYTES]; /* required in the broker's certificate */
-    unsigned is_address;   /* name is an IP address */
-    X509_STORE *store;     /* trusted CAs; empty with a PSK */
+    /* The name that the broker's certificate must have. */
+    char name[HOST_BYTES];
+    unsigned is_address; /* name is an IP address */
+    X509_STORE *store;   /* trusted CAs; empty with a PSK */
     unsigned has_ca_path;
-    X509 *certificate; /* ours; NULL: none */
+    X509 *certificate; /* our client certificate, or NULL */
     STACK_OF(X509) * chain;
     EVP_PKEY *key;
     int64_t own_end_s;
-    unsigned char alpn[ALPN_BYTES]; /* as on the wire */
+    unsigned char alpn[ALPN_BYTES]; /* the ALPN names in wire format */
     unsigned alpn_len;
-    char psk_identity[PSK_IDENTITY_BYTES]; /* "": no PSK */
+    char psk_identity[PSK_IDENTITY_BYTES]; /* empty without a pre-shared key */
     unsigned char psk[PSK_BYTES];
     size_t psk_len;
-    unsigned char identity[SHA256_DIGEST_LENGTH]; /* hash of all credentials */
-    unsigned lacks_identity;                      /* hashing failed */
-    struct tls_session *session; /* the server's; NULL: do not resume */
+    /* A hash of all credentials.  A session is resumed only while the hash stays
+     * the same. */
+    unsigned char identity[SHA256_DIGEST_LENGTH];
+    unsigned lacks_identity; /* `identity` could not be computed */
+    /* The session that is kept for this broker, or NULL if none may be resumed. */
+    struct tls_session *session;
 
-    /* Results of the handshake.  tls_lock in tls.c guards these fields and
-       owners. */
-    SSL *ssl; /* Paho's, for use in its callbacks */
+    /* The results of the handshake.  tls_lock in tls.c guards these fields, and
+     * also `owners`. */
+    SSL *ssl; /* the connection's SSL object; use it only in Paho's callbacks */
     unsigned is_begun;
     unsigned is_alpn_missed;
     int64_t server_end_s;
     char text[TLS_TEXT_BYTES]; /* the first error, or "" */
 };
 
-/* workarounds/tls_hook.c reports the handshakes that are ours. */
+/* The callbacks through which workarounds/tls_hook.c reports the TLS handshakes of
+ * our own connections. */
 struct tls_hook {
-    /* An SSL object holds a reference for its lifetime.  retain runs under the
-       hook's lock. */
+    /* These take and drop the reference to `s` that an SSL object holds for its
+     * lifetime.  `retain` may run under the lock of tls_hook.c. */
     void (*retain)(struct tls *s);
     void (*release)(struct tls *s);
     void (*on_start)(SSL *ssl, struct tls *s);
     void (*on_done)(SSL *ssl, struct tls *s);
     void (*on_alert)(struct tls *s, int alert);
 };
-/* May be repeated with the same callbacks.  OK or ENOMEM. */
+/* Installs the callbacks in OpenSSL.  It may be called again with the same
+ * callbacks.  Returns OK or ENOMEM. */
 int postbag__paho_tls_hook(const struct tls_hook *callbacks);
-/* Report the handshake of an SSL object that we created ourselves. */
+/* Makes the tls_hook callbacks run for an SSL object that we created, not Paho. */
 void postbag__paho_tls_attach(SSL *ssl, struct tls *s);
-/* NULL if the SSL object is not ours. */
+/* Returns our state for this SSL object, or NULL if the object is not ours. */
 struct tls *postbag__paho_tls_of(const SSL *ssl);
 
-/* tls.c, for a tunnel: a client for this attempt on fd, or NULL. */
+/* tls.c.  Creates a TLS client on the socket `fd` of a WebSocket or proxy tunnel.
+ * Returns NULL on failure. */
 SSL *postbag__paho_tls_client(struct paho *t, int fd);
-/* Record the errors in this thread's OpenSSL queue. */
+/* Takes the first error in this thread's OpenSSL queue as the cause of the failed
+ * attempt, and empties the queue. */
 void postbag__paho_tls_record_errors(struct paho *t);
 
-/* tls_session.c, in the order of their calls.  bind adds to s->identity. */
+/* tls_session.c resumes TLS sessions.  An attempt calls these functions in this
+ * order.  `bind` adds a credential to the hash s->identity. */
 void postbag__paho_session_bind(struct tls *s, const void *data, size_t len);
 void postbag__paho_session_prepare(struct paho *t);
 void postbag__paho_session_offer(SSL *ssl, struct tls_session *kept);
-/* The broker has accepted the CONNECT. */
+/* Call this when the broker has accepted the CONNECT.  Only then may the session be
+ * resumed later. */
 void postbag__paho_session_worked(struct tls_session *kept);
 
 /* One attempt to load a private key. */
 struct key_attempt {
-    /* Sets key, or fills why and returns ELINK or ENOMEM. */
+    /* Loads the key into `key`.  On failure, fills *why and returns ELINK or
+     * ENOMEM. */
     int (*load)(struct key_attempt *a, struct postbag_fault *why);
-    const char *source; /* a URI, or the text of a file */
+    const char *source; /* a pkcs11: URI, or the contents of a key file */
     size_t source_len;
-    const char *option, *path; /* for errors about a key file */
-    const char *pin;           /* PIN or password; NULL: none */
-    unsigned has_worked;       /* this source and PIN worked in this process */
-    unsigned is_asked;         /* OpenSSL wanted the PIN */
-    unsigned is_rejected;      /* set by load: never try this PIN again */
+    const char *option, *path; /* the key file's option and path, for errors */
+    const char *pin;           /* the PIN or password, or NULL */
+    /* This process has already loaded this key with this PIN. */
+    unsigned has_worked;
+    unsigned is_asked; /* OpenSSL wanted the PIN */
+    /* `load` sets this if the PIN was wrong, so that it is never tried again. */
+    unsigned is_rejected;
     EVP_PKEY *key;
 };
-/* tls_key_guard.c: call a->load, or repeat the error of its rejection. */
+/* tls_key_guard.c.  Calls a->load, unless this key has already rejected this PIN.
+ * In that case it returns the earlier error again. */
 int postbag__paho_key_load(struct key_attempt *a, struct postbag_fault *why);
 
-/* tls_pkcs11.c: load the key that uri names; ELINK or ENOMEM. */
+/* tls_pkcs11.c.  Loads the key that a pkcs11: URI names.  Fails with ELINK or
+ * ENOMEM. */
 int postbag__paho_pkcs11_load(EVP_PKEY **out, const char *uri, const char *pin,
     struct postbag_fault *why);
-/* The same for a URI in a PEM file.  OK without a key if the file has none. */
+/* Loads the key that a pkcs11: URI inside a PEM file names.  If the file has no
+ * such URI, returns OK and loads nothing. */
 int postbag__paho_pkcs11_load_pem(EVP_PKEY **out, const struct bytes *file,
     const char *pin, struct postbag_fault *why);
-/* tls_token.c: the load function for a URI without a PIN. */
+/* tls_token.c.  Loads a key from a PKCS#11 token, as the `load` of a key_attempt.
+ * a->source is the key's URI, without the PIN. */
 int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why);
 
-/* workarounds/tls_write_guard.c: call when the handshake is done. */
+/* workarounds/tls_write_guard.c.  Hides failed writes on this connection from Paho,
+ * which would free memory twice.  Call it when the handshake is done. */
 void postbag__paho_tls_write_guard(SSL *ssl);
 
-/* tls_files.c.  load fails with ELINK or ENOMEM, and *why names the option and
-   the file.  clear frees what load allocated, also after an error. */
+/* tls_files.c.  tls_load reads the certificates and keys that the options name.  It
+ * fails with ELINK or ENOMEM, and *why then names the option and the file.  Call
+ * tls_clear to free them, also after an error. */
 int postbag__paho_tls_load(struct tls *out, const char *name,
     const struct postbag_paho_config *c, struct postbag_fault *why);
 void postbag__paho_tls_clear(struct tls *s);
 /* The certificate's expiry time, in seconds since 1970. */
 int64_t postbag__paho_tls_end_of(const X509 *certificate);
 
-/* tls_name.c: copy the common name.  Returns NULL, or why it cannot. */
+/* tls_name.c.  Copies the certificate's common name to `name`.  Returns NULL, or an
+ * error text. */
 const char *postbag__paho_common_name(
     const X509 *certificate, char name[POSTBAG_PAHO_NAME_SIZE]);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A private key in a PKCS#11 token, through the provider that OpenSSL's
- * configuration activates, or else through libp11's engine.  Debian 12 has only
- * the engine, and OpenSSL 4 has only providers.
+ * Loads a private key from a PKCS#11 token.  It uses the provider that OpenSSL's
+ * configuration activates, or else libp11's OpenSSL ENGINE.  Both are needed:
+ * Debian 12 has only the ENGINE, and OpenSSL 4 has only providers.
  *
  * Runs under the lock of tls_key_guard.c.
  */
@@ -16,11 +16,13 @@
 
 #include "tls_state.h"
 
-/* The return values of PKCS#11 from CKR_PIN_INCORRECT to CKR_PIN_LOCKED. */
+/* PKCS#11's error codes for a PIN range from CKR_PIN_INCORRECT to
+ * CKR_PIN_LOCKED. */
 #define PIN_INCORRECT 0xA0
 #define PIN_LOCKED 0xA4
 
-/* The PIN error in OpenSSL's queue, or 0.  Empties the queue. */
+/* Empties OpenSSL's error queue.  Returns the PKCS#11 code of a PIN error that was
+ * in it, or 0. */
 static int pin_error(void)
 {
     int found = 0;
@@ -34,10 +36,10 @@ static int pin_error(void)
     return found;
 }
 
-/* ---- a provider ---------------------------------------------------------- */
+/* ---- loading through an OpenSSL provider ---- */
 
-/* Gives the PIN once.  Otherwise the answer is empty, because after a refusal
-   pkcs11-provider would ask on the terminal. */
+/* Answers the provider's first prompt with the PIN, and later prompts with an empty
+ * text.  If we gave no answer, pkcs11-provider would ask on the terminal. */
 static int on_prompt(UI *ui, UI_STRING *prompt)
 {
     struct key_attempt *a = UI_get0_user_data(ui);
@@ -51,8 +53,8 @@ static int on_prompt(UI *ui, UI_STRING *prompt)
     return UI_set_result(ui, prompt, pin) == 0;
 }
 
-/* The method is never freed, because libp11's provider keeps a pointer to
-   it. */
+/* Returns the UI_METHOD that answers PIN prompts with on_prompt.  It is never
+ * freed, because libp11's provider keeps a pointer to it. */
 static UI_METHOD *prompter(void)
 {
     static UI_METHOD *method;
@@ -61,7 +63,8 @@ static UI_METHOD *prompter(void)
     return UI_method_set_reader(method, on_prompt) == 0 ? method : NULL;
 }
 
-/* Stops at the first failure, since the next load would log in again. */
+/* Returns the first private key that the URI names, or NULL.  It stops at the first
+ * failure, because another OSSL_STORE_load would log in to the token again. */
 static EVP_PKEY *first_key(struct key_attempt *a)
 {
     EVP_PKEY *key = NULL;
@@ -80,8 +83,9 @@ static EVP_PKEY *first_key(struct key_attempt *a)
     return key;
 }
 
-/* pkcs11-provider reports a wrong PIN and a missing key alike, without an
-   error.  But after a good login it does not ask for the PIN again. */
+/* Returns 1 if the token accepted the PIN of an earlier load.  pkcs11-provider
+ * gives no error for either a wrong PIN or a missing key.  But after a successful
+ * login, it does not ask for the PIN again. */
 static unsigned is_logged_in(const char *uri)
 {
     struct key_attempt without_pin = {.source = uri};
@@ -89,7 +93,8 @@ static unsigned is_logged_in(const char *uri)
     return !without_pin.is_asked;
 }
 
-/* Returns 0 if there is no provider.  *pin gets the PIN error. */
+/* Tries to load a->key through OpenSSL's pkcs11 provider.  Returns 0 if there is no
+ * such provider.  Sets *pin to the PKCS#11 code of a PIN error, or to 0. */
 static unsigned try_provider(struct key_attempt *a, int *pin)
 {
     OSSL_STORE_LOADER *loader = OSSL_STORE_LOADER_fetch(NULL, "pkcs11", NULL);
@@ -104,21 +109,23 @@ static unsigned try_provider(struct key_attempt *a, int *pin)
     return 1;
 }
 
-/* ---- the engine ---------------------------------------------------------- */
+/* ---- loading through libp11's OpenSSL ENGINE ---- */
 
 #ifdef POSTBAG_WITH_ENGINE
 static EVP_PKEY *load_with(ENGINE *engine, const struct key_attempt *a)
 {
     if (a->pin != NULL && ENGINE_ctrl_cmd_string(engine, "PIN", a->pin, 0) != 1)
         return NULL;
-    /* The default method would ask on the terminal. */
+    /* Pass UI_null(), because the default method would ask for a PIN on the
+     * terminal. */
     return ENGINE_load_private_key(
         engine, a->source, (UI_METHOD *)(uintptr_t)UI_null(), NULL);
 }
 
-/* Like try_provider.  Until a key was found, each attempt starts the module
-   anew, so that it sees a token that came late.  Afterwards the module must
-   stay, for that key. */
+/* Tries to load a->key through libp11's ENGINE, and returns 0 if there is none.
+ * Sets *pin to the code of a PIN error, or to 0.  Until a key is found, each
+ * attempt restarts the PKCS#11 module, so that it sees a token that appeared late.
+ * After that the module stays loaded, because the key needs it. */
 static unsigned try_engine(struct key_attempt *a, int *pin)
 {
     static unsigned is_kept;
@@ -141,7 +148,7 @@ static unsigned try_engine(struct key_attempt *a, int *pin)
 }
 #endif
 
-/* ---- provider or engine -------------------------------------------------- */
+/* ---- choosing between the provider and the ENGINE ---- */
 
 int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
 {
@@ -150,7 +157,8 @@ int postbag__paho_token_load(struct key_attempt *a, struct postbag_fault *why)
     unsigned has_provider = try_provider(a, &pin);
     unsigned has_engine = 0;
 #ifdef POSTBAG_WITH_ENGINE
-    /* Once a provider has reached the token, the engine is not tried. */
+    /* Once the provider has reached the token in this process, libp11's ENGINE is
+     * never tried. */
     static unsigned has_reached;
     has_reached |= a->key != NULL || a->is_asked || pin != 0;
     if (!has_reached)

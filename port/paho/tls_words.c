@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Error messages for TLS failures, with advice.  The core keeps only about the
- * first 120 bytes, so the important part comes first.  The broker chooses the
- * names in its certificate, so unprintable bytes are shown as '?'.
- *
- * Called by tls.c, on Paho's threads.
+ * Error messages for TLS failures, with advice.  The engine keeps only about the
+ * first 120 bytes of a message, so the important part comes first.  The broker
+ * chooses the names in its certificate, so unprintable bytes in them are shown as
+ * '?'. tls.c calls these functions on Paho's threads.
  */
 #include <arpa/inet.h>
 #include <openssl/x509v3.h>
@@ -13,7 +12,7 @@
 
 #include "tls_state.h"
 
-/* 2024-01-01: a wall clock before it was never set. */
+/* 2024-01-01.  A clock that shows an earlier time is taken to be unset. */
 #define CLOCK_IS_SET_S INT64_C(1704067200)
 #define DATE_BYTES 32
 #define NAMES_BYTES 80

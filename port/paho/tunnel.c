@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * WebSocket and HTTP proxies.  Paho speaks plain MQTT to a loopback socket, and
- * one thread per connection copies the bytes to and from the broker:
+ * A tunnel connects Paho to a broker over WebSocket or through an HTTP proxy.  Paho
+ * speaks plain MQTT to a loopback socket, and one thread per connection copies the
+ * bytes to and from the broker:
  *
  *     Paho --TCP--> tunnel --[CONNECT] [TLS] [WebSocket]--> broker
  *
- * Paho's own support (1.3.12 to 1.3.16) is not usable.  It keeps partly read
- * frames in global buffers, so two connections get each other's bytes.  To put
- * the real name into Host it must resolve that name, under its global mutex.
- * It waits up to 10 s for a proxy under that mutex, and drops the status code.
+ * Paho's own support (1.3.12 to 1.3.16) is not usable.  It keeps partly read frames
+ * in global buffers, so two connections get each other's bytes.  To put the real
+ * name into Host it must resolve that name, under its global mutex.  It waits up to
+ * 10 s for a proxy under that mutex, and drops the status code.
  *
- * Other connections use the tunnel only after a stall (segments.c).  It drains
- * up to a quarter slower, and cannot connect with `lo` down or filtered.
+ * A plain connection uses a tunnel only when it needs small TCP segments after a
+ * stall (segments.c).  A tunnel sends a backlog up to a quarter slower, and cannot
+ * connect if the loopback interface is down or filtered.
  *
- * The thread never calls Paho and raises no event.  After any failure it ends
- * the stream to Paho, whose callbacks report the loss as usual.  It discards
- * what Paho still writes, so no write of Paho fails (workarounds/write_guard.c).
- * It has no timeouts, because the core has them.
- *
- * A direct connection uses a tunnel too if it needs small segments (segments.c).
+ * The thread never calls Paho and raises no event.  After any failure it ends the
+ * stream to Paho, whose callbacks report the loss as usual.  It discards what Paho
+ * still writes, so no write of Paho fails (workarounds/write_guard.c).  It has no
+ * timeouts, because the engine has its own.
  */
 #include <poll.h>
 #include <stdlib.h>
@@ -30,9 +30,10 @@
 #include "tunnel_state.h"
 #include "workarounds/workarounds.h"
 
-/* The TLS handshake may call a PKCS#11 module or a TPM provider. */
+/* The tunnel's thread needs a large stack, because its TLS handshake may call a
+ * PKCS#11 module or a TPM provider. */
 #define STACK_BYTES 1048576u
-/* The longest wait for the last bytes of a socket that Paho has closed. */
+/* How long a closing tunnel waits for Paho's last bytes on the loopback socket. */
 #define LINGER_MS 1000
 
 /* ---- copying; each step returns 1 for progress, 0 to wait, -1 at the end -- */
@@ -63,7 +64,8 @@ static int step_out(struct tunnel *n)
         int result = write_buffer(&n->remote, b);
         if (result >= 0)
             return result;
-        /* What the broker sent before it hung up can still be read. */
+        /* The write failed.  Drop the outgoing bytes but keep running, because what
+         * the broker sent before it hung up can still be read. */
         (void)shutdown(n->remote.fd, SHUT_RDWR);
         b->at = b->end;
         return 1;
@@ -140,8 +142,8 @@ static void copy(struct tunnel *n)
     }
 }
 
-/* Pass on Paho's last packets, such as a PUBACK or DISCONNECT, and close the
-   protocols.  Never waits for the broker. */
+/* Sends Paho's last packets, such as a PUBACK or DISCONNECT, to the broker.  Then
+ * closes the WebSocket and the TLS session.  Never waits for the broker. */
 static void flush(struct tunnel *n)
 {
     uint16_t code = htons((uint16_t)postbag__paho_ws_close_code(&n->reader));
@@ -175,7 +177,8 @@ static void *run(void *arg)
 {
     struct tunnel *n = arg;
     unsigned is_accepted = postbag__paho_tunnel_accept(n);
-    /* A forked child may hold the descriptor too. */
+    /* Stop listening with shutdown().  close() alone would not stop it if a forked
+     * child also holds the descriptor. */
     (void)shutdown(n->listener, SHUT_RDWR);
     (void)close(n->listener);
     n->listener = -1;
@@ -185,7 +188,9 @@ static void *run(void *arg)
     }
     if (n->remote.fd >= 0)
         (void)shutdown(n->remote.fd, SHUT_RDWR);
-    OPENSSL_thread_stop(); /* later it could race with the cleanup at exit */
+    /* Free this thread's OpenSSL state now.  When the thread ends, that could race
+     * with OpenSSL's cleanup at process exit. */
+    OPENSSL_thread_stop();
     pthread_mutex_lock(&n->lock);
     n->is_closed = 1;
     pthread_cond_broadcast(&n->closed);

@@ -152,7 +152,8 @@ unsigned postbag__paho_ws_why(const struct ws_reader *r, char *out, size_t size)
                meaning(code), reason[0] != '\0' ? ": " : "", reason) > 0;
 }
 
-/* The server's code is echoed, unless no frame may carry it. */
+/* Returns the status code for our close frame.  It repeats the server's code,
+ * unless that code may not be sent or the server's frame was invalid. */
 unsigned postbag__paho_ws_close_code(const struct ws_reader *r)
 {
     unsigned code = received_code(r);

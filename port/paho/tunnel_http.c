@@ -16,15 +16,17 @@
 
 #include "tunnel_state.h"
 
-#define LINE_BYTES 128 /* longer lines are cut; we need none of them */
+/* Longer lines of a response are cut.  The headers that we need are shorter. */
+#define LINE_BYTES 128
 #define HEAD_MAX_BYTES 65536
 #define BASE64_BYTES(n) (((n) + 2) / 3 * 4 + 1)
-#define LOGIN_BYTES 1024 /* the limit of option proxy */
+#define LOGIN_BYTES 1024 /* the longest value of the option `proxy` */
 #define NONCE_BYTES 16
 #define WS_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 #define SWITCHING_PROTOCOLS 101
 
-enum { CLOSED = -1, NOT_HTTP = 0 }; /* in place of a status code */
+/* read_status returns these when there is no HTTP status code. */
+enum { CLOSED = -1, NOT_HTTP = 0 };
 
 /* What the WebSocket handshake needs of a response's headers. */
 struct headers {
@@ -55,8 +57,9 @@ __attribute__((format(printf, 3, 4))) static unsigned send_text(
     return at == len;
 }
 
-/* Reads byte by byte, to leave what follows the head in the stream.  Returns 0
-   if the stream ends or *budget is used up. */
+/* Reads one line of an HTTP header, without its blanks.  It reads byte by byte, so
+ * that the data after the headers stays in the stream.  Returns 0 if the stream
+ * ends, or after *budget bytes. */
 static unsigned read_line(
     struct tunnel *n, struct stream *s, char line[LINE_BYTES], size_t *budget)
 {
@@ -79,7 +82,8 @@ static unsigned read_line(
     return 0;
 }
 
-/* The value if line is that header, else NULL.  name ends with the colon. */
+/* If `line` is the header `name`, returns its value, and otherwise NULL.  `name`
+ * includes the colon. */
 static char *value_of(char *line, const char *name)
 {
     size_t len = strlen(name);
@@ -125,7 +129,7 @@ static unsigned read_headers(
     return 0;
 }
 
-/* The code of a status line, CLOSED or NOT_HTTP. */
+/* Reads an HTTP status line.  Returns its status code, or CLOSED, or NOT_HTTP. */
 static int read_status(struct tunnel *n, size_t *budget)
 {
     char line[LINE_BYTES];
@@ -141,8 +145,9 @@ static int read_status(struct tunnel *n, size_t *budget)
                                            : NOT_HTTP;
 }
 
-/* Like read_status, but skips interim responses (RFC 9110, 15.2).  It also
-   reads the headers of a 1xx or 2xx response. */
+/* Returns the status code of the final HTTP response, or CLOSED, or NOT_HTTP.
+ * Interim responses (RFC 9110, 15.2) are skipped.  For status 101 or 2xx, the
+ * headers are read into *out. */
 static int read_response(struct tunnel *n, struct headers *out)
 {
     size_t budget = HEAD_MAX_BYTES;
@@ -157,7 +162,9 @@ static int read_response(struct tunnel *n, struct headers *out)
     return status;
 }
 
-/* Paho skips its CONNECT request if no_proxy lists the loopback address. */
+/* Answers the HTTP CONNECT request that Paho sends when it takes the tunnel for its
+ * proxy.  If no_proxy lists the loopback address, Paho starts with MQTT instead,
+ * and needs no answer. */
 unsigned postbag__paho_http_answer_paho(struct tunnel *n)
 {
     struct headers ignored;
@@ -251,7 +258,8 @@ static const char *upgrade_hint(int status, unsigned is_tls)
                              : "is the path in uri right?";
 }
 
-/* The header for which we must fail the connection, or NULL. */
+/* Returns the name of a header that is missing or wrong in the server's WebSocket
+ * handshake, or NULL if all are right. */
 static const char *wrong_header(const struct headers *h, const char *accept)
 {
     if (!h->has_upgrade)
@@ -291,7 +299,8 @@ unsigned postbag__paho_http_upgrade(struct tunnel *n)
     if (!make_key(key, expected))
         return postbag__paho_tunnel_fail(
             n, "OpenSSL has no random numbers or no SHA-1");
-    /* The same name as in SNI, and no default port: some servers insist. */
+    /* Build the Host header.  Some servers insist that it has the same name as SNI,
+     * and that it omits a default port. */
     postbag__paho_host_and_port(t->tls != NULL ? t->tls->name : s->host,
         s->port == (t->tls != NULL ? 443 : 80) ? 0 : s->port, host,
         sizeof(host));

@@ -9,7 +9,8 @@
 
 #include "tunnel_state.h"
 
-/* Bounds the search for Paho's socket, which has the lowest free number. */
+/* is_own_client searches the descriptors below this number.  Paho's socket got the
+ * lowest free number, so it should be among them. */
 #define DESCRIPTOR_MAX 65536
 
 static unsigned fail_with(struct tunnel *n, const char *what, int error)
@@ -27,8 +28,9 @@ static unsigned is_same(
            a->sin_addr.s_addr == b->sin_addr.s_addr;
 }
 
-/* Any local program can connect to the listener, and would then use our client
-   certificate and proxy login.  So the client must be a socket of this process. */
+/* Returns 1 if `client` is a socket of this process.  Any local program can connect
+ * to the tunnel's listener, and could otherwise use our client certificate and
+ * proxy login. */
 static unsigned is_own_client(
     const struct tunnel *n, const struct sockaddr_in *client)
 {

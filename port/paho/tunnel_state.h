@@ -7,9 +7,9 @@
 
 #include "tls_state.h"
 
-#define TUNNEL_BUFFER_BYTES 16384 /* one TLS record */
+#define TUNNEL_BUFFER_BYTES 16384 /* the most data in one TLS record */
 #define WS_HEADER_BYTES 8         /* longest header of a frame we send */
-#define WS_CONTROL_BYTES 125      /* RFC 6455, 5.5 */
+#define WS_CONTROL_BYTES 125      /* longest control payload (RFC 6455, 5.5) */
 #define WS_BINARY 0x2
 #define WS_CLOSE 0x8
 #define WS_PING 0x9
@@ -19,16 +19,16 @@
 struct stream {
     int fd;
     SSL *ssl;
-    short events; /* poll events that the blocked calls wait for */
+    short events; /* the poll events to wait for after a call would block */
 };
 
-/* The bytes from at to end are still to be written. */
+/* The bytes from index `at` up to `end` are still to be written. */
 struct buffer {
     size_t at, end;
     unsigned char bytes[TUNNEL_BUFFER_BYTES];
 };
 
-/* The frame that is arriving. */
+/* The state of the parser for incoming WebSocket frames. */
 struct ws_reader {
     unsigned char header[10];
     size_t header_len;
@@ -36,20 +36,25 @@ struct ws_reader {
     unsigned char ping[WS_CONTROL_BYTES];
     size_t ping_len;
     unsigned is_pong_due;
-    unsigned char close[WS_CONTROL_BYTES]; /* the code and the reason */
+    /* A close frame's payload: the status code and the reason. */
+    unsigned char close[WS_CONTROL_BYTES];
     size_t close_len;
-    unsigned is_closed; /* by a close frame or an invalid one */
+    unsigned is_closed; /* a close frame or an invalid frame has arrived */
     unsigned is_invalid;
 };
 
 struct tunnel {
-    struct paho *owner; /* the thread reads only what is fixed for an attempt */
+    /* The transport.  The tunnel's thread reads only those of its fields that do
+     * not change during an attempt. */
+    struct paho *owner;
     const struct server *broker;
     pthread_t thread;
-    int wake; /* an eventfd */
+    int wake; /* an eventfd that wakes the tunnel's thread to stop it */
     struct sockaddr_in local;
     char address[sizeof("127.0.0.1:65535")];
-    unsigned is_paho_proxy; /* workarounds/proxy.c */
+    /* Paho was told that this tunnel is its HTTP proxy, to override http_proxy in
+     * the environment. */
+    unsigned is_paho_proxy;
 
     /* Only the tunnel's thread uses these. */
     int listener;
@@ -77,22 +82,27 @@ unsigned postbag__paho_stream_wait(const struct tunnel *n, struct stream *s);
 unsigned postbag__paho_tunnel_fail(struct tunnel *n, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* tunnel_setup.c.  These wait, and return 0 after a failure or a stop. */
+/* tunnel_setup.c.  These accept Paho's connection, and connect to the broker.  They
+ * block, and return 0 if they fail or the tunnel is stopped. */
 unsigned postbag__paho_tunnel_accept(struct tunnel *n);
 unsigned postbag__paho_tunnel_connect(struct tunnel *n);
 
-/* tunnel_http.c, likewise. */
+/* tunnel_http.c.  These block, and return 0 if they fail or the tunnel is
+ * stopped. */
 unsigned postbag__paho_http_answer_paho(struct tunnel *n);
 unsigned postbag__paho_http_connect(struct tunnel *n);
 unsigned postbag__paho_http_upgrade(struct tunnel *n);
 
-/* tunnel_frames.c.  Turn b's bytes into a frame; WS_HEADER_BYTES before them
-   must be free.  0 if there is no random mask. */
+/* tunnel_frames.c.  Turns the bytes in `b` into a WebSocket frame, in place.  The
+ * WS_HEADER_BYTES before them must be free.  Returns 0 if it cannot get random
+ * bytes for the mask. */
 unsigned postbag__paho_ws_wrap(struct buffer *b, unsigned opcode);
-/* Reduce received bytes to their MQTT data, in place; returns its length. */
+/* Removes the WebSocket framing from received bytes, in place.  Returns the length
+ * of the MQTT data that remains. */
 size_t postbag__paho_ws_unwrap(
     struct ws_reader *r, unsigned char *bytes, size_t len);
-/* Describe why r is closed; 0 if the server gave no cause. */
+/* Writes why the WebSocket was closed to `out`.  Returns 0 if the server gave no
+ * cause. */
 unsigned postbag__paho_ws_why(
     const struct ws_reader *r, char *out, size_t size);
 /* The status code for our own close frame. */

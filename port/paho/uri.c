@@ -9,15 +9,19 @@
 /* How much of an invalid URI its error message shows. */
 #define SHOWN_BYTES 60
 
-/* One URI of the comma-separated list; points into the option. */
+/* One URI in the comma-separated option `uri`.  It points into the option's
+ * text. */
 struct entry {
     const char *text;
     size_t len;
-    size_t number;     /* from 1 */
-    const char *query; /* the option's first '?', or its end */
+    size_t number; /* its position in the list, from 1 */
+    /* The first '?' in the whole option, or the option's end if it has none. */
+    const char *query;
 };
 
-/* A query may hold a token, even one with a comma, so none of it is quoted. */
+/* Reports an invalid URI.  The message quotes nothing after the option's first '?',
+ * because a query may hold a token.  Even later entries are hidden, since a comma
+ * in the token would have split it. */
 static int bad_uri(
     const struct entry *entry, const char *what, struct postbag_fault *why)
 {
@@ -35,7 +39,7 @@ static const struct scheme {
     const char *prefix;
     unsigned is_tls;
     unsigned port;
-    const char *path; /* the default; NULL: not WebSocket */
+    const char *path; /* the default WebSocket path, or NULL for plain MQTT */
 } schemes[] = {
     {"tcp://", 0, 1883, NULL},
     {"mqtt://", 0, 1883, NULL},
@@ -59,7 +63,8 @@ static const struct scheme *scheme_of(const struct entry *entry)
     return NULL;
 }
 
-/* Parse "" or ":1" to ":65535"; 0 if the text is invalid. */
+/* Parses a port from ":1" to ":65535".  Returns `otherwise` for an empty text, and
+ * 0 for an invalid one. */
 static unsigned parse_port(const char *text, size_t len, unsigned otherwise)
 {
     unsigned port = 0;
@@ -98,9 +103,10 @@ static const char *parse_address(
     struct server *out, const char *text, size_t len, unsigned default_port)
 {
     if (len > 0 && text[len - 1] == '/')
-        len--; /* an empty path */
+        len--; /* ignore a trailing slash */
     size_t host = len > 0 ? host_len(text, len) : 0;
-    /* For ".example" OpenSSL would accept any subdomain. */
+    /* Refuse a leading dot too.  For ".example", OpenSSL would accept a certificate
+     * for any subdomain. */
     if (host == 0 || host >= sizeof(out->host) || text[0] == '.')
         return "expected host or host:port after the scheme";
     unsigned is_bracketed = text[0] == '[';
@@ -144,7 +150,8 @@ static const char *parse_server(
     return parse_address(out, rest, len, scheme->port);
 }
 
-/* The next entry from *at on; *at is NULL after the last. */
+/* Returns the URI at *at, and advances *at past its comma.  After the last URI, *at
+ * is NULL. */
 static struct entry next_entry(const char **at, size_t number)
 {
     const char *from = *at + strspn(*at, BLANKS);
@@ -180,8 +187,8 @@ static int add_server(
     const char *what = parse_server(s, entry, scheme);
     if (what != NULL)
         return bad_uri(entry, what, why);
-    /* With a proxy, every broker is tunneled, because Paho itself would follow
-       http_proxy. */
+    /* If the option `proxy` is set, even a broker that no_proxy exempts goes
+     * through our tunnel.  Connecting by itself, Paho would follow http_proxy. */
     s->is_tunneled = s->path != NULL || out->proxy.port != 0;
     s->is_proxied =
         out->proxy.port != 0 && !no_proxy_is_listed(s->host, no_proxy_list());
@@ -240,7 +247,8 @@ unsigned postbag__paho_percent_decode(char *text)
     return 1;
 }
 
-/* [http://][user:password@]host[:port].  No error quotes any of it. */
+/* Parses the option `proxy`: [http://][user:password@]host[:port].  No error
+ * message quotes it, because it may hold a password. */
 static int parse_proxy(
     struct servers *out, const char *url, struct postbag_fault *why)
 {

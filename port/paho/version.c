@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Which Paho the process runs with; its headers do not say. */
+/* Finds the version of the Paho library at run time.  Paho's headers do not state
+ * it. */
 #include <string.h>
 
 #include "paho_transport.h"
@@ -8,7 +9,8 @@ static pthread_once_t once = PTHREAD_ONCE_INIT;
 static const char *version = "unknown";
 static unsigned has_tls;
 
-/* Runs only once, because Paho rewrites a static table in each call. */
+/* Reads Paho's version and whether it has TLS.  This must run only once, because
+ * MQTTAsync_getVersionInfo rewrites a static table in each call. */
 static void read_version(void)
 {
     for (const MQTTAsync_nameValue *item = MQTTAsync_getVersionInfo();

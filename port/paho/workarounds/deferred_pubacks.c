@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it writes the PUBACK as soon as its
- * callback returns, so each message would need a sync of its own.
+ * Holds PUBACKs back, so that several incoming messages can share one commit.  Paho
+ * 1.3.12 to 1.3.16 writes each PUBACK as soon as its callback returns, so each
+ * message would need its own fsync.
  *
- * Over plain TCP, Paho writes with writev.  If the program has replaced that
- * (write_guard.c), each PUBACK is kept here and reported as written.  The
- * operation `acknowledge` lets the oldest ones leave, between Paho's packets.
+ * Over plain TCP, Paho writes with writev.  If the program has replaced writev (see
+ * write_guard.c), each PUBACK is kept here and reported to Paho as written.
+ * postbag__paho_acknowledge later sends the oldest ones, between Paho's packets.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -19,7 +20,8 @@
 enum { PUBACK = 0x40, PUBACK_BYTES = 4, PING_AFTER_S = 2 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-/* Newest first: an older entry may name a descriptor that Paho has closed. */
+/* The connections that hold PUBACKs back, newest first.  A search by descriptor
+ * thus finds the live one, even if a closed connection had the same number. */
 static struct paho *connections;
 
 static int64_t now_s(void)
@@ -29,16 +31,17 @@ static int64_t now_s(void)
     return now.tv_sec;
 }
 
-/* After a write, Linux delays its TCP acknowledgements until the next one.  A
-   broker that uses Nagle's algorithm would wait for them, and its pause would
-   end the next group early. */
+/* Makes TCP acknowledge incoming data at once.  After a write, Linux delays its
+ * ACKs in the hope of another write.  A broker that uses Nagle's algorithm would
+ * pause for those ACKs, and fewer messages would then share the next commit. */
 static void acknowledge_segments_at_once(int fd)
 {
     int on = 1;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
 }
 
-/* Write the PUBACKs that may leave.  EAGAIN if some remain. */
+/* Sends the held PUBACKs that the engine has allowed.  Returns EAGAIN if some of
+ * them could not be sent yet. */
 static int flush(struct paho *t)
 {
     struct deferred_pubacks *d = &t->deferred;
@@ -52,9 +55,11 @@ static int flush(struct paho *t)
         send(t->fd, d->bytes + d->start, due, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent < 0 && (errno == EAGAIN || errno == EINTR))
         return POSTBAG_EAGAIN;
-    if (sent > PUBACK_BYTES) /* for a single PUBACK, save the extra packet */
+    /* After a single PUBACK, a quick TCP ACK is not worth its extra packet. */
+    if (sent > PUBACK_BYTES)
         acknowledge_segments_at_once(t->fd);
-    /* After another error the connection is over, which Paho notices. */
+    /* Any other error means that the connection is over, which Paho will notice.
+     * Discard the PUBACKs then. */
     size_t gone = sent < 0 ? due : (size_t)sent;
     d->start += gone;
     d->allowed -= gone;
@@ -67,7 +72,8 @@ static int is_puback_midway(const struct deferred_pubacks *d)
     return d->allowed % PUBACK_BYTES != 0;
 }
 
-/* At most 65535 are held, since that is the number of packet IDs. */
+/* Appends a PUBACK to those that are held back.  The buffer needs no limit, because
+ * there are only 65535 packet IDs. */
 static int keep(struct deferred_pubacks *d, const unsigned char *puback)
 {
     if (d->end == d->capacity && d->start > 0) {
@@ -88,7 +94,8 @@ static int keep(struct deferred_pubacks *d, const unsigned char *puback)
     return POSTBAG_OK;
 }
 
-/* Paho counts a kept PUBACK as traffic, and would send no PINGREQ. */
+/* Sends a PINGREQ if PUBACKs are held back and nothing was sent for a while.  Paho
+ * believes that those PUBACKs were sent, so it would not ping by itself. */
 static void keep_alive(struct paho *t)
 {
     static const unsigned char ping[] = {0xc0, 0};
@@ -101,7 +108,8 @@ static void keep_alive(struct paho *t)
     d->written_s = now_s();
 }
 
-/* Returns the length of all parts, and copies their first bytes. */
+/* Returns the total length of the parts, and copies the first four bytes to
+ * `head`. */
 static size_t gather(
     const struct iovec *parts, int count, unsigned char head[PUBACK_BYTES])
 {

@@ -15,7 +15,7 @@
  * index, 56 bytes, even for tcp://.  Over 500 connections the resident size
  * grew by 0 to 92 bytes each over TCP, 51 to 240 with mutual TLS, and 40 in a
  * build without TLS (a bare Paho program: 90 to 98, and 8 without TLS).
- * test_paho_long checks this; the core's backoff keeps reconnects rare.
+ * test_paho_long checks this; the engine's backoff keeps reconnects rare.
  */
 #include "workarounds.h"
 

@@ -11,10 +11,15 @@
 
 enum {
     SHIFT_STEP = 2,
-    SHIFT_MAX = 4, /* 960 s, which every profile allows */
+    /* The keep alive doubles at most four times, from 60 s to 960 s.  Every broker
+     * profile allows that. */
+    SHIFT_MAX = 4,
     SLOW_TRIP_MS = 3000,
-    AHEAD_BYTES = 12000,   /* allowance for queued and resent bytes */
-    BYTES_PER_SECOND = 375 /* 2 kbit/s, for 1.5 times the keep alive */
+    /* Other bytes, queued or resent, that may be ahead of a message on the link. */
+    AHEAD_BYTES = 12000,
+    /* The bytes that a 2 kbit/s link carries in 1.5 s.  A transfer may last 1.5
+     * times the keep alive, so this is its budget per second of keep alive. */
+    BYTES_PER_SECOND = 375
 };
 
 unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
@@ -23,7 +28,9 @@ unsigned postbag__paho_keepalive_can_grow(const struct paho *t)
     return !s->is_keepalive_fixed && s->keepalive_shift < SHIFT_MAX;
 }
 
-/* On a slow link, a ping also waits behind the bytes of another connection. */
+/* Chooses the next connection's keep alive.  It grows if it was too short for a
+ * transfer.  It also grows once on any slow link, where a ping can wait behind the
+ * bytes of another connection. */
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short)
 {
@@ -43,8 +50,9 @@ unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes)
            postbag__paho_keepalive_can_grow(t);
 }
 
-/* Up to 1.3.13 Paho ignores Server Keep Alive, so the broker would drop an idle
-   connection (issue 1421). */
+/* Adopts the broker's keep alive for later connections if it is shorter than ours,
+ * and then returns 1.  Up to 1.3.13, Paho ignores Server Keep Alive, so the broker
+ * would drop an idle connection (Paho issue 1421). */
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds)
 {
     struct server *s = &t->servers.list[t->server];

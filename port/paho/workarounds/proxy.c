@@ -31,7 +31,8 @@ static int needs_request(void)
            strverscmp(version, "1.3.14") >= 0;
 }
 
-/* The variable that Paho would follow, or NULL. */
+/* Returns the name of the environment variable from which Paho would take a proxy,
+ * or NULL if Paho would connect directly. */
 static const char *proxy_variable(unsigned is_tls)
 {
     const char *name = is_tls ? "https_proxy" : "http_proxy";
@@ -58,6 +59,7 @@ int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why)
 
 unsigned postbag__paho_proxy_needs_override(void)
 {
-    /* Only if needed: Paho sleeps 250 ms while it waits for a proxy. */
+    /* Name the tunnel as Paho's proxy only if the environment sets another proxy,
+     * because Paho sleeps 250 ms whenever it waits for one. */
     return proxy_variable(0) != NULL;
 }

@@ -26,9 +26,9 @@
 struct resolver {
     pthread_mutex_t lock; /* guards what follows */
     unsigned owners;      /* references: the transport and the thread */
-    unsigned is_asking;   /* the thread exists */
+    unsigned is_asking;   /* a lookup thread is running */
     char host[HOST_BYTES];
-    resolver_answer *answer; /* NULL: the answer is not needed */
+    resolver_answer *answer; /* the callback, or NULL if cancelled */
     void *ctx;
 };
 
@@ -88,7 +88,8 @@ static int query(const char *host, int family, struct addrinfo **list)
     return getaddrinfo(host, NULL, &hints, list);
 }
 
-/* host does not change while is_asking. */
+/* The lookup thread.  It reads r->host without the lock, which is safe because the
+ * host does not change while is_asking is set. */
 static void *look_up(void *arg)
 {
     struct resolver *r = arg;
@@ -97,7 +98,8 @@ static void *look_up(void *arg)
     int error = query(r->host, AF_UNSPEC, &list);
     describe_error(error, errno, why, sizeof(why));
 #ifndef __GLIBC__
-    /* musl discards a good A answer if the AAAA query fails. */
+    /* Retry with IPv4 only.  musl discards a good A answer if the AAAA query
+     * fails. */
     if (error != 0)
         error = query(r->host, AF_INET, &list);
 #endif

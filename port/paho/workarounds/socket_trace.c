@@ -20,17 +20,18 @@
 #include "workarounds.h"
 
 static pthread_mutex_t trace_lock = PTHREAD_MUTEX_INITIALIZER;
-static unsigned tracing; /* transports that need the trace */
+static unsigned tracing; /* the number of transports that need the trace */
 static _Thread_local int traced_fd = -1;
 static _Thread_local void (*listener)(void);
 
-/* Innermost lock. */
+/* Guards the list `traced`.  Take no other lock while holding this one. */
 static pthread_mutex_t list_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct paho *traced; /* linked by next_traced */
 
-/* Over plain TCP, only the trace line for the CONNECT shows that the TCP
-   handshake is done.  Two transports may share a client ID, so the match is
-   reliable enough only for timeouts. */
+/* If this trace line reports a transport's CONNECT, measures that transport's round
+ * trip.  Over plain TCP, nothing else shows that the TCP handshake is done.  The
+ * line is matched by client ID, which two transports may share, so the result is
+ * used only for timeouts. */
 static void note_connect(const char *text)
 {
     pthread_mutex_lock(&list_lock);
@@ -57,7 +58,8 @@ static void set_listed(struct paho *t, unsigned is_listed)
     pthread_mutex_unlock(&list_lock);
 }
 
-/* Runs on any thread, with Paho's log mutex held; calls nothing of Paho. */
+/* Paho's trace callback, which takes the socket descriptor from each line.  It runs
+ * on any thread with Paho's log mutex held, so it must not call Paho. */
 static void on_trace(enum MQTTASYNC_TRACE_LEVELS level, char *line)
 {
     (void)level;

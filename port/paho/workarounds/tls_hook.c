@@ -22,16 +22,18 @@
 #include "workarounds.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
-static int slot_index = -1; /* in the ex_data of SSL objects */
+/* The index of our struct tls in the ex_data of SSL objects. */
+static int slot_index = -1;
 /* Guards the three variables below. */
 static pthread_mutex_t hook_lock = PTHREAD_MUTEX_INITIALIZER;
 static const struct tls_hook *hook; /* set once, before the first attempt */
 static struct paho *connecting;     /* linked by next_tls */
 static uint32_t attempts;
 
-/* IPv4: the leading zeros of the octets count in base 32; glibc and musl read
-   "0x7f.0x00.0x0000.0x01" as 127.0.0.1.  IPv6: the number is the zone ID, which
-   matters only for link-local addresses. */
+/* Sets t->tls_alias to a spelling of the broker's IP address that encodes the
+ * attempt's `number`.  For IPv4, the count of leading zeros in each octet is one
+ * base-32 digit: glibc and musl read "0x7f.0x00.0x0000.0x01" as 127.0.0.1.  For
+ * IPv6, the number is the zone ID, which matters only for link-local addresses. */
 static void set_alias(struct paho *t, uint32_t number)
 {
     unsigned char octets[sizeof(struct in_addr)];
@@ -74,14 +76,17 @@ struct tls *postbag__paho_tls_of(const SSL *ssl)
     return SSL_get_ex_data(ssl, slot_index);
 }
 
-/* A new reference to the attempt that this handshake belongs to, or NULL. */
+/* Finds our connection attempt whose alias is this handshake's SNI name.  Returns a
+ * new reference to its TLS state, or NULL if the handshake is not ours. */
 static struct tls *find_attempt(const SSL *ssl)
 {
     struct tls *found = NULL;
     const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     if (name == NULL || SSL_is_server(ssl))
         return NULL;
-    name += name[0] == '['; /* Paho sends "[::1%1", with one bracket */
+    /* Paho sends an IPv6 address with its opening bracket, as in "[::1%1".  Skip
+     * it. */
+    name += name[0] == '[';
     pthread_mutex_lock(&hook_lock);
     for (struct paho *t = connecting; t != NULL; t = t->next_tls) {
         if (strcmp(t->tls_alias, name) != 0)
@@ -96,7 +101,8 @@ static struct tls *find_attempt(const SSL *ssl)
     return found;
 }
 
-/* Takes over the reference to s, which may be NULL. */
+/* Links `s` to the SSL object, which takes over the caller's reference, and applies
+ * our TLS settings.  Does nothing if `s` is NULL. */
 static void attach(SSL *ssl, struct tls *s)
 {
     if (s == NULL)
@@ -109,7 +115,8 @@ static void attach(SSL *ssl, struct tls *s)
 
 static void on_info(const SSL *ssl, int where, int value)
 {
-    /* Ours hides Paho's own callback, which writes to its trace. */
+    /* This callback overrides the one that Paho set on the context for its trace,
+     * so call that one too. */
     void (*next)(const SSL *, int, int) =
         SSL_CTX_get_info_callback(SSL_get_SSL_CTX(ssl));
     struct tls *s = postbag__paho_tls_of(ssl);

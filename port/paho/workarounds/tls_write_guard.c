@@ -32,9 +32,9 @@ void postbag__paho_tls_write_guard(SSL *ssl)
 {
     BIO_set_callback_ex(SSL_get_wbio(ssl), on_write);
 #ifdef SSL_OP_IGNORE_UNEXPECTED_EOF
-    /* After an EOF without close_notify, OpenSSL 3 would fail the next write
-       before it reaches the socket, and Paho may write once more before it
-       closes.  Truncation does no harm: MQTT packets state their length. */
+    /* Treat an EOF without close_notify as a normal close.  Otherwise OpenSSL 3
+     * would fail Paho's next write before on_write can hide the failure.  A
+     * truncated stream does no harm, because MQTT packets state their length. */
     (void)SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
 #endif
 }
@@ -50,13 +50,16 @@ static long on_write_block(BIO *bio, int what, const char *data, size_t len,
 }
 
 /*
- * A write that would block stays in OpenSSL as an encrypted record.  The next
- * write of that length counts as its retry: it sends the record, and its own
- * bytes are never read.
+ * Makes Paho's next write, which must have `len` bytes, send `bytes` instead.
+ * Returns 1 on success.
  *
- * Our write fails if Paho has an unfinished write, because the buffers differ.
- * We do not try it while a handshake message is pending, because that message
- * would take its place.
+ * We write `bytes` and pretend that the socket would block, so OpenSSL keeps them
+ * as an encrypted record.  It takes the next write of that length for a retry: it
+ * sends the kept record, and never reads the new bytes.
+ *
+ * This fails if Paho has an unfinished write, because the buffers differ.  It is
+ * not tried while a handshake message is pending, because that message would take
+ * the record's place.
  */
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len)

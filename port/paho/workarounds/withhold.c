@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Workaround for Paho 1.3.12 to 1.3.16: it writes the PUBACK as soon as its
- * callback returns.  Shutting the socket down prevents that, but on a
- * connection that also sends, the broker would repeat the command first thing
- * after each reconnect, and no message would ever be acknowledged.
+ * Suppresses the PUBACK for one incoming message, without ending the connection.
  *
- * So that write is replaced by two PINGREQs, which have the same length and
- * keep Paho's idea of the keep alive right.  tls_write_guard.c does it for TLS.
+ * Paho 1.3.12 to 1.3.16 writes the PUBACK as soon as its callback returns.
+ * Shutting the socket down prevents that.  But the broker would repeat the command
+ * first thing after each reconnect, so a connection that also sends would never get
+ * a message through.
+ *
+ * So the PUBACK is replaced by two PINGREQs.  They have the same length, and the
+ * broker gets traffic when Paho believes it does.  tls_write_guard.c does this for
+ * TLS.
  *
  * Without TLS or with a tunnel, Paho's descriptor is pointed at a local socket.
- * Paho traces the PUBACK right after writing it.  If the local socket then
- * holds exactly that packet, the descriptor is restored.  In any other case Paho
- * reads an end of file and the connection ends, so the PUBACK never reaches the
- * broker.
+ * Paho traces the PUBACK right after writing it.  If the local socket then holds
+ * exactly that packet, the descriptor is restored.  In any other case Paho reads an
+ * end of file and the connection ends, so the PUBACK never reaches the broker.
  */
 #include <fcntl.h>
 #include <string.h>
@@ -26,8 +28,9 @@ enum { PACKET_BYTES = 4 };
 
 static const unsigned char pings[PACKET_BYTES] = {0xc0, 0, 0xc0, 0};
 
-/* The state of Paho's receiving thread between the message callback and the
-   trace of the PUBACK. */
+/* Describes how Paho's descriptor is diverted to a local socket, which swallows one
+ * PUBACK.  The diversion lasts from the message callback until Paho traces the
+ * PUBACK, on the same thread. */
 static _Thread_local struct diversion {
     unsigned is_active;
     unsigned packet_id;
@@ -50,8 +53,10 @@ static int has_only_puback(const struct diversion *d)
            memcmp(bytes, puback, PACKET_BYTES) == 0;
 }
 
-/* Restore Paho's descriptor.  If Paho has closed it meanwhile, paho_fd and
-   broker_fd may have been reused, so the inode is checked first. */
+/* If the local socket has swallowed exactly the expected PUBACK, sends two PINGREQs
+ * instead and points Paho's descriptor at the broker again.  The inode is checked
+ * first, because Paho may have closed the connection, and the descriptor numbers
+ * may have been reused. */
 static void end_diversion(void)
 {
     const struct diversion d = diversion;
@@ -93,7 +98,8 @@ static int divert(struct paho *t)
 int postbag__paho_withhold_puback(struct postbag_transport *base)
 {
     struct paho *t = postbag__paho_of(base);
-    /* behind an unfinished write, Paho would queue the PUBACK for later */
+    /* Give up unless the socket is writable.  Behind an unfinished write, Paho
+     * would queue the PUBACK and send it later, when we cannot intercept it. */
     if (postbag__paho_socket_ready(t) != POSTBAG_OK)
         return 0;
     return t->servers.is_tls && t->tunnel == NULL

@@ -13,18 +13,18 @@
  * - ws://, wss:// and real proxies (see tunnel.c).
  * - packet_type of a failure: in 1.3.12 it is read from freed memory.
  *
- * The core covers these faults, all seen in 1.3.12:
+ * The engine copes with these faults, all seen in 1.3.12:
  * - The send thread can miss a signal and sleep for a second (issue 1039).  The
  *   window is at least 16, so that another send wakes it.
  * - A missing PUBACK or SUBACK goes unnoticed while pings are answered.  Timers
  *   are up to 3 s late and keep alive can fail silently (issues 1027, 1276,
  *   1505).  They also stall when the wall clock steps back (issues 284, 647,
- *   920).  The core has its own timeouts, on CLOCK_BOOTTIME.
+ *   920).  The engine has its own timeouts, on CLOCK_BOOTTIME.
  * - A closed connection is looked up by its descriptor number, which the next
  *   one may have by then.  About 1 in 240 immediate reconnects fails that way
- *   on a busy machine.  The core tries again.
+ *   on a busy machine.  The engine tries again.
  * - Concurrent sends can crash (issues 880, 1070, 1494).  Only one thread of
- *   the core sends, and never in a transaction that a callback may wait for.
+ *   the engine sends, and never in a transaction that a callback may wait for.
  */
 #ifndef POSTBAG_PAHO_WORKAROUNDS_H
 #define POSTBAG_PAHO_WORKAROUNDS_H
@@ -34,8 +34,8 @@
 
 #include "paho_transport.h"
 
-/* sigpipe.c.  Between block and restore, writing to a dead socket raises no
-   signal. */
+/* sigpipe.c.  Between sigpipe_block and sigpipe_restore, this thread can write to a
+ * dead socket without getting SIGPIPE. */
 struct sigpipe {
     sigset_t before;
     int was_pending;
@@ -43,24 +43,28 @@ struct sigpipe {
 void postbag__paho_sigpipe_block(struct sigpipe *s);
 void postbag__paho_sigpipe_restore(const struct sigpipe *s);
 
-/* deferred_pubacks.c.  begin runs in the CONNACK's callback, and end after the
-   handle is destroyed. */
+/* deferred_pubacks.c holds PUBACKs back until the engine has committed their
+ * messages.  Call deferral_begin in the CONNACK's callback, and deferral_end after
+ * the Paho handle is destroyed. */
 int postbag__paho_defer_pubacks(struct postbag_transport *base, unsigned is_on);
 int postbag__paho_acknowledge(struct postbag_transport *base, size_t count);
 int postbag__paho_deferral_begin(struct paho *t);
 void postbag__paho_deferral_end(struct paho *t);
 
-/* handles.c.  Create, connect and destroy handles only between lock and
-   unlock. */
+/* handles.c.  Hold this lock while creating, connecting or destroying a Paho
+ * handle.  It also blocks SIGPIPE. */
 void postbag__paho_handles_lock(struct sigpipe *s);
 void postbag__paho_handles_unlock(const struct sigpipe *s);
 
-/* idle_handle.c.  Both calls are idempotent. */
+/* idle_handle.c keeps Paho running with a handle that never connects.  These take
+ * and drop the transport's reference to it.  Repeating either call has no
+ * effect. */
 int postbag__paho_idle_handle_acquire(struct paho *t);
 void postbag__paho_idle_handle_release(struct paho *t);
 
-/* keepalive.c.  is_short: should we reconnect before sending so many bytes?
-   adopt returns 1 if we must reconnect to comply with the broker's limit. */
+/* keepalive.c.  is_short returns 1 if we should reconnect with a longer keep alive
+ * before sending `bytes`.  adopt_keepalive returns 1 if the broker demands a
+ * shorter keep alive, so that we must reconnect. */
 unsigned postbag__paho_keepalive_is_short(const struct paho *t, size_t bytes);
 unsigned postbag__paho_keepalive_can_grow(const struct paho *t);
 unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
@@ -69,66 +73,80 @@ unsigned postbag__paho_adopt_keepalive(struct paho *t, uint32_t seconds);
 void postbag__paho_keepalive_plan(
     struct paho *t, unsigned has_backlog, unsigned was_short);
 
-/* proxy.c.  EINVAL if Paho would connect to a proxy instead of the broker. */
+/* proxy.c.  Returns EINVAL if an environment variable would make Paho connect to a
+ * proxy instead of the broker. */
 int postbag__paho_proxy_check(unsigned is_tls, struct postbag_fault *why);
-/* Must a tunnel be named as httpProxy, for Paho to connect to it? */
+/* Returns 1 if Paho would use a proxy from the environment.  Our tunnel must then
+ * be set as Paho's httpProxy, or Paho would not connect to it. */
 unsigned postbag__paho_proxy_needs_override(void);
 
-/* puback_reason.c.  In the callback of a successful PUBACK: its reason code. */
+/* puback_reason.c.  Returns the reason code of a successful PUBACK.  Call it in
+ * that PUBACK's callback. */
 int postbag__paho_puback_reason(const MQTTAsync_successData5 *d);
 
-/* resolve.c.  The answer runs on the lookup's thread, with the lock held.  If
-   the name was not found, list is NULL and why has the reason. */
+/* resolve.c.  This callback gets the result of a DNS lookup.  It runs on the
+ * lookup's thread, with the resolver's lock held.  If the name was not found,
+ * `list` is NULL and `why` has the reason. */
 typedef void resolver_answer(
     void *ctx, const struct addrinfo *list, const char *why);
-struct resolver *postbag__paho_resolver_new(void); /* NULL: no memory */
-/* Does not wait for a lookup. */
+/* Returns NULL if there is no memory. */
+struct resolver *postbag__paho_resolver_new(void);
+/* Releases the resolver without waiting.  A running lookup frees it when it
+ * ends. */
 void postbag__paho_resolver_free(struct resolver *r);
 void postbag__paho_resolver_lock(struct resolver *r);
 void postbag__paho_resolver_unlock(struct resolver *r);
-/* These need the lock.  busy returns another name that is still being looked
-   up, or NULL.  If NULL, ask starts a lookup or joins one of the same name.
-   forget cancels the answer. */
+/* The caller of these must hold the resolver's lock.  If a lookup of a different
+ * host is still running, `busy` returns that host, else NULL.  Call `ask` only
+ * after NULL: it starts a lookup, or joins a running one for the same host.
+ * `forget` cancels the callback. */
 const char *postbag__paho_resolver_busy(
     const struct resolver *r, const char *host);
 int postbag__paho_resolver_ask(
     struct resolver *r, const char *host, resolver_answer *answer, void *ctx);
 void postbag__paho_resolver_forget(struct resolver *r);
 
-/* socket_trace.c.  In the callback for a CONNACK, trace_socket returns Paho's
-   descriptor, or -1. */
+/* socket_trace.c finds Paho's socket in Paho's trace, which is on between
+ * trace_begin and trace_end.  In the callback for a CONNACK, trace_socket returns
+ * the descriptor, or -1. */
 void postbag__paho_trace_begin(struct paho *t);
 int postbag__paho_trace_socket(void);
 void postbag__paho_trace_end(struct paho *t);
 /* Call on_line for each line that Paho traces on this thread. */
 void postbag__paho_trace_listen(void (*on_line)(void));
 
-/* tls_hook.c, or tls_none.c.  Expect a handshake with t->target_host, and set
-   t->tls_alias; forget it once the attempt has succeeded or failed. */
+/* tls_hook.c, or tls_none.c.  tls_expect sets t->tls_alias, by which the coming
+ * handshake with t->target_host is recognized as ours.  Call tls_forget once the
+ * attempt has succeeded or failed. */
 void postbag__paho_tls_expect(struct paho *t);
 void postbag__paho_tls_forget(struct paho *t);
 
-/* withhold.c.  replace_write (tls_write_guard.c) returns 1 if Paho's next
-   write, which must have this length, will send `bytes`. */
+/* withhold.c suppresses the PUBACK for the message that is arriving.  With TLS it
+ * uses tls_replace_write, which returns 1 if Paho's next write will send `bytes`
+ * instead.  That write must have `len` bytes. */
 int postbag__paho_withhold_puback(struct postbag_transport *base);
 int postbag__paho_tls_replace_write(
     struct paho *t, const void *bytes, size_t len);
 
-/* write_guard.c.  Mark a socket as one that postbag_paho_writev protects. */
+/* write_guard.c.  Marks the socket, so that postbag_paho_writev hides its failed
+ * writes from Paho.  Paho would free memory twice after one. */
 void postbag__paho_write_guard_mark(int fd);
-/* Also pass the socket's writes to `to`, which must be the same function for
-   all sockets.  Returns OK or ELINK. */
+/* write_guard_divert makes postbag_paho_writev pass the socket's writes to the
+ * function `to`, which must be the same for all sockets.  It returns OK or
+ * ELINK. */
 typedef ssize_t writev_function(int fd, const struct iovec *parts, int count);
 int postbag__paho_write_guard_divert(int fd, writev_function *to);
 /* Does the program's writev call postbag_paho_writev? */
 unsigned postbag__paho_write_guard_is_installed(void);
-/* The system call, with the guard. */
+/* Makes the writev system call.  If that fails on one of our sockets, shuts the
+ * socket down and reports success, because Paho would free memory twice. */
 ssize_t postbag__paho_guarded_writev(
     int fd, const struct iovec *parts, int count);
 const char *postbag__paho_write_guard_warning(struct postbag_transport *base);
 
-/* Paho 1.3.12 encodes larger four-byte properties wrongly: a session that
-   should never expire would last 255 s (issue 1336).  The limit is 68 years. */
+/* Limits a four-byte MQTT property to INT32_MAX, which in seconds is 68 years.
+ * Paho 1.3.12 encodes larger values wrongly: a session that should never expire
+ * would last 255 s (Paho issue 1336). */
 static inline uint32_t postbag__paho_clamp_u32(uint32_t value)
 {
     return value < INT32_MAX ? value : INT32_MAX;
@@ -144,8 +162,9 @@ static inline uint32_t postbag__paho_all_ones(void)
                : UINT32_MAX;
 }
 
-/* A CONNACK's reason is in code up to Paho 1.3.14, then in reasonCode (issue
-   1596).  Reading only one would report a refusal as a network error. */
+/* Returns the reason code of a refused CONNECT.  Paho up to 1.3.14 puts it in
+ * `code`, and later versions in `reasonCode` (Paho issue 1596).  Reading only one
+ * field would report a refusal as a network error. */
 static inline int postbag__paho_connack_code(const MQTTAsync_failureData5 *d)
 {
     return d->reasonCode > 0 ? (int)d->reasonCode : d->code;

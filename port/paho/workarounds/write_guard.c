@@ -25,18 +25,19 @@
 
 #include "workarounds.h"
 
-/* Our sockets are marked in the kernel, with an I/O signal that nobody else
-   would choose and that is never raised without O_ASYNC.  Unlike a table of
-   descriptors this needs no lock and cannot outlive the socket. */
+/* We recognize our sockets by their I/O signal, which is set with F_SETSIG.  Nobody
+ * else would choose these signals, and without O_ASYNC they are never raised.
+ * Unlike a table of descriptors, such a mark needs no lock and ends with the
+ * socket. */
 #define MARK SIGPIPE
 #define DIVERTED_MARK SIGTTOU
 
-/* While this is NULL, writes skip the system call that checks for
-   DIVERTED_MARK. */
+/* The function that gets the writes to sockets with DIVERTED_MARK.  While it is
+ * NULL, writes skip the system call that reads the mark. */
 static writev_function *_Atomic diversion;
 
-/* A sentinel for postbag_paho_writev.  Passing it to writev shows whether the
-   program has installed the guard. */
+/* postbag_paho_writev returns 0 for this address.  So passing it to writev shows
+ * whether the program has replaced writev with that function. */
 static const struct iovec probe;
 
 void postbag__paho_write_guard_mark(int fd)
