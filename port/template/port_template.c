@@ -63,13 +63,14 @@ static int uuid(void *ctx, uint8_t out[16])
 
 /* ---- Waking ---- */
 
-/* FILL: struct postbag_wake { ... }: a semaphore, an event flag, an eventfd */
+/* FILL: define struct postbag_wake, on which a thread sleeps until another thread
+ * signals it.  Use a semaphore, an event flag or an eventfd. */
 
 static int wake_new(void *ctx, struct postbag_wake **out)
 {
     (void)ctx;
     (void)out;
-    /* FILL */
+    /* FILL: create a struct postbag_wake that is not signalled, and set *out. */
     return POSTBAG_EIO;
 }
 
@@ -77,7 +78,7 @@ static void wake_free(void *ctx, struct postbag_wake *w)
 {
     (void)ctx;
     (void)w;
-    /* FILL: release it, and accept NULL as free() does */
+    /* FILL: free `w`.  Accept NULL, as free() does. */
 }
 
 static void wake(void *ctx, struct postbag_wake *w)
@@ -101,14 +102,15 @@ static unsigned wait_until(void *ctx, struct postbag_wake *w, int64_t until_us)
 
 /* ---- The gate ---- */
 
-/* FILL: struct postbag_gate { ... }: a queue of waiters.  A plain mutex will
-   not do: it lets a thread that leaves and enters again starve the others. */
+/* FILL: define struct postbag_gate, a lock that threads get in the order of their
+ * arrival.  A plain mutex will not do: a thread that unlocks it and locks it again
+ * at once can starve the others. */
 
 static int gate_new(void *ctx, struct postbag_gate **out)
 {
     (void)ctx;
     (void)out;
-    /* FILL */
+    /* FILL: create a gate that no thread holds, and set *out. */
     return POSTBAG_EIO;
 }
 
@@ -116,7 +118,7 @@ static void gate_free(void *ctx, struct postbag_gate *g)
 {
     (void)ctx;
     (void)g;
-    /* FILL: release it, and accept NULL as free() does */
+    /* FILL: free `g`.  Accept NULL, as free() does. */
 }
 
 static int gate_enter(void *ctx, struct postbag_gate *g, int64_t until_us)
@@ -139,7 +141,7 @@ static void gate_leave(void *ctx, struct postbag_gate *g)
 
 /* ---- Files ---- */
 
-/* FILL: struct postbag_lock { ... } */
+/* FILL: define struct postbag_lock, which represents a locked file. */
 
 static int lock_file(void *ctx, const char *path, struct postbag_lock **out)
 {
@@ -156,7 +158,7 @@ static void unlock_file(void *ctx, struct postbag_lock *l)
 {
     (void)ctx;
     (void)l;
-    /* FILL: release it, and accept NULL as free() does */
+    /* FILL: unlock the file and free `l`.  Accept NULL, as free() does. */
 }
 
 static int replace_file(
@@ -176,8 +178,8 @@ static int storage_check(void *ctx, const char *path)
 {
     (void)ctx;
     (void)path;
-    /* FILL: POSTBAG_OK where SQLite's WAL works (shared memory and locks
-       between processes), else POSTBAG_ESTORAGE */
+    /* FILL: return POSTBAG_OK if SQLite's WAL works at `path`, which needs shared
+     * memory and locks between processes.  Otherwise return POSTBAG_ESTORAGE. */
     return POSTBAG_EIO;
 }
 
@@ -211,7 +213,7 @@ static int storage_check(void *ctx, const char *path)
    in_handler    without it handlers and their children have signals blocked */
 static const struct postbag_port template_port = {
     .struct_size = sizeof(template_port),
-    /* FILL: .ctx, if your functions need something; they all get it */
+    /* FILL: set .ctx if your functions need state.  Each gets it as `ctx`. */
     .wall_ms = wall_ms,
     .mono_us = mono_us,
     .boot_id = boot_id,

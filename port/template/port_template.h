@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* FILL: "The NAME port: what it builds on."  In a port of your own this header
- * becomes port_NAME.h and the function postbag_NAME_port. */
+/* FILL: replace this comment by one that names your port and says what it builds
+ * on.  Rename this header to port_NAME.h, and its function to postbag_NAME_port. */
 #ifndef POSTBAG_TEMPLATE_H
 #define POSTBAG_TEMPLATE_H
 
@@ -11,7 +11,8 @@
 extern "C" {
 #endif
 
-/* Returns this port's function table, which stays valid for ever.  Any thread. */
+/* Returns this port's function table, which stays valid for ever.  Any thread may
+ * call this. */
 POSTBAG_API const struct postbag_port *postbag_template_port(void);
 
 #ifdef __cplusplus
