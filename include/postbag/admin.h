@@ -4,8 +4,9 @@
  * API for tools that inspect and repair a database, in any process, while the
  * firmware and its relay run.  The `postbag` command is built on it.
  *
- * An admin owns one connection.  It never waits for the network, reads in short
- * transactions, and the relay sees each of its changes atomically.
+ * An *admin* is a struct postbag_admin, and owns one SQLite connection.  It
+ * never waits for the network, reads in short transactions, and the relay sees
+ * each of its changes atomically.
  *
  * Rules for this header, in addition to those of postbag.h:
  * - Use an admin on one thread at a time.  Functions without an admin may be
@@ -35,20 +36,27 @@ struct postbag_admin_config {
     size_t struct_size;
     const char *db_path; /**< the application's database, not a URI; copied */
     const struct postbag_port *port; /**< borrowed until the admin is closed */
-    unsigned writable; /**< 0: read-only; only postbag_admin_open() uses it */
-    uint32_t busy_ms;  /**< longest wait for a lock; 0: 5000 */
-    /** Like the engine's option, even when read-only: other processes are
-        locked out until the close, and opening returns EBUSY while one has the
-        database open.  Set it if an engine in this process does. */
+    /** Nonzero opens the database for writing, and 0 opens it read-only.  Only
+        postbag_admin_open() uses this field. */
+    unsigned writable;
+    /** The longest wait for a database lock; 0 means 5000. */
+    uint32_t busy_ms;
+    /** Like the engine's option single_process.  Other processes are locked out
+        until the admin is closed, even if it is read-only.  Opening returns
+        EBUSY while another process has the database open.  Set this field if an
+        engine in this process sets the option. */
     uint32_t single_process;
-    uint32_t sector_padding; /**< like the engine's option */
+    /** Like the engine's option sector_padding: 1 pads synced commits to a full
+        sector. */
+    uint32_t sector_padding;
     /** For postbag_admin_init(): the page size, a power of two in 512..65536.
         An existing database with another size gives EINVAL.  0: any size, and
         SQLite's default for a new database. */
     size_t page_bytes;
-    /** For postbag_admin_init(): logs dropped tables.  May be NULL. */
+    /** postbag_admin_init() calls this to report tables that another program
+        has dropped.  May be NULL. */
     void (*log)(void *ctx, const struct postbag_log_line *line);
-    void *log_ctx; /**< passed to log */
+    void *log_ctx; /**< passed to the `log` callback */
     /** For postbag_admin_init(): 1 chooses incremental auto-vacuum, so that the
         file shrinks after a drain.  A database with tables but without
         auto-vacuum gives EINVAL. */
@@ -73,13 +81,14 @@ POSTBAG_API const struct postbag_fault *postbag_admin_fault(
 
 /**
  * Create the database and its tables if they are missing, or upgrade older
- * tables, with an fsync.  A database that is up to date is not changed.
- * Tables, indexes and triggers that another program has dropped are recreated.
- * That loss is logged, and appears in postbag_database::recreated.
+ * tables, with an fsync.  A database that is up to date is not changed.  Tables,
+ * indexes and triggers that another program has dropped are recreated.  Such a
+ * drop is logged, and appears in postbag_database::recreated.
  * @param max_payload  payload limit in bytes for all writers; 0: keep the
  *                     stored limit, 65536 in a new database
  * @return POSTBAG_OK, ESTORAGE (network file system, no WAL, UTF-16), ESCHEMA
- *         (too new, or foreign tables of our names), EINVAL, EVERSION, ESQLITE
+ *         (the tables are too new, or the application uses one of Postbag's
+ *         names), EINVAL, EVERSION, ESQLITE
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_init(
     const struct postbag_admin_config *config, uint32_t max_payload,
@@ -105,14 +114,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_init_sql(uint32_t max_payload,
  * that overwrite in place (ext4, xfs, tmpfs).  On copy-on-write ones (UBIFS,
  * F2FS, btrfs) it guarantees nothing: use option min_free_bytes.
  *
- * Free space is checked first (the port's `room`).  If it still runs out, free
- * pages are released as by postbag_admin_vacuum(), unless the relay has
- * repaired damage since the last vacuum.  A table outbox_filler may then
- * remain; the next call removes it.
+ * The call first checks the free space with the port's `room` function.  If
+ * space still runs out, it releases the free pages as postbag_admin_vacuum()
+ * does.  It skips that if the relay has repaired damage since the last vacuum.
+ * A table outbox_filler may then remain; the next call removes it.
  *
- * Puts stay within db_bytes if option max_bytes and your own tables do.  SQLite
- * deletes the WAL and -shm files if the last connection to close is yours, so
- * close it before postbag_close() or set SQLITE_FCNTL_PERSIST_WAL on it.
+ * The file stays within db_bytes if the backlog that option max_bytes allows
+ * fits into it, along with your own tables.  SQLite deletes the WAL and -shm
+ * files if the last connection to close is yours, so close it before
+ * postbag_close() or set SQLITE_FCNTL_PERSIST_WAL on it.
  * @param db_bytes   file size including free pages; at least the contents plus
  *                   wal_bytes, since the WAL is grown by writing these pages
  * @param wal_bytes  WAL size; 0: 4 MiB (4 x checkpoint_frames x 4 KiB)
@@ -137,41 +147,62 @@ struct postbag_database {
     int64_t db_bytes;
     int64_t free_bytes; /**< part of db_bytes that is free for new rows */
     int64_t wal_bytes;  /**< size of the -wal file */
-    int64_t inbox_due;  /**< this and the next three: commands by state */
+    /** The number of commands in the state "due".  The next three fields count
+        the commands in the states that they name. */
+    int64_t inbox_due;
     int64_t inbox_deferred;
     int64_t inbox_done;
     int64_t inbox_dead;
-    int64_t inbox_claimed; /**< requests claimed and not finished */
-    int64_t inbox_expired; /**< part of inbox_dead: expired before handling */
-    int64_t waiting_rows;  /**< largest backlog, which max_rows limits */
-    int64_t waiting_bytes; /**< largest backlog, which max_bytes limits */
-    char rows_dest[65];    /**< the destination with waiting_rows */
-    char bytes_dest[65];   /**< the destination with waiting_bytes */
-    int64_t rows_fill;     /**< per mille, as in struct postbag_pressure */
-    /** Like rows_fill, for bytes.  From 1000 on, puts of priority 0 are refused. */
+    /** Requests that postbag_inbox_claim() has claimed and that are not
+        finished. */
+    int64_t inbox_claimed;
+    /** The part of inbox_dead that expired before it was handled. */
+    int64_t inbox_expired;
+    /** The most messages that wait for any one destination.  max_rows limits
+        this number. */
+    int64_t waiting_rows;
+    /** The most bytes that wait for any one destination.  max_bytes limits this
+        number. */
+    int64_t waiting_bytes;
+    /** The name of the destination that waiting_rows refers to. */
+    char rows_dest[65];
+    /** The name of the destination that waiting_bytes refers to. */
+    char bytes_dest[65];
+    /** How full the backlog is by rows, in per mille of the part of max_rows
+        that priority 0 may use. */
+    int64_t rows_fill;
+    /** How full the backlog is by bytes, in per mille of the part of max_bytes
+        that priority 0 may use.  From 1000 on, puts of priority 0 are
+        refused. */
     int64_t bytes_fill;
-    int64_t room_bytes;     /**< postbag_pressure::free_bytes; -1: unknown */
+    /** The space that is left for new rows, measured like
+        postbag_pressure::free_bytes; -1 if unknown. */
+    int64_t room_bytes;
     int64_t min_free_bytes; /**< part of room_bytes that puts leave free */
     /** Payload and header bytes of the due, deferred and claimed commands. */
     int64_t inbox_bytes;
     /** The limit on due, deferred and claimed commands; 0 means no limit. */
     int64_t inbox_max_rows;
     int64_t inbox_max_bytes; /**< limit for inbox_bytes; 0: none */
-    /** Done commands that inbox_done_max_rows caused to be deleted early. */
+    /** The number of done commands that were deleted early, because there were
+        more than inbox_done_max_rows. */
     int64_t inbox_forgotten;
-    int64_t wal_used_bytes; /**< part of wal_bytes written since its reset */
+    /** The part of wal_bytes that was written since the WAL was last reset. */
+    int64_t wal_used_bytes;
     /** Whether the database is in WAL mode, and the value of PRAGMA auto_vacuum. */
     int64_t is_wal, auto_vacuum;
     /** The number of damage repairs since the last postbag_admin_vacuum(). */
     int64_t repairs;
     int64_t disk_free_bytes; /**< free on the file system; -1: unknown */
     int64_t kept_replies;    /**< replies that wait for room in the outbox */
-    /** The age of the oldest kept reply; 0 if there is none. */
+    /** The age of the oldest reply that waits for room; 0 if there is none. */
     int64_t kept_reply_age_ms;
-    /** A table, index or trigger that postbag_admin_init() must recreate, or "". */
+    /** The name of a table, index or trigger that is missing, or "" if none is.
+        postbag_admin_init() recreates it. */
     char missing[32];
-    /** Describes what was lost, if any such objects were recreated in the last
-        24 hours; otherwise "". */
+    /** Describes the loss if dropped tables, indexes or triggers were recreated
+        in the last 24 hours, or if a salvage lost messages in that time.
+        Otherwise it is "". */
     char recreated[200];
     /** How full the database is, in per mille of what fits on the disk.  From
         1000 on, puts are refused. */
@@ -191,9 +222,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_database(
 
 /** State of the lease by which a relay owns a destination. */
 enum postbag_lease {
-    POSTBAG_LEASE_NONE = 0,    /**< never owned */
-    POSTBAG_LEASE_VALID = 1,   /**< renewed recently */
-    POSTBAG_LEASE_EXPIRED = 2, /**< also normal: an idle owner does not renew */
+    POSTBAG_LEASE_NONE = 0,  /**< no relay has ever held the lease */
+    POSTBAG_LEASE_VALID = 1, /**< renewed recently */
+    /** The lease has run out.  This is also normal, because an idle relay does
+        not renew it. */
+    POSTBAG_LEASE_EXPIRED = 2,
     POSTBAG_LEASE_OLD_BOOT = 3 /**< the owner ran in an earlier boot */
 };
 
@@ -212,22 +245,28 @@ struct postbag_status {
     int64_t dropped;   /**< see postbag_admin_lost_list() */
     int64_t passed;    /**< addressed to another destination */
     int64_t replayed;  /**< queued again by postbag_admin_replay() */
-    /** The left side of the equation above minus its right side.  Nonzero means
-        a bug or damage; load never causes it. */
+    /** The imbalance of the ledger: put + replayed, minus the sum of delivered,
+        pending, held, dead, dropped and passed.  A value other than 0 means a
+        bug or damage; load never causes it. */
     int64_t ledger_gap;
     int64_t put_bytes;
     int64_t pending_bytes;
-    int64_t sending;      /**< part of pending: reserved, perhaps in flight */
-    int64_t held_retry;   /**< waiting for a retry or a replay */
-    int64_t held_behind;  /**< waiting behind such a message of their key */
-    int64_t held_suspect; /**< suspected of causing disconnects */
-    /** When the oldest pending or held message was put.  This and oldest_age_ms
-        are 0 if there is no such message, or if none of the next 10,000 rows is
-        for this destination. */
+    /** The pending messages that are reserved, and so perhaps in flight. */
+    int64_t sending;
+    /** Held messages that wait for a retry or a replay. */
+    int64_t held_retry;
+    /** Held messages that wait behind an older held message of their key. */
+    int64_t held_behind;
+    /** Held messages that are suspected of causing disconnects. */
+    int64_t held_suspect;
+    /** The time when the oldest pending or held message was put.  This field
+        and oldest_age_ms are 0 if there is no such message.  They are also 0 if
+        the search gives up, after 10,000 rows that are all for other
+        destinations. */
     int64_t oldest_ms;
-    /** That message's age.  It is measured by the monotonic clock if
-        postbag_put() wrote the message in this boot, and otherwise by the wall
-        clock. */
+    /** The age of the oldest pending or held message.  It is measured by the
+        monotonic clock if postbag_put() wrote the message in this boot, and
+        otherwise by the wall clock. */
     int64_t oldest_age_ms;
     /** Puts per 1000 s, averaged over at least 10 s; -1 if unknown. */
     int64_t put_rate_milli;
@@ -235,21 +274,30 @@ struct postbag_status {
     int64_t epoch;
     /** Time until the lease expires; negative if it has already expired. */
     int64_t lease_left_ms;
-    uint8_t owner[16];         /**< holder of the lease; zeros: nobody */
-    char profile[33];          /**< broker profile; "": never set */
-    int64_t dropped_ttl;       /**< part of dropped: ttl_ms expired */
-    int64_t dropped_limit;     /**< the outbox was full (option overflow) */
-    int64_t dropped_coalesced; /**< replaced by a newer message */
-    int64_t dropped_discarded; /**< discarded by an operator */
-    int64_t dropped_other;     /**< other reasons, as from a newer library */
-    int64_t held_bytes;        /**< topics and payloads of held messages */
-    int64_t dead_bytes;        /**< topics and payloads of dead messages */
-    /** Pending or held messages suspected of crashing the relay: in flight at
-        the crash and not answered since. */
+    /** The ID of the relay that holds the lease; all zeros if none does. */
+    uint8_t owner[16];
+    /** The name of the broker profile; "" if none was ever set. */
+    char profile[33];
+    /** Messages dropped because their ttl_ms expired. */
+    int64_t dropped_ttl;
+    /** Messages dropped because the outbox was full (option overflow). */
+    int64_t dropped_limit;
+    /** Messages dropped because a newer message replaced them. */
+    int64_t dropped_coalesced;
+    /** Messages dropped because an operator discarded them. */
+    int64_t dropped_discarded;
+    /** Messages dropped for any other reason, such as one that only a newer
+        library knows. */
+    int64_t dropped_other;
+    int64_t held_bytes; /**< topics and payloads of held messages */
+    int64_t dead_bytes; /**< topics and payloads of dead messages */
+    /** Pending or held messages that are suspected of crashing the relay.  They
+        were in flight at a crash, and the broker has not answered them
+        since. */
     int64_t on_trial;
     int64_t paused;   /**< 1: paused by postbag_admin_pause() */
     int64_t receipts; /**< 1: receipts are on (option receipt_topic) */
-    /** Delivered messages that are kept until the consumer confirms them. */
+    /** Delivered messages that are kept until the back end confirms them. */
     int64_t unconfirmed;
     /** The age of the oldest unconfirmed message, measured like oldest_age_ms. */
     int64_t unconfirmed_age_ms;
@@ -264,8 +312,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_status(
     struct postbag_admin *a, const char *dest, struct postbag_status *out);
 
 /**
- * Get the path of a relay's live state file: key=value lines, replaced
- * atomically.  The file exists once a relay has run since boot.
+ * Get the path of the file in which a relay reports its live state.  The file
+ * has key=value lines, and the relay replaces it atomically.  The file exists
+ * once a relay has run since boot.
  * @param run_dir  the relay's option run_dir
  * @param out      buffer of `size` bytes; NUL-terminated
  * @return POSTBAG_OK, ETOOBIG (the buffer is too small)
@@ -276,10 +325,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_live_path(struct postbag_admin *a,
 
 /**
  * Return the version of the running SQLite, such as "3.40.1".
- * @param wal_reset_bug  optional; 1 if it can corrupt a database when two
- *                       connections write and checkpoint at once (fixed in
- *                       3.51.3, 3.50.7 and 3.44.6).  The relay avoids that, so
- *                       leave checkpoints to it.
+ * @param wal_reset_bug  optional; set to 1 if this version can corrupt a
+ *                       database when two connections write and checkpoint at
+ *                       once (fixed in 3.51.3, 3.50.7 and 3.44.6).  The relay
+ *                       avoids the bug, so leave checkpoints to the relay.
  * @note Does not block.
  */
 POSTBAG_API const char *postbag_sqlite_version(unsigned *wal_reset_bug);
@@ -293,9 +342,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_destinations(
 
 /** Where a new destination starts. */
 enum postbag_from {
-    POSTBAG_FROM_NOW = 0, /**< at the next message that is put */
-    /** At the oldest stored message.  Messages that other destinations already
-        got become backlog again and count against the limits. */
+    POSTBAG_FROM_NOW = 0, /**< starts at the next message that is put */
+    /** The destination starts at the oldest stored message.  Messages that
+        other destinations have already received become backlog again, and count
+        against the limits. */
     POSTBAG_FROM_OLDEST = 1
 };
 
@@ -352,7 +402,8 @@ enum postbag_row_state {
     POSTBAG_ROW_SUSPECT = 6,
     POSTBAG_ROW_DEAD = 7,
     POSTBAG_ROW_PASSED = 8, /**< addressed to another destination */
-    POSTBAG_ROW_DROPPED = 9 /**< by a rule or an operator; see outbox_lost */
+    /** Dropped by a rule or an operator, and recorded in outbox_lost. */
+    POSTBAG_ROW_DROPPED = 9
 };
 
 /** Return a state's name, such as "pending"; "any" for 0, "?" if unknown. */
@@ -369,10 +420,12 @@ struct postbag_row {
     const char *error; /**< why it is held or dead, else NULL */
     int64_t attempts;
     int64_t created_ms;
-    int64_t published_ms; /**< 0: not delivered, or not recorded (keep_s) */
-    int64_t dead_ms;      /**< 0: not dead */
+    /** When it was delivered.  0 if it is not delivered, or if the time was not
+        recorded; it is recorded with option keep_s. */
+    int64_t published_ms;
+    int64_t dead_ms; /**< when it became dead; 0 if it is not dead */
     size_t payload_len;
-    /** This and all later fields are NULL or 0 in postbag_admin_list(). */
+    /** postbag_admin_list() leaves the payload and all later fields NULL or 0. */
     const void *payload;
     const char *type;
     const char *content_type;
@@ -394,17 +447,20 @@ POSTBAG_API int postbag_row_is_unconfirmed(const struct postbag_row *row);
 struct postbag_row_filter {
     size_t struct_size;
     const char *dest;
-    int state;                /**< enum postbag_row_state */
-    int64_t after_seq;        /**< only later rows, for paging */
-    int64_t limit;            /**< maximum number of rows; 0: all */
-    const char *topic_prefix; /**< NULL: all */
+    int state; /**< enum postbag_row_state */
+    /** List only messages with a higher seq, for paging. */
+    int64_t after_seq;
+    int64_t limit; /**< maximum number of rows; 0: all */
+    /** List only topics that start with this text; NULL lists all. */
+    const char *topic_prefix;
 };
 
 /**
- * Call back for a destination's messages, oldest first.  Passed messages are
- * listed only if the filter asks for that state.
+ * Call back for a destination's messages, oldest first.  Messages for other
+ * destinations are listed only if the filter asks for POSTBAG_ROW_PASSED.
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), EINVAL, EVERSION
- * @note Its read transaction prevents a WAL reset: be quick or use paging.
+ * @note The call holds a read transaction, which prevents a WAL reset.  So keep
+ *       the callback quick, or list one page at a time.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_list(struct postbag_admin *a,
     const struct postbag_row_filter *filter,
@@ -420,14 +476,16 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_show(struct postbag_admin *a,
     const char *dest, int64_t seq, const struct postbag_id *id,
     int (*each)(void *ctx, const struct postbag_row *row), void *ctx);
 
-/** Messages between seq lo and hi that were dropped for one reason. */
+/** Messages with seqs from `lo` to `hi` that were dropped for one reason. */
 struct postbag_lost {
     const char *dest;
-    const char *reason; /**< ttl, limit, ...: see docs/database-format.md */
+    /** A word such as "ttl" or "limit".  docs/database-format.md lists them
+        all. */
+    const char *reason;
     int64_t lo;
     int64_t hi;
     int64_t messages; /**< how many were dropped */
-    int64_t bytes;    /**< their topics and payloads */
+    int64_t bytes;    /**< the size of their topics and payloads */
     /** 1 if all messages from lo to hi were dropped; 0 if only some were. */
     unsigned exact;
     int64_t at_ms; /**< wall clock of the last drop */
@@ -438,13 +496,15 @@ struct postbag_lost_filter {
     size_t struct_size;
     const char *dest;
     const char *reason; /**< NULL: all */
-    int64_t after_hi;   /**< only entries with a higher hi, for paging */
-    int64_t limit;      /**< maximum number of entries; 0: all */
+    /** List only entries whose `hi` is above this seq, for paging. */
+    int64_t after_hi;
+    int64_t limit; /**< maximum number of entries; 0: all */
 };
 
 /**
- * Call back for a destination's dropped ranges, ordered by hi.  The newest 1000
- * are listed individually, older ones as one sum per reason.
+ * Call back for each range of seqs that a destination has dropped, ordered by
+ * the range's last seq.  The newest 1000 ranges are listed individually.  Older
+ * ones are merged into one entry per reason.
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), EINVAL, EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_lost_list(struct postbag_admin *a,
@@ -455,20 +515,21 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_lost_list(struct postbag_admin *a,
 
 /**
  * Queue a message in its own transaction, with an fsync.  Firmware should use
- * postbag_put(), which commits the message with its cause.
+ * postbag_put(), which commits the message together with the change that caused
+ * it.
  * @param m       copied; nothing is queued if postbag_find() finds its ID
  * @param id_out  optional; the stored ID.  It is set before the COMMIT, so you
- *                can look it up or retry with it after EIO.  If it is
- *                unchanged, nothing was queued.
+ *                can look it up or retry with it after EIO.  If the call leaves
+ *                it unchanged, nothing was queued.
  * @return as postbag_put() and postbag_commit(); ESTATE (read-only)
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_put(struct postbag_admin *a,
     const struct postbag_message *m, struct postbag_id *id_out);
 
 /**
- * Requeue dead messages, with an fsync.  They keep their ID and their position
- * in their key, restart at 0 attempts and are due at once.  Later messages of
- * the key that were already sent are not recalled.
+ * Requeue dead messages, with an fsync.  They keep their ID and their place in
+ * the order of their key.  They restart at 0 attempts and are due at once.
+ * Later messages of the key that were already sent are not recalled.
  *
  * A held message that waits for a retry also becomes due if you select it by
  * seq or ID.  It keeps its attempts, and a suspect is still sent alone.
@@ -482,8 +543,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_requeue(struct postbag_admin *a,
     int64_t *count_out);
 
 /**
- * Drop a held or dead message for good, with an fsync.  This includes a
- * suspect, which may never become dead if no other key has traffic.
+ * Drop a held or dead message for good, with an fsync.  You can also drop a
+ * suspect, which may never become dead by itself if no other key has traffic.
  * outbox_lost records the reason "discarded", and later messages of its key
  * continue in order.  If it is in flight, it may still arrive.
  * @param id  NULL: select by seq
@@ -497,11 +558,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_discard(struct postbag_admin *a,
 /**
  * Drop messages by topic for good, with the reason "discarded".
  *
- * This selects `topic` and the topics below it; a trailing slash is ignored.
- * Those that are refused lose all their held, dead and pending messages.  A
- * topic is refused if one of its held messages was refused at its last try or is
- * a suspect.  The other topics lose only their dead messages.
- * Later puts and other destinations are unaffected.
+ * This selects `topic` and the topics below it; a trailing slash is ignored.  A
+ * selected topic that the broker refuses loses all its held, dead and pending
+ * messages.  A topic counts as refused if one of its held messages was refused
+ * at its last try or is a suspect.  The other topics lose only their dead
+ * messages.  Later puts and other destinations are unaffected.
  *
  * The relay drops the pending messages when it reaches them, and until then
  * they count as pending.  A message that is in flight may still arrive.
@@ -521,22 +582,26 @@ struct postbag_replay {
     const char *dest;
     int64_t from_seq;
     int64_t to_seq;
-    int64_t from_ms; /**< compared with created_ms, as is to_ms */
+    /** The bounds for the time of the put (created_ms) are from_ms and to_ms. */
+    int64_t from_ms;
     int64_t to_ms;
-    int64_t max_rows; /**< at most 10000; 0: 1000 */
+    /** The most messages to replay in one call, up to 10000; 0 means 1000. */
+    int64_t max_rows;
 };
 
 /**
  * Resend delivered messages that are still stored (options keep_s, keep_rows),
- * with their IDs and the attribute `replay`.  They go in key order, and later
- * messages of a key wait.  Dropped and already held messages are skipped.
+ * with their IDs and the attribute `replay`.  Messages of one key are resent in
+ * order, and the key's later messages wait for them.  Dropped and already held
+ * messages are skipped.
  *
- * Each is copied to outbox_held, with an fsync, and counted as replayed.  The
- * copy is an ordinary held message, but it is never coalesced, and the original
- * stays delivered whatever happens to it.
+ * Each message is copied to outbox_held, with an fsync, and counted as
+ * replayed.  The copy is an ordinary held message, but it is never coalesced,
+ * and the original stays delivered whatever happens to it.
  * @param count_out  optional; number queued
- * @param next_out   optional; from_seq for the next batch, best requested after
- *                   this one is sent; 0: no more
+ * @param next_out   optional; the from_seq for the next call, or 0 if no
+ *                   messages are left.  Preferably make that call after these
+ *                   messages are sent.
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
  *         EINVAL, EVERSION
  */
@@ -548,18 +613,20 @@ struct postbag_archive {
     size_t struct_size;
     const char *dest;
     void *ctx;
-    /** One message with its payload, in seq order. */
+    /** Receives one message with its payload.  Messages come in seq order. */
     int (*row)(void *ctx, const struct postbag_row *row);
-    /** Make the rows so far durable; they are then recorded as archived. */
+    /** Must make the rows received so far durable.  They are then recorded as
+        archived. */
     int (*sync)(void *ctx);
 };
 
 /**
- * Export a destination's messages that are not archived yet, from the oldest to
- * the first unsettled one, and record the position after every 256 rows.
- * Dropped messages are skipped; held and dead ones appear once, in that state.
- * After a crash the last rows may be exported again.  Purging does not wait for
- * the archive, so keep_s or keep_rows must cover the time between two runs.
+ * Export a destination's messages that are not archived yet.  The export starts
+ * at the oldest and stops before the first unsettled message.  Its position is
+ * recorded after every 256 rows.  Dropped messages are skipped; held and dead
+ * ones appear once, in that state.  After a crash the last rows may be exported
+ * again.  Purging does not wait for the archive, so keep_s or keep_rows must
+ * cover the time between two runs.
  * @param count_out  optional; rows exported and recorded
  * @param gone_out   optional; rows purged before they could be exported
  * @return POSTBAG_OK, ENOTFOUND (unknown destination), ESTATE (read-only),
@@ -571,9 +638,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_archive(struct postbag_admin *a,
 
 /**
  * Delete messages that all destinations have settled, ignoring keep_s and
- * keep_rows, in transactions of at most 256 rows.  Held and dead messages stay,
- * as do a few of the newest rows, which carry the log's end and running totals.
- * The file does not shrink; the space is reused.
+ * keep_rows, in transactions of at most 256 rows.  Held and dead messages stay.
+ * So do a few of the newest rows, because they mark the end of the log and are
+ * needed to count its bytes.  The file does not shrink; the space is reused.
  * @param max_rows   0: all
  * @param count_out  optional; rows deleted, which can be some even on error
  * @return POSTBAG_OK, ESTATE (read-only)
@@ -587,7 +654,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_purge(
 struct postbag_inbox_row {
     int64_t arrival;
     const char *consumer;
-    const char *source; /**< "" if unknown */
+    const char *source; /**< the issuer of the ID; "" if unknown */
     const void *id;
     size_t id_len;
     unsigned id_is_text;
@@ -598,21 +665,24 @@ struct postbag_inbox_row {
     int64_t attempts;
     int64_t seen; /**< number of deliveries by the broker */
     int64_t received_ms;
-    int64_t processed_ms; /**< 0: not yet */
+    /** When it was processed; 0 if it has not been yet. */
+    int64_t processed_ms;
     size_t payload_len;
 };
 
 /** Which commands to list. */
 struct postbag_inbox_filter {
     size_t struct_size;
-    const char *consumer;  /**< NULL: all */
-    const char *state;     /**< NULL: all */
-    int64_t after_arrival; /**< only later rows, for paging */
-    int64_t limit;         /**< maximum number of rows; 0: all */
+    const char *consumer; /**< NULL: all */
+    const char *state;    /**< NULL: all */
+    /** List only commands with a higher arrival number, for paging. */
+    int64_t after_arrival;
+    int64_t limit; /**< maximum number of rows; 0: all */
 };
 
 /**
- * Like postbag_admin_list(), for commands in arrival order.
+ * Call back for each command that matches the filter, in arrival order.  Like
+ * postbag_admin_list(), it holds a read transaction meanwhile.
  * @return POSTBAG_OK, EINVAL, EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_list(struct postbag_admin *a,
@@ -622,15 +692,18 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_list(struct postbag_admin *a,
 /** All that is stored of a command.  Absent values are NULL or 0. */
 struct postbag_inbox_detail {
     struct postbag_inbox_row row;
-    const void *payload; /**< row.payload_len bytes; NULL: no longer stored */
-    unsigned is_text;    /**< the payload is stored as text */
+    /** The payload, of row.payload_len bytes; NULL if it is no longer stored. */
+    const void *payload;
+    unsigned is_text; /**< the payload is stored as text */
     const char *content_type;
     const char *headers; /**< user properties as a JSON object */
     int64_t key_version;
     const char *response_topic;
     const void *correlation; /**< correlation data for the reply */
     size_t correlation_len;
-    const void *result; /**< stored to answer a duplicate */
+    /** The reply or result, which is stored so that a duplicate gets the same
+        answer. */
+    const void *result;
     size_t result_len;
     unsigned result_is_text;
 };
@@ -638,8 +711,9 @@ struct postbag_inbox_detail {
 /**
  * Call back with a command, including its payload.
  * @param arrival  0: select by ID instead
- * @param id       text or blob.  Scans the inbox and reports the matches of all
- *                 consumers and sources, in arrival order.
+ * @param id       text or blob.  A search by ID scans the inbox.  It reports
+ *                 every command with that ID, of any consumer and source, in
+ *                 arrival order.
  * @return POSTBAG_OK, EINVAL (neither is given), ENOTFOUND, EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_show(struct postbag_admin *a,
@@ -657,15 +731,17 @@ struct postbag_inbox_choice {
 };
 
 /**
- * Requeue dead commands, with an fsync.  They keep their ID and their position
- * in their key, restart at 0 attempts and are due at once; a worker notices
- * within 5 s.  Later commands of the key that were handled are not undone.
+ * Requeue dead commands, with an fsync.  They keep their ID and their place in
+ * the order of their key.  They restart at 0 attempts and are due at once; a
+ * worker notices within 5 s.  Later commands of the key that were handled are
+ * not undone.
  * - A command that waits for a retry also becomes due if you select it by
  *   arrival or ID.  It keeps its attempts.
  * - An expired command is dead again when its turn comes.  One whose payload
  *   was too large to store stays dead.
- * - A version that the `version_*` options refused counts as accepted if it is
- *   above the last one, so its successors are no longer refused as a gap.
+ * - A command may be dead because the `version_*` options refused its version.
+ *   If that version is above the last accepted one, it now counts as accepted.
+ *   So the versions that follow it are no longer refused as a gap.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number requeued
  * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing, done,
@@ -677,10 +753,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_requeue(
 
 /**
  * Discard dead commands, or a due one selected by arrival or ID, with an fsync.
- * The payload is deleted.  The identity stays like that of a done command, with
- * the error "discarded", so a redelivery is a duplicate.  Later commands of its
- * key continue, and a refused or deferred version leaves them no gap.  If its
- * handler is running, the call waits and then finds the command done.
+ * The payload is deleted.  The command stays in the inbox as done, with the
+ * error "discarded", so a redelivery is recognized as a duplicate.  Later
+ * commands of its key continue.  If its version was refused or deferred, they
+ * do not see that version as missing.  If the command's handler is running, the
+ * call waits and then finds the command done.
  * @param which      NULL: all dead commands
  * @param count_out  optional; number discarded
  * @return POSTBAG_OK, ENOTFOUND (selected by arrival or ID, but missing or
@@ -696,25 +773,31 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_inbox_discard(
 struct postbag_verify {
     size_t struct_size;
     void *ctx;
-    /** A violation, at most 10 per rule.  check is the rule's name,
-        such as "ledger", dest may be NULL, and text is one line. */
+    /** Reports one violation of a rule, up to 10 times per rule.  `check` is
+        the rule's name, such as "ledger".  `dest` may be NULL, and `text` is
+        one line. */
     int (*finding)(
         void *ctx, const char *check, const char *dest, const char *text);
-    /** After all findings: each destination's ledger, in name order. */
+    /** Reports each destination's ledger, in name order, after all findings. */
     int (*ledger)(
         void *ctx, const char *dest, const struct postbag_status *status);
-    /** After each ledger: that destination's drops, by reason. */
+    /** Reports a destination's dropped messages after its ledger, with one call
+        per reason. */
     int (*dropped)(void *ctx, const char *dest, const char *reason,
         int64_t messages, int64_t bytes);
 };
 
 /**
- * Check the outbox and inbox: ledgers against stored rows, consistency between
- * tables, column values, table and trigger definitions, the file (PRAGMA
- * quick_check) and Postbag's indexes (integrity_check).  It reads one snapshot
- * and changes nothing, so it works beside a relay or on a copy.  Unreadable
- * data is a finding, and the check continues.  If postbag_admin_open() already
- * returns ECORRUPT, that is the finding (`file` in the command's output).
+ * Check the outbox and inbox, and report each problem as a *finding*.  It
+ * checks:
+ * - the ledgers against the stored rows, and the tables against each other;
+ * - the column values, and the definitions of tables and triggers;
+ * - the file (PRAGMA quick_check) and Postbag's indexes (integrity_check).
+ *
+ * It reads one snapshot and changes nothing, so it works beside a relay or on a
+ * copy.  Unreadable data is a finding, and the check continues.  If
+ * postbag_admin_open() already returns ECORRUPT, that is the finding (`file` in
+ * the command's output).
  * @return POSTBAG_OK (the check ran, with or without findings), EVERSION
  * @note Reads everything, and prevents a WAL reset meanwhile.  100,000 messages
  *       of 100 bytes take 0.35 s of CPU (x86-64, SQLite 3.40).  Indexes take
@@ -728,10 +811,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_verify(
  * It rewrites the database and needs up to twice its size in free space.  No
  * other connection may be open in any process, and none can open meanwhile.
  *
- * If `repairs` in struct postbag_database is not 0, the file may still hold
- * messages that the relay's rebuild could not reach.  This call destroys them
- * without a warning, so copy the database and its -wal file first.  It also
- * restores the auto_vacuum mode that the rebuild suspended.
+ * If `repairs` in struct postbag_database is not 0, the relay has rebuilt a
+ * damaged table.  The file may then still hold messages that the rebuild could
+ * not read.  This call destroys them without a warning, so copy the database
+ * and its -wal file first.  It also restores the auto_vacuum mode that the
+ * rebuild suspended.
  * @param before_out  optional; bytes of database and WAL before
  * @param after_out   optional; the same afterwards
  * @return POSTBAG_OK, or with the database unchanged: EBUSY (it is open),
@@ -744,14 +828,21 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_vacuum(
 /** Totals of postbag_admin_salvage(). */
 struct postbag_salvaged {
     size_t struct_size;
-    int64_t messages; /**< to be sent from the new database */
-    int64_t held;     /**< held or dead, summed over destinations */
-    int64_t commands; /**< in any state */
-    int64_t rows;     /**< in all tables, including the application's */
-    int64_t damaged;  /**< rows that were readable but invalid, and skipped */
-    int64_t holes;    /**< the number of unreadable ranges of rows */
-    int64_t left_out; /**< schema entries that are invalid or not recreated */
-    unsigned without_wal; /**< 1: the WAL or its index was unreadable */
+    /** Messages that are still to be sent from the new database. */
+    int64_t messages;
+    /** Held or dead messages, summed over all destinations. */
+    int64_t held;
+    int64_t commands; /**< commands copied, in any state */
+    /** Rows copied in all tables, including the application's. */
+    int64_t rows;
+    int64_t damaged; /**< rows that were readable but invalid, and skipped */
+    int64_t holes;   /**< the number of unreadable ranges of rows */
+    /** Schema entries that were left out, because they are invalid or could not
+        be recreated. */
+    int64_t left_out;
+    /** 1 if the database was read without its WAL, because the WAL or its index
+        was unreadable. */
+    unsigned without_wal;
 };
 
 /** Target and callbacks of postbag_admin_salvage().  Callbacks may be NULL. */
@@ -759,17 +850,22 @@ struct postbag_salvage {
     size_t struct_size;
     const char *to; /**< path of the new database, not a URI */
     void *ctx;
-    /** A table is finished.  why is its first read error, or NULL. */
+    /** Called when a table has been copied.  `damaged` counts its invalid rows,
+        and `holes` its unreadable ranges of rows.  `why` is its first read
+        error, or NULL. */
     int (*table)(void *ctx, const char *name, int64_t rows, int64_t damaged,
         int64_t holes, const char *why);
-    /** Keys lo..hi (seqs for the log) are unreadable; not all need have
-        existed.  hi is INT64_MAX if the end is unknown.  Both are 0 if the
-        range is unknown: the table has no rowids, or its rows are readable but
-        out of order, so some may be missing.  sqlite_schema, sqlite_sequence
-        and outbox_meta are reported only if damaged. */
+    /** Called when the rows with rowids `lo` to `hi` are unreadable.  In the
+        log, rowids are seqs.  Some of these rows may never have existed.  `hi`
+        is INT64_MAX if the table's end is unknown.  Both are 0 if the range is
+        unknown.  That happens if the table has no rowids, or if its rows are
+        out of order, so that some may be missing.  sqlite_schema,
+        sqlite_sequence and outbox_meta are reported only if they are
+        damaged. */
     int (*lost)(void *ctx, const char *table, int64_t lo, int64_t hi);
-    /** An object was not recreated.  kind is table, index, trigger, view, or
-        schema for any other entry. */
+    /** Called for an object that was not recreated in the new database.  `kind`
+        is "table", "index", "trigger" or "view", or "schema" for any other
+        schema entry. */
     int (*left_out)(
         void *ctx, const char *kind, const char *name, const char *why);
 };
@@ -778,19 +874,21 @@ struct postbag_salvage {
  * Copy what is readable from a damaged database into a new one, row by row, so
  * that a bad page loses only its own rows.  It copies:
  * - unsettled, held and dead messages, with their IDs, seqs and key order;
- * - destinations and cursors; messages behind a lost cursor are resent;
+ * - destinations and cursors; if a cursor is lost, the stored messages that it
+ *   had passed are resent;
  * - the inbox, so that duplicates still have no second effect;
  * - the application's tables, indexes, triggers and views.  A virtual table
- *   (FTS5, R*Tree) comes with its shadow tables; if those lost rows, it is left
- *   out and they become plain tables.
+ *   (FTS5, R*Tree) comes with its shadow tables; if those have lost rows, the
+ *   virtual table is left out and they become plain tables.
  *
- * Lost messages are recorded in outbox_lost as "damaged".  Counters restart,
- * except delivered; earlier drops count as passed.  SQLite has no page
- * checksums, so a text or blob that was altered in place goes unnoticed.
+ * Lost messages are recorded in outbox_lost as "damaged".  The ledger is
+ * counted anew, and only its `delivered` count is carried over.  Earlier drops
+ * count as passed.  SQLite has no page checksums, so a text or blob that was
+ * altered in place goes unnoticed.
  *
- * The new database is marked unfinished until it is complete and on disk, even
- * without its WAL or after a power cut.  Until then it cannot be opened or
- * salvaged (ESCHEMA).  After an error, delete it.
+ * The new database is marked as unfinished until it is complete and on disk.
+ * That mark survives a power cut or the loss of the WAL.  While it is marked,
+ * it cannot be opened or salvaged (ESCHEMA).  After an error, delete it.
  * @param config  the damaged database, which nobody else should have open.  It
  *                is not written, and is read without its WAL if necessary.
  * @param out     optional
@@ -806,8 +904,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_salvage(
 /* ---- Schema upgrades --------------------------------------------------- */
 
 /**
- * Schema versions; all are equal unless receipts are on (version 2) or an
- * upgrade is under way.  Its steps:
+ * The schema versions of a database and of the library.  They are all equal,
+ * unless receipts are on (version 2) or an upgrade is under way.  An upgrade
+ * has three steps:
  * 1. Expand: postbag_open() or postbag_admin_init() adds what is new.  Until
  *    then, writers and admins of the new version get ESCHEMA.
  * 2. Backfill: new engines update old rows, a few at a time.
@@ -825,18 +924,21 @@ struct postbag_schema {
 
 /**
  * Read the progress of an upgrade.
- * @return POSTBAG_OK, ENOTFOUND (the version vanished after opening), EVERSION
+ * @return POSTBAG_OK, ENOTFOUND (the stored schema version was deleted after
+ *         the admin was opened), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_schema(
     struct postbag_admin *a, struct postbag_schema *out);
 
 /**
- * Finish an upgrade irreversibly, in one transaction with an fsync; if it is
- * already finished, nothing is written.  Call it before the firmware opens the
+ * Finish a schema upgrade by removing what only older versions need.  This
+ * cannot be undone.  It takes one transaction with an fsync, and writes nothing
+ * if the upgrade is already finished.  Call it before the firmware opens the
  * database: any other connection might belong to an older version.
- * @return POSTBAG_OK, ESTATE (the backfill is unfinished), EBUSY (the database
- *         is open), ESCHEMA (no outbox, not expanded, or not usable by this
- *         library), EINVAL, EVERSION, ESTORAGE, ESQLITE
+ * @return POSTBAG_OK, ESTATE (old rows are still being updated), EBUSY (the
+ *         database is open), ESCHEMA (no outbox, tables that are not upgraded
+ *         yet, or not usable by this library), EINVAL, EVERSION, ESTORAGE,
+ *         ESQLITE
  */
 POSTBAG_API POSTBAG_CHECK int postbag_admin_contract(
     const struct postbag_admin_config *config, struct postbag_fault *why);

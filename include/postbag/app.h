@@ -15,15 +15,18 @@
 extern "C" {
 #endif
 
-/** What has been opened.  Use the parts, but do not close them. */
+/** The objects that postbag_app_open() has opened.  Use them, but do not close
+    them yourself. */
 struct postbag_app {
     size_t struct_size; /**< set by Postbag */
     struct postbag *engine;
-    /** Has the settings of docs/connection.md, with a busy timeout of 5 s. */
+    /** Your connection.  It has the settings that docs/connection.md describes,
+        and a busy timeout of 5 s. */
     struct sqlite3 *db;
     struct postbag_writer *writer;
-    /** The device's name, for topics: the argument of postbag_app_open(), or the
-        file's client_id, or "" if the file has none.  Valid until the close. */
+    /** The device's name, for use in topics.  It is the `device` argument of
+        postbag_app_open(), or the client_id in the configuration file, or "" if
+        the file has none.  Valid until postbag_app_close(). */
     const char *device;
 };
 
@@ -67,7 +70,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open(struct postbag_app **out,
  * Commands of a `[consumer NAME]` section wait to be pulled, unless setup gives
  * the section a handler with postbag_app_on().  If setup calls postbag_on() or
  * postbag_on_slow(), only the sections that it passes to postbag_app_on() are
- * used, so that no unhandled copies of commands collect in the others.
+ * used.  Otherwise the other sections would collect copies of commands that
+ * nobody handles.
  * @param out     release it with postbag_app_close(); NULL on failure
  * @param config  optional; copied.  Its structs may set callbacks and the port.
  *                Options come from the file alone; setting one is an error.
@@ -78,10 +82,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_app_open_file(struct postbag_app **out,
     const char *path, const struct postbag_app_config *config);
 
 /**
- * Like postbag_on(), with the filter and options of the file's section
- * `[consumer NAME]`.  The cause of a failure is logged.
+ * Subscribe a consumer as postbag_on() does, with the filter and options of the
+ * configuration file's section `[consumer NAME]`.  The cause of a failure is
+ * logged.
  * @param consumer  the section's NAME
- * @param handler   NULL: its commands are pulled
+ * @param handler   NULL if you pull the commands with postbag_inbox_next()
  * @param ctx       borrowed until postbag_app_close()
  * @return as postbag_on(); ENOTFOUND (the file has no such section)
  * @note Only in the setup function of postbag_app_open_file(), else ESTATE.

@@ -4,9 +4,10 @@
  * More ways to receive commands than postbag_on(): slow handlers, options per
  * consumer, pulling, and requests that do not arrive over MQTT.
  *
- * Where a call here runs in your transaction, SQLite may have rolled that back
- * after EIO, ENOSPC or ENOMEM.  After a plain BEGIN, the first call that writes
- * waits for the write lock, up to the connection's busy timeout.
+ * Some of these calls run in your transaction.  If such a call returns EIO,
+ * ENOSPC or ENOMEM, SQLite may have rolled the transaction back.  After a plain
+ * BEGIN, the first call that writes waits for the write lock, up to the
+ * connection's busy timeout.
  */
 #ifndef POSTBAG_INBOX_H
 #define POSTBAG_INBOX_H
@@ -25,8 +26,9 @@ extern "C" {
  * commits continue.  Leave results for the handler in ctx.  You may use a
  * writer or connection that you opened for this thread.
  *
- * It must be idempotent (docs/commands.md); the command's source and ID are the
- * same in each run.  It runs again on every retry, and no handler follows if:
+ * The slow part must be idempotent (docs/commands.md); the command's source and
+ * ID are the same in each run.  It runs again on every retry, and no handler
+ * follows if:
  * - the process exits in between;
  * - the write lock stays busy for about 10 s or storage fails, in which case
  *   the command is retried without counting an attempt;
@@ -34,22 +36,24 @@ extern "C" {
  *   behind a requeued older command of its key.
  * @param cmd  valid until you return
  * @return POSTBAG_DONE to call the handler.  POSTBAG_RETRY and POSTBAG_REJECT
- *         skip it and act as its result; see also postbag_reject().  Both count
- *         an attempt, as does a crash.
+ *         skip the handler and count as the handler's result; see also
+ *         postbag_reject().  Both count an attempt, as does a crash.
  * @note The consumer's thread.  postbag_stop() and postbag_close() wait for it.
  */
 typedef enum postbag_outcome (*postbag_slow_part)(
     void *ctx, const struct postbag_command *cmd);
 
 /**
- * Like postbag_on(), with a slow part.  The consumer gets its own thread and
- * connection, so it does not delay others; with postbag_step() and
- * postbag_work(), all consumers run in turn on your thread.
+ * Subscribe a consumer as postbag_on() does, and add a slow part: a function
+ * that runs before the handler, outside the transaction.  The consumer gets its
+ * own thread and connection, so it does not delay other consumers.  With
+ * postbag_step() and postbag_work(), all consumers run in turn on your thread.
  *
- * That thread takes one command at a time and calls the handler directly after
- * the slow part, so ctx needs no lock unless consumers share it.  The handler
- * may be skipped: free leftovers in the next slow part or after
- * postbag_close().  Expiry is checked only before the slow part.
+ * The consumer's thread takes one command at a time and calls the handler
+ * directly after the slow part, so ctx needs no lock unless consumers share it.
+ * The handler may be skipped.  So free what a slow part has left in ctx during
+ * the next slow part, or after postbag_close().  Expiry is checked only before
+ * the slow part.
  * @param slow     runs outside any transaction
  * @param handler  must be quick: all other writers wait
  * @param ctx      passed to both; borrowed until postbag_close()
@@ -69,9 +73,10 @@ POSTBAG_API size_t postbag_consumer_count(const struct postbag *p);
 
 /**
  * Like postbag_reply(), for a command whose work a rollback would not undo.  If
- * the outbox is full, the reply is kept in the open transaction, and an engine
- * queues it when there is room.  Its ttl_ms counts from now.  Kept replies count
- * against inbox_max_rows and inbox_max_bytes.
+ * the outbox is full, the reply is stored outside the outbox, in the open
+ * transaction.  An engine queues such a *kept reply* when there is room.  Its
+ * ttl_ms counts from now.  Kept replies count against inbox_max_rows and
+ * inbox_max_bytes.
  * @return as postbag_reply(), but never EFULL.  After EREFUSED, the reply is
  *         still stored for a repeat of the command.
  */
@@ -79,8 +84,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_reply_or_keep(struct postbag_writer *w,
     const struct postbag_command *cmd, const struct postbag_message *m);
 
 /**
- * Let an engine without consumers queue kept replies, as every engine with one
- * does.  Call it before postbag_start() or the first postbag_step().
+ * Make the engine queue the replies that postbag_reply_or_keep() has stored
+ * while the outbox was full.  Only an engine without consumers needs this call;
+ * any other engine queues them anyway.  Call it before postbag_start() or the
+ * first postbag_step().
  * @return POSTBAG_OK, EINVAL, ESTATE (running)
  * @note The thread that opened the engine.  Does not block.
  */
@@ -91,9 +98,15 @@ POSTBAG_API POSTBAG_CHECK int postbag_queue_kept_replies(struct postbag *p);
 /** Overrides for the `version_*` options.  NULL keeps the option's value. */
 struct postbag_version_rules {
     size_t struct_size;
-    const char *gap;    /**< "accept", "defer" or "refuse" */
-    const char *repeat; /**< "accept" or "refuse" */
-    const char *back;   /**< "accept" or "refuse" */
+    /** What to do with a command that skips a version: "accept", "defer" or
+        "refuse". */
+    const char *gap;
+    /** What to do with a command that repeats the last version: "accept" or
+        "refuse". */
+    const char *repeat;
+    /** What to do with a command that has a lower version than the last:
+        "accept" or "refuse". */
+    const char *back;
 };
 
 /**
@@ -103,8 +116,9 @@ struct postbag_version_rules {
  * An accepted command reaches the handler with its enum postbag_order.
  * Deferring and refusing happen on arrival, without the handler.  Options
  * version_defer_ms and version_defer_rows apply to all consumers.  Commands
- * that are already deferred still follow the defer rule, and an accepted gap
- * waits behind them until they are released.
+ * that are already deferred stay deferred, whatever the new rules say.  A new
+ * command that is accepted despite a gap waits behind them until they are
+ * released.
  * @param rules  copied
  * @return POSTBAG_OK, or with the rules unchanged: EINVAL (NULL, or an unknown
  *         word, which is logged), ENOTFOUND (unknown consumer), ESTATE
@@ -125,34 +139,38 @@ struct postbag_consumer_options {
     const char *identity;    /**< overrides the option identity */
     const char *no_identity; /**< overrides the option no_identity */
     /** The response topic of every command, whatever the command itself names.
-        A location of option identity in braces stands for its value, as in
-        `res/{topic:3}/{json:$.ticket}`.  A command gets no response topic if a
-        value is missing, has over 255 bytes, starts with `$`, or contains a
-        control character or one of `/ + # ? & = %`.  Option reply_topics must
-        allow the result. */
+        It may contain placeholders, as in `res/{topic:3}/{json:$.ticket}`.
+        Each names a part of the command, in the syntax of option `identity`,
+        and is replaced by that part's value.  A command gets no response topic
+        if such a value is missing, has over 255 bytes, starts with `$`, or
+        contains a control character or one of `/ + # ? & = %`.  Option
+        reply_topics must allow the result. */
     const char *reply_topic;
-    /** Called with the consumer's ctx, on its thread, directly after a slow part
-        has failed.  Returns the reason for `inbox.error` and the log, of which
-        199 bytes are copied, or NULL for a general one. */
+    /** Called with the consumer's ctx, on its thread, directly after the slow
+        part of a command (postbag_on_slow()) has failed.  Returns the reason to
+        put in `inbox.error` and the log, or NULL for a general reason.  Up to
+        199 bytes are copied. */
     const char *(*slow_error)(void *ctx);
     /** Overrides the option max_attempts; 0 keeps it.  Setting it for a
         consumer without a handler is an error. */
     uint32_t max_attempts;
-    /** Nonzero: the slow part must not run more often than attempts are counted.
-        Each run is then counted on disk before it starts, so max_attempts 1
-        means at most once.  If the result cannot be committed, the consumer
-        waits and calls only the handler again, with the same ctx.  That
-        handler should use postbag_reply_or_keep(). */
+    /** Set this to nonzero if every run of the slow part (postbag_on_slow())
+        must count as an attempt.  Each run is then counted on disk before it
+        starts, so with max_attempts 1 it runs at most once.  If the result
+        cannot be committed, the consumer waits and calls only the handler
+        again, with the same ctx.  That handler should use
+        postbag_reply_or_keep(). */
     uint32_t has_outside_effect;
     /** An optional lock around each command.  Set both functions or neither.
-        They are called with the consumer's ctx, on its thread.  A command is
-        taken only after try_lock has returned nonzero; otherwise try_lock is
-        called again after 100 ms.  unlock follows when the result is recorded
-        or given up. */
+        They are called with the consumer's ctx, on its thread.  The consumer
+        starts on a command only after try_lock has returned nonzero; otherwise
+        it calls try_lock again after 100 ms.  It calls `unlock` once it has
+        recorded the command's result, or has given up recording it. */
     int (*try_lock)(void *ctx);
     void (*unlock)(void *ctx);
-    /** 0..3: the priority of replies that have none.  It is stored in the
-        database, so it also applies to commands that other programs pull. */
+    /** The priority, from 0 to 3, for replies that do not set their own.  It is
+        stored in the database, so it also applies to commands that other
+        programs pull. */
     uint32_t reply_priority;
 };
 
@@ -168,7 +186,7 @@ POSTBAG_API POSTBAG_CHECK int postbag_on_options(struct postbag *p,
     const char *consumer, const struct postbag_consumer_options *options);
 
 /**
- * Validate such options without an engine.  Any thread.
+ * Validate a consumer's options without an engine.  Any thread.
  * @return POSTBAG_OK, EINVAL (the fault names the option), EVERSION
  */
 POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
@@ -178,7 +196,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
 
 /**
  * Get a consumer's next command: the oldest that is due and is also the oldest
- * unfinished one of its key.  It stays next until it is done or postponed.
+ * unfinished one of its key.  The same command is returned again until it is
+ * done or postponed.
  *
  * Subscribe with postbag_on() and a NULL handler in the engine's process, then
  * pull in any process (for plain SQL see docs/commands.md).  Commands that
@@ -210,7 +229,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_consumer_options_check(
  * @endcode
  * - If the effect fails, roll back and call postbag_inbox_put_off().  If the
  *   outbox is full or storage fails, roll back and retry later; no attempt is
- *   counted.  After a crash or a failed commit the command is next or done.
+ *   counted.  After a crash or a failed commit the command is either done or
+ *   returned again.
  * - Outside a transaction this call takes no lock, so slow work can precede
  *   postbag_begin().  That work may then be repeated or wasted, because another
  *   process can take the same command or an operator can discard it.
@@ -228,7 +248,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_next(struct postbag_writer *w,
 /**
  * Mark a command as done, in the open transaction that holds its effect.  With
  * `synchronous` below FULL, a power cut may undo both together.
- * @param arrival  from the command, which may be waiting for its retry time
+ * @param arrival  the command's arrival number.  A command that waits for its
+ *                 retry time is accepted too.
  * @return POSTBAG_OK, ENOTXN, ENOTFOUND (already done or dead: roll back),
  *         EINVAL, EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */
@@ -240,11 +261,12 @@ struct postbag_put_off {
     size_t struct_size;
     const char *why;   /**< for operators, at most 199 bytes; NULL: a default */
     unsigned for_good; /**< nonzero: dead-letter it now */
-    /** These three have the ranges and defaults of the options with the same
-        names. */
+    /** The retry backoff and the limit on attempts.  These three fields have
+        the ranges and defaults of the options with the same names. */
     uint32_t retry_base_ms, retry_cap_ms, max_attempts;
-    /** For the command's sender, as in postbag_reject().  If the command is now
-        dead, an engine with option reply_dead sends it.  NULL: no reply. */
+    /** A reason for the command's sender, as in postbag_reject().  If this call
+        makes the command dead, an engine with option reply_dead sends the
+        reason in a reply.  With NULL, no reply is sent. */
     const char *reason;
 };
 
@@ -253,11 +275,12 @@ struct postbag_put_off {
  * dead-letter it after the last attempt.  Uses its own transaction, so roll
  * back first.  Without a reason it sends no reply, even with option reply_dead.
  *
- * A crash counts no attempt for a pulled command.  If a command might crash the
- * process, or several processes pull for one consumer, call this before the
- * slow work.  Until the retry time nobody gets the command or later ones of its
- * key, but postbag_inbox_done() still accepts it.  A command that keeps
- * crashing is then dead at max_attempts, without that last attempt being run.
+ * A crash does not count as an attempt for a pulled command.  If a command
+ * might crash the process, or several processes pull for one consumer, call
+ * this before the slow work.  Until the retry time nobody gets the command or
+ * later ones of its key, but postbag_inbox_done() still accepts it.  A command
+ * that keeps crashing is then dead at max_attempts, without that last attempt
+ * being run.
  * @param how          copied; NULL: defaults
  * @param is_dead_out  optional; 1 if the command is now dead
  * @return POSTBAG_OK, ESTATE (a transaction is open), ENOTFOUND (not due),
@@ -268,8 +291,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_inbox_put_off(struct postbag_writer *w,
     int64_t arrival, const struct postbag_put_off *how, int *is_dead_out);
 
 /**
- * Store a message for a consumer that pulls, in the open transaction.  It gets
- * a new ID, so it is never taken for a duplicate.  Forwarding uses this.
+ * Add a message to the inbox, in the open transaction, for a consumer that
+ * pulls its commands.  It gets a new ID, so it is never taken for a duplicate.
+ * Forwarding uses this.
  * @param cmd     copied: consumer, topic, payload, content_type, response_topic,
  *                correlation and headers; the rest is ignored
  * @param ttl_ms  when it expires; 0: never
@@ -289,12 +313,15 @@ enum { POSTBAG_RESULT_MAX = 65536 };
 /** A request, identified by consumer, source and ID. */
 struct postbag_request {
     size_t struct_size;
-    /** 1..64 bytes: the scope of the IDs, such as one name per channel and
-        client.  Do not reuse a consumer of postbag_on(). */
+    /** A name of 1..64 bytes within which the IDs are unique, such as one name
+        per channel and client.  Do not reuse a consumer name of
+        postbag_on(). */
     const char *consumer;
-    const char *source; /**< at most 255 bytes; NULL: "" */
-    /** At least 1 byte.  Stored as text if it is UTF-8 without NUL, else as a
-        blob.  Over 255 bytes, its SHA-256 is stored as a blob. */
+    /** The issuer of the ID, at most 255 bytes; NULL means "". */
+    const char *source;
+    /** The request's ID, of at least 1 byte.  It is stored as text if it is
+        UTF-8 without NUL, and otherwise as a blob.  For an ID of over 255
+        bytes, its SHA-256 is stored as a blob. */
     const void *id;
     size_t id_len;
     /** All that defines the request, such as method, path and body.  Only its
@@ -305,29 +332,34 @@ struct postbag_request {
 
 /** The state of a request's ID. */
 enum postbag_claim_is {
-    POSTBAG_CLAIM_NEW = 0,         /**< act on it, then finish it */
-    POSTBAG_CLAIM_DONE = 1,        /**< only answer with the stored result */
-    POSTBAG_CLAIM_IN_PROGRESS = 2, /**< claimed and committed, not finished */
-    POSTBAG_CLAIM_CONFLICT = 3     /**< the ID was used with other content */
+    /** The ID is new: act on the request, then call postbag_inbox_finish(). */
+    POSTBAG_CLAIM_NEW = 0,
+    /** The request is already finished: only answer with the stored result. */
+    POSTBAG_CLAIM_DONE = 1,
+    /** An earlier claim of the ID has committed, but is not finished. */
+    POSTBAG_CLAIM_IN_PROGRESS = 2,
+    POSTBAG_CLAIM_CONFLICT = 3 /**< the ID was used with other content */
 };
 
 /** The result of postbag_inbox_claim(). */
 struct postbag_claim {
     size_t struct_size;
-    int is;             /**< enum postbag_claim_is */
-    int64_t arrival;    /**< for postbag_inbox_finish(); 0 on conflict */
+    int is; /**< enum postbag_claim_is */
+    /** The number to pass to postbag_inbox_finish(); 0 after a conflict. */
+    int64_t arrival;
     int64_t claimed_ms; /**< wall clock of the first claim; 0 on conflict */
-    /** If done: the stored result, or NULL.  Valid until the next claim on this
-        writer, or postbag_writer_close(). */
+    /** For POSTBAG_CLAIM_DONE, the stored result or NULL.  Valid until the next
+        claim on this writer, or postbag_writer_close(). */
     const void *result;
     size_t result_len;
 };
 
 /**
  * Claim a request in the open transaction, so that it takes effect once and
- * repeats get the first result.  For HTTP with an Idempotency-Key, BLE, serial
- * lines and the like.  A table constraint decides between concurrent claims;
- * with postbag_begin() and a busy timeout the others wait instead of failing.
+ * repeats get the first result.  This is meant for HTTP with an
+ * Idempotency-Key, BLE, serial lines and the like.  A table constraint decides
+ * between concurrent claims; with postbag_begin() and a busy timeout the later
+ * claims wait instead of failing.
  *
  * If the effect is in this database, use one transaction.  After a crash or a
  * failed commit, start over: the claim shows whether the effect happened.
@@ -350,15 +382,15 @@ struct postbag_claim {
  * startup, before you serve requests, list the unfinished claims
  * (docs/commands.md), ask the external system, and finish them.
  *
- * Commit after DONE and IN_PROGRESS too.  That counts the repeat, and with
- * `synchronous` FULL it makes your answer durable if the first commit did not.
- * Below FULL, a power cut may undo effect, mark and result together, even after
- * you have answered.
+ * Commit after DONE and IN_PROGRESS too.  That commit counts the repeat.  With
+ * `synchronous` FULL it also makes the first request's commit durable, in case
+ * that was not synced.  Below FULL, a power cut may undo the effect, the claim
+ * and the result together, even after you have answered.
  *
  * Unfinished claims and commands count against inbox_max_rows (100000 until an
- * engine sets it), which refuses new claims but not repeats.  A running relay
- * deletes finished claims after inbox_keep_s, or oldest first beyond
- * inbox_done_max_rows.  A repeat after that is NEW.
+ * engine sets it).  At that limit, new claims are refused but repeats are not.
+ * A running relay deletes finished claims after inbox_keep_s, or oldest first
+ * beyond inbox_done_max_rows.  A repeat after that is NEW.
  * @param r  copied
  * @return POSTBAG_OK, or with nothing claimed: ENOTXN, EINVAL (the fault names
  *         the field), EFULL (the transaction stays open), EVERSION, EBUSY, EIO,

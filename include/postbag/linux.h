@@ -14,9 +14,10 @@ extern "C" {
 /** Return the port's table, which is static.  Any thread. */
 POSTBAG_API const struct postbag_port *postbag_linux_port(void);
 
-/** Do not call these by name.  Programs copy the table, struct_size included, to
-    replace a function.  Each table size therefore has its own symbol, and a
-    binary gets the size that it was compiled for. */
+/** Do not call the numbered functions by name; use postbag_linux_port().  A
+    program may copy the port's table, including struct_size, in order to
+    replace one function.  The copy must have the size that the program was
+    compiled for, so each size of the table has its own symbol. */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v2(void);
 /** @copydoc postbag_linux_port_v2 */
 POSTBAG_API const struct postbag_port *postbag_linux_port_v3(void);

@@ -6,9 +6,10 @@
 #define POSTBAG_OPTIONS_H
 
 /**
- * X(kind, name, default, min, max, unit, help).  kind is U32 (0 selects the
- * default) or STR (NULL does).  min and max bound the value or the string's
- * length.  The order is the struct's layout, so add new options at the end.
+ * Calls X(kind, name, default, min, max, unit, help) for each option.  `kind`
+ * is U32 or STR.  A value of 0 or NULL selects the default.  `min` and `max`
+ * bound the value, or the length of a string.  The order of the rows is the
+ * layout of struct postbag_config, so add new options at the end.
  */
 #define POSTBAG_OPTION_MAP(X) \
     X(STR, dest, "main", 1, 64, "", \

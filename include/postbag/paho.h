@@ -5,13 +5,16 @@
  *
  * Effects of Paho on your process:
  * - It ignores SIGPIPE from its first connection on.  You may restore the
- *   signal: Postbag changes none, and its writes do not kill the process.
+ *   signal's handling: Postbag changes no signal, and its writes do not kill
+ *   the process.
  * - All its connections share two threads and one mutex.  Paho 1.3.16 leaks two
- *   descriptors each time it starts the threads, so with that version they run
- *   until the last transport is destroyed.  Reuse your transports.
+ *   descriptors each time it starts the threads, so with that version Postbag
+ *   keeps them running until the last transport is destroyed.  Reuse your
+ *   transports.
  * - Its trace callback and level are global.  Postbag uses them while
  *   connecting, as the only way to learn the socket, and then turns tracing
- *   off.  If you trace Paho, set your trace again after that, not meanwhile.
+ *   off.  If you trace Paho, set your trace callback again after Postbag has
+ *   connected, not while it connects.
  * - Paho 1.3.12 to 1.3.16 free memory twice when a write fails.  Postbag
  *   prevents that for `ssl://`; for `tcp://` see postbag_paho_writev().
  * - It buffers a whole inbound packet twice before Postbag sees it.  Only
@@ -19,16 +22,17 @@
  * - If it cannot allocate its copy of an inbound message, it acknowledges the
  *   message without passing it on, and the message is lost.
  * - It hides its SSL objects, so with `ssl://` Postbag observes every SSL
- *   object created for the rest of the process's life, and recognizes its own
- *   by the spelling of the address.  Others, even to the same broker, are left
- *   alone, except that those created while Postbag connects get an info
- *   callback that chains to their SSL_CTX's.  Paho and Postbag must use the
- *   same copy of OpenSSL, or no broker is trusted.
+ *   object that the process creates from then on.  It recognizes its own
+ *   objects by the spelling of the address.  Other SSL objects are left alone,
+ *   even those for the same broker.  But an object that is created while
+ *   Postbag connects gets an info callback, which also calls the one of its
+ *   SSL_CTX.  Paho and Postbag must use the same copy of OpenSSL, or no broker
+ *   is trusted.
  *
  * A connection uses two descriptors: Paho's socket and a duplicate.  WebSocket
  * and option proxy add three more, a thread and a loopback connection without
- * TLS.  Other connections get these too after a stall, which may mean that the
- * path drops large packets.
+ * TLS.  Any other connection uses these extra resources too after it has
+ * stalled, because a stall may mean that the network path drops large packets.
  *
  * Each attempt resolves the host name on a temporary thread (at most one per
  * transport, 128 KiB of stack), so a hung resolver delays only that attempt.
@@ -51,7 +55,8 @@
 extern "C" {
 #endif
 
-/** X(kind, name, default, min, max, unit, help), as in options.h. */
+/** The MQTT options.  Calls X(kind, name, default, min, max, unit, help) for
+    each, with the same meanings as in #POSTBAG_OPTION_MAP. */
 #define POSTBAG_PAHO_OPTION_MAP(X) \
     X(STR, uri, "", 1, 4095, "", \
         "required: tcp://host:1883, ssl://host:8883, ws://host:80/mqtt or " \
@@ -102,8 +107,9 @@ extern "C" {
         "no_proxy does not list")
 
 /**
- * Filled by the credentials callback.  NULL keeps the configured value.  The
- * strings are copied after the callback returns, so they must outlive it.
+ * Filled by the credentials callback.  A field that stays NULL keeps the
+ * configured value.  The strings are copied after the callback returns, so they
+ * must outlive it.
  */
 struct postbag_paho_credentials {
     size_t struct_size; /**< set by Postbag */
@@ -116,8 +122,9 @@ struct postbag_paho_config {
     size_t struct_size;
     /** May be NULL.  Supplies changing credentials, such as tokens.  Called
         before each connect on the engine's thread, which sends nothing
-        meanwhile.  Must not call Postbag.  A negative enum postbag_error ends
-        the attempt; the next attempt calls it again. */
+        meanwhile.  Must not call Postbag.  If it returns a negative enum
+        postbag_error, the connection attempt ends, and the next attempt calls
+        it again. */
     int (*credentials)(void *ctx, struct postbag_paho_credentials *out);
     void *credentials_ctx;
     POSTBAG_PAHO_OPTION_MAP(POSTBAG_FIELD)
@@ -130,11 +137,13 @@ struct postbag_paho_config {
  * scheme is case-insensitive, and a final slash is ignored, except in the path
  * of `ws://` or `wss://`.
  *
- * Without option proxy, `tcp://` fails if http_proxy is set and `ssl://` if
- * https_proxy is, even if empty and despite no_proxy, since Paho would use it.
- * From Paho 1.3.14 that also takes PAHO_C_CLIENT_USE_HTTP_PROXY=TRUE.  Unset
- * the variable first; Postbag does not change your environment.
- * @param out     pass it to postbag_open(), or free it with its destroy
+ * Without option `proxy`, `tcp://` fails if the environment variable http_proxy
+ * is set, because Paho would use that proxy.  `ssl://` fails likewise if
+ * https_proxy is set.  This holds even for an empty value, and despite no_proxy.
+ * From Paho 1.3.14 on, it holds only with PAHO_C_CLIENT_USE_HTTP_PROXY=TRUE.
+ * Unset the variable first; Postbag does not change your environment.
+ * @param out     pass it to postbag_open(), or free it with its `destroy`
+ *                operation
  * @param config  copied
  * @return POSTBAG_OK, EINVAL (the fault names the option, or the Paho libraries
  *         that cannot work together), EVERSION, ENOMEM
@@ -144,7 +153,8 @@ struct postbag_paho_config {
 POSTBAG_API POSTBAG_CHECK int postbag_paho_new(struct postbag_transport **out,
     const struct postbag_paho_config *config, struct postbag_fault *why);
 
-/** The size of a certificate's common name: 64 characters and a NUL. */
+/** The buffer size for a certificate's common name: 64 UTF-8 characters of up
+    to 4 bytes, and a NUL. */
 enum { POSTBAG_PAHO_NAME_SIZE = 257 };
 
 /**
@@ -158,9 +168,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_paho_certificate_name(const char *path,
     char name[POSTBAG_PAHO_NAME_SIZE], struct postbag_fault *why);
 
 /**
- * Test whether a connect could read a file that an option names.
- * @param option     for the fault's text
- * @param is_secret  nonzero: it must hold one line, like a password_file
+ * Test whether the file that an option names can be read, as it must be at each
+ * connect.
+ * @param option     the option's name, for the fault's text
+ * @param is_secret  nonzero: the file must hold one line, like a password_file
  * @return POSTBAG_OK, ELINK (the fault says what is wrong with it), ENOMEM
  * @note Any thread.  Blocks on the file system.
  */
@@ -182,7 +193,7 @@ POSTBAG_API const char *postbag_paho_version(unsigned *is_high_performance);
  * postbag_open() warns of that case.  The library replaces no libc function by
  * itself.  To opt in, define writev in your executable, with default
  * visibility, and have it return this function's result.  The transport's
- * defer_pubacks needs that too.
+ * operation defer_pubacks also needs such a writev.
  * @note Any thread, and signal handlers.  Blocks like writev, but is not a
  *       cancellation point.
  */
@@ -192,8 +203,8 @@ POSTBAG_API ssize_t postbag_paho_writev(
 /**
  * Let the relay count PUBACK 0x10 (no matching subscribers), which Paho reports
  * as plain success.  To opt in, wrap recv (`tcp://`) or SSL_read (`ssl://`) in
- * your program and pass on what each call read, as the `postbag` command does
- * in src/cli/paho_hooks.c.
+ * your program and pass the bytes that each call has read to this function, as
+ * the `postbag` command does in src/cli/paho_hooks.c.
  * @note The thread that read the bytes.  Does not block.
  */
 POSTBAG_API void postbag_paho_note_read(const void *bytes, size_t len);

@@ -8,8 +8,8 @@
  * Every function receives the table's ctx.  Unless noted, it may be called on
  * any thread and returns POSTBAG_OK or a negative error.  Functions marked
  * OPTIONAL may be NULL.  A file function that fails may set errno, which
- * Postbag adds to the error text.  Keep POSTBAG_ENOSPC and POSTBAG_ENOMEM apart
- * from POSTBAG_EIO.
+ * Postbag adds to the error text.  Report a lack of space or memory as
+ * POSTBAG_ENOSPC or POSTBAG_ENOMEM, not as POSTBAG_EIO.
  *
  * A port keeps no global state, uses no atomics wider than 32 bits, and does
  * not change the environment, signal handlers, limits or locale.
@@ -30,7 +30,8 @@ struct postbag_thread;
 struct postbag_lock;
 struct postbag_guard;
 
-/** 2024-01-01.  An earlier wall clock counts as not set. */
+/** 2024-01-01 in milliseconds since 1970.  A wall clock that shows an earlier
+    time counts as not set. */
 #define POSTBAG_CLOCK_IS_SET_MS INT64_C(1704067200000)
 
 /** The name of each thread that runs the application's handlers. */
@@ -40,7 +41,8 @@ struct postbag_guard;
 enum postbag_wake_reason {
     POSTBAG_WOKEN = 1,        /**< wake() was called */
     POSTBAG_FILE_CHANGED = 2, /**< the watched file may have been written */
-    /* OPTIONAL, and only after wake_watch: */
+    /* A port need not report the following reasons.  If it does, it reports
+     * them only after wake_watch has been called. */
     POSTBAG_ROUTE_ADDED = 4,     /**< more hosts may be reachable now */
     POSTBAG_ADDRESS_REMOVED = 8, /**< a local IP address may be gone */
     POSTBAG_RESUMED = 16         /**< the system was suspended for a while */
@@ -51,7 +53,8 @@ struct postbag_room {
     int64_t free_bytes;
     int64_t size_bytes; /**< the size of the whole file system */
     int64_t free_files; /**< free inodes; -1: unlimited */
-    int is_in_ram;      /**< 1: known to be volatile, like a tmpfs */
+    /** 1 if the file system is known to be volatile, like a tmpfs. */
+    int is_in_ram;
 };
 
 /** The functions of a port. */
@@ -73,46 +76,50 @@ struct postbag_port {
 
     /** Create an event for one thread to wait on.  A wake() between two waits
         is not lost, but several may merge into one.  A new event is unset.
-        Here and for a gate, freeing NULL is allowed. */
+        wake_free and gate_free must accept NULL. */
     int (*wake_new)(void *ctx, struct postbag_wake **out);
     void (*wake_free)(void *ctx, struct postbag_wake *w);
-    /** OPTIONAL.  Make any write to path, which need not exist yet, end a wait
-        with POSTBAG_FILE_CHANGED.  Replaces an earlier watch.  Must not open
-        the file: closing a database descriptor drops SQLite's locks.  On error
-        the caller polls.  Not called while a thread waits on w.  Must still
-        work after the file is deleted or renamed.  Lost notifications count
-        as a change. */
+    /** OPTIONAL.  Watch the file at `path`, which need not exist yet: any write
+        to it ends a wait on `w` with POSTBAG_FILE_CHANGED.  This replaces an
+        earlier watch.  The watch must still work after the file is deleted or
+        renamed, and lost notifications count as a change.  Do not open the
+        file, because closing a database descriptor drops SQLite's locks.  If
+        this function fails, the caller polls instead.  It is not called while a
+        thread waits on `w`. */
     int (*wake_watch)(void *ctx, struct postbag_wake *w, const char *path);
     /** Signal the event.  Must not block. */
     void (*wake)(void *ctx, struct postbag_wake *w);
-    /** Sleep until an event or until mono_us reaches until_us.  Returns the
-        reason bits, or 0 on timeout, never on a signal.  One waiting thread
-        per event. */
+    /** Sleep until the event is signalled or mono_us reaches until_us.  Returns
+        the bits of enum postbag_wake_reason, or 0 on timeout.  A POSIX signal
+        must not end the wait.  Only one thread waits on each event. */
     unsigned (*wait)(void *ctx, struct postbag_wake *w, int64_t until_us);
 
-    /** Create a first-come, first-served lock, so that a thread that commits
-        back to back cannot starve the others. */
+    /** Create a *gate*: a first-come, first-served lock, so that a thread that
+        commits back to back cannot starve the others. */
     int (*gate_new)(void *ctx, struct postbag_gate **out);
     void (*gate_free)(void *ctx, struct postbag_gate *g);
-    /** POSTBAG_OK: acquired; a free gate is acquired even after until_us.
-        POSTBAG_EBUSY: until_us has passed and the caller has left the queue. */
+    /** Acquire the gate, waiting at most until until_us.  Returns POSTBAG_OK
+        once it is acquired; a free gate is acquired even after until_us.
+        Returns POSTBAG_EBUSY if until_us has passed, and the caller then no
+        longer waits in the queue. */
     int (*gate_enter)(void *ctx, struct postbag_gate *g, int64_t until_us);
     /** Release the gate.  Any thread may do so for the holder. */
     void (*gate_leave)(void *ctx, struct postbag_gate *g);
 
-    /** OPTIONAL with thread_join, for ports that use only postbag_step().
-        niceness is 0..19.  The thread blocks all signals except those of
-        faults.  A POSTBAG_WORKER_THREAD should get the stack size and priority
-        of an application's thread. */
+    /** Start a thread that calls `run`.  OPTIONAL: this and thread_join may be
+        NULL if the port is used only with postbag_step().  `niceness` is 0..19.
+        The thread blocks all signals except those that a fault raises, such as
+        SIGSEGV.  A thread named POSTBAG_WORKER_THREAD should get the stack size
+        and priority of an application's thread. */
     int (*thread_start)(void *ctx, struct postbag_thread **out,
         const char *name, int niceness, void (*run)(void *arg), void *arg);
     /** Wait for run to return, then free the thread. */
     void (*thread_join)(void *ctx, struct postbag_thread *t);
 
-    /** Lock a small Postbag file (never a database) exclusively, also against
-        this process.  The lock ends when the process dies.  Returns
-        POSTBAG_EBUSY at once if it is held.  Closing another descriptor must
-        not end the lock.  The file is never deleted. */
+    /** Lock a small Postbag file (never a database) exclusively.  A second lock
+        must fail even within this process.  The lock ends when the process
+        dies.  Returns POSTBAG_EBUSY at once if it is held.  Closing another
+        descriptor must not end the lock.  The file is never deleted. */
     int (*lock_file)(void *ctx, const char *path, struct postbag_lock **out);
     void (*unlock_file)(void *ctx, struct postbag_lock *l);
     /** Replace a file's content atomically, creating the last directory of path
@@ -125,22 +132,24 @@ struct postbag_port {
         if it is a file that is mounted without its folder.  Follows
         symlinks. */
     int (*storage_check)(void *ctx, const char *path);
-    /** OPTIONAL with the next two, which together detect a copied database.
-        Read the first size bytes at most of a small Postbag file (never a
-        database).  POSTBAG_ENOTFOUND: no such file. */
+    /** OPTIONAL, together with machine_id and file_id; Postbag uses the three
+        to detect a copied database.  Read up to `size` bytes from the start of
+        a small Postbag file (never a database).  Returns POSTBAG_ENOTFOUND if
+        there is no such file. */
     int (*read_file)(
         void *ctx, const char *path, void *buf, size_t size, size_t *len_out);
     /** 16 persistent bytes unique to this machine, or POSTBAG_ENOTFOUND. */
     int (*machine_id)(void *ctx, uint8_t out[16]);
-    /** A nonzero number for a file that survives a rename but not a copy.  Must
-        not open the file. */
+    /** Get a nonzero number that identifies a file.  The number stays the same
+        after a rename, but a copy has another one.  Must not open the file. */
     int (*file_id)(void *ctx, const char *path, uint64_t *out);
     /** OPTIONAL.  Lets tests stop the process at named points. */
     void (*hook)(void *ctx, const char *point);
     /** OPTIONAL.  Allocate disk blocks for len bytes of a shared, page-aligned
         file mapping, without changing its content while others write to it.
-        Must not write to the pages, not even the same bytes.
-        POSTBAG_ENOSPC: a write to these pages may raise SIGBUS. */
+        Must not write to the pages, not even the same bytes.  Return
+        POSTBAG_ENOSPC if there is no space; a write to these pages may then
+        raise SIGBUS. */
     int (*reserve_pages)(void *ctx, volatile void *at, size_t len);
     /** OPTIONAL.  Report the space available to an unprivileged process on the
         file system of path, which need not exist. */
@@ -152,8 +161,9 @@ struct postbag_port {
         owner and permissions of the file `from`. */
     void (*make_directory)(void *ctx, const char *path, const char *from);
     /** OPTIONAL, for option compress.  Compress to the zlib format (RFC 1950)
-        with a window of 32 KiB.  *out_len is the size of out, and then of the
-        result.  POSTBAG_ETOOBIG: it does not fit. */
+        with a window of 32 KiB.  On entry, `*out_len` is the size of `out`; on
+        return, it is the length of the result.  Returns POSTBAG_ETOOBIG if the
+        result does not fit. */
     int (*deflate)(
         void *ctx, const void *in, size_t len, void *out, size_t *out_len);
     /** OPTIONAL.  Return 1 if the file system of path needs free space to
@@ -162,37 +172,43 @@ struct postbag_port {
     /** OPTIONAL.  Return 1 if the wall clock is known not to be synchronized;
         0 if it is, or if that is unknown.  Called for each put. */
     int (*is_clock_unsynced)(void *ctx);
-    /** OPTIONAL.  A number that differs in a forked child. */
+    /** OPTIONAL.  Return a number for this process, which differs in a forked
+        child. */
     int64_t (*process_id)(void *ctx);
-    /** OPTIONAL with the next two, for systems where a process can lose SQLite's
-        file locks.  Keep other processes from deleting the WAL of the database
-        at path, which SQLite has open until after guard_free.  *out is NULL if
-        that is impossible.  POSTBAG_ESTORAGE: it has already happened. */
+    /** OPTIONAL, together with guard_check and guard_free, for systems where a
+        process can lose SQLite's file locks.  Create a *guard*, which keeps
+        other processes from deleting the WAL of the database at `path`.  SQLite
+        has that database open until after guard_free.  Set `*out` to NULL if no
+        guard is possible.  Return POSTBAG_ESTORAGE if the WAL has already been
+        deleted. */
     int (*guard_new)(void *ctx, const char *path, struct postbag_guard **out);
-    /** Called before each commit.  POSTBAG_ESTORAGE: SQLite's files or locks are
-        lost for good.  In a write transaction, version is not NULL, and points to
-        a word that each commit changes.  Take a lost write lock again if that
-        word is still `expected`; else return POSTBAG_EBUSY. */
+    /** Check before each commit that SQLite still has its files and locks.
+        Return POSTBAG_ESTORAGE if they are lost for good.  In a write
+        transaction, `version` is not NULL, and points to a word that each
+        commit changes.  If the write lock was lost and that word still equals
+        `expected`, take the lock again.  If the word has changed, return
+        POSTBAG_EBUSY. */
     int (*guard_check)(void *ctx, struct postbag_guard *g,
         const volatile uint32_t *version, uint32_t expected);
     void (*guard_free)(void *ctx, struct postbag_guard *g);
-    /** OPTIONAL.  Called with 1 before a handler or slow part, and with 0 after
-        it, on its thread.  In between, a POSTBAG_WORKER_THREAD should block
-        only the signals that the application blocks.  Does nothing on a
-        thread of the application. */
+    /** OPTIONAL.  Called with 1 before a command's handler or slow part runs,
+        and with 0 afterwards, on the thread that runs it.  In between, a
+        POSTBAG_WORKER_THREAD should block only the signals that the application
+        blocks.  On a thread of the application, this function does nothing. */
     void (*in_handler)(void *ctx, int is_inside);
-    /** OPTIONAL.  Resize the spare file beside the database at `path`, which
-        only occupies disk space.  0 deletes it; a negative size changes
-        nothing.  Allocates blocks without writing them.  Returns its size
-        afterwards, also after a failure. */
+    /** OPTIONAL.  Resize the *spare file*, which lies beside the database at
+        `path` and only reserves disk space.  A size of 0 deletes the file, and
+        a negative size changes nothing.  Allocate the blocks without writing
+        them.  Return the file's size afterwards, also after a failure. */
     int64_t (*resize_spare)(void *ctx, const char *path, int64_t bytes);
-    /** OPTIONAL, for systems where asking SQLite for a file's size makes the
-        next write cost more, as stat does since Linux 6.13.  Must not open
-        the file. */
+    /** OPTIONAL.  Get a file's size, without opening the file.  Provide this on
+        systems where SQLite's own way to get the size makes the next write more
+        expensive, as stat() does since Linux 6.13. */
     int (*file_size)(void *ctx, const char *path, int64_t *out);
-    /** OPTIONAL, with is_copy_on_write.  Create the -shm file of the database at
-        path so that it is overwritten in place, if the file system can do that.
-        An existing one may be opened and emptied only if is_unused. */
+    /** OPTIONAL, and used only together with is_copy_on_write.  Create the -shm
+        file of the database at `path` so that it is overwritten in place, if
+        the file system can do that.  An existing -shm file may be opened and
+        emptied only if is_unused is nonzero. */
     void (*prepare_shm)(void *ctx, const char *path, int is_unused);
 };
 

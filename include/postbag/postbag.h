@@ -54,18 +54,19 @@
  * - new systems and MQTT clients: port.h, transport.h
  *
  * Rules for all headers:
- * - Set `struct_size` to the size of the struct, also where a call fills it: no
- *   more is written.  A field that is zero has its default.  An older library
- *   returns EVERSION if you set a field that it does not know.
+ * - Set `struct_size` to the size of the struct, also for a struct that a call
+ *   fills.  The call writes no more than that size.  A field that is zero has
+ *   its default.  An older library returns EVERSION if you set a field that it
+ *   does not know.
  * - *Copied*: no pointer is kept after the call.  *Borrowed*: the memory must
  *   stay valid until the named event.  *Taken*: the library owns the object,
  *   even if the call fails.
  * - Errors are named without `POSTBAG_`.  `why` is filled on failure; it and
  *   other outputs marked *optional* may be NULL.
  * - A call that fails changes nothing in the database, unless it says so or
- *   returns EIO.  After EIO the COMMIT may have succeeded, and if it is not
- *   visible, a crash before the next COMMIT can still bring it back.  Look up
- *   the result, or repeat the call if that is idempotent.
+ *   returns EIO.  After EIO the COMMIT may have succeeded, even if its changes
+ *   are not visible: a crash before the next COMMIT can still make them appear.
+ *   Look up the result, or repeat the call if that is idempotent.
  * - Use a writer only on the thread that uses its connection.  Its calls block
  *   on SQLite only, unless noted.
  * - Open handles after fork() or daemon().  In a child, inherited ones return
@@ -134,23 +135,26 @@ POSTBAG_API POSTBAG_CHECK int postbag_open(struct postbag **out,
 POSTBAG_API POSTBAG_CHECK int postbag_start(struct postbag *p);
 
 /**
- * Create a writer on your connection.  It sets no hook and no pragma there, and
- * leaves sqlite3_last_insert_rowid() as it is, though not sqlite3_changes().
+ * Create a writer on your connection.  The writer sets no hook and no pragma on
+ * the connection.  Its calls preserve sqlite3_last_insert_rowid(), but not
+ * sqlite3_changes().
  * @return POSTBAG_OK, ESTATE (no busy timeout), ESCHEMA (no outbox in "main",
- *         or see struct postbag_schema), ECORRUPT (the schema version is
- *         missing), ESTORAGE (not WAL, UTF-16, or not opened as the engine's
- *         single_process or sector_padding requires), ESQLITE (older than 3.37,
- *         not thread-safe, or not the SQLite that Postbag uses), EINVAL,
- *         EVERSION, EBUSY, EIO, ENOSPC, ENOMEM
+ *         or a schema version that this library cannot use), ECORRUPT (the
+ *         schema version is missing), ESTORAGE (not WAL, UTF-16, or not opened
+ *         as the engine's single_process or sector_padding requires), ESQLITE
+ *         (older than 3.37, not thread-safe, or not the SQLite that Postbag
+ *         uses), EINVAL, EVERSION, EBUSY, EIO, ENOSPC, ENOMEM
  */
 POSTBAG_API POSTBAG_CHECK int postbag_writer_open(struct postbag_writer **out,
     const struct postbag_writer_config *config, struct postbag_fault *why);
 
 /**
- * Enter the gate and run BEGIN IMMEDIATE.  End the transaction with
- * postbag_end(), postbag_commit() or postbag_rollback(), which leave the gate.
- * You may run your own BEGIN IMMEDIATE and COMMIT instead.  A plain BEGIN that
- * reads first can fail with SQLITE_BUSY_SNAPSHOT despite any busy timeout.
+ * Enter the gate and run BEGIN IMMEDIATE.  The gate is a first-come,
+ * first-served lock that an engine shares with its writers.  End the
+ * transaction with postbag_end(), postbag_commit() or postbag_rollback(), which
+ * leave the gate.  You may run your own BEGIN IMMEDIATE and COMMIT instead.  A
+ * plain BEGIN that reads first can fail with SQLITE_BUSY_SNAPSHOT despite any
+ * busy timeout.
  * @return POSTBAG_OK, ESTATE (a transaction is open), EBUSY (nothing was
  *         begun), EIO, ENOSPC, ENOMEM, ECORRUPT
  * @note Blocks for at most begin_timeout_ms plus the connection's busy timeout.
@@ -166,10 +170,11 @@ POSTBAG_API POSTBAG_CHECK int postbag_begin(struct postbag_writer *w);
  * @param id_out  optional; the stored ID
  * @return POSTBAG_OK, ENOTXN, EINVAL (the fault names the field and any profile
  *         whose rule it breaks), ETOOBIG (over max_payload or the profile's
- *         limit), EFULL, EVERSION, EIO, ENOSPC, ENOMEM, ECORRUPT.
- *         After EFULL, just retry later.  The fault names the limit: max_rows
- *         or max_bytes for this priority, with nothing for option overflow to
- *         drop, min_free_bytes, or too little disk space for this message.
+ *         limit), EFULL, EVERSION, EIO, ENOSPC, ENOMEM, ECORRUPT.  After EFULL,
+ *         just retry later.  The fault names the cause.  Either this priority
+ *         has reached max_rows or max_bytes, and option `overflow` could drop
+ *         nothing.  Or the disk is down to min_free_bytes, or has too little
+ *         space for this message.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_put(struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out);
@@ -194,38 +199,45 @@ POSTBAG_API POSTBAG_CHECK int postbag_put_text(
  *         postbag_put_text(w, "gw/gw1/evt/door", text));
  * }
  * @endcode
- * @return as postbag_commit() if it tries to commit.  Otherwise the cause, which
- *         is also in postbag_writer_fault(): the error of the last call that
- *         failed since the begin, such as postbag_put(), or else of your last
- *         SQLite call (EINVAL for a mistake in SQL), or else EINVAL.  In a
- *         handler it ends nothing and returns ESTATE: return an outcome there.
+ * @return as postbag_commit() if it tries to commit.  Otherwise it returns the
+ *         cause of the failure, which is also in postbag_writer_fault().  That
+ *         is the error of the last Postbag call that failed since the begin,
+ *         such as postbag_put().  If none failed, it is the error of your last
+ *         SQLite call (EINVAL for a mistake in SQL), or else EINVAL.  Inside a
+ *         command handler, this call ends nothing and returns ESTATE; the
+ *         handler must return an outcome instead.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_end(struct postbag_writer *w, int failed);
 
 /**
- * COMMIT, leave the gate and wake the engine.
- * @return POSTBAG_OK: committed.  EBUSY, ENOSPC, ENOMEM, ESTORAGE, EINVAL (a
- *         deferred constraint failed): rolled back.  ENOTXN.  EIO, which includes
- *         no memory or space for the WAL index: the outcome is unknown.
+ * Run COMMIT, release the lock that postbag_begin() took, and wake the engine.
+ * @return POSTBAG_OK if it committed, and ENOTXN if no transaction was open.
+ *         After EBUSY, ENOSPC, ENOMEM, ESTORAGE or EINVAL (a deferred
+ *         constraint failed), the transaction is rolled back.  After EIO the
+ *         outcome is unknown.  A lack of memory or space for the WAL index also
+ *         gives EIO.
  * @note Syncs only as the connection's own `synchronous` setting requires.
  * @see postbag_find() to resolve an unknown outcome
  */
 POSTBAG_API POSTBAG_CHECK int postbag_commit(struct postbag_writer *w);
 
-/** ROLLBACK and leave the gate.  Harmless if no transaction is open. */
+/** Run ROLLBACK, and release the lock that postbag_begin() took.  Harmless if
+    no transaction is open. */
 POSTBAG_API void postbag_rollback(struct postbag_writer *w);
 
 /**
  * Shut down cleanly: wait for outstanding PUBACKs, save the cursor, disconnect,
  * release the lease so that a standby relay takes over at once, and end the
  * threads.  A relay that exits without this counts as crashed, and the next one
- * treats the messages that were in flight as possible causes.  It sends nothing
- * new; for that, call postbag_drain() first.
+ * treats the messages that were in flight as possible causes of the crash.
+ * This call sends nothing new; to send the backlog, call postbag_drain() first.
  *
  * Unacknowledged messages are resent with the same ID after the next start;
- * acknowledged ones are not.  Older messages that these overtook, such as those
- * waiting for their key, move to outbox_held.  If they exceed its limits or
- * four windows per key, up to four windows of acknowledged messages are resent.
+ * acknowledged ones are not.  An acknowledged message may have overtaken older
+ * ones, such as those that wait for their key.  The older ones become held, so
+ * that the cursor can pass them.  That fails if they exceed the `held_max_*`
+ * limits, or if one key has more than 4 x `window` of them.  Then up to 4 x
+ * `window` acknowledged messages are resent.
  * @param grace_ms  longest wait for PUBACKs
  * @return POSTBAG_OK, EAGAIN (messages were still in flight)
  * @note The thread that opened the engine.  Blocks for a little over grace_ms,
@@ -252,31 +264,38 @@ struct postbag_message {
     /** 1..65535 bytes of UTF-8 without `+` or `#` (MQTT 5, 4.7.1) */
     const char *topic;
     const void *payload; /**< sent unchanged; may be NULL if the length is 0 */
-    size_t payload_len;  /**< also for text: 0 sends an empty payload */
+    /** The payload's length, which text needs too: 0 sends an empty payload. */
+    size_t payload_len;
     const struct postbag_id *id; /**< from postbag_id_new(); NULL: a new ID */
-    const char *key;     /**< messages with one key are sent in commit order */
-    int64_t key_version; /**< lets subscribers detect gaps; 0: none */
-    const char *type;    /**< stable event type, such as com.example.reading */
+    const char *key; /**< messages with one key are sent in commit order */
+    /** The message's version within its key, by which subscribers detect gaps;
+        0 means none. */
+    int64_t key_version;
+    const char *type; /**< stable event type, such as com.example.reading */
     const char *content_type; /**< MIME type of the payload */
     /** JSON object of strings: further CloudEvents attributes and user
         properties, such as traceparent, correlationid, subject and time (of the
         event).  response_topic and correlation_data become MQTT 5 properties.
-        Refused: duplicate names, specversion, id, source, type, sequence,
-        partitionkey, keyversion, replay, datacontenttype, data, data_base64. */
+        The put fails if a name appears twice, or is one of these: specversion,
+        id, source, type, sequence, partitionkey, keyversion, replay,
+        datacontenttype, data, data_base64. */
     const char *headers;
     const char *dest; /**< name of one destination; NULL: all */
-    /** While this message is unsent, a newer one with the same coalesce, key
-        and priority replaces it, if that goes to the same or all destinations.
-        The drop is counted and recorded in outbox_lost.  A message in flight is
-        never replaced, and the newest is sent last.  NULL: no coalescing. */
+    /** While this message is unsent, a newer message with the same `coalesce`,
+        `key` and `priority` replaces it.  The newer one must go to the same
+        destination, or to all.  The drop is counted and recorded in
+        outbox_lost.  A message in flight is never replaced, and the newest is
+        sent last.  NULL means no coalescing. */
     const char *coalesce;
-    /** Time to live from the put; 0: unlimited.  The remainder, at least 1 s,
-        is sent as the MQTT 5 Message Expiry Interval.  An expired message is
-        dropped and recorded in outbox_lost when its turn comes, or while
-        offline once all before it in its lane are settled or dropped.  Until
-        then it counts against max_rows and max_bytes, so offline it frees no
-        space behind a message without a TTL.  Measured by the time since boot,
-        and across reboots by the wall clock if that was and is set. */
+    /** The time to live, counted from the put; 0 means unlimited.  The
+        remaining time, at least 1 s, is sent as the MQTT 5 Message Expiry
+        Interval.  An expired message is dropped and recorded in outbox_lost
+        when its turn comes.  While the relay is offline, it is dropped once all
+        older messages of its lane are settled.  Until then it counts against
+        max_rows and max_bytes.  So during an outage, expiry frees no space
+        behind a message without a TTL.  The age is measured by the time since
+        boot.  Across a reboot the wall clock is used, if it was set at the put
+        and is set now. */
     int64_t ttl_ms;
     /** 0: bulk; 1..3: urgent.  The highest goes first, but lower lanes get a
         share (option lane_share). */
@@ -288,21 +307,26 @@ struct postbag_message {
 /** Settings for postbag_writer_open(). */
 struct postbag_writer_config {
     size_t struct_size;
-    /** Borrowed until postbag_writer_close().  Must be in WAL mode, come from
-        the process's only copy of SQLite, and have the outbox in "main".
-        Without an engine it may be in memory, for unit tests. */
+    /** Your connection, borrowed until postbag_writer_close().  It must be in
+        WAL mode and have the outbox in its "main" database.  It must come from
+        the only copy of SQLite in the process.  Without an engine, the database
+        may be in memory, for unit tests. */
     struct sqlite3 *db;
     /** Borrowed until postbag_writer_close(). */
     const struct postbag_port *port;
-    /** The engine in this process, whose gate the writer shares and which
-        postbag_commit() wakes.  NULL: the relay is another process. */
+    /** The engine in this process, or NULL if the relay is another process.
+        The writer takes turns with this engine for the write lock, and
+        postbag_commit() wakes it. */
     struct postbag *engine;
-    uint32_t begin_timeout_ms; /**< longest wait at the gate; 0: 5000 */
+    /** How long postbag_begin() waits for its turn behind the engine and its
+        other writers; 0 means 5000. */
+    uint32_t begin_timeout_ms;
     /** Nonzero: accept a connection without a busy timeout.  The relay also
         writes, so your own BEGIN will sometimes fail with SQLITE_BUSY. */
     unsigned allow_no_busy_timeout;
-    /** Like option reply_topics, for commands that you pull (inbox.h).  NULL:
-        no replies.  Borrowed until postbag_writer_close(). */
+    /** The topic filters that replies may go to, like option reply_topics, for
+        commands that you pull (inbox.h).  NULL allows no replies.  Borrowed
+        until postbag_writer_close(). */
     const char *reply_topics;
 };
 
@@ -317,8 +341,12 @@ enum postbag_log_level {
 /** A log line.  It never contains a payload or a credential. */
 struct postbag_log_line {
     int level; /**< enum postbag_log_level */
-    int code;  /**< an error or 0; EFENCED: another relay took over */
-    int cause; /**< as in struct postbag_fault */
+    /** An enum postbag_error, or 0.  EFENCED means that another relay took
+        over. */
+    int code;
+    /** The SQLite extended code, errno or MQTT reason code; 0 if there is
+        none. */
+    int cause;
     const char *text;
 };
 
@@ -326,11 +354,14 @@ struct postbag_log_line {
 struct postbag_config {
     size_t struct_size;
     const char *db_path; /**< the application's database, not a URI; copied */
-    const struct postbag_port *port;     /**< borrowed until postbag_close() */
-    struct postbag_transport *transport; /**< sends messages; taken */
-    /** Receives commands; taken; NULL: no commands.  It has its own connection
-        and client ID.  With option single_connection it is not needed, and is
-        not used. */
+    const struct postbag_port *port; /**< borrowed until postbag_close() */
+    /** The transport that sends messages.  postbag_open() takes ownership of it,
+        even if the call fails. */
+    struct postbag_transport *transport;
+    /** The transport that receives commands, or NULL for no commands.  It has
+        its own connection and client ID.  postbag_open() takes ownership of it,
+        even if the call fails.  With option single_connection it is not needed,
+        and is not used. */
     struct postbag_transport *inbound;
     /** May be NULL.  Called on any thread; must not call Postbag.  The line is
         borrowed for the call. */
@@ -338,16 +369,18 @@ struct postbag_config {
     void *log_ctx;
     /** May be NULL.  Reports that the outbox crossed a postbag_pressure_level
         (stats.h), so that producers can shed load.  Called on the engine's
-        thread, outside any transaction, within 0.1 s of a commit or within
-        poll_ms for free disk space.  Must not block or call Postbag with this
-        engine.  p is borrowed for the call. */
+        thread, outside any transaction, within 0.1 s of a commit.  A change in
+        free disk space is reported within poll_ms.  Must not block or call
+        Postbag with this engine.  p is borrowed for the call. */
     void (*on_pressure)(void *ctx, int level, const struct postbag_pressure *p);
     void *pressure_ctx;
 #define POSTBAG_FIELD_U32(name) uint32_t name;
 #define POSTBAG_FIELD_STR(name) const char *name;
 #define POSTBAG_FIELD(kind, name, def, min, max, unit, help) \
     POSTBAG_FIELD_##kind(name)
-/* Release 0.3.0 ended before this option, with padding that must stay unused. */
+/* In release 0.3.0 the struct ended before batch_wait_ms, with padding that old
+ * programs may leave unset.  This macro puts an unused field in that
+ * padding. */
 /** @cond */
 #define batch_wait_ms \
     reserved_1; \
@@ -419,12 +452,12 @@ POSTBAG_API const char *postbag_error_name(int code);
  * A duplicate delivery is not a repeat: it never reaches a handler.
  */
 enum postbag_order {
-    POSTBAG_ORDER_NONE = 0,   /**< no key or no version */
+    POSTBAG_ORDER_NONE = 0,   /**< the command has no key or no version */
     POSTBAG_ORDER_FIRST = 1,  /**< no earlier version is remembered */
-    POSTBAG_ORDER_NEXT = 2,   /**< higher by one */
-    POSTBAG_ORDER_GAP = 3,    /**< higher by more than one */
-    POSTBAG_ORDER_REPEAT = 4, /**< the same */
-    POSTBAG_ORDER_BACK = 5    /**< lower */
+    POSTBAG_ORDER_NEXT = 2,   /**< the version is higher by one */
+    POSTBAG_ORDER_GAP = 3,    /**< the version is higher by more than one */
+    POSTBAG_ORDER_REPEAT = 4, /**< the version is the same */
+    POSTBAG_ORDER_BACK = 5    /**< the version is lower */
 };
 
 /** A received command. */
@@ -432,8 +465,9 @@ struct postbag_command {
     size_t struct_size;
     const char *consumer;
     const char *source; /**< issuer of the ID; "" if unknown */
-    /** Depends on options identity and no_identity: the sender's ID, a hash, or
-        16 random bytes, in which case duplicates are not detected. */
+    /** The command's ID.  Options `identity` and `no_identity` decide what it
+        is: the sender's ID, a hash, or 16 random bytes.  With random bytes,
+        duplicates are not detected. */
     const void *id;
     size_t id_len;
     const char *topic;
@@ -445,7 +479,7 @@ struct postbag_command {
     const void *correlation;    /**< MQTT 5 Correlation Data */
     size_t correlation_len;
     const char *headers; /**< user properties as a JSON object; NULL: none */
-    unsigned attempt;    /**< starts at 1 */
+    unsigned attempt;    /**< the number of this attempt, from 1 */
     int64_t received_ms; /**< wall clock, for information only */
     int64_t arrival;     /**< row number in the inbox */
     /** This and the next two are the user properties traceparent, tracestate
@@ -454,19 +488,25 @@ struct postbag_command {
     const char *traceparent;
     const char *tracestate;
     const char *correlation_id;
-    int64_t key_version;      /**< user property keyversion; 0 for ORDER_NONE */
-    int64_t previous_version; /**< 0 for ORDER_NONE and ORDER_FIRST */
+    /** The user property keyversion; 0 if `order` is POSTBAG_ORDER_NONE. */
+    int64_t key_version;
+    /** The version that was last accepted for the key; 0 if `order` is
+        POSTBAG_ORDER_NONE or POSTBAG_ORDER_FIRST. */
+    int64_t previous_version;
     enum postbag_order order;
     int reserved_1; /**< unused */
-    /** NAME in a topic like `gw/DEVICE/cmd/NAME`, where it may have several
-        levels.  Of any other topic, the last level. */
+    /** The command's name.  In a topic like `gw/DEVICE/cmd/NAME` it is NAME,
+        which may have several levels.  In any other topic it is the last
+        level. */
     const char *name;
     char *reason; /**< private to postbag_reject() */
 };
 
 /** The result of a handler. */
 enum postbag_outcome {
-    POSTBAG_DONE = 0, /**< commit effects, done mark and replies together */
+    /** Commit the handler's changes, its replies and the state "done"
+        together. */
+    POSTBAG_DONE = 0,
     /** Roll back and retry after a backoff.  Not counted as an attempt if one
         of your calls or your last statement hit a full outbox or a storage
         error. */
@@ -487,8 +527,8 @@ enum postbag_outcome {
  * failure was the cause.  Other commands then go first, and the command is dead
  * after max_attempts.
  * @param cmd  valid until you return
- * @param w    on Postbag's own connection, which lacks the foreign key setting,
- *             functions and attached files of yours
+ * @param w    a writer on Postbag's own connection, which does not have your
+ *             connection's foreign key setting, functions or attached files
  */
 typedef enum postbag_outcome (*postbag_handler)(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w);
@@ -497,8 +537,9 @@ typedef enum postbag_outcome (*postbag_handler)(
  * Subscribe a consumer, before postbag_start() or the first postbag_step().
  * Each consumer that matches a message gets its own inbox row.
  *
- * Storing a command waits at most inbox_accept_ms for the write lock.  None is
- * received while you run longer transactions back to back (docs/caveats.md).
+ * Storing a command waits at most inbox_accept_ms for the write lock.  No
+ * command is received while you run longer transactions back to back
+ * (docs/caveats.md).
  * @param consumer  1..64 bytes, part of a command's identity; copied
  * @param filter    MQTT topic filter, wildcards allowed; copied
  * @param handler   NULL: commands are stored and acknowledged, and you pull
@@ -592,7 +633,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_id_parse(
  * Searches the newest 10,000 rows and all held ones.
  *
  * This resolves a commit whose outcome is unknown.  Ask for the transaction's
- * last message, since coalesce or drop_oldest may have displaced earlier ones.
+ * last message, since coalescing or drop_oldest may have dropped its earlier
+ * messages.
  * @code
  * // Set m->id from postbag_id_new().  After EBUSY or EIO, wait and call this
  * // again with the same ID; is_unknown is 1 once any call has returned EIO.
@@ -624,8 +666,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_find(
  * messages are in flight.
  * @param next_us_out  latest time for the next call, by the port's mono_us
  * @return POSTBAG_OK, or an error that was logged; the engine continues
- * @note Always the same thread.  Blocks for about 50 ms at most at the gate,
- *       and a few hundred ms while the transport closes a broken connection.
+ * @note Always the same thread.  Blocks for about 50 ms at most for its turn to
+ *       write, and for a few hundred ms while the transport closes a broken
+ *       connection.
  */
 POSTBAG_API POSTBAG_CHECK int postbag_step(
     struct postbag *p, int64_t *next_us_out);
@@ -662,25 +705,28 @@ POSTBAG_API POSTBAG_CHECK int postbag_drain(
 POSTBAG_API void postbag_wake(struct postbag *p);
 
 /**
- * Report a change of network availability.  Applies to both connections.
+ * Report a change of network availability.  It applies to the connections for
+ * sending and for receiving.
  * @param is_up  1: retry now, except during option start_jitter_ms.  If that
  *               fails, the backoff continues where it was.
- *               0: start no attempt until a hint of 1, a successful connect, or
- *               reconnect_cap_ms after the last 0, so that a lost hint cannot
- *               strand the device.  A current connection or attempt is left to
- *               its timeouts; if it fails, the next attempt waits likewise.
+ *               0: start no attempt until a call with 1 or a successful connect.
+ *               Attempts also resume reconnect_cap_ms after the last call with
+ *               0, so that a missed call cannot keep the device offline.  A
+ *               current connection or attempt is left to its timeouts; if it
+ *               fails, the next attempt waits likewise.
  * @note Any thread, and signal handlers if the port's wake allows it (on Linux
  *       it does, and may change errno).  Does not block.
  */
 POSTBAG_API void postbag_link_hint(struct postbag *p, int is_up);
 
 /**
- * Reconnect both connections to pick up renewed certificates, keys and
- * passwords.  An open connection stops sending, waits up to 5 s for PUBACKs,
- * disconnects cleanly and reconnects at once to the same server; this is not
- * counted as a failure.  A waiting one retries now, even after a network-down
- * hint, except during option start_jitter_ms.  A running attempt continues,
- * and is repeated at once if it fails.
+ * Reconnect for sending and for receiving, to pick up renewed certificates,
+ * keys and passwords.  An open connection stops sending, waits up to 5 s for
+ * PUBACKs, disconnects cleanly and reconnects at once to the same server; this
+ * is not counted as a failure.  A connection that waits for its next attempt
+ * retries now, even if postbag_link_hint() has reported the network as down,
+ * except during option start_jitter_ms.  A running attempt continues, and is
+ * repeated at once if it fails.
  * @note Threads as for postbag_link_hint().  Does not block.
  */
 POSTBAG_API void postbag_reconnect(struct postbag *p);
@@ -695,7 +741,7 @@ POSTBAG_API void postbag_reconnect(struct postbag *p);
  * @param is_allowed  0: hold back bulk (priority 0); else send it unless paused
  * @param for_s       seconds (by the time since boot, capped at a year) until
  *                    bulk_hours applies again, so that a forgotten override
- *                    strands no message; 0 ends the override
+ *                    cannot hold messages back forever; 0 ends the override
  * @note Threads as for postbag_link_hint().  Does not block.
  */
 POSTBAG_API void postbag_allow_bulk(

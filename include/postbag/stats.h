@@ -21,26 +21,29 @@ extern "C" {
 
 /**
  * How full the outbox is, against options max_rows, max_bytes and
- * min_free_bytes.  Fills are per mille, rounded down, and 0 without a limit.
- * Row and byte fills refer to the seven eighths of the limit that priority 0
- * may use.  Below 1000 every put is accepted; from 1000 only urgent ones, while
- * rows < max_rows and bytes < max_bytes.
+ * min_free_bytes.  The `*_fill` fields are in per mille, rounded down, and are
+ * 0 without a limit.  For rows_fill and bytes_fill, 1000 is seven eighths of
+ * the limit, which is the part that priority 0 may use.  Below 1000 every put
+ * is accepted.  From 1000 on only urgent puts are accepted, and only while rows
+ * < max_rows and bytes < max_bytes.
  */
 struct postbag_pressure {
     size_t struct_size;
     /** Pending messages of the slowest destination, excluding held ones. */
     int64_t rows;
-    int64_t bytes;     /**< their topics and payloads */
+    int64_t bytes;     /**< the size of their topics and payloads */
     int64_t max_rows;  /**< as stored in the database; 0: no limit */
     int64_t max_bytes; /**< as stored in the database; 0: no limit */
     int64_t rows_fill;
     int64_t bytes_fill;
-    /** Age of the oldest pending message, or 0.  By the time since boot, or by
-        the wall clock across reboots. */
+    /** The age of the oldest pending message, or 0 if there is none.  It is
+        measured by the time since boot, or by the wall clock across a
+        reboot. */
     int64_t oldest_age_ms;
-    /** Available to an unprivileged process on the file system, plus the
-        database's free pages; -1: unknown.  On a copy-on-write file system the
-        free pages do not count, and a margin is held back until they exist. */
+    /** The space for new rows, or -1 if unknown.  It is what an unprivileged
+        process may use on the file system, plus the database's free pages.  On
+        a copy-on-write file system the free pages do not count, and a margin is
+        subtracted until the database has free pages of that size. */
     int64_t free_bytes;
     int64_t size_bytes;     /**< the total size of the file system */
     int64_t min_free_bytes; /**< as stored in the database */
@@ -58,8 +61,9 @@ POSTBAG_API POSTBAG_CHECK int postbag_pressure(
     struct postbag_writer *w, struct postbag_pressure *out);
 
 /**
- * Levels for postbag_config::on_pressure, in percent of the highest of the
- * three fills.  Reported when the fill reaches a level or falls 5 % below it.
+ * Levels for postbag_config::on_pressure, in percent.  They apply to the
+ * highest of rows_fill, bytes_fill and free_fill in struct postbag_pressure.
+ * The callback runs when that value reaches a level, or falls 5 % below it.
  */
 enum postbag_pressure_level {
     POSTBAG_PRESSURE_NONE = 0,
@@ -72,17 +76,18 @@ enum postbag_pressure_level {
 /* ---- The engine -------------------------------------------------------- */
 
 /**
- * For a watchdog: how long the engine's thread has been in one step, or how
- * overdue its next step is.  Nothing else reveals a step that hangs on storage.
- * Steps can be slow, so use a threshold of minutes.
+ * For a watchdog, return how long the engine's thread has been in one step, or
+ * how overdue its next step is.  Nothing else reveals a step that hangs on
+ * storage.  Steps can be slow, so use a threshold of minutes.
  * @return seconds; 0 if it is on time, no thread runs, or p is NULL
  * @note Any thread.  Does not block.
  */
 POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 
 /**
- * X(name, meaning): the numbers in struct postbag_stats, which are also keys of
- * the live state.  Counters start at postbag_open() and wrap at 2^32.
+ * Calls X(name, meaning) for each plain number in struct postbag_stats.  The
+ * names are also keys in the file in which a relay reports its live state.
+ * Counters start at postbag_open() and wrap at 2^32.
  */
 #define POSTBAG_STATS_MAP(X) \
     X(sent, "attempts: messages handed to the transport") \
@@ -116,8 +121,8 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 
 /**
  * X(name, kind, severity, meaning): problems of a running relay.  Each is a
- * struct postbag_problem in struct postbag_stats and a key of the live state.
- * Add new rows at the end.
+ * struct postbag_problem in struct postbag_stats and a key in the relay's live
+ * state file.  Add new rows at the end.
  * - kind: COUNTER (how often it happened) or STATE (how many there are now)
  * - severity: what `postbag check` reports while a STATE is nonzero, or for
  *   POSTBAG_PROBLEM_RECENT_S after a COUNTER rose: OK, WARNING or CRITICAL.
@@ -194,9 +199,10 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 #define POSTBAG_PROBLEM_RECENT_S 900
 
 /**
- * X(name): the problems that count certain or possible losses.  Their totals are
- * stored in this order; see postbag_admin_losses().  Each is reported for
- * POSTBAG_LOSS_RECENT_S after it rose.
+ * X(name): the problems that count certain or possible losses.  The database
+ * stores their totals in this order, and postbag_admin_losses() reads them.
+ * Each problem is reported for POSTBAG_LOSS_RECENT_S seconds after its count
+ * last rose.
  */
 #define POSTBAG_LOSS_MAP(X) \
     X(limit_drops) \
@@ -211,9 +217,11 @@ POSTBAG_API uint32_t postbag_late_s(const struct postbag *p);
 #define POSTBAG_LOSS_RECENT_S 86400
 
 /**
- * X(name, warning, critical): what `postbag check`, the metrics and the health
- * message report besides #POSTBAG_PROBLEM_MAP, and from which value on; 0:
- * never.  Ages are in seconds, wal is in bytes and pressure is per mille.
+ * Calls X(name, warning, critical) for each value that `postbag check`, the
+ * metrics and the health message watch besides #POSTBAG_PROBLEM_MAP.  `warning`
+ * and `critical` are the thresholds from which the value is reported with that
+ * severity; 0 means never.  Ages are in seconds, `wal` is in bytes and
+ * `pressure` is per mille.
  */
 #define POSTBAG_FINDING_MAP(X) \
     X(database, 0, 1) \
@@ -239,7 +247,8 @@ struct postbag_problem {
     uint32_t last_s; /**< for a COUNTER: seconds since boot when it last rose */
 };
 
-/** X(name, meaning): the histograms in the struct and the live state. */
+/** Calls X(name, meaning) for each histogram in struct postbag_stats and in the
+    relay's live state file. */
 #define POSTBAG_HISTOGRAM_MAP(X) \
     X(put_to_puback, "Time from the put of a message to its success PUBACK") \
     X(command_received_to_done, \
@@ -248,7 +257,8 @@ struct postbag_problem {
         "Time from a command's time attribute to the commit of its handler, " \
         "if both clocks were set")
 
-/** Upper bounds of the buckets, from a local broker to a week offline. */
+/** The upper bounds of the histogram buckets.  They range from the latency of a
+    local broker to a week offline. */
 #define POSTBAG_BUCKET_BOUNDS_MS \
     5, 25, 100, 250, 1000, 5000, 30000, 300000, 3600000, 86400000, 604800000
 /** One bucket per bound, and an unbounded one. */
@@ -265,7 +275,8 @@ struct postbag_histogram {
     uint32_t buckets[POSTBAG_BUCKETS];
 };
 
-/** The figures of one engine, with fields from the three maps above. */
+/** The figures of one engine.  It has a field for each row of
+    #POSTBAG_HISTOGRAM_MAP, #POSTBAG_STATS_MAP and #POSTBAG_PROBLEM_MAP. */
 struct postbag_stats {
     size_t struct_size;
 #define POSTBAG_HISTOGRAM_FIELD(name, meaning) struct postbag_histogram name;
@@ -295,8 +306,9 @@ enum postbag_problem_id {
 };
 
 /**
- * Change a figure for work that your program does beside the engine, as
- * `postbag relay` does for forwarding.  An unknown id is ignored.
+ * Change the count of a problem in the engine's statistics.  Use it for work
+ * that your program does beside the engine, as `postbag relay` does for
+ * forwarding.  An unknown id is ignored.
  * @param change  1, or -1 when one instance of a STATE has ended
  * @note Any thread.  Does not block.
  */
@@ -318,14 +330,16 @@ POSTBAG_API int postbag_is_owner(const struct postbag *p);
 /** The backlog of one destination. */
 struct postbag_backlog {
     size_t struct_size;
-    int64_t rows[POSTBAG_LANES];  /**< pending messages, by priority */
-    int64_t bytes[POSTBAG_LANES]; /**< their bytes, as in postbag_status */
+    int64_t rows[POSTBAG_LANES]; /**< pending messages, by priority */
+    /** Their topic and payload bytes, by priority. */
+    int64_t bytes[POSTBAG_LANES];
     /** The distance in seqs from the oldest stored row to the cursor of
-        priority 0.  These rows are not purged yet, or are kept for keep_s,
-        keep_rows or a slower destination, or are among the newest rows (up to
-        255). */
+        priority 0.  Rows in that range are still stored because the purge has
+        not reached them, or because keep_s, keep_rows or a slower destination
+        needs them.  Up to 255 of the newest rows also stay. */
     int64_t purge_lag;
-    /** Like postbag_status::oldest_age_ms, for priorities 1 to 3. */
+    /** The age of the oldest waiting message of priority 1 to 3, measured like
+        postbag_status::oldest_age_ms. */
     int64_t urgent_age_ms;
 };
 
@@ -338,9 +352,10 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_backlog(
     struct postbag_admin *a, const char *dest, struct postbag_backlog *out);
 
 /**
- * Read a destination's stored totals of #POSTBAG_LOSS_MAP, which include earlier
- * runs; the other fields are 0.  An engine saves them within about a minute.
- * last_s wraps for a time before this boot, so subtract it as a uint32_t.
+ * Read a destination's stored totals for the problems in #POSTBAG_LOSS_MAP,
+ * which include earlier runs.  The other fields of `out` are 0.  An engine
+ * saves the totals within about a minute.  For a loss before this boot, last_s
+ * wraps around, so compute its age by a uint32_t subtraction.
  * @return POSTBAG_OK, EINVAL (NULL), EVERSION, EBUSY, EIO, ENOSPC, ENOMEM,
  *         ECORRUPT
  */
@@ -363,8 +378,8 @@ POSTBAG_API POSTBAG_CHECK int postbag_admin_consumers(struct postbag_admin *a,
     int (*each)(void *ctx, const struct postbag_consumer *consumer), void *ctx);
 
 /**
- * Tell whether a consumer is known: an engine had it at its last start with
- * consumers, or it has inbox rows.
+ * Tell whether a consumer is known.  It is known if it has inbox rows, or if an
+ * engine registered it the last time that engine started with any consumers.
  * @return POSTBAG_OK, ENOTFOUND (the fault lists the known ones), EINVAL
  *         (NULL), EBUSY, EIO, ENOSPC, ENOMEM, ECORRUPT
  */
