@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See rebuild.h. */
+/* Rebuilds a damaged table from its readable rows.  rebuild.h describes how. */
 #include "recovery/rebuild.h"
 
 #include <errno.h>
@@ -15,13 +15,17 @@
 /* A temporary table name that no application will use. */
 #define BLANK "postbag_rebuild_7c1e94"
 
-/* Every rowid of a damaged range is tried, up to EACH_ROWID of them.  Beyond
- * that the stride grows with the distance, and the search ends at max_gap. */
+/* Limits on the search for readable rows after a damaged page.  The first
+ * EACH_ROWID rowids after the last copied row are tried one by one.  After
+ * that, each step skips 1/STRIDE_DIVISOR of the distance from that row.  The
+ * search gives up at a distance of max_gap. */
 enum { EACH_ROWID = 16384, STRIDE_DIVISOR = 1024 };
 static const int64_t max_gap = INT64_C(1) << 40;
 
-/* SQLite reports a read() that fails with one of these as corruption.  The
- * caller has cleared errno before the statement. */
+/* Returns EIO if errno shows that a read from storage has failed, and otherwise
+ * `result`.  SQLite reports a read() that fails with one of these errno values
+ * as corruption, although the data may be intact.  The caller must clear errno
+ * before it runs the statement. */
 static int unless_read_failed(struct db *reader, int result)
 {
     if (errno != EIO && errno != ENXIO && errno != ERANGE)
@@ -77,18 +81,19 @@ enum { READ_SQL_SIZE = 96 };
 
 struct copy {
     struct db *db, *reader;
-    /* Queries for the reader. seek finds the first rowid from ?1 on, below
-     * finds the last rowid before ?1, and fetch reads the row ?1. */
+    /* SQL texts that run on `reader`.  `seek` finds the first rowid from ?1 on,
+     * `below` finds the last rowid before ?1, and `fetch` reads the row ?1. */
     char seek[READ_SQL_SIZE], below[READ_SQL_SIZE], fetch[READ_SQL_SIZE];
-    char *insert; /* has a parameter for each column */
+    /* The INSERT into the new table, with a parameter for each column. */
+    char *insert;
     int columns;
     struct rebuilt *out;
 };
 
 /*
- * Runs a query on the damaged table. Returns 1 if s is on a row, 0 if there is
- * no row, ECORRUPT for damage, or another error, which ends the rebuild. The
- * caller must always finish s.
+ * Runs a query on the damaged table.  Returns 1 if `s` is on a row, 0 if there
+ * is no row, and ECORRUPT for damage.  Any other error ends the rebuild.  The
+ * caller must always finish `s`.
  */
 static int read_at(
     struct copy *c, struct stmt *s, const char *sql, int64_t rowid)
@@ -118,9 +123,11 @@ static int read_rowid(
 }
 
 /*
- * Finds the first rowid from `from` on, or INT64_MAX at the end of the table. A
- * valid page in the wrong place raises no error. So if rowids are skipped, a
- * backward search from the result must find the last copied row.
+ * Sets *next to the first rowid from `from` on, or to INT64_MAX at the end of
+ * the table.  A valid page in the wrong place can hide rows without any error
+ * from SQLite.  So if the result skips rowids, this also searches backwards
+ * from it.  If that search does not find the last copied row, it returns
+ * ECORRUPT.
  */
 static int find_next(struct copy *c, int64_t from, int64_t *next)
 {
@@ -154,8 +161,9 @@ static int copy_row(struct copy *c, int64_t rowid)
 }
 
 /*
- * Chooses the next rowid to try after `failed`. In a long gap it skips ahead,
- * so that the search ends, but never past a row that it can find.
+ * Chooses the next rowid to try after the rowid `failed` was unreadable.  Far
+ * from the last copied row it skips many rowids, so that the search ends in
+ * time.  It does not skip if a backward search finds a row among them.
  */
 static int step_over(struct copy *c, int64_t failed, int64_t *next)
 {
@@ -216,8 +224,9 @@ static int compose_read(struct copy *c, char sql[READ_SQL_SIZE],
     return postbag__pass(&c->db->fault, &c->reader->fault);
 }
 
-/* Fails if an index of the application needs a function that we lack.  Otherwise
- * every row would be refused, and counted as lost. */
+/* Builds the INSERT for the new table, and checks that it compiles.  It does
+ * not compile if an index of the application needs an SQL function that we
+ * lack.  Without this check, every row would be refused and counted as lost. */
 static int compose_insert(struct copy *c, const char *table)
 {
     struct stmt s;
@@ -257,9 +266,10 @@ static int copy_table(struct copy *c, const char *table)
 
 /* ---- the schema ---- */
 
-/* Creates an empty B-tree for the table and for each index, which is named
- * after the original's rowid in sqlite_schema.  An empty B-tree does not depend
- * on its columns. */
+/* Creates a temporary table with as many indexes as `table` has, to obtain
+ * empty B-trees that replace the damaged ones.  An empty B-tree is the same for
+ * any columns.  Each index's name ends in the sqlite_schema rowid of the index
+ * that it will replace. */
 static int create_blanks(struct db *db, struct db *reader, const char *table)
 {
     struct stmt s;
@@ -277,8 +287,10 @@ static int create_blanks(struct db *db, struct db *reader, const char *table)
     return err;
 }
 
-/* Creating the blanks has changed the schema cookie, so other connections read
- * the schema again; RESET makes ours do so. */
+/* Gives `table` and its indexes the empty root pages that create_blanks made,
+ * and deletes the temporary entries from sqlite_schema.  Other connections
+ * reload the schema, because create_blanks has changed the schema cookie.  Our
+ * own connection reloads it at writable_schema = RESET. */
 static int swap_roots(struct db *db, const char *table)
 {
     int err;

@@ -21,12 +21,12 @@
 #include "db/db.h"
 #include "outbox/ledger.h"
 
-/* Returns 1 if the table or one of its indexes is damaged, and 0 if not.  EIO: a
- * read from storage failed, perhaps only temporarily. */
+/* Returns 1 if the table or one of its indexes is damaged, and 0 if not.
+ * Returns EIO if a read from storage failed, which may be temporary. */
 POSTBAG_CHECK int postbag__table_is_damaged(
     struct db *reader, const char *table);
-/* The same for the freelist.  Also returns 1 if the freelist cannot be checked.
- * Reads the whole file. */
+/* Returns 1 if SQLite's freelist is damaged or cannot be checked, 0 if it is
+ * sound, or an error.  Reads the whole file. */
 POSTBAG_CHECK int postbag__freelist_is_damaged(struct db *reader);
 
 struct rebuilt {
@@ -35,9 +35,10 @@ struct rebuilt {
     int is_end_lost;  /* rows after `last` were lost */
 };
 
-/* Call this in a write transaction of db, with triggers and auto-vacuum off, and
- * roll back after an error.  `table` must be a Postbag table with a rowid.  EIO
- * is as above; db->fault has the reason. */
+/* Replaces the table and its indexes by a copy of its readable rows.  `table`
+ * must be a Postbag table with a rowid.  Call this in a write transaction of
+ * `db`, with triggers and auto-vacuum off, and roll back after an error.  EIO
+ * means that a read from storage failed; db->fault has the reason. */
 POSTBAG_CHECK int postbag__table_rebuild(
     struct db *db, struct db *reader, const char *table, struct rebuilt *out);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See recovery.h. */
+/* Schedules and runs the relay's repair of damaged tables; see recovery.h. */
 #include "recovery/recovery.h"
 
 #include <string.h>
@@ -64,18 +64,22 @@ struct job {
     int64_t auto_vacuum; /* the mode before the rebuild */
     int64_t newest;
     struct rebuilt log;
-    /* for transact_masked */
+    /* The remaining fields carry arguments to the callback transact_masked. */
     const struct recovery *recovery;
     struct shared *shared;
     struct ledger_fix *fix;
 };
 
-/* The newest row marks the end of the log, so a lost end needs a new marker row.
- * The marker is for no destination, and its seq is above every seq known to be
- * used.  It leaves a gap, because a lost end means at least one lost row.  Its
- * topic and payload are unique, since the application may have a UNIQUE index.
- * The lost seqs may have been sent, so the stream id changes in the same
- * commit. */
+/*
+ * Inserts a marker row after the log has lost its newest rows, because the
+ * newest row determines the next seq.  The marker is for no destination.  Its
+ * seq is above every seq known to be used, and leaves a gap for at least one
+ * lost row.  Its topic and payload are unique, since the application may have a
+ * UNIQUE index on them.
+ *
+ * The lost seqs may have been sent already and may now be reused, so the stream
+ * id changes in the same commit.
+ */
 static int mark_end(struct job *j)
 {
     int err = SQL_RUN(j->db,
@@ -96,8 +100,10 @@ static int mark_end(struct job *j)
 }
 
 /*
- * Saves the auto-vacuum mode, so that a vacuum can restore it. Fails if masking
- * the header (header_mask.h) had no effect, as under a VFS that encrypts it.
+ * Saves the auto-vacuum mode in outbox_meta, so that a later vacuum can restore
+ * it.  By now, header_mask.h should have switched auto-vacuum off and emptied a
+ * damaged freelist, by altering the file's header as it is read.  This function
+ * fails if that had no effect, as under a VFS that encrypts the header.
  */
 static int note_auto_vacuum(struct job *j)
 {
@@ -137,8 +143,8 @@ static int rebuild(struct job *j)
 /* ---- unconfirmed messages ---- */
 
 /*
- * Adds the unconfirmed messages in the log's gaps to *n. The lane of a lost row
- * is unknown, so the count can be too high.
+ * Adds to *n the number of unconfirmed messages among the rows that the log has
+ * lost.  The lane of a lost row is unknown, so the count can be too high.
  */
 static int count_unconfirmed_in_gaps(
     struct job *j, const char *dest, int64_t *n)
@@ -162,8 +168,10 @@ static int count_owed(struct db *db, const char *dest, int64_t *out)
 }
 
 /*
- * Adds the rows lost from outbox_owed to *n. The reader still sees the old
- * table, and can count its rows through the index.
+ * Adds to *n the number of rows that outbox_owed has lost.  That table keeps
+ * formerly held messages until the back end confirms them.  The connection
+ * j->reader still sees the table as before the rebuild, and can count its rows
+ * through the index.
  */
 static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
 {
@@ -178,8 +186,9 @@ static int count_lost_owed(struct job *j, const char *dest, int64_t *n)
     return err;
 }
 
-/* Records the unconfirmed messages that were lost.  The ledger has already
- * counted them as delivered, so they count as replays that were dropped. */
+/* Records the lost unconfirmed messages of one destination in outbox_lost.  The
+ * ledger has already counted them as delivered.  To keep it balanced, they are
+ * added to both `replayed` and `dropped`. */
 static int record_unconfirmed(
     struct job *j, const char *dest, struct ledger_fix *fix)
 {
@@ -308,7 +317,8 @@ static int transact_masked(void *ctx)
 {
     struct job *j = ctx;
     int err = transact(j, j->recovery, j->shared, j->fix);
-    /* a rollback leaves the new root pages in the connection's schema */
+    /* After a rollback, the connection's cached schema still has the rebuilt
+     * tables' root pages, so reload it. */
     int reset = err == POSTBAG_OK
                     ? POSTBAG_OK
                     : postbag__exec(j->db, "PRAGMA writable_schema = RESET");

@@ -31,19 +31,21 @@ struct recovery {
 };
 
 struct recovered {
-    int tables;      /* number of tables rebuilt */
-    int64_t lost;    /* messages recorded as lost, of all destinations */
-    int is_end_lost; /* the log's end was lost: seqs may be reused */
+    int tables;   /* number of tables rebuilt */
+    int64_t lost; /* messages recorded as lost, summed over destinations */
+    /* The log's newest rows were lost, so their seqs may be used again. */
+    int is_end_lost;
 };
 
 void postbag__recovery_suspect(struct recovery *r, int64_t now_us);
-/* Plans a check if either flag is set, or was set since the last check. */
+/* Stores the two flags in `r`, and plans a damage check if either is set now or
+ * was set since the last check. */
 void postbag__recovery_note(
     struct recovery *r, int has_dropped, int is_unbalanced, int64_t now_us);
 void postbag__recovery_postpone(struct recovery *r, int64_t due_us);
-/* Call this once r->due_us is reached.  `newest` is the highest seq that the
- * caller has seen.  After an error nothing has changed, and another check is
- * planned. */
+/* Checks the message tables for damage and repairs them.  Call this once
+ * r->due_us is reached.  `newest` is the highest seq that the caller has seen.
+ * After an error nothing has changed, and another check is planned. */
 POSTBAG_CHECK int postbag__recovery_run(struct recovery *r, struct db *db,
     struct shared *shared, int64_t newest, struct recovered *out);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See recreate.h. The definitions are copied from a model, which is a new
- * outbox in memory.
+ * Recreates Postbag's tables, indexes and triggers after another program has
+ * dropped them.  The definitions are copied from the "model", which is a new
+ * outbox in an in-memory database.
  */
 #include "recovery/recreate.h"
 
@@ -22,7 +23,8 @@
 #include "schema/recreated_sql.h"
 #include "schema/schema.h"
 
-/* Creating an outbox changes the schema more often than this. */
+/* Creating an outbox raises PRAGMA schema_version by more than this.  So a
+ * database with a lower value has never had an outbox. */
 enum { OUTBOX_SCHEMA_CHANGES = 40 };
 
 struct job {
@@ -42,9 +44,10 @@ static int is_recreated(const struct job *j, const char *table)
 
 /* ---- detecting dropped objects ---- */
 
-/* If the database has none of our objects, only a relay's witness file shows
- * that it had an outbox.  That file may be left from a deleted database, so the
- * number of schema changes is checked too.  Returns 1, 0 or an error. */
+/* For a database that has none of our tables: returns 1 if it once had an
+ * outbox, 0 if not, or an error.  The evidence is the "-witness" file that a
+ * relay creates beside the database.  That file may be left from a deleted
+ * database, so this database must also have had enough schema changes. */
 static int had_outbox(struct job *j)
 {
     char path[4096];
@@ -92,8 +95,10 @@ static int open_model(struct job *j)
     return of_model(j, err);
 }
 
-/* An existing object is ours if its definition begins like ours.  The rest may
- * hold an option or an added column, and a rename adds quotes. */
+/* Creates one of our objects, unless it exists.  Fails if an object of the
+ * application has its name.  An existing object counts as ours if its
+ * definition starts with the same 64 characters, ignoring the quotes that a
+ * rename adds.  The rest may differ by an option's value or an added column. */
 static int create_if_missing(
     struct job *j, const char *name, const char *sql, int is_table)
 {
@@ -150,9 +155,10 @@ static int create_others(struct job *j)
 }
 
 /*
- * Copies the text in the first row and finishes the statement, so that the
- * caller can change the schema. `found` is the result of SQL_SELECT. Returns 1
- * if a text was copied whole, 0 if not, or an error.
+ * Copies the first column of the current row of `s` to `text`.  It then
+ * finishes the statement, so that the caller can change the schema.  `found` is
+ * the result of SQL_SELECT.  Returns 1 if a text was copied whole, 0 if not, or
+ * an error.
  */
 static int take_text(struct stmt *s, int found, char *text, size_t size)
 {
@@ -164,8 +170,8 @@ static int take_text(struct stmt *s, int found, char *text, size_t size)
 }
 
 /*
- * Finds the next profile trigger whose destination no longer exists, and writes
- * its DROP statement to `sql`.
+ * Finds the next trigger that enforces a broker profile for a destination that
+ * no longer exists, and writes the trigger's DROP statement to `sql`.
  */
 static int next_stray_profile(struct db *db, char *sql, size_t size)
 {
@@ -221,7 +227,7 @@ static int restore_options(struct db *db)
         err = postbag__profile_read(db, dest, &profile);
         if (err == POSTBAG_OK)
             err = postbag__profile_set(db, dest, profile);
-        if (err == POSTBAG_EINVAL) /* a profile of a later release */
+        if (err == POSTBAG_EINVAL) /* a later release stored this profile */
             err = POSTBAG_OK;
     }
     return err;
@@ -232,9 +238,10 @@ static int restore_options(struct db *db)
 /* clang-format off */
 
 /*
- * Selects (dest, lane, seq) for each seq that another table mentions. Each row
- * shows that the lane was settled up to that seq. Lane -1 means all lanes, and
- * NULL means that no lane is known to be settled.
+ * Selects (dest, lane, seq) for the seqs that our other tables mention.  They
+ * are used to restore lost destinations, lost cursors and the end of the log.
+ * Each row shows that `lane` was settled up to `seq`.  Lane -1 means all lanes.
+ * Lane NULL shows only that the seq was used.
  */
 #define MARKS \
     "SELECT dest, lane, seq FROM outbox_late" \
@@ -256,8 +263,9 @@ static int restore_options(struct db *db)
     " UNION SELECT dest FROM outbox)" \
     " WHERE dest <> '' AND NOT EXISTS (SELECT 1 FROM outbox_cursor)"
 
-/* As after a rebuild, a row for no destination marks the end of the log, so
- * that new messages are above every cursor. */
+/* Inserts a marker row for no destination, with a seq above all that other
+ * tables mention.  New messages then get seqs above every cursor, even if the
+ * log's newest rows are lost. */
 #define MARK_END(marks) \
     "INSERT INTO outbox(seq, topic, payload, dest)" \
     " SELECT n, 'postbag/end/' || n, '{\"postbag_end\":' || n || '}', ''" \
@@ -266,7 +274,8 @@ static int restore_options(struct db *db)
     " max(max(acked), max(tried), max(sent_hi) - 2000, sum(settled_rows))" \
     " FROM outbox_cursor GROUP BY dest)) WHERE n > " POSTBAG__LAST_SEQ " + 1"
 
-/* A lost cursor starts after the last row that is known to be settled. */
+/* Recreates the lost cursors.  Each starts after the last row of its lane that
+ * is known to be settled. */
 #define ADD_CURSORS(marks) \
     "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi)" \
     " SELECT name, column1, max(ifnull((SELECT min(seq) - 1 FROM outbox), 0)," \
@@ -275,15 +284,18 @@ static int restore_options(struct db *db)
     " FROM outbox_dest, (VALUES (0), (1), (2), (3))"
 
 static const struct step {
-    /* The step runs if this table was recreated. "" means always, and "," means
-     * if any table was. */
+    /* The step runs only if this table was recreated.  The value is searched
+     * for in a list like " outbox, inbox,".  So "" always matches, and ","
+     * matches if any table was recreated. */
     const char *table;
-    /* In this SQL, ?1 is the destination to add if all are lost. */
+    /* The step's SQL.  ?1 is the destination to add if all destinations are
+     * lost. */
     const char *sql;
     /* Replaces sql if receipts are on; may be NULL. */
     const char *sql_with_receipts;
 } steps[] = {
-    /* The options are recovered from the text of the remaining triggers. */
+    /* Refill outbox_meta with defaults.  Then recover the stored options from
+     * the text of the triggers that enforce them, if those still exist. */
     {" outbox_meta,", POSTBAG__INSERT_META, NULL},
     {" outbox_meta,",
         "REPLACE INTO outbox_meta SELECT column1, ifnull(column4, CAST("
@@ -333,7 +345,8 @@ static const struct step {
         "UPDATE outbox_cursor AS c SET passed = max(0, settled_rows - dropped"
         " - (SELECT count(*) FROM outbox_held JOIN outbox_cursor USING (dest)"
         " WHERE dest = c.dest AND lane = priority AND seq <= acked))", NULL},
-    /* Stored rows wait for their receipts again. */
+    /* The record of confirmations is lost, so all delivered rows that are still
+     * stored count as unconfirmed again. */
     {" outbox_receipt,",
         "INSERT INTO outbox_receipt(dest, lane, confirmed)"
         " SELECT dest, lane, first_seq - 1 FROM outbox_cursor JOIN outbox_dest"
@@ -341,7 +354,8 @@ static const struct step {
         " OR '" META_RECEIPTS "' || dest"
         " IN (SELECT key FROM outbox_meta)", NULL},
 
-    /* The rest is normally kept up to date by triggers and a unique index. */
+    /* The remaining steps recompute what triggers and a unique index normally
+     * keep up to date, since those may have been dropped too. */
     {"",
         "REPLACE INTO outbox_sum SELECT " POSTBAG__LAST_SEQ ", max(bytes)"
         " FROM (SELECT bytes FROM outbox_sum"
@@ -410,7 +424,9 @@ static int reconcile_rows(struct job *j)
 
 /* ---- the loss ---- */
 
-/* A recreated outbox_lost has only a summary of the earlier drops. */
+/* A recreated outbox_lost has only the total of the earlier drops, not their
+ * seqs.  Dropped rows that are still stored would then be listed as published.
+ * This adds an entry that spans them, so that they are listed as dropped. */
 static int cover_earlier_drops(struct db *db)
 {
     struct stmt s;
@@ -499,7 +515,9 @@ static int transact(struct job *j)
 
     if (err != POSTBAG_OK)
         return err;
-    err = is_incomplete(j); /* another process may have been faster */
+    /* Check again under the write lock, since another process may just have
+     * recreated the objects. */
+    err = is_incomplete(j);
     if (err != 1)
         return postbag__db_end(j->db, err);
     err = open_model(j);
@@ -518,8 +536,8 @@ int postbag__recreate(struct db *db, const struct postbag_port *port,
 
     if (err == 1)
         err = transact(&j);
-    /* If no table is missing, a relay can start despite these errors, and then
-       repair the damage or free some space. */
+    /* A relay (`dest` is set) can start despite these errors if no table is
+     * missing.  Once it runs, it can repair the damage or free some space. */
     if (dest != NULL && j.table_count == 0 &&
         (err == POSTBAG_ECORRUPT || err == POSTBAG_ENOSPC))
         return POSTBAG_OK;
@@ -529,6 +547,7 @@ int postbag__recreate(struct db *db, const struct postbag_port *port,
         log_loss(&j, log);
     else if (dest != NULL || j.names.is_newer || j.names.found[0] == '\0')
         return POSTBAG_OK;
-    err = postbag__version_read(db, &version); /* refuses a damaged outbox */
+    /* Fails if the outbox is damaged. */
+    err = postbag__version_read(db, &version);
     return err == POSTBAG_OK ? restore_options(db) : err;
 }

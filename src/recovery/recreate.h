@@ -10,11 +10,15 @@
 #include "base/log.h"
 #include "db/db.h"
 
-/* Call before postbag__schema_ensure.  Writes nothing if the outbox is complete
- * or never existed.  ESCHEMA: the application uses one of our names.  `dest` is
- * the relay's destination, which is added if all destinations are lost.  Init
- * passes NULL, which means "main" and also restores the status view and the
- * triggers that enforce options. */
+/*
+ * Recreates the dropped objects of the outbox.  Call this before
+ * postbag__schema_ensure.  It writes nothing if the outbox is complete or never
+ * existed.  Returns ESCHEMA if the application uses one of our names.
+ *
+ * `dest` is the relay's destination, which is added if all destinations are
+ * lost.  postbag_admin_init passes NULL, which means "main".  NULL also
+ * restores the view outbox_status and the triggers that enforce options.
+ */
 POSTBAG_CHECK int postbag__recreate(struct db *db,
     const struct postbag_port *port, const struct log *log, const char *dest);
 

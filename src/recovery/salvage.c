@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Our tables are copied first, into fresh tables whose triggers are dropped
- * meanwhile.  The application's tables follow, and then its indexes, triggers
- * and views.  The copy is one transaction, so `to` has either everything or an
+ * Salvages a damaged database into a new one.  Postbag's tables are copied
+ * first, into fresh tables whose triggers are dropped meanwhile.  The
+ * application's tables follow, and then its indexes, triggers and views.  The
+ * copy is one transaction, so the new database has either everything or an
  * empty outbox.
  */
 #include "recovery/salvage.h"
@@ -89,8 +90,9 @@ static int copy_ours(struct salvage *s)
 }
 
 /*
- * Copies the requests to discard topics. If the stream id is not kept, they
- * become void, and the messages that they cover stay.
+ * Copies the operator's requests to discard topics.  A request applies only
+ * under the stream id with which it was made.  So if the salvage changes that
+ * id, the messages that the request covers are not discarded.
  */
 static int copy_discards(struct salvage *s)
 {
@@ -106,10 +108,10 @@ static int copy_discards(struct salvage *s)
 /* ---- receipts ---- */
 
 /*
- * The new database has schema 1, until a relay switches receipts on again. So
- * unconfirmed messages go back to pending or held, and are sent once more. If a
- * lane's row of outbox_receipt is lost, none of its messages counts as
- * confirmed.
+ * Makes the unconfirmed messages pending or held again, so that they are sent
+ * once more.  This is needed because the new database has no receipt tables
+ * until a relay switches receipts on again.  If a lane's row of outbox_receipt
+ * is lost, none of that lane's messages counts as confirmed.
  */
 static int copy_receipts(struct salvage *s)
 {
@@ -140,8 +142,9 @@ static int copy_receipts(struct salvage *s)
         " FROM outbox_owed");
 }
 
-/* This runs after the application's tables are copied.  Otherwise the old
- * receipt tables would be mistaken for the application's. */
+/* Drops the receipt tables from the new database.  This must run after the
+ * application's tables are copied.  That step takes every old table that the
+ * new database lacks for a table of the application. */
 static int remove_receipts(struct salvage *s)
 {
     return postbag__has_receipts(s->to) ? postbag__receipt_schema_remove(s->to)
@@ -157,8 +160,8 @@ static int scan_options(struct salvage *s)
     return postbag__salvage_aside(s, "outbox_meta", "options");
 }
 
-/* An option is copied only if it can be read.  A relay sets its own options when
- * it starts. */
+/* Copies the option max_payload.  If it is unreadable or invalid, the default
+ * stays, until a relay sets its own options when it starts. */
 static int set_max_payload(struct salvage *s)
 {
     int64_t max_payload = 0;
@@ -257,8 +260,9 @@ static int sweep(struct salvage *s)
 }
 
 /*
- * outbox_overtaken is copied with the application's tables, so this step must
- * run after those.
+ * Keeps new rows from counting as overtaken by a retained message that was lost
+ * with the end of the log.  The table outbox_overtaken is copied along with the
+ * application's tables, so this step must run after that copy.
  */
 static int limit_overtaken(struct salvage *s)
 {
@@ -282,9 +286,10 @@ static int copy_all(struct salvage *s)
     return err;
 }
 
-/* Everything is checkpointed before the "unfinished" mark is removed, and again
- * afterwards.  The database file is thus valid alone, in case it is moved to the
- * relay's path without its WAL. */
+/* Restores limits and profiles, and removes the new database's "unfinished"
+ * mark.  It checkpoints before and after removing the mark.  So the database
+ * file is valid by itself, in case it is moved to the relay's path without its
+ * WAL. */
 static int finish(struct salvage *s)
 {
     static const char settle[] = "PRAGMA main.wal_checkpoint(TRUNCATE)";

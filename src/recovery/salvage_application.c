@@ -27,14 +27,16 @@ static const char virtual_tables[] =
     "= 'table' AND sql LIKE 'CREATE VIRTUAL %' ORDER BY rowid";
 static const char others[] = "SELECT type, name, sql" PLAIN
                              "IN ('index', 'trigger', 'view') ORDER BY rowid";
-/* Tables of SQLite itself. */
+/* Selects the name and definition of each of SQLite's own tables that the old
+ * database has. */
 static const char internal_tables[] =
     "SELECT 'table', column1, 'CREATE TABLE IF NOT EXISTS ' || column1"
     " || column2 FROM (VALUES ('sqlite_sequence', '(name,seq)'),"
     " ('sqlite_stat1', '(tbl,idx,stat)'),"
     " ('sqlite_stat4', '(tbl,idx,neq,nlt,ndlt,sample)'))"
     " WHERE column1 IN (SELECT name FROM lines)";
-/* Invalid schema entries.  The index of a constraint is valid without SQL. */
+/* Selects the invalid entries of the old schema.  An index without SQL is
+ * valid, because SQLite stores a constraint's index that way. */
 static const char no_lines[] =
     "SELECT 'schema', 'line ' || rowid, NULL FROM lines WHERE NOT ifnull("
     "typeof(name) = 'text' AND type IN ('table', 'index', 'trigger', 'view')"
@@ -73,11 +75,14 @@ static int copy_opaque(struct salvage *s, const struct line *l, int *whole_out)
                : POSTBAG_ENOTFOUND;
 }
 
-/* Runs the definition and copies the rows.  If we cannot evaluate it, the
- * stored form is copied. */
+/* Creates an object in the new database and, for a table, copies its rows.  The
+ * definition may need a collation or function that only the application has.
+ * Then the stored data is copied without evaluating the definition.  If that is
+ * impossible too, the object is reported as left out. */
 static int create(struct salvage *s, const struct line *l, int *whole_out)
 {
-    /* SQL_RUN runs only the first statement of the possibly damaged text */
+    /* The text may be damaged.  SQL_RUN is safe here, because it runs only the
+     * first statement. */
     int err = SQL_RUN(s->to, l->sql);
     const struct postbag_fault why = s->to->fault;
 
@@ -92,7 +97,9 @@ static int create(struct salvage *s, const struct line *l, int *whole_out)
                : err;
 }
 
-/* A table that lost rows is noted, since it may hold a virtual table's data. */
+/* Copies any object but a virtual table.  A table that has lost rows is listed
+ * in `spoilt`, because it may hold the data of a virtual table, which must then
+ * be left out. */
 static int take_plain(struct salvage *s, const struct line *l)
 {
     int is_whole = 1;
@@ -110,8 +117,8 @@ static int take_plain(struct salvage *s, const struct line *l)
 }
 
 /*
- * Creates and copies one of SQLite's own tables. The rows of sqlite_sequence
- * are left to copy_numbers.
+ * Creates and copies one of SQLite's own tables.  sqlite_sequence is only
+ * created here; copy_numbers fills it later.
  */
 static int take_internal(struct salvage *s, const struct line *l)
 {
@@ -146,7 +153,8 @@ static int try_line(struct db *to, const struct line *l)
 
     if (err != POSTBAG_OK)
         return err;
-    /* as in SQLite's own dump, the module is not called: its tables exist */
+    /* Insert the schema entry directly, as SQLite's .dump does.  CREATE VIRTUAL
+     * TABLE would try to create the shadow tables, which are already copied. */
     err = postbag__salvage_edit_schema(to,
         "INSERT INTO main.sqlite_schema VALUES ('table', ?1, ?1, 0, ?2)",
         SQL_TEXT(l->name), SQL_TEXT(l->sql), SQL_END);
@@ -216,8 +224,8 @@ static int take_each(struct salvage *s, const char *query,
     return err;
 }
 
-/* The current row of `number` has a table name and its last AUTOINCREMENT
- * value. */
+/* Raises a table's AUTOINCREMENT counter in the new database.  The current row
+ * of `number` has the table's name and its old counter. */
 static int set_number(struct db *to, struct stmt *number)
 {
     int err = SQL_RUN(to,
@@ -234,7 +242,8 @@ static int set_number(struct db *to, struct stmt *number)
         SQL_COLUMNS(number, 0, 2));
 }
 
-/* AUTOINCREMENT must not reuse a number, even if its row is lost. */
+/* Copies the AUTOINCREMENT counters, so that no number is reused even if its
+ * row is lost. */
 static int copy_numbers(struct salvage *s)
 {
     struct stmt x;
@@ -279,7 +288,9 @@ int postbag__salvage_application(struct salvage *s)
     postbag__accept_quoted_strings(s->to);
     if (err == POSTBAG_OK)
         err = postbag__add_append_collations(s->to);
-    if (err == POSTBAG_OK) /* a row may be older than a CHECK */
+    /* An old row may violate a CHECK that was added later, and must still be
+     * copied. */
+    if (err == POSTBAG_OK)
         err = postbag__exec(s->to, "PRAGMA ignore_check_constraints=ON");
     if (err == POSTBAG_OK)
         err = postbag__salvage_aside(s, "sqlite_schema", "lines");

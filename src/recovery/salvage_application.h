@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Copies the application's schema and rows, after ours. */
+/* The salvage step that copies the application's schema and rows.  It runs
+ * after Postbag's own tables are copied. */
 #ifndef POSTBAG_SRC_SALVAGE_APPLICATION_H
 #define POSTBAG_SRC_SALVAGE_APPLICATION_H
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See salvage_copy.h. */
+/* Copies single tables during a salvage, and reports the results to the
+ * caller. */
 #include "recovery/salvage_copy.h"
 
 #include <string.h>
@@ -11,7 +12,8 @@ struct copying {
     int is_log;
 };
 
-/* Lost log rows go to outbox_lost later, once the cursors are known. */
+/* Notes a range of lost log rows in a temporary table.  It is recorded in
+ * outbox_lost later, once the cursors are known. */
 static int note_gone(struct db *to, int64_t lo, int64_t hi)
 {
     return SQL_RUN(

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The state of one salvage, and the copy of a table with its report to the
- * caller.
+ * Declares the state of one salvage, and helpers that copy a table and report
+ * the result through the caller's callbacks.
  */
 #ifndef POSTBAG_SRC_SALVAGE_COPY_H
 #define POSTBAG_SRC_SALVAGE_COPY_H
@@ -16,10 +16,15 @@ struct salvage {
     const struct postbag_salvage *how;
     struct postbag_salvaged *out;
     int64_t now_ms;
-    /* Set by postbag__salvage: */
-    struct db lines;   /* in memory, for tables that are only inspected */
-    int64_t ours_upto; /* last rowid of our own entries in the new schema */
-    /* Each is set if its table has lost no row. */
+    /* postbag__salvage sets the remaining fields. */
+
+    /* An in-memory database for old tables that are only inspected, such as
+     * sqlite_schema. */
+    struct db lines;
+    /* In the new sqlite_schema, the entries up to this rowid are Postbag's
+     * own. */
+    int64_t ours_upto;
+    /* Each flag is 1 if its table has lost no row in the salvage. */
     int log_is_whole, cursors_are_whole, held_is_whole, dests_are_whole;
 };
 
@@ -29,7 +34,8 @@ struct salvage {
  */
 POSTBAG_CHECK int postbag__salvage_copy(
     struct salvage *s, const char *name, int *whole_out);
-/* Counts and reports a table that the caller has copied. */
+/* Adds a table that the caller has copied to the totals, and reports it to the
+ * `table` callback.  Clears *whole_out, if given, when rows were lost. */
 POSTBAG_CHECK int postbag__salvage_count(
     struct salvage *s, const struct salvage_table *t, int *whole_out);
 /*
@@ -38,7 +44,9 @@ POSTBAG_CHECK int postbag__salvage_count(
  */
 POSTBAG_CHECK int postbag__salvage_edit_schema(
     struct db *to, const char *sql, ...);
-/* Copies a table to s->lines.  Its rows are not counted. */
+/* Copies the damaged database's table `name` into the table `into` of the
+ * in-memory database s->lines.  Its rows do not count in the salvage's
+ * totals. */
 POSTBAG_CHECK int postbag__salvage_aside(
     struct salvage *s, const char *name, const char *into);
 /* Reports a schema object that is not copied. */

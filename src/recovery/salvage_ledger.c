@@ -33,7 +33,9 @@
     "EXISTS (SELECT 1 FROM outbox_held e WHERE e.dest = outbox_held.dest" \
     " AND e.key = outbox_held.key AND e.priority = outbox_held.priority" \
     " AND e.seq < outbox_held.seq AND e.state <> 'dead')"
-/* These sum over all lanes of a destination, for the cursor of lane 0. */
+/* These two subqueries are for an UPDATE of outbox_cursor.  They add up all
+ * lanes of a destination, because lane 0 gets the counters of the whole
+ * destination.  ABOVE sums over the pending rows, and HELD counts held rows. */
 #define ABOVE(what) \
     "ifnull((SELECT sum(" what ") FROM outbox_cursor c JOIN outbox o" \
     " ON o.priority = c.lane AND o.seq > c.acked" \
@@ -57,7 +59,8 @@ static const char *const cursors[] = {
     " OR length(name) NOT BETWEEN 1 AND 64",
     "INSERT INTO outbox_dest(name) SELECT 'main'"
     " WHERE NOT EXISTS (SELECT 1 FROM outbox_dest)",
-    /* the newest rows may have survived only in outbox_held */
+    /* If the log has lost its newest rows, restore those that have a copy in
+     * outbox_held. */
     "INSERT OR IGNORE INTO outbox(seq, dest, " ROW_COLUMNS ")"
     " SELECT seq, dest, " ROW_COLUMNS " FROM outbox_held WHERE seq > " PUT,
     "UPDATE outbox_dest SET epoch = max(epoch, 0) + 1, owner = NULL,"
@@ -123,7 +126,7 @@ static const char *const counters[] = {
     "  AND t.state = 'dead'),"
     " dead_bytes = " HELD_BYTES(OF_LANE " AND t.state = 'dead'"),
 
-    /* lane 0 takes the counters of the whole destination */
+    /* The cursor of lane 0 gets the counters of the whole destination. */
     "UPDATE outbox_cursor SET"
     " settled_rows = " PUT " - " ABOVE("1") ","
     " settled_bytes = (SELECT bytes FROM outbox_sum) - " ABOVE(BYTES("o")) ","
@@ -184,8 +187,9 @@ static int delete_wrong(struct salvage *s, const char *table, const char *when)
     return POSTBAG_OK;
 }
 
-/* Rows whose headers are not JSON are deleted first, because the other checks
- * would fail on them. */
+/* Deletes the rows of `table` that are not valid messages.  Rows whose headers
+ * are not JSON go first, because the other checks would raise an error on
+ * them. */
 static int delete_all_wrong(struct salvage *s, const char *table)
 {
     char when[VERIFY_NO_MESSAGE];
@@ -239,9 +243,10 @@ static int read_known(struct salvage *s)
     return err;
 }
 
-/* The log has no gaps, so a missing seq was lost.  Rows up to `floor` are
- * ignored, because they may have been settled and purged.  If a cursor is lost,
- * `floor` is at least the first stored row. */
+/* Adds the seqs that are missing from the log to temp.gone, as lost.  Seqs are
+ * consecutive, so a missing one was lost unless it is recorded as dropped.
+ * Seqs up to `floor` are ignored, because they may have been settled and
+ * purged.  If a cursor is lost, `floor` is at least the first stored seq. */
 static int find_gaps(struct salvage *s)
 {
     int err = read_known(s);
@@ -262,7 +267,8 @@ static int find_gaps(struct salvage *s)
         SQL_INT(s->cursors_are_whole));
 }
 
-/* Merges overlapping ranges, since a row may be found missing in several ways. */
+/* Merges the overlapping ranges of lost seqs, since several checks may report
+ * the same row as lost. */
 static const char merge[] =
     "CREATE TEMP TABLE merged AS SELECT min(lo) AS lo, max(hi) AS hi"
     " FROM (SELECT lo, hi, sum(first) OVER (ORDER BY lo, hi"
@@ -280,8 +286,8 @@ static int count_lost(struct db *to, const char *dest, const struct lost *lost)
 }
 
 /*
- * Records each row (lo, hi, n, is_replay) as a loss, and finishes the
- * statement. `err` is the result of SQL_SELECT.
+ * Records each result row (lo, hi, n, is_replay) of `x` in outbox_lost with the
+ * reason "damaged", and finishes `x`.  `err` is the result of SQL_SELECT.
  */
 static int note_each(
     struct salvage *s, const struct dest *d, struct stmt *x, int err)
@@ -326,8 +332,9 @@ static int note_lost_log_rows(struct salvage *s, const struct dest *d)
 }
 
 /*
- * Records the lost held and dead rows. The old cursor has only their number, so
- * they go into a summary entry.
+ * Records the held and dead rows that were lost.  Their seqs are unknown,
+ * because the old cursors only count them.  So they are added to the summary
+ * entry of outbox_lost, which has only totals.
  */
 static int note_lost_held_rows(struct salvage *s, const struct dest *d)
 {
@@ -342,9 +349,10 @@ static int note_lost_held_rows(struct salvage *s, const struct dest *d)
     return note_each(s, d, &x, found);
 }
 
-/* The current row of `old` is an outbox_lost entry of the damaged database: lo,
- * hi, n, reason, at_ms.  Records those of its rows that are still stored and
- * would otherwise count as published. */
+/* Carries one entry of the old outbox_lost over to the new database.  The
+ * current row of `old` has its lo, hi, n, reason and at_ms.  Only the dropped
+ * rows that are still stored are recorded, since they would otherwise be listed
+ * as published. */
 static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
 {
     const char *reason = postbag__col_string(old, 3);
@@ -369,7 +377,8 @@ static int keep_drop(struct salvage *s, const struct dest *d, struct stmt *old)
     return postbag__lost_note_range(d, &lost, reason, postbag__col_i64(old, 4));
 }
 
-/* Entries that cannot be read are skipped. */
+/* Carries a destination's old entries of outbox_lost over to the new database.
+ * Entries that cannot be read are skipped. */
 static int keep_drops(struct salvage *s, const struct dest *d)
 {
     struct stmt old;
@@ -406,8 +415,9 @@ static int note_lost_of(struct salvage *s, const char *dest)
                              : err;
 }
 
-/* Saves a notice, so that `postbag check` warns for a day.  The notice has only
- * a wall-clock time. */
+/* If the salvage has lost messages, saves a notice so that `postbag check`
+ * warns for a day.  The notice has a wall-clock time, but no time since
+ * boot. */
 static int report_loss(struct salvage *s)
 {
     int found = SQL_FIND(s->to,

@@ -5,7 +5,8 @@
 
 #include "recovery/salvage_copy.h"
 
-/* Deletes invalid rows and recounts.  Call it while our triggers are dropped. */
+/* Deletes invalid rows from the new database, and recomputes its cursors and
+ * counters.  Call it while our triggers are dropped. */
 POSTBAG_CHECK int postbag__salvage_ledger(struct salvage *s);
 /* Records unreadable log rows in outbox_lost.  Call it after the triggers are
  * restored. */

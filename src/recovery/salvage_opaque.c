@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See salvage_opaque.h. */
+/* Copies tables and indexes whose definitions need a collation or function of
+ * the application.  salvage_opaque.h describes how. */
 #include "recovery/salvage_opaque.h"
 
 #include "base/error.h"
@@ -7,16 +8,22 @@
 #include "db/stand_in.h"
 
 /* Temporary names in the new database. */
-#define STAGE "`postbag stage`" /* the entries that were read, in order */
-#define TREE "postbag tree"     /* a table that becomes the new index */
-/* An imposter table over TREE's B-tree, which accepts NULL. */
+/* A staging table with the entries of the old B-tree, in their order. */
+#define STAGE "`postbag stage`"
+/* An empty table whose B-tree becomes the new index. */
+#define TREE "postbag tree"
+/* A second table definition over the B-tree of TREE (an SQLite "imposter
+ * table").  The index entries are inserted through it, and may contain NULL. */
 #define ENTRIES "`postbag entries`"
-#define KEYS "`postbag keys`" /* the keys of the index's table */
+/* An imposter table that shows only the keys of the indexed table. */
+#define KEYS "`postbag keys`"
 
 /* ---- the statements ---- */
 
-/* A plan is a row of statements, generated from the old schema.  The functions
- * that select one return as SQL_SELECT does. */
+/* A "plan" is one result row whose columns hold the SQL statements that copy an
+ * object.  It is generated from the old schema, and this enum names its
+ * columns.  The plan_of_* functions return 1 if they found a plan, 0 if not, or
+ * an error. */
 enum {
     CREATE,
     COLUMNS,
@@ -34,9 +41,9 @@ enum {
 };
 
 /*
- * Two common table expressions. x lists the fields of a record of ?1, which is
- * an index or a WITHOUT ROWID table. f has their number and the statements for
- * staging them.
+ * Two common table expressions about ?1, which is an index or a WITHOUT ROWID
+ * table.  `x` has one row for each field of its records.  `f` has the number of
+ * fields, and the statements that create and fill the staging table STAGE.
  */
 #define FIELDS \
     "WITH x AS (SELECT *, 'c' || seqno AS c, iif(desc, ' DESC', '') AS up," \
@@ -47,7 +54,9 @@ enum {
     "  printf('INSERT INTO " STAGE "(%s, rowid) VALUES (%s, ?)'," \
     "   group_concat(c), group_concat('?')) AS write FROM x)"
 
-/* A table whose key we can compare needs only the CREATE statement. */
+/* Plans the copy of a table whose primary key needs no collation of the
+ * application.  The plan has only a CREATE statement for a plain table with the
+ * same layout, because the ordinary row copy can fill that table. */
 static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 {
     return SQL_SELECT(from, plan,
@@ -66,8 +75,9 @@ static int plan_of_table(struct db *from, struct stmt *plan, const char *name)
 
 /*
  * Plans the copy of a WITHOUT ROWID table whose key uses a collation of the
- * application. It removes duplicate keys itself, because a misplaced page can
- * repeat keys, and the stand-in collation would not notice.
+ * application.  The new table uses a substitute collation that appends each
+ * key, and so cannot detect duplicates.  A misplaced page can repeat keys, so
+ * the plan removes duplicates with GROUP BY.
  */
 static int plan_of_ordered_table(
     struct db *from, struct stmt *plan, const char *name)
@@ -92,9 +102,9 @@ static int plan_of_ordered_table(
 }
 
 /*
- * Plans the copy of the index ?1 of the table ?2. In the SQL, ks lists the
- * table's key columns, and is NULL for a rowid table. refs lists the fields of
- * the index that hold that key.
+ * Generates the statements that copy the index ?1 of the table ?2.  In the SQL,
+ * `ks` lists the table's primary key columns, and is NULL for a rowid table.
+ * `refs` lists the fields of the index that hold that key or the rowid.
  */
 static int plan_of_index(
     struct db *from, struct stmt *plan, const char *name, const char *table)
@@ -170,10 +180,11 @@ static int find_line(struct job *j)
 }
 
 /*
- * Two cases are opaque. A generated column may fail for an old row, or give
- * another value now. And the application may have replaced NOCASE, RTRIM,
- * lower, upper or LIKE, as ICU does; SQLite then reports rows as missing from
- * the index.
+ * An object is "opaque" if running its definition here could give another
+ * result than in the application.  This detects two cases.  A generated column
+ * may fail for an old row, or give another value now.  And the application may
+ * have replaced NOCASE, RTRIM, lower, upper or LIKE, as ICU does;
+ * integrity_check then reports rows as missing from an index.
  */
 int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 {
@@ -195,8 +206,10 @@ int postbag__salvage_is_opaque(struct salvage *s, const char *name)
 
 /* ---- copying a B-tree in its order ---- */
 
-/* Rows are staged with rowids that keep their order.  The upward scan counts up
- * from INT64_MIN, and the downward scan counts down from just below 0. */
+/* Reads the old B-tree upwards or downwards into the staging table, until a
+ * page is unreadable.  The staged rowids preserve the B-tree's order: the
+ * upward scan counts up from INT64_MIN, and the downward scan counts down from
+ * just below 0. */
 static int scan(struct job *j, int which)
 {
     struct db *from = j->s->from;
@@ -250,7 +263,8 @@ static int drop_stage(struct db *to)
         to, "PRAGMA writable_schema = RESET; DROP TABLE IF EXISTS " STAGE);
 }
 
-/* Gives the B-tree of `table` the old definition. */
+/* Overwrites the sqlite_schema entry of the plain table `table` with the
+ * original definition.  Its B-tree thereby becomes the real table or index. */
 static int adopt(struct job *j, const char *table)
 {
     return postbag__salvage_edit_schema(j->s->to,
@@ -276,7 +290,8 @@ static int define_over(struct job *j, const char *table, int which)
                : err;
 }
 
-/* Returns 1 if TREE has one entry for each row, 0 if not, or an error. */
+/* Copies the old index's entries into the table TREE.  Returns 1 if there is
+ * then one entry for each indexed row, 0 if not, or an error. */
 static int fill_index(struct job *j)
 {
     struct salvage *s = j->s;
@@ -297,8 +312,9 @@ static int fill_index(struct job *j)
     return err == POSTBAG_ESCHEMA || err == POSTBAG_ENOTFOUND ? 0 : err;
 }
 
-/* The index of a constraint is required, so it is kept even if incomplete.  If
- * we can evaluate it, REINDEX rebuilds it, which is better than a copy. */
+/* Installs the copied index of a UNIQUE or PRIMARY KEY constraint.  The table
+ * needs that index, so it is kept even if it is incomplete.  If we can evaluate
+ * its definition, REINDEX rebuilds it, which is more reliable than the copy. */
 static int adopt_constraint(struct job *j, int is_complete)
 {
     int err = adopt(j, TREE);
@@ -370,8 +386,8 @@ static int copy_rows(struct job *j, int *whole_out)
 }
 
 /*
- * Copies the index of a constraint. It first rewrites the index's schema row,
- * in case that is lost or damaged.
+ * Copies the index of a constraint.  It first rewrites the index's row in our
+ * copy of the old schema, in case that row is lost or damaged.
  */
 static int copy_constraint(struct job *j, const char *index)
 {

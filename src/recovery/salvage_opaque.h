@@ -12,13 +12,13 @@
 
 #include "recovery/salvage_copy.h"
 
-/* Returns 1 if running the definition could give another result than it gave in
- * the application, 0 if not, or ENOMEM. */
+/* Returns 1 if the definition of the table or index `name` could give another
+ * result here than it gave in the application, 0 if not, or ENOMEM. */
 POSTBAG_CHECK int postbag__salvage_is_opaque(
     struct salvage *s, const char *name);
 
-/* Both return ENOTFOUND, and leave nothing behind, if the object cannot be
- * copied this way. */
+/* The next two functions copy an object without evaluating its definition.  If
+ * that is impossible, they return ENOTFOUND and leave nothing behind. */
 
 /*
  * Copies a table and the indexes of its constraints. Clears *whole_out if rows

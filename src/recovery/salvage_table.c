@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * One scan goes up from the first row and another down from the last, each
- * until a page cannot be read.  The gap between them is bisected, wide ranges
- * first, so every row that a seek can reach is found.
+ * Copies the readable rows of a damaged table.  One scan goes up from the first
+ * row and another down from the last, each until a page cannot be read.  The
+ * rowids between the two are then bisected, wide ranges first, to find every
+ * row that a seek can reach.
  *
- * The statements are generated from the new table, whose definition is
+ * The SQL statements are generated from the new table, whose definition is
  * undamaged.
  */
 #include "recovery/salvage_table.h"
@@ -20,22 +21,24 @@
 /* ---- the statements ---- */
 
 /*
- * How rows are addressed. SALVAGE_BY_NOTHING is for a rowid table whose columns
- * hide all three names of the rowid.
+ * How a table's rows are addressed: by rowid, by primary key, or not at all.
+ * The last applies to a rowid table with columns named rowid, _rowid_ and oid,
+ * which make the real rowid inaccessible.
  */
 enum salvage_by { SALVAGE_BY_ROWID, SALVAGE_BY_KEY, SALVAGE_BY_NOTHING };
 
 /*
- * A plan is one row of generated statements, and these are its columns. A
- * statement that does not apply is NULL.
+ * A "plan" is one result row that holds the generated SQL statements for
+ * copying a table.  This enum names its columns.  A statement that does not
+ * apply to the table is NULL.
  */
 enum {
-    /* The number of columns copied. SALVAGE_BY_ROWID adds the rowid as the
-     * first. */
+    /* The number of columns to copy.  With SALVAGE_BY_ROWID, this includes the
+     * rowid, which comes first. */
     COLUMNS,
     /* These statements run on the damaged table. */
-    SCAN_UP,   /* ascending scan; by rowid, it starts at ?1 */
-    SCAN_DOWN, /* descending scan; by rowid, it starts at ?1 */
+    SCAN_UP,   /* ascending scan, from rowid ?1 if SALVAGE_BY_ROWID */
+    SCAN_DOWN, /* descending scan, from rowid ?1 if SALVAGE_BY_ROWID */
     SEEK,      /* reads the row with rowid ?1 */
     /* These statements run on the new table. */
     INSERT,
@@ -49,12 +52,15 @@ struct salvage_sql {
     /* input: both databases, and the table's name in each */
     struct db *from, *to;
     const char *name, *into;
-    /* output: */
-    int is_unread; /* the table cannot be read; see from->fault */
+    /* The remaining fields are set by make_plan. */
+    int is_unread; /* the damaged table is unreadable; from->fault says why */
     enum salvage_by by;
     int columns;
-    struct stmt plan;               /* runs until the copy ends */
-    const char *text[PLAN_COLUMNS]; /* the statements in the plan's row */
+    /* The query that generated the statements.  It stays open until the copy
+     * ends, because `text` points into its row. */
+    struct stmt plan;
+    /* The generated SQL statements. */
+    const char *text[PLAN_COLUMNS];
 };
 
 /*
@@ -90,8 +96,9 @@ struct salvage_sql {
     "  FROM x WHERE hidden = 0) "
 
 /*
- * These three return as SQL_SELECT does. The result is 0 if the rows cannot be
- * addressed in that way.
+ * Each of the next three functions generates the copy statements for one way of
+ * addressing rows.  It returns 1, or 0 if the table's rows cannot be addressed
+ * in that way, or an error.
  */
 
 static int plan_by_rowid(struct salvage_sql *q)
@@ -150,8 +157,8 @@ static int plan_by_nothing(struct salvage_sql *q)
         SQL_TEXT(q->name), SQL_TEXT(q->into));
 }
 
-/* Compiles the statements from `first` to `last`, so that a later error concerns
- * only a row. */
+/* Checks that the plan's statements from `first` to `last` compile.  Any later
+ * error is then caused by a row, not by the statement. */
 static int compile(struct salvage_sql *q, struct db *db, int first, int last)
 {
     int err = POSTBAG_OK;
@@ -167,8 +174,9 @@ static int compile(struct salvage_sql *q, struct db *db, int first, int last)
     return err;
 }
 
-/* Returns OK even if it sets is_unread.  The caller must always finish
- * q->plan. */
+/* Generates and checks the statements that copy the table.  If the damaged
+ * table cannot be read at all, it sets q->is_unread and still returns OK.  The
+ * caller must always finish q->plan. */
 static int make_plan(struct salvage_sql *q)
 {
     int64_t has_rowids = 0;
@@ -196,8 +204,9 @@ static int make_plan(struct salvage_sql *q)
 /* ---- the state of a copy ---- */
 
 /*
- * GUESS is how many keys are searched beyond the last known one. SEEKS is how
- * many ranges are tried before the remaining ones count as lost.
+ * Limits on the search for readable rows.  If one end of the table is
+ * unreadable, GUESS rowids beyond the last known one are searched.  After SEEKS
+ * ranges have been tried, the remaining ranges count as lost.
  */
 enum { GUESS = 1 << 16, SEEKS = 1 << 18 };
 
@@ -209,10 +218,15 @@ struct walk {
     struct salvage_table *t;
     struct salvage_sql sql;
     int64_t lowest, highest; /* range of the keys that were read */
-    int64_t guess;           /* search limit, if the end is unknown */
-    int is_out_of_order;     /* a key appeared in the wrong place */
-    int is_doubtful;         /* where a scan stopped is uncertain */
-    /* Entries [at, count) are still to be tried, and entries [0, lost) are lost. */
+    /* The highest rowid to search, if the table's last row is unreadable. */
+    int64_t guess;
+    int is_out_of_order; /* a key appeared in the wrong place */
+    /* A scan's last rowid may be damaged, so it does not show where the
+     * unreadable rows begin. */
+    int is_doubtful;
+    /* Ranges of rowids.  The entries from index `at` up to `count` are still to
+     * be searched.  The first `lost` entries are ranges that proved
+     * unreadable. */
     struct range *list;
     size_t at, count, size;
     size_t lost;
@@ -276,11 +290,13 @@ static int take_back(struct walk *w, int64_t key)
 struct stretch {
     int64_t last; /* key of the last row that was read */
     int taken;
-    int beyond; /* consecutive rows past the end */
+    int beyond; /* how many rows in succession lay outside the range */
 };
 
-/* A row that was read but rejected counts as damaged, not as a hole.  The scan
- * from the other side may report it again.  Key 0 means no key. */
+/* Reports a row that was read but rejected to the `lost` callback.  Such a row
+ * counts as damaged, not as an unreadable range.  The scan in the other
+ * direction may report it again.  Rowid 0 is not reported, because the callback
+ * takes 0 to mean an unknown range. */
 static int lose_row(struct walk *w, int64_t key)
 {
     struct salvage_table *t = w->t;
@@ -289,8 +305,8 @@ static int lose_row(struct walk *w, int64_t key)
                                        : t->lost(t->ctx, t->name, key, key);
 }
 
-/* Two rows have one key: a key is damaged, or a page is misplaced.  Keep the
- * row that a seek finds. */
+/* Handles two rows with the same rowid, which means that a rowid is damaged or
+ * a page is misplaced.  It keeps the row that a lookup of that rowid finds. */
 static int resolve_duplicate(struct walk *w, int64_t key)
 {
     int64_t damaged = w->t->damaged;
@@ -336,8 +352,9 @@ static int take_row(struct walk *w, struct stmt *s, int down, struct stretch *x)
     return resolve_duplicate(w, key);
 }
 
-/* Counts consecutive rows past the end.  A scan stops only at the second,
- * because a single one may have a damaged key. */
+/* Returns how many rows in succession, including the current one, have had a
+ * rowid beyond `end`.  A scan stops only at the second such row, because a
+ * single one may just have a damaged rowid. */
 static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
 {
     int64_t key = postbag__col_i64(s, 0);
@@ -347,8 +364,9 @@ static int is_over(struct stmt *s, int down, int64_t end, struct stretch *x)
 }
 
 /*
- * Copies the rows from `at` to `end`. Returns ECORRUPT if the table is
- * unreadable after x->last.
+ * Copies the rows with rowids from `at` to `end`, descending if `down` is set.
+ * Returns ECORRUPT if it meets damage; x->last is then the last rowid that was
+ * read, if any was.
  */
 static int walk(
     struct walk *w, int down, int64_t at, int64_t end, struct stretch *x)
@@ -373,8 +391,9 @@ static int walk(
     return err;
 }
 
-/* A seek must fail where the scan stopped.  Otherwise the last key was wrong,
- * and does not locate the damage. */
+/* Checks that the damage really begins after the last rowid that a scan read: a
+ * seek to the next rowid must fail too.  If the seek succeeds, that last rowid
+ * was itself damaged, so is_doubtful is set to widen the search. */
 static void confirm_stop(struct walk *w, int down, const struct stretch *x)
 {
     if (x->taken == 0 || x->last == (down ? INT64_MIN : INT64_MAX))
@@ -406,7 +425,8 @@ static int push(struct walk *w, int64_t lo, int64_t hi)
     return POSTBAG_OK;
 }
 
-/* Records a lost range, in the slot of a range that was already tried. */
+/* Records a range of rowids as lost.  It reuses the list entry of a range that
+ * was already searched, so it needs no memory. */
 static void mark_lost(struct walk *w, int64_t lo, int64_t hi)
 {
     w->list[w->lost].lo = lo;
@@ -480,7 +500,9 @@ static int search(struct walk *w, int64_t lo, int64_t hi)
     return err == POSTBAG_OK ? report_lost(w) : err;
 }
 
-/* If one end is unknown, assume dense keys that start at 1. */
+/* Returns the rowid at which the search between the two scans starts.  That is
+ * where the upward scan stopped.  If that scan read nothing, it guesses,
+ * assuming that the rowids are consecutive and start at 1. */
 static int64_t first_of(const struct stretch *up, const struct stretch *down)
 {
     if (up->taken)
@@ -557,7 +579,8 @@ static int walk_up(struct walk *w)
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* Stops at the first row that was already copied. */
+/* Copies rows in descending key order.  It stops at the first row that the new
+ * table rejects, which is normally one that the upward scan has copied. */
 static int walk_down(struct walk *w)
 {
     int64_t damaged = w->t->damaged;
@@ -591,7 +614,9 @@ static int copy_by_key(struct walk *w)
 
 /* ---- the whole table ---- */
 
-/* Without a usable key, only SQLite can check the order. */
+/* Runs quick_check on a table whose rowid is inaccessible.  We cannot see
+ * whether its rows come in order, so only SQLite can detect a misplaced
+ * page. */
 static int run_quick_check(struct walk *w)
 {
     int err = SQL_FIND(w->t->from,
@@ -605,7 +630,8 @@ static int run_quick_check(struct walk *w)
                                    : (err < 0 ? err : POSTBAG_OK);
 }
 
-/* With a misplaced page every read succeeds, and yet rows are missing. */
+/* Reports a loss of unknown range if rows came out of order.  That suggests a
+ * misplaced page, which hides rows although every read succeeds. */
 static int report_order(struct walk *w)
 {
     struct salvage_table *t = w->t;

@@ -15,7 +15,9 @@
 
 struct salvage_table {
     struct db *from; /* in a read transaction */
-    struct db *to;   /* in a transaction; the table is empty, no triggers */
+    /* The new database, in a transaction.  Its table is empty and has no
+     * triggers. */
+    struct db *to;
     const char *name;
     const char *into; /* the name in `to`, or NULL for the same name */
     /*
@@ -33,8 +35,9 @@ struct salvage_table {
     struct postbag_fault fault; /* the first read error */
 };
 
-/* Returns OK even if rows were lost.  Otherwise ENOMEM, an error of `to`, or the
- * nonzero result of the `lost` callback. */
+/* Copies the readable rows of the table.  Returns OK even if rows were lost.
+ * Otherwise it returns ENOMEM, an error of t->to, or the nonzero result of the
+ * `lost` callback. */
 POSTBAG_CHECK int postbag__salvage_table(struct salvage_table *t);
 
 #endif

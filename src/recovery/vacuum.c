@@ -2,8 +2,8 @@
 /*
  * VACUUM renumbers the rows of a table that has neither a primary key nor an
  * index, which breaks whatever refers to them, such as a full-text index.  So
- * these tables get an empty index meanwhile.  One that a power cut leaves behind
- * does no harm, and the next vacuum drops it.
+ * each such table gets an empty index for the duration of the vacuum.  An index
+ * that a power cut leaves behind does no harm, and the next vacuum drops it.
  */
 #include "recovery/vacuum.h"
 
@@ -28,8 +28,8 @@ static const char drop_indexes[] =
     " FROM sqlite_schema WHERE type = 'index' AND name GLOB '" PREFIX "*'";
 
 /*
- * A new index takes a page from the freelist. If that list is damaged, the page
- * may still hold data.
+ * Returns ECORRUPT if the freelist is damaged.  The temporary indexes for the
+ * vacuum take their pages from that list, and could then overwrite data.
  */
 static int check_freelist(struct db *db)
 {
@@ -85,8 +85,10 @@ int postbag__vacuum_check(struct db *reader)
     return err;
 }
 
-/* VACUUM sorts an index again unless it is BINARY.  The application may have
- * replaced a built-in collation, as ICU does. */
+/* Returns ESCHEMA if an index is not in the order of SQLite's own collations.
+ * That happens if the application has replaced a built-in collation, as ICU
+ * does.  VACUUM sorts every index that is not BINARY again, and would break
+ * that one. */
 static int check_collations(struct db *db)
 {
     struct stmt s;
@@ -127,15 +129,16 @@ static int rewrite(struct db *db)
         err = check_collations(db);
     if (err == POSTBAG_OK)
         err = run_generated(db, add_indexes);
-    /* checkpoint the new indexes now: later the WAL may fill the disk, and the
-       file could not grow to hold them */
+    /* Checkpoint the new indexes now.  The VACUUM may fill the disk with its
+     * WAL, and the database file could then not grow to hold them. */
     if (err == POSTBAG_OK)
         err = postbag__wal_truncate(db);
     if (err == POSTBAG_OK)
         err = restore_auto_vacuum(db);
     if (err != POSTBAG_OK)
         return err;
-    /* VACUUM has read every page that is in use, so no damage is left */
+    /* A successful VACUUM has read every page that is in use, so no damage is
+     * left and the records of repairs can be deleted. */
     return postbag__exec(db,
         "VACUUM; DELETE FROM outbox_meta"
         " WHERE key IN ('" META_DAMAGE_FOUND "', '" META_AUTO_VACUUM "')");

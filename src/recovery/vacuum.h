@@ -6,14 +6,16 @@
 #include "db/db.h"
 
 /*
- * Call this before opening the file exclusively. Returns ECORRUPT if the
- * freelist is damaged, so that a vacuum could overwrite rows.
+ * Checks that a vacuum is safe.  Call this before opening the file exclusively.
+ * Returns ECORRUPT if the freelist is damaged, because a vacuum could then
+ * overwrite rows.
  */
 POSTBAG_CHECK int postbag__vacuum_check(struct db *reader);
 /*
- * Vacuums the database. This destroys the unused pages that rebuilds have left,
- * restores auto-vacuum and clears the count of damage. Returns ESCHEMA if the
- * schema needs a collation or function of the application.
+ * Vacuums the database. This destroys the unused pages that the repair of a
+ * damaged table has left, restores the auto-vacuum mode that the repair
+ * suspended, and clears the count of repairs. Returns ESCHEMA if the schema
+ * needs a collation or function of the application.
  */
 POSTBAG_CHECK int postbag__vacuum(struct db *db);
 

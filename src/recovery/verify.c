@@ -27,7 +27,8 @@ static int of_model(struct db *model, struct db *db, int err)
     return err == POSTBAG_OK ? err : postbag__pass(&db->fault, &model->fault);
 }
 
-/* Creates the model's schema with the options that are stored in db. */
+/* Creates an outbox in the in-memory database `model`, with the options that
+ * are stored in `db`. */
 static int set_options(struct db *model, struct db *db)
 {
     struct limits limits;
@@ -55,8 +56,9 @@ static int set_options(struct db *model, struct db *db)
     return of_model(model, db, err);
 }
 
-/* Adds the receipt tables to the model if db has them.  If db has a newer
- * schema, it sets *is_newer_out: then only names can be compared. */
+/* Adds the receipt tables to the reference database `model` if `db` has them.
+ * Sets *is_newer_out if `db` has a newer schema than this library.  Only the
+ * names of objects can then be compared, not their definitions. */
 static int set_version(struct db *model, struct db *db, int *is_newer_out)
 {
     struct postbag_schema found;
@@ -102,8 +104,9 @@ static int copy_dests(
                    : err;
 }
 
-/* The current row of `wanted` has a type, name and sql.  Reports that object
- * unless `other` has the same definition, or with names_only the same name. */
+/* Reports a finding unless the database `other` has a certain object with the
+ * same definition.  The current row of `wanted` gives that object's type, name
+ * and SQL.  With names_only, any definition is accepted. */
 static int compare(const struct postbag_verify *v, struct stmt *wanted,
     struct db *other, int names_only, const char *missing)
 {
@@ -141,8 +144,8 @@ static int find_missing(struct db *model, struct db *db,
     return err;
 }
 
-/* Finds triggers of ours that should have been dropped.  They could refuse
- * messages. */
+/* Reports triggers of ours that the stored options no longer call for.  Such a
+ * leftover trigger could wrongly refuse messages. */
 static int find_leftovers(
     struct db *model, struct db *db, const struct postbag_verify *v)
 {
@@ -190,14 +193,17 @@ static int check_definitions(struct db *db, const struct postbag_verify *v)
 
 /* ---- rules between tables ---- */
 
-/* The rules name no reason of outbox_lost, so a new reason needs no new rule. */
+/* No rule below depends on a particular drop reason in outbox_lost, so adding a
+ * reason needs no new rule. */
 
 #define PUT POSTBAG__LAST_SEQ
 #define ROW_BYTES "length(CAST(topic AS BLOB)) + length(CAST(payload AS BLOB))"
-/* The bytes put, as the relay counts them; 0 if the totals are gone. */
+/* The total bytes ever put, as the relay counts them; 0 if outbox_sum is
+ * empty. */
 #define PUT_BYTES "ifnull(" POSTBAG__BYTES_PUT("") ", 0)"
-/* Aggregates the rows above the cursor c.  SQLite uses the index of urgent rows
- * only if the query has the literal "priority > 0". */
+/* Applies the aggregate `what` to the log rows above the cursor `c`.  Urgent
+ * lanes have their own subquery, because SQLite uses the partial index of
+ * urgent rows only if the query has the literal "priority > 0". */
 #define ABOVE(what) \
     "sum(iif(c.lane = 0, (SELECT " what " FROM outbox WHERE seq > c.acked" \
     "  AND priority = 0), (SELECT " what " FROM outbox WHERE priority > 0" \
@@ -306,7 +312,9 @@ static const struct verify_rule rules[] = {
         "  FROM (SELECT seq, bytes, lag(seq) OVER w AS was,"
         "   lag(bytes) OVER w AS had FROM outbox_sum"
         "   WINDOW w AS (ORDER BY seq)) s WHERE was IS NOT NULL)"
-        /* deleted rows may or may not be included in the total */
+        /* If rows of the range were deleted, the running total may or may not
+         * include them.  So it must match exactly only if all rows are still
+         * stored. */
         " WHERE got > bytes - had OR (n = seq - was AND got <> bytes - had)"},
     {"total",
         "SELECT NULL, printf('of the totals at each 256th row from %lld to"
@@ -440,8 +448,9 @@ static int report_pages(void *v, const char *text)
     return postbag__verify_report(v, "file", NULL, text);
 }
 
-/* Skips findings on pages, which start with asterisks: postbag__check_pages has
- * reported them. */
+/* Runs integrity_check on one table and reports its findings.  It skips the
+ * findings about pages, which start with asterisks, because
+ * postbag__check_pages has already reported those. */
 static int check_table(
     struct db *db, const struct postbag_verify *v, const char *table)
 {
@@ -458,17 +467,19 @@ static int check_table(
                 postbag__col_string(&s, 1))) == 0)
         got = postbag__row(&s);
     postbag__finish(&s);
-    /* ESCHEMA: the table is absent, or the application has indexed it with a
-       collation or function of its own */
+    /* ESCHEMA is not a finding here.  It means that the table is absent, or
+     * that the application has indexed it with its own collation or
+     * function. */
     return got >= 0 || got == POSTBAG_ESCHEMA
                ? result
                : postbag__verify_unreadable(db, v, "index", NULL, got);
 }
 
 /*
- * A rebuild leaves the damaged tables' pages unused until the next vacuum, so
- * those are not reported. SQLite lists unused pages last. If the list begins
- * with one, it has no other findings.
+ * Reports SQLite's findings about pages, unless they are only about unused
+ * pages.  Those are expected after a damaged table was rebuilt, until the next
+ * vacuum.  SQLite lists unused pages last, so if the first finding is an unused
+ * page, there is no other kind.
  */
 static int report_pages_after_repair(void *ctx, const char *text)
 {
@@ -490,7 +501,8 @@ static int check_file(struct db *db, const struct postbag_verify *v)
     struct page_check check = {.ctx = &listener,
         .finding = is_repaired == 1 ? report_pages_after_repair : report_pages};
 
-    /* The other checks report a damaged or missing outbox_meta. */
+    /* Go on if outbox_meta is damaged or missing, since other checks report
+     * that. */
     if (is_repaired < 0 && is_repaired != POSTBAG_ECORRUPT &&
         is_repaired != POSTBAG_ESCHEMA)
         return is_repaired;

@@ -9,8 +9,9 @@
 
 #include "recovery/verify_rule.h"
 
-/* Call this in a read transaction.  Returns OK, an error, or the nonzero result
- * of v->finding. */
+/* Runs all checks, and reports each violation to v->finding.  Call this in a
+ * read transaction.  Returns OK, an error, or the nonzero result of
+ * v->finding. */
 POSTBAG_CHECK int postbag__verify(
     struct db *db, const struct postbag_verify *v);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See verify_rule.h. */
+/* Runs one consistency rule and reports its findings; see verify_rule.h. */
 #include "recovery/verify_rule.h"
 
 #include <stdio.h>

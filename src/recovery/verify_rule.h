@@ -14,7 +14,9 @@ enum { VERIFY_MOST = 10 };
 
 struct verify_rule {
     const char *check;
-    const char *sql; /* one row per finding: destination or NULL, and a text */
+    /* A query that returns one row per violation: the destination or NULL, and
+     * a description. */
+    const char *sql;
 };
 
 POSTBAG_CHECK int postbag__verify_run(struct db *db,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Each entry names a column and the values that no writer may store in it.  For
+ * The lists in this file describe invalid values.  Each entry names a column,
+ * and has an SQL condition for the values that no writer may store in it.  For
  * messages, these are the values that the trigger outbox_check refuses.  Wrong
  * types and forbidden NULLs are left to SQLite's integrity check.  Each list of
  * entries takes one table scan, and reports a row's first invalid column.
@@ -21,7 +22,8 @@ struct never {
 };
 
 #define NOT_16(column) "length(" column ") <> 16"
-/* A boot id and its monotonic time must be both set or both NULL. */
+/* True if a boot id is not 16 bytes long, or if only one of the boot id and its
+ * time since boot is NULL. */
 #define NO_MOMENT(boot, ms) \
     NOT_16(boot) " OR (" boot " IS NULL) <> (" ms " IS NULL)"
 #define NO_NUMBER(column, least) \
@@ -44,13 +46,14 @@ static const struct never dest[] = {
 };
 
 static const struct never cursor[] = {
-    /* a relay reserves two windows ahead, of at most 1000 messages each */
+    /* A relay reserves up to two windows of 1000 seqs beyond the newest row, so
+     * sent_hi may exceed the newest seq by 2000. */
     {"sent_hi", "sent_hi > 2000 + " POSTBAG__LAST_SEQ},
     {"tried", "tried NOT BETWEEN 0 AND " POSTBAG__LAST_SEQ},
     {"deaths", "deaths < 0"},
 };
 
-/* These apply to both outbox and outbox_held. */
+/* Invalid values of a message, in both outbox and outbox_held. */
 static const struct never message[] = {
     {"seq", "seq < 1"},
     {"id", NOT_16("id")},
@@ -64,8 +67,9 @@ static const struct never message[] = {
     {"ttl_ms", "ttl_ms < 1"},
 };
 
-/* Headers that are not JSON end the query with an error, which is also
- * reported. */
+/* This finds headers that are JSON but not an object.  Headers that are not
+ * JSON at all make the query fail, and that error is reported as a finding
+ * too. */
 static const struct never headers[] = {
     {"headers", "json_type(postbag_json(headers)) <> 'object'"},
 };
