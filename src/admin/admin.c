@@ -300,11 +300,12 @@ int postbag_admin_set_profile(
 }
 
 /*
- * Checkpoints a WAL of at least most_frames, which would keep growing if no
- * relay runs.  We hold the write lock, so no commit can reset the WAL, and this
- * is safe on every version of SQLite (see checkpointer.h).  It needs a second
- * connection, because a connection in a write transaction cannot checkpoint.
- * EBUSY from the checkpoint is ignored, since another one is then running.
+ * Checkpoints the WAL if it has at least most_frames frames, since it would
+ * keep growing if no relay runs.  We hold the write lock meanwhile, so no
+ * commit can reset the WAL and trigger SQLite's WAL-reset bug.  The checkpoint
+ * runs on `second`, because a connection in a write transaction cannot
+ * checkpoint.  EBUSY is ignored, since it means that another checkpoint is
+ * running.
  */
 static int bound_wal(
     struct postbag_admin *a, struct db *second, int64_t most_frames)
@@ -367,8 +368,9 @@ static int bound_wal_for_put(struct postbag_admin *a)
     return err == POSTBAG_EBUSY ? err : POSTBAG_OK;
 }
 
-/* If the caller's id is already stored, the put succeeds without a new row.
- * That row may come from a COMMIT whose sync failed, so the WAL is synced. */
+/* Puts the message, unless its id is already stored.  In that case it succeeds
+ * without a new row, but syncs the WAL, because the stored row may come from a
+ * COMMIT whose sync failed. */
 static int put_once(struct postbag_writer *w, const struct postbag_message *m,
     struct postbag_id *id_out)
 {
@@ -383,13 +385,15 @@ static int put_once(struct postbag_writer *w, const struct postbag_message *m,
             return err;
     }
     if (!is_stored)
-        return postbag_put(w, m, id_out); /* also reports an invalid m */
+        /* postbag_put also rejects an invalid `m`. */
+        return postbag_put(w, m, id_out);
     if (id_out != NULL)
         *id_out = *mine.id;
     return postbag__sync_wal(&w->db);
 }
 
-/* Uses the admin's own FULL transaction, so that the put is durable. */
+/* Puts the message in a transaction of its own with synchronous=FULL, so that
+ * the put is durable. */
 static int put_through(struct postbag_admin *a, struct postbag_writer *w,
     const struct postbag_message *m, struct postbag_id *id_out)
 {
@@ -473,9 +477,10 @@ static int purge_step(struct postbag_admin *a, struct purge *p)
 }
 
 /*
- * Truncates the WAL, unless it was preallocated. A TRUNCATE checkpoint takes
- * the write lock first, so it is as safe as bound_wal. It may get EBUSY while a
- * relay runs; the relay then truncates the WAL itself.
+ * Truncates the WAL, unless it was preallocated.  A TRUNCATE checkpoint takes
+ * the write lock first, so it cannot trigger SQLite's WAL-reset bug.  EBUSY is
+ * ignored: it can occur while a relay runs, and the relay then truncates the
+ * WAL itself.
  */
 static int empty_wal(struct postbag_admin *a, struct db *second)
 {
@@ -491,8 +496,9 @@ static int empty_wal(struct postbag_admin *a, struct db *second)
                : postbag__pass(&a->db.fault, &second->fault);
 }
 
-/* When space is short, the purge keeps the WAL small, also deletes the newest
- * settled rows, and truncates the WAL at the end. */
+/* Purges up to `left` settled rows, in batches.  If disk space is short, it
+ * checkpoints more often, also deletes the newest settled rows, and truncates
+ * the WAL at the end. */
 static int purge_all(
     struct postbag_admin *a, struct db *second, int64_t left, int64_t *count)
 {

@@ -21,16 +21,20 @@ struct postbag_admin {
     int64_t checked_frames;
 };
 
-/* Copies and validates the configuration, and checks the mount.  Errors, such as
- * EVERSION and EINVAL, are explained in `why`. */
+/* Copies and validates the configuration.  It also refuses a database file that
+ * is mounted without its folder.  Errors, such as EVERSION and EINVAL, are
+ * explained in `why`. */
 POSTBAG_CHECK int postbag__admin_adopt(struct postbag_admin_config *to,
     const struct postbag_admin_config *from, struct postbag_fault *why);
-/* Calls postbag__hand_out, and sets the handle's fault if that fails. */
+/* Copies as much of the result `full` to the caller's struct `out` as fits its
+ * struct_size.  Returns EVERSION, and sets the handle's fault, if struct_size
+ * is unset or too large. */
 POSTBAG_CHECK int postbag__admin_hand_out(
     struct postbag_admin *a, void *out, const void *full, size_t size);
 /* Returns dest, or "main" if it is NULL. */
 const char *postbag__admin_dest(const char *dest);
-/* Checks that the handle may write.  ESTATE: it was opened read-only. */
+/* Checks that the handle may write.  Returns ESTATE if it was opened
+ * read-only. */
 POSTBAG_CHECK int postbag__admin_writable(struct postbag_admin *a);
 
 #endif

@@ -231,8 +231,8 @@ static int file_bytes(struct db *db, int64_t *out)
     return err;
 }
 
-/* VACUUM writes the whole database to the WAL, so the WAL is truncated
- * afterwards. */
+/* Vacuums the database, and measures its files before and after.  VACUUM writes
+ * the whole database to the WAL, so the WAL is truncated afterwards. */
 static int vacuum(struct db *db, const struct postbag_port *port,
     int64_t *before, int64_t *after)
 {
@@ -246,7 +246,8 @@ static int vacuum(struct db *db, const struct postbag_port *port,
     }
     if (err == POSTBAG_OK)
         err = postbag__vacuum(db);
-    if (err == POSTBAG_ENOSPC) { /* the WAL has used up the free space */
+    /* The WAL has used up the free space, so try to release that again. */
+    if (err == POSTBAG_ENOSPC) {
         struct postbag_fault first = db->fault;
 
         if (postbag__wal_truncate(db) != POSTBAG_OK)

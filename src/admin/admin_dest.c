@@ -48,7 +48,8 @@ static void unlock(struct postbag_admin *a, struct postbag_lock *locks[2])
             a->port->unlock_file(a->port->ctx, locks[i]);
 }
 
-/* Takes both of the relay's locks, so that no relay can own the destination. */
+/* Takes both lock files by which a relay can own the destination, so that no
+ * relay can own it meanwhile. */
 static int lock_dest(
     struct postbag_admin *a, const char *name, struct postbag_lock *locks[2])
 {

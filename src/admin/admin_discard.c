@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Discarding by topic.  The waiting rows of a refused topic are left to the
- * relay: see outbox/discard_store.h. */
+/* Discards messages by topic.  Held and dead rows are dropped here.  For the
+ * pending rows of a refused topic, this only stores a request, and the relay
+ * drops them when it reaches them (outbox/discard_store.h). */
 #include <string.h>
 
 #include "admin/admin.h"
@@ -41,9 +42,9 @@ static int store_requests(struct job *j)
     return err;
 }
 
-/* Drops the held row j->after if it is dead or a discard request covers it.  A
- * requested row is already counted.  If it cannot be dropped yet, the relay
- * drops it later. */
+/* Drops the held row whose seq is j->after, if it is dead or a stored discard
+ * request covers it.  A row that a request covers is already included in
+ * j->count.  If such a row cannot be dropped yet, the relay drops it later. */
 static int drop_row(struct job *j, int is_dead, int64_t wall_ms)
 {
     int is_requested = postbag__discard_is_requested(&j->dest, j->after);

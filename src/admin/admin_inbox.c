@@ -8,7 +8,8 @@
 #include "base/error.h"
 #include "inbox/inbox_repair.h"
 
-/* A NULL `which` selects all dead commands. */
+/* Copies the selection `which` to `out`, and begins a write transaction.  A
+ * NULL `which` selects all dead commands. */
 static int begin(struct postbag_admin *a,
     const struct postbag_inbox_choice *which, struct postbag_inbox_choice *out)
 {

@@ -16,8 +16,9 @@
 #include "schema/receipt_schema.h"
 #include "schema/schema.h"
 
-/* A definition that only a newer SQLite can parse must not be skipped like a
- * damaged one. */
+/* Fails if the schema has a definition that only a newer SQLite can parse.
+ * Otherwise the salvage would take that definition for damage and leave it
+ * out. */
 static int refuse_newer_syntax(struct db *db)
 {
     int err = postbag__exec(db, "PRAGMA writable_schema=RESET;"
@@ -62,9 +63,10 @@ static int read_as_copy(struct db *db, const char *path)
     return err == POSTBAG_OK ? begin_to_read(db) : err;
 }
 
-/* The new database gets this version's tables, which cannot hold another
- * version's columns.  A version number that is unreadable, or that no upgrade
- * can have written, counts as damage and is accepted. */
+/* Refuses to salvage an outbox of another schema version, because the new
+ * database's tables could not hold that version's columns.  The salvage goes on
+ * if the version number is unreadable, or is one that no upgrade can have
+ * written, since that is just more damage. */
 static int refuse_other_version(struct db *db)
 {
     struct postbag_schema found;
@@ -98,8 +100,8 @@ static int open_from(
             err = begin_to_read(db);
         if (err == POSTBAG_EIO && !is_frozen)
             err = read_as_copy(db, path);
-        /* a lock is not damage: a retry without the WAL would lose the newest
-           commits */
+        /* These errors are not damage, so do not retry without the WAL.  That
+         * would lose the newest commits. */
         if (err == POSTBAG_OK || err == POSTBAG_ENOMEM ||
             err == POSTBAG_EBUSY || err == POSTBAG_ESQLITE)
             break;
@@ -124,8 +126,8 @@ static int check_new(
 }
 
 /* Copies the page size and the auto-vacuum mode, which cannot change once the
- * file is in WAL mode.  If a rebuild has suspended auto-vacuum, the original
- * mode is in outbox_meta. */
+ * file is in WAL mode.  If the repair of a damaged table has suspended
+ * auto-vacuum, the original mode is in outbox_meta. */
 static int copy_page_format(struct db *to, struct db *from)
 {
     char sql[96];
@@ -192,7 +194,7 @@ static int count(struct db *db, struct postbag_salvaged *out)
 static void inherit_access(const struct postbag_admin_config *c, const char *to)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
-    char path[1024]; /* longer than any that SQLite opens */
+    char path[1024]; /* longer than any path that SQLite opens */
 
     for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
         (void)snprintf(path, sizeof(path), "%s%s", to, suffixes[i]);

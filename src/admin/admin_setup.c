@@ -45,8 +45,10 @@ static int request_layout(struct db *db, const struct postbag_admin_config *c)
     return err == POSTBAG_OK ? postbag__exec(db, sql) : err;
 }
 
-/* Close the first connection while the second is open: closing the last one
- * would delete a preallocated WAL. */
+/* Opens or creates the database.  If a page size or auto-vacuum is requested,
+ * the connection `first` sets it beforehand.  `first` is closed only after `db`
+ * is open, because closing the last connection would delete a preallocated
+ * WAL. */
 static int open_new(struct db *db, const struct postbag_admin_config *c)
 {
     struct db first = {0};
@@ -120,19 +122,25 @@ int postbag_admin_init(const struct postbag_admin_config *config,
 
 /* ---- preallocate ---- */
 
-/* Eight filler rows share a leaf page; each also has its overflow pages. */
+/* The file is grown by inserting filler rows.  Each takes OVERFLOW_PAGES
+ * overflow pages, and ROWS_A_PAGE of them share a leaf page.  FRAME_HEADER is
+ * the size of a WAL frame's header in bytes. */
 enum { OVERFLOW_PAGES = 15, ROWS_A_PAGE = 8, FRAME_HEADER = 24 };
-/* Allowance for pages other than the filler rows', such as the root. */
+/* Extra pages to allow for besides those of the filler rows, such as the filler
+ * table's root page. */
 enum { MORE_PAGES = 32 };
 enum { MIB = 1024 * 1024 };
 
 struct layout {
     struct db db;
-    int64_t page_size, batch; /* rows per batch */
-    int64_t rows;             /* rows in the next batch */
-    int64_t missing, spare;   /* pages still to add, and free pages */
-    int64_t needed_mib;       /* free space needed at the start */
-    int64_t repairs;          /* repairs of damage since the last vacuum */
+    /* `page_size` is in bytes, and `batch` is the number of filler rows in a
+     * full batch. */
+    int64_t page_size, batch;
+    int64_t rows; /* rows in the next batch */
+    /* The number of pages that the file still lacks, and of its free pages. */
+    int64_t missing, spare;
+    int64_t needed_mib; /* free space needed at the start */
+    int64_t repairs;    /* repairs of damage since the last vacuum */
     int is_begun;
 };
 
@@ -178,8 +186,8 @@ static int count_pages(struct layout *l, int64_t db_bytes)
 }
 
 /*
- * Computes how many pages must still be allocated on the file system. None of
- * the sums can overflow.
+ * Computes how many more pages of disk space the database and its WAL need.  It
+ * counts in pages rather than bytes, so that no sum can overflow.
  */
 static int pages_needed(struct layout *l, int64_t *out)
 {
@@ -197,9 +205,10 @@ static int pages_needed(struct layout *l, int64_t *out)
     return err;
 }
 
-/* Runs before each batch: another program may use up the space, and a WAL that
- * no longer fits into the database could not be checkpointed.  If the port
- * cannot report free space, a failed write reveals it. */
+/* Returns ENOSPC if the rest of the preallocation does not fit on the disk.  It
+ * runs before each batch, because another program may use up the space, and the
+ * WAL could then not be checkpointed.  If the port cannot report free space,
+ * this check passes, and a later write fails instead. */
 static int check_free_space(
     struct layout *l, const struct postbag_admin_config *c)
 {
@@ -218,8 +227,9 @@ static int check_free_space(
         (long long)l->needed_mib, (long long)(room.free_bytes / MIB));
 }
 
-/* The first batch is a full one, to size the WAL.  Later ones add only what the
- * file still needs. */
+/* Inserts batches of filler rows until the file has db_bytes.  The first batch
+ * is always a full one, so that the WAL grows to its requested size.  Later
+ * batches add only what the file still needs. */
 static int fill(
     struct layout *l, const struct postbag_admin_config *c, int64_t db_bytes)
 {
@@ -255,7 +265,8 @@ static int drop_filler(struct layout *l)
                              : err;
 }
 
-/* Checkpoint first, so that the file's size is up to date. */
+/* Computes the batch size, and checks that the disk has enough space.  It
+ * checkpoints first, so that the file's size is up to date. */
 static int plan_layout(struct layout *l, const struct postbag_admin_config *c,
     int64_t db_bytes, int64_t wal_bytes)
 {
@@ -283,7 +294,8 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
     if (err != POSTBAG_OK)
         return err;
     err = fill(l, c, db_bytes);
-    /* Record the size, so that the housekeeper does not shrink the WAL below it. */
+    /* Record the WAL's preallocated size, so that the relay does not shrink the
+     * WAL below it. */
     if (err == POSTBAG_OK)
         err = postbag__wal_set_prepared(&l->db, wal_bytes);
     if (err == POSTBAG_OK)
@@ -294,8 +306,9 @@ static int lay_out(struct layout *l, const struct postbag_admin_config *c,
 }
 
 /*
- * Releases the preallocated space with a vacuum. After a repair, a vacuum could
- * destroy unrecovered rows, so it is then left to the operator.
+ * Releases the preallocated space with a vacuum after the disk has run full,
+ * and returns ENOSPC.  If damage was repaired since the last vacuum, a vacuum
+ * could destroy unrecovered rows, so it is left to the operator.
  */
 static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
 {
@@ -311,7 +324,8 @@ static int undo_layout(const struct postbag_admin_config *c, struct layout *l)
             : "is still in use: free some space, then run postbag vacuum");
 }
 
-/* Opens exclusively, so that nobody resets or reads the WAL meanwhile. */
+/* Preallocates the files through an exclusive connection, so that no other
+ * connection resets or reads the WAL meanwhile. */
 static int lay_out_alone(const struct postbag_admin_config *c, int64_t db_bytes,
     int64_t wal_bytes, struct postbag_fault *why)
 {
@@ -372,7 +386,9 @@ int postbag_admin_schema(struct postbag_admin *a, struct postbag_schema *out)
     return postbag__admin_hand_out(a, out, &full, sizeof(full));
 }
 
-/* No version so far has anything to remove, so this only makes the checks. */
+/* This call should remove what only older schema versions need.  No version so
+ * far has anything to remove, so it only checks the version and that the
+ * database is not in use. */
 int postbag_admin_contract(
     const struct postbag_admin_config *config, struct postbag_fault *why)
 {

@@ -6,7 +6,8 @@
 #include "schema/meta_keys.h"
 #include "schema/schema.h"
 
-/* SQLite stores a definition without its IF NOT EXISTS. */
+/* The start of a query for the CREATE statements of our objects.  It inserts IF
+ * NOT EXISTS, which SQLite omits from the stored definitions. */
 #define DEFINITIONS \
     "SELECT substr(sql, 1, instr(sql, name) - 1) || 'IF NOT EXISTS '" \
     " || substr(sql, instr(sql, name)) || ';'" \
@@ -36,10 +37,11 @@ static int emit(struct output *out, struct stmt *s, int err)
 }
 
 /*
- * Emits a statement that fails if only some of our names exist. Without it, IF
- * NOT EXISTS would accept an application's table of the same name, or pair a
- * new log with old cursors. RAISE works only in a trigger, so the error text is
- * passed as an invalid JSON path.
+ * Emits a statement that fails if only some of Postbag's objects exist.
+ * Without it, IF NOT EXISTS would accept an application's table of the same
+ * name, or pair a new log with old cursors.  RAISE works only in a trigger, so
+ * the statement raises its error by passing the message to json_extract as an
+ * invalid path.
  */
 static int emit_precondition(struct output *out)
 {
@@ -66,8 +68,9 @@ static int emit_definitions(struct output *out)
     return emit(out, &s, found);
 }
 
-/* Each INSERT runs only while outbox_meta is empty, so that table is filled
- * last. */
+/* Emits the INSERTs for the initial rows.  Each has an effect only while
+ * outbox_meta is empty, so that an existing outbox is not changed.  That is why
+ * outbox_meta is filled last. */
 static int emit_first_rows(struct output *out)
 {
     struct stmt s;
@@ -85,7 +88,9 @@ static int emit_first_rows(struct output *out)
     return emit(out, &s, found);
 }
 
-/* This comes last, because Django's splitter (sqlparse) does not find its end. */
+/* Emits the trigger outbox_check.  It must be the last statement, because
+ * Django splits scripts with sqlparse, which does not find the end of this
+ * trigger. */
 static int emit_check_trigger(struct output *out)
 {
     struct stmt s;

@@ -18,7 +18,9 @@ struct range {
     int64_t archived, lowest, settled;
 };
 
-/* SQLite uses the index of urgent rows only with a literal "priority > 0". */
+/* Reads the three seqs of `out` for its destination.  The subquery for urgent
+ * lanes has a literal "priority > 0", because SQLite would otherwise not use
+ * the partial index of urgent rows. */
 static int find_range(struct db *db, struct range *out)
 {
     int found = SQL_FIND(db,

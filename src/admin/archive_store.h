@@ -8,19 +8,20 @@
 
 struct archive_batch {
     int64_t rows; /* rows passed to the callback */
-    int64_t upto; /* all settled rows up to this seq are done */
-    int64_t gone; /* earlier rows, purged before they were archived */
+    int64_t upto; /* the export has reached this seq */
+    int64_t gone; /* rows that were purged before they could be exported */
 };
 
-/* Passes up to `most` further rows to `row`.  Call this in a read transaction.
- * Returns OK, ENOTFOUND (no such destination), an error, or the callback's
- * nonzero result. */
+/* Passes the next settled rows that are not archived yet to the callback `row`,
+ * at most `most` of them.  Call this in a read transaction.  Returns OK,
+ * ENOTFOUND (no such destination), an error, or the callback's nonzero
+ * result. */
 POSTBAG_CHECK int postbag__archive_next(struct db *db, const char *dest,
     int64_t most, int (*row)(void *ctx, const struct postbag_row *row),
     void *ctx, struct archive_batch *out);
 
-/* Records that the rows up to `upto` are archived.  The caller's transaction may
- * be NORMAL: if the commit is lost, the rows are only archived again. */
+/* Records that the rows up to `upto` are archived.  The caller's transaction
+ * needs no fsync: if the commit is lost, the rows are only archived again. */
 POSTBAG_CHECK int postbag__archive_mark(
     struct db *db, const char *dest, int64_t upto);
 

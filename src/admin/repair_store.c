@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See repair_store.h. */
+/* The SQL of an operator's repairs: requeue, discard and replay. */
 #include "admin/repair_store.h"
 
 #include "base/error.h"
@@ -10,12 +10,14 @@
 
 /* ---- requeue ---- */
 
-/* Dead rows keep their id and seq, and so their place among the held rows of
- * their key.  The relay sees the commit and finds them due. */
+/* A requeued row keeps its id and seq, and so its place among the held rows of
+ * its key.  The relay needs no signal: it notices the commit, and finds the row
+ * due. */
 int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count_out)
 {
-    /* due_boot NULL means due at once.  A retry row keeps its attempts. */
+    /* A NULL due_boot means that the row is due at once.  Only a dead row has
+     * its attempts reset. */
     int err = SQL_RUN(db,
         "UPDATE outbox_held SET state = 'retry',"
         " attempts = iif(state = 'dead', 0, attempts),"
@@ -34,8 +36,9 @@ int postbag__requeue(struct db *db, const char *dest, int64_t seq,
 
 /* ---- discard ---- */
 
-/* The saved cursor must have passed the row.  Otherwise it would be sent after
- * the next start, and counted twice. */
+/* Finds the held row to discard, by `id` or else by *seq.  Returns EAGAIN if
+ * the saved cursor has not passed the row yet.  The relay would then send it
+ * from the log after its next start, and it would be counted twice. */
 static int find_discardable(
     struct db *db, const char *dest, const struct postbag_id *id, int64_t *seq)
 {
@@ -75,7 +78,8 @@ int postbag__discard(struct db *db, const char *dest, int64_t seq,
 
 /* ---- replay ---- */
 
-/* Rows that the destination has settled, and that are neither dropped nor
+/* The condition for the log rows `o` that a replay selects.  They are within
+ * the requested bounds, settled for the destination ?1, and neither dropped nor
  * held. */
 #define IS_WANTED \
     " o.seq >= ?2 AND (?3 = 0 OR o.seq <= ?3)" \
@@ -116,7 +120,8 @@ static int find_end(struct db *db, const struct postbag_replay *which,
 
 /* Copies settled rows to outbox_held, marked as replays, so that all rules for
  * held rows apply: order per key, attempts, dead letters.  The ledger has
- * counted each once already, so each also counts as replayed. */
+ * already counted each row as delivered, so each copy is added to `replayed` to
+ * keep the balance. */
 int postbag__replay(struct db *db, const struct postbag_replay *which,
     int64_t wall_ms, int64_t *count_out, int64_t *next_out)
 {

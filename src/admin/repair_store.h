@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * SQL of an operator's repairs: requeue, discard and replay.  Each runs in the
- * caller's FULL write transaction, on any thread.  A message is chosen by id,
- * or by seq if id is NULL.
+ * caller's write transaction with synchronous=FULL, on any thread.  A message
+ * is chosen by id, or by seq if id is NULL.
  */
 #ifndef POSTBAG_SRC_REPAIR_STORE_H
 #define POSTBAG_SRC_REPAIR_STORE_H
@@ -10,8 +10,8 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* Makes a dead or retry row due now.  With seq 0 and no id, it requeues all dead
- * rows. */
+/* Makes a row that is dead or waits for a retry due now.  With `seq` 0 and no
+ * `id`, it requeues all dead rows. */
 POSTBAG_CHECK int postbag__requeue(struct db *db, const char *dest, int64_t seq,
     const struct postbag_id *id, int64_t *count_out);
 /*
