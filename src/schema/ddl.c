@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * These texts are stored in users' databases, and `postbag verify` compares
- * them byte for byte, so they never change, not even by a space.  The triggers
- * for limits and profiles are in outbox/.  docs/schema.sql shows all of them.
+ * The SQL that creates Postbag's tables, indexes and triggers.  These texts are
+ * stored in users' databases, and `postbag verify` compares them byte for byte,
+ * so they never change, not even by a space.  The triggers for limits and
+ * profiles are in outbox/.  docs/schema.sql shows all of them.
  *
  * A put does not pay for features that it does not use: indexes are partial,
  * and byte totals are written every 256 rows.  These alternatives do not work:
@@ -37,10 +38,12 @@ static const char outbox_tables[] =
     POSTBAG__INSERT_META ";"
 
     /*
-     * epoch rises with each takeover and detach. owner is the relay's id of 16
-     * random bytes, or NULL after a clean stop. boot and lease_until say when
-     * its lease expires. Rows below first_seq count as passed, and rows up to
-     * `archived` are in an archive. A NULL profile means "any".
+     * One row per destination.  `epoch` rises each time a relay takes the
+     * destination over, or its backlog is dropped by a detach_after_* option.
+     * `owner` is the relay's id of 16 random bytes, or NULL after a clean stop.
+     * `boot` and lease_until say when its lease expires.  Rows below first_seq
+     * count as passed, and rows up to `archived` have been exported to an
+     * archive.  A NULL `profile` means "any".
      */
     "CREATE TABLE outbox_dest("
     " name TEXT PRIMARY KEY NOT NULL,"
@@ -52,16 +55,21 @@ static const char outbox_tables[] =
     " paused INTEGER NOT NULL DEFAULT 0"
     ") STRICT, WITHOUT ROWID;"
 
-    /* one row per lane; the counters are beside the cursor, so that settling a
-       batch dirties one page.
-       acked            all rows of the lane up to here are settled
-       sent_hi          no row above this was sent
-       tried, deaths    the row watched after a crash, and its crash count
-       settled_*        all rows that are delivered, held, dropped or passed
-       held_*, dead_*   the totals of outbox_held
-       replayed         copies queued by a replay, and unconfirmed messages that
-                        became held, dead or dropped
-       losses           in lane 0: the exact entries of outbox_lost */
+    /*
+     * One row per destination and lane.  The counters are in the same row as
+     * the cursor, so that settling a batch writes only one page.
+     *
+     *   acked           all rows of the lane up to this seq are settled
+     *   sent_hi         no row above this seq has been sent
+     *   tried, deaths   the seq of a row that is suspected of crashing the
+     *                   relay, and the number of those crashes
+     *   settled_*       totals of the delivered, held, dropped and passed rows
+     *   held_*, dead_*  totals of the held and dead rows in outbox_held
+     *   replayed        copies queued by a replay, and unconfirmed messages
+     *                   that became held, dead or dropped
+     *   losses          in lane 0 only: the number of the destination's
+     *                   entries in outbox_lost that have `exact` set
+     */
     "CREATE TABLE outbox_cursor("
     " dest TEXT NOT NULL,"
     " lane INTEGER NOT NULL,"
@@ -123,9 +131,10 @@ static const char outbox_tables[] =
     ") STRICT, WITHOUT ROWID";
 
 static const char outbox_triggers[] =
-    /* Totals are written often, so that few rows follow the last total and need
-     * adding up. This trigger also refuses an explicit seq of -1, which
-     * outbox_check cannot distinguish from an omitted seq. */
+    /* Adds a running byte total to outbox_sum at every 256th row and at every
+     * large payload.  So only a few small rows need adding up after the last
+     * total.  This trigger also refuses an explicit seq of -1, which the BEFORE
+     * trigger outbox_check cannot distinguish from an omitted seq. */
     "CREATE TRIGGER outbox_total AFTER INSERT ON outbox"
     " WHEN NEW.seq % 256 = 0 OR length(NEW.payload) > 4096"
     "  OR NEW.seq < 1 BEGIN"
@@ -174,13 +183,19 @@ static const char status_view[] =
     "ifnull(NEW.key, '') || ifnull(NEW.type, '')" \
     "    || ifnull(NEW.content_type, '')"
 
-/* Validation is a trigger, because under INSERT OR IGNORE a CHECK would drop
- * the row silently while the caller's state change commits; RAISE(ABORT) always
- * fails the statement.  json_each refuses invalid JSON and, unlike json_valid,
- * is allowed in a trigger under trusted_schema=OFF.  It ends a text at \u0000,
- * so that escape is searched for in the raw JSON, after removing escaped
- * backslashes.  The payload limit (%lu) is a literal: a lookup at every put
- * would cost more than the check. */
+/*
+ * The trigger that validates each new message.  A CHECK would not do: under
+ * INSERT OR IGNORE it would drop the row silently while the caller's state
+ * change commits.  RAISE(ABORT) always fails the statement.
+ *
+ * The headers are parsed with json_each, which refuses invalid JSON.  Unlike
+ * json_valid, it is allowed in a trigger under trusted_schema=OFF.  json_each
+ * cuts a text at \u0000, so the trigger searches the raw JSON for that escape,
+ * after removing escaped backslashes.
+ *
+ * The payload limit (%lu) is a literal, because a lookup at every put would
+ * cost more than the check.
+ */
 static const char check_trigger[] =
     "CREATE TRIGGER outbox_check BEFORE INSERT ON outbox BEGIN"
     " SELECT CASE"
@@ -240,9 +255,11 @@ static const char check_trigger[] =
 
 /* ---- held messages ---- */
 
-/* outbox/held_state.h explains the states.  attempts counts failures since the
- * last requeue.  revived is 1 if the row gets no further automatic requeue,
- * deaths is its crash count, and replay is 1 for an operator's replay. */
+/* Copies of the held and dead messages; outbox/held_state.h explains the
+ * states.  `attempts` counts the failures since the last requeue.  `revived` is
+ * 1 if the row gets no further automatic requeue.  `deaths` counts the relay
+ * crashes that the row is suspected of.  `replay` is 1 if an operator's replay
+ * queued the row. */
 static const char held_table[] =
     "CREATE TABLE outbox_held("
     " dest TEXT NOT NULL, seq INTEGER NOT NULL,"
@@ -261,7 +278,8 @@ static const char held_table[] =
     " ON outbox_held( dest, priority, due_boot, due_ms, seq)"
     " WHERE state = 'retry';"
 
-    /* includes state, so that counting waiting rows reads only the index */
+    /* This index includes `state`, so that the waiting rows of a key can be
+     * counted without reading the table. */
     "CREATE INDEX outbox_held_key"
     " ON outbox_held(dest, key, priority, seq, state)"
     " WHERE key IS NOT NULL AND state <> 'dead';"
@@ -298,11 +316,11 @@ static const char held_table[] =
     "  dead_bytes = dead_bytes - (OLD.state = 'dead') * " OLD_BYTES \
     " WHERE dest = OLD.dest AND lane = OLD.priority;"
 
-/* Only the oldest live row of a key may be in state 'retry', in whatever order
- * rows are held or requeued.  (A row whose PUBACK was not yet saved is sent
- * again after a crash, and may be rejected while a later row is already held.)
- * If NEW is now the oldest, the next row becomes 'behind'; otherwise NEW
- * does. */
+/* KEEP_KEY_ORDER ensures that, of a key's held rows that are not dead, only the
+ * oldest is in state 'retry'.  If NEW is now the oldest, the next row becomes
+ * 'behind'; otherwise NEW does.  Rows can become held out of order.  For
+ * example, a row whose PUBACK was not saved is sent again after a crash, and
+ * may be refused while a later row is already held. */
 #define OLDEST_OF_KEY \
     "SELECT min(seq) FROM outbox_held WHERE dest = NEW.dest" \
     "  AND key = NEW.key AND key IS NOT NULL AND priority = NEW.priority" \
@@ -335,8 +353,10 @@ static const char held_triggers[] =
 /* ---- dropped messages ---- */
 
 /*
- * Selects the oldest exact entry if a destination has too many. Their number is
- * kept in outbox_cursor, whose page is written anyway when an entry is added.
+ * Selects a destination's oldest `exact` entry of outbox_lost, if it has more
+ * than 1000 of them.  An exact entry names a range of dropped seqs.  Their
+ * number is kept in outbox_cursor, whose page is written anyway when an entry
+ * is added.
  */
 #define FROM_SURPLUS \
     " FROM outbox_lost WHERE dest = NEW.dest AND exact" \
@@ -360,7 +380,8 @@ static const char lost_table[] =
     "CREATE UNIQUE INDEX outbox_lost_sum ON outbox_lost(dest, reason)"
     " WHERE NOT exact;"
 
-    /* moves a surplus entry into the summary entry of its reason */
+    /* Counts the entries that name a range of seqs.  If there are too many, the
+     * oldest is merged into the entry that holds the totals for its reason. */
     "CREATE TRIGGER outbox_lost_in AFTER INSERT ON outbox_lost"
     " WHEN NEW.exact BEGIN"
     " UPDATE outbox_cursor SET losses = losses + 1"
@@ -400,8 +421,9 @@ _Static_assert(
     POSTBAG_CLOCK_IS_SET_MS == 1704067200000, "as in POSTBAG__UNSTAMPED");
 
 static const char expiry[] =
-    /* Records when a relay first saw the rows up to seq. See
-     * sender/expiry/first_seen.h. */
+    /* Records when a relay first saw the rows up to `seq`.  This gives an age
+     * to a row with a TTL whose own timestamps are unusable
+     * (sender/expiry/first_seen.h). */
     "CREATE TABLE outbox_seen("
     " dest TEXT NOT NULL, n INTEGER NOT NULL, seq INTEGER NOT NULL,"
     " boot BLOB NOT NULL, mono_ms INTEGER NOT NULL, wall_ms INTEGER NOT NULL,"
@@ -416,8 +438,8 @@ static const char expiry[] =
 
 /* ---- inbox ---- */
 
-/* Deletes a key's version once its last command is gone and none is
- * deferred. */
+/* Deletes a key's last accepted version from inbox_key, once the command with
+ * that version has left the inbox and no command of the key is deferred. */
 #define FORGET_KEY \
     " DELETE FROM inbox_key WHERE consumer = old.consumer AND key = old.key" \
     "  AND NOT EXISTS (SELECT 1 FROM inbox i" \
@@ -445,7 +467,7 @@ static const char inbox_tables[] =
     "CREATE INDEX inbox_due ON inbox(consumer, arrival)"
     " WHERE state IN ('due', 'deferred');"
 
-    /* finds an older open command of the same key */
+    /* This index finds an older due or deferred command of the same key. */
     "CREATE INDEX inbox_order ON inbox(consumer, key, arrival)"
     " WHERE state IN ('due', 'deferred') AND key IS NOT NULL;"
 
@@ -457,7 +479,8 @@ static const char inbox_tables[] =
     "CREATE INDEX inbox_discarded ON inbox(consumer, key, key_version)"
     " WHERE state = 'done' AND error = 'discarded';"
 
-    /* the last version accepted for each key, and that command's arrival */
+    /* Holds the last version accepted for each key, and the arrival number of
+     * the command with that version. */
     "CREATE TABLE inbox_key("
     " consumer TEXT NOT NULL, key TEXT NOT NULL,"
     " last_version INTEGER NOT NULL, arrival INTEGER NOT NULL,"
@@ -473,9 +496,9 @@ static const char inbox_tables[] =
     " BEGIN" FORGET_KEY " END";
 
 /*
- * A command is open if it is due, deferred or claimed. The SQL lists the other
- * two states instead, because SQLite builds a table for a longer IN list at
- * each call.
+ * These keep the totals in inbox_sum up to date.  A command counts as "open" if
+ * it is due, deferred or claimed.  The SQL lists the other two states instead,
+ * because SQLite builds a temporary table for a longer IN list at each call.
  */
 #define INBOX_ADD_NEW \
     " UPDATE inbox_sum SET" \
@@ -492,7 +515,8 @@ static const char inbox_tables[] =
     " + ifnull(length(CAST(OLD.headers AS BLOB)), 0), 0)," \
     " done_rows = done_rows -(OLD.state = 'done');"
 
-/* Totals that would otherwise need a scan, with the limits in the same row. */
+/* inbox_sum has a single row, with the inbox's limits and with totals that
+ * would otherwise need a scan. */
 static const char inbox_totals[] =
     "CREATE TABLE inbox_sum("
     " only INTEGER PRIMARY KEY CHECK (only = 1),"
@@ -506,8 +530,9 @@ static const char inbox_totals[] =
 
     "INSERT INTO inbox_sum(only) VALUES (1);"
 
-    /* The receiver applies the limits to commands, a batch at a time.  Claims
-       can be written by plain SQL, so this trigger checks them. */
+    /* This trigger enforces max_rows only for requests in state 'claimed',
+     * because plain SQL can insert those.  For MQTT commands, the receiving
+     * code checks the limits itself, once per batch. */
     "CREATE TRIGGER inbox_count_new AFTER INSERT ON inbox"
     " WHEN NEW.state <> 'dead' BEGIN" INBOX_ADD_NEW
     " SELECT RAISE(ABORT, 'postbag: inbox is full: as many commands and"
@@ -613,8 +638,10 @@ int postbag__schema_add_dest(struct db *db, const char *dest)
 
     if (err != POSTBAG_OK || postbag__changes(db) == 0)
         return err;
-    /* Purged rows count as settled, in lane 0.  An urgent row may have been
-       purged before an older one, so the stored rows are counted. */
+    /* Rows that are already purged count as settled and passed, in lane 0.
+     * Their number is the newest seq minus the number of stored rows.  The
+     * oldest stored seq would not tell it, since an urgent row may be purged
+     * before an older row. */
     return SQL_RUN(db,
         "INSERT INTO outbox_cursor(dest, lane, acked, sent_hi, settled_rows,"
         "  settled_bytes, passed)"

@@ -18,8 +18,8 @@ enum { POSTBAG__ADDED_INDEX_COUNT = 3 };
 /* Creates any of these indexes that are missing. */
 POSTBAG_CHECK int postbag__schema_add_indexes(struct db *db);
 
-/* The table outbox_discard exists only once a topic was discarded.  Release
- * 0.4.0 ignores it. */
+/* Does the table outbox_discard exist?  It is created only when a topic is
+ * first discarded.  Release 0.4.0 ignores it. */
 int postbag__has_discards(struct db *db);
 /* Creates outbox_discard, unless it exists. */
 POSTBAG_CHECK int postbag__schema_add_discards(struct db *db);

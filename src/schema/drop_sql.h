@@ -6,8 +6,8 @@
  *
  * `rows` is a condition on o, a row of the log.  It must select the same rows
  * in each statement, whatever the earlier ones have changed.  It may select
- * only rows above every reservation of their lane (and so above every cursor),
- * and never the newest row.
+ * only rows that no destination has reserved for sending (and so none has
+ * settled), and never the newest row.
  *
  * CROSS JOIN makes SQLite find the few rows first.  Otherwise it builds an
  * index of the whole log for one statement.
@@ -21,8 +21,9 @@
 
 /*
  * Adds the dropped rows to the counters of each destination's cursor for
- * `lane`. It skips the bytes of rows after the newest running total, because
- * that total does not include them either.
+ * `lane`.  It leaves out the bytes of rows that are newer than the last total
+ * in outbox_sum.  Once deleted, those rows never count towards the bytes put,
+ * so they must not count as settled bytes either.
  */
 #define DROP_COUNT(rows, lane) \
     "UPDATE outbox_cursor SET" \
@@ -49,7 +50,8 @@
     "  WHERE " rows " AND (o.dest IS NULL OR o.dest = d.name)" \
     "  GROUP BY d.name) l"
 
-/* Adds the rows to the summary entry of `reason`, an SQL expression. */
+/* Adds the dropped rows to the entry of outbox_lost that holds the totals for
+ * `reason`, which is an SQL expression. */
 #define DROP_SUM_UP(rows, reason) \
     "INSERT INTO outbox_lost(dest, lo, hi, n, bytes, reason, at_ms, exact)" \
     " SELECT l.name, l.lo, l.hi, l.n, l.bytes, " reason ", " DROP_NOW ", 0" \

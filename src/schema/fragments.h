@@ -8,7 +8,8 @@
 
 #include "schema/meta_keys.h"
 
-/* The maximum number of exact entries in outbox_lost for one destination. */
+/* The most entries that name a range of dropped seqs (`exact` entries) that
+ * outbox_lost keeps for one destination. */
 enum { POSTBAG__LOST_MOST = 1000 };
 
 /* The rows of a new outbox_meta. */
@@ -32,14 +33,16 @@ enum { POSTBAG__LOST_MOST = 1000 };
 #define POSTBAG__NEW_BYTES \
     "(length(CAST(NEW.topic AS BLOB)) + length(CAST(NEW.payload AS BLOB)))"
 
-/* Event attributes that come from a column or from Postbag, as an SQL list.  A
- * header of the same name would duplicate one. */
+/* The CloudEvents attributes that Postbag sets itself, as an SQL list.  A
+ * message's headers must not use these names, or the attribute would appear
+ * twice. */
 #define POSTBAG__RESERVED_HEADERS \
     "'specversion','id','source','type','sequence','partitionkey'," \
     "'keyversion','replay','datacontenttype','data','data_base64'"
 
-/* NEW replaces row o by coalescing.  No relay has started to send o: it is
- * above every reservation of its lane, and so above every cursor. */
+/* True if the inserted row NEW replaces the log row `o` by coalescing.  That
+ * requires that no relay has reserved `o` for sending, which the comparison
+ * with sent_hi checks. */
 #define POSTBAG__REPLACED \
     "o.coalesce = NEW.coalesce AND o.seq <> NEW.seq" \
     " AND o.priority = NEW.priority AND o.key IS NEW.key" \
@@ -55,9 +58,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
 /* The newest seq, which is also the number of rows ever put. */
 #define POSTBAG__LAST_SEQ "(SELECT ifnull(max(seq), 0) FROM outbox)"
 
-/* Total bytes ever put: the newest running total plus the few rows after it.
- * The length of a blob is known without reading it; a text must be read.  `in`
- * is "" or a schema name with its dot. */
+/* The total bytes ever put: the newest running total in outbox_sum, plus the
+ * few rows after it.  Blobs are not cast, so that SQLite gets their length
+ * without reading them.  `in` is "" or a schema name with its dot. */
 #define POSTBAG__BYTES_PUT(in) \
     "((SELECT bytes FROM " in "outbox_sum ORDER BY seq DESC LIMIT 1)" \
     " + (SELECT ifnull(sum(length(CAST(topic AS BLOB))" \
@@ -66,8 +69,8 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "  WHERE seq > (SELECT max(seq) FROM " in "outbox_sum)))"
 
 /*
- * The size of the message o: its topic plus its payload. A blob's length is
- * known without reading it, but a text must be read.
+ * The size of the message `o`: its topic plus its payload.  A blob is not cast,
+ * so that SQLite gets its length without reading it.
  */
 #define DROP_BYTES \
     "length(CAST(o.topic AS BLOB)) + iif(typeof(o.payload) = 'blob'," \
@@ -75,30 +78,33 @@ enum { POSTBAG__LOST_MOST = 1000 };
 
 #define DROP_NOW "CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
 
-/* Merges an INSERT into outbox_lost with an existing entry: one with the same
- * range and reason, or the summary entry of that reason. */
+/* The ON CONFLICT clause for an INSERT into outbox_lost.  It adds the new entry
+ * to an existing one with the same range and reason, or to the one that holds
+ * the totals for that reason. */
 #define DROP_MERGE \
     " ON CONFLICT DO UPDATE SET lo = min(lo, excluded.lo)," \
     " hi = max(hi, excluded.hi), n = n + excluded.n," \
     " bytes = bytes + excluded.bytes, at_ms = max(at_ms, excluded.at_ms)"
 
-/* The state of an outbox row o for one destination, shared by the view
- * outbox_status and the listings.  d is the destination's row of outbox_dest, c
- * its row of outbox_cursor for o's lane, and h the copy of o in outbox_held, if
- * any. */
+/* The following fragments compute the state of a log row `o` for one
+ * destination.  The view outbox_status and the listings share them.  `d` is the
+ * destination's row of outbox_dest, and `c` is its row of outbox_cursor for the
+ * lane of `o`.  `h` is the copy of `o` in outbox_held, if there is one. */
 #define POSTBAG__ROW_IS_PASSED \
     "(o.seq < d.first_seq OR ifnull(o.dest <> d.name, 0))"
 /*
- * True if the range of entry l of outbox_lost includes row o. Summary entries
- * never match. Neither do entries with the reason "limit", whose rows are
- * deleted. The stored view lacks that second rule; see postbag__lost_correct.
+ * True if the seq range of the outbox_lost entry `l` includes the log row `o`.
+ * Entries that only hold totals (not `exact`) never match.  Neither do entries
+ * with the reason "limit": their rows are deleted, so a stored row in that
+ * range was not dropped.  The view outbox_status lacks this second rule, so
+ * postbag__lost_correct fixes the entries that would mislead it.
  */
 #define POSTBAG__LOST_COVERS_ROW \
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact AND l.reason <> 'limit')"
 /*
- * Like POSTBAG__LOST_COVERS_ROW, but true only if row o was certainly dropped.
- * It excludes entries that span more rows than they count, which lost_store.h
- * calls covers.
+ * True only if the outbox_lost entry `l` shows that the row `o` was certainly
+ * dropped.  So the entry's range must include `o`, and the entry must count as
+ * many dropped rows as its range spans.
  */
 #define POSTBAG__LOST_NAMES_ROW \
     "(" POSTBAG__LOST_COVERS_ROW " AND l.n > l.hi - l.lo)"
@@ -106,8 +112,9 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "(o.seq BETWEEN l.lo AND l.hi AND l.exact" \
     " AND (o.priority = 0 OR l.reason <> 'limit'))"
 /*
- * The state of row o. Pass one of the POSTBAG__LOST_* conditions above as
- * names_row.
+ * The name of the state of the log row `o`, such as 'pending'.  names_row is
+ * the condition for "the outbox_lost entry `l` records `o` as dropped"; pass
+ * one of the POSTBAG__LOST_* macros above.
  */
 #define POSTBAG__ROW_STATE(names_row) \
     "CASE WHEN h.seq IS NOT NULL THEN h.state" \
@@ -130,12 +137,14 @@ enum { POSTBAG__LOST_MOST = 1000 };
     "coalesce(h.attempts, (SELECT k.attempts" POSTBAG__OF_ROW_LATE \
     ", o.seq <= c.sent_hi AND NOT " POSTBAG__ROW_IS_PASSED ")"
 
-/* Control characters, on which a broker may disconnect, as mosquitto does (MQTT
- * 5, 1.5.4).  The pattern is *[U+01-U+1F U+7F-U+9F]*, in one call because a
- * trigger builds it again at each put. */
+/* A GLOB pattern that matches a text with a control character, on which a
+ * broker may disconnect, as mosquitto does (MQTT 5, 1.5.4).  The pattern is
+ * *[U+01-U+1F U+7F-U+9F]*.  It is built by a single char() call, because a
+ * trigger evaluates it at each put. */
 #define POSTBAG__CONTROL_PATTERN "char(42, 91, 1, 45, 31, 127, 45, 159, 93, 42)"
 
-/* The trigger that refuses plain SQL while the file system is nearly full. */
+/* The name of the trigger that refuses puts by plain SQL while the file system
+ * is nearly full. */
 #define POSTBAG__ROOM_GUARD "outbox_limit_room"
 
 #endif

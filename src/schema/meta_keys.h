@@ -29,8 +29,8 @@
  */
 #define META_SCHEMA_OLDEST "schema_oldest"
 /*
- * The version that a backfill has reached. Only a later release writes it. See
- * schema/version.c.
+ * The schema version up to which an upgrade has converted the old rows.  Only a
+ * later release writes this key.  See schema/version.c.
  */
 #define META_SCHEMA_FILLED "schema_filled"
 /* 16 random bytes that identify this log. See maintenance/witness.c. */
@@ -48,20 +48,22 @@
 #define META_MAX_ROWS "max_rows"
 /* The backlog limit in bytes; 0 means no limit. See outbox/limit_store.c. */
 #define META_MAX_BYTES "max_bytes"
-/* The text "reject" or "drop_oldest". See outbox/limit_store.c. */
+/* What a put does at the backlog limit: the text "reject" or "drop_oldest".
+ * See outbox/limit_store.c. */
 #define META_OVERFLOW "overflow"
 /*
- * Two seqs between which no bulk row lies. They are stored as text, with the
- * higher one first and padded to 20 characters. See outbox/limit_sql.h.
+ * Two seqs between which the log has no bulk row, so that drop_oldest can skip
+ * that range in its search.  They are stored as one text, with the higher seq
+ * first and padded to 20 characters.  See outbox/limit_sql.h.
  */
 #define META_NO_BULK "no_bulk"
 /* The disk space in bytes that puts must leave free. See disk/room.c. */
 #define META_MIN_FREE_BYTES "min_free_bytes"
 /*
- * These limit plain SQL while disk space is short. There are two estimates of
- * the space used by all rows ever put, one suited to small rows and one to
- * large rows. Each key holds the limit for one estimate, and an INSERT must
- * stay within at least one of them. See disk/sql_guard.c.
+ * These two keys limit puts by plain SQL while disk space is short.  A trigger
+ * estimates the space used by all rows ever put in two ways, one suited to
+ * small rows and one to large rows.  Each key holds the limit for one estimate.
+ * An INSERT must stay within at least one of the limits.  See disk/sql_guard.c.
  */
 #define META_ROOM_SMALL "room_small"
 #define META_ROOM_LARGE "room_large"
@@ -69,26 +71,30 @@
 /* ---- sending ---- */
 
 /*
- * The suffix is the destination. The value is a blob with the list in a struct
- * sources. See outbox/sources.c.
+ * Records which `source` applies to which seqs, so that a resent message keeps
+ * its source after the option has changed.  The key ends in the destination's
+ * name.  The value is the `list` of a struct sources, as a blob.  See
+ * outbox/sources.c.
  */
 #define META_SOURCES "sources/"
 /*
- * The suffix is the destination. The value is a blob with the list in a struct
- * streams. See outbox/streams.c.
+ * Records which stream id applies to which seqs, for receipts.  The key ends in
+ * the destination's name.  The value is the `list` of a struct streams, as a
+ * blob.  See outbox/streams.c.
  */
 #define META_STREAMS "streams/"
 /*
- * The suffix is the destination. The value is a JSON object with the relay's
- * epoch and the options that select which messages need a receipt. See
- * outbox/receipt_options.c.
+ * The receipt options of a destination, whose name ends the key. The value is a
+ * JSON object with the relay's epoch and the options that select which messages
+ * need a receipt. See outbox/receipt_options.c.
  */
 #define META_RECEIPTS "receipts/"
 /*
- * The suffix is the destination. The value is a JSON array. It starts with the
- * time of the save: the wall clock, the time since boot and the start of the
- * boot id. A count and an age in seconds follow for each row of
- * POSTBAG_LOSS_MAP. See query/loss_store.c.
+ * A destination's totals of lost messages and commands.  The key ends in the
+ * destination's name.  The value is a JSON array that starts with the time of
+ * the save: the wall clock, the time since boot and the first bytes of the boot
+ * id.  A count and an age in seconds follow for each row of POSTBAG_LOSS_MAP.
+ * See query/loss_store.c.
  */
 #define META_LOSSES "losses/"
 /*
@@ -99,54 +105,59 @@
 
 /* ---- repairs ---- */
 
-/* The number of repairs since the last vacuum. See recovery/recovery.c. */
+/* The number of times that damage was repaired since the last vacuum. See
+ * recovery/recovery.c. */
 #define META_DAMAGE_FOUND "damage_found"
 /*
- * The auto-vacuum mode, 1 or 2, that a rebuild suspended and a vacuum restores.
- * See recovery/recovery.c.
+ * The auto-vacuum mode, 1 or 2, that the repair of a damaged table has switched
+ * off.  The next vacuum restores it. See recovery/recovery.c.
  */
 #define META_AUTO_VACUUM "auto_vacuum"
 /*
- * A JSON object with the report on the last dropped tables or salvage, and its
- * time. See schema/recreated_sql.h.
+ * The report that Postbag's tables were dropped and recreated, or that a
+ * salvage lost messages.  The value is a JSON object with the last such report
+ * and its time.  See schema/recreated_sql.h.
  */
 #define META_RECREATED "recreated"
 
 /* ---- receiving ---- */
 
 /*
- * The suffix is the destination, "/" and the server's index from 0. The value
- * lists the filters that the session may hold, each followed by a NUL. See
- * inbox/session.c.
+ * The topic filters that the MQTT session for commands may still be subscribed
+ * to, each followed by a NUL.  The key ends in the destination's name, "/" and
+ * the server's index from 0.  See inbox/session.c.
  */
 #define META_SESSION "session/"
 /*
- * The suffix is the destination. The value is a JSON object that maps each
- * consumer to "pull", "handler" or "exec". See inbox/consumer_store.c.
+ * The consumers of a destination, whose name ends the key.  The value is a JSON
+ * object that maps each consumer to the way in which it takes its commands:
+ * "pull", "handler" or "exec". See inbox/consumer_store.c.
  */
 #define META_CONSUMERS "consumers/"
 #define META_CONSUMERS_END "consumers0"
 /*
- * The suffix is the destination. The value is a JSON object that maps consumers
- * to their reply_priority, as text. See inbox/consumer_store.c.
+ * The key ends in a destination's name. The value is a JSON object that maps
+ * consumers to their reply_priority, as text. See inbox/consumer_store.c.
  */
 #define META_REPLY_PRIORITY "reply-priority/"
 #define META_REPLY_PRIORITY_END "reply-priority0"
 /*
- * Counts requeues and discards, so that workers notice them. See
- * inbox/bookmark.c.
+ * A counter that rises when an operator requeues or discards commands, so that
+ * the threads that handle commands notice the change.  See inbox/bookmark.c.
  */
 #define META_INBOX_REPAIRS "inbox_repairs"
 /*
- * The suffix is a hash for the topic, in hex. The value is a text with an
- * arrival number, a hash of the message and a random part. See
- * inbox/retained.c.
+ * The last command with RETAIN that a consumer received on a topic, kept to
+ * recognize it when the broker sends it again.  The key ends in a hash for the
+ * topic, in hex.  The value is a text with an arrival number, a hash of the
+ * message and a random part.  See inbox/retained.c.
  */
 #define META_RETAINED "retained:"
 #define META_RETAINED_END "retained;"
 /*
- * The suffix is an arrival number, in hex. The value is a blob with the hashes
- * of a block of purged commands. See inbox/retained.c.
+ * The hashes of a block of commands that were purged from the inbox, as a blob.
+ * They identify an old retained command when the broker sends it again.  The
+ * key ends in an arrival number, in hex.  See inbox/retained.c.
  */
 #define META_PURGED "purged:"
 #define META_PURGED_END "purged;"
@@ -154,8 +165,9 @@
 /* ---- feedback loops; all belong to inbox/loops/loops.c ---- */
 
 /*
- * The suffix is the consumer. The value is a text: the consumer's loop budget
- * in 10 digits, followed by its filter.
+ * The key ends in a consumer's name.  The value is a text.  Its first 10 digits
+ * limit how often a handler's output may come back as a command before that
+ * counts as a feedback loop.  The consumer's topic filter follows.
  */
 #define META_LOOP_CONSUMER "consumer:"
 #define META_LOOP_CONSUMER_END "consumer;"
@@ -165,14 +177,16 @@
  */
 #define META_ECHO_SERIAL "echo"
 /*
- * The suffix is a chain's serial number in 12 digits. The value is the part of
- * its budget that the chain has used.
+ * A chain is a series of commands, each caused by the output of the previous
+ * one's handler.  The key ends in a chain's serial number, in 12 digits.  The
+ * value is how much of the limit for feedback loops the chain has used.
  */
 #define META_ECHO_CHAIN "echo#"
 /*
- * The suffix is a hash of consumer and topic, followed by a serial number. The
- * value is a blob with the echo's message id, the hash of its payload, its loop
- * flag and its chain.
+ * One key for each message that a handler has put and that is expected back as
+ * a command.  The key ends in a hash of consumer and topic, and a serial
+ * number.  The value is a blob with the message's id, the hash of its payload,
+ * whether it counts as a loop, and the chain of commands that it belongs to.
  */
 #define META_ECHO "echo:"
 #define META_ECHO_END "echo;"
@@ -180,37 +194,41 @@
 /* ---- forwarding ---- */
 
 /*
- * The suffix is either "local/" and a client id, or "remote/", the destination,
- * "/" and a server. The value is lines of text. The first is 1 if some filters
- * may lack No Local, and otherwise 0. The others are the filters that the
- * session may hold. See bridge/subscriptions.c.
+ * The topic filters that an MQTT session for forwarding may still be subscribed
+ * to.  The key ends either in "local/" and a client id, or in "remote/", the
+ * destination, "/" and a server.  The value is lines of text.  The first line
+ * is 1 if some filters may lack the option No Local, and otherwise 0.  Each
+ * further line is a filter.  See bridge/subscriptions.c.
  */
 #define META_FORWARD_FILTERS "forward-filters/"
 /*
- * The suffix is a client id. The value is its first local filter, which release
- * 0.2.0 reads. See bridge/subscriptions.c.
+ * The first topic filter that a forwarding client subscribes to at the local
+ * broker, stored for release 0.2.0 to read.  The key ends in the client id.
+ * See bridge/subscriptions.c.
  */
 #define META_FORWARD_FIRST_FILTER "forward/"
 /*
- * The suffix is the hashes of broker and topic, in hex. The value is a struct
- * record as text. See bridge/records.c.
+ * What forwarding knows about the retained value that a broker has for a topic.
+ * The key ends in the hashes of broker and topic, in hex.  The value is a
+ * struct record as text.  See bridge/records.c.
  */
 #define META_FORWARD_RETAINED "forward-retained/"
 /*
- * The suffix is the destination. The value lists, in hex, the hashes of the
- * brokers whose records are in use. See bridge/records.c.
+ * The brokers whose META_FORWARD_RETAINED keys are in use, as a list of hashes
+ * in hex.  The key ends in the destination's name.  See bridge/records.c.
  */
 #define META_FORWARD_BROKERS "forward-brokers/"
 /*
- * The suffix is a hash of the topic, in hex. The value is one integer that
- * combines the seq and priority of the topic's newest message with RETAIN. See
+ * The newest message with RETAIN that was forwarded into the outbox on a topic.
+ * An older message must not overwrite it at the broker.  The key ends in a hash
+ * of the topic, in hex.  The value is 4 * seq + priority.  See
  * outbox/retain_sql.h.
  */
 #define META_RETAIN_OUT "retain/"
 /*
- * The suffix is the hashes of consumer and topic, in hex. The value is the
- * arrival number of the newest inbound message with RETAIN. See
- * bridge/records.c.
+ * The arrival number of the newest message with RETAIN that was forwarded into
+ * the inbox on a topic.  The key ends in the hashes of consumer and topic, in
+ * hex.  See bridge/records.c.
  */
 #define META_RETAIN_IN "retain-in/"
 

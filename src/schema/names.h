@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* Looks for our tables, indexes and triggers by name, without the DDL. */
+/* Checks which of our tables, indexes and triggers exist.  It uses only their
+ * names, and does not need their definitions. */
 #ifndef POSTBAG_SRC_NAMES_H
 #define POSTBAG_SRC_NAMES_H
 
 #include "db/db.h"
 
 struct schema_names {
-    int has_receipts; /* a part of schema 2 exists */
-    int is_newer;     /* a later migration has run, so the names may differ */
-    char found[32];   /* the first of our names that is in use, or "" */
-    /* The first of our names that is missing, or "".  The view is never
-       reported, because nothing depends on it. */
+    int has_receipts; /* some table or trigger for receipts exists */
+    /* A later release has migrated the schema, so its names may differ from
+     * ours. */
+    int is_newer;
+    char found[32]; /* the first of our names that is in use, or "" */
+    /* The first of our names that is missing, or "".  The view outbox_status is
+     * never reported, because nothing depends on it. */
     char missing[32];
 };
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See receipt_schema.h.  The texts are part of the database format. */
+/* The SQL that adds and removes the tables and triggers for receipts, which
+ * receipt_schema.h describes.  The texts are part of the database format. */
 #include "schema/receipt_schema.h"
 
 #include "schema/fragments.h"
@@ -25,9 +26,11 @@ static const char add[] =
     " PRIMARY KEY(dest, seq)"
     ") STRICT;"
 
-    /* This trigger skips the DELETE silently, because after an error an older
-     * release's purge would retry at every step. That purge never returns to
-     * the row, so purge_upto marks it to be purged when its receipt is saved. */
+    /* This trigger keeps the purge of an older release from deleting
+     * unconfirmed rows.  It skips the DELETE silently, because after an error
+     * that purge would retry at every step.  That purge never returns to a
+     * skipped row.  So purge_upto records the row, which is then purged when
+     * its receipt is saved. */
     "CREATE TRIGGER outbox_receipt_keep BEFORE DELETE ON outbox BEGIN"
     " UPDATE outbox_receipt SET purge_upto = max(purge_upto, OLD.seq)"
     " WHERE lane = OLD.priority AND confirmed < OLD.seq AND OLD.seq <="
@@ -47,10 +50,11 @@ static const char add[] =
     " END;"
 
     /*
-     * A relay without receipts does not limit its unconfirmed messages, and the
-     * size limits do not count rows that it has settled. These two triggers
-     * recognize such a relay by its epoch, and pause it when those rows reach a
-     * size limit.
+     * If a relay without receipts runs on this database, the rows that it
+     * settles stay unconfirmed.  No limit counts them, so they could fill the
+     * disk.  The next two triggers recognize such a relay by its epoch, and
+     * count its rows.  They pause the destination when those rows reach
+     * max_rows or max_bytes.
      */
     "CREATE TRIGGER outbox_receipt_extra AFTER UPDATE OF acked ON outbox_cursor"
     " BEGIN UPDATE outbox_receipt SET"

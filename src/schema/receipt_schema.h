@@ -5,8 +5,9 @@
  * schema 1 may go on using it: the triggers protect the rows from them.
  *
  * In outbox_receipt, no row up to `confirmed` waits for a receipt, and `epoch`
- * is that of the last relay with receipts.  extra_rows and extra_bytes were
- * settled since then by a relay without them.
+ * is that of the last relay with receipts.  extra_rows and extra_bytes count
+ * what a relay without receipts has settled since then.  outbox_owed keeps
+ * delivered messages that had been held, until the back end confirms them.
  *
  *   outbox_receipt_keep   makes a DELETE skip rows between confirmed and acked
  *   outbox_receipt_owe    copies a delivered held row to outbox_owed
@@ -21,8 +22,10 @@
 #include "schema/meta_keys.h"
 
 /*
- * Marks a row of outbox_owed that a newer message has replaced. Those rows are
- * resent without RETAIN, so release 0.2.0 ignores the value.
+ * An SQL condition for a row of outbox_owed (an unconfirmed message) that a
+ * newer message has replaced.  The mark is stored in the column `retain`.
+ * Release 0.2.0 ignores that column, because these rows are resent without
+ * RETAIN.
  */
 #define RECEIPT_IS_REPLACED "retain = -1"
 /* Deletes the keys that destination ?1 has in outbox_meta for its receipts. */
@@ -38,7 +41,8 @@ enum { POSTBAG__SCHEMA_RECEIPTS = 2 };
  */
 int postbag__has_receipts(struct db *db);
 
-/* Migrate from schema 1 to 2, and back.  In the caller's transaction. */
+/* These add and remove the tables and triggers for receipts, and set the schema
+ * version to 2 or 1.  They run in the caller's transaction. */
 POSTBAG_CHECK int postbag__receipt_schema_add(struct db *db);
 POSTBAG_CHECK int postbag__receipt_schema_remove(struct db *db);
 

@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* The report on the last dropped tables or salvage, in outbox_meta.  recovery/
- * writes it, and query/finding_store.c reads it. */
+/* The SQL for a report in outbox_meta that says that Postbag's tables were
+ * dropped and recreated, or that a salvage lost messages.  The code in
+ * recovery/ writes the report, and query/finding_store.c reads it. */
 #ifndef POSTBAG_SRC_SCHEMA_RECREATED_SQL_H
 #define POSTBAG_SRC_SCHEMA_RECREATED_SQL_H
 
 #include "schema/meta_keys.h"
 
-/* ?1 is the report, ?2 the wall clock, ?3 the boot id and ?4 the boot time. */
+/* Saves the report of a loss.  ?1 is its text, ?2 the wall clock, ?3 the boot
+ * id and ?4 the time since boot. */
 #define RECREATED_SAVE \
     "REPLACE INTO outbox_meta VALUES ('" META_RECREATED "'," \
     " json_object('text', ?1, 'at_ms', ?2, 'boot', hex(?3), 'mono_ms', ?4))"
 
-/* The report, if it is less than a day old.  ?1 is the boot id, ?2 the boot
- * time and ?3 the wall clock, which counts as set from ?4 on. */
+/* Selects the report's text if it is less than a day old.  ?1 is the boot id,
+ * ?2 the time since boot and ?3 the wall clock.  The wall clock is used only
+ * for a report from another boot, and only if it is at least ?4, which shows
+ * that it is set. */
 #define RECREATED_SELECT_RECENT \
     "SELECT json_extract(value, '$.text') FROM outbox_meta" \
     " WHERE key = '" META_RECREATED "' AND json_valid(value) AND abs(CASE" \

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The version is kept in outbox_meta, because user_version belongs to the
- * application.  A database without an outbox has version 0.
+ * The schema version is kept in outbox_meta, because user_version belongs to
+ * the application.  A database without an outbox has version 0.
  */
 #include "schema/schema.h"
 
@@ -39,8 +39,9 @@ static int create_tables(struct db *db)
     return err == POSTBAG_OK ? postbag__rollback_prepare(db) : err;
 }
 
-/* Reads the version under the write lock, since another process may just have
- * created the tables. */
+/* Creates the tables if there are none, and otherwise checks their version.  It
+ * reads the version again under the write lock, since another process may just
+ * have created the tables. */
 static int create_or_check(struct db *db)
 {
     int64_t version;
@@ -66,7 +67,8 @@ static int grow_ahead(struct db *db)
     return err < 0 ? err : POSTBAG_OK;
 }
 
-/* The "unfinished" mark commits with the tables, so they never exist without it. */
+/* The tables and the "unfinished" mark commit together, so an interrupted
+ * salvage can never look like a complete outbox. */
 int postbag__schema_begin(struct db *db)
 {
     int err = postbag__begin(db, DB_FULL);
@@ -92,8 +94,9 @@ int postbag__schema_finish(struct db *db)
         postbag__schema_note(db, META_SCHEMA_VERSION, POSTBAG_SCHEMA_VERSION));
 }
 
-/* A database that is full, busy or damaged must still open, so a failure to
- * create the indexes is left to the next start. */
+/* Creates the optional indexes that a database of an older release lacks.  A
+ * database that is full, busy or damaged must still open, so such a failure is
+ * ignored, and the next start tries again. */
 static int add_missing_indexes(struct db *db)
 {
     int64_t found = 0;
@@ -119,7 +122,8 @@ int postbag__schema_ensure(struct db *db, uint32_t max_payload)
 
     if (err == POSTBAG_OK && exists)
         err = postbag__version_check(db, version);
-    /* the usual open writes nothing */
+    /* If the database is up to date, the next steps only read, and the function
+     * returns without taking the write lock. */
     if (err == POSTBAG_OK && exists)
         err = add_missing_indexes(db);
     if (err == POSTBAG_OK && exists)

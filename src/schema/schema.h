@@ -13,8 +13,9 @@
  * tables are not touched.  max_payload 0 keeps the stored value. */
 POSTBAG_CHECK int postbag__schema_ensure(struct db *db, uint32_t max_payload);
 
-/* The same for the empty target of a salvage.  Until postbag__schema_finish it
- * is marked as unfinished, and opening it fails with ESCHEMA. */
+/* postbag__schema_begin creates the tables in the empty target database of a
+ * salvage, and marks it as unfinished.  Opening it fails with ESCHEMA until
+ * postbag__schema_finish removes the mark. */
 POSTBAG_CHECK int postbag__schema_begin(struct db *db);
 POSTBAG_CHECK int postbag__schema_finish(struct db *db);
 
@@ -22,7 +23,7 @@ POSTBAG_CHECK int postbag__schema_finish(struct db *db);
 POSTBAG_CHECK int postbag__schema_note(
     struct db *db, const char *key, int64_t value);
 
-/* ENOTFOUND if the destination does not exist. */
+/* Returns OK if the destination exists, and ENOTFOUND if it does not. */
 POSTBAG_CHECK int postbag__schema_find_dest(struct db *db, const char *dest);
 
 #endif

@@ -113,8 +113,9 @@ int postbag__schema_explain_missing(struct db *db, const char *taken)
         " not an attached one); postbag init makes it");
 }
 
-/* Checks only the two likely name clashes, so that a writer need not link
- * names.c. */
+/* Returns the error for a database without an outbox.  To explain a name clash,
+ * it checks only the two likely names, "outbox" and "inbox".  Checking all
+ * names would link names.c into every program that only puts messages. */
 static int missing_outbox(struct db *db)
 {
     const char *name =

@@ -7,13 +7,15 @@
 #include "db/db.h"
 #include "postbag/admin.h"
 
-/* The schema_version of the target of a salvage in progress. */
+/* The value of schema_version in a new database that a salvage is still
+ * filling. */
 #define SCHEMA_UNFINISHED "'unfinished'"
 
 /* Returns ESCHEMA if the schema version is SCHEMA_UNFINISHED. */
 POSTBAG_CHECK int postbag__schema_check_finished(struct db *db);
 
-/* ESCHEMA unless "main" holds an outbox that this library can use. */
+/* Returns ESCHEMA unless the connection's "main" database holds an outbox that
+ * this library can use. */
 POSTBAG_CHECK int postbag__schema_check(struct db *db);
 
 /* Fails with ESCHEMA, because the application uses this name. */
@@ -28,10 +30,12 @@ int postbag__schema_explain_missing(struct db *db, const char *taken);
 POSTBAG_CHECK int postbag__schema_read(
     struct db *db, struct postbag_schema *out);
 
-/* *version is 0 if there is no outbox. */
+/* Reads the outbox's schema version into *version, which is 0 if there is no
+ * outbox. */
 POSTBAG_CHECK int postbag__version_read(struct db *db, int64_t *version);
-/* ESCHEMA unless this library can use tables of that version, which is not 0.
- * It can use newer ones until their schema_oldest excludes it. */
+/* Returns ESCHEMA unless this library can use tables of `version`, which must
+ * not be 0.  It can use the tables of a newer version, unless their
+ * schema_oldest is above the library's own version. */
 POSTBAG_CHECK int postbag__version_check(struct db *db, int64_t version);
 
 #endif
