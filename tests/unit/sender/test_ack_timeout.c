@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* How long a PUBACK is waited for, and what counts as progress. */
+/* Tests how long the relay waits for a PUBACK, and what restarts that wait. */
 #include "sender/ack_timeout.h"
 #include "unit.h"
 
@@ -47,7 +47,7 @@ CASE(test_ack_timeout_expires_when_the_transfer_stalls)
     assert_true(is_over_at(1100, 5000));
 }
 
-CASE(test_ack_timeout_restarts_when_bytes_move)
+CASE(test_ack_timeout_restarts_while_bytes_are_being_transferred)
 {
     assert_false(is_over_at(600, 5000));
     assert_false(is_over_at(1100, 5001));
@@ -56,14 +56,15 @@ CASE(test_ack_timeout_restarts_when_bytes_move)
     assert_true(is_over_at(2100, 5002));
 }
 
-/* Bytes that first move at the deadline are the next message or a PINGREQ. */
-CASE(test_ack_timeout_bytes_at_the_end_alone_are_no_progress)
+/* Bytes that only start to move at the deadline belong to the next message or to a
+ * PINGREQ.  They are no reason to wait longer for the PUBACK. */
+CASE(test_ack_timeout_expires_if_bytes_move_only_at_the_deadline)
 {
     assert_false(is_over_idle(600));
     assert_true(is_over_at(1100, 5000));
 }
 
-CASE(test_ack_timeout_the_last_bytes_are_progress_too)
+CASE(test_ack_timeout_restarts_when_the_transfer_finishes)
 {
     assert_false(is_over_at(600, 5000));
     assert_false(is_over_idle(1100));
@@ -71,13 +72,14 @@ CASE(test_ack_timeout_the_last_bytes_are_progress_too)
     assert_true(is_over_idle(2100));
 }
 
-/* Without a check at half time, no progress is known at the deadline. */
+/* Progress is measured against a byte count taken at half of the timeout.  If that
+ * check was missed, no progress is known, so the timeout expires. */
 CASE(test_ack_timeout_expires_if_first_checked_late)
 {
     assert_true(is_over_at(5000, 5000));
 }
 
-CASE(test_ack_timeout_restart_clears_the_half_time_sample)
+CASE(test_restart_forgets_the_byte_count_taken_at_half_time)
 {
     assert_false(is_over_at(600, 5000));
     postbag__ack_timeout_restart(&p, 700);
@@ -86,7 +88,7 @@ CASE(test_ack_timeout_restart_clears_the_half_time_sample)
     assert_true(is_over_at(1700, 6000));
 }
 
-/* ---- a message that the broker skips ---- */
+/* ---- a message that gets no PUBACK while later messages do ---- */
 
 static struct overtaking o;
 
@@ -96,7 +98,7 @@ static int is_overtaken_at(int64_t now_us, uint64_t oldest, uint64_t answered)
     return postbag__overtaking_check(&o, now_us, WAIT, oldest, answered);
 }
 
-CASE(test_overtaking_expires_one_timeout_after_it_is_seen)
+CASE(test_overtaken_message_times_out_one_period_after_detection)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(postbag__overtaking_is_due(&o, 1099));
@@ -105,17 +107,18 @@ CASE(test_overtaking_expires_one_timeout_after_it_is_seen)
     assert_true(is_overtaken_at(2100, 1, 50));
 }
 
-CASE(test_overtaking_restarts_for_another_message)
+CASE(test_timeout_restarts_when_another_message_becomes_the_oldest)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     assert_false(is_overtaken_at(1100, 1, 9));
-    assert_false(is_overtaken_at(2100, 12, 20)); /* sent later than 9 */
-    assert_false(is_overtaken_at(3100, 0, 20));  /* nothing is in flight */
+    /* Send 12 is newer than send 9, the last one answered at the previous check. */
+    assert_false(is_overtaken_at(2100, 12, 20));
+    assert_false(is_overtaken_at(3100, 0, 20)); /* nothing is in flight */
     postbag__overtaking_restart(&o, 4000, WAIT);
     assert_false(is_overtaken_at(5000, 1, 3));
 }
 
-CASE(test_overtaking_never_expires_with_pubacks_in_order)
+CASE(test_no_message_counts_as_overtaken_if_pubacks_come_in_order)
 {
     postbag__overtaking_restart(&o, 100, WAIT);
     for (int n = 1; n < 100; n++)

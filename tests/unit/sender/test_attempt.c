@@ -34,7 +34,7 @@ static struct relay *paced(struct bench *b, uint32_t rate, uint32_t bytes_rate)
     return bench_up(b);
 }
 
-CASE(test_send_bulk_keeps_its_pace)
+CASE(test_bulk_is_sent_at_the_configured_rate)
 {
     struct relay *r = paced(b, 40, 0);
     size_t before;
@@ -50,7 +50,7 @@ CASE(test_send_bulk_keeps_its_pace)
     assert_in_range(r->steps - steps, 400, 1300);
 }
 
-CASE(test_send_burst_after_a_pause_is_an_eighth_of_the_rate)
+CASE(test_burst_after_a_pause_is_an_eighth_of_the_rate)
 {
     struct relay *r = paced(b, 40, 0);
 
@@ -62,7 +62,7 @@ CASE(test_send_burst_after_a_pause_is_an_eighth_of_the_rate)
     assert_int_equal(r->out->count, 44);
 }
 
-CASE(test_send_large_message_is_sent_and_delays_the_next)
+CASE(test_large_message_is_sent_and_delays_the_next_message)
 {
     struct relay *r = paced(b, 0, 1000);
     int64_t sent_us;
@@ -74,11 +74,12 @@ CASE(test_send_large_message_is_sent_and_delays_the_next)
     sent_us = b->w.sim.mono_us;
     while (r->out->count == 1)
         relay_idle_ms(r, 10);
-    /* The large packet has 10,000 bytes plus an envelope. */
+    /* At 1000 bytes per second, the 10,000 bytes of the large message and its
+     * envelope delay the next message by a little over 10 s. */
     assert_in_range(b->w.sim.mono_us - sent_us, 10000000, 10500000);
 }
 
-CASE(test_send_both_rates_hold)
+CASE(test_message_rate_applies_when_a_byte_rate_is_also_set)
 {
     struct relay *r = paced(b, 10, 1000000);
 
@@ -87,7 +88,7 @@ CASE(test_send_both_rates_hold)
     assert_in_range(r->out->count, 49, 52);
 }
 
-CASE(test_send_urgent_messages_do_not_wait_for_the_pace)
+CASE(test_urgent_messages_are_exempt_from_the_bulk_rate)
 {
     struct relay *r = paced(b, 1, 0);
 
@@ -102,7 +103,7 @@ CASE(test_send_urgent_messages_do_not_wait_for_the_pace)
     assert_in_range(fake_count(r->out, "bulk"), 9, 11);
 }
 
-CASE(test_send_rate_for_all_lanes_sends_urgent_messages_first)
+CASE(test_urgent_messages_go_first_when_all_lanes_share_the_rate)
 {
     struct relay *r;
 
@@ -116,8 +117,9 @@ CASE(test_send_rate_for_all_lanes_sends_urgent_messages_first)
     assert_in_range(r->out->count, 31, 33);
 }
 
-/* Otherwise small messages would keep the token bucket from ever filling. */
-CASE(test_send_large_urgent_message_is_paced_before_small_bulk)
+/* Small bulk messages must leave the rate limit's tokens to a waiting urgent
+ * message.  If they took each new token, the large one would never get enough. */
+CASE(test_large_urgent_message_gets_rate_tokens_before_small_bulk)
 {
     struct relay *r;
 
@@ -130,7 +132,7 @@ CASE(test_send_large_urgent_message_is_paced_before_small_bulk)
     assert_int_equal(fake_count(r->out, "urgent"), 1);
 }
 
-CASE(test_send_held_bulk_keeps_the_pace)
+CASE(test_retries_of_held_bulk_obey_the_rate_limit)
 {
     struct relay *r;
 
@@ -149,8 +151,7 @@ CASE(test_send_held_bulk_keeps_the_pace)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 100);
 }
 
-/* A send that the transport rejects uses no tokens. */
-CASE(test_send_that_failed_uses_no_tokens)
+CASE(test_send_that_the_transport_rejects_uses_no_rate_tokens)
 {
     struct relay *r = paced(b, 1, 0);
 
@@ -163,8 +164,9 @@ CASE(test_send_that_failed_uses_no_tokens)
     assert_int_equal(r->out->count, 1);
 }
 
-/* While the link is down, the relay does not wake up for each new token. */
-CASE(test_send_rate_limit_causes_no_wakeups_while_offline)
+/* While the link is down, the relay does not wake up each time the rate limit would
+ * allow another message. */
+CASE(test_rate_limit_causes_no_wakeups_while_offline)
 {
     struct relay *r = paced(b, 40, 0);
     unsigned steps;

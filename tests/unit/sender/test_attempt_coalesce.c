@@ -59,11 +59,11 @@ static void expect_balance(struct bench *b)
         0);
 }
 
-CASE(test_coalesce_offline_values_are_one_send)
+CASE(test_only_the_last_value_put_offline_is_sent)
 {
     struct relay *r = bench_up(b);
 
-    /* The first send extends the reservation over the next rows. */
+    /* The first send also reserves the seqs of the rows that are put next. */
     r->out->auto_settle = 1;
     put(b, "first", "", "");
     relay_run_ms(r, 5000);
@@ -82,7 +82,7 @@ CASE(test_coalesce_offline_values_are_one_send)
     expect_balance(b);
 }
 
-CASE(test_coalesce_value_in_flight_is_not_replaced)
+CASE(test_value_in_flight_is_not_replaced)
 {
     struct relay *r = bench_up(b);
 
@@ -101,11 +101,9 @@ CASE(test_coalesce_value_in_flight_is_not_replaced)
     expect_balance(b);
 }
 
-/*
- * Replaced rows that stay in the log are shown as dropped, even when one save
- * of the cursor records two of them.
- */
-CASE(test_coalesce_reserved_values_that_stay_are_dropped)
+/* A replaced row that was already reserved stays in the log.  Its state must be
+ * "dropped", even when one save of the cursor covers two such rows. */
+CASE(test_replaced_rows_that_were_reserved_are_shown_as_dropped)
 {
     struct relay *r = bench_up(b);
 
@@ -127,8 +125,9 @@ CASE(test_coalesce_reserved_values_that_stay_are_dropped)
     expect_balance(b);
 }
 
-/* The row is in the ring, but not reserved, when a writer deletes it. */
-CASE(test_coalesce_row_replaced_behind_the_relay_is_counted_once)
+/* The relay has read the row "old" into memory but has not reserved it.  So the
+ * writer of "new" deletes that row without the relay's knowledge. */
+CASE(test_row_replaced_after_the_relay_read_it_is_counted_once)
 {
     struct relay *r;
 
@@ -147,7 +146,7 @@ CASE(test_coalesce_row_replaced_behind_the_relay_is_counted_once)
     expect_balance(b);
 }
 
-CASE(test_coalesce_refused_value_gives_way_to_a_newer_one)
+CASE(test_refused_value_is_replaced_by_a_newer_value)
 {
     struct relay *r = bench_up(b);
 
@@ -189,18 +188,19 @@ static void check_held(struct bench *b, const char *key)
     expect_balance(b);
 }
 
-CASE(test_coalesce_held_value_gives_way_to_a_newer_one)
+CASE(test_held_value_is_replaced_by_a_newer_value)
 {
     check_held(b, "");
 }
 
-CASE(test_coalesce_held_value_of_a_key_gives_way_too)
+CASE(test_held_value_with_a_key_is_replaced_by_a_newer_value)
 {
     check_held(b, "k");
 }
 
-/* A message of the same key between the two values keeps its position. */
-CASE(test_coalesce_keeps_the_order_of_other_rows_of_the_key)
+/* The message "between" has the same key as both values but does not coalesce.  It
+ * must still be sent before the newer value. */
+CASE(test_coalescing_keeps_the_order_of_other_rows_of_the_key)
 {
     struct relay *r = up_and_refusing(b);
 
@@ -214,9 +214,8 @@ CASE(test_coalesce_keeps_the_order_of_other_rows_of_the_key)
     expect_balance(b);
 }
 
-/*
- * Leaves a held value in flight again, and a newer one waiting for its PUBACK.
- */
+/* Returns a relay that has resent the held value "1" and awaits its PUBACK.  The
+ * newer value "2" is put but must not be sent before that PUBACK. */
 static struct relay *held_and_newer(struct bench *b)
 {
     struct relay *r = bench_up(b);
@@ -232,7 +231,7 @@ static struct relay *held_and_newer(struct bench *b)
     return r;
 }
 
-CASE(test_coalesce_newer_value_waits_for_a_held_one_in_flight)
+CASE(test_newer_value_waits_for_a_held_value_in_flight)
 {
     struct relay *r = held_and_newer(b);
 
@@ -244,7 +243,7 @@ CASE(test_coalesce_newer_value_waits_for_a_held_one_in_flight)
     expect_balance(b);
 }
 
-CASE(test_coalesce_held_value_that_is_due_gives_way)
+CASE(test_held_value_that_is_due_for_a_retry_is_still_replaced)
 {
     struct relay *r = up_and_refusing(b);
 
@@ -260,7 +259,7 @@ CASE(test_coalesce_held_value_that_is_due_gives_way)
     expect_balance(b);
 }
 
-CASE(test_coalesce_value_refused_again_gives_way)
+CASE(test_value_refused_twice_is_replaced_by_a_newer_value)
 {
     struct relay *r = held_and_newer(b);
 
@@ -276,7 +275,7 @@ CASE(test_coalesce_value_refused_again_gives_way)
  * A row for another destination is counted once, even if it is both passed and
  * replaced.
  */
-CASE(test_coalesce_row_of_another_destination_is_counted_once)
+CASE(test_replaced_row_of_another_destination_is_counted_once)
 {
     struct relay *r = bench_up(b);
 
@@ -297,7 +296,7 @@ CASE(test_coalesce_row_of_another_destination_is_counted_once)
         "3|11|1|2|0");
 }
 
-CASE(test_coalesce_kill_before_the_save_counts_once)
+CASE(test_replaced_rows_are_counted_once_after_the_relay_is_killed)
 {
     struct relay *r = bench_up(b);
     struct relay other;
@@ -326,10 +325,12 @@ enum { VALUES = 4 };
 
 struct play {
     struct bench *b;
-    uint32_t max_rows; /* with drop_oldest; 0: any number */
+    uint32_t max_rows; /* limit for drop_oldest, or 0 for no limit */
     unsigned random;
     long long last_put[VALUES];
-    long long arrived[VALUES]; /* seq of the last that was acknowledged */
+    /* For each coalesce value, the seq of the last message that was
+     * acknowledged. */
+    long long arrived[VALUES];
 };
 
 static unsigned pick(struct play *p, unsigned n)
@@ -338,7 +339,8 @@ static unsigned pick(struct play *p, unsigned n)
     return (p->random >> 8) % n;
 }
 
-/* Puts a message.  Returns 0 if the outbox is full of reserved rows. */
+/* Puts a message and returns 1.  Returns 0 if the outbox is full, which happens
+ * when all its rows are reserved and cannot be dropped. */
 static int take(
     struct play *p, const char *topic, const char *coalesce, const char *key)
 {
@@ -459,12 +461,12 @@ static void play(struct bench *b, uint32_t max_rows)
     expect_balance(b);
 }
 
-CASE(test_coalesce_random_run_delivers_the_last_values)
+CASE(test_last_values_arrive_after_random_operations)
 {
     play(b, 0);
 }
 
-CASE(test_coalesce_random_run_with_a_limit_balances_the_ledger)
+CASE(test_ledger_balances_after_random_operations_with_a_row_limit)
 {
     play(b, 12);
     assert_true(sql_get(b->w.t.app, "SELECT ifnull(sum(n), 0) FROM outbox_lost"

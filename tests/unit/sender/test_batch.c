@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Which messages share a packet, and which of a pipelined key are in flight
- * together: the rules of docs/wire-format.md and docs/concepts.md. */
+/* Tests which messages share a batch, and which messages of a pipelined key are in
+ * flight together.  The rules are in docs/wire-format.md and docs/concepts.md. */
 #include "relay.h"
 #include "sound.h"
 #include "unit.h"
@@ -81,7 +81,7 @@ static const char *send_all(struct bench *b)
     return packets;
 }
 
-CASE(test_requests_and_replies_go_alone)
+CASE(test_requests_and_replies_are_not_batched)
 {
     put(b, ", headers",
         "('t', 'a', '{\"response_topic\":\"r\"}'),"
@@ -91,7 +91,7 @@ CASE(test_requests_and_replies_go_alone)
     assert_string_equal(send_all(b), "1 1 1 2");
 }
 
-CASE(test_lifetimes_differ_by_an_eighth_at_most)
+CASE(test_ttls_within_a_batch_differ_by_at_most_an_eighth)
 {
     put_with_ttl(b, 80000, 0);
     put_with_ttl(b, 90000, 0);
@@ -112,7 +112,7 @@ CASE(test_an_expired_message_is_left_out_of_a_batch)
         sql_text(b->w.t.app, "SELECT lo, reason FROM outbox_lost"), "3|ttl");
 }
 
-CASE(test_a_malformed_message_dies_alone)
+CASE(test_a_malformed_message_becomes_dead_and_the_rest_are_sent)
 {
     put(b, ", headers",
         "('t', 'a', NULL), ('t', 'b', NULL),"
@@ -123,7 +123,7 @@ CASE(test_a_malformed_message_dies_alone)
         "bad|dead");
 }
 
-CASE(test_raw_messages_share_their_content_type)
+CASE(test_raw_messages_are_batched_only_with_the_same_content_type)
 {
     b->r.options.envelope = "raw";
     put(b, ", content_type",
@@ -132,7 +132,9 @@ CASE(test_raw_messages_share_their_content_type)
     assert_string_equal(send_all(b), "2 1 2");
 }
 
-/* It is wrapped only where a consumer would mistake it for a batch. */
+/* A raw payload that starts with the batch marker is wrapped in a batch of one, but
+ * only where a consumer could mistake it for a batch.  That is not so on MQTT 5 or
+ * for a topic in raw_topics. */
 CASE(test_a_payload_that_looks_like_a_batch_is_wrapped)
 {
     b->r.options.envelope = "raw";
@@ -149,7 +151,7 @@ CASE(test_a_payload_that_looks_like_a_batch_is_wrapped)
     assert_int_equal(b->r.out->sent[2].payload_len, 4);
 }
 
-CASE(test_a_batch_fits_the_profile)
+CASE(test_a_batch_stays_within_the_size_limit_of_the_broker_profile)
 {
     b->r.options.envelope = "raw";
     b->r.options.profile = "aws";
@@ -158,7 +160,7 @@ CASE(test_a_batch_fits_the_profile)
     assert_string_equal(send_all(b), "2 2");
 }
 
-CASE(test_a_batch_fits_a_mebibyte)
+CASE(test_a_batch_is_at_most_one_mebibyte)
 {
     b->r.options.window_bytes = 16777216;
     put_many(b, 14, "x'ff' || zeroblob(60000)"); /* 80 kB as base64 */
@@ -194,7 +196,7 @@ CASE(test_a_batch_that_the_transport_refuses_is_split)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-CASE(test_deflate_needs_a_port_that_has_it)
+CASE(test_compress_deflate_is_rejected_without_zlib)
 {
     struct postbag_fault why;
 
@@ -207,7 +209,8 @@ CASE(test_deflate_needs_a_port_that_has_it)
 
 /* ---- order of a key ---- */
 
-/* Returns the size of each round of sends, all of which is then settled. */
+/* Acknowledges everything in flight, round after round, until nothing is left.
+ * Returns the number of messages in each round, such as "3 2 1". */
 static const char *rounds(struct bench *b)
 {
     static char out[100];
@@ -241,7 +244,7 @@ CASE(test_retained_and_coalescing_messages_are_not_pipelined)
     assert_string_equal(rounds(b), "1 1 2 1 1");
 }
 
-CASE(test_a_batch_does_not_overtake_its_key)
+CASE(test_a_batch_omits_a_message_whose_key_has_an_older_one_pending)
 {
     put(b, ", key",
         "('t', 'a', NULL), ('other', 'b', 'k'), ('t', 'c', 'k'),"
@@ -267,7 +270,7 @@ CASE(test_a_batch_does_not_overtake_a_held_message)
         "a|retry c|behind");
 }
 
-CASE(test_an_oversize_column_kills_only_its_message)
+CASE(test_an_oversize_column_makes_only_its_own_message_dead)
 {
     put(b, ", boot",
         "('t', 'a', NULL), ('t', 'bad', zeroblob(8400000)),"
@@ -279,7 +282,7 @@ CASE(test_an_oversize_column_kills_only_its_message)
         "bad|dead|1|malformed: column boot");
 }
 
-CASE(test_a_payload_above_a_mebibyte_goes_alone)
+CASE(test_a_payload_above_a_mebibyte_is_not_batched)
 {
     struct relay *r;
 

@@ -23,7 +23,7 @@ static unsigned sent(const struct bench *b)
     return b->r.e.shared.meter.sent;
 }
 
-/* Returns with one message waiting. */
+/* Starts a relay and puts one bulk message, which waits for a fuller batch. */
 static struct bench *start(struct bench *b)
 {
     b->r.options.batch_max = 16;
@@ -54,7 +54,7 @@ static void assert_leaves_with(struct bench *b, unsigned count)
     assert_int_equal(sent(b), count);
 }
 
-CASE(test_the_wait_follows_the_oldest_row_not_the_wall_clock)
+CASE(test_the_wait_counts_from_the_oldest_row_and_ignores_clock_jumps)
 {
     struct bench *b = start(*state);
 
@@ -76,10 +76,11 @@ CASE(test_waiting_neither_polls_nor_writes)
     b->r.steps = 0;
     relay_idle_ms(&b->r, 20 * MINUTE_MS);
     assert_int_equal(b->r.e.db.commits, commits);
-    assert_in_range(b->r.steps, 1, 20 * 30); /* poll_ms and the lease */
+    /* The relay wakes up only for its regular poll (poll_ms) and for the lease. */
+    assert_in_range(b->r.steps, 1, 20 * 30);
 }
 
-CASE(test_a_full_batch_leaves)
+CASE(test_a_full_batch_is_sent_at_once)
 {
     assert_leaves_with(start(*state), 16);
 }
@@ -126,7 +127,7 @@ CASE(test_a_ttl_shortens_the_wait)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_the_wait_ends_before_a_detach)
+    test_the_wait_ends_before_detach_after_s_has_passed)
 {
     b->r.options.detach_after_s = 600;
     assert_leaves_in(start(b), 5 * MINUTE_MS, 1);
@@ -148,7 +149,7 @@ CASE(test_retained_and_forwarded_messages_end_the_wait)
     assert_int_equal(sent(*state), 3);
 }
 
-CASE(test_a_value_that_is_always_replaced_leaves)
+CASE(test_a_value_that_is_replaced_repeatedly_is_still_sent_in_time)
 {
     struct bench *b = start(*state);
 
@@ -160,7 +161,7 @@ CASE(test_a_value_that_is_always_replaced_leaves)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_the_wait_does_not_miss_the_bulk_window)
+    test_the_wait_ends_before_the_bulk_hours_are_over)
 {
     b->r.options.bulk_hours = "00:00-01:00";
     b->w.sim.wall_ms -= b->w.sim.wall_ms % (24 * 60 * MINUTE_MS);
@@ -207,7 +208,7 @@ CASE(test_a_drain_on_a_standby_ends_the_wait)
     assert_leaves_in(b, WAIT_MS, 1);
 }
 
-CASE(test_a_standby_does_not_take_over)
+CASE(test_a_standby_does_not_take_over_while_a_batch_waits)
 {
     static struct relay standby;
     struct bench *b = start(*state);
@@ -224,7 +225,7 @@ CASE(test_a_standby_does_not_take_over)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_health_reports_no_delay)
+    test_health_does_not_report_a_waiting_message_as_late)
 {
     b->r.options.health_topic = "health";
     relay_idle_ms(&start(b)->r, WAIT_MS - 1000);

@@ -38,17 +38,15 @@ PLAIN_CASE(test_bucket_without_a_rate_is_never_empty)
     assert_true(postbag__bucket_ready_us(&b, UINT32_MAX) <= 0);
 }
 
-PLAIN_CASE(test_bucket_begins_empty)
+PLAIN_CASE(test_bucket_starts_empty)
 {
     postbag__bucket_init(&b, 40, 500);
     assert_int_equal(postbag__bucket_ready_us(&b, 1), 500 + 25000);
 }
 
-/*
- * After an idle hour the burst is an eighth of the rate.  Then the rate
- * applies.
- */
-PLAIN_CASE(test_bucket_no_second_has_more_than_rate_and_burst)
+/* After an idle hour, the bucket grants an eighth of a second's tokens at once, but
+ * at least one.  From then on it grants tokens at the configured rate. */
+PLAIN_CASE(test_idle_bucket_grants_one_burst_and_then_only_the_rate)
 {
     static const uint32_t rates[] = {1, 3, 7, 8, 9, 40, 1000, 333333};
 
@@ -63,7 +61,7 @@ PLAIN_CASE(test_bucket_no_second_has_more_than_rate_and_burst)
     }
 }
 
-PLAIN_CASE(test_bucket_rate_is_kept_to_the_token_for_a_day)
+PLAIN_CASE(test_bucket_grants_exactly_its_rate_over_a_day)
 {
     postbag__bucket_init(&b, 31, 0);
     assert_int_equal(take_all(0, 86400 * second + 1), 31 * 86400);
@@ -72,7 +70,7 @@ PLAIN_CASE(test_bucket_rate_is_kept_to_the_token_for_a_day)
 /*
  * A late caller, such as a busy engine, loses no tokens up to the burst size.
  */
-PLAIN_CASE(test_bucket_late_caller_loses_no_tokens)
+PLAIN_CASE(test_caller_that_comes_late_loses_no_tokens)
 {
     int64_t taken = 0;
 
@@ -85,7 +83,7 @@ PLAIN_CASE(test_bucket_late_caller_loses_no_tokens)
     assert_in_range(taken, 3995, 4000);
 }
 
-PLAIN_CASE(test_bucket_when_full_grants_more_than_its_capacity)
+PLAIN_CASE(test_full_bucket_grants_a_request_larger_than_its_capacity)
 {
     postbag__bucket_init(&b, 800, 0);
     /* No request waits longer than it takes to fill the bucket: 1/8 second. */
@@ -99,7 +97,7 @@ PLAIN_CASE(test_bucket_when_full_grants_more_than_its_capacity)
         postbag__bucket_ready_us(&b, 1), 125000 + 4901 * second / 800);
 }
 
-PLAIN_CASE(test_bucket_long_pause_and_large_debt_do_not_overflow)
+PLAIN_CASE(test_long_pause_and_large_debt_do_not_overflow)
 {
     postbag__bucket_init(&b, UINT32_MAX, 0);
     assert_true(postbag__bucket_ready_us(&b, UINT32_MAX) <= second);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Tests the bulk limit on a simulated GPRS link, where sending a packet takes
- * one second and the round trip takes another.
- */
+/* Tests the limit on the bulk bytes in flight, which adapts to the link.  On the
+ * simulated GPRS link, sending a packet takes one second and the round trip takes
+ * another. */
 #include "sender/bulk_limit.h"
 
 #include "unit.h"
@@ -18,7 +17,8 @@ struct path {
     unsigned sent, answered;
 };
 
-/* Sends what the limit allows, with this extra delay, and takes one PUBACK. */
+/* Sends as many packets as the limit allows, then processes the next PUBACK.  The
+ * PUBACKs of the new packets will be late by extra_s seconds. */
 static void step(struct path *p, int64_t extra_s)
 {
     unsigned at;
@@ -41,7 +41,8 @@ static void step(struct path *p, int64_t extra_s)
     p->window.packets -= PACKET;
 }
 
-/* Runs until the round trip is about to be measured again. */
+/* Restarts the limit, and sends until the limit has let the link empty in order to
+ * measure the round trip time again. */
 static void run_until_drained(struct path *p)
 {
     postbag__bulk_limit_restart(&p->limit, 5 * SECOND);

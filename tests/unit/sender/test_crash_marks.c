@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how crashes are counted against the message that was in flight. */
+/* Tests how crashes are counted against the message that was in flight.  A crash
+ * mark names that message and holds its count.  After repeated crashes, messages
+ * are isolated, which means sent one at a time. */
 #include "sender/crash_marks.h"
 
 #include <string.h>
@@ -8,7 +10,8 @@
 
 enum { LANE = 1, WINDOW = 3 };
 
-/* Returns the marks as a process finds them after a crash. */
+/* Returns the crash marks as a restarted process finds them.  Rows up to `upto` may
+ * have been in flight, and `deaths` crashes are counted against row `seq`. */
 static struct crash_marks after(int64_t upto, int64_t seq, int deaths)
 {
     struct crash_marks t;
@@ -36,7 +39,7 @@ static int send_row(struct crash_marks *t, int64_t seq)
     return t->marks[LANE].crashes;
 }
 
-PLAIN_CASE(test_crash_marks_orderly_start_marks_nothing)
+PLAIN_CASE(test_no_crash_is_counted_after_a_clean_start)
 {
     struct crash_marks t;
 
@@ -45,7 +48,7 @@ PLAIN_CASE(test_crash_marks_orderly_start_marks_nothing)
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-PLAIN_CASE(test_crash_marks_first_row_is_marked_and_no_other)
+PLAIN_CASE(test_crash_is_counted_only_against_the_first_row_resent)
 {
     struct crash_marks t = after(9, 0, 0);
 
@@ -56,14 +59,14 @@ PLAIN_CASE(test_crash_marks_first_row_is_marked_and_no_other)
     assert_int_equal(send_row(&t, 7), 0);
 }
 
-PLAIN_CASE(test_crash_marks_row_that_was_not_in_flight_is_not_marked)
+PLAIN_CASE(test_crash_is_not_counted_against_a_row_that_was_not_in_flight)
 {
     struct crash_marks t = after(9, 0, 0);
 
     assert_int_equal(send_row(&t, 10), 0);
 }
 
-PLAIN_CASE(test_crash_marks_isolation_starts_at_a_count_of_two)
+PLAIN_CASE(test_rows_are_sent_one_at_a_time_after_two_crashes)
 {
     struct crash_marks t = after(9, 5, 1);
 
@@ -76,14 +79,14 @@ PLAIN_CASE(test_crash_marks_isolation_starts_at_a_count_of_two)
     assert_int_equal(send_row(&t, 5), 4);
 }
 
-PLAIN_CASE(test_crash_marks_count_restarts_for_another_row)
+PLAIN_CASE(test_crash_count_starts_at_one_for_a_different_row)
 {
     struct crash_marks t = after(9, 5, 1);
 
     assert_int_equal(send_row(&t, 6), 1);
 }
 
-PLAIN_CASE(test_crash_marks_every_row_is_marked_during_isolation)
+PLAIN_CASE(test_each_row_sent_in_isolation_gets_the_next_crash_count)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -94,7 +97,7 @@ PLAIN_CASE(test_crash_marks_every_row_is_marked_during_isolation)
     assert_int_equal(send_row(&t, 20), 3);
 }
 
-PLAIN_CASE(test_crash_marks_isolation_ends_after_a_window_of_answers)
+PLAIN_CASE(test_isolation_ends_once_a_window_of_messages_is_answered)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -107,7 +110,7 @@ PLAIN_CASE(test_crash_marks_isolation_ends_after_a_window_of_answers)
     assert_int_equal(send_row(&t, 8), 0);
 }
 
-PLAIN_CASE(test_crash_marks_isolation_ends_past_the_rows_in_flight)
+PLAIN_CASE(test_isolation_ends_when_the_cursor_passes_all_resent_rows)
 {
     struct crash_marks t = after(6, 5, 2);
 
@@ -119,8 +122,9 @@ PLAIN_CASE(test_crash_marks_isolation_ends_past_the_rows_in_flight)
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-/* Answers to urgent messages do not end the isolation. */
-PLAIN_CASE(test_crash_marks_isolation_lasts_until_the_row_is_settled)
+/* After repeated crashes, messages are isolated: they are sent one at a time.
+ * Answers in another lane do not end this while the suspected row is unsettled. */
+PLAIN_CASE(test_isolation_lasts_until_the_suspected_row_is_settled)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -129,11 +133,12 @@ PLAIN_CASE(test_crash_marks_isolation_lasts_until_the_row_is_settled)
         postbag__marks_note_answer(&t, LANE + 1, seq);
     }
     assert_int_equal(postbag__marks_isolate(&t), 1);
-    postbag__marks_note_cursor(&t, LANE, 5); /* for example, it was dropped */
+    /* The cursor passes row 5 without an answer, as when that row is dropped. */
+    postbag__marks_note_cursor(&t, LANE, 5);
     assert_int_equal(postbag__marks_isolate(&t), 0);
 }
 
-PLAIN_CASE(test_crash_marks_isolation_for_a_held_row_ignores_cursors)
+PLAIN_CASE(test_moving_cursor_does_not_end_the_isolation_of_a_held_row)
 {
     struct crash_marks t;
 
@@ -145,7 +150,7 @@ PLAIN_CASE(test_crash_marks_isolation_for_a_held_row_ignores_cursors)
     assert_int_equal(postbag__marks_isolate(&t), 1);
 }
 
-PLAIN_CASE(test_crash_marks_disconnect_undoes_the_count)
+PLAIN_CASE(test_disconnect_undoes_the_crash_count_raised_before_the_send)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -154,12 +159,13 @@ PLAIN_CASE(test_crash_marks_disconnect_undoes_the_count)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     postbag__marks_note_saved(&t);
-    postbag__marks_note_disconnect(&t); /* changes nothing */
+    /* A second disconnect does not lower the crash count again. */
+    postbag__marks_note_disconnect(&t);
     assert_int_equal(postbag__marks_crashes(&t, LANE, 5), 2);
     assert_int_equal(send_row(&t, 5), 3);
 }
 
-PLAIN_CASE(test_crash_marks_postponed_send_is_counted_once)
+PLAIN_CASE(test_postponed_send_raises_the_crash_count_only_once)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -169,7 +175,7 @@ PLAIN_CASE(test_crash_marks_postponed_send_is_counted_once)
     assert_int_equal(t.marks[LANE].crashes, 3);
 }
 
-PLAIN_CASE(test_crash_marks_sending_another_row_undoes_the_count)
+PLAIN_CASE(test_sending_another_row_undoes_the_raised_crash_count)
 {
     struct crash_marks t = after(9, 5, 2);
 
@@ -184,7 +190,7 @@ PLAIN_CASE(test_crash_marks_sending_another_row_undoes_the_count)
     assert_int_equal(postbag__marks_are_unsaved(&t), 1);
 }
 
-PLAIN_CASE(test_crash_marks_inconclusive_send_is_not_counted)
+PLAIN_CASE(test_inconclusive_send_does_not_raise_the_crash_count)
 {
     struct crash_marks t;
 

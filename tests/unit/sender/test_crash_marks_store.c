@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how crash marks are loaded, saved and cleared in the database. */
+/* Tests how crash marks are loaded, saved and cleared in the database.  A crash
+ * mark counts the crashes that happened while a certain row was in flight. */
 #include "sender/crash_marks.h"
 
 #include <stdlib.h>
@@ -79,7 +80,7 @@ static int64_t stored_crashes(const struct dest *d, int64_t seq)
     return row.crashes;
 }
 
-CASE(test_crash_marks_store_loads_the_saved_mark_of_a_lane)
+CASE(test_saved_crash_count_of_a_lane_is_loaded)
 {
     s->lanes[2].acked = 3;
     s->lanes[2].begun = 8;
@@ -92,7 +93,7 @@ CASE(test_crash_marks_store_loads_the_saved_mark_of_a_lane)
     assert_int_equal(s->trial.marks[0].is_open, 0);
 }
 
-CASE(test_crash_marks_store_ignores_the_mark_of_a_settled_row)
+CASE(test_crash_count_of_a_settled_row_is_ignored)
 {
     s->lanes[2].acked = 5;
     s->lanes[2].begun = 8;
@@ -103,7 +104,7 @@ CASE(test_crash_marks_store_ignores_the_mark_of_a_settled_row)
     assert_int_equal(s->trial.marks[2].crashes, 0);
 }
 
-CASE(test_crash_marks_store_held_rows_count_until_they_are_suspects)
+CASE(test_highest_crash_count_of_held_rows_is_loaded_without_suspects)
 {
     load(s);
     assert_int_equal(s->trial.marks[MARK_HELD].upto, 6);
@@ -117,7 +118,7 @@ CASE(test_crash_marks_store_held_rows_count_until_they_are_suspects)
     assert_int_equal(stored_crashes(&s->s, 99), 0);
 }
 
-CASE(test_crash_marks_store_postpones_a_suspect_with_a_reason)
+CASE(test_saving_a_suspect_postpones_its_retry_and_stores_the_reason)
 {
     save(s, MARK_HELD, 4, 5);
     assert_string_equal(held(s, 4), "5|NULL||e");
@@ -126,7 +127,7 @@ CASE(test_crash_marks_store_postpones_a_suspect_with_a_reason)
         "6|77|01000000000000000000000000000000|" HELD_CRASH_SUSPECT);
 }
 
-CASE(test_crash_marks_store_writes_only_unsaved_marks)
+CASE(test_only_changed_crash_counts_are_written)
 {
     save(s, MARK_HELD, 4, 3);
     memset(&s->trial, 0, sizeof(s->trial));
@@ -135,7 +136,7 @@ CASE(test_crash_marks_store_writes_only_unsaved_marks)
     assert_string_equal(held(s, 4), "3|NULL||e");
 }
 
-CASE(test_crash_marks_store_clear_keeps_only_suspects)
+CASE(test_clearing_resets_all_crash_counts_except_those_of_suspects)
 {
     sql_run(s->t.app, "UPDATE outbox_cursor SET acked = 7, sent_hi = 135"
                       " WHERE lane = 1");

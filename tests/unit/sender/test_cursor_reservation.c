@@ -25,7 +25,7 @@ static void go_down(struct relay *r)
     relay_run_ms(r, 3000);
 }
 
-CASE(test_release_unreserves_unsent_rows_on_a_disconnect)
+CASE(test_disconnect_releases_the_reservation_of_unsent_rows)
 {
     struct relay *r = bench_up(b);
 
@@ -44,7 +44,7 @@ CASE(test_release_unreserves_unsent_rows_on_a_disconnect)
 }
 
 /* A cursor save after the disconnect does not leave unsent rows reserved. */
-CASE(test_release_outlives_a_late_save)
+CASE(test_cursor_save_after_a_disconnect_reserves_no_unsent_rows)
 {
     struct relay *r;
 
@@ -61,8 +61,9 @@ CASE(test_release_outlives_a_late_save)
         "1|3");
 }
 
-/* After a kill, any stored row may have been sent, but no future row was. */
-CASE(test_release_after_a_kill_ends_at_the_newest_row)
+/* After a kill, any stored row may have been sent, so all five stay reserved.  Only
+ * the reservation of seqs that no row has yet is released. */
+CASE(test_reservation_ends_at_the_newest_row_after_a_kill)
 {
     struct relay *r = bench_up(b);
     struct relay other;
@@ -79,11 +80,11 @@ CASE(test_release_after_a_kill_ends_at_the_newest_row)
     relay_close(&other);
 }
 
-CASE(test_release_lets_a_full_outbox_drop)
+CASE(test_full_outbox_can_drop_rows_after_a_disconnect)
 {
     struct relay *r;
 
-    b->r.options.max_rows = 11; /* 10 for bulk */
+    b->r.options.max_rows = 11; /* bulk may use 10 of these rows */
     b->r.options.overflow = "drop_oldest";
     r = bench_up(b);
     r->out->auto_settle = 1;
@@ -102,7 +103,7 @@ CASE(test_release_lets_a_full_outbox_drop)
 }
 
 /* The reservation is released only once per disconnect. */
-CASE(test_release_writes_nothing_more_while_offline)
+CASE(test_nothing_is_written_offline_once_the_reservation_is_released)
 {
     struct relay *r = bench_up(b);
     int64_t version;
@@ -124,7 +125,8 @@ static const char *held(struct bench *b)
         " ', '), '') FROM (SELECT * FROM outbox_held ORDER BY seq)");
 }
 
-/* Leaves b1 and b2 acknowledged and a1 in flight.  a2 to a4 wait behind a1. */
+/* Puts a1 to a4 with the key "a", and b1 and b2 with the key "b".  On return, b1
+ * and b2 are acknowledged, a1 is in flight, and a2 to a4 wait for a1. */
 static struct relay *overtaken(struct bench *b)
 {
     static const char *const rows[][2] = {{"a1", "a"}, {"a2", "a"}, {"b1", "b"},
@@ -157,7 +159,7 @@ static const char *next_life(struct bench *b)
     return fake_topics(r->out, 0);
 }
 
-CASE(test_release_repeats_nothing_that_was_acknowledged)
+CASE(test_no_acknowledged_message_is_resent_after_a_clean_stop)
 {
     struct relay *r = overtaken(b);
 
@@ -173,14 +175,14 @@ CASE(test_release_repeats_nothing_that_was_acknowledged)
         sql_get(b->w.t.app, "SELECT sum(delivered) FROM outbox_cursor"), 6);
 }
 
-CASE(test_release_keeps_what_was_not_acknowledged_in_order)
+CASE(test_clean_stop_holds_unacknowledged_messages_in_order)
 {
     relay_close(overtaken(b));
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
     assert_string_equal(next_life(b), "a1 a2 a3 a4");
 }
 
-CASE(test_release_respects_held_max_per_key)
+CASE(test_clean_stop_respects_held_max_per_key)
 {
     b->r.options.held_max_per_key = 2;
     relay_close(overtaken(b));
@@ -189,11 +191,10 @@ CASE(test_release_respects_held_max_per_key)
     assert_string_equal(held(b), "");
 }
 
-/*
- * Row 9 waits in the ring for k1, unreserved, when a newer value replaces it.
- * The writer has already counted it as dropped.
- */
-CASE(test_release_does_not_hold_a_row_that_a_writer_dropped)
+/* The relay has read row 9, the first "value", but has not reserved it because it
+ * waits for k1 of the same key.  Then a newer value replaces row 9.  The writer
+ * counts it as dropped, so the stopping relay must not copy it to outbox_held. */
+CASE(test_clean_stop_does_not_hold_a_row_that_a_writer_dropped)
 {
     struct relay *r;
 
@@ -219,8 +220,9 @@ CASE(test_release_does_not_hold_a_row_that_a_writer_dropped)
         "11|8|1");
 }
 
-/* Otherwise the whole backlog of that key would be copied to outbox_held. */
-CASE(test_release_lets_the_next_of_the_key_wait_in_the_log)
+/* The stop holds a1 to a3, but a4 of the same key must stay in the log after the
+ * restart.  Holding such rows would copy the key's whole backlog to outbox_held. */
+CASE(test_later_row_of_a_key_held_by_a_stop_stays_in_the_log)
 {
     relay_close(overtaken(b));
     relay_init(&b->r, &b->w);
@@ -230,11 +232,9 @@ CASE(test_release_lets_the_next_of_the_key_wait_in_the_log)
     assert_string_equal(held(b), "a1 retry 0, a2 behind 0, a3 behind 0");
 }
 
-/*
- * Puts `rows` messages of one key.  The first is refused once and then
- * delivered.  Then puts one more message of that key and one of another key,
- * and lets the relay read both.  The ring has 12 rows.
- */
+/* Puts `rows` messages of the key "a".  The first is refused once, so the rest are
+ * held, and then it is delivered.  Then puts "late" with the same key and "b" with
+ * another key.  The relay reads up to 12 rows ahead, so it sees both. */
 static struct relay *long_queue(struct bench *b, int rows)
 {
     struct relay *r;
@@ -246,7 +246,8 @@ static struct relay *long_queue(struct bench *b, int rows)
     relay_run_ms(r, 100);
     fake_settle(r->out, 0, 0x80);
     relay_run_ms(r, 3000);
-    fake_settle(r->out, 1, 0); /* the next was never refused */
+    /* The retry of the first message succeeds.  The second was never refused. */
+    fake_settle(r->out, 1, 0);
     relay_run_ms(r, 100);
     relay_put_key(r, "late", "a");
     relay_put_key(r, "b", "b");
@@ -261,18 +262,16 @@ static int64_t is_held(struct bench *b, const char *topic)
         "SELECT count(*) FROM outbox_held WHERE topic = '%s'", topic);
 }
 
-/*
- * Waiting in the log behind a queue longer than the ring would block the
- * cursor.
- */
-CASE(test_release_joins_a_queue_longer_than_the_ring)
+/* More rows of the key are held than the 12 that the relay reads ahead.  So "late"
+ * is held too: waiting in the log for all of them would block the cursor. */
+CASE(test_new_row_is_held_if_many_rows_of_its_key_are_held)
 {
     (void)long_queue(b, 1 + 13);
     assert_int_equal(is_held(b, "a"), 13);
     assert_int_equal(is_held(b, "late"), 1);
 }
 
-CASE(test_release_makes_no_queue_longer_than_the_ring)
+CASE(test_new_row_stays_in_the_log_if_few_rows_of_its_key_are_held)
 {
     struct relay *r = long_queue(b, 1 + 12);
 
@@ -283,7 +282,7 @@ CASE(test_release_makes_no_queue_longer_than_the_ring)
     assert_int_equal(is_held(b, "late"), 0);
 }
 
-CASE(test_release_holds_nothing_if_pubacks_came_in_order)
+CASE(test_clean_stop_holds_nothing_if_pubacks_came_in_order)
 {
     struct relay *r = bench_up(b);
 
@@ -294,7 +293,8 @@ CASE(test_release_holds_nothing_if_pubacks_came_in_order)
     assert_string_equal(held(b), "");
 }
 
-/* Each second, 30 rows of 1 kB arrive and are delivered. */
+/* Puts and delivers 30 rows of 1 kB per second while the cursor is rarely saved.
+ * Asserts that the size limit drops nothing. */
 static void put_and_deliver(struct bench *b)
 {
     b->r.options.overflow = "drop_oldest";
@@ -312,13 +312,13 @@ static void put_and_deliver(struct bench *b)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-CASE(test_delivered_rows_do_not_fill_max_bytes)
+CASE(test_delivered_rows_do_not_count_against_max_bytes)
 {
     b->r.options.max_bytes = 100 * 1024;
     put_and_deliver(b);
 }
 
-CASE(test_delivered_rows_do_not_fill_max_rows)
+CASE(test_delivered_rows_do_not_count_against_max_rows)
 {
     b->r.options.max_rows = 100;
     put_and_deliver(b);

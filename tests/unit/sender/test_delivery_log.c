@@ -13,7 +13,7 @@ static struct postbag_stats stats(struct relay *r)
     return s;
 }
 
-CASE(test_note_each_attempt_has_one_outcome)
+CASE(test_each_attempt_is_counted_under_one_outcome)
 {
     static const int reasons[] = {0, 0x87, 0x90, 0x97, 0x80};
     struct relay *r = bench_up(b);
@@ -37,7 +37,7 @@ CASE(test_note_each_attempt_has_one_outcome)
     assert_null(strstr(r->log, "event=attempt"));
 }
 
-CASE(test_note_unsendable_row_is_dead_without_an_attempt)
+CASE(test_unsendable_row_is_dead_without_an_attempt)
 {
     struct relay *r = bench_up(b);
 
@@ -48,7 +48,7 @@ CASE(test_note_unsendable_row_is_dead_without_an_attempt)
     assert_int_equal(stats(r).dead_unsendable, 1);
 }
 
-CASE(test_note_latency_is_measured_from_the_put)
+CASE(test_latency_is_measured_from_the_put)
 {
     struct relay *r = bench_up(b);
 
@@ -63,7 +63,7 @@ CASE(test_note_latency_is_measured_from_the_put)
     assert_int_equal(stats(r).put_to_puback.sum_ms, 4070);
 }
 
-CASE(test_note_log_attempts_logs_each_attempt)
+CASE(test_option_log_attempts_logs_each_attempt)
 {
     struct relay *r;
 

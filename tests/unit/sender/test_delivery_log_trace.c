@@ -59,7 +59,7 @@ static const char *parent_of(struct bench *b, const char *header)
     return line->parent;
 }
 
-CASE(test_trace_parent_is_valid_or_none)
+CASE(test_traceparent_is_logged_only_if_it_is_valid)
 {
     static const char right[] = "00-" TRACE "-" SPAN "-01";
     static const char *const wrong[] = {"", "00-", ("00-" TRACE),
@@ -73,7 +73,7 @@ CASE(test_trace_parent_is_valid_or_none)
         assert_string_equal(parent_of(*state, wrong[i]), "-");
 }
 
-CASE(test_trace_of_a_row_that_is_gone_is_empty)
+CASE(test_attempt_of_a_deleted_row_is_logged_without_an_id)
 {
     const struct line *line = log_attempt(bench_up(*state), 7);
 

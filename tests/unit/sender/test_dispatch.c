@@ -21,7 +21,7 @@ static void put_sql(struct bench *b, const char *columns, const char *values)
 
 /* ---- the window ---- */
 
-CASE(test_fill_window_is_never_exceeded)
+CASE(test_window_is_never_exceeded)
 {
     struct relay *r;
 
@@ -35,12 +35,13 @@ CASE(test_fill_window_is_never_exceeded)
     }
     relay_run_ms(r, 10);
     assert_int_equal(r->out->count, 100);
-    /* bulk leaves a slot to urgent messages */
+    /* Bulk uses only 7 of the window's 8 slots.  One is kept for urgent
+     * messages. */
     assert_int_equal(r->out->most_in_flight, 7);
     assert_int_equal(r->link->was_used, 1);
 }
 
-CASE(test_fill_receive_maximum_bounds_the_window)
+CASE(test_receive_maximum_limits_the_messages_in_flight)
 {
     struct relay *r;
 
@@ -56,7 +57,7 @@ CASE(test_fill_receive_maximum_bounds_the_window)
     assert_int_equal(r->out->most_in_flight, 3);
 }
 
-CASE(test_fill_receive_maximum_of_one_still_sends_bulk)
+CASE(test_bulk_is_still_sent_with_a_receive_maximum_of_one)
 {
     struct relay *r;
 
@@ -69,7 +70,7 @@ CASE(test_fill_receive_maximum_of_one_still_sends_bulk)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-CASE(test_fill_bytes_in_flight_are_bounded)
+CASE(test_bytes_in_flight_are_bounded)
 {
     struct relay *r;
 
@@ -82,11 +83,12 @@ CASE(test_fill_bytes_in_flight_are_bounded)
         (void)fake_settle_all(r->out, 0);
     }
     assert_int_equal(r->out->count, 30);
-    /* Bulk may use seven eighths of the bytes, and each row has 100. */
+    /* Bulk may use seven eighths of window_bytes, which is 896 bytes.  Eight rows
+     * of 100 bytes fit. */
     assert_int_equal(r->out->most_bytes, 800);
 }
 
-CASE(test_fill_row_larger_than_the_window_goes_alone)
+CASE(test_row_larger_than_window_bytes_is_sent_alone)
 {
     struct relay *r;
 
@@ -105,8 +107,9 @@ CASE(test_fill_row_larger_than_the_window_goes_alone)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-/* One lost PUBACK causes only bounded memory use, read-ahead and duplicates. */
-CASE(test_fill_stops_four_windows_behind_an_unsettled_row)
+/* The first message never gets its PUBACK.  The relay sends at most four windows of
+ * rows from there, which limits its memory and the duplicates after a crash. */
+CASE(test_sending_stops_four_windows_after_an_unacknowledged_row)
 {
     struct relay *r;
 
@@ -143,7 +146,7 @@ static void expect_reserved(void *ctx, const struct fake_sent *s)
     w->looked++;
 }
 
-CASE(test_fill_reservation_is_committed_before_a_send)
+CASE(test_reservation_is_committed_before_a_send)
 {
     struct relay *r;
     struct watcher w = {.db = tempdb_connect(&b->w.t)};
@@ -159,7 +162,7 @@ CASE(test_fill_reservation_is_committed_before_a_send)
     (void)sqlite3_close(w.db);
 }
 
-CASE(test_fill_without_the_reservation_sends_nothing)
+CASE(test_nothing_is_sent_until_the_reservation_can_be_written)
 {
     struct relay *r = bench_up(b);
     struct sqlite3 *foreign = tempdb_connect(&b->w.t);
@@ -176,7 +179,7 @@ CASE(test_fill_without_the_reservation_sends_nothing)
 
 /* ---- lanes ---- */
 
-CASE(test_fill_urgent_overtakes_a_backlog)
+CASE(test_urgent_message_overtakes_a_backlog)
 {
     struct relay *r;
 
@@ -187,7 +190,8 @@ CASE(test_fill_urgent_overtakes_a_backlog)
     assert_int_equal(r->out->count, 3);
     put_sql(b, "topic, payload, priority", "('alarm', '', 3)");
     relay_run_ms(r, 10);
-    /* The alarm is sent at once, although bulk has filled its share. */
+    /* The alarm is sent at once, although bulk occupies all slots that it may
+     * use. */
     assert_string_equal(fake_topics(r->out, 3), "alarm");
     put_sql(b, "topic, payload, priority", "('low', '', 1), ('high', '', 2)");
     relay_run_ms(r, 10);
@@ -198,7 +202,7 @@ CASE(test_fill_urgent_overtakes_a_backlog)
 
 /* ---- keys ---- */
 
-CASE(test_fill_one_message_of_a_key_is_in_flight)
+CASE(test_only_one_message_of_a_key_is_in_flight)
 {
     struct relay *r = bench_up(b);
 
@@ -219,7 +223,8 @@ CASE(test_fill_one_message_of_a_key_is_in_flight)
     assert_string_equal(fake_topics(r->out, 3), "a2 a3");
 }
 
-/* Dispatch sorts keys into hash buckets, and a row without a key has the hash 0. */
+/* Finds a key that the relay sorts into hash bucket 0.  A row without a key has the
+ * hash 0, so it could be confused with such a key. */
 static void find_key_of_bucket_0(char *key, size_t size)
 {
     for (int i = 0;; i++) {
@@ -230,7 +235,7 @@ static void find_key_of_bucket_0(char *key, size_t size)
     }
 }
 
-CASE(test_fill_deleted_row_without_a_key_releases_no_key)
+CASE(test_deleting_a_row_without_a_key_does_not_unblock_any_key)
 {
     struct relay *r;
     char key[16];
@@ -257,7 +262,7 @@ CASE(test_fill_deleted_row_without_a_key_releases_no_key)
  * 3000 messages of 20 keys are acknowledged in random order.  The messages of
  * each key must be sent in commit order.
  */
-CASE(test_fill_random_keys_keep_their_order)
+CASE(test_keys_keep_their_order_when_pubacks_come_in_random_order)
 {
     struct relay *r = bench_up(b);
     long long last[20] = {0};
@@ -303,7 +308,7 @@ static int has_scanned_urgent(struct relay *r)
     return s != NULL;
 }
 
-CASE(test_fill_scans_urgent_lanes_only_if_bulk_has_a_gap)
+CASE(test_urgent_lanes_are_scanned_only_if_bulk_seqs_have_a_gap)
 {
     struct relay *r = bench_up(b);
 

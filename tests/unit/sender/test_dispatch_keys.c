@@ -25,7 +25,8 @@ static void put_keys(struct relay *r, const char *const topics[])
         relay_put_key(r, topics[i], topics[i][0] == 'a' ? "a" : "b");
 }
 
-/* Puts a1, a2, b1 and a3.  The broker refuses a1 with this reason. */
+/* Puts a1, a2, b1 and a3, whose keys are their first letters.  The broker refuses
+ * a1 with `reason` and accepts the other messages. */
 static struct relay *holding(struct bench *b, int reason)
 {
     static const char *const topics[] = {"a1", "a2", "b1", "a3", NULL};
@@ -43,7 +44,7 @@ static struct relay *holding(struct bench *b, int reason)
 
 /* ---- behind a held message ---- */
 
-CASE(test_keys_rows_behind_a_held_one_wait_and_leave_in_order)
+CASE(test_rows_behind_a_held_row_wait_and_are_sent_in_order)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -62,7 +63,7 @@ CASE(test_keys_rows_behind_a_held_one_wait_and_leave_in_order)
     assert_string_equal(fake_topics(r->out, 7), "a5");
 }
 
-CASE(test_keys_one_held_row_of_a_key_is_in_flight)
+CASE(test_only_one_held_row_of_a_key_is_in_flight)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -77,7 +78,7 @@ CASE(test_keys_one_held_row_of_a_key_is_in_flight)
     assert_int_equal(r->out->in_flight, 1);
 }
 
-CASE(test_keys_dead_message_releases_the_next)
+CASE(test_dead_message_does_not_block_its_key)
 {
     struct relay *r = holding(b, TOO_LARGE);
 
@@ -86,7 +87,7 @@ CASE(test_keys_dead_message_releases_the_next)
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a2 a3");
 }
 
-CASE(test_keys_message_that_dies_while_held_releases_the_next)
+CASE(test_held_message_that_becomes_dead_unblocks_its_key)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -96,7 +97,7 @@ CASE(test_keys_message_that_dies_while_held_releases_the_next)
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a1 a2 a3");
 }
 
-CASE(test_keys_next_of_a_released_key_may_be_refused_too)
+CASE(test_key_keeps_its_order_if_its_second_message_is_refused_too)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -109,7 +110,7 @@ CASE(test_keys_next_of_a_released_key_may_be_refused_too)
     assert_string_equal(fake_topics(r->out, 0), "a1 b1 a1 a2 a2 a3");
 }
 
-CASE(test_keys_do_not_block_the_same_key_in_another_lane)
+CASE(test_held_message_does_not_block_its_key_in_another_lane)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -119,7 +120,7 @@ CASE(test_keys_do_not_block_the_same_key_in_another_lane)
     assert_string_equal(fake_topics(r->out, 2), "alarm");
 }
 
-CASE(test_keys_held_order_survives_a_restart)
+CASE(test_order_of_held_messages_survives_a_restart)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -128,16 +129,17 @@ CASE(test_keys_held_order_survives_a_restart)
     r->out->auto_settle = 1;
     r = bench_up(b);
     relay_run_ms(r, 10000);
-    /* b1's PUBACK was not saved */
+    /* b1 is sent again, because the relay was killed before it saved b1's
+     * PUBACK. */
     assert_string_equal(fake_topics(r->out, 0), "b1 a1 a2 a3");
     assert_string_equal(held(b), "");
 }
 
-/*
- * a1 is acknowledged while an older message is not, so the cursor does not pass
- * it.  After the crash it is sent again, while a2 is held.
- */
-CASE(test_keys_older_row_refused_after_a_crash_blocks_newer_rows)
+/* The messages a1 and a2 share a key.  The broker accepts a1 and refuses a2, which
+ * is held.  An older message is still in flight, so the cursor stays before a1.
+ * The relay is killed and resends a1.  If a1 is refused now, a2 must wait for
+ * it. */
+CASE(test_older_row_refused_after_a_crash_blocks_newer_rows)
 {
     struct relay *r = bench_up(b);
 
@@ -164,7 +166,7 @@ CASE(test_keys_older_row_refused_after_a_crash_blocks_newer_rows)
     assert_string_equal(held(b), "");
 }
 
-CASE(test_keys_held_row_of_an_earlier_boot_is_due_at_once)
+CASE(test_held_row_of_an_earlier_boot_is_due_at_once)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -185,7 +187,7 @@ CASE(test_keys_held_row_of_an_earlier_boot_is_due_at_once)
 }
 
 /* The monotonic clock restarts, as in a container with a new time namespace. */
-CASE(test_keys_held_row_is_due_after_a_monotonic_clock_reset)
+CASE(test_held_row_is_due_after_a_monotonic_clock_reset)
 {
     struct relay *r;
 
@@ -202,7 +204,7 @@ CASE(test_keys_held_row_is_due_after_a_monotonic_clock_reset)
 
 /* ---- operators ---- */
 
-CASE(test_keys_requeued_message_leaves_with_its_id)
+CASE(test_requeued_message_is_sent_with_its_original_id)
 {
     struct relay *r = holding(b, TOO_LARGE);
     struct postbag_admin *a = open_admin(b);
@@ -220,7 +222,7 @@ CASE(test_keys_requeued_message_leaves_with_its_id)
     postbag_admin_close(a);
 }
 
-CASE(test_keys_requeued_messages_of_a_key_leave_in_order)
+CASE(test_requeued_messages_of_a_key_are_sent_in_order)
 {
     static const char *const topics[] = {"a1", "a2", "a3", NULL};
     struct relay *r = bench_up(b);
@@ -239,7 +241,7 @@ CASE(test_keys_requeued_messages_of_a_key_leave_in_order)
     postbag_admin_close(a);
 }
 
-CASE(test_keys_refused_row_waits_for_an_older_requeued_row)
+CASE(test_refused_row_waits_for_an_older_requeued_row_of_its_key)
 {
     struct relay *r = holding(b, TOO_LARGE);
     struct postbag_admin *a = open_admin(b);
@@ -261,12 +263,12 @@ CASE(test_keys_refused_row_waits_for_an_older_requeued_row)
     postbag_admin_close(a);
 }
 
-CASE(test_keys_discarded_head_lets_the_next_go_in_order)
+CASE(test_key_continues_in_order_after_its_first_row_is_discarded)
 {
     struct relay *r = holding(b, REFUSED);
     struct postbag_admin *a = open_admin(b);
 
-    relay_run_ms(r, 1500); /* by then the cursor is saved */
+    relay_run_ms(r, 1500); /* wait until the cursor has been saved */
     assert_string_equal(fake_topics(r->out, 2), "a1");
     assert_ok(postbag_admin_discard(a, NULL, 1, NULL));
     relay_put_key(r, "a4", "a");
@@ -276,7 +278,7 @@ CASE(test_keys_discarded_head_lets_the_next_go_in_order)
     postbag_admin_close(a);
 }
 
-CASE(test_keys_held_row_removed_in_flight_is_forgotten)
+CASE(test_held_row_that_is_deleted_in_flight_causes_no_error)
 {
     struct relay *r = holding(b, REFUSED);
 
@@ -320,7 +322,7 @@ static void check_books(struct bench *b)
     postbag_admin_close(a);
 }
 
-CASE(test_keys_ledger_balances_after_random_results)
+CASE(test_ledger_balances_after_random_broker_answers)
 {
     struct relay *r;
     unsigned random = 7;

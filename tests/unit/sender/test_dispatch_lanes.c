@@ -41,7 +41,7 @@ static void settle(struct relay *r, int pubacks)
     }
 }
 
-/* How many of the sends from..to have this topic. */
+/* Counts the sends with this topic, from index `from` up to but excluding `to`. */
 static int count_topic(
     const struct relay *r, const char *topic, size_t from, size_t to)
 {
@@ -53,9 +53,9 @@ static int count_topic(
     return count;
 }
 
-/* ---- the share ---- */
+/* ---- the share of the sends that a lower lane gets ---- */
 
-CASE(test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows)
+CASE(test_bulk_gets_one_send_in_eight_while_urgent_rows_wait)
 {
     struct relay *r = bench_up(b);
 
@@ -67,7 +67,7 @@ CASE(test_lanes_bulk_gets_one_send_in_eight_beside_urgent_rows)
         assert_int_equal(count_topic(r, "bulk", i, i + 8), 1);
 }
 
-CASE(test_lanes_share_is_an_option)
+CASE(test_option_lane_share_sets_how_often_bulk_is_sent)
 {
     struct relay *r;
 
@@ -79,7 +79,7 @@ CASE(test_lanes_share_is_an_option)
     assert_int_equal(count_topic(r, "bulk", 0, 800), 8);
 }
 
-CASE(test_lanes_all_get_a_share_with_a_receive_maximum_of_one)
+CASE(test_every_lane_gets_its_share_with_a_receive_maximum_of_one)
 {
     struct relay *r;
 
@@ -97,11 +97,9 @@ CASE(test_lanes_all_get_a_share_with_a_receive_maximum_of_one)
     assert_int_equal(count_topic(r, "l3", 0, 512), 343);
 }
 
-/*
- * Many alarms fit into the bytes that bulk leaves free, so they do not wait for
- * bulk's turn.
- */
-CASE(test_lanes_turn_of_bulk_blocks_no_alarm_that_fits)
+/* After seven alarms, lane_share gives bulk the next send.  The eighth alarm must
+ * still be sent in the same step, because it fits into the free window_bytes. */
+CASE(test_share_of_bulk_does_not_delay_an_alarm_that_fits_the_window)
 {
     struct relay *r;
 
@@ -116,11 +114,9 @@ CASE(test_lanes_turn_of_bulk_blocks_no_alarm_that_fits)
     assert_int_equal(fake_count(r->out, "bulk"), 24);
 }
 
-/*
- * Bulk is due for a turn, but no higher lane is waiting, so it leaves the last
- * slot free.
- */
-CASE(test_lanes_bulk_takes_the_last_slot_only_if_others_wait)
+/* After seven urgent sends, lane_share entitles bulk to the next send.  But no
+ * higher lane is waiting, so bulk leaves the window's last slot free for alarms. */
+CASE(test_bulk_leaves_the_last_slot_free_if_no_urgent_row_waits)
 {
     struct relay *r;
 
@@ -143,7 +139,7 @@ CASE(test_lanes_bulk_takes_the_last_slot_only_if_others_wait)
     assert_int_equal(fake_count(r->out, "alarm"), 1);
 }
 
-CASE(test_lanes_throttled_broker_starves_no_lane)
+CASE(test_bulk_gets_its_share_while_the_broker_throttles)
 {
     struct relay *r = bench_up(b);
 
@@ -161,8 +157,9 @@ CASE(test_lanes_throttled_broker_starves_no_lane)
 
 /* ---- large messages ---- */
 
-/* Small bulk messages do not take the bytes that are being freed for it. */
-CASE(test_lanes_large_urgent_message_is_not_kept_out_by_bulk)
+/* A large urgent message waits until enough of window_bytes is free.  Meanwhile,
+ * small bulk messages must not take the bytes that each PUBACK frees. */
+CASE(test_small_bulk_does_not_starve_a_large_urgent_message)
 {
     struct relay *r;
 
@@ -176,7 +173,7 @@ CASE(test_lanes_large_urgent_message_is_not_kept_out_by_bulk)
     assert_int_equal(count_topic(r, "urgent", 35, 36), 1);
 }
 
-CASE(test_lanes_large_bulk_message_has_its_turn)
+CASE(test_small_urgent_messages_do_not_starve_a_large_bulk_message)
 {
     struct relay *r;
 
@@ -186,7 +183,7 @@ CASE(test_lanes_large_bulk_message_has_its_turn)
     put_lane(r, "bulk", 0, 2, 6000);
     settle(r, 100);
     assert_int_equal(fake_count(r->out, "bulk"), 2);
-    /* It is sent alone, because it is larger than the window. */
+    /* Each bulk message was in flight alone, because it exceeds window_bytes. */
     assert_int_equal(r->out->most_bytes, 6004);
 }
 
@@ -200,8 +197,9 @@ static struct relay *refusing(struct bench *b, const char *topic)
     return bench_up(b);
 }
 
-/* Retries of bulk messages have the same limit as other bulk messages. */
-CASE(test_lanes_held_bulk_leaves_the_last_slot)
+/* Like new bulk messages, retried ones leave one slot of the window free for urgent
+ * messages. */
+CASE(test_retries_of_bulk_leave_a_window_slot_for_an_alarm)
 {
     struct relay *r;
 
@@ -221,7 +219,7 @@ CASE(test_lanes_held_bulk_leaves_the_last_slot)
     assert_string_equal(r->out->sent[14].topic, "alarm");
 }
 
-CASE(test_lanes_held_bulk_waits_for_its_turn)
+CASE(test_retries_of_bulk_get_only_their_share_beside_urgent_rows)
 {
     struct relay *r;
 
@@ -246,7 +244,7 @@ CASE(test_lanes_held_bulk_waits_for_its_turn)
 }
 
 /* A due retry is considered after each PUBACK, not only on a timer. */
-CASE(test_lanes_held_message_is_not_kept_out_by_a_backlog)
+CASE(test_backlog_does_not_starve_the_retry_of_a_held_message)
 {
     struct relay *r;
 
@@ -259,15 +257,17 @@ CASE(test_lanes_held_message_is_not_kept_out_by_a_backlog)
     relay_run_ms(r, 50);
     r->out->auto_settle = 0;
     put_lane(r, "bulk", 0, 50, 10);
-    relay_run_ms(r, 1950); /* the retry is due, but no slot is free */
+    /* The retry becomes due in this time, but a bulk message fills the window. */
+    relay_run_ms(r, 1950);
     assert_int_equal(r->out->count, 2);
     fake_settle(r->out, 1, 0);
     relay_step(r);
     assert_string_equal(r->out->sent[2].topic, "held");
 }
 
-/* The held messages are always refused, and the Receive Maximum is 1. */
-CASE(test_lanes_retries_alternate_with_new_messages)
+/* The broker always refuses the held messages, and only one message may be in
+ * flight.  Retries and new messages must take turns, so that neither starves. */
+CASE(test_retries_alternate_with_new_messages)
 {
     struct relay *r;
     size_t first;
@@ -294,11 +294,9 @@ CASE(test_lanes_retries_alternate_with_new_messages)
     assert_int_equal(fake_count(r->out, "good"), 100);
 }
 
-/*
- * The held messages exceed the broker's new packet limit.  Each is
- * dead-lettered in its own step, without delaying the next.
- */
-CASE(test_lanes_unsendable_held_messages_are_dead_at_once)
+/* The held messages exceed the broker's new packet limit.  Each becomes dead in a
+ * relay step of its own, and the next step follows without a delay. */
+CASE(test_unsendable_held_messages_are_dead_at_once)
 {
     struct relay *r;
 
@@ -317,8 +315,9 @@ CASE(test_lanes_unsendable_held_messages_are_dead_at_once)
         5);
 }
 
-/* Held messages are retried while the held limit blocks new ones in the log. */
-CASE(test_lanes_held_messages_are_tried_while_the_log_must_wait)
+/* Once held_max_rows is reached, new messages wait in the log.  The held messages
+ * must still be retried, or that wait would never end. */
+CASE(test_held_messages_are_retried_while_held_max_rows_is_reached)
 {
     struct relay *r;
 
@@ -339,10 +338,9 @@ CASE(test_lanes_held_messages_are_tried_while_the_log_must_wait)
 
 /* ---- unreadable rows ---- */
 
-/*
- * Makes one bulk row unreadable, as a damaged page would.  bulk_before decides
- * whether the scan or the fetch fails on it.
- */
+/* Makes one bulk row unreadable, as a damaged page would, and checks that only its
+ * lane stops.  bulk_before is the number of rows before it.  With many, the
+ * read-ahead scan fails on the row.  With few, fetching it for the send fails. */
 static void check_unreadable(struct bench *b, int bulk_before)
 {
     struct relay *r = bench_up(b);
@@ -369,21 +367,20 @@ static void check_unreadable(struct bench *b, int bulk_before)
     assert_int_equal(fake_count(r->out, "later"), 1);
 }
 
-CASE(test_lanes_row_that_cannot_be_scanned_stops_its_lane_only)
+CASE(test_row_that_cannot_be_scanned_stops_only_its_lane)
 {
     check_unreadable(b, 300);
 }
 
-CASE(test_lanes_row_that_cannot_be_fetched_stops_its_lane_only)
+CASE(test_row_that_cannot_be_fetched_stops_only_its_lane)
 {
     check_unreadable(b, 70);
 }
 
-/*
- * One lane needs a reservation and finds that the lease is lost.  The other
- * lanes must stop sending, and an earlier read error must not hide the loss.
- */
-CASE(test_lanes_lost_lease_stops_every_lane)
+/* Lane 3 fails to read its row.  Then lane 1 tries to reserve its row and finds
+ * that the lease is lost.  The step must report the lost lease rather than the read
+ * error, and no lane may send. */
+CASE(test_lost_lease_stops_every_lane)
 {
     struct relay *r = bench_up(b);
     size_t before;

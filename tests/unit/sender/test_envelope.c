@@ -4,7 +4,7 @@
 
 #define CASE(name) CASE_OF(press_set_up, press_tear_down, struct press *p, name)
 
-/* User properties as "name=value name=value". */
+/* Returns the frame's user properties as "name=value name=value". */
 static const char *properties(const struct press *p)
 {
     static char out[2000];
@@ -23,7 +23,7 @@ static const char *properties(const struct press *p)
 #define ATTRIBUTES \
     "specversion=1.0 id=00112233-4455-4677-8899-aabbccddeeff source=/gw/7 "
 
-CASE(test_envelope_v5_attributes_are_user_properties)
+CASE(test_mqtt5_sends_the_attributes_as_user_properties)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5,
         "topic, payload, key, key_version, type, content_type, headers,"
@@ -44,7 +44,7 @@ CASE(test_envelope_v5_attributes_are_user_properties)
     assert_int_equal(p->f.is_text, 0);
 }
 
-CASE(test_envelope_v5_minimal_row_has_the_required_attributes)
+CASE(test_minimal_row_gets_the_required_attributes_on_mqtt5)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', 'text'");
     assert_string_equal(properties(p),
@@ -57,7 +57,7 @@ CASE(test_envelope_v5_minimal_row_has_the_required_attributes)
     assert_int_equal(p->f.is_text, 1);
 }
 
-CASE(test_envelope_v5_replay_is_marked)
+CASE(test_replayed_message_has_the_replay_property_on_mqtt5)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_null(strstr(properties(p), "replay="));
@@ -73,7 +73,7 @@ CASE(test_envelope_v5_replay_is_marked)
         properties(p), "replay=true id=00112233-4455-4677-8899-aabbccddeeff");
 }
 
-CASE(test_envelope_v5_time_header_overrides_the_put_time)
+CASE(test_time_header_overrides_the_put_time_on_mqtt5)
 {
     const char *time;
 
@@ -83,15 +83,14 @@ CASE(test_envelope_v5_time_header_overrides_the_put_time)
     assert_non_null(time);
     assert_int_equal(strncmp(time, "time=2026-01-01T00:00:00Z ", 26), 0);
     assert_null(strstr(time + 1, "time="));
-    /* the next row has none */
+    /* The next row has no time header, so it gets the time of its put. */
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_has(properties(p), " time=2027-01-15T08:00:00.125Z ");
 }
 
-/*
- * Builds a row that was put in boot 7 before the clock was set, given the
- * current boot and wall time.  Returns its first time property.
- */
+/* Builds the frame of a row that was put during boot 7, before the clock was set.
+ * `boot` and wall_ms describe the present.  Returns the first property whose name
+ * starts with "time". */
 static const char *time_of_old_row(
     struct press *p, int boot, int64_t wall_ms, const char *headers)
 {
@@ -111,7 +110,7 @@ static const char *time_of_old_row(
     return out;
 }
 
-CASE(test_envelope_v5_time_before_the_clock_was_set)
+CASE(test_time_of_a_put_with_an_unset_clock_is_corrected_or_omitted)
 {
     static const int64_t today_ms = INT64_C(1800000060125);
 
@@ -133,7 +132,7 @@ CASE(test_envelope_v5_time_before_the_clock_was_set)
     assert_null(strstr(properties(p), "unset"));
 }
 
-CASE(test_envelope_v5_time_of_an_unsynchronized_clock)
+CASE(test_time_from_an_unsynchronized_clock_is_marked_unsynced)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload, created_ms, boot",
         "'t', '', 1800000000125, zeroblob(9)");
@@ -144,7 +143,7 @@ CASE(test_envelope_v5_time_of_an_unsynchronized_clock)
     assert_null(strstr(properties(p), "timequality"));
 }
 
-CASE(test_envelope_v5_response_and_correlation_use_mqtt_fields)
+CASE(test_response_topic_and_correlation_data_use_mqtt5_fields)
 {
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"response_topic\":\"re/1\","
@@ -160,14 +159,14 @@ CASE(test_envelope_v5_response_and_correlation_use_mqtt_fields)
     assert_null(p->f.response_topic);
 }
 
-CASE(test_envelope_v5_baggage_is_not_sent)
+CASE(test_baggage_header_is_not_sent_on_mqtt5)
 {
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload, headers",
         "'t', '', '{\"baggage\":\"user=1\",\"subject\":\"s\"}'");
     assert_string_equal(properties(p), "subject=s");
 }
 
-CASE(test_envelope_minimal_has_the_id_only)
+CASE(test_minimal_envelope_adds_only_the_id)
 {
     press_ok(p, ENVELOPE_MINIMAL, 5, "topic, payload, key, type",
         "'t', 'p', 'k', 'y'");
@@ -178,7 +177,7 @@ CASE(test_envelope_minimal_has_the_id_only)
     assert_memory_equal(p->f.payload, "plain", 5);
 }
 
-CASE(test_envelope_raw_adds_nothing_to_the_message)
+CASE(test_raw_envelope_adds_nothing_to_the_message)
 {
     for (unsigned version = 4; version <= 5; version++) {
         press_ok(p, ENVELOPE_RAW, version, "topic, payload, key, type",
@@ -189,7 +188,7 @@ CASE(test_envelope_raw_adds_nothing_to_the_message)
     }
 }
 
-CASE(test_envelope_same_row_gives_the_same_bytes)
+CASE(test_same_row_gives_the_same_bytes_at_a_later_time)
 {
     for (unsigned version = 4; version <= 5; version++) {
         char first[2000];
@@ -202,7 +201,7 @@ CASE(test_envelope_same_row_gives_the_same_bytes)
         assert_true(len < sizeof(first) / 2);
         (void)snprintf(first, sizeof(first), "%.*s%s", (int)len,
             (const char *)p->f.payload, properties(p));
-        /* time passes */
+        /* Build the same row again half a minute later. */
         p->now.wall_ms = INT64_C(1800000030000);
         assert_ok(
             postbag__envelope_build(&p->e, &p->row, version, &p->now, &p->f));
@@ -222,7 +221,7 @@ static uint32_t expiry_at(struct press *p, int64_t wall_ms)
     return p->f.expiry_s;
 }
 
-CASE(test_envelope_expiry_is_what_is_left_of_the_ttl)
+CASE(test_message_expiry_interval_is_the_remaining_ttl)
 {
     const int64_t put = INT64_C(1800000000125);
 
@@ -238,7 +237,7 @@ CASE(test_envelope_expiry_is_what_is_left_of_the_ttl)
     }
 }
 
-CASE(test_envelope_expiry_fits_its_four_bytes)
+CASE(test_message_expiry_interval_is_capped_at_32_bits)
 {
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload, ttl_ms",
         "'t', '', 9223372036854775807");
@@ -250,7 +249,7 @@ CASE(test_envelope_expiry_fits_its_four_bytes)
     assert_int_equal(expiry_at(p, 0), 1);
 }
 
-CASE(test_envelope_without_a_ttl_does_not_expire)
+CASE(test_message_without_a_ttl_has_no_expiry_interval)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     assert_int_equal(expiry_at(p, INT64_C(1900000000000)), 0);
@@ -258,7 +257,7 @@ CASE(test_envelope_without_a_ttl_does_not_expire)
 
 /* ---- rows that cannot be sent ---- */
 
-CASE(test_envelope_v5_what_mqtt_cannot_carry_is_refused)
+CASE(test_headers_that_mqtt5_cannot_carry_are_refused)
 {
     static const struct {
         const char *headers, *part;
@@ -292,7 +291,7 @@ CASE(test_envelope_v5_what_mqtt_cannot_carry_is_refused)
 }
 
 /* The schema rejects these topics, but a damaged table may contain them. */
-CASE(test_envelope_empty_or_wildcard_topic_is_refused)
+CASE(test_empty_or_wildcard_topic_is_refused)
 {
     static const char *const topics[] = {"", "t+u", "t/#"};
 
@@ -307,7 +306,7 @@ CASE(test_envelope_empty_or_wildcard_topic_is_refused)
     }
 }
 
-CASE(test_envelope_header_with_a_reserved_name_is_refused)
+CASE(test_header_with_a_reserved_name_is_refused)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 5, "topic, payload", "'t', ''");
     p->row.headers = "{\"a\":\"b\",\"id\":\"another\"}";
@@ -319,7 +318,7 @@ CASE(test_envelope_header_with_a_reserved_name_is_refused)
 /*
  * A trigger rejects these headers, but a writer may have dropped the trigger.
  */
-CASE(test_envelope_headers_that_are_no_object_are_refused)
+CASE(test_headers_that_are_not_a_json_object_are_refused)
 {
     static const char *const all[] = {"5", "\"a\"", "[1,2]", " \t[", ""};
 
@@ -336,8 +335,9 @@ CASE(test_envelope_headers_that_are_no_object_are_refused)
     }
 }
 
-/* With these content types, a receiver would take the payload for the event. */
-CASE(test_envelope_event_in_an_event_is_refused)
+/* A receiver would read a payload with a CloudEvents content type as the whole
+ * event and ignore Postbag's attributes.  So only the raw envelope allows it. */
+CASE(test_cloudevents_payload_is_refused_in_a_cloudevents_envelope)
 {
     static const char *const types[] = {"application/cloudevents",
         "Application/CloudEvents+json", "application/cloudevents-batch+json"};
@@ -360,7 +360,7 @@ CASE(test_envelope_event_in_an_event_is_refused)
         "'t', '', 'application/cloud'");
 }
 
-CASE(test_envelope_content_type_that_mqtt_cannot_carry_is_refused)
+CASE(test_content_type_that_mqtt_cannot_carry_is_refused)
 {
     assert_int_equal(
         press_build(p, ENVELOPE_RAW, 5, "topic, payload, content_type",
@@ -371,14 +371,15 @@ CASE(test_envelope_content_type_that_mqtt_cannot_carry_is_refused)
 
 /* ---- general ---- */
 
-CASE(test_envelope_text_that_is_not_utf8_is_not_marked_as_text)
+CASE(test_text_that_is_not_utf8_is_not_marked_as_text)
 {
     press_ok(p, ENVELOPE_RAW, 5, "topic, payload", "'t', CAST(x'ff' AS TEXT)");
     assert_int_equal(p->f.is_text, 0);
     assert_int_equal(p->f.payload_len, 1);
 }
 
-/* Checks the option envelope, and applies it if it is valid. */
+/* Validates `name` as the value of the option `envelope`, and applies it to `e` if
+ * it is valid.  Returns the result of the validation. */
 static int use_kind(struct envelope *e, const char *name)
 {
     static struct postbag_config config = {
@@ -407,13 +408,13 @@ CASE(test_envelope_option_selects_the_kind_by_name)
     assert_int_equal(use_kind(&e, "RAW"), POSTBAG_EINVAL);
 }
 
-CASE(test_envelope_without_a_stream_id_is_corrupt)
+CASE(test_missing_stream_id_is_reported_as_corruption)
 {
     sql_run(p->t.app, "DELETE FROM outbox_meta WHERE key = 'stream'");
     assert_int_equal(postbag__envelope_open(&p->e, &p->db), POSTBAG_ECORRUPT);
 }
 
-CASE(test_envelope_frame_size_is_an_upper_bound)
+CASE(test_frame_size_is_an_upper_bound_of_the_packet_size)
 {
     const struct postbag_property property = {"name", "value"};
     const struct postbag_frame f = {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The event as one JSON object, for MQTT 3.1.1. */
+/* Tests the envelope for MQTT 3.1.1, where the whole event is one JSON object. */
 #include "press.h"
 
 #define CASE(name) CASE_OF(press_set_up, press_tear_down, struct press *p, name)
@@ -28,7 +28,7 @@ static const char *json(struct press *p, const char *path)
     return out;
 }
 
-CASE(test_envelope_v4_is_a_structured_cloud_event)
+CASE(test_mqtt311_message_is_a_structured_cloud_event)
 {
     static const char *const all[][2] = {
         {"$.specversion", "text 1.0"},
@@ -58,7 +58,7 @@ CASE(test_envelope_v4_is_a_structured_cloud_event)
     assert_string_equal(p->f.topic, "t");
 }
 
-CASE(test_envelope_v4_includes_the_key_version)
+CASE(test_event_includes_the_key_version)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, key, key_version",
         "'t', '', 'k', 7");
@@ -67,7 +67,7 @@ CASE(test_envelope_v4_includes_the_key_version)
     assert_string_equal(json(p, "$.keyversion"), "none");
 }
 
-CASE(test_envelope_v4_replay_is_marked)
+CASE(test_replayed_event_has_the_replay_attribute)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', ''");
     assert_string_equal(json(p, "$.replay"), "none");
@@ -76,7 +76,7 @@ CASE(test_envelope_v4_replay_is_marked)
     assert_string_equal(json(p, "$.replay"), "true 1");
 }
 
-CASE(test_envelope_v4_time_header_overrides_the_put_time)
+CASE(test_time_header_overrides_the_put_time)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"time\":\"2026-01-01T00:00:00Z\"}'");
@@ -86,8 +86,9 @@ CASE(test_envelope_v4_time_header_overrides_the_put_time)
     assert_string_equal(json(p, "$.time"), "text 2027-01-15T08:00:00.125Z");
 }
 
-/* Attribute names may contain only letters and digits. */
-CASE(test_envelope_v4_response_and_correlation_are_attributes)
+/* CloudEvents allows only letters and digits in attribute names, so these header
+ * names lose their underscores. */
+CASE(test_response_topic_and_correlation_data_become_attributes)
 {
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
         "'t', '', '{\"response_topic\":\"re/1\","
@@ -104,7 +105,7 @@ CASE(test_envelope_v4_response_and_correlation_are_attributes)
     assert_string_equal(json(p, "$.correlation_data_hex"), "none");
 }
 
-CASE(test_envelope_v4_ttl_becomes_a_date)
+CASE(test_ttl_becomes_the_expirytime_attribute)
 {
     static const struct {
         const char *columns, *values, *expiry;
@@ -133,9 +134,8 @@ CASE(test_envelope_v4_ttl_becomes_a_date)
     assert_string_equal(json(p, "$.expirytime"), "none");
 }
 
-/*
- * Builds a row that was put a minute ago in boot 7, before the clock was set.
- */
+/* Builds the event of a row that was put a minute ago, before the clock was set.
+ * The row's boot id consists of bytes with the value 7. */
 static void press_old_row(struct press *p, const char *headers)
 {
     press_ok(
@@ -147,7 +147,7 @@ static void press_old_row(struct press *p, const char *headers)
     assert_ok(postbag__envelope_build(&p->e, &p->row, 4, &p->now, &p->f));
 }
 
-CASE(test_envelope_v4_time_before_the_clock_was_set)
+CASE(test_time_of_a_put_with_an_unset_clock_is_corrected_or_omitted)
 {
     memset(p->now.boot, 7, sizeof(p->now.boot));
     p->now.wall_ms = INT64_C(1800000060125);
@@ -169,7 +169,7 @@ CASE(test_envelope_v4_time_before_the_clock_was_set)
 }
 
 /* Checks how a consumer sees each payload, with and without a content type. */
-CASE(test_envelope_v4_payload_comes_back_as_it_was)
+CASE(test_payload_can_be_recovered_from_the_event)
 {
 #define JSON "'application/json'"
 #define TEXT "'text/plain'"
@@ -234,8 +234,9 @@ CASE(test_envelope_v4_payload_comes_back_as_it_was)
     }
 }
 
-/* Only the whitespace between tokens is removed. */
-CASE(test_envelope_v4_json_keeps_its_tokens)
+/* A JSON payload is embedded with its numbers, escapes and duplicate names
+ * unchanged.  Only the whitespace between tokens is removed. */
+CASE(test_json_payload_is_embedded_with_its_tokens_unchanged)
 {
     static const char data[] = "\"data\":{\"b\":1.50e+07,\"a\":\"\\u00e9/\","
                                "\"b\":12345678901234567890}}";
@@ -247,7 +248,7 @@ CASE(test_envelope_v4_json_keeps_its_tokens)
         memmem(p->f.payload, p->f.payload_len, data, sizeof(data) - 1));
 }
 
-CASE(test_envelope_v4_large_binary_payload_is_whole)
+CASE(test_large_binary_payload_is_encoded_completely)
 {
     press_ok(
         p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload", "'t', zeroblob(65536)");
@@ -256,7 +257,7 @@ CASE(test_envelope_v4_large_binary_payload_is_whole)
         memmem(p->f.payload, p->f.payload_len, "AAAAAAAAAA==\"", 13));
 }
 
-CASE(test_envelope_v4_text_that_is_not_utf8_is_refused)
+CASE(test_key_or_type_that_is_not_utf8_is_refused)
 {
     static const char *const columns[] = {"key", "type"};
 
@@ -271,10 +272,9 @@ CASE(test_envelope_v4_text_that_is_not_utf8_is_refused)
     }
 }
 
-/*
- * These header values become strings, as on MQTT 5.  Booleans keep their type.
- */
-CASE(test_envelope_v4_header_attributes_become_strings)
+/* The numbers in these headers become strings in the event, as they do on MQTT 5.
+ * Booleans keep their type. */
+CASE(test_numeric_headers_become_string_attributes)
 {
     static const char *const all[][2] = {
         {"$.xtime", "text Inf"},
@@ -297,8 +297,8 @@ CASE(test_envelope_v4_header_attributes_become_strings)
         assert_string_equal(json(p, all[i][0]), all[i][1]);
 }
 
-/* Baggage is removed even if it is repeated or its name is escaped. */
-CASE(test_envelope_v4_baggage_is_not_sent)
+/* The header `baggage` is removed even if it is repeated or its name is escaped. */
+CASE(test_baggage_header_is_not_sent)
 {
     sql_run(p->t.app, "DROP TRIGGER outbox_check");
     press_ok(p, ENVELOPE_CLOUDEVENTS, 4, "topic, payload, headers",
@@ -308,8 +308,9 @@ CASE(test_envelope_v4_baggage_is_not_sent)
     assert_null(memmem(p->f.payload, p->f.payload_len, "secret", 6));
 }
 
-/* Such headers have bypassed the trigger, or SQLite accepts them as JSON. */
-CASE(test_envelope_headers_that_no_event_can_hold_are_refused)
+/* Invalid headers can be in the outbox if a writer bypassed the trigger that checks
+ * them, or if SQLite accepts them as JSON. */
+CASE(test_headers_with_malformed_json_or_invalid_utf8_are_refused)
 {
     static const struct {
         const char *headers, *part;
@@ -338,7 +339,7 @@ static int stop(void *arg)
     return 1;
 }
 
-CASE(test_envelope_interruption_is_not_the_rows_fault)
+CASE(test_sqlite_interrupt_gives_eagain_instead_of_refusing_the_row)
 {
     for (unsigned version = 4; version <= 5; version++) {
         press_ok(p, ENVELOPE_CLOUDEVENTS, version, "topic, payload, headers",
@@ -351,7 +352,7 @@ CASE(test_envelope_interruption_is_not_the_rows_fault)
     }
 }
 
-CASE(test_envelope_v4_invalid_attributes_are_renamed)
+CASE(test_attributes_with_invalid_values_get_an_x_prefix)
 {
     static const char *const all[][3] = {
         {"dataschema", "https://example.com/a", "$.dataschema"},

@@ -58,7 +58,7 @@ static const char *cursor(struct bench *b)
         " WHERE lane = 0");
 }
 
-CASE(test_expire_drops_expired_rows_and_sends_the_others)
+CASE(test_expired_rows_are_dropped_and_the_others_are_sent)
 {
     struct relay *r;
 
@@ -79,8 +79,9 @@ CASE(test_expire_drops_expired_rows_and_sends_the_others)
         "dropped dropped published dropped published");
 }
 
-/* The first drop is logged at once, and later drops in one line. */
-CASE(test_expire_logs_how_many_were_dropped)
+/* The first drop is logged at once.  The next three are logged later, as one
+ * line. */
+CASE(test_number_of_expired_messages_is_logged)
 {
     static const char told[] = "expired messages dropped (ttl_ms): ";
     struct relay *r = bench_up(b);
@@ -96,7 +97,7 @@ CASE(test_expire_logs_how_many_were_dropped)
     assert_has(r->log, "expired messages dropped (ttl_ms): 3, see outbox_lost");
 }
 
-CASE(test_expire_of_a_requeued_row_is_logged)
+CASE(test_expiry_of_a_requeued_row_is_logged)
 {
     struct relay *r = bench_up(b);
 
@@ -112,8 +113,9 @@ CASE(test_expire_of_a_requeued_row_is_logged)
     assert_has(r->log, "expired messages dropped (ttl_ms): 1, see outbox_lost");
 }
 
-/* The newest entry is extended even across saves of the cursor. */
-CASE(test_expire_contiguous_drops_are_one_entry)
+/* The newest entry of outbox_lost is extended to cover the next dropped row, even
+ * if the cursor was saved in between. */
+CASE(test_consecutive_expired_rows_share_one_outbox_lost_entry)
 {
     struct relay *r = bench_up(b);
 
@@ -126,7 +128,7 @@ CASE(test_expire_contiguous_drops_are_one_entry)
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-CASE(test_expire_row_stays_unsent_until_older_rows_settle)
+CASE(test_expired_row_is_dropped_only_after_older_rows_are_settled)
 {
     struct relay *r = bench_up(b);
 
@@ -144,7 +146,7 @@ CASE(test_expire_row_stays_unsent_until_older_rows_settle)
     assert_string_equal(lost(b), "2|2|1|3|ttl");
 }
 
-CASE(test_expire_row_in_flight_is_not_dropped)
+CASE(test_expired_row_in_flight_is_not_dropped)
 {
     struct relay *r = bench_up(b);
 
@@ -157,7 +159,7 @@ CASE(test_expire_row_in_flight_is_not_dropped)
     assert_string_equal(cursor(b), "1|1|1|0");
 }
 
-CASE(test_expire_held_row_frees_its_key)
+CASE(test_expiry_of_a_held_row_unblocks_its_key)
 {
     struct relay *r;
 
@@ -175,11 +177,9 @@ CASE(test_expire_held_row_frees_its_key)
     assert_string_equal(cursor(b), "3|3|1|2");
 }
 
-/*
- * An unsaved drop is repeated after the kill.  The ledger and outbox_lost both
- * count it once.
- */
-CASE(test_expire_kill_before_the_save_drops_once)
+/* The relay is killed before it saves two drops, so the next relay drops the rows
+ * again.  The ledger and outbox_lost must count each row once. */
+CASE(test_expired_rows_are_counted_once_after_the_relay_is_killed)
 {
     struct relay *r = bench_up(b);
     struct relay other;
@@ -208,11 +208,11 @@ static struct relay *up_in_the_dark(struct bench *b)
     return &b->r;
 }
 
-CASE(test_expire_offline_expired_rows_free_space)
+CASE(test_expired_rows_free_their_space_while_offline)
 {
     struct relay *r;
 
-    b->r.options.max_rows = 11; /* 10 for bulk */
+    b->r.options.max_rows = 11; /* bulk may use 10 of these rows */
     r = up_in_the_dark(b);
     for (int i = 0; i < 10; i++)
         put(b, "a", i % 2 ? "k" : "", 1000);
@@ -229,7 +229,7 @@ CASE(test_expire_offline_expired_rows_free_space)
     assert_string_equal(lost(b), "1|10|10|30|ttl");
 }
 
-CASE(test_expire_offline_many_rows_go_in_few_transactions)
+CASE(test_many_expired_rows_are_dropped_offline_in_few_commits)
 {
     struct relay *r;
     uint32_t commits;
@@ -245,11 +245,9 @@ CASE(test_expire_offline_many_rows_go_in_few_transactions)
     assert_true(r->e.db.commits - commits <= 12);
 }
 
-/*
- * The cursor cannot skip the unexpired row.  Waiting causes no commits or
- * spinning.
- */
-CASE(test_expire_offline_row_waits_behind_an_unexpired_row)
+/* The cursor cannot skip the row "a", which never expires, so the expired row "b"
+ * stays.  While "b" waits, the relay must neither commit nor loop busily. */
+CASE(test_expired_row_waits_offline_behind_an_unexpired_row)
 {
     struct relay *r = up_in_the_dark(b);
     uint32_t commits;
@@ -271,7 +269,7 @@ CASE(test_expire_offline_row_waits_behind_an_unexpired_row)
     assert_string_equal(lost(b), "2|2|1|3|ttl");
 }
 
-CASE(test_expire_offline_row_is_kept_until_its_time)
+CASE(test_row_is_kept_offline_until_its_ttl_has_passed)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -282,8 +280,9 @@ CASE(test_expire_offline_row_is_kept_until_its_time)
     assert_string_equal(lost(b), "1|1|1|3|ttl");
 }
 
-/* The engine does not spin on an expired row that it has not read yet. */
-CASE(test_expire_offline_unread_row_waits_for_the_next_refresh)
+/* The row "c" expires before the relay's next poll finds it.  The relay must not
+ * loop busily in the meantime. */
+CASE(test_expired_row_that_is_not_yet_read_causes_no_busy_loop)
 {
     struct relay *r;
 
@@ -298,7 +297,7 @@ CASE(test_expire_offline_unread_row_waits_for_the_next_refresh)
     assert_string_equal(lost(b), "1|3|3|9|ttl");
 }
 
-CASE(test_expire_offline_passes_rows_of_other_destinations)
+CASE(test_rows_of_other_destinations_do_not_block_expiry_offline)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -319,7 +318,7 @@ CASE(test_expire_offline_passes_rows_of_other_destinations)
         "701|700|1|701");
 }
 
-CASE(test_expire_offline_urgent_row_is_dropped_in_its_lane)
+CASE(test_expired_urgent_row_is_dropped_offline_while_bulk_waits)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -332,11 +331,9 @@ CASE(test_expire_offline_urgent_row_is_dropped_in_its_lane)
         1);
 }
 
-/*
- * The row is dropped in memory but not saved yet, so a writer must not replace
- * it.
- */
-CASE(test_expire_offline_row_is_reserved_before_it_is_dropped)
+/* The relay has dropped the expired row "old" in memory but has not saved that yet.
+ * It reserves the row so that a writer cannot also drop it by coalescing. */
+CASE(test_expired_row_is_reserved_so_that_no_writer_replaces_it)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -349,8 +346,9 @@ CASE(test_expire_offline_row_is_reserved_before_it_is_dropped)
     assert_string_equal(cursor(b), "1|1|0|1");
 }
 
-/* The row is in the ring when a writer deletes it, before it expires. */
-CASE(test_expire_offline_row_dropped_by_others_counts_once)
+/* The relay has read the row "old" into memory.  A writer then replaces that row
+ * before it expires, so the relay must not count it as expired too. */
+CASE(test_row_replaced_before_its_expiry_is_counted_once)
 {
     struct relay *r;
 
@@ -373,7 +371,7 @@ CASE(test_expire_offline_row_dropped_by_others_counts_once)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_expire_offline_held_rows_go_and_free_their_key)
+CASE(test_held_rows_expire_offline_and_unblock_their_key)
 {
     struct relay *r;
 
@@ -399,7 +397,7 @@ CASE(test_expire_offline_held_rows_go_and_free_their_key)
     assert_has(r->log, "expired messages dropped (ttl_ms): 2");
 }
 
-CASE(test_expire_held_row_in_flight_is_not_dropped)
+CASE(test_expired_held_row_in_flight_is_not_dropped)
 {
     struct relay *r = bench_up(b);
 
@@ -415,11 +413,9 @@ CASE(test_expire_held_row_in_flight_is_not_dropped)
     assert_string_equal(cursor(b), "1|1|1|0");
 }
 
-/*
- * If the held copy were dropped first, the row would be found in the log and
- * counted again.
- */
-CASE(test_expire_held_row_waits_for_the_cursor)
+/* A held row is a copy of a row in the log.  If the copy expired before the cursor
+ * passed the original, the relay would find the original and count it again. */
+CASE(test_held_row_expires_only_after_the_cursor_has_passed_it)
 {
     struct relay *r = bench_up(b);
 
@@ -436,8 +432,7 @@ CASE(test_expire_held_row_waits_for_the_cursor)
     assert_string_equal(cursor(b), "2|2|1|1");
 }
 
-/* Expired held rows are found even behind many unexpired ones. */
-CASE(test_expire_finds_expired_rows_among_many_held_rows)
+CASE(test_expired_held_rows_are_found_behind_many_unexpired_ones)
 {
     struct relay *r;
 

@@ -40,8 +40,8 @@ static void pause_relay(struct bench *b, int is_paused)
     sql_run(b->w.t.app, "UPDATE outbox_dest SET paused = %d", is_paused);
 }
 
-/* The broker refuses one message on "no/a".  Then the relay is paused, so that
- * later ones wait in the log. */
+/* Makes the broker refuse one message on the topic "no/a".  Then pauses the relay,
+ * so that later messages wait in the log. */
 static struct relay *refuse(struct bench *b, int reason)
 {
     struct relay *r = bench_up(b);
@@ -64,7 +64,7 @@ static const char *resume(struct bench *b)
     return fake_topics(b->r.out, before);
 }
 
-CASE(test_other_topics_and_later_puts_are_sent)
+CASE(test_discard_spares_other_topics_and_later_puts)
 {
     struct relay *r = refuse(b, DENIED);
 
@@ -120,8 +120,9 @@ CASE(test_requeued_row_does_not_mark_its_topic_as_refused)
     assert_string_equal(resume(b), "no/a no/a");
 }
 
-/* An older row in flight keeps the cursor from passing the held row. */
-CASE(test_relay_drops_a_row_that_the_tool_cannot)
+/* An older row in flight keeps the cursor from passing the held row.  So the admin
+ * call cannot drop the held row itself, and leaves that to the relay. */
+CASE(test_relay_discards_a_held_row_once_the_cursor_has_passed_it)
 {
     struct relay *r = bench_up(b);
 
@@ -139,7 +140,7 @@ CASE(test_relay_drops_a_row_that_the_tool_cannot)
     assert_int_equal(requests(b), 0);
 }
 
-CASE(test_refused_entry_at_the_head_is_dropped)
+CASE(test_first_row_of_a_lane_is_discarded_if_marked_as_refused)
 {
     struct relay *r = refuse(b, DENIED);
     struct cursor *c = &r->sender->cursor;
@@ -153,7 +154,7 @@ CASE(test_refused_entry_at_the_head_is_dropped)
     assert_string_equal(lost(b), "main|discarded|2");
 }
 
-CASE(test_request_of_another_stream_is_void)
+CASE(test_discard_request_for_another_stream_is_ignored)
 {
     refuse(b, DENIED);
     put(b, "no/a", 1);
@@ -162,7 +163,7 @@ CASE(test_request_of_another_stream_is_void)
     assert_string_equal(resume(b), "no/a");
 }
 
-CASE(test_other_destination_gets_the_rows)
+CASE(test_discarded_rows_still_reach_another_destination)
 {
     struct relay *r = refuse(b, DENIED);
     struct postbag_admin *a = open_admin(b);
@@ -183,8 +184,9 @@ CASE(test_other_destination_gets_the_rows)
     assert_string_equal(lost(b), "main|discarded|3");
 }
 
-/* A pending row keeps the discard request active during the replay. */
-CASE(test_later_replay_is_not_discarded)
+/* The pending row "yes" keeps the discard request in force.  A message of the
+ * discarded topic that is replayed after the request must still be sent. */
+CASE(test_message_replayed_after_a_discard_is_sent)
 {
     struct relay *r;
     struct postbag_admin *a;
@@ -211,7 +213,7 @@ CASE(test_later_replay_is_not_discarded)
     assert_string_equal(resume(b), "no/a yes");
 }
 
-CASE(test_row_behind_one_in_flight_waits_unsent)
+CASE(test_discarded_row_is_not_sent_while_an_older_row_is_in_flight)
 {
     struct relay *r = refuse(b, DENIED);
 

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Tests the expiry of messages without a usable timestamp, such as those
- * inserted with plain SQL.  Their age counts from when a relay of their
- * destination first saw them.  It survives restarts, and reboots if the wall
- * clock was set in both boots.
- */
+/* Tests the expiry of messages without a usable timestamp, such as those inserted
+ * with plain SQL.  Their age counts from when a relay of their destination first
+ * saw them.  That age survives restarts.  It survives a reboot if the wall clock
+ * was set both before and after it. */
 #include <sqlite3.h>
 
 #include "relay.h"
@@ -49,7 +47,7 @@ static int64_t marks(struct bench *b)
     return sql_get(b->w.t.app, "SELECT count(*) FROM outbox_seen");
 }
 
-CASE(test_seen_row_ages_while_the_relay_waits)
+CASE(test_row_without_a_timestamp_expires_while_the_link_is_down)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -60,7 +58,7 @@ CASE(test_seen_row_ages_while_the_relay_waits)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-CASE(test_seen_row_is_young_when_the_relay_starts)
+CASE(test_time_before_the_relay_first_saw_a_row_does_not_count)
 {
     struct relay *r;
 
@@ -71,8 +69,8 @@ CASE(test_seen_row_is_young_when_the_relay_starts)
     assert_string_equal(fake_topics(r->out, 0), "a");
 }
 
-/* Within one boot the wall clock is ignored, because it may jump by years. */
-CASE(test_seen_row_ignores_the_wall_clock_within_a_boot)
+/* Within one boot, a row's age ignores the wall clock, which may jump by years. */
+CASE(test_wall_clock_jump_within_a_boot_does_not_expire_a_row)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -83,7 +81,7 @@ CASE(test_seen_row_ignores_the_wall_clock_within_a_boot)
     assert_string_equal(lost(b), "");
 }
 
-CASE(test_seen_row_keeps_its_age_over_a_restart)
+CASE(test_row_keeps_its_age_when_the_relay_restarts)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -108,7 +106,7 @@ static struct relay *in_another_boot(struct bench *b, int64_t off_ms)
     return up_in_the_dark(b);
 }
 
-CASE(test_seen_row_ages_by_the_wall_clock_across_a_power_off)
+CASE(test_time_while_powered_off_counts_towards_the_ttl)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -128,7 +126,7 @@ static void check_begins_anew(struct bench *b, struct relay *r)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-CASE(test_seen_row_age_restarts_if_the_old_boot_had_no_clock)
+CASE(test_row_age_restarts_if_the_clock_was_unset_before_the_reboot)
 {
     struct relay *r;
 
@@ -139,7 +137,7 @@ CASE(test_seen_row_age_restarts_if_the_old_boot_had_no_clock)
     check_begins_anew(b, in_another_boot(b, 20000LL * DAY));
 }
 
-CASE(test_seen_row_age_restarts_if_the_new_boot_has_no_clock)
+CASE(test_row_age_restarts_if_the_clock_is_unset_after_the_reboot)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -148,11 +146,9 @@ CASE(test_seen_row_age_restarts_if_the_new_boot_has_no_clock)
     check_begins_anew(b, in_another_boot(b, -b->w.sim.wall_ms));
 }
 
-/*
- * The first-seen time is corrected when the clock is set later in the same
- * boot.
- */
-CASE(test_seen_row_gets_the_time_when_the_clock_is_set)
+/* The relay stores the time at which it first saw the row.  It corrects that time
+ * when the clock is set in the same boot, so the row's age survives a reboot. */
+CASE(test_row_age_survives_a_reboot_if_the_clock_was_set_after_the_put)
 {
     struct relay *r;
     int64_t today = b->w.sim.wall_ms;
@@ -169,8 +165,9 @@ CASE(test_seen_row_gets_the_time_when_the_clock_is_set)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-/* The row has a timestamp, but from another boot whose clock was not set. */
-CASE(test_seen_row_put_before_the_clock_was_set_ages_too)
+/* The row has a timestamp, but from another boot whose clock was not set.  So its
+ * age counts from when the relay first sees it. */
+CASE(test_row_put_with_an_unset_clock_in_an_earlier_boot_expires)
 {
     struct relay *r;
 
@@ -181,7 +178,7 @@ CASE(test_seen_row_put_before_the_clock_was_set_ages_too)
     check_begins_anew(b, r);
 }
 
-CASE(test_seen_rows_that_leave_at_once_cost_no_write)
+CASE(test_no_first_seen_time_is_stored_for_rows_sent_at_once)
 {
     struct relay *r;
 
@@ -196,7 +193,7 @@ CASE(test_seen_rows_that_leave_at_once_cost_no_write)
     assert_int_equal(r->out->count, 100);
 }
 
-CASE(test_seen_rows_without_a_ttl_cost_no_write)
+CASE(test_no_first_seen_time_is_stored_for_rows_without_a_ttl)
 {
     struct relay *r = up_in_the_dark(b);
 
@@ -207,7 +204,7 @@ CASE(test_seen_rows_without_a_ttl_cost_no_write)
     assert_int_equal(marks(b), 0);
 }
 
-CASE(test_seen_rows_cost_a_mark_each_few_seconds)
+CASE(test_first_seen_times_are_stored_only_every_few_seconds)
 {
     struct relay *r = up_in_the_dark(b);
     uint32_t commits = r->e.db.commits;
@@ -225,7 +222,7 @@ CASE(test_seen_rows_cost_a_mark_each_few_seconds)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-CASE(test_seen_held_row_is_dropped_too)
+CASE(test_held_row_without_a_timestamp_expires)
 {
     struct relay *r;
 
@@ -268,7 +265,7 @@ static void requeue(struct bench *b)
         " due_boot = NULL, due_ms = NULL");
 }
 
-CASE(test_seen_row_that_died_at_once_ages)
+CASE(test_requeued_row_is_dropped_if_its_ttl_passed_while_it_was_dead)
 {
     struct relay *r = dead_at_once(b, 10 * SECOND);
 
@@ -278,7 +275,7 @@ CASE(test_seen_row_that_died_at_once_ages)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-CASE(test_seen_dead_row_that_is_young_is_sent_again)
+CASE(test_requeued_row_is_sent_if_its_ttl_has_not_passed)
 {
     struct relay *r = dead_at_once(b, 60 * SECOND);
 
@@ -288,7 +285,7 @@ CASE(test_seen_dead_row_that_is_young_is_sent_again)
     assert_string_equal(lost(b), "");
 }
 
-CASE(test_seen_dead_row_keeps_its_age_over_a_restart)
+CASE(test_dead_row_keeps_its_age_when_the_relay_restarts)
 {
     struct relay *r;
 
@@ -300,10 +297,9 @@ CASE(test_seen_dead_row_keeps_its_age_over_a_restart)
     assert_string_equal(lost(b), "1|1|1|ttl");
 }
 
-/*
- * A dead row needs one first-seen mark.  Rows that are sent at once add none.
- */
-CASE(test_seen_dead_row_costs_one_mark)
+/* The table outbox_seen stores when the relay first saw a row.  The dead row needs
+ * one entry there.  The 100 rows that are sent at once must add none. */
+CASE(test_only_one_first_seen_time_is_stored_for_a_dead_row)
 {
     struct relay *r = dead_at_once(b, DAY);
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Tests how a few first-seen marks give the ages of many rows, also after a
- * reboot.
- */
+/* Tests how the ages of many rows follow from a few marks, also after a reboot.  A
+ * mark records the time at which the relay first saw all rows up to a seq. */
 #include "sender/expiry/first_seen.h"
 
 #include "unit.h"
@@ -22,7 +20,8 @@ static struct moment at(int boot, int64_t mono_ms, int64_t wall_ms)
     return m;
 }
 
-/* Adds a mark in boot 1, where the wall clock does not matter. */
+/* Records that the rows up to `seq` were first seen at mono_ms in boot 1.  Within
+ * one boot, the wall clock does not matter. */
 static void see(int64_t seq, int64_t mono_ms)
 {
     struct moment now = at(1, mono_ms, 0);
@@ -44,7 +43,7 @@ static int set_up(void **state)
     return 0;
 }
 
-CASE(test_first_seen_row_ages_from_the_first_mark_that_covers_it)
+CASE(test_row_age_counts_from_the_first_time_its_seq_was_seen)
 {
     see(10, 1000);
     see(20, 5000);
@@ -54,7 +53,7 @@ CASE(test_first_seen_row_ages_from_the_first_mark_that_covers_it)
     assert_int_equal(age(21, 9000), 0);
 }
 
-CASE(test_first_seen_newest_considers_only_this_boot)
+CASE(test_newest_seen_seq_is_taken_only_from_the_current_boot)
 {
     struct moment here = at(1, 0, 0);
     struct moment elsewhere = at(2, 0, 0);
@@ -73,7 +72,7 @@ static int forget(int64_t settled, int64_t first_held, int64_t last_held)
     return postbag__first_seen_forget(&s, &who);
 }
 
-CASE(test_first_seen_marks_of_settled_rows_are_removed)
+CASE(test_first_seen_times_of_settled_rows_are_removed)
 {
     see(10, 1000);
     see(20, 2000);
@@ -85,7 +84,7 @@ CASE(test_first_seen_marks_of_settled_rows_are_removed)
     assert_int_equal(s.count, 0);
 }
 
-CASE(test_first_seen_marks_of_held_rows_are_kept)
+CASE(test_first_seen_times_of_held_rows_are_kept)
 {
     see(10, 1000);
     see(20, 2000);
@@ -97,8 +96,9 @@ CASE(test_first_seen_marks_of_held_rows_are_kept)
     assert_int_equal(age(25, 5000), 2000);
 }
 
-/* The age of the mark from the other boot may be unknown. */
-CASE(test_first_seen_marks_of_both_boots_are_kept)
+/* Held row 10 was first seen in an earlier boot, so that time may not give its age.
+ * The later entry from the current boot is kept as a fallback. */
+CASE(test_held_row_keeps_a_first_seen_time_from_each_boot)
 {
     struct moment elsewhere = at(2, 500, 0);
 
@@ -112,7 +112,7 @@ CASE(test_first_seen_marks_of_both_boots_are_kept)
  * One row is seen every 5 s for five days.  No age is overestimated, and none
  * is underestimated by more than about a third.
  */
-CASE(test_first_seen_marks_thin_out_with_age)
+CASE(test_ages_stay_roughly_right_when_old_entries_are_merged)
 {
     int64_t rows = 0;
     int64_t now = 0;
@@ -131,7 +131,7 @@ CASE(test_first_seen_marks_thin_out_with_age)
     }
 }
 
-CASE(test_first_seen_age_across_boots_needs_both_clocks_set)
+CASE(test_age_spans_a_reboot_only_if_the_clock_was_set_in_both_boots)
 {
     static const struct {
         int64_t then, now, age;
@@ -152,7 +152,7 @@ CASE(test_first_seen_age_across_boots_needs_both_clocks_set)
     }
 }
 
-CASE(test_first_seen_uses_the_older_mark_of_two_boots)
+CASE(test_age_counts_from_the_earlier_boot_if_the_clock_is_set)
 {
     struct moment then = at(1, 50000, day_of_2026);
     struct moment again = at(2, 1000, day_of_2026 + 60000);
@@ -166,7 +166,7 @@ CASE(test_first_seen_uses_the_older_mark_of_two_boots)
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &now), 2000);
 }
 
-CASE(test_first_seen_marks_are_corrected_when_the_clock_is_set)
+CASE(test_first_seen_times_are_corrected_when_the_clock_is_set)
 {
     struct moment then = at(1, 50000, 5);
     struct moment unset = at(1, 51000, 1005);
@@ -181,8 +181,9 @@ CASE(test_first_seen_marks_are_corrected_when_the_clock_is_set)
     assert_int_equal(postbag__first_seen_age_ms(&s, 10, &later), 11000);
 }
 
-/* Marks that cannot give an age are evicted first. */
-CASE(test_first_seen_unusable_marks_are_evicted_first)
+/* An entry from another boot whose clock was not set cannot give a row's age.  So
+ * it is the first to be evicted when the list is full. */
+CASE(test_first_seen_times_that_give_no_age_are_evicted_first)
 {
     struct moment then = at(2, 50000, 5);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The transport is corked only while the next PUBACK is expected very soon. */
+/* Tests corking, in which the transport collects small writes as with TCP_CORK.
+ * The relay corks it only while the next PUBACK is expected very soon. */
 #include "sender/sender.h"
 
 #include "relay.h"
@@ -7,10 +8,8 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/*
- * Sends a backlog for 20 round trips.  Returns how many left the transport
- * corked.
- */
+/* Sends a backlog for 20 round trips of trip_us each.  Returns the number of round
+ * trips after which the transport was corked (collecting its writes). */
 static int corked_trips(struct bench *b, int64_t trip_us)
 {
     struct relay *r = &b->r;
@@ -26,15 +25,15 @@ static int corked_trips(struct bench *b, int64_t trip_us)
     return count;
 }
 
-CASE(test_cork_is_used_only_with_short_round_trips)
+CASE(test_socket_is_corked_only_if_round_trips_are_short)
 {
     (void)bench_up(b);
     assert_int_equal(corked_trips(b, 20000), 0);
     assert_in_range(corked_trips(b, 4000), 16, 20);
 }
 
-/* This also holds during a stop, when nothing more is sent. */
-CASE(test_cork_is_released_a_millisecond_after_the_last_puback)
+/* The second pass checks the same while the relay is stopping and sends no more. */
+CASE(test_socket_is_uncorked_a_millisecond_after_the_last_puback)
 {
     struct relay *r = bench_up(b);
 
@@ -50,7 +49,7 @@ CASE(test_cork_is_released_a_millisecond_after_the_last_puback)
     }
 }
 
-CASE(test_cork_is_released_if_the_lease_cannot_be_renewed)
+CASE(test_socket_is_uncorked_if_the_lease_cannot_be_renewed)
 {
     struct relay *r = bench_up(b);
     struct relay standby;
@@ -77,7 +76,7 @@ static void put_urgent(struct bench *b, int count)
         count);
 }
 
-CASE(test_cork_is_released_while_an_alarm_overtakes_bulk)
+CASE(test_socket_is_uncorked_while_an_alarm_overtakes_bulk)
 {
     struct relay *r = bench_up(b);
 
@@ -92,14 +91,14 @@ CASE(test_cork_is_released_while_an_alarm_overtakes_bulk)
     assert_true(r->out->is_corked);
 }
 
-CASE(test_cork_stays_in_a_drain_of_urgent_rows)
+CASE(test_socket_stays_corked_while_an_urgent_backlog_drains)
 {
     (void)bench_up(b);
     put_urgent(b, 1500);
     assert_in_range(corked_trips(b, 4000), 15, 20);
 }
 
-CASE(test_cork_is_not_asked_of_an_older_transport)
+CASE(test_older_transport_without_a_cork_function_is_never_corked)
 {
     static struct postbag_transport_ops older;
     struct relay *r = bench_up(b);

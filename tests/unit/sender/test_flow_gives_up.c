@@ -7,13 +7,13 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-CASE(test_leave_aborts_the_link_after_the_ack_timeout)
+CASE(test_link_is_aborted_after_the_ack_timeout)
 {
     struct relay *r = bench_up(b);
 
     relay_put(r, "t", 2);
     relay_run_ms(r, 20 * 1000);
-    fake_settle(r->out, 0, 0); /* progress: the time starts again */
+    fake_settle(r->out, 0, 0); /* this PUBACK restarts the ack timeout */
     relay_run_ms(r, 29 * 1000);
     assert_int_equal(r->out->disconnects, 0);
     relay_idle_ms(r, 1500);
@@ -23,8 +23,9 @@ CASE(test_leave_aborts_the_link_after_the_ack_timeout)
     assert_string_equal(fake_topics(r->out, 0), "t1 t2 t2");
 }
 
-/* 64 KiB at 9600 bit/s take a minute. */
-CASE(test_leave_large_message_on_a_slow_link_is_waited_for)
+/* Sending 64 KiB at 9600 bit/s takes a minute, longer than the ack timeout.  So the
+ * relay must keep the link for as long as bytes are being transferred. */
+CASE(test_slow_link_is_kept_until_the_transfer_stalls)
 {
     struct relay *r = bench_up(b);
 
@@ -33,13 +34,14 @@ CASE(test_leave_large_message_on_a_slow_link_is_waited_for)
     relay_put(r, "t", 1);
     relay_run_ms(r, 600 * 1000);
     assert_int_equal(r->out->disconnects, 0);
-    r->out->takes = 0;       /* the transfer stalls */
-    relay_idle_ms(r, 30100); /* a single timeout is enough */
+    r->out->takes = 0; /* the transfer stalls */
+    /* One ack timeout of 30 s without progress is enough to abort the link. */
+    relay_idle_ms(r, 30100);
     assert_int_equal(r->out->aborts, 1);
     assert_has(r->log, "no PUBACK in time");
 }
 
-CASE(test_leave_idle_link_is_never_stuck)
+CASE(test_idle_link_is_never_aborted)
 {
     struct relay *r = bench_up(b);
 
@@ -50,10 +52,8 @@ CASE(test_leave_idle_link_is_never_stuck)
     assert_int_equal(r->out->count, 1);
 }
 
-/*
- * Runs one second at a time, because a transport that rejects sends causes many
- * steps.
- */
+/* Runs the relay for `count` seconds, one second per call.  A transport that
+ * rejects sends causes too many relay steps for a single relay_run_ms(). */
 static void run_seconds(struct relay *r, int count)
 {
     for (int i = 0; i < count; i++)
@@ -61,7 +61,7 @@ static void run_seconds(struct relay *r, int count)
 }
 
 /* The relay keeps the connection if sends fail for less than 30 seconds. */
-CASE(test_leave_aborts_a_link_that_rejects_every_send)
+CASE(test_link_that_rejects_every_send_for_30_seconds_is_aborted)
 {
     struct relay *r = bench_up(b);
     int wait_s = 30;

@@ -9,7 +9,7 @@
 
 static const struct held_limit all = {.max_rows = 80, .max_bytes = 8000};
 
-PLAIN_CASE(test_held_limit_bulk_leaves_an_eighth_to_urgent_rows)
+PLAIN_CASE(test_last_eighth_of_the_held_limit_is_kept_for_urgent_rows)
 {
     assert_true(postbag__held_limit_allows(&all, 69, 6999, 1));
     assert_false(postbag__held_limit_allows(&all, 70, 0, 1));
@@ -29,7 +29,8 @@ PLAIN_CASE(test_held_limit_of_one_allows_one_row)
     }
 }
 
-/* Hysteresis keeps the log from filling when usage hovers around the limit. */
+/* The limit counts as reached until an eighth of it is free again.  This prevents a
+ * flood of log lines when the usage hovers around the limit. */
 PLAIN_CASE(test_held_limit_is_reported_once_until_an_eighth_is_free)
 {
     static const struct {
@@ -57,7 +58,7 @@ PLAIN_CASE(test_held_limit_is_reported_once_until_an_eighth_is_free)
     }
 }
 
-PLAIN_CASE(test_held_limit_largest_options_do_not_overflow)
+PLAIN_CASE(test_largest_held_limits_do_not_overflow)
 {
     const struct held_limit most = {
         .max_rows = UINT32_MAX, .max_bytes = UINT32_MAX};

@@ -46,7 +46,8 @@ static unsigned told(const struct relay *r, const char *what)
     return n;
 }
 
-/* Everything is refused, and 16 messages may be held, 14 of them bulk. */
+/* Starts a relay whose broker refuses everything.  At most 16 messages may be held,
+ * and only 14 of them may be bulk. */
 static struct relay *revoked(struct bench *b)
 {
     b->r.options.held_max_rows = 16;
@@ -56,7 +57,7 @@ static struct relay *revoked(struct bench *b)
     return bench_up(b);
 }
 
-CASE(test_bound_keeps_further_rows_in_the_log)
+CASE(test_new_rows_stay_in_the_log_at_the_held_limit)
 {
     struct relay *r = revoked(b);
 
@@ -80,7 +81,7 @@ CASE(test_bound_keeps_further_rows_in_the_log)
     assert_int_equal(told(r, "new ones wait until there are fewer"), 1);
 }
 
-CASE(test_bound_leaves_room_for_urgent_messages)
+CASE(test_held_limit_leaves_room_for_urgent_messages)
 {
     struct relay *r = revoked(b);
 
@@ -97,7 +98,7 @@ CASE(test_bound_leaves_room_for_urgent_messages)
     assert_int_equal(fake_count(r->out, "alarm2"), 0);
 }
 
-CASE(test_bound_in_bytes_is_exceeded_by_one_row_at_most)
+CASE(test_held_max_bytes_is_exceeded_by_at_most_one_row)
 {
     struct relay *r;
 
@@ -109,12 +110,15 @@ CASE(test_bound_in_bytes_is_exceeded_by_one_row_at_most)
         sql_run(b->w.t.app,
             "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(299))");
     relay_run_ms(r, 10000);
-    assert_int_equal(live(b), 3); /* 600 are below 875, 900 are not */
+    /* Bulk may hold 875 bytes.  Two rows of 300 stay below that, so a third is
+     * sent. */
+    assert_int_equal(live(b), 3);
     assert_int_equal(cursor(b), 3);
 }
 
-/* Messages in flight count, because they may be refused too. */
-CASE(test_bound_counts_what_is_in_flight)
+/* Messages in flight count against the held limit, because the broker may refuse
+ * them too. */
+CASE(test_messages_in_flight_count_against_the_held_limit)
 {
     struct relay *r = revoked(b);
 
@@ -127,11 +131,10 @@ CASE(test_bound_counts_what_is_in_flight)
     assert_int_equal(live(b), 14);
 }
 
-/*
- * Nobody fixes a revoked ACL.  All messages become dead in turn, and later ones
- * are still sent.
- */
-CASE(test_bound_revoked_acl_for_days_needs_no_operator)
+/* The broker refuses everything for two days, as after an ACL was revoked.  The
+ * held messages become dead and so make room for the next ones.  When the broker
+ * accepts messages again, a new one is sent at once. */
+CASE(test_sending_resumes_without_an_operator_after_days_of_refusals)
 {
     struct relay *r;
     int64_t most = 0;
@@ -160,10 +163,8 @@ CASE(test_bound_revoked_acl_for_days_needs_no_operator)
     assert_int_equal(r->errors, 0);
 }
 
-/*
- * Three messages per key may be held.  Puts eight, of which the first is
- * refused.
- */
+/* Starts a relay that may hold three messages per key.  Puts a1 to a8 with the key
+ * "a".  The broker refuses a1. */
 static struct relay *key_a_refused(struct bench *b)
 {
     b->r.options.held_max_per_key = 3;
@@ -175,7 +176,7 @@ static struct relay *key_a_refused(struct bench *b)
     return &b->r;
 }
 
-CASE(test_bound_of_a_key_stops_that_key_only)
+CASE(test_held_max_per_key_stops_only_the_key_that_reached_it)
 {
     struct relay *r = key_a_refused(b);
 
@@ -201,8 +202,9 @@ static uint32_t bucket_of(const char *key)
     return (hash ^ hash >> 16) % 1024;
 }
 
-/* Another key in the same bucket is still sent, one message at a time. */
-CASE(test_bound_of_a_key_stops_no_other_of_its_bucket)
+/* The key "a" has reached held_max_per_key.  Another key in the same hash bucket is
+ * still sent, one message at a time. */
+CASE(test_key_at_its_held_limit_blocks_no_key_in_its_hash_bucket)
 {
     struct relay *r;
     char key[16];
@@ -227,11 +229,10 @@ CASE(test_bound_of_a_key_stops_no_other_of_its_bucket)
     assert_int_equal(cursor(b), 0);
 }
 
-/*
- * The held rows are all newer than the oldest row, and exceed a lowered limit.
- * They wait for the cursor, which waits for the oldest row, so it must be sent.
- */
-CASE(test_bound_never_keeps_the_oldest_row_back_for_ever)
+/* 29 rows are held, and a restart lowers the held limit to 16.  They cannot be
+ * retried until the cursor passes them, and the cursor waits for the oldest row,
+ * t1.  So t1 must be sent despite the limit. */
+CASE(test_oldest_row_is_sent_even_if_the_held_limit_is_exceeded)
 {
     struct relay *r = bench_up(b);
 
@@ -250,10 +251,9 @@ CASE(test_bound_never_keeps_the_oldest_row_back_for_ever)
     assert_int_equal(cursor(b), 30);
 }
 
-/*
- * Only the oldest row is exempt.  While it is throttled, no other row is sent.
- */
-CASE(test_bound_exempts_only_the_oldest_row)
+/* Only the oldest row, t1, may be sent while the held limit is exceeded.  While the
+ * broker answers it with "quota exceeded", no other row is sent. */
+CASE(test_only_the_oldest_row_is_exempt_from_the_held_limit)
 {
     enum { QUOTA = 0x97 };
     struct relay *r = bench_up(b);
@@ -279,11 +279,9 @@ CASE(test_bound_exempts_only_the_oldest_row)
     assert_int_equal(cursor(b), 50);
 }
 
-/*
- * Only suspects are held, and the limit blocks every other message that could
- * show that the connection works.
- */
-CASE(test_bound_full_of_suspects_does_not_deadlock)
+/* A suspect is normally retried after another message has shown that the link
+ * works.  Here suspects fill the held limit, which blocks all other messages. */
+CASE(test_relay_does_not_deadlock_when_suspects_fill_the_held_limit)
 {
     struct relay *r = revoked(b);
 
@@ -298,10 +296,9 @@ CASE(test_bound_full_of_suspects_does_not_deadlock)
     assert_int_equal(cursor(b), 44);
 }
 
-/*
- * The limit blocks all waiting messages, so a suspect need not wait for them.
- */
-CASE(test_bound_full_of_suspects_tries_one_on_a_young_link)
+/* On a new connection, suspects normally let other messages go first.  Here the
+ * held limit blocks those messages, so a suspect is retried at once. */
+CASE(test_suspect_is_retried_at_once_if_suspects_fill_the_held_limit)
 {
     struct relay *r = revoked(b);
 
@@ -318,7 +315,7 @@ CASE(test_bound_full_of_suspects_tries_one_on_a_young_link)
     assert_true(live(b) < 14);
 }
 
-CASE(test_bound_ends_when_an_operator_discards)
+CASE(test_sending_resumes_when_an_operator_deletes_held_rows)
 {
     struct relay *r = revoked(b);
 
@@ -331,10 +328,9 @@ CASE(test_bound_ends_when_an_operator_discards)
     assert_int_equal(fake_count(r->out, "t15"), 1);
 }
 
-/*
- * The limit applies to rows that are dead at once and after their last attempt.
- */
-CASE(test_bound_of_the_dead_drops_the_oldest)
+/* dead_max_rows covers both kinds of dead rows: those that die at their first
+ * refusal and those that use up max_attempts. */
+CASE(test_dead_max_rows_drops_the_oldest_dead_rows)
 {
     static const int reasons[] = {REFUSED, TOO_LARGE};
     struct relay *r;
@@ -374,8 +370,9 @@ static int64_t overflowed(struct bench *b)
                                " WHERE reason = 'dead_overflow'");
 }
 
-/* A dead row may be dropped only after the saved cursor has passed it. */
-CASE(test_bound_of_the_dead_is_enforced_without_new_deaths)
+/* A dead row may be dropped only after the saved cursor has passed it.  So the
+ * limit must be checked again after that save, even if no further row dies. */
+CASE(test_dead_max_rows_is_enforced_even_if_no_further_row_dies)
 {
     struct relay *r;
 
@@ -391,8 +388,9 @@ CASE(test_bound_of_the_dead_is_enforced_without_new_deaths)
     assert_int_equal(r->errors, 0);
 }
 
-/* The cursor passed these rows when they were held, and is not saved again. */
-CASE(test_bound_of_the_dead_holds_for_used_up_attempts)
+/* These rows die after the cursor has passed them, so no cursor save follows.  The
+ * limit on dead rows must be enforced without such a save. */
+CASE(test_dead_max_rows_applies_to_rows_that_used_up_their_attempts)
 {
     struct relay *r;
 
@@ -408,7 +406,7 @@ CASE(test_bound_of_the_dead_holds_for_used_up_attempts)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_bound_of_the_dead_may_be_lowered)
+CASE(test_lowering_dead_max_rows_drops_the_excess_at_the_next_start)
 {
     struct relay *r;
 
@@ -427,7 +425,7 @@ CASE(test_bound_of_the_dead_may_be_lowered)
     assert_int_equal(overflowed(b), 590);
 }
 
-CASE(test_bound_holds_after_a_restart)
+CASE(test_held_limit_still_applies_after_a_restart)
 {
     struct relay *r = revoked(b);
 

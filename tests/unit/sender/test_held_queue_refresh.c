@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The result of a send is committed, but the following refresh of the held
- * queue fails.  The result must still count exactly once, and the next step
- * refreshes.
- */
+/* After each commit, the relay refreshes its copy of the held rows.  In these tests
+ * that refresh fails.  The committed result must still count exactly once, and the
+ * next step repeats the refresh. */
 #include "sender/sender.h"
 
 #include "failing_sql.h"
@@ -33,7 +31,8 @@ static void arm(void)
     fails_after_commit = 1;
 }
 
-/* Runs a step in which the refresh after the next commit fails. */
+/* Runs a relay step in which rereading the held rows fails after the next
+ * commit. */
 static void step_blindly(struct relay *r)
 {
     arm();
@@ -42,7 +41,7 @@ static void step_blindly(struct relay *r)
     assert_int_equal(r->sender->held.is_stale, 1);
 }
 
-/* Leaves one refused message held, due for a retry within retry_ms. */
+/* Starts a relay with one held message, whose retry is due within retry_ms. */
 static struct relay *holding(struct bench *b, uint32_t retry_ms)
 {
     struct relay *r;
@@ -59,7 +58,7 @@ static struct relay *holding(struct bench *b, uint32_t retry_ms)
     return r;
 }
 
-CASE(test_look_fails_after_a_hold_and_the_row_is_held_once)
+CASE(test_row_is_held_once_if_rereading_the_held_rows_fails)
 {
     struct relay *r = holding(b, 1000);
 
@@ -70,7 +69,7 @@ CASE(test_look_fails_after_a_hold_and_the_row_is_held_once)
     assert_int_equal(r->out->count, 2);
 }
 
-CASE(test_look_fails_after_a_refusal_and_one_attempt_is_counted)
+CASE(test_refusal_counts_once_if_rereading_the_held_rows_fails)
 {
     struct relay *r = holding(b, 1000);
 
@@ -84,7 +83,7 @@ CASE(test_look_fails_after_a_refusal_and_one_attempt_is_counted)
     assert_int_equal(r->out->count, 3);
 }
 
-CASE(test_look_fails_after_a_delivery_and_the_row_counts_once)
+CASE(test_delivery_counts_once_if_rereading_the_held_rows_fails)
 {
     struct relay *r = holding(b, 1000);
 
@@ -98,7 +97,7 @@ CASE(test_look_fails_after_a_delivery_and_the_row_counts_once)
     assert_string_equal(cursor(b), "1|1|0");
 }
 
-CASE(test_look_fails_after_dead_lettering_and_the_row_stays_dead)
+CASE(test_dead_row_stays_dead_if_rereading_the_held_rows_fails)
 {
     struct relay *r;
 
@@ -114,7 +113,7 @@ CASE(test_look_fails_after_dead_lettering_and_the_row_stays_dead)
     assert_string_equal(cursor(b), "1|0|0");
 }
 
-CASE(test_look_fails_after_a_requeue_and_the_row_is_sent_once)
+CASE(test_requeued_row_is_sent_once_if_rereading_the_held_rows_fails)
 {
     struct relay *r;
 
@@ -138,7 +137,7 @@ CASE(test_look_fails_after_a_requeue_and_the_row_is_sent_once)
     assert_string_equal(cursor(b), "1|1|0");
 }
 
-CASE(test_look_fails_after_an_expiry_and_the_row_is_dropped_once)
+CASE(test_expiry_counts_once_if_rereading_the_held_rows_fails)
 {
     struct relay *r;
 
@@ -167,10 +166,9 @@ static int64_t slow_clock_us(void *sim)
     return ((struct sim_port *)sim)->mono_us += 1000;
 }
 
-/*
- * The clock advances at each reading, so a step reads the held rows later than
- * its own start time.
- */
+/* The clock advances each time it is read, as on a slow device.  So a relay step
+ * reads the held rows at a later time than it started.  A due retry must still be
+ * sent in that step. */
 CASE(test_steady_puts_on_a_slow_device_delay_no_retry)
 {
     struct relay *r = holding(b, 1000);
@@ -185,8 +183,9 @@ CASE(test_steady_puts_on_a_slow_device_delay_no_retry)
     assert_string_equal(held(b), "");
 }
 
-/* A deadline far in the past would look like a stalled engine to a watchdog. */
-CASE(test_retry_that_is_due_asks_for_a_step_now)
+/* An overdue retry gives the current time as the relay's deadline.  A deadline far
+ * in the past would look like a stalled engine to a watchdog. */
+CASE(test_deadline_of_an_overdue_retry_is_the_current_time)
 {
     struct relay *r = holding(b, 5000);
 

@@ -16,12 +16,15 @@ static const char *held(struct bench *b)
         "SELECT topic, state, revived FROM outbox_held ORDER BY seq");
 }
 
-/* Makes a1, a2 and b1 dead with this reason.  dead_requeue_s is one day. */
+/* Starts a relay with a dead_requeue_s of one day.  The broker refuses the messages
+ * a1, a2 and b1 with `reason` until they are dead. */
 static struct relay *all_dead(struct bench *b, int reason)
 {
     struct relay *r;
 
-    b->r.options.poll_ms = SIZED(60000, 0); /* fewer idle steps */
+    /* A long poll interval shortens the test, because the relay runs fewer
+     * steps. */
+    b->r.options.poll_ms = SIZED(60000, 0);
     b->r.options.dead_requeue_s = DAY_S;
     b->r.options.max_attempts = 2;
     b->r.out->auto_settle = 1;
@@ -35,7 +38,7 @@ static struct relay *all_dead(struct bench *b, int reason)
     return r;
 }
 
-CASE(test_revive_resends_in_order_with_the_same_ids)
+CASE(test_dead_rows_are_requeued_in_order_with_the_same_ids)
 {
     struct relay *r = all_dead(b, DENIED);
     size_t before = r->out->count;
@@ -52,7 +55,7 @@ CASE(test_revive_resends_in_order_with_the_same_ids)
     assert_has(r->log, "are requeued (dead_requeue_s)");
 }
 
-CASE(test_revive_sends_one_row_of_a_key_at_a_time)
+CASE(test_requeued_rows_of_a_key_are_sent_one_at_a_time)
 {
     struct relay *r = all_dead(b, DENIED);
 
@@ -71,7 +74,7 @@ CASE(test_revive_sends_one_row_of_a_key_at_a_time)
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_revive_is_once_for_each_row)
+    test_each_dead_row_is_requeued_only_once)
 {
     struct relay *r = all_dead(b, DENIED);
 
@@ -80,7 +83,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_int_equal(r->out->count, 2 * 2 * 3);
 }
 
-CASE(test_revive_skips_permanently_refused_rows)
+CASE(test_permanently_refused_rows_are_not_requeued)
 {
     struct relay *r = all_dead(b, TOO_LARGE);
     size_t before = r->out->count;
@@ -89,7 +92,7 @@ CASE(test_revive_skips_permanently_refused_rows)
     assert_int_equal(r->out->count, before);
 }
 
-CASE(test_revive_is_off_unless_wanted)
+CASE(test_dead_rows_are_not_requeued_by_default)
 {
     struct relay *r;
 
@@ -106,7 +109,7 @@ CASE(test_revive_is_off_unless_wanted)
 }
 
 /* A message that is dead after its first refusal is requeued too. */
-CASE(test_revive_also_applies_with_max_attempts_of_one)
+CASE(test_dead_row_is_requeued_with_max_attempts_of_one)
 {
     struct relay *r;
 
@@ -123,7 +126,7 @@ CASE(test_revive_also_applies_with_max_attempts_of_one)
     assert_string_equal(held(b), "");
 }
 
-CASE(test_revive_delay_restarts_after_a_reboot)
+CASE(test_requeue_delay_restarts_after_a_reboot)
 {
     struct relay *r = all_dead(b, DENIED);
 
@@ -140,7 +143,7 @@ CASE(test_revive_delay_restarts_after_a_reboot)
     assert_int_equal(r->out->count, 3);
 }
 
-CASE(test_revive_delay_restarts_after_a_monotonic_clock_reset)
+CASE(test_requeue_delay_restarts_after_a_monotonic_clock_reset)
 {
     struct relay *r;
 
@@ -158,8 +161,9 @@ CASE(test_revive_delay_restarts_after_a_monotonic_clock_reset)
     assert_int_equal(r->out->count, 3);
 }
 
-/* Rows are requeued up to the held limit, and the rest when there is space. */
-CASE(test_revive_keeps_to_the_bound)
+/* Dead rows are requeued only up to held_max_rows.  The rest follow when there is
+ * room again. */
+CASE(test_automatic_requeue_respects_held_max_rows)
 {
     struct relay *r;
 

@@ -21,7 +21,7 @@ static void send(
     }
 }
 
-PLAIN_CASE(test_lane_scheduler_highest_lane_goes_first)
+PLAIN_CASE(test_highest_lane_goes_first)
 {
     struct lane_scheduler c = {.share = 8};
 
@@ -31,7 +31,7 @@ PLAIN_CASE(test_lane_scheduler_highest_lane_goes_first)
     assert_int_equal(postbag__lane_scheduler_pick(&c, BULK), 0);
 }
 
-PLAIN_CASE(test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane)
+PLAIN_CASE(test_bulk_gets_its_share_beside_one_urgent_lane)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
@@ -43,8 +43,9 @@ PLAIN_CASE(test_lane_scheduler_bulk_has_its_share_beside_one_urgent_lane)
     assert_int_equal(out[2], 700);
 }
 
-/* Bulk gets an eighth, lane 1 an eighth of the rest, and likewise lane 2. */
-PLAIN_CASE(test_lane_scheduler_every_waiting_lane_gets_its_share)
+/* Bulk gets an eighth of the sends, lane 1 an eighth of the rest, and lane 2 an
+ * eighth of what then remains. */
+PLAIN_CASE(test_every_waiting_lane_gets_its_share)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
@@ -56,7 +57,7 @@ PLAIN_CASE(test_lane_scheduler_every_waiting_lane_gets_its_share)
     assert_int_equal(out[3], 2744);
 }
 
-PLAIN_CASE(test_lane_scheduler_share_of_two_starves_no_lane)
+PLAIN_CASE(test_lane_share_of_two_starves_no_lane)
 {
     struct lane_scheduler c = {.share = 2};
     int out[4];
@@ -68,7 +69,7 @@ PLAIN_CASE(test_lane_scheduler_share_of_two_starves_no_lane)
     assert_int_equal(out[3], 100);
 }
 
-PLAIN_CASE(test_lane_scheduler_idle_lane_earns_no_turns)
+PLAIN_CASE(test_idle_lane_does_not_save_up_its_share)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];
@@ -78,7 +79,7 @@ PLAIN_CASE(test_lane_scheduler_idle_lane_earns_no_turns)
 }
 
 /* A lane that missed many turns gets only one send to make up for them. */
-PLAIN_CASE(test_lane_scheduler_turn_that_was_missed_counts_once)
+PLAIN_CASE(test_lane_that_missed_many_turns_gets_only_one_extra_send)
 {
     struct lane_scheduler c = {.share = 8};
     int out[4];

@@ -25,7 +25,7 @@ static void expect_no_transaction(void *ctx, const struct fake_sent *s)
     w->looked++;
 }
 
-CASE(test_send_has_no_transaction_open)
+CASE(test_no_transaction_is_open_during_a_send)
 {
     struct relay *r = bench_up(b);
     struct witness w = {.db = r->e.db.handle};
@@ -47,10 +47,8 @@ CASE(test_send_has_no_transaction_open)
     assert_int_equal(w.looked, 6);
 }
 
-/*
- * A bug in the relay must not hold a lock for a round trip.  The step fails,
- * and the row is sent later.
- */
+/* If a bug left a transaction open, a send would hold the lock during network I/O.
+ * So the relay step fails instead, and the row is sent later. */
 CASE(test_send_inside_a_transaction_is_refused)
 {
     struct relay *r = bench_up(b);
@@ -68,7 +66,7 @@ CASE(test_send_inside_a_transaction_is_refused)
     assert_string_equal(fake_topics(r->out, 0), "t1 u1");
 }
 
-CASE(test_send_window_never_grows_over_receive_maximum)
+CASE(test_window_never_grows_beyond_the_receive_maximum)
 {
     struct relay *r;
 
@@ -86,8 +84,8 @@ CASE(test_send_window_never_grows_over_receive_maximum)
     assert_in_range(r->out->most_in_flight, 3, 4);
 }
 
-/* An alarm still fits when bulk has used all the bytes that it may. */
-CASE(test_send_bulk_leaves_an_eighth_of_the_bytes)
+/* An alarm still fits when bulk has used its seven eighths of window_bytes. */
+CASE(test_bulk_leaves_an_eighth_of_window_bytes_for_alarms)
 {
     struct relay *r;
 

@@ -30,7 +30,7 @@ static void expect_synced(void *ctx, const struct fake_sent *s)
     ++*(int *)ctx;
 }
 
-CASE(test_sync_precedes_sending_rows_of_a_normal_writer)
+CASE(test_wal_is_synced_before_sending_rows_committed_without_a_sync)
 {
     struct relay *r = bench_up(b);
     int looked = 0;
@@ -44,7 +44,7 @@ CASE(test_sync_precedes_sending_rows_of_a_normal_writer)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_sync_is_skipped_for_rows_of_a_full_sync_writer)
+CASE(test_wal_is_not_synced_again_for_rows_committed_with_a_sync)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .payload = ""};
@@ -64,7 +64,7 @@ CASE(test_sync_is_skipped_for_rows_of_a_full_sync_writer)
     postbag_writer_close(w);
 }
 
-CASE(test_sync_that_fails_sends_nothing)
+CASE(test_nothing_is_sent_if_the_wal_sync_fails)
 {
     struct relay *r = bench_up(b);
 
@@ -80,7 +80,7 @@ CASE(test_sync_that_fails_sends_nothing)
 
 /* ---- changes that a power cut may undo ---- */
 
-CASE(test_sync_is_skipped_for_a_cursor_save)
+CASE(test_wal_is_not_synced_when_the_cursor_is_saved)
 {
     struct relay *r = sending(b, 2);
 
@@ -92,7 +92,7 @@ CASE(test_sync_is_skipped_for_a_cursor_save)
     assert_int_equal(wal_syncs, 0);
 }
 
-CASE(test_sync_is_skipped_for_a_retry_time)
+CASE(test_wal_is_not_synced_when_a_retry_is_scheduled)
 {
     struct relay *r = sending(b, 1);
 
@@ -105,12 +105,13 @@ CASE(test_sync_is_skipped_for_a_retry_time)
 
 /* ---- changes that must survive a power cut ---- */
 
-CASE(test_sync_follows_the_lease)
+CASE(test_wal_is_synced_when_the_lease_is_taken)
 {
     relay_open(&b->r);
     relay_put(&b->r, "t", 1); /* so that the WAL exists */
     b->r.out->connect_err = POSTBAG_ELINK;
-    /* With the pin connection closed, no checkpoint adds a sync. */
+    /* Close the checkpointer's extra connection, `pin`, so that no checkpoint runs
+     * and adds a sync to the count. */
     postbag__db_close(&b->r.e.housekeeper.checkpointer.pin);
     b->r.e.witness.next_us = INT64_MAX;
     wal_syncs = 0;
@@ -119,7 +120,7 @@ CASE(test_sync_follows_the_lease)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_sync_follows_immediate_dead_lettering)
+CASE(test_wal_is_synced_when_a_row_dies_at_its_first_refusal)
 {
     struct relay *r = sending(b, 1);
 
@@ -130,7 +131,8 @@ CASE(test_sync_follows_immediate_dead_lettering)
     assert_int_equal(wal_syncs, 1);
 }
 
-/* Leaves a refused row in flight again, and resets the sync count. */
+/* Starts a relay that has resent a refused row and awaits the answer.  Resets the
+ * count of WAL syncs. */
 static struct relay *sending_again(struct bench *b)
 {
     struct relay *r;
@@ -145,7 +147,7 @@ static struct relay *sending_again(struct bench *b)
     return r;
 }
 
-CASE(test_sync_follows_setting_a_suspect_aside)
+CASE(test_wal_is_synced_when_a_suspect_is_held)
 {
     struct relay *r = sending(b, 1);
 
@@ -161,7 +163,7 @@ CASE(test_sync_follows_setting_a_suspect_aside)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_sync_follows_the_delivery_of_a_held_row)
+CASE(test_wal_is_synced_when_a_held_row_is_delivered)
 {
     struct relay *r = sending_again(b);
 
@@ -172,7 +174,7 @@ CASE(test_sync_follows_the_delivery_of_a_held_row)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_sync_follows_dead_lettering_a_held_row)
+CASE(test_wal_is_synced_when_a_held_row_becomes_dead)
 {
     struct relay *r = sending_again(b);
 
@@ -183,7 +185,7 @@ CASE(test_sync_follows_dead_lettering_a_held_row)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_sync_follows_a_requeue)
+CASE(test_wal_is_synced_when_a_dead_row_is_requeued)
 {
     struct relay *r = sending(b, 1);
     const struct postbag_admin_config c = {.struct_size = sizeof(c),

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A destination that an operator has paused. */
+/* Tests what a relay does while an operator has paused its destination. */
 #include "bench_admin.h"
 #include "postbag/care.h"
 
@@ -14,7 +14,7 @@ static void set_paused(struct bench *b, unsigned is_paused)
     postbag_admin_close(a);
 }
 
-CASE(test_pause_settles_rows_in_flight_and_sends_no_more)
+CASE(test_paused_relay_settles_rows_in_flight_and_sends_no_more)
 {
     struct relay *r = bench_up(b);
 
@@ -23,7 +23,9 @@ CASE(test_pause_settles_rows_in_flight_and_sends_no_more)
     set_paused(b, 1);
     relay_put(r, "b", 2);
     fake_settle(r->out, 0, 0);
-    fake_settle(r->out, 1, 0x87); /* its retry is due during the pause */
+    /* The broker refuses a2.  Its retry becomes due during the pause and must
+     * wait. */
+    fake_settle(r->out, 1, 0x87);
     r->out->auto_settle = 1;
     r->steps = 0;
     relay_run_ms(r, 600000);
@@ -40,7 +42,7 @@ CASE(test_pause_settles_rows_in_flight_and_sends_no_more)
     assert_has(r->log, "resumed");
 }
 
-CASE(test_pause_holds_for_a_relay_that_starts_later)
+CASE(test_pause_applies_to_a_relay_that_starts_later)
 {
     set_paused(b, 1);
     relay_put(&b->r, "a", 1);
@@ -49,7 +51,7 @@ CASE(test_pause_holds_for_a_relay_that_starts_later)
     assert_has(b->r.log, "paused");
 }
 
-CASE(test_pause_flag_that_is_unreadable_stops_sending)
+CASE(test_nothing_is_sent_while_the_pause_flag_is_unreadable)
 {
     struct relay *r = bench_up(b);
 

@@ -7,7 +7,7 @@
 #define PUT_ALARM \
     "INSERT INTO outbox(topic, payload, priority) VALUES ('alarm', '', 1)"
 
-CASE(test_bulk_waits_for_its_hours_and_urgent_does_not)
+CASE(test_bulk_waits_for_bulk_hours_but_urgent_messages_do_not)
 {
     struct relay *r = &b->r;
 
@@ -26,10 +26,8 @@ CASE(test_bulk_waits_for_its_hours_and_urgent_does_not)
     assert_int_equal(r->out->count, 3);
 }
 
-/*
- * Disallows bulk while a1 and a2 are in flight.  Then b1 is put, a1 is
- * delivered and a2 is refused.
- */
+/* Forbids bulk for 300 s while a1 and a2 are in flight.  Then b1 is put, a1 is
+ * delivered and a2 is refused. */
 static struct relay *close_in_flight(struct bench *b)
 {
     struct relay *r = bench_up(b);
@@ -44,7 +42,7 @@ static struct relay *close_in_flight(struct bench *b)
     return r;
 }
 
-CASE(test_bulk_that_waits_is_not_reserved_and_costs_nothing)
+CASE(test_paused_bulk_is_not_reserved_and_causes_no_commits)
 {
     struct relay *r = close_in_flight(b);
     uint32_t commits = r->e.db.commits;
@@ -61,7 +59,7 @@ CASE(test_bulk_that_waits_is_not_reserved_and_costs_nothing)
     assert_string_equal(fake_topics(r->out, 2), "a2 b1");
 }
 
-CASE(test_bulk_that_is_held_stays_when_urgent_is_retried)
+CASE(test_held_bulk_stays_paused_while_an_urgent_message_is_retried)
 {
     struct relay *r = close_in_flight(b);
 
@@ -72,7 +70,7 @@ CASE(test_bulk_that_is_held_stays_when_urgent_is_retried)
     assert_string_equal(fake_topics(r->out, 2), "alarm alarm");
 }
 
-CASE(test_bulk_that_waits_gives_way_at_the_limit)
+CASE(test_drop_oldest_drops_paused_bulk_at_the_size_limit)
 {
     struct relay *r = &b->r;
 

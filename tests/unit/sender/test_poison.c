@@ -15,10 +15,8 @@ static struct relay *slowest(struct bench *b)
     return bench_up(b);
 }
 
-/*
- * Returns the seconds until the good messages are delivered and the bad ones
- * dead.
- */
+/* Runs a broker that disconnects on each "bad" message, until `good` messages are
+ * delivered and `bad` messages are dead.  Returns the seconds that this took. */
 static int64_t take_s(struct bench *b, int good, int bad)
 {
     struct sqlite3 *db = b->w.t.app;
@@ -37,33 +35,30 @@ static void check_head(struct bench *b, int bad, int most_s)
     relay_put(r, "bad", bad);
     relay_put(r, "good", 100);
     assert_true(take_s(b, 100, bad) < most_s);
-    /*
-     * Two disconnects with a full window, then per bad message three alone and
-     * one as a suspect.
-     */
+    /* After the first connection, the relay reconnects twice with a full window.
+     * Each bad message then ends four connections: three while it is sent alone,
+     * and one when it is retried as a suspect. */
     assert_true(r->out->connects <= 1u + 2 + 4 * (unsigned)bad);
 }
 
-CASE(test_poison_at_the_head_costs_seconds)
+CASE(test_one_poison_message_delays_a_backlog_by_under_30_seconds)
 {
     check_head(b, 1, 30);
 }
 
-CASE(test_poison_three_at_the_head_cost_a_minute)
+CASE(test_three_poison_messages_delay_a_backlog_by_under_a_minute)
 {
     check_head(b, 3, 60);
 }
 
-/*
- * Until a message is accepted, this looks like a broker that ends every
- * connection.
- */
-CASE(test_poison_ten_at_the_head_cost_the_longest_waits)
+/* Ten bad messages in a row look like a broker that ends every connection.  So the
+ * reconnect backoff grows to its maximum until a message is accepted. */
+CASE(test_ten_poison_messages_delay_a_backlog_by_under_47_minutes)
 {
     check_head(b, 10, 2800);
 }
 
-CASE(test_poison_among_good_ones_costs_seconds_each)
+CASE(test_scattered_poison_messages_take_under_20_seconds_each)
 {
     struct relay *r = slowest(b);
 
@@ -110,8 +105,9 @@ static void refuse_until_delivered(struct bench *b, int good)
     fail_msg("%d of %d are delivered", (int)delivered(b), good);
 }
 
-/* mosquitto 2.0.11 does so, with max_queued_messages 0. */
-CASE(test_poison_refused_with_a_hang_up_lets_the_others_flow)
+/* Mosquitto 2.0.11 with max_queued_messages 0 disconnects after it has refused a
+ * message. */
+CASE(test_good_messages_arrive_if_the_broker_hangs_up_after_refusals)
 {
     struct relay *r = tries_often(b);
 
@@ -122,7 +118,7 @@ CASE(test_poison_refused_with_a_hang_up_lets_the_others_flow)
     refuse_until_delivered(b, 10);
 }
 
-CASE(test_poison_refused_with_a_hang_up_starves_no_suspect)
+CASE(test_suspect_is_retried_if_the_broker_hangs_up_after_refusals)
 {
     struct relay *r = tries_often(b);
 

@@ -16,7 +16,7 @@
 
 /* ---- clean stops ---- */
 
-CASE(test_trial_clean_stop_leaves_no_crash_marks)
+CASE(test_clean_stop_counts_no_crash_against_a_row_in_flight)
 {
     struct relay *r = bench_up(b);
 
@@ -41,7 +41,7 @@ CASE(test_trial_clean_stop_leaves_no_crash_marks)
  * Held and dropped rows stay reserved even if they were never sent.  Otherwise
  * a trigger that drops unreserved rows would drop and count them again.
  */
-CASE(test_trial_clean_stop_keeps_held_rows_reserved)
+CASE(test_clean_stop_keeps_held_rows_reserved)
 {
     struct relay *r = bench_up(b);
 
@@ -62,7 +62,7 @@ CASE(test_trial_clean_stop_keeps_held_rows_reserved)
     relay_init(r, &b->w);
 }
 
-CASE(test_trial_clean_stop_resets_the_crash_count)
+CASE(test_clean_stop_resets_the_crash_count)
 {
     relay_put(&b->r, "t", 3);
     die_unanswered(b, 3);
@@ -74,7 +74,7 @@ CASE(test_trial_clean_stop_resets_the_crash_count)
     assert_string_equal(mark(b, 0), "1|1");
 }
 
-CASE(test_trial_standby_takes_over_at_once_after_a_clean_stop)
+CASE(test_standby_takes_over_at_once_after_a_clean_stop)
 {
     struct relay *r = bench_up(b);
     struct relay other;
@@ -93,7 +93,7 @@ CASE(test_trial_standby_takes_over_at_once_after_a_clean_stop)
     relay_close(&other);
 }
 
-CASE(test_trial_stopped_engine_can_resume)
+CASE(test_stopped_engine_can_resume)
 {
     struct relay *r = bench_up(b);
 
@@ -106,10 +106,8 @@ CASE(test_trial_stopped_engine_can_resume)
 
 /* ---- the cost of a crash ---- */
 
-/*
- * Counts the syncs of a run whose predecessor ended with rows in flight, by a
- * clean stop or by a crash.
- */
+/* Ends a relay with rows in flight, by a clean stop if was_orderly is set and
+ * otherwise by a crash.  Returns how often the next relay syncs the WAL. */
 static unsigned count_syncs(struct bench *b, int was_orderly)
 {
     struct relay *r = bench_up(b);
@@ -122,7 +120,8 @@ static unsigned count_syncs(struct bench *b, int was_orderly)
         sql_run(b->w.t.app, "UPDATE outbox_dest SET owner = NULL");
     wal_syncs = 0;
     (void)bench_up(b);
-    assert_int_equal(r->out->in_flight, 63); /* bulk's window */
+    /* The window of 64, less one urgent slot. */
+    assert_int_equal(r->out->in_flight, 63);
     assert_string_equal(mark(b, 0), was_orderly ? "0|0" : "101|1");
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
@@ -133,7 +132,7 @@ static unsigned count_syncs(struct bench *b, int was_orderly)
     return syncs;
 }
 
-CASE(test_trial_first_crash_costs_one_mark_and_no_extra_sync)
+CASE(test_first_crash_is_recorded_without_an_extra_sync)
 {
     unsigned syncs = count_syncs(b, 1);
 
@@ -141,7 +140,7 @@ CASE(test_trial_first_crash_costs_one_mark_and_no_extra_sync)
     expect_no_trace(b, 200);
 }
 
-CASE(test_trial_rows_put_after_the_start_are_not_marked)
+CASE(test_crash_is_not_counted_against_rows_put_after_the_restart)
 {
     struct relay *r = bench_up(b);
 
@@ -156,7 +155,7 @@ CASE(test_trial_rows_put_after_the_start_are_not_marked)
     assert_string_equal(mark(b, 0), "0|0");
 }
 
-CASE(test_trial_power_cuts_while_offline_are_not_counted)
+CASE(test_power_cuts_while_offline_are_not_counted_as_crashes)
 {
     struct relay *r = bench_up(b);
 
@@ -179,7 +178,7 @@ CASE(test_trial_power_cuts_while_offline_are_not_counted)
  * The link is lost without an answer before the power fails, so no message is
  * in flight at the crash.
  */
-CASE(test_trial_power_cut_after_a_disconnect_is_not_counted)
+CASE(test_power_cut_after_a_disconnect_is_not_counted_as_a_crash)
 {
     struct relay *r = &b->r;
 
@@ -199,7 +198,7 @@ CASE(test_trial_power_cut_after_a_disconnect_is_not_counted)
     }
 }
 
-CASE(test_trial_disconnect_undoes_the_count_after_a_busy_lock)
+CASE(test_disconnect_lowers_the_crash_count_once_the_lock_is_free)
 {
     struct relay *r = &b->r;
 
@@ -218,7 +217,7 @@ CASE(test_trial_disconnect_undoes_the_count_after_a_busy_lock)
 
 /* ---- one row at a time ---- */
 
-CASE(test_trial_three_crashes_lead_to_single_sends)
+CASE(test_rows_are_sent_one_at_a_time_after_three_crashes)
 {
     struct relay *r = &b->r;
 
@@ -251,11 +250,9 @@ CASE(test_trial_three_crashes_lead_to_single_sends)
     expect_no_trace(b, 105);
 }
 
-/*
- * While the database is locked, each lane gets a turn but cannot send.  A later
- * crash counts only against the row that was finally sent.
- */
-CASE(test_trial_crash_does_not_count_against_an_unsent_row)
+/* While the database is locked, the relay tries each of the four lanes but cannot
+ * send.  The later crash must count only against the row that was really sent. */
+CASE(test_crash_does_not_count_against_an_unsent_row)
 {
     struct relay *r = &b->r;
 
@@ -280,7 +277,7 @@ CASE(test_trial_crash_does_not_count_against_an_unsent_row)
         "3|6");
 }
 
-CASE(test_trial_continues_after_another_crash)
+CASE(test_rows_are_still_sent_one_at_a_time_after_another_crash)
 {
     struct relay *r = &b->r;
 
@@ -297,7 +294,7 @@ CASE(test_trial_continues_after_another_crash)
     assert_string_equal(mark(b, 0), "4|4");
 }
 
-CASE(test_trial_stops_after_a_window_of_answers)
+CASE(test_full_window_is_used_again_after_a_window_of_answers)
 {
     struct relay *r = &b->r;
 
@@ -319,13 +316,15 @@ CASE(test_trial_stops_after_a_window_of_answers)
         relay_step(r);
     }
     assert_true(r->out->in_flight > 1);
-    assert_string_equal(mark(b, 0), "4|3"); /* ignored: row 4 is settled */
+    /* The stored crash count of 3 for row 4 has no effect, as that row is
+     * settled. */
+    assert_string_equal(mark(b, 0), "4|3");
     die(b);
     (void)bench_up(b);
     assert_true(r->out->in_flight > 1);
 }
 
-CASE(test_trial_urgent_row_has_a_mark_of_its_own)
+CASE(test_crashes_are_counted_separately_for_each_lane)
 {
     relay_put(&b->r, "t", 2);
     sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, priority)"
@@ -340,7 +339,7 @@ CASE(test_trial_urgent_row_has_a_mark_of_its_own)
     assert_string_equal(mark(b, 2), "3|3");
 }
 
-CASE(test_trial_answer_clears_the_mark)
+CASE(test_puback_resets_the_crash_count)
 {
     struct relay *r = &b->r;
 

@@ -38,8 +38,9 @@ enum { LOG = 20000, LIFE_MS = 400 * 1000 };
 struct scene {
     struct world w;
     const char *poison; /* sending this topic kills the process */
-    int sends_left;     /* the process dies in this send; 0: never */
-    int is_silent;      /* the broker answers nothing */
+    /* The process is killed when this countdown of sends ends.  0 disables it. */
+    int sends_left;
+    int is_silent; /* the broker answers nothing */
     uint32_t max_attempts;
     size_t count;
     struct {
@@ -97,10 +98,8 @@ static void live(struct scene *sc, int64_t ms)
     _exit(r.errors == 0 ? 0 : 2);
 }
 
-/*
- * Runs a relay in a child process, and returns 1 if it was killed.  SQLite must
- * not be open across a fork.
- */
+/* Runs a relay in a child process, and returns 1 if it was killed.  The test's
+ * database connection is closed first, because it must not cross a fork. */
 static int run_life(struct scene *sc, int64_t ms)
 {
     pid_t child;
@@ -138,10 +137,8 @@ static size_t sends_of(const struct scene *sc, const char *topic)
     return n;
 }
 
-/*
- * Asserts that a key's messages were first sent in order.  Their topics are
- * numbers.
- */
+/* Asserts that the first attempts of a key's messages came in order.  The topics of
+ * those messages are the numbers 1 to `rows`. */
 static void expect_order(const struct scene *sc, const char *key, long rows)
 {
     long newest = 0;
@@ -205,10 +202,8 @@ static void check_killer(struct scene *sc, int reboots)
     put(sc, "next", "k");
     for (int i = 0; i < 30; i++)
         put(sc, "z", "");
-    /*
-     * It crashes once after the clean start, twice with a full window, three
-     * times alone and 12 times as a suspect.
-     */
+    /* The message "bad" kills the process once after the clean start, twice with a
+     * full window, three times while sent alone, and 12 times as a suspect. */
     assert_int_equal(die_of(sc, "bad", reboots), 1 + 2 + 3 + 12);
     assert_string_equal(held(sc), "bad|dead|1");
     assert_int_equal(sends_of(sc, "bad"), 18);
@@ -218,18 +213,18 @@ static void check_killer(struct scene *sc, int reboots)
     expect_all_delivered_but(sc, 1);
 }
 
-CASE(test_deaths_poison_message_is_found_and_others_are_sent)
+CASE(test_message_that_crashes_the_relay_dies_and_others_are_sent)
 {
     check_killer(sc, 0);
 }
 
 /* Each crash also reboots the machine, as a watchdog or a supervisor may do. */
-CASE(test_deaths_poison_message_is_found_across_reboots)
+CASE(test_message_that_crashes_the_relay_dies_despite_reboots)
 {
     check_killer(sc, 1);
 }
 
-CASE(test_deaths_are_bounded_by_max_attempts)
+CASE(test_max_attempts_limits_the_crashes_that_a_suspect_causes)
 {
     sc->max_attempts = 2;
     put(sc, "bad", "");
@@ -237,7 +232,7 @@ CASE(test_deaths_are_bounded_by_max_attempts)
     expect_all_delivered_but(sc, 1);
 }
 
-CASE(test_deaths_requeued_poison_message_is_found_again)
+CASE(test_requeued_message_that_crashes_the_relay_dies_again)
 {
     sc->max_attempts = 1;
     put(sc, "bad", "");
@@ -251,7 +246,7 @@ CASE(test_deaths_requeued_poison_message_is_found_again)
     expect_all_delivered_but(sc, 1);
 }
 
-CASE(test_deaths_two_poison_messages_are_found)
+CASE(test_two_messages_that_crash_the_relay_both_become_dead)
 {
     sc->max_attempts = 1;
     for (int i = 0; i < 20; i++)
@@ -261,7 +256,7 @@ CASE(test_deaths_two_poison_messages_are_found)
     expect_all_delivered_but(sc, 2);
 }
 
-CASE(test_deaths_urgent_poison_message_is_found)
+CASE(test_urgent_message_that_crashes_the_relay_becomes_dead)
 {
     sc->max_attempts = 1;
     for (int i = 0; i < 20; i++)
@@ -281,10 +276,8 @@ static unsigned draw(unsigned *random, unsigned below)
     return (*random >> 16) % below;
 }
 
-/*
- * Runs once more, long enough to retry every suspect, and expects all
- * delivered.
- */
+/* Runs a relay that does not crash, for long enough to retry every suspect.
+ * Asserts that all messages are delivered. */
 static void expect_recovery(struct scene *sc)
 {
     sc->poison = NULL;
@@ -296,7 +289,7 @@ static void expect_recovery(struct scene *sc)
     expect_all_delivered_but(sc, 0);
 }
 
-CASE(test_deaths_at_random_kill_no_message)
+CASE(test_random_crashes_make_no_message_dead)
 {
     unsigned random = 5;
 
@@ -314,8 +307,9 @@ CASE(test_deaths_at_random_kill_no_message)
     expect_recovery(sc);
 }
 
-/* The modem causes a brownout whenever something is sent. */
-CASE(test_deaths_at_each_first_send_kill_no_message)
+/* The device reboots at its first send every time, as when the modem causes a
+ * brownout.  No message is at fault. */
+CASE(test_crash_at_every_first_send_makes_no_message_dead)
 {
     for (int i = 0; i < 200; i++)
         put(sc, "t", "");
@@ -330,11 +324,9 @@ CASE(test_deaths_at_each_first_send_kill_no_message)
     expect_recovery(sc);
 }
 
-/*
- * The application keeps crashing for an unrelated reason.  A message that
- * becomes a suspect in the first loop must not be dead-lettered in the second.
- */
-CASE(test_deaths_of_a_crash_loop_kill_no_message)
+/* The application keeps crashing for a reason unrelated to any message.  The first
+ * `for` loop of crashes creates a suspect.  The second must not make it dead. */
+CASE(test_unrelated_crash_loop_makes_no_message_dead)
 {
     for (int i = 0; i < 50; i++)
         put(sc, "t", "");

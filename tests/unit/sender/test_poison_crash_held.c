@@ -14,9 +14,8 @@
 
 /* ---- held rows ---- */
 
-/*
- * Leaves rows held after one refusal.  They are due at once in each new boot.
- */
+/* Makes the broker refuse `rows` messages once, so that they are held, and then
+ * kills the relay.  After a reboot, their retries are due at once. */
 static void hold(struct bench *b, int rows)
 {
     struct relay *r = bench_up(b);
@@ -28,7 +27,7 @@ static void hold(struct bench *b, int rows)
     die(b);
 }
 
-CASE(test_trial_held_row_is_marked_and_found)
+CASE(test_held_row_becomes_a_suspect_after_five_crashes)
 {
     hold(b, 1);
     for (int i = 1; i <= 5; i++) {
@@ -40,11 +39,12 @@ CASE(test_trial_held_row_is_marked_and_found)
     b->w.sim.boot++;
     (void)bench_up(b);
     relay_run_ms(&b->r, 20 * 1000);
-    assert_int_equal(b->r.out->count, 0); /* a suspect needs an older link */
+    /* The suspect is not sent yet, because the connection is only 20 s old. */
+    assert_int_equal(b->r.out->count, 0);
     assert_string_equal(held(b), "t1|retry|1|5");
 }
 
-CASE(test_trial_refusal_resets_the_crash_count_of_a_held_row)
+CASE(test_refusal_resets_the_crash_count_of_a_held_row)
 {
     hold(b, 1);
     for (int i = 0; i < 3; i++) {
@@ -59,7 +59,7 @@ CASE(test_trial_refusal_resets_the_crash_count_of_a_held_row)
     assert_string_equal(held(b), "t1|retry|2|0");
 }
 
-CASE(test_trial_held_rows_go_one_at_a_time)
+CASE(test_held_rows_are_sent_one_at_a_time_after_two_crashes)
 {
     hold(b, 2);
     for (int i = 0; i < 2; i++) {
@@ -81,7 +81,7 @@ CASE(test_trial_held_rows_go_one_at_a_time)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 1);
 }
 
-CASE(test_trial_clean_stop_keeps_only_the_counts_of_suspects)
+CASE(test_clean_stop_keeps_only_the_crash_counts_of_suspects)
 {
     hold(b, 2);
     sql_run(b->w.t.app, "UPDATE outbox_held SET deaths = 3 + 2 * (seq = 2)");
@@ -94,7 +94,8 @@ CASE(test_trial_clean_stop_keeps_only_the_counts_of_suspects)
 
 /* ---- suspects ---- */
 
-/* Opens a relay after t1 was alone in flight at three crashes. */
+/* Crashes the relay with t1 in flight until t1 is a suspect, then opens a new
+ * relay.  The message "next" has the same key as t1. */
 static struct relay *with_suspect(struct bench *b)
 {
     struct relay *r = &b->r;
@@ -107,7 +108,7 @@ static struct relay *with_suspect(struct bench *b)
     return r;
 }
 
-CASE(test_trial_suspect_is_set_aside_with_its_followers)
+CASE(test_suspect_is_held_together_with_later_rows_of_its_key)
 {
     struct relay *r = with_suspect(b);
 
@@ -126,7 +127,7 @@ CASE(test_trial_suspect_is_set_aside_with_its_followers)
     assert_string_equal(fake_topics(r->out, 0), "u1 u2 u3");
 }
 
-CASE(test_trial_suspect_waits_for_a_stable_link)
+CASE(test_suspect_waits_for_a_stable_link)
 {
     struct relay *r = with_suspect(b);
 
@@ -140,7 +141,7 @@ CASE(test_trial_suspect_waits_for_a_stable_link)
     expect_no_trace(b, 5);
 }
 
-CASE(test_trial_crash_is_counted_before_a_suspect_is_sent)
+CASE(test_crash_count_is_raised_before_a_suspect_is_sent)
 {
     struct relay *r = with_suspect(b);
 
@@ -164,13 +165,13 @@ CASE(test_trial_crash_is_counted_before_a_suspect_is_sent)
     assert_string_equal(held(b), "t1|retry|0|5 next|behind|0|0");
 }
 
-CASE(test_trial_suspect_is_sent_alone_on_a_busy_link)
+CASE(test_suspect_is_sent_alone_on_a_busy_link)
 {
     struct relay *r = with_suspect(b);
 
     r->out->auto_settle = 1;
     relay_run_ms(r, 10);
-    relay_put(r, "u", 20); /* opens the window */
+    relay_put(r, "u", 20); /* their PUBACKs restore the full window */
     relay_run_ms(r, 29 * 1000);
     r->out->auto_settle = 0;
     relay_put(r, "v", 5);
@@ -178,7 +179,8 @@ CASE(test_trial_suspect_is_sent_alone_on_a_busy_link)
     assert_int_equal(r->out->in_flight, 5);
     relay_put(r, "w", 5);
     relay_run_ms(r, 10);
-    assert_int_equal(r->out->in_flight, 5); /* the window must drain first */
+    /* The new rows wait, because the suspect is due and needs an empty window. */
+    assert_int_equal(r->out->in_flight, 5);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 10);
     assert_string_equal(fake_topics(r->out, 25), "t1");
@@ -189,8 +191,9 @@ CASE(test_trial_suspect_is_sent_alone_on_a_busy_link)
     assert_int_equal(r->out->in_flight, 6); /* w1 to w5, and "next" */
 }
 
-/* No other message was answered in this run, so a crash would prove nothing. */
-CASE(test_trial_crash_is_not_counted_without_other_answers)
+/* The broker has answered no other message since the relay started.  A crash now
+ * would not show that the suspect is at fault, so its count stays at 5. */
+CASE(test_crash_count_is_not_raised_until_another_row_is_answered)
 {
     struct relay *r = with_suspect(b);
 
@@ -203,7 +206,7 @@ CASE(test_trial_crash_is_not_counted_without_other_answers)
                     " WHERE seq = 1") > b->w.sim.mono_us / 1000 + 50 * 1000);
 }
 
-CASE(test_trial_dead_suspect_releases_its_key)
+CASE(test_dead_suspect_unblocks_its_key)
 {
     struct relay *r = with_suspect(b);
 
@@ -221,10 +224,9 @@ CASE(test_trial_dead_suspect_releases_its_key)
     assert_has(r->log, "1 message is dead: the relay died with it in flight");
 }
 
-/*
- * The transport is full.  The mark stays, but retrying the send adds no crash.
- */
-CASE(test_trial_postponed_send_of_a_held_row_is_no_crash)
+/* The transport is full, so the relay tries the send many times.  The row's crash
+ * count is raised to 5 once, not at each try. */
+CASE(test_postponed_send_of_a_held_row_is_not_counted_as_a_crash)
 {
     struct relay *r = &b->r;
 
@@ -246,7 +248,7 @@ CASE(test_trial_postponed_send_of_a_held_row_is_no_crash)
     expect_no_trace(b, 1);
 }
 
-CASE(test_trial_postponed_send_from_the_log_is_no_crash)
+CASE(test_postponed_send_of_a_pending_row_is_not_counted_as_a_crash)
 {
     struct relay *r = &b->r;
 

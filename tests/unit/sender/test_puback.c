@@ -27,7 +27,7 @@ static const char *held(struct bench *b)
         b->w.t.app, "SELECT topic, state, attempts FROM outbox_held");
 }
 
-/* The relay with n rows of prefix "t" in flight. */
+/* Starts a relay and returns it with n messages in flight: t1, t2 and so on. */
 static struct relay *sending(struct bench *b, int n)
 {
     struct relay *r = bench_up(b);
@@ -40,7 +40,7 @@ static struct relay *sending(struct bench *b, int n)
 
 /* ---- success ---- */
 
-CASE(test_settle_cursor_moves_only_after_the_puback)
+CASE(test_cursor_moves_only_after_the_puback)
 {
     struct relay *r = sending(b, 1);
 
@@ -53,7 +53,7 @@ CASE(test_settle_cursor_moves_only_after_the_puback)
     assert_int_equal(r->out->count, 1);
 }
 
-CASE(test_settle_cursor_is_the_settled_prefix)
+CASE(test_cursor_stops_before_the_first_unacknowledged_row)
 {
     struct relay *r = sending(b, 5);
 
@@ -75,7 +75,7 @@ CASE(test_settle_cursor_is_the_settled_prefix)
     assert_int_equal(r->out->count, 5);
 }
 
-CASE(test_settle_warnings_below_0x80_are_success)
+CASE(test_puback_reasons_below_0x80_count_as_success)
 {
     struct relay *r = sending(b, 1);
 
@@ -87,7 +87,7 @@ CASE(test_settle_warnings_below_0x80_are_success)
 
 /* ---- the link ---- */
 
-CASE(test_settle_lost_link_resends_same_ids_and_counts_no_attempt)
+CASE(test_lost_link_resends_the_same_ids_and_uses_no_attempt)
 {
     struct relay *r = sending(b, 4);
 
@@ -105,7 +105,7 @@ CASE(test_settle_lost_link_resends_same_ids_and_counts_no_attempt)
     assert_int_equal(cursor(b), 4);
 }
 
-CASE(test_settle_weeks_offline_count_no_attempt)
+CASE(test_weeks_offline_use_no_attempt)
 {
     struct relay *r = sending(b, 2);
 
@@ -123,7 +123,7 @@ CASE(test_settle_weeks_offline_count_no_attempt)
     assert_int_equal(cursor(b), 2);
 }
 
-CASE(test_settle_late_answer_of_an_old_link_is_not_counted)
+CASE(test_late_puback_from_an_earlier_connection_is_ignored)
 {
     struct relay *r = sending(b, 1);
     const struct settled late = {.token = r->out->sent[0].token};
@@ -140,7 +140,7 @@ CASE(test_settle_late_answer_of_an_old_link_is_not_counted)
 /* ---- refusals ---- */
 
 /* The broker's reason string appears in the log and in outbox_held. */
-CASE(test_settle_refusal_keeps_the_reason_string)
+CASE(test_reason_string_of_a_refusal_is_stored_and_logged)
 {
     struct relay *r;
 
@@ -161,7 +161,7 @@ CASE(test_settle_refusal_keeps_the_reason_string)
     assert_has(r->log, "refused: unspecified error (0x80): still; see");
 }
 
-CASE(test_settle_refused_row_waits_and_comes_again)
+CASE(test_refused_row_is_held_and_resent_after_a_backoff)
 {
     struct relay *r;
 
@@ -187,11 +187,9 @@ CASE(test_settle_refused_row_waits_and_comes_again)
         "2|2|2");
 }
 
-/*
- * The cursor passes the row when it is held, but published_at must be the later
- * time of its delivery.
- */
-CASE(test_settle_held_row_is_published_when_it_is_delivered)
+/* The cursor passes row 1 as soon as that row is held.  Its published_at must still
+ * be the later time at which it is delivered. */
+CASE(test_published_at_of_a_held_row_is_the_time_of_its_delivery)
 {
     static const char told[] =
         "SELECT seq, state, published_at, attempts FROM outbox_status"
@@ -224,7 +222,7 @@ CASE(test_settle_held_row_is_published_when_it_is_delivered)
     assert_string_equal(sql_text(b->w.t.app, told), expected);
 }
 
-CASE(test_settle_refused_row_backs_off_and_dies_at_the_limit)
+CASE(test_refused_row_backs_off_and_dies_after_max_attempts)
 {
     struct relay *r;
     int64_t last_ms = 0;
@@ -261,7 +259,7 @@ CASE(test_settle_refused_row_backs_off_and_dies_at_the_limit)
         1);
 }
 
-CASE(test_settle_permanent_refusal_is_dead_at_once)
+CASE(test_permanently_refused_row_becomes_dead_at_once)
 {
     static const int hopeless[] = {0x90, TOO_LARGE, 0x99};
     struct relay *r = sending(b, 4);
@@ -276,8 +274,9 @@ CASE(test_settle_permanent_refusal_is_dead_at_once)
     assert_int_equal(r->out->count, 4);
 }
 
-/* This reason is a problem of the connection, not of the message. */
-CASE(test_settle_packet_id_in_use_connects_again)
+/* The PUBACK reason 0x91, "packet identifier in use", is a problem of the
+ * connection.  So the relay reconnects and does not hold the message. */
+CASE(test_packet_id_in_use_causes_a_reconnect)
 {
     struct relay *r = sending(b, 2);
 
@@ -320,8 +319,8 @@ static const char *wanted_after(int reason)
     return reason == 0x91 ? "reconnects" : "t1|retry|1";
 }
 
-CASE_WITH(
-    bench_set_up, bench_tear_down, test_settle_every_puback_has_its_outcome)
+CASE_WITH(bench_set_up, bench_tear_down,
+    test_every_puback_reason_has_the_expected_outcome)
 {
     struct bench *b = *state;
 
@@ -334,7 +333,7 @@ CASE_WITH(
     }
 }
 
-CASE(test_settle_quota_slows_down_and_counts_no_attempt)
+CASE(test_quota_exceeded_slows_the_relay_down_and_uses_no_attempt)
 {
     struct relay *r;
 
@@ -344,10 +343,11 @@ CASE(test_settle_quota_slows_down_and_counts_no_attempt)
     (void)fake_settle_all(r->out, QUOTA);
     relay_idle_ms(r, 0);
     relay_run_ms(r, 900);
-    assert_int_equal(r->out->count, 7); /* a pause of a second */
+    assert_int_equal(r->out->count, 7); /* sending pauses for one second */
     assert_string_equal(held(b), "");
     relay_idle_ms(r, 200);
-    assert_int_equal(r->out->in_flight, 1); /* halved each time */
+    /* Each "quota exceeded" halved the window, down to one message. */
+    assert_int_equal(r->out->in_flight, 1);
     r->out->auto_settle = 1;
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 3000);
@@ -356,7 +356,7 @@ CASE(test_settle_quota_slows_down_and_counts_no_attempt)
     assert_int_equal(r->sender->flow.allowed, 8);
 }
 
-CASE(test_settle_quota_amid_dead_rows_does_not_spin)
+CASE(test_quota_exceeded_before_malformed_rows_causes_no_busy_loop)
 {
     struct relay *r = bench_up(b);
 
@@ -373,11 +373,11 @@ CASE(test_settle_quota_amid_dead_rows_does_not_spin)
     assert_string_equal(fake_topics(r->out, 1), "t u");
 }
 
-CASE(test_settle_quota_beside_a_due_row_does_not_spin)
+CASE(test_quota_exceeded_while_a_retry_is_due_causes_no_busy_loop)
 {
     struct relay *r = sending(b, 2);
 
-    b->w.sim.random_byte = 0; /* a tenth of each backoff */
+    b->w.sim.random_byte = 0; /* the shortest backoff */
     fake_settle(r->out, 0, REFUSED);
     relay_run_ms(r, 1);
     fake_settle(r->out, 1, QUOTA);
@@ -388,11 +388,9 @@ CASE(test_settle_quota_beside_a_due_row_does_not_spin)
     assert_string_equal(fake_topics(r->out, 2), "t1 t2");
 }
 
-/*
- * If it were delivered before the cursor passed it, it would be found in the
- * log again after a crash.
- */
-CASE(test_settle_held_row_waits_for_the_cursor)
+/* A held row is not retried until the cursor has passed its original in the log.
+ * If it were delivered earlier, a crash would make the relay send it again. */
+CASE(test_held_row_is_retried_only_after_the_cursor_has_passed_it)
 {
     struct relay *r = sending(b, 2);
 

@@ -26,7 +26,7 @@ static const char *held(struct bench *b)
         b->w.t.app, "SELECT topic, state, attempts FROM outbox_held");
 }
 
-/* The relay with n rows of prefix "t" in flight. */
+/* Starts a relay and returns it with n messages in flight: t1, t2 and so on. */
 static struct relay *sending(struct bench *b, int n)
 {
     struct relay *r = bench_up(b);
@@ -39,7 +39,7 @@ static struct relay *sending(struct bench *b, int n)
 
 /* ---- the database cannot be written ---- */
 
-CASE(test_sender_busy_outcome_that_cannot_be_written_is_not_lost)
+CASE(test_refusal_is_recorded_once_the_database_is_unlocked)
 {
     struct relay *r = sending(b, 2);
     struct sqlite3 *foreign = tempdb_connect(&b->w.t);
@@ -61,10 +61,9 @@ CASE(test_sender_busy_outcome_that_cannot_be_written_is_not_lost)
     (void)sqlite3_close(foreign);
 }
 
-/*
- * While its result cannot be recorded, the row is not resent in a tight loop.
- */
-CASE(test_sender_busy_outcome_that_cannot_be_written_does_not_flood)
+/* A trigger keeps the relay from recording the refusal.  The row is then sent
+ * again, but not in a tight loop. */
+CASE(test_row_is_resent_slowly_if_its_refusal_cannot_be_recorded)
 {
     struct relay *r = sending(b, 1);
 
@@ -82,9 +81,8 @@ CASE(test_sender_busy_outcome_that_cannot_be_written_does_not_flood)
 
 /* ---- the database is busy ---- */
 
-/*
- * Leaves n rows in flight for the second time, so that they are in outbox_held.
- */
+/* Starts a relay whose n rows were refused once and held.  Returns when their
+ * retries are in flight. */
 static struct relay *sending_held(struct bench *b, size_t n)
 {
     struct relay *r;
@@ -101,7 +99,7 @@ static struct relay *sending_held(struct bench *b, size_t n)
     return r;
 }
 
-CASE(test_sender_busy_held_rows_are_sent_once_beside_a_writer)
+CASE(test_answered_held_rows_are_not_resent_during_a_write_lock)
 {
     static const int reasons[] = {0, REFUSED, TOO_LARGE};
     struct relay *r = sending_held(b, 3);
@@ -115,7 +113,9 @@ CASE(test_sender_busy_held_rows_are_sent_once_beside_a_writer)
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 3);
     sql_run(b->w.t.app, "COMMIT");
     b->w.sim.random_byte = 0xff;
-    relay_idle_ms(r, 300); /* more than the longest lock backoff */
+    /* Wait longer than the relay's longest delay between tries for the write
+     * lock. */
+    relay_idle_ms(r, 300);
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
     assert_int_equal(postbag__sender_status(r->sender).delivered, 1);
     assert_int_equal(r->out->count, 6);
@@ -125,10 +125,9 @@ CASE(test_sender_busy_held_rows_are_sent_once_beside_a_writer)
         1);
 }
 
-/*
- * The refused row is not held yet.  The results after it wait for the lock too.
- */
-CASE(test_sender_busy_refused_row_is_sent_once_beside_a_writer)
+/* The relay needs the write lock to hold the refused row.  The two PUBACKs that
+ * arrive after the refusal wait for that lock too. */
+CASE(test_refused_row_is_not_resent_during_a_write_lock)
 {
     struct relay *r = sending(b, 3);
 
@@ -147,11 +146,9 @@ CASE(test_sender_busy_refused_row_is_sent_once_beside_a_writer)
     assert_int_equal(postbag__sender_status(r->sender).in_flight, 0);
 }
 
-/*
- * The link is lost while the database is busy.  Results that need no write are
- * settled, and only the other rows are sent again.
- */
-CASE(test_sender_busy_link_lost_while_busy_sends_only_unwritten_rows)
+/* The link is lost while another writer locks the database.  The PUBACKs of u1 and
+ * u2 need no write, so they still count.  Only the held row t1 is sent again. */
+CASE(test_lost_link_resends_only_rows_whose_result_needed_the_lock)
 {
     struct relay *r = sending_held(b, 1);
 

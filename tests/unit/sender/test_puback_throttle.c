@@ -11,10 +11,9 @@
 
 enum { SLOW = 0x97, IN_USE = 0x91, DENIED = 0x87, HANG_UP = 0x100 };
 
-/*
- * Runs a broker that answers topics beginning with "bad" with the reason in
- * `how`.  With HANG_UP it then disconnects.
- */
+/* Runs a broker for `tenths` tenths of a second.  It answers topics that begin with
+ * "bad" with the reason code in `how`, and accepts the rest.  If `how` includes
+ * HANG_UP, it disconnects after that answer. */
 static void answer(struct relay *r, int tenths, int how)
 {
     for (int i = 0; i < tenths; i++) {
@@ -50,8 +49,9 @@ static const char *error(struct bench *b)
         b->w.t.app, "SELECT error FROM outbox_held WHERE state = 'retry'");
 }
 
-/* There are more rows than the relay reads ahead. */
-CASE(test_throttle_of_one_sets_it_aside_and_all_others_arrive)
+/* The broker answers only "bad" with "quota exceeded".  More rows follow than the
+ * relay reads ahead, so they can all arrive only if "bad" is held. */
+CASE(test_single_throttled_row_is_held_and_the_others_arrive)
 {
     struct relay *r;
 
@@ -67,7 +67,7 @@ CASE(test_throttle_of_one_sets_it_aside_and_all_others_arrive)
     assert_string_equal(error(b), "refused: quota exceeded (0x97)");
 }
 
-CASE(test_throttle_of_one_is_an_attempt_while_others_flow)
+CASE(test_throttled_row_uses_attempts_while_other_rows_are_accepted)
 {
     struct relay *r;
 
@@ -83,8 +83,9 @@ CASE(test_throttle_of_one_is_an_attempt_while_others_flow)
     assert_int_equal(delivered(b), 60);
 }
 
-/* With only bad messages pending, the window shrinks to one. */
-CASE(test_throttle_of_all_pending_rows_lets_later_rows_go_first)
+/* While only throttled messages are pending, the window shrinks to one.  Later
+ * messages must still get to use that single slot. */
+CASE(test_later_rows_arrive_although_all_older_rows_are_throttled)
 {
     struct relay *r = bench_up(b);
 
@@ -99,7 +100,7 @@ CASE(test_throttle_of_all_pending_rows_lets_later_rows_go_first)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 2);
 }
 
-CASE(test_throttle_of_every_second_row_blocks_no_others)
+CASE(test_other_rows_arrive_if_every_second_row_is_throttled)
 {
     struct relay *r;
 
@@ -110,12 +111,13 @@ CASE(test_throttle_of_every_second_row_blocks_no_others)
         relay_put(r, "t", 1);
     }
     answer(r, 2400 * 10, SLOW);
-    relay_put(r, "u", 5); /* the last bad message was alone */
+    /* The last throttled row is held only once other rows are accepted after it. */
+    relay_put(r, "u", 5);
     answer(r, 60 * 10, SLOW);
     assert_int_equal(delivered(b), 305);
 }
 
-CASE(test_throttle_and_hang_up_block_no_other_rows)
+CASE(test_other_rows_arrive_if_one_is_throttled_with_a_disconnect)
 {
     struct relay *r;
 
@@ -133,7 +135,7 @@ CASE(test_throttle_and_hang_up_block_no_other_rows)
     assert_int_equal(delivered(b), 200);
 }
 
-CASE(test_throttle_packet_id_in_use_of_one_row_blocks_no_others)
+CASE(test_other_rows_arrive_if_one_always_gets_packet_id_in_use)
 {
     struct relay *r;
 
@@ -149,8 +151,9 @@ CASE(test_throttle_packet_id_in_use_of_one_row_blocks_no_others)
     assert_int_equal(delivered(b), 200);
 }
 
-/* That includes a message held for another reason, with one attempt left. */
-CASE(test_throttle_of_all_rows_for_a_day_counts_no_attempt)
+/* "Quota exceeded" for every message uses nobody's attempts.  Even "bad1" survives,
+ * which was refused earlier and has only one attempt left. */
+CASE(test_throttling_all_rows_for_a_day_uses_no_attempt)
 {
     struct relay *r;
 
@@ -169,11 +172,10 @@ CASE(test_throttle_of_all_rows_for_a_day_counts_no_attempt)
     assert_int_equal(delivered(b), 16);
 }
 
-/*
- * Both messages are already held for another reason.  The relay tracks the
- * second after the first.
- */
-CASE(test_throttle_of_held_rows_counts_towards_max_attempts)
+/* Both messages are first held as "not authorized" and then always throttled.  The
+ * relay watches one throttled message at a time, so they die one after the
+ * other. */
+CASE(test_throttled_held_rows_die_after_max_attempts)
 {
     struct relay *r;
 

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * If the broker disconnects on one message, that message is set aside and ends
- * up dead.  If it disconnects on every message, none does.
- */
+/* If the broker disconnects on one particular message, that message is held and
+ * finally becomes dead.  If it disconnects on every message, no message dies. */
 #include "sender/sender.h"
 
 #include <stdlib.h>
@@ -18,7 +16,7 @@ static struct relay *up(struct bench *b)
     return bench_up(b);
 }
 
-CASE(test_suspect_one_that_kills_the_link_is_set_aside_then_dead)
+CASE(test_message_that_causes_disconnects_is_held_and_then_dies)
 {
     struct relay *r = up(b);
 
@@ -51,7 +49,7 @@ CASE(test_suspect_one_that_kills_the_link_is_set_aside_then_dead)
     assert_int_equal(suspicion_isolates(&r->sender->retry.poison.suspicion), 0);
 }
 
-CASE(test_suspect_followers_of_its_key_wait_behind_it)
+CASE(test_later_messages_of_a_key_wait_behind_its_suspect)
 {
     struct relay *r = up(b);
 
@@ -72,7 +70,7 @@ CASE(test_suspect_followers_of_its_key_wait_behind_it)
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_suspect_broker_that_hangs_up_on_all_for_a_day_kills_nothing)
+    test_no_message_dies_if_the_broker_hangs_up_on_all_for_a_day)
 {
     struct relay *r = bench_up(b);
     size_t sent;
@@ -84,10 +82,8 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
                                          " WHERE state = 'dead'"
                                          " OR attempts <> 0"),
         0);
-    /*
-     * This is about the number of reconnects at the longest backoff: 86400 s
-     * divided by the mean delay of 165 s is 524.
-     */
+    /* The relay sends about one message per connection.  The mean reconnect delay
+     * at the longest backoff is 165 s, which gives 524 connections in a day. */
     assert_in_range(sent, 300, 600);
     serve(r, 4000, "-");
     assert_string_equal(held_now(b), "");
@@ -96,7 +92,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
         40);
 }
 
-CASE(test_suspect_isolation_sends_one_at_a_time)
+CASE(test_messages_are_sent_one_at_a_time_after_two_disconnects)
 {
     struct relay *r = up(b);
 
@@ -122,7 +118,7 @@ CASE(test_suspect_isolation_sends_one_at_a_time)
 }
 
 /* The broker goes down for an hour while one row is in flight. */
-CASE(test_suspect_outage_with_one_row_in_flight_counts_no_attempt)
+CASE(test_outage_with_one_row_in_flight_uses_no_attempt)
 {
     struct relay *r = up(b);
 
@@ -145,7 +141,7 @@ CASE(test_suspect_outage_with_one_row_in_flight_counts_no_attempt)
     assert_int_equal(fake_count(r->out, "a2"), 2);
 }
 
-CASE(test_suspect_is_not_created_by_an_ack_timeout_alone)
+CASE(test_ack_timeouts_alone_create_no_suspect)
 {
     struct relay *r;
 
@@ -158,7 +154,8 @@ CASE(test_suspect_is_not_created_by_an_ack_timeout_alone)
     assert_int_equal(r->sender->retry.poison.suspicion.records[0].failures, 0);
 }
 
-/* Other messages are always in flight until it is the suspect's turn. */
+/* The test keeps another message in flight at all times.  The relay must stop
+ * sending and let the window empty, so that it can retry the suspect alone. */
 CASE(test_suspect_is_sent_alone_on_a_busy_link)
 {
     struct relay *r = up(b);

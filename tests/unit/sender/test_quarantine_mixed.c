@@ -18,9 +18,8 @@ static void put(struct relay *r, const char *topic, const char *key, int lane)
         topic, key, lane);
 }
 
-/*
- * Answers message i as its topic says.  Returns 0 if the broker disconnected.
- */
+/* Answers send number i as its topic says: "close" and "quota" disconnect, "silent"
+ * gets no answer, and "bad" is refused.  Returns 0 after a disconnect. */
 static int answer(struct relay *r, size_t i)
 {
     const struct fake_sent *sent = &r->out->sent[i];
@@ -90,11 +89,9 @@ static int out_of_order(const struct fake_transport *out)
     return count;
 }
 
-/*
- * A held message, released when the head of its key is dead, alternates with
- * the first message of the log.
- */
-CASE(test_mixed_alternating_hang_up_and_silence_are_detected)
+/* Once "bad" is dead, the held message "close" of the same key is released.  It
+ * then takes turns with "silent" from the log in ending the connection. */
+CASE(test_messages_that_disconnect_or_go_unanswered_in_turn_both_die)
 {
     struct relay *r = up(b);
 
@@ -106,7 +103,7 @@ CASE(test_mixed_alternating_hang_up_and_silence_are_detected)
     assert_int_equal(delivered(b), 60);
 }
 
-CASE(test_mixed_kinds_in_three_lanes_are_detected_in_key_order)
+CASE(test_poison_messages_in_three_lanes_die_and_keys_stay_in_order)
 {
     static const char *const kinds[] = {"bad", "close", "silent", "close"};
     static const char *const keys[] = {"a", "b", "c"};
@@ -126,8 +123,9 @@ CASE(test_mixed_kinds_in_three_lanes_are_detected_in_key_order)
     assert_int_equal(out_of_order(r->out), 0);
 }
 
-/* Each "quota exceeded" makes the relay wait for minutes. */
-CASE(test_mixed_kinds_with_a_quota_are_all_detected)
+/* The test runs for 20 minutes, because each disconnect with "quota exceeded" makes
+ * the relay wait for minutes. */
+CASE(test_all_poison_messages_die_even_if_one_exceeds_a_quota)
 {
     struct relay *r = up(b);
 
@@ -146,7 +144,7 @@ CASE(test_mixed_kinds_with_a_quota_are_all_detected)
  * An urgent message waits at each reconnect, so every connection gets a PUBACK
  * before the bad message ends it.
  */
-CASE(test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row)
+CASE(test_bulk_row_that_disconnects_dies_despite_accepted_alarms)
 {
     struct relay *r = up(b);
 
@@ -163,11 +161,9 @@ CASE(test_mixed_urgent_rows_do_not_hide_a_bad_bulk_row)
     assert_int_equal(fake_count(r->out, "close"), 3 + 3 + 1);
 }
 
-/*
- * A suspect waits for an empty window, so one unanswered message blocks all
- * others.
- */
-CASE(test_mixed_unanswered_row_does_not_starve_a_suspect)
+/* A suspect is retried only when nothing else is in flight.  While it waits, a
+ * message that is never answered must not block the relay for good. */
+CASE(test_unanswered_row_does_not_starve_a_suspect)
 {
     struct relay *r;
 
@@ -192,7 +188,7 @@ CASE(test_mixed_unanswered_row_does_not_starve_a_suspect)
  * Disconnects alternate with refusals.  Each refusal is an answer, so it resets
  * the row's count of disconnects.
  */
-CASE(test_mixed_refusal_resets_the_disconnect_count_of_its_row)
+CASE(test_refusal_resets_the_disconnect_count_of_its_row)
 {
     struct relay *r;
 

@@ -18,11 +18,9 @@ static void discard(struct bench *b, int64_t seq)
     postbag_admin_close(a);
 }
 
-/*
- * The message is set aside although nothing else can be sent.  An operator can
- * then discard it, and the rest of its key is delivered.
- */
-CASE(test_only_key_first_never_answered_is_set_aside)
+/* The unanswered message is held although there is no other key to send instead.
+ * An operator can then discard it, and the rest of its key is delivered. */
+CASE(test_unanswered_first_message_is_held_and_can_be_discarded)
 {
     struct relay *r = bench_up(b);
 
@@ -45,10 +43,9 @@ CASE(test_only_key_first_never_answered_is_set_aside)
     assert_int_equal(delivered(b), 2);
 }
 
-/*
- * All other messages wait behind the suspect, so none can test the connection.
- */
-CASE(test_only_key_at_its_bound_is_tried_again)
+/* All other messages wait for the suspect, which has their key.  None of them can
+ * show that the connection works, so the suspect must be retried regardless. */
+CASE(test_suspect_is_retried_when_its_key_is_at_held_max_per_key)
 {
     struct relay *r;
 
@@ -63,11 +60,9 @@ CASE(test_only_key_at_its_bound_is_tried_again)
     assert_int_equal(delivered(b), 5);
 }
 
-/*
- * A message in flight may still show that the connection works, so the suspect
- * waits and more messages are sent.
- */
-CASE(test_only_key_suspect_keeps_no_other_from_leaving)
+/* The PUBACK of a message in flight may still show that the connection works.
+ * Until then the suspect is not retried, and new messages are sent as usual. */
+CASE(test_waiting_suspect_does_not_block_messages_without_its_key)
 {
     struct relay *r;
 
@@ -87,10 +82,9 @@ CASE(test_only_key_suspect_keeps_no_other_from_leaving)
     assert_int_equal(r->out->in_flight, 2);
 }
 
-/*
- * Throttling the first message of each connection does not make it a suspect.
- */
-CASE(test_only_key_throttled_is_no_suspect)
+/* The broker answers the first message of each connection with "quota exceeded" and
+ * then falls silent.  That must not make the message a suspect. */
+CASE(test_throttled_message_does_not_become_a_suspect)
 {
     struct relay *r = bench_up(b);
     unsigned connects = 0;

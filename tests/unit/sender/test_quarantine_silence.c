@@ -17,11 +17,10 @@ static int64_t has_error(struct bench *b, const char *like)
 
 /* ---- one message is never answered ---- */
 
-/*
- * There are more rows than the relay reads ahead, so after the first connection
- * no other message can be sent with the bad one.
- */
-CASE(test_silence_of_one_sets_it_aside_and_all_others_arrive)
+/* The unanswered message "bad" stops the cursor, and more rows follow than the
+ * relay reads ahead.  So from the second connection on, "bad" is in flight
+ * alone. */
+CASE(test_unanswered_message_is_held_and_the_others_arrive)
 {
     struct relay *r = bench_up(b);
 
@@ -42,7 +41,7 @@ CASE(test_silence_of_one_sets_it_aside_and_all_others_arrive)
 }
 
 /* PUBACKs keep arriving for all messages but the bad one. */
-CASE(test_silence_of_one_is_noticed_while_others_flow)
+CASE(test_unanswered_message_dies_while_other_pubacks_keep_arriving)
 {
     struct relay *r = bench_up(b);
 
@@ -57,11 +56,9 @@ CASE(test_silence_of_one_is_noticed_while_others_flow)
     assert_int_equal(delivered(b), 300);
 }
 
-/*
- * Only the suspect is left, so no other message shows that the connection
- * works.
- */
-CASE(test_silence_does_not_dead_letter_a_lone_suspect)
+/* Only the suspect is left, so no other message can show that the connection works.
+ * The suspect may die only after a new message is accepted. */
+CASE(test_unanswered_suspect_does_not_die_without_other_traffic)
 {
     struct relay *r = bench_up(b);
 
@@ -77,7 +74,7 @@ CASE(test_silence_does_not_dead_letter_a_lone_suspect)
 }
 
 /* After two disconnects, the relay sends one row at a time. */
-CASE(test_silence_in_isolation_does_not_block_other_rows)
+CASE(test_unanswered_row_that_is_sent_alone_does_not_block_others)
 {
     struct relay *r = bench_up(b);
 
@@ -93,7 +90,8 @@ CASE(test_silence_in_isolation_does_not_block_other_rows)
     assert_int_equal(delivered(b), 10);
 }
 
-/* The unanswered message fills the window, so no other can be sent with it. */
+/* Checks that a message that is never answered becomes dead and that the others
+ * arrive.  The caller arranges that this one message fills the window. */
 static void never_answered_in_the_way(struct bench *b, const char *payload)
 {
     struct relay *r = bench_up(b);
@@ -116,23 +114,23 @@ static void never_answered_in_the_way(struct bench *b, const char *payload)
     assert_int_equal(fake_count(r->out, "bad"), 3 + 1);
 }
 
-CASE(test_silence_with_one_slot_does_not_block_other_rows)
+CASE(test_unanswered_row_blocks_no_others_with_receive_maximum_1)
 {
     b->r.out->link.receive_max = 1;
     never_answered_in_the_way(b, "''");
 }
 
-/* Bulk leaves the second slot free for urgent messages. */
-CASE(test_silence_with_two_slots_does_not_block_other_rows)
+/* The window has two slots, and one is kept for urgent messages.  So a single
+ * unanswered bulk message blocks all other bulk. */
+CASE(test_unanswered_row_blocks_no_others_with_receive_maximum_2)
 {
     b->r.out->link.receive_max = 2;
     never_answered_in_the_way(b, "''");
 }
 
-/*
- * Bulk leaves the third slot free, so two unanswered messages fill its window.
- */
-CASE(test_silence_in_every_slot_does_not_block_other_rows)
+/* The window has three slots, and one is kept for urgent messages.  So two
+ * unanswered bulk messages block all other bulk. */
+CASE(test_unanswered_rows_that_fill_the_window_block_no_others)
 {
     struct relay *r;
 
@@ -145,7 +143,7 @@ CASE(test_silence_in_every_slot_does_not_block_other_rows)
     assert_int_equal(delivered(b), 10);
 }
 
-CASE(test_silence_with_a_full_transport_does_not_block_others)
+CASE(test_unanswered_row_that_fills_the_transport_blocks_no_others)
 {
     struct relay *r = bench_up(b);
 
@@ -160,11 +158,9 @@ CASE(test_silence_with_a_full_transport_does_not_block_others)
     assert_int_equal(delivered(b), 10);
 }
 
-/*
- * All other messages wait behind the two unanswered ones, which have their
- * keys.
- */
-CASE(test_silence_in_the_way_of_two_keys_sets_both_aside)
+/* The broker never answers the first message of either key.  So the second message
+ * of each key waits, and nothing else can be sent. */
+CASE(test_unanswered_first_messages_of_two_keys_are_both_held)
 {
     struct relay *r = bench_up(b);
 
@@ -177,7 +173,7 @@ CASE(test_silence_in_the_way_of_two_keys_sets_both_aside)
         held_now(b), "bad retry 0, bad retry 0, t behind 0, t behind 0");
 }
 
-CASE(test_silence_of_a_window_sized_row_does_not_block_others)
+CASE(test_unanswered_row_that_fills_window_bytes_blocks_no_others)
 {
     never_answered_in_the_way(b, "zeroblob(60000)");
 }
@@ -185,7 +181,7 @@ CASE(test_silence_of_a_window_sized_row_does_not_block_others)
 /* ---- not the message's fault ---- */
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_silence_for_a_day_with_one_slot_counts_no_attempt)
+    test_day_without_pubacks_uses_no_attempt_with_a_window_of_one)
 {
     struct relay *r;
 
@@ -205,7 +201,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     assert_int_equal(delivered(b), 40);
 }
 
-CASE(test_silence_for_hours_with_a_full_window_counts_no_attempt)
+CASE(test_hours_without_pubacks_use_no_attempt_with_a_full_window)
 {
     struct relay *r;
 
@@ -225,8 +221,9 @@ CASE(test_silence_for_hours_with_a_full_window_counts_no_attempt)
     assert_int_equal(delivered(b), 40);
 }
 
-/* No other message is waiting for it. */
-CASE(test_silence_of_one_row_alone_creates_no_suspect)
+/* The unanswered message delays no other message, so there is no reason to hold
+ * it. */
+CASE(test_unanswered_row_is_no_suspect_if_nothing_else_waits)
 {
     struct relay *r;
 
@@ -238,7 +235,7 @@ CASE(test_silence_of_one_row_alone_creates_no_suspect)
     assert_string_equal(held_now(b), "");
 }
 
-CASE(test_silence_of_a_broker_for_a_day_creates_no_suspect)
+CASE(test_day_without_pubacks_creates_no_suspect)
 {
     struct relay *r = bench_up(b);
 
@@ -248,11 +245,9 @@ CASE(test_silence_of_a_broker_for_a_day_creates_no_suspect)
     assert_string_equal(held_now(b), "");
 }
 
-/*
- * The broker falls silent after answering the older messages, so it skipped
- * none.
- */
-CASE(test_silence_after_answers_creates_no_suspect)
+/* The broker answers all messages but the newest, and then falls silent.  It has
+ * not skipped a message in favour of a later one, so no message is blamed. */
+CASE(test_broker_that_stops_answering_creates_no_suspect)
 {
     struct relay *r = bench_up(b);
 
@@ -273,7 +268,7 @@ CASE(test_silence_after_answers_creates_no_suspect)
     assert_int_equal(delivered(b), 50);
 }
 
-CASE(test_silence_of_a_slow_link_creates_no_suspect)
+CASE(test_slow_transfer_without_pubacks_creates_no_suspect)
 {
     struct relay *r = bench_up(b);
 
@@ -289,8 +284,9 @@ CASE(test_silence_of_a_slow_link_creates_no_suspect)
     assert_int_equal(delivered(b), 6);
 }
 
-/* Throttling the other messages does not count as answering them. */
-CASE(test_silence_of_a_broker_that_throttles_creates_no_suspect)
+/* The broker ignores "bad1" and answers the later messages with "quota exceeded".
+ * Such answers do not show that the broker has singled out "bad1". */
+CASE(test_unanswered_row_is_no_suspect_if_all_others_are_throttled)
 {
     struct relay *r = bench_up(b);
 
@@ -334,7 +330,7 @@ static void meter(struct relay *r, int tenths, const char *poison, int quota)
     }
 }
 
-CASE(test_quota_at_one_message_sets_it_aside_slowly)
+CASE(test_message_that_always_exceeds_the_quota_is_held_and_dies)
 {
     struct relay *r;
 
@@ -342,7 +338,8 @@ CASE(test_quota_at_one_message_sets_it_aside_slowly)
     r = bench_up(b);
     relay_put(r, "bad", 1);
     relay_put(r, "t", 40);
-    /* It is sent with the others, then alone after 60, 120 and 240 s. */
+    /* The message "bad1" is first sent with the others, then alone after backoffs
+     * of 60, 120 and 240 s.  It is held only after the last of these. */
     meter(r, 415 * 10, "bad", 1000);
     assert_string_equal(held_now(b), "");
     meter(r, 50 * 10, "bad", 1000);
@@ -359,7 +356,7 @@ CASE(test_quota_at_one_message_sets_it_aside_slowly)
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_quota_of_a_connection_creates_no_suspect)
+    test_quota_per_connection_creates_no_suspect)
 {
     struct relay *r = bench_up(b);
 
@@ -370,7 +367,7 @@ LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 LONG_CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_quota_used_up_for_a_day_counts_no_attempt)
+    test_quota_that_is_exhausted_for_a_day_uses_no_attempt)
 {
     struct relay *r = bench_up(b);
 

@@ -11,7 +11,8 @@
 
 enum { ROWS = 40 };
 
-/* Row i has topic t/i, key k/i, and the payload p/i with `padding` blanks. */
+/* Puts ROWS rows.  Row i has the topic t/i, the key k/i, and the payload p/i
+ * followed by `padding` blanks.  `padding` and `type` are SQL expressions. */
 static void put(struct bench *b, const char *padding, const char *type)
 {
     sql_run(b->w.t.app,
@@ -46,7 +47,7 @@ CASE(test_read_ahead_sends_rows_of_mixed_sizes_intact)
     }
 }
 
-CASE(test_read_ahead_blames_only_the_oversized_row)
+CASE(test_only_the_oversized_row_of_a_read_becomes_dead)
 {
     struct relay *r = bench_up(b);
 
@@ -60,7 +61,7 @@ CASE(test_read_ahead_blames_only_the_oversized_row)
         10);
 }
 
-CASE(test_read_ahead_keeps_no_copy_beyond_its_step)
+CASE(test_row_deleted_after_it_was_read_ahead_is_not_sent)
 {
     struct relay *r = bench_up(b);
 

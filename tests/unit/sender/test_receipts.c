@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Receipts, with a mock transport and a consumer that the tests script. */
+/* Tests receipts with a mock transport.  The relay publishes a "question" that
+ * lists unconfirmed seqs, and each test scripts the back end's answer. */
 #include "damaged_rows.h"
 #include "relay.h"
 #include "unit.h"
@@ -15,8 +16,8 @@
 static struct {
     struct postbag_transport_ops ops;
     const struct postbag_transport_ops *inner;
-    char question[8192]; /* the last one */
-    char health[1024];   /* the last one */
+    char question[8192]; /* the last receipt request sent */
+    char health[1024];   /* the last health report sent */
     unsigned questions, messages, replays;
 } wire;
 
@@ -120,7 +121,7 @@ static void answer_next(struct relay *r, const char *have)
     answer(r, have);
 }
 
-CASE(test_confirmed_rows_move_the_cursor_and_the_floor)
+CASE(test_receipt_advances_the_confirmed_seq_and_the_next_request)
 {
     struct relay *r = up(state);
 
@@ -137,7 +138,7 @@ CASE(test_confirmed_rows_move_the_cursor_and_the_floor)
     assert_has(wire.question, "\"floor\":3,\"ask\":[[4,4]]}");
 }
 
-CASE(test_silence_closes_the_window_and_resends_nothing)
+CASE(test_missing_receipts_stop_sending_and_cause_no_resend)
 {
     struct relay *r = up(state);
     char first[sizeof(wire.question)];
@@ -155,7 +156,7 @@ CASE(test_silence_closes_the_window_and_resends_nothing)
     assert_int_equal(r->e.shared.meter.receipts_unanswered.count, 0);
 }
 
-CASE(test_a_slow_answer_does_not_delay_the_last_question)
+CASE(test_a_slow_receipt_does_not_delay_the_next_receipt_request)
 {
     struct relay *r = up(state);
 
@@ -180,7 +181,7 @@ CASE(test_unconfirmed_bulk_does_not_hold_up_an_alarm)
     assert_int_equal(fake_count(r->out, "alarm"), 1);
 }
 
-CASE(test_a_row_is_resent_after_two_answers_without_it)
+CASE(test_a_row_is_resent_after_two_receipts_that_lack_it)
 {
     struct relay *r = up(state);
     const struct fake_sent *again;
@@ -267,7 +268,7 @@ CASE(test_a_plain_sql_row_expires_while_unconfirmed)
     assert_only_the_long_ttl_is_resent(r);
 }
 
-CASE(test_an_owed_row_keeps_its_age_in_a_restart)
+CASE(test_an_unconfirmed_row_keeps_its_age_across_a_restart)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -285,7 +286,7 @@ CASE(test_an_owed_row_keeps_its_age_in_a_restart)
     assert_only_the_long_ttl_is_resent(r);
 }
 
-CASE(test_bad_answers_are_counted_and_ignored)
+CASE(test_invalid_receipts_are_counted_and_ignored)
 {
     static const char *const bad[] = {"[[1,1]", "null", "{}", "[1]", "[[1]]",
         "[[1,1,1]]", "[[2,1]]", "[[-1,1]]", "[[1.0,1]]", "[[\"1\",1]]",
@@ -315,14 +316,14 @@ CASE(test_bad_answers_are_counted_and_ignored)
     assert_int_equal(confirmed(r), 0);
     assert_int_equal(wire.messages, 1);
     answer(r, "[[1,1]]");
-    answer(r, "[]"); /* repeated */
+    answer(r, "[]"); /* a second answer to the same request is ignored */
     relay_idle_ms(r, 2000);
     assert_int_equal(r->e.shared.meter.receipts_ignored.count, count + 6);
     assert_int_equal(confirmed(r), 1);
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_only_rows_with_a_sequence_and_a_filter_are_asked)
+CASE(test_only_matching_rows_that_carry_a_sequence_need_a_receipt)
 {
     struct relay *r;
 
@@ -335,7 +336,7 @@ CASE(test_only_rows_with_a_sequence_and_a_filter_are_asked)
     assert_has(wire.question, "\"ask\":[[1,1],[4,4]]}");
 }
 
-CASE(test_a_held_row_is_asked_about_below_the_cursor)
+CASE(test_a_held_row_needs_a_receipt_even_after_later_rows_have_one)
 {
     struct relay *r = up(state);
 
@@ -357,7 +358,7 @@ CASE(test_a_held_row_is_asked_about_below_the_cursor)
     assert_int_equal(number(r, "SELECT count(*) FROM outbox_owed"), 0);
 }
 
-CASE(test_a_restart_asks_again_and_resends_nothing)
+CASE(test_a_restart_requests_receipts_again_and_resends_nothing)
 {
     struct bench *b = *state;
     struct relay *r = up(state);
@@ -388,7 +389,7 @@ CASE(test_other_rows_are_purged_behind_an_unconfirmed_one)
     assert_int_equal(fake_count(r->out, "up1"), 2);
 }
 
-CASE(test_max_bytes_bounds_the_unconfirmed_bytes)
+CASE(test_max_bytes_limits_the_unconfirmed_bytes)
 {
     struct relay *r;
 
@@ -401,7 +402,7 @@ CASE(test_max_bytes_bounds_the_unconfirmed_bytes)
     assert_in_range(wire.messages * 20000, 1, 400000 / 4);
 }
 
-CASE(test_drop_oldest_goes_on_while_nobody_answers)
+CASE(test_drop_oldest_still_works_while_no_receipts_arrive)
 {
     struct relay *r;
 
@@ -418,7 +419,7 @@ CASE(test_drop_oldest_goes_on_while_nobody_answers)
     assert_in_range(number(r, "SELECT count(*) FROM outbox"), 21, 20 + 40);
 }
 
-CASE(test_health_and_questions_do_not_mix_up_pubacks)
+CASE(test_pubacks_of_health_and_receipt_requests_are_kept_apart)
 {
     struct relay *r;
 
@@ -444,7 +445,7 @@ CASE(test_health_counts_unconfirmed_messages)
     assert_has(wire.health, ",\"unconfirmed\":3");
 }
 
-CASE(test_wrong_options_are_refused)
+CASE(test_invalid_receipt_options_are_refused)
 {
     struct relay *r = options(state);
     struct postbag_fault why;
@@ -465,7 +466,8 @@ CASE(test_wrong_options_are_refused)
     assert_has(why.text, "needs envelope cloudevents");
 }
 
-/* A row that was missing has turned up, so the consumer is only slow. */
+/* Row 2 is missing from two receipts, which would normally cause a resend.  But row
+ * 1 has arrived in between, so the back end is only slow. */
 CASE(test_a_consumer_that_catches_up_gets_no_resend)
 {
     struct relay *r = up(state);
@@ -480,7 +482,7 @@ CASE(test_a_consumer_that_catches_up_gets_no_resend)
     assert_int_equal(confirmed(r), 2);
 }
 
-CASE(test_a_question_has_at_most_1024_numbers)
+CASE(test_a_receipt_request_lists_at_most_1024_seqs)
 {
     struct relay *r = options(state);
 
@@ -495,7 +497,7 @@ CASE(test_a_question_has_at_most_1024_numbers)
     assert_has(wire.question, "\"ask\":[[1025,1100]]}");
 }
 
-CASE(test_a_question_without_puback_ends_the_connection)
+CASE(test_a_receipt_request_without_a_puback_ends_the_connection)
 {
     struct relay *r = up(state);
 
@@ -515,7 +517,7 @@ CASE(test_a_question_without_puback_ends_the_connection)
     assert_int_equal(wire.messages, 1);
 }
 
-CASE(test_a_burst_of_equal_answers_counts_once)
+CASE(test_a_burst_of_identical_receipts_counts_as_one)
 {
     struct relay *r = up(state);
     struct postbag_frame f = {.topic = "r/answer"};
@@ -533,8 +535,9 @@ CASE(test_a_burst_of_equal_answers_counts_once)
     assert_int_equal(wire.replays, 0);
 }
 
-/* The next broker takes only smaller packets. */
-CASE(test_a_resend_that_no_longer_fits_ends_as_dead)
+/* After the reconnect, the broker's packet limit is too small for the message that
+ * must be resent. */
+CASE(test_a_resend_that_exceeds_the_packet_limit_becomes_dead)
 {
     struct relay *r;
 
@@ -553,9 +556,11 @@ CASE(test_a_resend_that_no_longer_fits_ends_as_dead)
         1);
 }
 
-/* ---- the subscription to the answers ---- */
+/* ---- the subscription to the topic on which receipts arrive ---- */
 
-static int suback; /* POSTBAG_UNANSWERED: the broker disconnects instead */
+/* The reason code that the mock broker puts in its SUBACK.  With
+ * POSTBAG_UNANSWERED, it disconnects instead. */
+static int suback;
 static unsigned subscribes;
 
 static int answer_subscribe(struct postbag_transport *base,
@@ -603,7 +608,7 @@ CASE(test_a_refused_subscription_is_requested_again)
     assert_int_equal(r->out->connects, connects);
 }
 
-CASE(test_messages_leave_if_subscribing_disconnects)
+CASE(test_messages_are_sent_even_if_subscribing_causes_a_disconnect)
 {
     struct relay *r = reconnect_with_suback(state, POSTBAG_UNANSWERED);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Receipts across restarts, restores and copies that no relay notices. */
+/* Tests receipts across restarts, and after the database is replaced by an older
+ * copy without the relay's knowledge. */
 #include "mock_consumer.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
@@ -28,7 +29,9 @@ static void restore(struct bench *b, sqlite3 *backup)
     assert_int_equal(sqlite3_close(backup), SQLITE_OK);
 }
 
-/* The consumer still knows the numbers 1 to 100 of the old rows. */
+/* Restores the backup and puts new rows, which reuse the seqs 1 to 100 that the
+ * consumer knows from the old rows.  The new rows are lost on their first way to
+ * the consumer.  Asserts that they are resent rather than taken as confirmed. */
 static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
 {
     struct relay *r = next_relay(b);
@@ -43,7 +46,7 @@ static void assert_new_rows_arrive(struct bench *b, sqlite3 *backup)
     assert_int_equal(count_of("got WHERE topic GLOB 'new*'"), 150);
 }
 
-CASE(test_a_restore_confirms_no_new_row)
+CASE(test_old_receipts_confirm_no_new_row_after_a_restore)
 {
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);
@@ -53,7 +56,7 @@ CASE(test_a_restore_confirms_no_new_row)
     assert_new_rows_arrive(b, backup);
 }
 
-CASE(test_a_copy_from_before_receipts_confirms_no_new_row)
+CASE(test_new_rows_arrive_after_restoring_a_copy_without_receipts)
 {
     struct relay *r;
     sqlite3 *backup;
@@ -66,7 +69,7 @@ CASE(test_a_copy_from_before_receipts_confirms_no_new_row)
     assert_new_rows_arrive(b, backup);
 }
 
-CASE(test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin)
+CASE(test_held_row_is_not_confirmed_by_an_old_row_with_the_same_seq)
 {
     struct relay *r;
     sqlite3 *backup;
@@ -90,9 +93,9 @@ CASE(test_a_held_row_of_a_copy_is_not_confirmed_by_its_twin)
     assert_string_equal(payloads_on("new1"), "payload");
 }
 
-/* Release 0.2.0 takes the lease and moves the cursors, but keeps no record of
- * the streams. */
-CASE(test_rows_that_another_release_sent_are_not_confirmed)
+/* The SQL below imitates a run of release 0.2.0.  That release takes the lease and
+ * moves the cursors, but does not record under which stream it sent the rows. */
+CASE(test_old_receipts_confirm_no_rows_that_an_older_release_sent)
 {
     struct relay *r = bench_up(b);
     sqlite3 *backup = back_up(b);
@@ -133,7 +136,7 @@ static int64_t confirmed(struct bench *b)
         b->w.t.app, "SELECT confirmed FROM outbox_receipt WHERE lane = 0");
 }
 
-CASE(test_restarts_resend_nothing_and_sequence_ascends)
+CASE(test_restarts_resend_nothing_and_keep_the_sequence_ascending)
 {
     run_without_answers(b, 30);
     serve_s(bench_up(b), 30);
@@ -144,7 +147,7 @@ CASE(test_restarts_resend_nothing_and_sequence_ascends)
         0);
 }
 
-CASE(test_rows_of_very_many_restarts_are_confirmed)
+CASE(test_all_rows_are_confirmed_after_forty_restarts)
 {
     run_without_answers(b, 40);
     serve_s(bench_up(b), 60);

@@ -48,7 +48,7 @@ static struct relay *lose_open(struct bench *b)
     return r;
 }
 
-CASE(test_a_lost_value_does_not_follow_its_successor)
+CASE(test_a_lost_value_is_not_resent_after_a_newer_value)
 {
     struct relay *r = lose_open(*state);
 
@@ -59,7 +59,7 @@ CASE(test_a_lost_value_does_not_follow_its_successor)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_a_lost_value_does_not_follow_a_purged_successor)
+CASE(test_a_lost_value_is_not_resent_after_a_newer_one_was_purged)
 {
     struct relay *r = lose_open(*state);
 
@@ -73,7 +73,7 @@ CASE(test_a_lost_value_does_not_follow_a_purged_successor)
 }
 
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_a_lost_value_without_a_successor_is_resent)
+    test_a_lost_value_is_resent_if_no_newer_value_replaces_it)
 {
     struct relay *r = lose_open(b);
 
@@ -86,7 +86,7 @@ CASE_OF(set_up, tear_down, struct bench *b,
     assert_string_equal(losses(b), "");
 }
 
-CASE(test_receipts_off_replays_no_replaced_value)
+CASE(test_turning_receipts_off_does_not_resend_a_replaced_value)
 {
     struct relay *r = lose_open(*state);
 
@@ -98,7 +98,7 @@ CASE(test_receipts_off_replays_no_replaced_value)
     assert_string_equal(losses(*state), "coalesced|1|9");
 }
 
-CASE(test_a_new_value_replaces_a_replay_of_receipts_off)
+CASE(test_new_value_replaces_a_resend_caused_by_disabling_receipts)
 {
     struct relay *r;
 
@@ -143,12 +143,10 @@ CASE_OF(set_up, tear_down, struct bench *b,
     assert_string_equal(losses(b), "ttl|10|20");
 }
 
-/*
- * The trigger of the earlier release keeps some rows inside the range that it
- * records as dropped.
- */
+/* The drop_oldest trigger of an earlier release records a range of seqs as dropped,
+ * but keeps some rows in that range.  Those rows still need their receipts. */
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_drop_oldest_with_coalescing_cancels_no_receipt)
+    test_rows_that_survive_drop_oldest_still_need_a_receipt)
 {
     const struct limits limits = {.max_rows = 80, .drop_oldest = 1};
     struct relay *r = &b->r;
@@ -201,7 +199,7 @@ CASE(test_expired_rows_are_purged_during_a_pause)
     assert_a_pause_bounds_the_log(*state, r);
 }
 
-CASE(test_expired_rows_are_purged_after_a_smaller_window)
+CASE(test_expired_rows_are_purged_after_receipt_window_is_lowered)
 {
     struct relay *r = bench_up(*state);
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The receipt windows, and questions under a broker's size limit. */
+/* Tests the option receipt_window, and receipt requests that must fit a broker's
+ * packet limit. */
 #include "mock_consumer.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
@@ -21,7 +22,7 @@ static void assert_alarms_leave_without_a_consumer(struct bench *b)
     assert_int_equal(count_of("wire WHERE topic = 'alarm'"), 100);
 }
 
-CASE(test_lost_bulk_does_not_slow_alarms)
+CASE(test_bulk_that_the_back_end_lacks_does_not_slow_alarms)
 {
     consumer.loses = "bulk";
     put_rows(*state, "'bulk'", 0, 2000);
@@ -30,7 +31,7 @@ CASE(test_lost_bulk_does_not_slow_alarms)
 }
 
 CASE_OF(set_up, tear_down, struct bench *b,
-    test_a_window_is_whole_again_after_the_loss)
+    test_full_receipt_window_is_usable_after_lost_rows_arrive)
 {
     b->r.options.receipt_window = 120;
     consumer.loses = "early";
@@ -42,7 +43,9 @@ CASE_OF(set_up, tear_down, struct bench *b,
     assert_alarms_leave_without_a_consumer(b);
 }
 
-/* Every second message needs a receipt, so each number is a range. */
+/* Sends 1200 messages that alternate between the topics t1 and t0, and asserts that
+ * all are confirmed.  If only t1 needs receipts, each seq is a range of its own,
+ * which makes the receipt requests long. */
 static void assert_all_are_confirmed(struct bench *b, const char *topics)
 {
     b->r.options.receipt_topics = topics;
@@ -56,26 +59,26 @@ static void assert_all_are_confirmed(struct bench *b, const char *topics)
         "1200|0");
 }
 
-CASE(test_a_question_fits_the_packet_limit)
+CASE(test_a_receipt_request_fits_the_packet_limit)
 {
     ((struct bench *)*state)->r.out->link.max_packet = 1024;
     assert_all_are_confirmed(*state, "t1");
 }
 
-CASE(test_an_answer_fits_the_packet_limit)
+CASE(test_a_receipt_fits_the_packet_limit)
 {
     ((struct bench *)*state)->r.out->link.max_packet = 512;
     assert_all_are_confirmed(*state, "#");
 }
 
-CASE(test_questions_shrink_to_a_limit_that_is_not_announced)
+CASE(test_receipt_requests_shrink_to_fit_an_unannounced_size_limit)
 {
     consumer.max_payload = 700;
     assert_all_are_confirmed(*state, "t1");
 }
 
-CASE_OF(
-    set_up, tear_down, struct bench *b, test_small_questions_also_reach_alarms)
+CASE_OF(set_up, tear_down, struct bench *b,
+    test_small_receipt_requests_cover_alarms_despite_a_bulk_backlog)
 {
     b->r.out->link.max_packet = 400;
     consumer.loses = "alarm";

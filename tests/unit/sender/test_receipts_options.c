@@ -36,7 +36,7 @@ CASE(test_a_message_with_a_foreign_source_is_sent_once)
     assert_int_equal(status(r).unconfirmed, 0);
 }
 
-CASE(test_other_forwarded_properties_keep_the_receipt)
+CASE(test_forwarded_message_without_a_foreign_source_needs_a_receipt)
 {
     struct relay *r = bench_up(b);
 
@@ -49,7 +49,8 @@ CASE(test_other_forwarded_properties_keep_the_receipt)
     assert_int_equal(count_of("got"), 2);
 }
 
-/* Leaves a lost event unconfirmed, before ten messages that need no receipt. */
+/* Sends "event1", which needs a receipt and never reaches the consumer.  Then sends
+ * ten messages that need no receipt. */
 static struct relay *lose_an_event(struct bench *b)
 {
     struct relay *r = &b->r;
@@ -80,7 +81,7 @@ CASE(test_only_messages_that_need_a_receipt_are_unconfirmed)
     assert_int_equal(status(lose_an_event(b)).unconfirmed, 1);
 }
 
-CASE(test_receipts_off_resends_only_unconfirmed_messages)
+CASE(test_turning_receipts_off_resends_only_unconfirmed_messages)
 {
     struct relay *r = lose_an_event(b);
 
@@ -89,28 +90,30 @@ CASE(test_receipts_off_resends_only_unconfirmed_messages)
     assert_false(status(r).receipts);
 }
 
-CASE(test_a_narrower_filter_forgets_no_unconfirmed_message)
+CASE(test_unconfirmed_message_arrives_after_receipt_topics_is_narrowed)
 {
     lose_an_event(b);
     next_relay(b)->options.receipt_topics = "nothing";
     assert_each_arrived_once(bench_up(b));
 }
 
-CASE(test_a_new_raw_topic_forgets_no_unconfirmed_message)
+CASE(test_unconfirmed_message_arrives_after_its_topic_becomes_raw)
 {
     lose_an_event(b);
     next_relay(b)->options.raw_topics = "event1";
     assert_each_arrived_once(bench_up(b));
 }
 
-CASE(test_a_wider_filter_repeats_nothing)
+CASE(test_widening_receipt_topics_repeats_no_message)
 {
     lose_an_event(b);
     next_relay(b)->options.source = "/gw/7";
     assert_each_arrived_once(bench_up(b));
 }
 
-/* Release 0.2.0 stores no options. */
+/* Imitates an upgrade from release 0.2.0, which did not store its receipt options
+ * in outbox_meta.  The new relay's receipt_topics no longer match the lost
+ * event. */
 static void upgrade_to_a_narrower_filter(struct bench *b)
 {
     lose_an_event(b);
@@ -118,14 +121,14 @@ static void upgrade_to_a_narrower_filter(struct bench *b)
     sql_run(b->w.t.app, "DELETE FROM outbox_meta WHERE key = 'receipts/main'");
 }
 
-CASE(test_unknown_options_forget_no_unconfirmed_message)
+CASE(test_unconfirmed_message_arrives_if_the_old_options_are_unknown)
 {
     upgrade_to_a_narrower_filter(b);
     serve_s(bench_up(b), 60);
     assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
 }
 
-CASE(test_options_stay_unknown_until_a_relay_connects)
+CASE(test_old_receipt_options_stay_unknown_until_a_relay_connects)
 {
     upgrade_to_a_narrower_filter(b);
     relay_open(&b->r);
@@ -141,7 +144,7 @@ CASE(test_options_stay_unknown_until_a_relay_connects)
     assert_int_equal(count_of("got WHERE topic = 'event1'"), 1);
 }
 
-CASE(test_mqtt_311_forgets_no_unconfirmed_forward)
+CASE(test_unconfirmed_forwarded_message_is_resent_on_mqtt_311)
 {
     consumer.loses = "*";
     forward(b, "a", "");
@@ -171,17 +174,17 @@ static void assert_standby_keeps_receipts(struct bench *b, const char *envelope)
     relay_close(&standby);
 }
 
-CASE(test_a_standby_without_the_option_keeps_receipts)
+CASE(test_a_standby_without_receipt_topic_keeps_receipts_on)
 {
     assert_standby_keeps_receipts(b, "cloudevents");
 }
 
-CASE(test_a_standby_with_another_envelope_keeps_receipts)
+CASE(test_a_standby_with_another_envelope_keeps_receipts_on)
 {
     assert_standby_keeps_receipts(b, "raw");
 }
 
-CASE(test_inherit_refuses_receipts_with_unknown_options)
+CASE(test_receipt_inherit_is_refused_if_no_options_are_stored)
 {
     struct postbag_fault why;
     struct relay *r;
@@ -197,7 +200,7 @@ CASE(test_inherit_refuses_receipts_with_unknown_options)
 
 /* ---- a changed source ---- */
 
-/* Runs a relay that has one new message. */
+/* Puts one message and runs a new relay with this `source` option for a minute. */
 static void send_as(struct bench *b, const char *source, const char *topic)
 {
     if (b->r.is_open)
@@ -229,7 +232,8 @@ CASE(test_unconfirmed_messages_keep_their_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-/* The resent message shares its stream with the new one. */
+/* The message a1 is in flight when the source changes from /A to /B.  Its resend
+ * must keep /A, although it has the same stream id as the new message b1. */
 CASE(test_a_message_in_flight_keeps_its_source)
 {
     b->r.options.source = "/A";
@@ -243,7 +247,7 @@ CASE(test_a_message_in_flight_keeps_its_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-CASE(test_a_message_that_never_left_gets_the_new_source)
+CASE(test_a_message_that_was_never_sent_gets_the_new_source)
 {
     b->r.out->auto_up = 0;
     relay_put(&b->r, "a", 1);
@@ -253,7 +257,8 @@ CASE(test_a_message_that_never_left_gets_the_new_source)
     assert_string_equal(sources_on_wire(), "a1/B b1/B");
 }
 
-/* Leaves outbox_meta as release 0.3.0 would, which knows no list of sources. */
+/* Sends a message as release 0.3.0 would after a downgrade.  That release does not
+ * update the list of sources in outbox_meta, so the old list is put back. */
 static void send_after_rollback(
     struct bench *b, const char *source, const char *topic)
 {
@@ -282,8 +287,9 @@ CASE(test_a_message_of_an_older_release_keeps_its_source)
     assert_int_equal(status(&b->r).unconfirmed, 0);
 }
 
-/* Release 0.2.0 switches receipts off, but leaves the options of 0.3.0. */
-CASE_WITH(set_up, tear_down, test_unused_receipt_options_name_no_source)
+/* Release 0.2.0 switches receipts off but leaves the receipt options that 0.3.0
+ * stored.  The source in those stale options must not be used for a resend. */
+CASE_WITH(set_up, tear_down, test_source_in_stale_receipt_options_is_ignored)
 {
     struct bench *b = *state;
 
@@ -293,7 +299,7 @@ CASE_WITH(set_up, tear_down, test_unused_receipt_options_name_no_source)
     test_a_message_in_flight_keeps_its_source(state);
 }
 
-CASE(test_the_record_of_sources_is_bounded)
+CASE(test_the_stored_list_of_past_sources_is_bounded)
 {
     char source[256];
 

@@ -14,9 +14,10 @@ enum { MAX_ROWS = 130000, KEYS = 1000, MINUTE_MS = 60000 };
 static int rows = 1500, minutes = 90;
 static int64_t written;
 static struct broker {
-    const char *denied;  /* pattern of topics; NULL: none */
-    int poison;          /* also refuses multiples of this seq; 0: none */
-    int sends, accepted; /* accepted excludes repeats */
+    const char *denied; /* pattern of the refused topics, or NULL */
+    /* If not 0, the broker also refuses each seq that is a multiple of this. */
+    int poison;
+    int sends, accepted; /* `accepted` counts each message only once */
     int repeats;
     long long last_of_key[KEYS], retained;
     char has[MAX_ROWS];
@@ -59,7 +60,7 @@ static void judge(void *transport, const struct fake_sent *s)
     }
 }
 
-/* Keeps the mock's record from overflowing. */
+/* Empties the mock transport's list of sends, which would otherwise overflow. */
 static int forget_sends(void *transport, enum fake_call call)
 {
     (void)call;
@@ -92,7 +93,8 @@ static int tear_down(void **state)
     return bench_tear_down(state);
 }
 
-/* `values` is SQL for topic, key and retain, and may use the row number i. */
+/* Puts `count` rows.  `values` is SQL for the columns topic, key and retain, and
+ * may use the row number i. */
 static void put(struct bench *b, int count, const char *values)
 {
     sql_run(b->w.t.app,
@@ -119,7 +121,8 @@ static void run_minutes(struct bench *b, int count)
             b->w.sim.wall_ms += (b->r.next_us - b->w.sim.mono_us) / 1000;
             b->w.sim.mono_us = b->r.next_us;
         }
-        assert_true(++steps < 6 * rows + 200 * count); /* it does not spin */
+        /* The relay must not loop busily. */
+        assert_true(++steps < 6 * rows + 200 * count);
     } while (b->w.sim.mono_us < end_us);
 }
 
@@ -148,7 +151,8 @@ static void refuse_then_allow(struct bench *b, int allowed, const char *values)
         broker.sends - allowed, (long long)total(b, "dead_rows"),
         (long long)refused_bytes);
     assert_int_equal(total(b, "dead_rows"), 0);
-    /* The commits for the first 100 messages cost the same for any backlog. */
+    /* Allow 8000 written bytes per row.  The first 100 refusals add a fixed amount
+     * of commits, so a small backlog gets an extra 15 MB. */
     assert_in_range(
         written, 0, rows == 60000 ? 8000 * rows : 8000 * rows + 15000000);
     assert_in_range(broker.sends - allowed, 0, rows + 1500 + 8 * minutes);
@@ -168,7 +172,7 @@ CASE(test_backlog_with_a_topic_per_message_waits)
     refuse_then_allow(b, 0, "'no/' || i, NULL, 0");
 }
 
-CASE(test_keys)
+CASE(test_refused_backlog_with_fifty_keys_waits)
 {
     refuse_then_allow(b, 0, "'no/a', i % 50, 0");
 }
@@ -188,7 +192,7 @@ CASE(test_refused_key_does_not_block_an_allowed_key)
     refuse_then_allow(b, rows, "iif(i % 2, 'no/a', 'ok'), i % 2, 0");
 }
 
-CASE(test_one_of_two_topics_is_allowed_again)
+CASE(test_topic_that_is_allowed_again_drains_while_another_is_refused)
 {
     int sends;
 
@@ -202,7 +206,7 @@ CASE(test_one_of_two_topics_is_allowed_again)
     assert_in_range(broker.sends - sends, 5, 100);
 }
 
-CASE(test_with_max_attempts_only_the_first_hundred_die)
+CASE(test_with_max_attempts_at_most_100_refused_messages_die)
 {
     for (int i = 0; i < 8; i++) {
         b->r.options.max_attempts = 12;
@@ -216,7 +220,9 @@ CASE(test_with_max_attempts_only_the_first_hundred_die)
     b->r.options.max_attempts = 12;
     connect_broker(&b->r);
     assert_all_arrive(b);
-    broker.denied = "no/*"; /* a new episode */
+    /* All messages have arrived, so the count of 100 refused messages starts
+     * anew. */
+    broker.denied = "no/*";
     put(b, 3, "'no/a', NULL, 0");
     run_minutes(b, 30);
     assert_int_equal(total(b, "dead_rows"), 93);
@@ -255,7 +261,7 @@ CASE(test_kills_and_outages_lose_nothing)
     assert_int_equal(broker.accepted, 1500);
 }
 
-CASE(test_refused_rows_die_in_turn_at_held_max_rows)
+CASE(test_refused_rows_die_and_make_room_at_held_max_rows)
 {
     b->r.options.held_max_rows = 200;
     b->r.options.max_attempts = 9;
@@ -272,7 +278,7 @@ CASE(test_refused_rows_die_in_turn_at_held_max_rows)
     assert_all_arrive(b);
 }
 
-CASE(test_refused_rows_beyond_their_disk_share_are_recorded)
+CASE(test_refused_rows_dropped_for_lack_of_disk_space_are_recorded)
 {
     const int64_t disk = 4 << 20;
 
@@ -295,7 +301,7 @@ CASE(test_refused_rows_beyond_their_disk_share_are_recorded)
         40 * 39);
 }
 
-CASE(test_old_retained_value_never_wins)
+CASE(test_newest_value_is_retained_after_its_topic_was_refused)
 {
     connect_broker(&b->r);
     for (int count = 1; count <= 300; count += 299) {
@@ -308,7 +314,7 @@ CASE(test_old_retained_value_never_wins)
     }
 }
 
-CASE(test_retained_value_that_was_overtaken_never_wins)
+CASE(test_overtaken_value_is_resent_without_the_retain_flag)
 {
     struct relay *r = bench_up(b);
     const int reasons[] = {0x87, 0x97};

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * A wrong ACL on the broker costs no more than an outage.  The tests use
- * default options, a mock broker with an ACL, a mock disk, and simulated time.
- */
+/* Tests that a wrong ACL on the broker does no more harm than an outage.  The tests
+ * use default options, a mock broker with an ACL, a mock disk, and simulated
+ * time. */
 #include <fnmatch.h>
 
 #include "limited_disk.h"
@@ -14,21 +13,22 @@
 enum { MAX_SEQ = 140000, MIB = 1 << 20, DAY_MINUTES = 24 * 60 };
 
 enum manner {
-    REFUSES,          /* with PUBACK 0x87 */
-    REFUSES_HANGS_UP, /* and then closes the connection */
-    DISCONNECTS,      /* with DISCONNECT 0x87, and no PUBACK */
-    HANGS_UP          /* without a reason, as on MQTT 3.1.1 */
+    REFUSES,          /* answers with PUBACK 0x87 */
+    REFUSES_HANGS_UP, /* sends that PUBACK, then disconnects */
+    DISCONNECTS,      /* sends DISCONNECT 0x87 and no PUBACK */
+    HANGS_UP          /* disconnects without a reason, as on MQTT 3.1.1 */
 };
 
 static struct broker {
-    const char *denied; /* pattern of topics; NULL: none */
+    const char *denied; /* pattern of the refused topics, or NULL */
     enum manner manner;
     int refusals, accepted, repeats;
     long long retained;
     char has[MAX_SEQ];
 } broker;
 
-/* Answers what is in flight, in order. */
+/* Acts as the broker: answers the messages in flight in order, and rejects denied
+ * topics as broker.manner says. */
 static void serve(struct fake_transport *t)
 {
     for (size_t i = 0; i < t->count && t->is_up; i++) {
@@ -51,8 +51,9 @@ static void serve(struct fake_transport *t)
         else if (broker.manner != REFUSES)
             fake_lose(t, POSTBAG_ELINK, 0);
     }
+    /* Empty the mock transport's list of sends, which would otherwise overflow. */
     if (t->in_flight == 0)
-        t->count = 0; /* keeps the mock's record from overflowing */
+        t->count = 0;
 }
 
 static void run_seconds(struct bench *b, int64_t seconds)
@@ -72,11 +73,13 @@ static void run_seconds(struct bench *b, int64_t seconds)
             sim->wall_ms += (next_us - sim->mono_us) / 1000;
             sim->mono_us = next_us;
         }
-        assert_true(++steps < 30000 + 3 * seconds); /* it does not spin */
+        /* The relay must not loop busily. */
+        assert_true(++steps < 30000 + 3 * seconds);
     }
 }
 
-/* `values` is SQL for topic, key and priority, and may use the row number i. */
+/* Puts `count` rows.  `values` is SQL for the columns topic, key and priority, and
+ * may use the row number i. */
 static void put(struct bench *b, int count, const char *values)
 {
     sql_run(b->w.t.app,
@@ -158,13 +161,13 @@ static void refuse_for_a_day(struct bench *b, const char *values)
     assert_int_equal(broker.repeats, 0);
 }
 
-CASE(test_backlog_on_a_half_full_disk)
+CASE(test_backlog_on_a_half_full_disk_survives_a_day_of_refusals)
 {
     fill_half(b, 16, "'no/' || (i % 5), NULL, 0");
     refuse_for_a_day(b, "'no/' || (i % 5), NULL, 0");
 }
 
-CASE(test_keyed_backlog_on_a_half_full_disk)
+CASE(test_keyed_backlog_on_a_half_full_disk_survives_refusals)
 {
     fill_half(b, 4, "'no/' || (i % 5), 'device', 0");
     refuse_for_a_day(b, "'no/' || (i % 5), 'device', 0");
@@ -194,7 +197,7 @@ CASE(test_newly_refused_topic_loses_nothing)
     assert_all_arrive(b);
 }
 
-CASE(test_recovery_is_logged_once)
+CASE(test_acceptance_of_a_refused_topic_is_logged_once)
 {
     const char *line;
 
@@ -212,7 +215,7 @@ CASE(test_recovery_is_logged_once)
  * The relay cannot remember every refused topic, but still stops holding rows
  * long before the disk is full.
  */
-CASE(test_a_topic_per_message_on_a_half_full_disk)
+CASE(test_backlog_with_a_refused_topic_per_message_loses_nothing)
 {
     fill_half(b, 4, "'no/' || random(), NULL, 0");
     relay_open(&b->r);
@@ -236,7 +239,7 @@ CASE(test_message_behind_a_refused_backlog_causes_no_drop)
     assert_int_equal(broker.repeats, 1);
 }
 
-CASE(test_probe_gets_its_turn_beside_many_topics)
+CASE(test_allowed_topic_is_probed_despite_many_refused_topics)
 {
     b->r.options.bulk_rate = 5;
     fill_half(b, 4, "'no/' || (i % 20), NULL, 0");
@@ -267,7 +270,7 @@ CASE(test_probe_does_not_replace_a_newer_retained_value)
     assert_int_equal(broker.retained, newest(b));
 }
 
-CASE(test_nothing_is_dropped_for_a_message_behind_its_key)
+CASE(test_nothing_is_dropped_for_a_message_that_its_key_blocks)
 {
     fill_half(b, 4, "'no/a', NULL, 0");
     put(b, 2, "iif(i = 1, 'no/a', 'ok'), 'key', 0");
@@ -279,7 +282,7 @@ CASE(test_nothing_is_dropped_for_a_message_behind_its_key)
     assert_all_arrive(b);
 }
 
-/* Leaves more than a few rows held, and the log empty. */
+/* Starts a relay that holds 200 refused rows and has nothing pending in the log. */
 static void hold_many(struct bench *b)
 {
     put(b, 201, "iif(i = 201, 'ok', 'no/a'), NULL, 0");
@@ -287,7 +290,7 @@ static void hold_many(struct bench *b)
     run_seconds(b, 600);
 }
 
-CASE(test_expired_message_behind_a_waiting_one_frees_its_key)
+CASE(test_expired_message_of_a_refused_topic_unblocks_its_key)
 {
     hold_many(b);
     put(b, 1, "'no/a', NULL, 0");
@@ -298,7 +301,7 @@ CASE(test_expired_message_behind_a_waiting_one_frees_its_key)
     assert_int_equal(broker.accepted, 6);
 }
 
-CASE(test_disconnect_beside_a_writer_strands_no_message)
+CASE(test_all_messages_arrive_after_a_disconnect_during_a_write_lock)
 {
     hold_many(b);
     put(b, 2, "iif(i = 1, 'no/b', 'ok'), NULL, 0");
@@ -326,7 +329,7 @@ CASE(test_probe_overtakes_no_message_of_its_key)
     assert_all_arrive(b);
 }
 
-CASE(test_oldest_bulk_gives_way_to_an_accepted_topic)
+CASE(test_oldest_refused_bulk_is_dropped_to_let_another_topic_pass)
 {
     put(b, 5, "'no/alarm', NULL, 1");
     fill_half(b, 4, "'no/a', NULL, 0");
@@ -343,10 +346,8 @@ CASE(test_oldest_bulk_gives_way_to_an_accepted_topic)
         5 + total(b, "dropped"));
 }
 
-/*
- * The held rows exceed their share only because another program filled the
- * disk.
- */
+/* Held rows may use only a part of the free disk space.  Here they exceed that part
+ * only because the disk has filled up otherwise, which must not drop them. */
 CASE(test_restart_on_a_disk_that_has_filled_drops_nothing)
 {
     put(b, 15001, "iif(i = 15001, 'ok', 'no/a'), NULL, 0");
@@ -366,7 +367,7 @@ CASE(test_restart_on_a_disk_that_has_filled_drops_nothing)
     assert_int_equal(total(b, "dropped"), 0);
 }
 
-CASE(test_size_limit_does_not_refuse_other_topics)
+CASE(test_refused_backlog_does_not_fill_max_rows_for_other_topics)
 {
     b->r.options.max_rows = 1000;
     relay_open(&b->r);
@@ -394,7 +395,8 @@ static void forbid_one_in_ten(struct bench *b, enum manner manner, int most)
     assert_in_range(b->r.out->connects, 2, most);
 }
 
-/* It became a suspect before the broker gave its reason. */
+/* The broker first hangs up without a reason, which makes the message a suspect.
+ * Later it says "not authorized", so the message must wait instead of dying. */
 CASE(test_suspect_of_a_forbidden_topic_does_not_die)
 {
     broker.manner = HANGS_UP;
@@ -420,19 +422,20 @@ static void keep_forbidding(struct bench *b)
     assert_all_arrive(b);
 }
 
-CASE(test_broker_that_refuses_and_hangs_up)
+CASE(test_allowed_topics_drain_if_the_broker_refuses_and_hangs_up)
 {
     forbid_one_in_ten(b, REFUSES_HANGS_UP, 2);
     keep_forbidding(b);
 }
 
-CASE(test_broker_that_disconnects_with_the_reason)
+CASE(test_allowed_topics_drain_if_the_broker_refuses_by_disconnect)
 {
     forbid_one_in_ten(b, DISCONNECTS, 3);
     keep_forbidding(b);
 }
 
-/* A broker also ends a connection with this reason when a token expires. */
+/* A broker also disconnects with "not authorized" when an access token expires.  So
+ * one such disconnect must not make the relay treat the topic as forbidden. */
 CASE(test_single_disconnect_delays_a_message_by_seconds)
 {
     broker.manner = DISCONNECTS;
@@ -452,8 +455,9 @@ CASE(test_single_disconnect_delays_a_message_by_seconds)
     }
 }
 
-/* At first, each forbidden message looks like a poison message. */
-CASE(test_broker_that_hangs_up_without_a_reason)
+/* Without a reason code, each forbidden message at first looks like a message that
+ * causes disconnects.  So a few of them may die. */
+CASE(test_allowed_topics_drain_if_the_broker_hangs_up_silently)
 {
     forbid_one_in_ten(b, HANGS_UP, 60);
     for (int i = 0; i < 360; i++) {
@@ -466,7 +470,7 @@ CASE(test_broker_that_hangs_up_without_a_reason)
     assert_int_equal(broker.accepted + total(b, "dead_rows"), newest(b));
 }
 
-CASE(test_everything_is_forbidden_in_each_manner)
+CASE(test_nothing_dies_however_the_broker_refuses_all_topics)
 {
     relay_open(&b->r);
     for (broker.manner = REFUSES; broker.manner <= HANGS_UP; broker.manner++) {
@@ -482,7 +486,7 @@ CASE(test_everything_is_forbidden_in_each_manner)
     assert_all_arrive(b);
 }
 
-CASE(test_batches_are_split_and_then_wait)
+CASE(test_refused_batches_are_split_and_their_messages_wait)
 {
     b->r.options.batch_max = 32;
     put(b, 2000, "iif(i % 2, 'no/a', 'ok'), NULL, 0");

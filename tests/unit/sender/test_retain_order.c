@@ -33,7 +33,7 @@ static void deliver(struct relay *r)
     relay_run_ms(r, 5000);
 }
 
-/* Only urgent messages leave, since the clock is outside bulk_hours. */
+/* Sets bulk_hours and the clock so that only urgent messages are sent. */
 static void keep_bulk_waiting(struct bench *b)
 {
     b->w.sim.wall_ms -= b->w.sim.wall_ms % (24 * 3600 * 1000);
@@ -82,7 +82,7 @@ CASE(test_newest_value_wins_after_a_backlog_and_a_restart)
     assert_string_equal(retained(&b->r, "valve"), "newest");
 }
 
-CASE(test_a_refused_newer_value_does_not_count)
+CASE(test_older_value_keeps_retain_if_the_newer_one_is_refused)
 {
     put(b, "valve", "old", 0);
     put(b, "valve", "new", 3);
@@ -93,7 +93,7 @@ CASE(test_a_refused_newer_value_does_not_count)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-CASE(test_another_destinations_value_does_not_count)
+CASE(test_value_keeps_retain_if_a_newer_one_is_for_another_destination)
 {
     struct db db;
 
@@ -112,7 +112,7 @@ CASE(test_another_destinations_value_does_not_count)
     assert_string_equal(retained(&b->r, "valve"), "old");
 }
 
-CASE(test_records_are_few_and_do_not_pile_up)
+CASE(test_outbox_overtaken_is_created_on_demand_and_stays_small)
 {
     put(b, "door", "old", 0);
     put(b, "valve", "new", 3);

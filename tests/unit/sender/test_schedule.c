@@ -33,7 +33,7 @@ static const char *changes(const char *hours, int64_t boot_ms)
     return text;
 }
 
-PLAIN_CASE(test_schedule_is_open_in_its_hours)
+PLAIN_CASE(test_schedule_allows_bulk_only_within_its_hours)
 {
     assert_string_equal(changes("always", MIDNIGHT_MS), "+0");
     assert_string_equal(changes("00:00-24:00", MIDNIGHT_MS), "+0");
@@ -45,7 +45,7 @@ PLAIN_CASE(test_schedule_is_open_in_its_hours)
         "+0-360+720-735+1320");
 }
 
-PLAIN_CASE(test_schedule_without_a_clock_counts_from_the_boot)
+PLAIN_CASE(test_schedule_counts_from_the_boot_if_the_clock_is_unset)
 {
     assert_string_equal(changes("always", 0), "+0");
     assert_string_equal(changes("never", 0), "");
@@ -53,7 +53,7 @@ PLAIN_CASE(test_schedule_without_a_clock_counts_from_the_boot)
         changes("22:00-23:00,21:50-21:59", 0), "+5-65+1435-1444+1445");
 }
 
-PLAIN_CASE(test_schedule_that_is_invalid_is_refused)
+PLAIN_CASE(test_invalid_schedule_is_refused)
 {
     static const char *const texts[] = {"night", "1:0-2:0", "01:00",
         "01:00-01:00", "24:00-01:00", "01:00-24:01", "01:60-03:00",
@@ -69,7 +69,7 @@ PLAIN_CASE(test_schedule_that_is_invalid_is_refused)
     }
 }
 
-PLAIN_CASE(test_schedule_is_overruled_for_a_while)
+PLAIN_CASE(test_schedule_can_be_overruled_for_a_given_time)
 {
     struct schedule s = {0};
 

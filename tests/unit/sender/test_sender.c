@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Where the sender starts, when it saves the cursor, and what a crash costs. */
+/* Tests where the sender starts, when it saves the cursor, and which messages it
+ * repeats after a crash. */
 #include "sender/sender.h"
 
 #include "relay.h"
@@ -13,9 +14,9 @@ static int64_t cursor(struct bench *b)
         b->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0");
 }
 
-/* ---- the lazy save ---- */
+/* ---- the cursor is saved only from time to time ---- */
 
-CASE(test_sender_saves_after_a_batch_of_pubacks)
+CASE(test_cursor_is_saved_after_ack_batch_pubacks)
 {
     struct relay *r = bench_up(b);
 
@@ -30,7 +31,7 @@ CASE(test_sender_saves_after_a_batch_of_pubacks)
     assert_int_equal(postbag__sender_status(r->sender).has_unsaved, 0);
 }
 
-CASE(test_sender_saves_when_the_oldest_puback_waited)
+CASE(test_cursor_is_saved_ack_delay_ms_after_the_first_puback)
 {
     struct relay *r = bench_up(b);
 
@@ -45,7 +46,7 @@ CASE(test_sender_saves_when_the_oldest_puback_waited)
     assert_int_equal(cursor(b), 2);
 }
 
-CASE(test_sender_saves_all_lanes_in_one_transaction)
+CASE(test_cursors_of_all_lanes_are_saved_in_one_transaction)
 {
     struct relay *r = bench_up(b);
     uint32_t before;
@@ -72,7 +73,7 @@ CASE(test_sender_writes_nothing_while_idle)
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), before);
 }
 
-CASE(test_sender_kept_rows_get_their_time_of_delivery)
+CASE(test_delivery_times_are_stored_with_keep_s)
 {
     struct relay *r;
 
@@ -91,7 +92,7 @@ CASE(test_sender_kept_rows_get_their_time_of_delivery)
         sql_text(b->w.t.app, "SELECT upto FROM outbox_acks"), "2 3");
 }
 
-CASE(test_sender_rows_not_kept_leave_no_times)
+CASE(test_no_delivery_times_are_stored_without_keep_s)
 {
     struct relay *r = bench_up(b);
 
@@ -103,7 +104,7 @@ CASE(test_sender_rows_not_kept_leave_no_times)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_acks"), 0);
 }
 
-CASE(test_sender_busy_database_delays_the_save_only)
+CASE(test_busy_database_only_delays_the_cursor_save)
 {
     struct relay *r = bench_up(b);
     unsigned before;
@@ -115,7 +116,7 @@ CASE(test_sender_busy_database_delays_the_save_only)
     relay_run_ms(r, 1000);
     before = r->steps;
     relay_idle_ms(r, 1000);
-    assert_in_range(r->steps - before, 2, 1000); /* it does not spin */
+    assert_in_range(r->steps - before, 2, 1000); /* no busy loop */
     sql_run(b->w.t.app, "ROLLBACK");
     assert_int_equal(cursor(b), 0);
     relay_idle_ms(r, 100);
@@ -125,7 +126,7 @@ CASE(test_sender_busy_database_delays_the_save_only)
 
 /* ---- the reservation ---- */
 
-CASE(test_sender_reserves_two_windows_ahead_of_need)
+CASE(test_sender_reserves_two_windows_of_rows_in_advance)
 {
     struct relay *r;
     uint32_t before;
@@ -149,7 +150,7 @@ CASE(test_sender_reserves_two_windows_ahead_of_need)
 
 /* ---- crashes ---- */
 
-CASE(test_sender_crash_before_a_save_costs_duplicates_only)
+CASE(test_crash_before_a_cursor_save_causes_only_duplicates)
 {
     struct relay *r = bench_up(b);
     char id[40];
@@ -180,7 +181,7 @@ CASE(test_sender_crash_before_a_save_costs_duplicates_only)
  * The relay is killed at random times.  Every row is sent, always with the same
  * id.
  */
-CASE(test_sender_many_crashes_lose_no_row)
+CASE(test_many_crashes_lose_no_row)
 {
     struct relay *r = &b->r;
     static char ids[301][40];
@@ -213,7 +214,7 @@ CASE(test_sender_many_crashes_lose_no_row)
         assert_int_not_equal(ids[seq][0], '\0');
 }
 
-CASE(test_sender_clean_stop_leaves_no_duplicates)
+CASE(test_clean_stop_causes_no_duplicates)
 {
     struct relay *r = bench_up(b);
 
@@ -228,7 +229,7 @@ CASE(test_sender_clean_stop_leaves_no_duplicates)
     assert_int_equal(r->out->count, 0);
 }
 
-/* ---- work ---- */
+/* ---- whether the sender has work left ---- */
 
 CASE(test_sender_has_work_while_a_row_is_unsettled)
 {
@@ -260,8 +261,9 @@ CASE(test_sender_has_work_until_the_cursor_is_saved)
     assert_int_equal(postbag__held_queue_has_work(&r->sender->held), 0);
 }
 
-/* The application has a trigger that calls a function unknown to the relay. */
-CASE(test_sender_does_not_open_on_a_table_it_cannot_write)
+/* The application has added a trigger that calls a function unknown to the relay.
+ * The relay could never write that table, so it must fail at its start. */
+CASE(test_sender_fails_to_open_if_it_cannot_write_a_table)
 {
     static const char *const writes[] = {"UPDATE ON outbox_cursor",
         "UPDATE ON outbox_dest", "INSERT ON outbox_held",

@@ -15,7 +15,7 @@ static const char *lost(struct bench *b)
         "SELECT lo, hi, n, reason, exact FROM outbox_lost ORDER BY lo");
 }
 
-CASE(test_engine_tell_damaged_row_is_dropped_and_recorded)
+CASE(test_damaged_row_is_dropped_and_recorded)
 {
     struct relay *r = bench_up(b);
 
@@ -31,7 +31,7 @@ CASE(test_engine_tell_damaged_row_is_dropped_and_recorded)
         5);
 }
 
-CASE(test_engine_tell_damaged_row_waits_for_older_ones)
+CASE(test_damaged_row_is_dropped_only_after_older_rows_are_settled)
 {
     struct relay *r = bench_up(b);
 
@@ -48,7 +48,7 @@ CASE(test_engine_tell_damaged_row_waits_for_older_ones)
 /*
  * Rows are dropped for two different reasons between two saves of the cursor.
  */
-CASE(test_engine_tell_damage_and_expiry_are_recorded_separately)
+CASE(test_damage_and_expiry_are_recorded_separately)
 {
     struct relay *r;
 
@@ -66,7 +66,7 @@ CASE(test_engine_tell_damage_and_expiry_are_recorded_separately)
     assert_string_equal(fake_topics(r->out, 0), "t1");
 }
 
-CASE(test_engine_tell_damaged_held_row_is_dropped_and_recorded)
+CASE(test_damaged_held_row_is_dropped_and_recorded)
 {
     struct relay *r = bench_up(b);
 
@@ -124,7 +124,7 @@ static const char *live_state(struct relay *r)
     return text;
 }
 
-CASE(test_engine_tell_unreadable_page_stops_its_lane_only)
+CASE(test_unreadable_page_stops_only_its_lane)
 {
     struct relay *r;
     unsigned steps;
@@ -136,14 +136,15 @@ CASE(test_engine_tell_unreadable_page_stops_its_lane_only)
     zero_leaf_of_row(b, 500);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 2500); /* before the log is rebuilt */
+    relay_run_ms(r, 2500); /* too short for the log to be rebuilt */
     assert_int_equal(fake_count(r->out, "alarm"), 1);
     assert_in_range(r->out->count, 300, 510);
     assert_has(live_state(r), "stalled=corrupt\n");
     r->errors = 0;
     steps = r->steps;
     relay_idle_ms(r, 300 * 1000);
-    assert_int_equal(r->errors, 1); /* reports the rebuild */
+    assert_int_equal(
+        r->errors, 1); /* the one error reports the log's rebuild */
     assert_in_range(r->steps - steps, 10, 400);
     assert_int_equal(fake_count(r->out, "t600"), 1);
     assert_null(strstr(live_state(r), "stalled=corrupt"));
@@ -154,7 +155,7 @@ CASE(test_engine_tell_unreadable_page_stops_its_lane_only)
  * In a damaged file, a page may be referenced twice.  A purge could then free a
  * page that is still in use.
  */
-CASE(test_engine_tell_nothing_is_purged_of_a_damaged_file)
+CASE(test_nothing_is_purged_from_a_damaged_file)
 {
     struct relay *r;
 
@@ -162,14 +163,14 @@ CASE(test_engine_tell_nothing_is_purged_of_a_damaged_file)
     zero_leaf_of_row(b, 330);
     b->r.out->auto_settle = 1;
     r = bench_up(b);
-    relay_run_ms(r, 2500); /* before the log is rebuilt */
+    relay_run_ms(r, 2500); /* too short for the log to be rebuilt */
     assert_true(r->out->count > 256);
     assert_true(postbag__storage_is_damaged(&r->e.storage, b->w.sim.mono_us) ||
                 postbag__repair_suspects_damage(&r->e.repair));
     assert_int_equal(sql_get(b->w.t.app, "SELECT min(seq) FROM outbox"), 1);
 }
 
-CASE(test_engine_tell_damaged_row_behind_a_held_one)
+CASE(test_damaged_row_behind_a_held_row_is_dropped_and_recorded)
 {
     struct relay *r = bench_up(b);
 

@@ -15,7 +15,7 @@ static void put_sql(struct bench *b, const char *columns, const char *values)
     sql_run(b->w.t.app, "INSERT INTO outbox(%s) VALUES %s", columns, values);
 }
 
-/* ---- rows that cannot be sent, or need not ---- */
+/* ---- rows that cannot be sent, or need not be sent ---- */
 
 /* Values for the columns topic, key, type, content_type and headers. */
 static const char *const malformed[] = {
@@ -55,18 +55,19 @@ static void check_malformed(struct bench *b, unsigned mqtt_version)
         COUNT(malformed) + 1);
 }
 
-CASE(test_fill_malformed_rows_die_and_the_rest_leaves)
+CASE(test_malformed_rows_become_dead_and_the_rest_are_sent)
 {
     check_malformed(b, 5);
 }
 
-CASE(test_fill_malformed_rows_die_on_mqtt_311_too)
+CASE(test_malformed_rows_become_dead_on_mqtt_311_too)
 {
     check_malformed(b, 4);
 }
 
-/* Dead-lettering a row ends the step, but must not delay the rows behind it. */
-CASE(test_fill_rows_behind_a_dead_one_leave_at_once)
+/* A relay step ends when a row becomes dead.  The next step must follow at once, so
+ * that later rows are not delayed. */
+CASE(test_rows_after_a_dead_row_are_sent_at_once)
 {
     struct relay *r = bench_up(b);
 
@@ -77,7 +78,7 @@ CASE(test_fill_rows_behind_a_dead_one_leave_at_once)
     assert_string_equal(fake_topics(r->out, 0), "fine");
 }
 
-CASE(test_fill_row_over_the_brokers_packet_size_is_dead)
+CASE(test_row_above_the_brokers_packet_size_becomes_dead)
 {
     struct relay *r;
 
@@ -90,7 +91,7 @@ CASE(test_fill_row_over_the_brokers_packet_size_is_dead)
         "dead|larger than the broker's Maximum Packet Size of 2000 bytes");
 }
 
-CASE(test_fill_row_that_the_transport_cannot_carry_is_dead)
+CASE(test_row_that_the_transport_cannot_carry_becomes_dead)
 {
     struct relay *r = bench_up(b);
 
@@ -105,7 +106,7 @@ CASE(test_fill_row_that_the_transport_cannot_carry_is_dead)
         sql_text(b->w.t.app, "SELECT seq, state FROM outbox_held"), "2|dead");
 }
 
-CASE(test_fill_retries_when_the_transport_is_full)
+CASE(test_send_is_retried_when_the_transport_is_full)
 {
     static const int later[] = {POSTBAG_EAGAIN, POSTBAG_ELINK};
     struct relay *r = bench_up(b);
@@ -128,7 +129,7 @@ CASE(test_fill_retries_when_the_transport_is_full)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-CASE(test_fill_retries_when_the_transport_is_out_of_memory)
+CASE(test_send_is_retried_when_the_transport_is_out_of_memory)
 {
     struct relay *r = bench_up(b);
 
@@ -143,7 +144,7 @@ CASE(test_fill_retries_when_the_transport_is_out_of_memory)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-CASE(test_fill_rows_for_another_destination_are_passed)
+CASE(test_rows_for_another_destination_are_skipped)
 {
     struct relay *r = bench_up(b);
 
@@ -163,10 +164,9 @@ CASE(test_fill_rows_for_another_destination_are_passed)
         "4|4|2|2");
 }
 
-/*
- * The writer that deletes an unsent row must count it, so the relay does not.
- */
-CASE(test_fill_row_that_was_deleted_is_passed_uncounted)
+/* A writer that deletes an unsent row must count it in the ledger itself.  So the
+ * relay skips the missing row without counting it. */
+CASE(test_deleted_row_is_skipped_without_being_counted)
 {
     struct relay *r;
 
@@ -189,7 +189,7 @@ CASE(test_fill_row_that_was_deleted_is_passed_uncounted)
 
 /* ---- syncing before a send ---- */
 
-CASE(test_fill_marks_what_it_synced_as_durable)
+CASE(test_rows_synced_before_a_send_are_marked_as_durable)
 {
     struct relay *r = bench_up(b);
 
@@ -199,7 +199,7 @@ CASE(test_fill_marks_what_it_synced_as_durable)
     assert_int_equal(postbag__is_durable(&r->e.shared, 3), 1);
 }
 
-CASE(test_fill_does_not_sync_when_told_to_skip_it)
+CASE(test_skip_sync_before_send_sends_rows_without_a_sync)
 {
     struct relay *r;
 
@@ -228,11 +228,9 @@ static int send_syncs(struct relay *r)
     return postbag__is_durable(&r->e.shared, seq + 1);
 }
 
-/*
- * Otherwise, after a power cut, drop_oldest could mistake unconfirmed rows for
- * unsent ones.
- */
-CASE(test_receipts_sync_each_reservation_once)
+/* With receipts, each reservation is synced before its rows are sent.  If a power
+ * cut undid it, drop_oldest could mistake unconfirmed rows for unsent ones. */
+CASE(test_each_reservation_is_synced_once_with_receipts)
 {
     b->r.out->link.receive_max = 1;
     b->r.options.window = 16; /* so a reservation covers 33 rows */
@@ -242,14 +240,15 @@ CASE(test_receipts_sync_each_reservation_once)
         assert_int_equal(send_syncs(&b->r), i % 33 == 0);
 }
 
-/* That option covers the writers' commits, not the relay's. */
+/* skip_sync_before_send skips only the sync of the writers' commits.  The relay's
+ * own reservations must still be synced. */
 CASE_WITH(bench_set_up, bench_tear_down,
-    test_receipts_sync_despite_skip_sync_before_send)
+    test_reservation_is_synced_despite_skip_sync_before_send)
 {
     struct bench *b = *state;
 
     b->r.options.skip_sync_before_send = 1;
-    test_receipts_sync_each_reservation_once(state);
+    test_each_reservation_is_synced_once_with_receipts(state);
 }
 
 CASE(test_a_reservation_needs_no_sync_without_receipts)

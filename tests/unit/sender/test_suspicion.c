@@ -7,7 +7,7 @@
 #include "ends.h"
 #include "unit.h"
 
-PLAIN_CASE(test_suspicion_two_disconnects_without_an_answer_isolate)
+PLAIN_CASE(test_rows_are_sent_singly_after_two_unanswered_disconnects)
 {
     struct suspicion s = {0};
 
@@ -17,7 +17,7 @@ PLAIN_CASE(test_suspicion_two_disconnects_without_an_answer_isolate)
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-PLAIN_CASE(test_alarms_do_not_shield_a_bad_message)
+PLAIN_CASE(test_bad_message_is_set_aside_despite_accepted_alarms)
 {
     struct suspicion s = {0};
     const struct disconnect d = {0};
@@ -37,7 +37,7 @@ PLAIN_CASE(test_alarms_do_not_shield_a_bad_message)
     assert_int_equal(s.oldest, 7);
 }
 
-PLAIN_CASE(test_suspicion_answer_resets_the_disconnect_count)
+PLAIN_CASE(test_answer_resets_the_disconnect_count)
 {
     struct suspicion s = {0};
 
@@ -49,7 +49,7 @@ PLAIN_CASE(test_suspicion_answer_resets_the_disconnect_count)
     }
 }
 
-PLAIN_CASE(test_suspicion_idle_connection_counts_for_nothing)
+PLAIN_CASE(test_disconnect_with_nothing_in_flight_is_not_counted)
 {
     struct suspicion s = {0};
 
@@ -60,7 +60,7 @@ PLAIN_CASE(test_suspicion_idle_connection_counts_for_nothing)
 }
 
 /* The broker goes down with a row in flight, and then every connect fails. */
-PLAIN_CASE(test_suspicion_failed_connects_are_not_counted)
+PLAIN_CASE(test_failed_connects_are_not_counted_against_a_row)
 {
     struct suspicion s = {0};
 
@@ -76,7 +76,7 @@ PLAIN_CASE(test_suspicion_failed_connects_are_not_counted)
     assert_int_equal(s.disconnects, 0);
 }
 
-PLAIN_CASE(test_suspicion_blame_isolates_at_once)
+PLAIN_CASE(test_rows_are_sent_singly_at_once_if_the_broker_blames_a_row)
 {
     struct suspicion s = {0};
 
@@ -84,7 +84,7 @@ PLAIN_CASE(test_suspicion_blame_isolates_at_once)
     assert_int_equal(suspicion_isolates(&s), 1);
 }
 
-PLAIN_CASE(test_suspicion_isolation_ends_when_all_lost_rows_settled)
+PLAIN_CASE(test_sending_singly_ends_when_all_interrupted_rows_are_settled)
 {
     struct suspicion s = {0};
 
@@ -97,19 +97,21 @@ PLAIN_CASE(test_suspicion_isolation_ends_when_all_lost_rows_settled)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_suspicion_third_disconnect_alone_sets_aside)
+PLAIN_CASE(test_row_is_set_aside_after_three_disconnects_alone_in_flight)
 {
     struct suspicion s = {0};
 
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_NONE);
-    /* Answers to other messages do not reset its count. */
+    /* Two other messages are answered.  That does not reset the count of row
+     * "a". */
     assert_int_equal(die(&s, 2, "a", 0), SUSPICION_NONE);
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
-    /* If the verdict could not be written, the next disconnect repeats it. */
+    /* If the relay could not store that the row is set aside, the next disconnect
+     * gives the same verdict again. */
     assert_int_equal(die(&s, 0, "a", 0), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_suspicion_counts_only_disconnects_of_the_row_alone)
+PLAIN_CASE(test_disconnect_counts_against_a_row_only_if_it_was_sent_alone)
 {
     struct suspicion s = {0};
 
@@ -120,7 +122,7 @@ PLAIN_CASE(test_suspicion_counts_only_disconnects_of_the_row_alone)
     assert_int_equal(die(&s, 0, "b", 0), SUSPICION_NONE);
 }
 
-PLAIN_CASE(test_suspicion_setting_aside_counts_as_settled)
+PLAIN_CASE(test_row_that_is_set_aside_counts_towards_the_end_of_isolation)
 {
     struct suspicion s = {0};
 
@@ -133,7 +135,7 @@ PLAIN_CASE(test_suspicion_setting_aside_counts_as_settled)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_suspicion_suspect_is_dead_only_if_others_were_answered)
+PLAIN_CASE(test_suspect_dies_only_if_other_rows_were_answered)
 {
     struct suspicion s = {0};
 
@@ -144,9 +146,8 @@ PLAIN_CASE(test_suspicion_suspect_is_dead_only_if_others_were_answered)
 
 /* ---- a broker that hangs up after a refusal ---- */
 
-/*
- * The broker answers the first send, then disconnects with this row in flight.
- */
+/* Simulates a connection on which the broker accepts or refuses one send, and then
+ * hangs up with `row` in flight.  Returns the verdict on that row. */
 static enum suspicion_verdict hang_up_after(
     struct suspicion *s, int is_success, char row, int is_suspect)
 {
@@ -157,7 +158,7 @@ static enum suspicion_verdict hang_up_after(
         s, SUSPICION_HANG_UP, &(struct disconnect){.is_suspect = is_suspect});
 }
 
-PLAIN_CASE(test_suspicion_refusal_does_not_prove_the_connection)
+PLAIN_CASE(test_refusal_does_not_prove_that_the_connection_works)
 {
     struct suspicion s = {0};
 
@@ -170,10 +171,8 @@ PLAIN_CASE(test_suspicion_refusal_does_not_prove_the_connection)
 
 /* ---- no PUBACK in time ---- */
 
-/*
- * The broker skips this row but answers a later send, and the ack timeout
- * expires.
- */
+/* Simulates a connection on which the broker skips `row` but answers a later send,
+ * until the ack timeout expires.  Returns the verdict on that row. */
 static enum suspicion_verdict pass_over(struct suspicion *s, int64_t row)
 {
     postbag__suspicion_link_up(s);
@@ -192,7 +191,7 @@ static enum suspicion_verdict fall_silent(
     return end_with(s, answers, rows, SUSPICION_SILENCE, 0);
 }
 
-PLAIN_CASE(test_suspicion_row_skipped_three_times_is_set_aside)
+PLAIN_CASE(test_row_skipped_three_times_is_set_aside)
 {
     struct suspicion s = {0};
 
@@ -203,8 +202,9 @@ PLAIN_CASE(test_suspicion_row_skipped_three_times_is_set_aside)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-/* By the second timeout, all other rows are settled. */
-PLAIN_CASE(test_suspicion_silence_counts_against_a_skipped_row)
+/* The broker skips row "a" once.  On the next two connections, no other row is left
+ * to send, but their ack timeouts still count against "a". */
+PLAIN_CASE(test_ack_timeouts_count_against_a_row_that_was_skipped_before)
 {
     struct suspicion s = {0};
 
@@ -213,7 +213,7 @@ PLAIN_CASE(test_suspicion_silence_counts_against_a_skipped_row)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_suspicion_skipped_row_does_not_count_against_another)
+PLAIN_CASE(test_skipping_one_row_does_not_count_against_another)
 {
     struct suspicion s = {0};
 
@@ -223,8 +223,9 @@ PLAIN_CASE(test_suspicion_skipped_row_does_not_count_against_another)
         assert_int_equal(fall_silent(&s, 0, "z"), SUSPICION_NONE);
 }
 
-/* The broker answered only earlier sends, so it skipped nothing. */
-PLAIN_CASE(test_suspicion_silence_after_answers_counts_for_nothing)
+/* The broker answered only sends before the rows in flight.  It has skipped no row,
+ * so the ack timeout counts against none. */
+PLAIN_CASE(test_ack_timeout_is_not_counted_if_no_row_was_skipped)
 {
     struct suspicion s = {0};
 
@@ -236,11 +237,9 @@ PLAIN_CASE(test_suspicion_silence_after_answers_counts_for_nothing)
     assert_int_equal(s.disconnects, 0);
 }
 
-/*
- * With a window of one, or a row as large as the window, no other row can be
- * sent.
- */
-PLAIN_CASE(test_suspicion_silence_in_the_way_of_others_sets_aside)
+/* An unanswered row can block all others, for example with a window of one.  No
+ * later row can then be answered, so the ack timeouts alone must count. */
+PLAIN_CASE(test_unanswered_row_that_blocks_others_is_set_aside)
 {
     static const enum suspicion_verdict expected[] = {
         SUSPICION_NONE, SUSPICION_NONE, SUSPICION_SET_ASIDE, SUSPICION_NONE};
@@ -257,7 +256,7 @@ PLAIN_CASE(test_suspicion_silence_in_the_way_of_others_sets_aside)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_suspicion_silence_in_isolation_sets_aside)
+PLAIN_CASE(test_unanswered_row_is_set_aside_while_rows_are_sent_singly)
 {
     struct suspicion s = {0};
 
@@ -268,7 +267,7 @@ PLAIN_CASE(test_suspicion_silence_in_isolation_sets_aside)
     assert_int_equal(fall_silent(&s, 0, "a"), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_suspicion_silent_suspect_is_dead_if_others_are_answered)
+PLAIN_CASE(test_unanswered_suspect_dies_only_if_other_rows_are_answered)
 {
     struct suspicion s = {0};
 
@@ -280,7 +279,7 @@ PLAIN_CASE(test_suspicion_silent_suspect_is_dead_if_others_are_answered)
 
 /* ---- quota exceeded ---- */
 
-PLAIN_CASE(test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone)
+PLAIN_CASE(test_row_that_exceeds_the_quota_on_its_own_is_set_aside)
 {
     struct suspicion s = {0};
 
@@ -292,7 +291,7 @@ PLAIN_CASE(test_suspicion_quota_sets_aside_a_row_that_exceeds_it_alone)
         end_with(&s, 0, "a", SUSPICION_QUOTA, 0), SUSPICION_SET_ASIDE);
 }
 
-PLAIN_CASE(test_suspicion_quota_that_others_used_up_counts_for_nothing)
+PLAIN_CASE(test_row_is_not_set_aside_if_other_rows_used_up_the_quota)
 {
     struct suspicion s = {0};
 
@@ -306,7 +305,7 @@ PLAIN_CASE(test_suspicion_quota_that_others_used_up_counts_for_nothing)
 
 /* ---- other cases ---- */
 
-PLAIN_CASE(test_suspicion_disconnects_unrelated_to_rows_are_ignored)
+PLAIN_CASE(test_disconnects_unrelated_to_rows_are_ignored)
 {
     struct suspicion s = {0};
 
@@ -320,7 +319,7 @@ PLAIN_CASE(test_suspicion_disconnects_unrelated_to_rows_are_ignored)
     assert_int_equal(suspicion_isolates(&s), 0);
 }
 
-PLAIN_CASE(test_suspicion_rows_set_aside_are_counted_until_an_answer)
+PLAIN_CASE(test_count_of_rows_set_aside_is_reset_by_an_accepted_message)
 {
     struct suspicion s = {0};
 
@@ -333,11 +332,10 @@ PLAIN_CASE(test_suspicion_rows_set_aside_are_counted_until_an_answer)
     assert_int_equal(s.set_aside, 0);
 }
 
-/*
- * Tries all histories of eight connections without an answer.  No row becomes
- * dead, and none is set aside before its third disconnect alone.
- */
-PLAIN_CASE(test_suspicion_silent_connection_never_dead_letters)
+/* Tries every sequence of eight connections that end without an answer.  No row may
+ * become dead.  A row may be set aside only after three disconnects at which it was
+ * the only row in flight. */
+PLAIN_CASE(test_no_row_dies_on_connections_without_any_answer)
 {
     static const char *const flights[] = {"", "a", "b", "ab"};
 

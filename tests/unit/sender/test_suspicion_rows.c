@@ -8,8 +8,9 @@
 #include "ends.h"
 #include "unit.h"
 
-/* Each connection answers another row, but never row a. */
-PLAIN_CASE(test_suspicion_isolates_after_a_row_is_lost_first_3_times)
+/* Every connection gets one answer, but never for row "a".  Three times, "a" is the
+ * oldest of several rows in flight at the disconnect. */
+PLAIN_CASE(test_rows_are_sent_singly_after_three_disconnects_at_one_row)
 {
     struct suspicion s = {0};
 
@@ -23,7 +24,7 @@ PLAIN_CASE(test_suspicion_isolates_after_a_row_is_lost_first_3_times)
 }
 
 /* Eight rows take turns in failing, by a disconnect or by a missing PUBACK. */
-PLAIN_CASE(test_suspicion_rows_that_take_turns_are_each_set_aside)
+PLAIN_CASE(test_rows_that_fail_in_turn_are_each_set_aside)
 {
     struct suspicion s = {0};
 
@@ -38,7 +39,7 @@ PLAIN_CASE(test_suspicion_rows_that_take_turns_are_each_set_aside)
     }
 }
 
-PLAIN_CASE(test_suspicion_answer_resets_only_the_count_of_its_row)
+PLAIN_CASE(test_answer_resets_only_the_failure_count_of_its_row)
 {
     struct suspicion s = {0};
 
@@ -53,7 +54,7 @@ PLAIN_CASE(test_suspicion_answer_resets_only_the_count_of_its_row)
 }
 
 /* The dead row is sent again, as after a requeue by an operator. */
-PLAIN_CASE(test_suspicion_count_restarts_after_a_row_is_dead)
+PLAIN_CASE(test_failure_count_restarts_after_a_row_has_died)
 {
     struct suspicion s = {0};
 

@@ -14,7 +14,7 @@ enum { NOT_AUTHORIZED = 0x87, TTL_S = 3600 };
 
 struct sent {
     uint64_t print;
-    uint32_t expiry_s; /* of the last attempt */
+    uint32_t expiry_s; /* the expiry interval of the last attempt */
 };
 
 static const struct fake_sent *last(const struct relay *r)
@@ -23,7 +23,8 @@ static const struct fake_sent *last(const struct relay *r)
     return &r->out->sent[r->out->count - 1];
 }
 
-/* Run until one more frame has left, and compare it with the first. */
+/* Runs the relay until it sends one more frame.  Asserts that this frame equals the
+ * first one, except that its expiry interval may have decreased. */
 static void expect_again(struct relay *r, struct sent *first)
 {
     size_t count = r->out->count;
@@ -77,7 +78,7 @@ static void check_every_attempt(
     start_again(b, envelope, version);
     expect_again(&b->r, &first);
     fake_settle(b->r.out, 0, NOT_AUTHORIZED);
-    expect_again(&b->r, &first); /* from outbox_held */
+    expect_again(&b->r, &first); /* this attempt is read from outbox_held */
     assert_int_equal(
         sql_get(b->w.t.app, "SELECT attempts FROM outbox_held"), 1);
     start_again(b, envelope, version);
@@ -92,29 +93,29 @@ static void check_every_attempt(
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-CASE(test_frames_every_attempt_is_the_same_on_mqtt_5)
+CASE(test_every_attempt_sends_the_same_frame_on_mqtt_5)
 {
     check_every_attempt(*state, "cloudevents", 5);
 }
 
-CASE(test_frames_every_attempt_is_the_same_on_mqtt_311)
+CASE(test_every_attempt_sends_the_same_frame_on_mqtt_311)
 {
     check_every_attempt(*state, "cloudevents", 4);
 }
 
-CASE(test_frames_every_attempt_is_the_same_with_the_id_only)
+CASE(test_every_attempt_sends_the_same_minimal_envelope)
 {
     check_every_attempt(*state, "minimal", 5);
 }
 
-CASE(test_frames_every_attempt_is_the_same_when_raw)
+CASE(test_every_attempt_sends_the_same_raw_frame)
 {
     check_every_attempt(*state, "raw", 5);
 }
 
 /* A row with a boot timestamp ages by CLOCK_BOOTTIME, not by the wall clock. */
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_frames_expiry_ignores_a_wall_clock_that_jumps)
+    test_expiry_interval_ignores_a_jump_of_the_wall_clock)
 {
     struct relay *r = bench_up(b);
 

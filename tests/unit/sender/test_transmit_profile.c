@@ -25,7 +25,7 @@ static int64_t dead_of(struct bench *b, const char *error)
 
 /* ---- rows that were put before the profile applied ---- */
 
-CASE(test_fill_rows_that_break_a_new_profile_die_unsent)
+CASE(test_rows_that_violate_a_new_profile_die_without_being_sent)
 {
     put_sql(b, "topic, payload",
         "('1/2/3/4/5/6/7/8', ''), ('1/2/3/4/5/6/7/8/9', ''), ('fine', '')");
@@ -44,9 +44,10 @@ CASE(test_fill_rows_that_break_a_new_profile_die_unsent)
         5);
 }
 
-CASE(test_fill_rows_too_large_for_a_new_profile_die_unsent)
+CASE(test_rows_too_large_for_a_new_profile_die_without_being_sent)
 {
-    /* The envelope counts towards the limit, and needs more than 64 bytes. */
+    /* The large payload is 64 bytes below the profile's packet limit.  It exceeds
+     * that limit once the envelope is added. */
     put_sql(b, "topic, payload, retain",
         "('v1/large', zeroblob(65536 - 64), 0), ('v1/fine', '', 0)");
     b->r.options.profile = "thingsboard";
@@ -56,7 +57,7 @@ CASE(test_fill_rows_too_large_for_a_new_profile_die_unsent)
     assert_int_equal(dead_of(b, "profile thingsboard: message of"), 1);
 }
 
-CASE(test_fill_retained_rows_have_their_own_limit)
+CASE(test_retained_rows_have_their_own_size_limit)
 {
     put_sql(b, "topic, payload, retain",
         "('kept', zeroblob(65536), 1), ('plain', zeroblob(65536), 0)");
@@ -69,7 +70,7 @@ CASE(test_fill_retained_rows_have_their_own_limit)
 }
 
 /* The row was held before the profile was set. */
-CASE(test_fill_held_row_that_breaks_a_new_profile_dies)
+CASE(test_held_row_that_violates_a_new_profile_becomes_dead)
 {
     struct relay *r;
 
@@ -94,11 +95,9 @@ CASE(test_fill_held_row_that_breaks_a_new_profile_dies)
 
 /* ---- rows that were put under the profile ---- */
 
-/*
- * The largest message that a put accepts fits a packet with its MQTT 5
- * properties.
- */
-CASE(test_fill_messages_taken_at_put_fit_the_packet)
+/* The largest message that a put accepts under a broker profile must still fit the
+ * profile's packet limit after its MQTT 5 properties are added. */
+CASE(test_largest_message_that_a_put_accepts_fits_an_mqtt5_packet)
 {
     static char source[256];
     struct relay *r;
@@ -128,8 +127,9 @@ CASE(test_fill_messages_taken_at_put_fit_the_packet)
     assert_int_equal(dead_of(b, ""), 0);
 }
 
-/* The same holds for a JSON event, where the profile rules out MQTT 5. */
-CASE(test_fill_bytes_taken_at_put_fit_the_packet_as_base64)
+/* The profile iothub rules out MQTT 5, so a binary payload is sent as base64 in a
+ * JSON event.  The largest payload that a put accepts must still fit a packet. */
+CASE(test_largest_payload_that_a_put_accepts_fits_as_base64)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload, key, key_version, type,"
@@ -156,7 +156,7 @@ CASE(test_fill_bytes_taken_at_put_fit_the_packet_as_base64)
 
 /* ---- bytes in flight ---- */
 
-CASE(test_fill_packets_in_flight_are_bounded_by_the_profile)
+CASE(test_profile_limits_the_packet_bytes_in_flight)
 {
     struct relay *r;
     uint64_t packet;
@@ -172,7 +172,7 @@ CASE(test_fill_packets_in_flight_are_bounded_by_the_profile)
     used = r->out->count;
     packet = r->sender->flow.window.packets / used;
     assert_true(packet > 300);
-    /* Bulk may use seven eighths of the bytes. */
+    /* Bulk may use seven eighths of the profile's 65536 bytes in flight. */
     assert_true(used * packet <= 57344 && (used + 1) * packet > 57344);
     for (int i = 0; i < 500; i++)
         sql_run(b->w.t.app, "INSERT INTO outbox(topic, payload, priority)"
@@ -195,7 +195,7 @@ CASE(test_fill_packets_in_flight_are_bounded_by_the_profile)
     assert_int_equal(r->out->count, 1000);
 }
 
-CASE(test_fill_packet_above_the_profile_window_is_sent_alone)
+CASE(test_packet_above_the_limit_on_bytes_in_flight_is_sent_alone)
 {
     struct relay *r;
 
@@ -213,8 +213,8 @@ CASE(test_fill_packet_above_the_profile_window_is_sent_alone)
     assert_string_equal(fake_topics(r->out, 0), "small large next");
 }
 
-/* A lost link's packets are no longer in flight. */
-CASE(test_fill_packets_start_afresh_with_a_connection)
+/* The packets of a lost connection no longer count as bytes in flight. */
+CASE(test_count_of_bytes_in_flight_is_reset_by_a_reconnect)
 {
     struct relay *r;
     size_t first;
@@ -241,9 +241,10 @@ static void keep_topic(void *ctx, const struct fake_sent *s)
     (void)snprintf(ctx, 200, "%s", s->frame->topic);
 }
 
-CASE(test_fill_iothub_topic_gets_the_id_once)
+CASE(test_message_id_is_added_once_to_an_iothub_topic)
 {
-    /* the topic, and what is sent before and after the id; NULL: no id */
+    /* Each entry has the topic that is put, and the parts of the sent topic before
+     * and after the message id.  NULL means that the topic is sent unchanged. */
     static const char *const all[][3] = {
         {EVENTS, EVENTS "/$.mid=", ""},
         {EVENTS "/", EVENTS "/$.mid=", ""},
@@ -278,8 +279,9 @@ CASE(test_fill_iothub_topic_gets_the_id_once)
     }
 }
 
-/* On 3.1.1 a control character takes six bytes, and a quote two. */
-CASE(test_fill_text_that_grows_beyond_the_profile_dies)
+/* On MQTT 3.1.1 the payload is escaped as JSON, where a control character takes six
+ * bytes and a quote takes two.  Only "control" then exceeds the size limit. */
+CASE(test_text_dies_if_json_escaping_makes_it_too_large)
 {
     put_sql(b, "topic, payload",
         "('control', printf('%.30000c', char(1))),"

@@ -57,7 +57,7 @@ static void check_ahead(struct world *w, int lane, int64_t after, uint32_t most,
     assert_string_equal(seqs, expected);
 }
 
-CASE(test_ttl_rows_ahead_come_in_order_of_their_lane)
+CASE(test_expiry_scan_returns_the_rows_of_one_lane_in_order)
 {
     sql_run(w->t.app,
         "INSERT INTO outbox_dest(name) VALUES ('cloud');"
@@ -71,7 +71,7 @@ CASE(test_ttl_rows_ahead_come_in_order_of_their_lane)
     check_ahead(w, 3, 0, 9, "");
 }
 
-CASE(test_ttl_row_ahead_includes_its_ttl_and_timestamps)
+CASE(test_expiry_scan_returns_the_ttl_and_timestamps_of_a_row)
 {
     struct ageing found;
     struct stmt s;
@@ -94,7 +94,7 @@ CASE(test_ttl_row_ahead_includes_its_ttl_and_timestamps)
     postbag__finish(&s);
 }
 
-CASE(test_ttl_held_rows_that_wait_come_in_order)
+CASE(test_held_rows_with_a_ttl_are_found_in_order_unless_dead)
 {
     struct ageing found = {0};
 
@@ -115,7 +115,7 @@ CASE(test_ttl_held_rows_that_wait_come_in_order)
     assert_int_equal(postbag__ttl_held(&w->ttl, 5, &found), 0);
 }
 
-CASE(test_ttl_finds_the_newest_row_without_a_usable_timestamp)
+CASE(test_newest_row_with_a_ttl_but_no_usable_timestamp_is_found)
 {
     static const struct {
         const char *values; /* ttl_ms, created_ms, boot, mono_ms */
@@ -143,8 +143,9 @@ CASE(test_ttl_finds_the_newest_row_without_a_usable_timestamp)
     }
 }
 
-/* The range includes dead rows. */
-CASE(test_ttl_finds_the_range_of_unstamped_held_rows)
+/* The range runs from the first to the last held row that has a TTL but no usable
+ * timestamp.  Dead rows are included. */
+CASE(test_seq_range_of_held_rows_without_a_timestamp_is_found)
 {
     struct live_rows who;
     int64_t newest;
@@ -164,7 +165,7 @@ CASE(test_ttl_finds_the_range_of_unstamped_held_rows)
     assert_int_equal(who.last_held, 5);
 }
 
-CASE(test_ttl_first_seen_marks_are_loaded_as_saved)
+CASE(test_first_seen_times_are_loaded_as_they_were_saved)
 {
     static struct first_seen seen, found;
     struct moment at = {.boot = {1, 2}, .mono_ms = 3, .wall_ms = 4};
@@ -187,7 +188,7 @@ CASE(test_ttl_first_seen_marks_are_loaded_as_saved)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_seen"), 3);
 }
 
-CASE(test_ttl_queries_are_seeks)
+CASE(test_ttl_queries_use_their_indexes)
 {
     assert_non_null(strstr(
         sql_text(w->t.app,

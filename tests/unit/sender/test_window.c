@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the window's slots, and which tokens are still valid. */
+/* Tests the window's slots, one for each message in flight.  A token identifies a
+ * slot in the transport's answer, and is valid for one connection. */
 #include "sender/window.h"
 
 #include "failing_mem.h"
@@ -26,7 +27,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Take a slot and account for its bytes, as the sender does. */
+/* Takes a slot of the window and adds its bytes, as the sender does. */
 static struct slot *take(struct window *w, uint32_t bytes, uint32_t *token)
 {
     struct slot *s = postbag__window_take(w, token);
@@ -39,7 +40,7 @@ static struct slot *take(struct window *w, uint32_t bytes, uint32_t *token)
     return s;
 }
 
-CASE(test_window_token_finds_its_slot)
+CASE(test_each_token_identifies_its_slot)
 {
     struct slot *slots[SIZE];
     uint32_t tokens[SIZE];
@@ -60,7 +61,7 @@ CASE(test_window_that_is_full_returns_no_slot)
     assert_int_equal(w->used, SIZE);
 }
 
-CASE(test_window_slot_given_back_is_free_again)
+CASE(test_released_slot_is_free_again)
 {
     struct slot *first;
     uint32_t token;
@@ -75,7 +76,7 @@ CASE(test_window_slot_given_back_is_free_again)
     assert_ptr_equal(postbag__window_take(w, &token), first);
 }
 
-CASE(test_window_token_of_an_older_connection_is_invalid)
+CASE(test_token_of_an_older_connection_is_invalid)
 {
     uint32_t old[SIZE];
     uint32_t token;
@@ -100,7 +101,7 @@ CASE(test_window_restart_leaves_nothing_in_flight)
     assert_int_equal(w->packets, 0);
 }
 
-CASE(test_window_generation_beyond_16_bits_is_found)
+CASE(test_token_is_valid_with_a_connection_number_above_16_bits)
 {
     static const uint32_t generations[] = {0, 0xffff, 0x10000, 0x12345, ~0u};
 
@@ -114,11 +115,12 @@ CASE(test_window_generation_beyond_16_bits_is_found)
     }
 }
 
-CASE(test_window_token_without_a_used_slot_is_invalid)
+CASE(test_token_without_a_used_slot_is_invalid)
 {
     assert_null(postbag__window_of(w, 1u << 16 | SIZE));
     assert_null(postbag__window_of(w, 1u << 16 | 0xffff));
-    assert_null(postbag__window_of(w, 1u << 16)); /* free */
+    /* Slot 0 exists but is not in use. */
+    assert_null(postbag__window_of(w, 1u << 16));
 }
 
 CASE(test_window_distinguishes_held_rows_from_log_rows)
@@ -137,7 +139,7 @@ CASE(test_window_distinguishes_held_rows_from_log_rows)
     assert_false(postbag__window_has_held(w, 7));
 }
 
-CASE(test_window_oldest_is_what_was_sent_first)
+CASE(test_window_reports_the_oldest_send_still_in_flight)
 {
     struct slot *slots[SIZE];
     uint32_t token;
@@ -150,7 +152,8 @@ CASE(test_window_oldest_is_what_was_sent_first)
     assert_int_equal(postbag__window_oldest(w), 1);
     postbag__window_give_back(w, slots[0]);
     assert_int_equal(postbag__window_oldest(w), 3);
-    assert_int_equal(take(w, 1, &token)->nth, SIZE + 1); /* in slot 0 */
+    /* The newest send reuses slot 0, which must not make it the oldest. */
+    assert_int_equal(take(w, 1, &token)->nth, SIZE + 1);
     assert_int_equal(postbag__window_oldest(w), 3);
     postbag__window_restart(w, 2);
     assert_int_equal(take(w, 1, &token)->nth, 1);
