@@ -17,7 +17,7 @@ CASE(test_link_comes_up_with_the_connack_values)
     assert_int_equal(postbag__link_deadline(&w->l), INT64_MAX);
 }
 
-CASE(test_link_hands_its_options_to_connect)
+CASE(test_link_passes_its_options_to_the_transport)
 {
     w->options.session_expiry_s = 60;
     w->options.receive_max = 16;
@@ -42,7 +42,7 @@ CASE(test_link_without_a_transport_stays_off)
     assert_string_equal(w->log, "");
 }
 
-CASE(test_link_first_try_waits_a_random_part_of_the_jitter)
+CASE(test_first_connect_waits_a_random_part_of_start_jitter_ms)
 {
     int64_t least = INT64_MAX;
     int64_t most = 0;
@@ -61,7 +61,7 @@ CASE(test_link_first_try_waits_a_random_part_of_the_jitter)
     assert_in_range(most, 58000, 59999);
 }
 
-CASE(test_link_attempt_without_an_answer_is_given_up)
+CASE(test_unanswered_connect_is_aborted_after_the_timeout)
 {
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -77,7 +77,7 @@ CASE(test_link_attempt_without_an_answer_is_given_up)
         w->l.error, "no connection within 10000 ms (connect_timeout_ms)");
 }
 
-CASE(test_link_connect_that_fails_at_once_is_retried)
+CASE(test_connect_that_fails_at_once_is_retried)
 {
     w->t->connect_err = POSTBAG_ENOMEM;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -120,7 +120,7 @@ CASE(test_link_backoff_uses_its_whole_range)
 {
     static const struct {
         int byte, err;
-        int64_t part; /* in tenths of the ceiling */
+        int64_t part; /* the expected wait, in tenths of the longest backoff */
     } all[] = {{0x00, 0, 1}, {0xff, 0, 10}, {0, POSTBAG_EIO, 5}};
 
     w->t->connect_err = POSTBAG_ELINK;
@@ -132,15 +132,16 @@ CASE(test_link_backoff_uses_its_whole_range)
         sim_pass_ms(&w->sim, 1);
         (void)step(w);
         (void)next_try(w);
-        /* This wait has the second ceiling. If the random source fails, it is
-         * in the middle of the range. */
+        /* After the second failure, the backoff is at most 2 * BASE_MS.  If the
+         * random source fails, the wait is in the middle of its range. */
         assert_in_range(next_try(w), 2 * BASE_MS * all[i].part / 10,
             2 * BASE_MS * all[i].part / 10 + (all[i].err != 0) * 101);
     }
 }
 
-/* Fails three times, connects, and loses the link after life_ms. Returns the
- * failure count after that. */
+/* Makes three connects fail, connects, and loses the link after life_ms.  was_used
+ * says that a message was sent, and `proved` that the broker answered one.  Returns
+ * the link's failure count, which determines the next backoff. */
 static uint32_t failures_after(
     struct wire *w, int64_t life_ms, int was_used, int proved)
 {
@@ -161,15 +162,16 @@ static uint32_t failures_after(
     return w->l.failures;
 }
 
-CASE(test_link_backoff_restarts_only_after_a_stable_proved_link)
+CASE(test_backoff_resets_only_if_a_used_link_was_stable_and_answered)
 {
     assert_int_equal(failures_after(w, STABLE_MS, 1, 1), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 1, 1), 4);
     assert_int_equal(failures_after(w, STABLE_MS, 1, 0), 4);
 }
 
-/* There may be nothing to send for weeks. */
-CASE(test_link_backoff_restarts_after_a_stable_quiet_link)
+/* A device may have nothing to send for weeks.  So a long connection resets the
+ * backoff even if no message was sent on it. */
+CASE(test_backoff_resets_after_a_stable_connection_without_traffic)
 {
     assert_int_equal(failures_after(w, STABLE_MS, 0, 0), 1);
     assert_int_equal(failures_after(w, STABLE_MS - 1, 0, 0), 4);
@@ -177,7 +179,7 @@ CASE(test_link_backoff_restarts_after_a_stable_quiet_link)
 
 /* ---- lost connections ---- */
 
-CASE(test_link_ease_shortens_the_backoff)
+CASE(test_lowering_the_failure_count_shortens_the_backoff)
 {
     for (int i = 0; i < 5; i++)
         (void)wait_after(w, 1000, POSTBAG_ELINK, 0);
@@ -185,12 +187,12 @@ CASE(test_link_ease_shortens_the_backoff)
     assert_int_equal(w->l.next_us - w->sim.mono_us, 2 * BASE_MS * 1000);
     assert_has(w->log, "next try in 2000 ms");
     assert_int_equal(wait_after(w, 1000, POSTBAG_ELINK, 0), 4 * BASE_MS);
-    /* Easing never lengthens the wait. */
+    /* Easing to a higher failure count, here 9, does not lengthen the wait. */
     postbag__link_ease(&w->l, w->sim.mono_us, 9, "eased");
     assert_int_equal(w->l.next_us - w->sim.mono_us, 4 * BASE_MS * 1000);
 }
 
-CASE(test_link_ease_keeps_the_slow_backoff_after_a_quota_error)
+CASE(test_backoff_after_a_quota_error_cannot_be_shortened)
 {
     for (int i = 0; i < 3; i++)
         (void)wait_after(w, 1000, POSTBAG_EREFUSED, 0x97);
@@ -198,7 +200,7 @@ CASE(test_link_ease_keeps_the_slow_backoff_after_a_quota_error)
     assert_int_equal(w->l.next_us - w->sim.mono_us, SLOW_MS * 1000);
 }
 
-CASE(test_link_ease_has_no_effect_unless_it_is_waiting)
+CASE(test_failure_count_is_lowered_only_while_the_link_is_waiting)
 {
     int64_t next_us;
 
@@ -212,7 +214,7 @@ CASE(test_link_ease_has_no_effect_unless_it_is_waiting)
     assert_int_equal(w->l.failures, 2);
 }
 
-CASE(test_link_lost_aborts_and_names_the_reason)
+CASE(test_lost_link_is_aborted_and_its_error_names_the_reason)
 {
     come_up(w);
     fake_lose(w->t, POSTBAG_EREFUSED, 0x8b);
@@ -223,7 +225,7 @@ CASE(test_link_lost_aborts_and_names_the_reason)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-CASE(test_link_refused_while_connecting_waits)
+CASE(test_link_waits_after_a_refused_connect)
 {
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -233,7 +235,7 @@ CASE(test_link_refused_while_connecting_waits)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-CASE(test_link_lost_right_after_up_is_lost)
+CASE(test_loss_right_after_connecting_is_reported_as_link_down)
 {
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -242,7 +244,7 @@ CASE(test_link_lost_right_after_up_is_lost)
     assert_int_equal(w->t->disconnects, 1);
 }
 
-CASE(test_link_events_of_an_older_connection_are_ignored)
+CASE(test_events_of_an_older_connection_are_ignored)
 {
     const struct postbag_link info = {.mqtt_version = 5};
     uint32_t old;
@@ -260,14 +262,14 @@ CASE(test_link_events_of_an_older_connection_are_ignored)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_generation_is_never_zero_in_a_token)
+CASE(test_connection_number_skips_values_whose_low_16_bits_are_zero)
 {
     w->l.generation = 0xffff;
     come_up(w);
     assert_int_equal(w->t->connect.generation, 0x10001);
 }
 
-CASE(test_link_fail_aborts_only_an_open_connection)
+CASE(test_reported_failure_aborts_only_an_open_connection)
 {
     postbag__link_fail(&w->l, w->sim.mono_us, "x");
     assert_int_equal(w->l.state, LINK_OFF);
@@ -279,7 +281,7 @@ CASE(test_link_fail_aborts_only_an_open_connection)
     assert_int_equal(w->t->disconnects, 1);
 }
 
-CASE(test_link_stop_disconnects_cleanly_and_allows_a_restart)
+CASE(test_stopped_link_disconnects_cleanly_and_can_be_restarted)
 {
     come_up(w);
     postbag__link_stop(&w->l);

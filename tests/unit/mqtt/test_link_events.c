@@ -17,7 +17,7 @@ static int set_up(void **state)
     return 0;
 }
 
-CASE(test_link_note_lost_keeps_reason_and_text)
+CASE(test_loss_event_stores_the_reason_code_and_the_text)
 {
     postbag__link_note_lost(&l, 7, POSTBAG_EREFUSED, 0x8e, "thrown out");
     assert_int_equal(atomic_load(&l.lost_generation), 7);
@@ -26,13 +26,13 @@ CASE(test_link_note_lost_keeps_reason_and_text)
     assert_string_equal(l.lost.text, "thrown out");
 }
 
-CASE(test_link_note_lost_without_a_text_uses_the_error_text)
+CASE(test_loss_event_without_a_text_gets_the_text_of_its_error_code)
 {
     postbag__link_note_lost(&l, 7, POSTBAG_ELINK, 0, NULL);
     assert_string_equal(l.lost.text, postbag_error_text(POSTBAG_ELINK));
 }
 
-CASE(test_link_note_lost_cuts_a_long_text)
+CASE(test_long_text_of_a_loss_event_is_truncated)
 {
     char text[1000];
 
@@ -42,15 +42,16 @@ CASE(test_link_note_lost_cuts_a_long_text)
     assert_int_equal(strlen(l.lost.text), sizeof(l.lost.text) - 1);
 }
 
-/* The text goes into the log, and becomes one line of the live state. */
-CASE(test_link_note_lost_keeps_a_hostile_text_to_one_line)
+/* The broker's text goes into the log and into one line of the relay's live state
+ * file.  A newline in it could forge another line there. */
+CASE(test_control_characters_in_a_loss_event_are_replaced)
 {
     postbag__link_note_lost(
         &l, 7, POSTBAG_EREFUSED, 0x87, "no\nrole=standby\x1b[2J");
     assert_string_equal(l.lost.text, "no?role=standby?[2J");
 }
 
-CASE(test_link_note_up_copies_the_connection_info)
+CASE(test_connect_event_copies_the_connection_info)
 {
     struct postbag_link info = {.mqtt_version = 4, .server = 3};
 
@@ -61,14 +62,14 @@ CASE(test_link_note_up_copies_the_connection_info)
     assert_int_equal(atomic_load(&l.lost_generation), 0);
 }
 
-CASE(test_link_note_subscribed_records_the_generation)
+CASE(test_subscribe_event_records_the_number_of_its_connection)
 {
     postbag__link_note_subscribed(&l, 9);
     assert_int_equal(atomic_load(&l.subscribed_generation), 9);
     assert_int_equal(atomic_load(&l.up_generation), 0);
 }
 
-CASE(test_link_note_the_last_hint_counts)
+CASE(test_later_network_hint_replaces_an_earlier_one)
 {
     postbag__link_note_hint(&l, 0);
     assert_int_equal(atomic_load(&l.hint), HINT_GONE);

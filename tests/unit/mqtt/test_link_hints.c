@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how a link reacts to network hints, clock changes and new
- * credentials. */
+/* Tests how a link reacts to clock changes, to hints that the network is gone or
+ * back, and to a renewal, which is a request to reconnect with new credentials. */
 #include "link_wire.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct wire *w, name)
@@ -33,7 +33,7 @@ static void hint(struct wire *w, int is_up)
     assert_int_equal(step(w), LINK_SAME);
 }
 
-CASE(test_link_network_back_retries_at_once)
+CASE(test_link_retries_at_once_when_the_network_is_back)
 {
     w->t->connect_err = POSTBAG_ELINK;
     wait_long_failing(w, 5);
@@ -49,7 +49,7 @@ CASE(test_link_network_back_retries_at_once)
     assert_int_equal(step(w), LINK_CAME_UP);
 }
 
-CASE(test_link_network_back_leaves_an_off_or_up_link_alone)
+CASE(test_network_back_hint_is_ignored_by_a_stopped_or_connected_link)
 {
     postbag__link_note_hint(&w->l, 1);
     assert_int_equal(step(w), LINK_SAME);
@@ -60,7 +60,7 @@ CASE(test_link_network_back_leaves_an_off_or_up_link_alone)
     assert_int_equal(w->t->connects, 1);
 }
 
-CASE(test_link_network_gone_suspends_attempts)
+CASE(test_connects_are_suspended_while_the_network_is_gone)
 {
     wait_long(w);
     hint(w, 0);
@@ -73,7 +73,7 @@ CASE(test_link_network_gone_suspends_attempts)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_network_gone_still_retries_after_the_cap)
+CASE(test_link_retries_after_the_longest_backoff_without_a_network)
 {
     wait_long(w);
     hint(w, 0);
@@ -82,7 +82,7 @@ CASE(test_link_network_gone_still_retries_after_the_cap)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_network_gone_keeps_an_open_connection)
+CASE(test_network_gone_hint_does_not_close_an_open_connection)
 {
     come_up(w);
     hint(w, 0);
@@ -93,9 +93,9 @@ CASE(test_link_network_gone_keeps_an_open_connection)
         postbag__link_deadline(&w->l) - w->sim.mono_us, CAP_MS * 1000);
 }
 
-/* The link is lost some time after the hint. The hold counts from the hint, and
- * the log does not announce an earlier try. */
-CASE(test_link_network_gone_holds_when_it_is_lost_later)
+/* The connection is lost one second after the hint that the network is gone.  The
+ * pause in connecting counts from the hint, and the log announces that time. */
+CASE(test_pause_in_connecting_counts_from_the_network_gone_hint)
 {
     come_up(w);
     hint(w, 0);
@@ -111,7 +111,7 @@ CASE(test_link_network_gone_holds_when_it_is_lost_later)
     assert_int_equal(w->l.state, LINK_CONNECTING);
 }
 
-CASE(test_link_network_gone_twice_holds_for_longer)
+CASE(test_second_network_gone_hint_extends_the_pause_in_connecting)
 {
     wait_long(w);
     hint(w, 0);
@@ -122,18 +122,20 @@ CASE(test_link_network_gone_twice_holds_for_longer)
     assert_has(w->log, "notified again that the network is gone");
     w->log[0] = '\0';
     hint(w, 0);
-    /* A repeat at the same time is not logged. */
+    /* A hint that is repeated at the same instant is not logged. */
     assert_string_equal(w->log, "");
     sim_pass_ms(&w->sim, CAP_MS - 1);
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->t->connects, 1);
     sim_pass_ms(&w->sim, 1);
-    hint(w, 0); /* The hold has ended, so this is a new outage. */
+    /* The pause in connecting has ended, so this hint is logged as a new outage. */
+    hint(w, 0);
     assert_has(w->log, "notified that the network is gone");
 }
 
-/* The link could not reconnect if it left its server now. */
-CASE(test_link_network_gone_delays_the_return_to_server_one)
+/* The link is connected to the second server when the network is reported gone.  It
+ * stays there, because a connect to the first server would fail. */
+CASE(test_network_gone_hint_delays_the_return_to_the_first_server)
 {
     w->t->servers = 2;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
@@ -151,7 +153,7 @@ CASE(test_link_network_gone_delays_the_return_to_server_one)
     assert_int_equal(w->l.is_leaving, 1);
 }
 
-/* ---- renewal ---- */
+/* ---- renewal: a request to reconnect with new credentials ---- */
 
 static void renew(struct wire *w)
 {
@@ -159,7 +161,7 @@ static void renew(struct wire *w)
     assert_int_equal(step(w), LINK_SAME);
 }
 
-CASE(test_link_renewal_connects_anew_to_the_same_server)
+CASE(test_credential_renewal_reconnects_to_the_same_server)
 {
     w->t->servers = 2;
     (void)wait_refused(w, POSTBAG_ELINK, 0);
@@ -171,7 +173,7 @@ CASE(test_link_renewal_connects_anew_to_the_same_server)
     assert_int_equal(
         postbag__link_deadline(&w->l) - w->sim.mono_us, 5 * 1000000);
     sim_pass_ms(&w->sim, 1000);
-    renew(w); /* changes nothing */
+    renew(w); /* a second renewal does not move the deadline */
     assert_int_equal(
         postbag__link_deadline(&w->l) - w->sim.mono_us, 4 * 1000000);
     postbag__link_leave(&w->l, w->sim.mono_us);
@@ -179,11 +181,11 @@ CASE(test_link_renewal_connects_anew_to_the_same_server)
     assert_int_equal(step(w), LINK_SAME);
     assert_int_equal(w->t->connect.server, 1);
     assert_int_equal(step(w), LINK_CAME_UP);
-    assert_int_equal(w->l.failures, 1); /* from before the renewal */
+    assert_int_equal(w->l.failures, 1); /* the renewal added no failure */
     assert_int_equal(w->l.is_leaving, 0);
 }
 
-CASE(test_link_renewal_ends_a_wait)
+CASE(test_credential_renewal_connects_a_waiting_link_at_once)
 {
     wait_long(w);
     hint(w, 0);
@@ -193,7 +195,7 @@ CASE(test_link_renewal_ends_a_wait)
     assert_int_equal(w->l.failures, 1);
 }
 
-CASE(test_link_renewal_leaves_an_attempt_alone)
+CASE(test_credential_renewal_does_not_interrupt_a_connect)
 {
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -203,13 +205,14 @@ CASE(test_link_renewal_leaves_an_attempt_alone)
     fake_come_up(w->t);
     assert_int_equal(step(w), LINK_CAME_UP);
     assert_int_equal(step(w), LINK_SAME);
-    /* The renewal is not kept for later. */
+    /* The renewal does not cause a reconnect once the link is up. */
     assert_int_equal(w->l.is_leaving, 0);
     assert_int_equal(w->t->connects, 1);
 }
 
-/* The attempt may have read the old password. */
-CASE(test_link_renewal_retries_once_after_a_failed_attempt)
+/* The credentials are renewed during a connect, which may have read the old
+ * password.  So if that connect fails, the link retries once without a backoff. */
+CASE(test_connect_that_fails_during_a_renewal_gets_one_early_retry)
 {
     w->t->auto_up = 0;
     postbag__link_start(&w->l, w->sim.mono_us);
@@ -226,7 +229,7 @@ CASE(test_link_renewal_retries_once_after_a_failed_attempt)
     assert_int_equal(w->l.state, LINK_WAITING);
 }
 
-CASE(test_link_renewal_before_the_start_is_ignored)
+CASE(test_credential_renewal_before_the_start_is_ignored)
 {
     renew(w);
     come_up(w);
@@ -252,7 +255,7 @@ CASE(test_link_that_comes_up_clears_the_network_gone_hint)
 
 /* After a power cut, a whole fleet gets its network and its time at once.
  * Neither event may shorten the start jitter. */
-CASE(test_link_start_jitter_ignores_hints_and_clock_changes)
+CASE(test_start_jitter_ignores_hints_and_clock_changes)
 {
     int64_t first_us;
 
@@ -268,7 +271,7 @@ CASE(test_link_start_jitter_ignores_hints_and_clock_changes)
     assert_int_equal(w->t->connects, 0);
 }
 
-CASE(test_link_tries_now_when_the_clock_is_set)
+CASE(test_link_retries_at_once_when_the_clock_is_set)
 {
     static const int64_t jumps_ms[] = {
         INT64_C(400000000000), -INT64_C(400000000000), 60001, -60001};
@@ -288,7 +291,7 @@ CASE(test_link_tries_now_when_the_clock_is_set)
     assert_int_equal(w->t->connects, 8);
 }
 
-CASE(test_link_clock_set_while_the_network_is_gone_waits)
+CASE(test_setting_the_clock_causes_no_connect_without_a_network)
 {
     wait_long(w);
     hint(w, 0);
@@ -297,7 +300,8 @@ CASE(test_link_clock_set_while_the_network_is_gone_waits)
     assert_has(w->log, "the clock was set");
     w->log[0] = '\0';
     assert_int_equal(step(w), LINK_SAME);
-    assert_string_equal(w->log, ""); /* It is logged only once. */
+    /* The clock change is logged only once. */
+    assert_string_equal(w->log, "");
     assert_int_equal(w->t->connects, 1);
 }
 

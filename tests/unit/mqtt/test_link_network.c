@@ -11,7 +11,7 @@ static struct network {
     struct wire *wire;
     struct postbag_transport_ops ops;
     struct postbag_path path;
-    int64_t packet_us; /* the peer's last packet */
+    int64_t packet_us; /* when the peer's last packet arrived */
     int is_stranded;
 } net;
 
@@ -49,7 +49,7 @@ static int set_up_network(void **state)
     return 0;
 }
 
-/* Runs for `ms`, and steps the link only at its deadlines. */
+/* Lets `ms` pass, and runs a step of the link only at each of its deadlines. */
 static void pass(struct wire *w, int64_t ms)
 {
     int64_t end_us = w->sim.mono_us + ms * 1000;
@@ -93,7 +93,7 @@ static void be_offline(struct wire *w)
     w->t->connects = 0;
 }
 
-CASE(test_silent_address_times_out_and_is_named)
+CASE(test_unanswered_connect_times_out_and_the_error_names_the_address)
 {
     pass(w, 15 * SECOND_MS);
     assert_int_equal(w->t->connects, 2);
@@ -110,7 +110,8 @@ CASE(test_server_that_accepts_but_never_answers_times_out)
     assert_int_equal(w->l.timeouts, 1);
 }
 
-/* Each packet is lost once, and waits behind 4 kB. */
+/* The delays model a bad link: each packet of the handshake is lost once, and is
+ * queued behind 4 kB of other data. */
 CASE(test_handshake_that_progresses_never_times_out)
 {
     for (uint32_t kbit = 2; kbit < 1000; kbit *= 2) {
@@ -134,7 +135,7 @@ CASE(test_endless_handshake_times_out)
     assert_int_equal(w->l.timeouts, 1);
 }
 
-CASE(test_configured_timeout_ignores_progress)
+CASE(test_configured_connect_timeout_is_not_extended_by_progress)
 {
     w->l.options.connect_timeout_ms = 10000;
     answer_after(w, 9999, 5000);
@@ -143,7 +144,7 @@ CASE(test_configured_timeout_ignores_progress)
     assert_has(w->l.error, "no connection within 10000 ms");
 }
 
-CASE(test_attempt_allows_for_the_other_links_round_trip)
+CASE(test_slow_round_trip_of_the_other_link_extends_the_connect_timeout)
 {
     static const struct link other = {
         .state = LINK_UP, .path.round_trip_ms = 25000};
@@ -153,7 +154,7 @@ CASE(test_attempt_allows_for_the_other_links_round_trip)
     assert_int_equal(w->l.ends, 0);
 }
 
-CASE(test_suback_wait_is_extended_by_a_command_but_not_pings)
+CASE(test_wait_for_suback_is_extended_by_incoming_data_but_not_by_pings)
 {
     static const char *const filter = "cmd/#";
 
@@ -172,7 +173,7 @@ CASE(test_suback_wait_is_extended_by_a_command_but_not_pings)
     assert_has(w->l.error, "no SUBACK");
 }
 
-CASE(test_new_route_is_tried_three_times)
+CASE(test_new_route_triggers_three_early_connects)
 {
     be_offline(w);
     tell(w, POSTBAG_ADDRESS_REMOVED);
@@ -185,7 +186,7 @@ CASE(test_new_route_is_tried_three_times)
     assert_int_equal(w->t->connects, 3);
 }
 
-CASE(test_flapping_route_bounds_the_attempts)
+CASE(test_flapping_route_causes_a_bounded_number_of_connects)
 {
     be_offline(w);
     for (int64_t gap_ms = 100; gap_ms <= 10000; gap_ms *= 10) {
@@ -201,7 +202,7 @@ CASE(test_flapping_route_bounds_the_attempts)
     }
 }
 
-CASE(test_new_route_keeps_the_start_jitter)
+CASE(test_new_route_does_not_shorten_the_start_jitter)
 {
     w->l.options.start_jitter_ms = 30000;
     pass(w, 0);
@@ -210,7 +211,7 @@ CASE(test_new_route_keeps_the_start_jitter)
     assert_int_equal(w->t->connects, 0);
 }
 
-CASE(test_new_route_restarts_only_an_unanswered_attempt)
+CASE(test_new_route_restarts_only_an_unanswered_connect)
 {
     pass(w, SECOND_MS);
     tell(w, POSTBAG_ROUTE_ADDED);
@@ -222,7 +223,7 @@ CASE(test_new_route_restarts_only_an_unanswered_attempt)
     assert_int_equal(w->l.ends, 1);
 }
 
-CASE(test_network_change_ends_only_a_stranded_connection)
+CASE(test_network_change_ends_a_connection_only_if_it_lost_its_path)
 {
     connect_up(w);
     tell(w, POSTBAG_ROUTE_ADDED | POSTBAG_ADDRESS_REMOVED);
@@ -235,8 +236,10 @@ CASE(test_network_change_ends_only_a_stranded_connection)
     assert_true(w->l.is_outage);
 }
 
-/* Otherwise a fleet reconnects together when the broker restarts. */
-CASE(test_new_route_while_up_keeps_a_later_backoff)
+/* A route that appears while the link is up must not shorten the backoff after a
+ * later disconnect.  A whole fleet would then reconnect at once when the broker
+ * restarts. */
+CASE(test_new_route_while_connected_does_not_shorten_a_later_backoff)
 {
     connect_up(w);
     tell(w, POSTBAG_ROUTE_ADDED);
@@ -248,7 +251,7 @@ CASE(test_new_route_while_up_keeps_a_later_backoff)
     assert_int_equal(w->t->connects, 2);
 }
 
-CASE(test_new_route_that_strands_the_link_is_tried_at_once)
+CASE(test_link_reconnects_at_once_if_a_new_route_breaks_its_path)
 {
     w->l.options.reconnect_base_ms = CAP_MS;
     connect_up(w);
@@ -258,7 +261,7 @@ CASE(test_new_route_that_strands_the_link_is_tried_at_once)
     assert_int_equal(w->t->connects, 2);
 }
 
-CASE(test_suspend_ends_the_connection)
+CASE(test_link_reconnects_after_the_device_resumes_from_suspend)
 {
     connect_up(w);
     tell(w, POSTBAG_RESUMED);
@@ -267,8 +270,9 @@ CASE(test_suspend_ends_the_connection)
     assert_int_equal(w->t->connects, 2);
 }
 
-/* A rejected certificate costs a whole handshake each time. */
-CASE(test_only_unanswered_attempts_are_repeated_early)
+/* A connect that the server answered and then ended, as for a rejected certificate,
+ * uses a whole handshake each time.  So it keeps the full backoff. */
+CASE(test_only_unanswered_connects_are_repeated_early)
 {
     w->l.options.outage_retry_ms = 10000;
     pass(w, HOUR_MS);

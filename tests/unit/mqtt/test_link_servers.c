@@ -7,7 +7,7 @@
 
 /* ---- reason codes ---- */
 
-CASE(test_link_bad_credentials_are_not_tried_every_second)
+CASE(test_bad_credentials_cause_a_long_backoff)
 {
     assert_int_equal(wait_refused(w, POSTBAG_EREFUSED, 0x86), SLOW_MS);
     assert_string_equal(
@@ -18,7 +18,7 @@ CASE(test_link_bad_credentials_are_not_tried_every_second)
     assert_int_equal(wait_refused(w, POSTBAG_ELINK, 0), 4 * BASE_MS);
 }
 
-CASE(test_link_slow_reasons_obey_the_cap)
+CASE(test_long_backoff_after_a_ban_respects_reconnect_cap_ms)
 {
     w->options.reconnect_cap_ms = 5000;
     init(w);
@@ -34,7 +34,7 @@ CASE(test_link_distinguishes_connack_from_disconnect)
     assert_int_equal(w->l.verdict, LINK_SLOW);
 }
 
-CASE(test_link_lost_right_after_up_counts_as_a_disconnect)
+CASE(test_loss_right_after_the_connack_counts_as_a_disconnect)
 {
     postbag__link_start(&w->l, w->sim.mono_us);
     (void)step(w);
@@ -43,7 +43,7 @@ CASE(test_link_lost_right_after_up_counts_as_a_disconnect)
     assert_int_equal(w->l.verdict, LINK_BLAMES_ROWS);
 }
 
-CASE(test_link_taken_over_backs_off_even_after_a_stable_link)
+CASE(test_session_takeover_backs_off_even_after_a_stable_connection)
 {
     for (int n = 0; n < 5; n++) {
         static const int64_t waits[] = {60000, 120000, 240000, 300000, 300000};
@@ -57,7 +57,7 @@ CASE(test_link_taken_over_backs_off_even_after_a_stable_link)
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_ELINK, 0), BASE_MS);
 }
 
-CASE(test_link_taken_over_error_includes_the_transports_text)
+CASE(test_session_takeover_error_includes_the_text_of_the_transport)
 {
     come_up(w);
     postbag__link_note_lost(&w->l, w->l.generation, POSTBAG_EREFUSED, 0x8e,
@@ -67,7 +67,7 @@ CASE(test_link_taken_over_error_includes_the_transports_text)
         "another client uses this client id: the broker disconnected us: 0x8e");
 }
 
-CASE(test_link_attempt_ending_in_eagain_is_retried_at_once)
+CASE(test_connect_that_ends_in_eagain_is_retried_at_once)
 {
     w->t->servers = 3;
     assert_int_equal(wait_refused(w, POSTBAG_EAGAIN, 0), 0);
@@ -80,7 +80,7 @@ CASE(test_link_attempt_ending_in_eagain_is_retried_at_once)
     assert_int_equal(w->l.error_code, POSTBAG_ELINK);
 }
 
-CASE(test_link_eagain_after_it_was_up_is_a_normal_failure)
+CASE(test_eagain_on_an_established_connection_is_a_normal_failure)
 {
     assert_int_equal(wait_after(w, 1, POSTBAG_EAGAIN, 0), BASE_MS);
     assert_int_equal(w->l.failures, 1);
@@ -116,7 +116,7 @@ CASE(test_link_stays_at_a_server_that_was_stable)
     assert_has(w->log, "next try in");
 }
 
-CASE(test_link_without_an_answer_goes_to_the_next_server)
+CASE(test_link_tries_the_next_server_after_an_ack_timeout)
 {
     w->t->servers = 2;
     come_up(w);
@@ -127,7 +127,7 @@ CASE(test_link_without_an_answer_goes_to_the_next_server)
     assert_int_equal(w->t->connect.server, 1);
 }
 
-CASE(test_link_redirect_tries_the_next_server_at_once)
+CASE(test_redirected_link_tries_the_next_server_at_once)
 {
     w->t->servers = 3;
     assert_int_equal(wait_after(w, STABLE_MS, POSTBAG_EREFUSED, 0x9c), 0);
@@ -152,7 +152,7 @@ static void away(struct wire *w)
     assert_int_equal(w->l.info.server, 1);
 }
 
-CASE(test_link_leaves_for_the_first_server_after_a_while)
+CASE(test_link_returns_to_the_first_server_after_a_while)
 {
     away(w);
     assert_int_equal(postbag__link_deadline(&w->l) - w->sim.mono_us,

@@ -48,7 +48,7 @@ static void check(const struct postbag_profile *p, const char *topic,
 
 /* ---- the table ---- */
 
-PLAIN_CASE(test_profile_find_knows_every_name_and_no_other)
+PLAIN_CASE(test_profiles_are_found_only_by_their_exact_names)
 {
     static const char *const names[] = {
         "any", "aws", "iothub", "eventgrid", "thingsboard"};
@@ -68,7 +68,7 @@ PLAIN_CASE(test_profile_find_knows_every_name_and_no_other)
 
 /* These limits are from the services' documentation. Change them only when a
  * service does. */
-PLAIN_CASE(test_profile_numbers_are_the_published_ones)
+PLAIN_CASE(test_profile_limits_match_the_documentation_of_the_services)
 {
     const struct postbag_profile *aws = profile("aws");
     const struct postbag_profile *iothub = profile("iothub");
@@ -106,7 +106,7 @@ PLAIN_CASE(test_profile_any_accepts_the_mqtt_maximums)
     free(topic);
 }
 
-PLAIN_CASE(test_profile_topic_is_bounded_in_bytes_and_slashes)
+PLAIN_CASE(test_profile_limits_the_bytes_and_slashes_of_a_topic)
 {
     static const struct {
         const char *profile, *prefix;
@@ -119,7 +119,8 @@ PLAIN_CASE(test_profile_topic_is_bounded_in_bytes_and_slashes)
         {"eventgrid", "", 256, 14, NULL},
         {"eventgrid", "", 257, 0, "topic has more than 256 bytes"},
         {"eventgrid", "", 20, 15, "topic has more than 14 slashes"},
-        /* With Basic Ingest, only the part after the rule's name counts. */
+        /* In an AWS Basic Ingest topic, $aws/rules/NAME/..., only the part after
+         * the rule's name counts towards the limits. */
         {"aws", "$aws/rules/r/", 256 + 13, 7, NULL},
         {"aws", "$aws/rules/r/", 256 + 14, 7, "more than 256 bytes"},
         {"aws", "$aws/rules/r/", 100, 8, "more than 7 slashes"},
@@ -136,7 +137,7 @@ PLAIN_CASE(test_profile_topic_is_bounded_in_bytes_and_slashes)
     }
 }
 
-PLAIN_CASE(test_profile_topic_begins_with_one_of_the_prefixes)
+PLAIN_CASE(test_topic_must_begin_with_a_prefix_that_the_profile_allows)
 {
     static const struct {
         const char *profile, *topic;

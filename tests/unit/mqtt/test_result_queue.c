@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Send results from many threads reach the single reader exactly once. */
+/* Tests that the results of sends, posted by many threads, each reach the single
+ * reader exactly once. */
 #include "mqtt/result_queue.h"
 
 #include <pthread.h>
@@ -16,7 +17,7 @@ static int post(struct result_queue *m, uint32_t token)
     return postbag__result_queue_post(m, &letter);
 }
 
-PLAIN_CASE(test_result_queue_keeps_the_order_of_one_poster)
+PLAIN_CASE(test_results_from_one_thread_keep_their_order)
 {
     struct result_queue m;
     struct settled letter = {0};
@@ -36,7 +37,7 @@ PLAIN_CASE(test_result_queue_keeps_the_order_of_one_poster)
     postbag__result_queue_free(&m);
 }
 
-PLAIN_CASE(test_result_queue_that_is_full_refuses_and_loses_nothing)
+PLAIN_CASE(test_full_queue_refuses_a_result_and_loses_none)
 {
     struct result_queue m;
     struct settled letter;
@@ -55,7 +56,7 @@ PLAIN_CASE(test_result_queue_that_is_full_refuses_and_loses_nothing)
     postbag__result_queue_free(&m);
 }
 
-PLAIN_CASE(test_result_queue_counters_may_wrap)
+PLAIN_CASE(test_queue_still_works_when_its_counters_wrap)
 {
     struct result_queue m;
     struct settled letter;
@@ -80,8 +81,8 @@ struct poster {
     uint32_t refused;
 };
 
-/* Each token holds the thread's number in its top byte, and a counter below
- * it. */
+/* The body of a thread that posts LETTERS results.  Each result's token has the
+ * thread's number in its top byte and a counter in the lower bytes. */
 static void *run(void *arg)
 {
     struct poster *p = arg;
@@ -114,7 +115,7 @@ static void take_all(struct result_queue *m)
     }
 }
 
-PLAIN_CASE(test_result_queue_four_threads_post_and_none_is_lost)
+PLAIN_CASE(test_no_result_is_lost_when_four_threads_post)
 {
     struct result_queue m;
     struct settled letter;

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Every reason code there can be, for each packet that carries one.  The
- * tables are written from the standards (MQTT 5, 2.4, 3.2.2.2, 3.4.2.1 and
- * 3.14.2.1; MQTT 3.1.1, 3.2.2.3), not from the code.
- */
+/* Tests the relay's reaction to every possible reason code in PUBACK, CONNACK and
+ * DISCONNECT.  The tables are written from the standards (MQTT 5, 2.4, 3.2.2.2,
+ * 3.4.2.1 and 3.14.2.1; MQTT 3.1.1, 3.2.2.3), not from the code. */
 #include "mqtt/verdict.h"
 
 #include "postbag/transport.h"
 #include "unit.h"
 
-/* For CONNACK and DISCONNECT: a (again), s (slow), o (other server), t (taken
- * over), b (blames rows), q (quota). For PUBACK: d (dead), r (retry), t
- * (throttle), c (reconnect). A code that is not valid in a packet is usually
- * treated as a temporary failure. */
+/* The letters give the expected reaction to each reason code.  For CONNACK and
+ * DISCONNECT: a = connect again, s = use a slow backoff, o = try another server, t
+ * = the session was taken over, b = blame the messages in flight, q = a quota is
+ * exceeded.  For PUBACK: d = the message is dead, r = retry it, t = throttle, c =
+ * reconnect.  A code that is not valid in a packet is usually treated as a
+ * temporary failure. */
 static const struct {
     int code;
     const char *name;
@@ -84,7 +84,7 @@ static size_t find(int code)
     return i;
 }
 
-PLAIN_CASE(test_verdict_of_every_puback)
+PLAIN_CASE(test_every_puback_reason_gets_the_expected_verdict)
 {
     static const char letters[] = {
         [VERDICT_DEAD] = 'd',
@@ -110,7 +110,7 @@ static const char link_letters[] = {
     [LINK_QUOTA] = 'q',
 };
 
-PLAIN_CASE(test_verdict_of_every_connack)
+PLAIN_CASE(test_every_connack_reason_gets_the_expected_verdict)
 {
     for (int code = 0; code <= 0xff; code++) {
         size_t i = find(code);
@@ -122,7 +122,7 @@ PLAIN_CASE(test_verdict_of_every_connack)
     }
 }
 
-PLAIN_CASE(test_verdict_of_every_disconnect)
+PLAIN_CASE(test_every_disconnect_reason_gets_the_expected_verdict)
 {
     for (int code = 0; code <= 0xff; code++) {
         size_t i = find(code);
@@ -132,9 +132,9 @@ PLAIN_CASE(test_verdict_of_every_disconnect)
     }
 }
 
-PLAIN_CASE(test_verdict_every_reason_has_its_name)
+PLAIN_CASE(test_every_reason_code_has_its_standard_name)
 {
-    assert_int_equal(COUNT(codes), 43); /* as many as the standard has */
+    assert_int_equal(COUNT(codes), 43); /* MQTT 5 defines 43 reason codes */
     for (int code = -1; code <= 0x100; code++) {
         size_t i = find(code);
         const char *wanted =
