@@ -394,7 +394,8 @@ static void answer(struct play *p, struct fake_transport *out)
         long long *last = &p->arrived[out->sent[k].topic[1] - '0'];
 
         if (out->sent[k].seq < *last)
-            fail_msg("%lld after %lld", out->sent[k].seq, *last);
+            fail_msg("seq %lld arrived after the newer seq %lld",
+                out->sent[k].seq, *last);
         *last = out->sent[k].seq;
     }
     fake_settle(out, k, 0);

@@ -188,7 +188,7 @@ static int die_of(struct scene *sc, const char *poison, int reboots)
         else if (life > deaths + 2)
             return deaths;
     }
-    fail_msg("still alive: %s", held(sc));
+    fail_msg("the relay still crashes; held rows: %s", held(sc));
     return 0;
 }
 
