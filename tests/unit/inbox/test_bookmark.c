@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* A search from a bookmark finds the same command as a search from the start. */
+/*
+ * A bookmark lets the search for the next due command skip commands that are known
+ * to be waiting. The search must find the same command with and without it.
+ */
 #include "inbox/bookmark.h"
 #include "inbox/inbox_repair.h"
 #include "inbox_world.h"
@@ -26,7 +29,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Key 0 is no key. */
+/* Inserts a due command with this key. If `key` is 0, the command has no key. */
 static void add(unsigned key)
 {
     sql_run(w->t.db.handle,
@@ -81,7 +84,7 @@ static void repair_a_recent_one(void)
                        : postbag__inbox_discard(&w->t.db, &which, &at, &count));
 }
 
-CASE(test_bookmark_changes_no_result)
+CASE(test_search_finds_the_same_command_with_and_without_a_bookmark)
 {
     block_a_key();
     for (int i = 0; i < 2000; i++) {
@@ -103,7 +106,7 @@ CASE(test_bookmark_changes_no_result)
     }
 }
 
-CASE(test_bookmark_notices_other_sql_within_a_minute)
+CASE(test_search_notices_a_row_deleted_by_plain_sql_within_a_minute)
 {
     block_a_key();
     sql_run(w->t.db.handle, "DELETE FROM inbox WHERE arrival = 1");

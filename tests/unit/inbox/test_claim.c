@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A repeated request has no second effect, and gets the result of the first. This
- * also holds after a crash, or after a COMMIT whose outcome is unknown.
+ * Tests postbag_inbox_claim, with which an application registers a request's id
+ * before it acts. A repeated request has no second effect, and gets the stored
+ * result. This also holds after a crash, or after a COMMIT whose outcome is
+ * unknown.
  */
 #include "wal_syncs.h"
 
@@ -32,7 +34,7 @@ static void expect_result(struct desk *d, const char *text)
 
 /* ---- claim results ----------------------------------------------------- */
 
-CASE(test_claim_again_gives_the_result_and_no_effect)
+CASE(test_repeated_request_gets_the_stored_result_and_has_no_effect)
 {
     assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_NEW);
     assert_true(d->claim.claimed_ms > 0);
@@ -46,7 +48,7 @@ CASE(test_claim_again_gives_the_result_and_no_effect)
     assert_int_equal(sql_get(d->db, "SELECT seen FROM inbox"), 4);
 }
 
-CASE(test_claim_result_survives_a_restart)
+CASE(test_stored_result_survives_a_restart)
 {
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
@@ -56,7 +58,7 @@ CASE(test_claim_result_survives_a_restart)
     expect_result(d, "201");
 }
 
-CASE(test_claim_of_other_content_is_a_conflict)
+CASE(test_same_id_with_other_content_is_a_conflict)
 {
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
@@ -68,7 +70,7 @@ CASE(test_claim_of_other_content_is_a_conflict)
         sql_text(d->db, "SELECT state, seen FROM inbox"), "done|2");
 }
 
-CASE(test_claim_of_another_scope_is_another_request)
+CASE(test_other_consumer_source_or_id_makes_a_new_request)
 {
     static const struct postbag_request all[] = {{.struct_size = sizeof(all[0]),
                                                      .consumer = "http",
@@ -104,7 +106,7 @@ CASE(test_claim_of_another_scope_is_another_request)
         "text text text blob blob");
 }
 
-CASE(test_claim_distinguishes_no_result_from_an_empty_one)
+CASE(test_missing_result_is_distinguished_from_an_empty_result)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(desk_claim(d, "a", ""));
@@ -119,7 +121,7 @@ CASE(test_claim_distinguishes_no_result_from_an_empty_one)
     assert_int_equal(d->claim.result_len, 0);
 }
 
-CASE(test_claim_a_done_row_holds_key_hash_and_result)
+CASE(test_finished_request_is_stored_with_its_id_hash_and_result)
 {
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));
@@ -129,7 +131,10 @@ CASE(test_claim_a_done_row_holds_key_hash_and_result)
                         " processed_ms >= received_ms, topic, payload"
                         " FROM inbox"),
         "http||a|32|done|1|201|1|NULL|NULL");
-    /* The hash is as docs/commands.md specifies, so other programs can write it. */
+    /*
+     * content_hash is the SHA-256 of the request's content, "open".
+     * docs/commands.md specifies this, so that other programs can write such rows.
+     */
     assert_string_equal(
         sql_text(d->db, "SELECT lower(hex(content_hash)) FROM inbox"),
         "2348f998744212575d85959674f9607ab26f67708a917157472832386337c904");
@@ -213,8 +218,11 @@ CASE(test_finish_refuses_a_result_that_is_too_long)
     assert_int_equal(d->claim.result_len, POSTBAG_RESULT_MAX);
 }
 
-/* If two callers reconcile the same request, only one may write its effect. */
-CASE(test_finish_succeeds_only_once)
+/*
+ * Two callers may both try to finish a request that a crash left unfinished. The
+ * second must get an error, so that it does not commit a second effect.
+ */
+CASE(test_request_can_be_finished_only_once)
 {
     (void)desk_serve(d, "a");
     assert_int_equal(postbag_inbox_finish(d->w, d->claim.arrival, "500", 3),
@@ -252,7 +260,10 @@ static void serve_until(struct desk *d, enum point end)
     _exit(0);
 }
 
-/* Runs `serve` in a child process until `end`, and then reconnects. */
+/*
+ * Runs `serve` in a child process, which exits at the point `end`. Then reopens the
+ * database in this process.
+ */
 static void crash(
     struct desk *d, void (*serve)(struct desk *, enum point), enum point end)
 {
@@ -269,7 +280,7 @@ static void crash(
     desk_connect(d);
 }
 
-CASE(test_claim_crash_before_the_commit_leaves_nothing)
+CASE(test_crash_before_the_commit_leaves_no_claim_and_no_effect)
 {
     static const enum point all[] = {CLAIMED, ACTED, FINISHED};
 
@@ -283,7 +294,7 @@ CASE(test_claim_crash_before_the_commit_leaves_nothing)
     assert_int_equal(desk_effects(d), 1);
 }
 
-CASE(test_claim_crash_after_the_commit_is_done)
+CASE(test_request_is_done_after_a_crash_that_follows_the_commit)
 {
     crash(d, serve_until, COMMITTED);
     assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
@@ -292,7 +303,10 @@ CASE(test_claim_crash_after_the_commit_is_done)
     assert_int_equal(desk_effects(d), 1);
 }
 
-/* Crashes at `end`, repeats the request, and returns the number of effects. */
+/*
+ * Lets `serve` crash at the point `end`, and then serves the same request again.
+ * Returns how often the request took effect.
+ */
 static int64_t effects_after(
     struct desk *d, void (*serve)(struct desk *, enum point), enum point end)
 {
@@ -304,8 +318,9 @@ static int64_t effects_after(
 }
 
 /*
- * A negative control: the claim and the effect use separate transactions, and the
- * process exits after only one of them.
+ * Serves a request wrongly on purpose, to show that the test detects the mistake.
+ * The claim and the effect are in separate transactions. The process exits after
+ * only one of the two has committed.
  */
 static void serve_marking_alone(struct desk *d, enum point end)
 {
@@ -321,7 +336,7 @@ static void serve_marking_alone(struct desk *d, enum point end)
     _exit(0);
 }
 
-CASE(test_claim_marker_in_its_own_transaction_is_caught)
+CASE(test_separate_commits_of_claim_and_effect_lose_or_repeat_the_effect)
 {
     for (enum point end = CLAIMED; end <= COMMITTED; end++)
         assert_int_equal(effects_after(d, serve_until, end), 1);
@@ -329,7 +344,11 @@ CASE(test_claim_marker_in_its_own_transaction_is_caught)
     assert_int_equal(effects_after(d, serve_marking_alone, ACTED), 2);
 }
 
-/* For an external effect, the claim is committed first and finished later. */
+/*
+ * Serves a request whose effect lies outside the database. The claim is committed
+ * first, and a second transaction finishes it. The process exits before that second
+ * transaction commits.
+ */
 static void claim_alone(struct desk *d, enum point end)
 {
     desk_connect(d);
@@ -343,7 +362,7 @@ static void claim_alone(struct desk *d, enum point end)
     _exit(0);
 }
 
-CASE(test_claim_crash_between_claim_and_finish_is_in_progress)
+CASE(test_crash_before_the_finish_leaves_the_request_in_progress)
 {
     static const enum point all[] = {COMMITTED, FINISHED};
 
@@ -363,8 +382,11 @@ CASE(test_claim_crash_between_claim_and_finish_is_in_progress)
 
 /* ---- a COMMIT whose outcome is unknown --------------------------------- */
 
-/* The process survives, so its next commit overwrites the failed one in the WAL. */
-CASE(test_claim_after_an_unknown_commit_without_a_crash_is_new)
+/*
+ * The COMMIT writes to the WAL, but its sync fails. The process keeps running, so
+ * its next commit overwrites the failed one in the WAL.
+ */
+CASE(test_request_is_new_after_a_failed_sync_without_a_crash)
 {
     sql_run(d->db, "PRAGMA synchronous=FULL");
     (void)desk_serve(d, "a");
@@ -378,8 +400,11 @@ CASE(test_claim_after_an_unknown_commit_without_a_crash_is_new)
     assert_int_equal(desk_effects(d), 1);
 }
 
-/* The process exits too, so recovery finds the commit in the WAL. */
-CASE(test_claim_after_an_unknown_commit_and_a_crash_is_done)
+/*
+ * The COMMIT writes to the WAL, but its sync fails, and the process exits. SQLite's
+ * recovery then finds the transaction in the WAL and keeps it.
+ */
+CASE(test_request_is_done_after_a_failed_sync_and_a_crash)
 {
     crash(d, serve_until, COMMIT_UNKNOWN);
     assert_int_equal(desk_serve(d, "a"), POSTBAG_CLAIM_DONE);
@@ -389,10 +414,10 @@ CASE(test_claim_after_an_unknown_commit_and_a_crash_is_done)
 }
 
 /*
- * The COMMIT of a repeated claim syncs the WAL. So the reported state is on disk,
- * even if the first claim's commit was not synced.
+ * The COMMIT of a repeated claim syncs the WAL. So the result that the claim
+ * returns is on disk, even if the commit that stored the result was not synced.
  */
-CASE(test_claim_repetition_is_synced)
+CASE(test_commit_of_a_repeated_claim_syncs_the_wal)
 {
     (void)desk_serve(d, "a");
     assert_ok(postbag_commit(d->w));

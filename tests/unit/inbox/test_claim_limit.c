@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The limit on the number of unfinished claims. */
+/*
+ * Tests that inbox_max_rows limits the requests that an application has claimed
+ * with postbag_inbox_claim but not yet finished.
+ */
 #include "claim_desk.h"
 
 #define CASE(name) CASE_OF(desk_set_up, desk_tear_down, struct desk *d, name)
@@ -30,7 +33,10 @@ CASE(test_claim_without_a_limit_is_never_refused)
     assert_int_equal(desk_look(d, "b", "open"), POSTBAG_CLAIM_NEW);
 }
 
-/* A plain SQL client that never finishes its claims must not fill the disk. */
+/*
+ * The limit stops a program that inserts claims with plain SQL, and never finishes
+ * them, from filling the disk.
+ */
 CASE(test_claim_limit_also_applies_to_plain_sql)
 {
     sql_run(d->db, "UPDATE inbox_sum SET max_rows = 1");

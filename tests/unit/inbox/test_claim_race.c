@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Eight threads in four processes claim the same id at once. One writes the effect,
- * the others see a duplicate, and none gets an error. A negative control without
- * the guards shows that the test can detect a race.
+ * Eight threads in four processes claim the same request id at once. One thread
+ * must write the effect, and the other seven must see a duplicate. No thread may
+ * get an error. A deliberately unsafe variant shows that the test can detect a
+ * race.
  */
 #include "claim_desk.h"
 
@@ -25,7 +26,8 @@ typedef int (*serve_fn)(struct desk *d, const char *id);
 /* The state that the processes share. */
 struct track {
     pthread_barrier_t start;
-    pthread_barrier_t looked; /* between the control's read and its write */
+    /* In serve_after_a_look, the threads wait here between SELECT and INSERT. */
+    pthread_barrier_t looked;
     int outcome[RACERS][ROUNDS];
 };
 
@@ -38,7 +40,7 @@ struct racer {
 
 static struct track *the_track;
 
-/* ---- racers ------------------------------------------------------------ */
+/* ---- ways to serve a request ------------------------------------------- */
 
 static int serve_by_claim(struct desk *d, const char *id)
 {
@@ -66,7 +68,10 @@ static int serve_by_claim(struct desk *d, const char *id)
                : -1;
 }
 
-/* Claims inside a plain BEGIN, so the claim is the transaction's first write. */
+/*
+ * Serves a request after a plain BEGIN, which takes no write lock. The claim is the
+ * transaction's first write, so it must take the lock itself.
+ */
 static int serve_by_plain_begin(struct desk *d, const char *id)
 {
     int err;
@@ -81,7 +86,10 @@ static int serve_by_plain_begin(struct desk *d, const char *id)
     return err != POSTBAG_OK ? err : d->claim.is == POSTBAG_CLAIM_NEW;
 }
 
-/* A negative control: it checks and then inserts, without a unique constraint. */
+/*
+ * Serves a request unsafely on purpose, to show that the test detects a race. It
+ * looks for the id and then inserts it, in a table without a unique constraint.
+ */
 static int serve_after_a_look(struct desk *d, const char *id)
 {
     int is_known =
@@ -147,7 +155,8 @@ static void race(const struct desk *home, serve_fn serve, int rounds)
 }
 
 /*
- * Counts the rounds in which one racer had the effect and all others a duplicate.
+ * Counts the rounds in which exactly one thread wrote the effect and all other
+ * threads saw a duplicate.
  */
 static int right_rounds(const struct desk *home, int rounds)
 {
@@ -200,19 +209,19 @@ static int tear_down(void **state)
     return 0;
 }
 
-CASE(test_claim_race_has_one_effect_and_no_error)
+CASE(test_concurrent_claims_of_one_id_have_one_effect_and_no_error)
 {
     race(d, serve_by_claim, ROUNDS);
     assert_int_equal(right_rounds(d, ROUNDS), ROUNDS);
 }
 
-CASE(test_claim_race_in_plain_transactions_has_one_effect)
+CASE(test_concurrent_claims_after_a_plain_begin_have_one_effect)
 {
     race(d, serve_by_plain_begin, ROUNDS);
     assert_int_equal(right_rounds(d, ROUNDS), ROUNDS);
 }
 
-CASE(test_claim_race_catches_a_check_before_the_insert)
+CASE(test_race_is_detected_if_threads_select_and_then_insert)
 {
     struct desk own = *d;
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The contents of a request's row. An id of any length is stored like a command's
- * id. The timestamps are those of the finish, not of the claim.
+ * Tests the inbox row that postbag_inbox_claim writes for a request. An id longer
+ * than 255 bytes is stored as its hash, as for a command. The row's timestamps tell
+ * when the request was finished, not when it was claimed.
  */
 #include <stdlib.h>
 
@@ -9,7 +10,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct office *o, name)
 
-/* A desk, and the clocks that its writer sees. */
+/* The fixture of claim_desk.h, plus a boot id and clocks that the test sets. */
 struct office {
     struct desk desk;
     struct postbag_port port;
@@ -100,10 +101,13 @@ static void expect_moment(struct office *o, const char *moment)
         moment);
 }
 
-/* Otherwise the retention period would start at the claim instead of the finish. */
-CASE(test_claim_row_age_counts_from_the_finish)
+/*
+ * Finishing a request must update the row's time. Otherwise the retention period of
+ * the row would start at the claim, and end too early.
+ */
+CASE(test_age_of_a_request_counts_from_when_it_was_finished)
 {
-    o->wall_ms = 60000; /* 1970 */
+    o->wall_ms = 60000; /* the wall clock is not set, so it says 1970 */
     begin_request(o);
     expect_moment(o, "01|1000|NULL");
     o->mono_ms = INT64_C(86400000);
@@ -111,7 +115,7 @@ CASE(test_claim_row_age_counts_from_the_finish)
     expect_moment(o, "01|86400000|60000");
 }
 
-CASE(test_claim_row_records_the_boot_of_its_finish)
+CASE(test_request_records_the_boot_in_which_it_was_finished)
 {
     begin_request(o);
     boot(o);
@@ -122,7 +126,7 @@ CASE(test_claim_row_records_the_boot_of_its_finish)
 
 /* ---- ids ---------------------------------------------------------------- */
 
-CASE(test_claim_row_of_a_long_id_has_its_hash)
+CASE(test_id_longer_than_255_bytes_is_stored_as_its_hash)
 {
     struct desk *d = &((struct office *)o)->desk;
     char id[301];

@@ -24,7 +24,7 @@ static int add(struct consumers *c, const char *name, const char *filter)
     return postbag__consumers_add(c, &one, NULL);
 }
 
-PLAIN_CASE(test_consumers_added_are_copied_in_order)
+PLAIN_CASE(test_added_consumers_are_copied_and_keep_their_order)
 {
     struct consumers c = {0};
     char name[] = "valve";
@@ -52,7 +52,7 @@ static enum postbag_outcome take_long(
     return POSTBAG_DONE;
 }
 
-PLAIN_CASE(test_consumers_slow_ones_are_listed_last_in_order)
+PLAIN_CASE(test_slow_consumers_are_listed_last_in_the_order_of_adding)
 {
     const char *const wanted[] = {"q1", "q2", "q3", "s1", "s2"};
     const struct consumer slow[] = {
@@ -73,7 +73,7 @@ PLAIN_CASE(test_consumers_slow_ones_are_listed_last_in_order)
     postbag__consumers_free(&c);
 }
 
-PLAIN_CASE(test_consumers_bad_one_is_refused_and_named)
+PLAIN_CASE(test_invalid_consumer_is_refused_and_named_in_the_error)
 {
     const struct consumer bad = {.name = "bad", .filter = "a#"};
     struct postbag_fault why;

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands wait for missing versions, within limits on time and number. */
+/*
+ * With version_gap = defer, a command that skips a version of its key is deferred:
+ * it waits for the missing version. Both the waiting time and the number of waiting
+ * commands are limited.
+ */
 #include "inbox/versions/versions.h"
 
 #include "inbox_versions.h"
@@ -25,7 +29,7 @@ static int64_t waiting(struct inbox_world *w)
         &w->t, "SELECT count(*) FROM inbox WHERE state = 'deferred'");
 }
 
-CASE(test_deferral_resumes_in_order_when_the_gap_is_filled)
+CASE(test_deferred_commands_run_in_order_once_the_gap_is_filled)
 {
     struct inbox_world *w = begin(state);
 
@@ -40,7 +44,7 @@ CASE(test_deferral_resumes_in_order_when_the_gap_is_filled)
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_deferral_does_not_block_other_keys)
+CASE(test_deferred_command_does_not_block_other_keys)
 {
     struct inbox_world *w = begin(state);
 
@@ -52,7 +56,7 @@ CASE(test_deferral_does_not_block_other_keys)
     assert_int_equal(waiting(w), 1);
 }
 
-CASE(test_deferral_ends_as_a_gap_after_its_timeout)
+CASE(test_deferred_command_runs_after_its_timeout_despite_the_gap)
 {
     struct inbox_world *w = begin(state);
 
@@ -69,8 +73,9 @@ CASE(test_deferral_ends_as_a_gap_after_its_timeout)
 }
 
 /*
- * When version 7 times out, the lower version 4 runs first. Version 9 does not
- * follow 7 directly, so it waits for its own timeout.
+ * Versions 7, 4 and 9 of one key wait for missing versions. When the wait of 7
+ * times out, the lower version 4 runs first, and then 7. Version 9 still lacks 8,
+ * so it waits for its own timeout.
  */
 CASE(test_deferral_timeout_runs_lower_versions_first)
 {
@@ -88,7 +93,7 @@ CASE(test_deferral_timeout_runs_lower_versions_first)
     assert_int_equal(waiting(w), 1);
 }
 
-CASE(test_deferral_worker_wakes_when_it_ends)
+CASE(test_worker_plans_to_wake_when_a_deferral_times_out)
 {
     struct inbox_world *w = begin(state);
     int64_t next_us;
@@ -154,7 +159,10 @@ CASE(test_deferral_ends_when_too_many_commands_wait)
     expect_told(4, 8, 6, POSTBAG_ORDER_GAP);
 }
 
-/* Otherwise the inbox would have no space for the missing version. */
+/*
+ * Commands that wait for a missing version must stop waiting when they fill the
+ * inbox. Otherwise the inbox would have no room for that version.
+ */
 CASE(test_deferral_ends_at_the_inbox_row_limit)
 {
     struct inbox_world *w = begin(state);
@@ -185,7 +193,7 @@ CASE(test_deferral_ends_at_the_inbox_byte_limit)
     assert_int_equal(waiting(w), 0);
 }
 
-CASE(test_deferral_of_one_key_is_not_ended_by_another)
+CASE(test_excess_of_deferred_commands_of_one_key_leaves_other_keys_waiting)
 {
     struct inbox_world *w = begin(state);
 
@@ -197,7 +205,7 @@ CASE(test_deferral_of_one_key_is_not_ended_by_another)
     expect_told(2, 5, 1, POSTBAG_ORDER_GAP);
 }
 
-CASE(test_deferral_redelivery_of_one_that_waits_is_a_duplicate)
+CASE(test_redelivered_deferred_command_counts_as_a_duplicate)
 {
     struct inbox_world *w = begin(state);
 
@@ -210,9 +218,12 @@ CASE(test_deferral_redelivery_of_one_that_waits_is_a_duplicate)
         2 * ROWS);
 }
 
-/* Two commands with version 3 wait. The rule for repeats applies to the second. */
+/*
+ * Two commands with version 3 wait for version 2. When it arrives, the first of
+ * them runs, and the second is refused because it repeats a version.
+ */
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_deferral_applies_the_repeat_rule_on_release)
+    test_repeated_version_is_refused_when_its_deferral_ends)
 {
     set_rules(w, &defer);
     w->consumers.list[0].versions.repeat = ORDER_REFUSE;
@@ -226,7 +237,7 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
         1);
 }
 
-CASE(test_deferral_resumes_in_order_after_a_rule_change)
+CASE(test_deferred_commands_still_run_in_order_after_a_rule_change)
 {
     static const struct order_rules accept = {
         .back = ORDER_REFUSE, .defer_ms = WAIT_MS, .defer_rows = ROWS};
@@ -242,7 +253,7 @@ CASE(test_deferral_resumes_in_order_after_a_rule_change)
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then)
+CASE(test_deferred_command_runs_even_if_the_rule_now_refuses_gaps)
 {
     static const struct order_rules refuse = {.gap = ORDER_REFUSE};
     struct inbox_world *w = begin(state);
@@ -256,10 +267,11 @@ CASE(test_deferral_ends_as_a_gap_even_if_gaps_are_refused_by_then)
 }
 
 /*
- * An accepted gap waits no longer than the lower versions do, so the new rule soon
- * takes effect.
+ * Version 4 is waiting when the rule changes from deferring gaps to accepting them.
+ * Version 6 then waits too, to keep the order, but only as long as version 4 would
+ * have waited. So the new rule soon takes effect.
  */
-CASE(test_deferral_accepted_gap_waits_behind_lower_ones_only)
+CASE(test_accepted_gap_waits_only_while_lower_versions_are_deferred)
 {
     static const struct order_rules accept = {.defer_rows = ROWS};
     struct inbox_world *w = begin(state);

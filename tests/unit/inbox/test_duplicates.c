@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commands that are redelivered in another form or arrive too late. These cases
- * need a clock or a database that the test controls.
+ * Tests of commands that are redelivered in a different form, or that arrive after
+ * they have expired. These tests must control the clock or the database.
  */
 #include "inbox_world.h"
 
@@ -86,8 +86,11 @@ static int64_t number(struct fixture *f, const char *query)
     "{\"specversion\":\"1.0\",\"id\":\"a\",\"source\":\"/s\"," members "}"
 #define EXPIRED EVENT("\"expirytime\":\"2026-01-01T00:00:00Z\"")
 
-/* The hash is the one that release 0.1.0 stores for this topic and payload. */
-CASE(test_event_hashed_by_the_first_release_is_a_duplicate)
+/*
+ * The content_hash below is the one that release 0.1.0 stores for the topic
+ * rpc/request/1 and the payload EXPIRED.
+ */
+CASE(test_event_stored_by_release_0_1_0_is_recognized_as_a_duplicate)
 {
     sql(f, "INSERT INTO inbox(consumer, source, id, state, topic, received_ms,"
            " content_hash) VALUES ('app', '/s', 'a', 'done', 'rpc/request/1',"
@@ -99,7 +102,7 @@ CASE(test_event_hashed_by_the_first_release_is_a_duplicate)
     assert_int_equal(number(f, "SELECT seen FROM inbox"), 3);
 }
 
-CASE(test_waiting_rpc_takes_its_new_number)
+CASE(test_repeated_rpc_request_is_answered_under_its_newest_number)
 {
     deliver(f, "rpc/request/9", "{\"id\":1}", 0);
     deliver(f, "rpc/request/10", "{\"id\":1}", 0);
@@ -115,14 +118,14 @@ CASE(test_waiting_rpc_takes_its_new_number)
         number(f, "SELECT count(*) FROM inbox WHERE state = 'dead'"), 2);
 }
 
-CASE(test_expirytime_needs_a_clock_that_is_set)
+CASE(test_expirytime_is_ignored_while_the_clock_is_not_set)
 {
     f->w->wall_ms = 1000;
     deliver(f, "cmd", EVENT("\"expirytime\":\"1970-01-01T00:00:00Z\""), 0);
     assert_int_equal(runs(f), 1);
 }
 
-CASE(test_expirytime_counts_once_the_clock_is_set)
+CASE(test_expirytime_applies_once_the_clock_is_set)
 {
     int64_t wall_ms = f->w->wall_ms;
 
@@ -141,7 +144,7 @@ CASE(test_expired_command_stays_expired_without_a_clock)
     assert_int_equal(runs(f), 0);
 }
 
-CASE(test_members_that_mqtt_cannot_carry_are_left_out)
+CASE(test_event_attributes_that_mqtt_cannot_carry_are_not_stored)
 {
     deliver(f, "cmd",
         EVENT("\"partitionkey\":\"a\\u0000b\",\"responsetopic\":\"re/#\","
@@ -155,7 +158,7 @@ CASE(test_members_that_mqtt_cannot_carry_are_left_out)
         1);
 }
 
-CASE(test_retained_is_known_under_other_identity_options)
+CASE(test_retained_command_is_not_rerun_after_option_identity_changes)
 {
     deliver(f, "cmd", "{\"id\":1,\"n\":2}", 1);
     assert_int_equal(runs(f), 1);
@@ -165,7 +168,7 @@ CASE(test_retained_is_known_under_other_identity_options)
     assert_int_equal(runs(f), 1);
 }
 
-CASE(test_retained_topics_are_bounded)
+CASE(test_number_of_remembered_retained_topics_is_limited)
 {
     sql(f, "INSERT INTO outbox_meta WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL"
            " SELECT i + 1 FROM n WHERE i < 4096) SELECT 'retained:' || i, '0'"
@@ -177,7 +180,10 @@ CASE(test_retained_topics_are_bounded)
         RETAINED_TOPICS_MAX);
 }
 
-/* Purges by age, unlike the test with mosquitto. */
+/*
+ * Runs a purge by age, and asserts that it deletes one done command. A purge spares
+ * the newest arrivals, so this first inserts a row with the high number `arrival`.
+ */
 static void purge_all_before(struct fixture *f, int64_t arrival)
 {
     struct inbox_purge p = {.now = {.wall_ms = f->w->wall_ms + 100000},
@@ -200,7 +206,7 @@ static void purge_all_before(struct fixture *f, int64_t arrival)
     assert_int_equal(deleted, 1);
 }
 
-CASE(test_purged_commands_are_known_and_bounded)
+CASE(test_retained_copy_of_a_recently_purged_command_is_not_run_again)
 {
     deliver(f, "cmd", "{\"id\":1}", 0);
     assert_int_equal(runs(f), 1);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Tests the patterns of docs/commands.md for effects outside the database, which a
- * rollback cannot undo. Each pattern is interrupted and restarted. A control shows
- * what happens without the pattern.
+ * rollback cannot undo. Each test interrupts one pattern and restarts it. The test
+ * then shows that, without the pattern, the effect is repeated or lost.
  */
 #include "inbox_world.h"
 
@@ -15,7 +15,10 @@
 
 /* ---- the external system ----------------------------------------------- */
 
-/* A mock provider or device, which records its effects. */
+/*
+ * A mock of an external service or device. It records the key of each call that
+ * took effect.
+ */
 static struct {
     char keys[8][16];
     int effects;
@@ -29,14 +32,14 @@ static int was_done(const char *key)
     return 0;
 }
 
-/* A call that is not idempotent: it always has an effect. */
+/* Calls the external system. Every call has an effect, even with a repeated key. */
 static void call(const char *key)
 {
     (void)snprintf(
         outside.keys[outside.effects++], sizeof(outside.keys[0]), "%s", key);
 }
 
-/* An idempotent call: a repeated key has no effect. */
+/* Calls the external system idempotently: a repeated key has no effect. */
 static void call_with_key(const char *key)
 {
     if (!was_done(key))
@@ -48,7 +51,7 @@ typedef void (*call_fn)(const char *key);
 /* The point at which the process crashes. */
 enum end { BEFORE_CALL, AFTER_CALL, NEVER, ENDS };
 
-/* ---- a world with one handler ------------------------------------------ */
+/* ---- the fixture ------------------------------------------------------- */
 
 static int set_up(void **state)
 {
@@ -74,11 +77,12 @@ static void open_world(
     world_open_worker(w, "re/#");
 }
 
-/* ---- 1. the command's id as the provider's idempotency key ------------- */
+/* ---- 1. the external call uses the command's id as idempotency key ----- */
 
 /*
- * Records the call in the table todo. Making the call here would hold the write
- * lock for its duration.
+ * A handler that only stores the command's id in the table `todo`, so that the
+ * external call is made later. A call from the handler would hold the write lock
+ * for as long as it takes.
  */
 static enum postbag_outcome note(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
@@ -94,7 +98,10 @@ static enum postbag_outcome note(
                : POSTBAG_RETRY;
 }
 
-/* Acts as an application thread: makes the call, then deletes its todo row. */
+/*
+ * Acts as the application's thread: makes the external call that the table `todo`
+ * lists, and then deletes that row. Stops at `end` to simulate a crash.
+ */
 static void work_off(
     struct inbox_world *w, const char *id, call_fn provider, enum end end)
 {
@@ -107,8 +114,8 @@ static void work_off(
 }
 
 /*
- * Delivers a command three times, with a crash at `end` the first time. Returns the
- * number of effects.
+ * Delivers the same command three times, with a restart after each. The first time,
+ * the application crashes at `end`. Returns the number of external effects.
  */
 static int effects_of_noted(
     struct inbox_world *w, const char *id, call_fn provider, enum end end)
@@ -130,15 +137,21 @@ CASE(test_external_effects_happen_once_with_an_idempotency_key)
     open_world(w, note, NULL);
     for (enum end end = BEFORE_CALL; end < ENDS; end++)
         assert_int_equal(effects_of_noted(w, ids[end], call_with_key, end), 1);
-    /* Control: without an idempotency key, the effect happens twice. */
+    /* For comparison: without an idempotency key, the effect happens twice. */
     assert_int_equal(effects_of_noted(w, "3", call, AFTER_CALL), 2);
 }
 
-/* ---- 2. a row for a second destination instead of a call --------------- */
+/* ---- 2. the handler puts a message instead of making the call ---------- */
 
-/* The handler acts on each attempt, and asks for a retry after the first. */
+/*
+ * The state of the handler `tell`. That handler acts on every attempt, and asks for
+ * a retry after the first attempt.
+ */
 struct plan {
-    int calls; /* nonzero: call the provider; 0: put a message */
+    /*
+     * If nonzero, the handler calls the external system. If 0, it puts a message.
+     */
+    int calls;
     int tries;
 };
 
@@ -175,7 +188,7 @@ CASE(test_external_effects_happen_once_via_a_second_destination)
     assert_int_equal(
         temp_db_get(&w->t, "SELECT count(*) FROM outbox WHERE dest = 'valves'"),
         1);
-    /* Control: a direct call in the handler is repeated by the retry. */
+    /* For comparison: if the handler calls directly, the retry repeats the call. */
     p.calls = 1;
     world_deliver(w, "2", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -184,9 +197,11 @@ CASE(test_external_effects_happen_once_via_a_second_destination)
     assert_int_equal(outside.effects, 2);
 }
 
-/* ---- 3. claimed, then finished, and reconciled ------------------------- */
+/* ---- 3. claim the request, make the call, then finish the claim -------- */
 
-/* How the application treats a request that is in progress. */
+/*
+ * What the application does with a request that it finds claimed but not finished.
+ */
 enum belief { WAITS, DOES_IT_AGAIN, TAKES_IT_FOR_DONE };
 
 static void finish(struct postbag_writer *writer, int64_t arrival)
@@ -196,7 +211,10 @@ static void finish(struct postbag_writer *writer, int64_t arrival)
     assert_ok(postbag_commit(writer));
 }
 
-/* Serves a request up to `end`, and returns the claim's status. */
+/*
+ * Claims a request, makes the external call, and finishes the claim. Stops at `end`
+ * to simulate a crash. Returns the status of the claim.
+ */
 static int serve(struct postbag_writer *writer, const char *id, enum end end,
     enum belief belief)
 {
@@ -221,8 +239,9 @@ static int serve(struct postbag_writer *writer, const char *id, enum end end,
 }
 
 /*
- * Finishes the open claims at startup, before any request is served. Only the
- * external system knows whether their effect happened.
+ * Finishes the requests that a crash left claimed, as an application does at
+ * startup before it serves any request. It asks the external system whether each
+ * effect has happened, and makes the call if not.
  */
 static void reconcile(struct inbox_world *w, struct postbag_writer *writer)
 {
@@ -238,7 +257,10 @@ static void reconcile(struct inbox_world *w, struct postbag_writer *writer)
     }
 }
 
-/* Crashes at `end`, repeats the request, and returns the number of effects. */
+/*
+ * Serves a request with a crash at `end`, and then serves it again. Returns the
+ * number of external effects.
+ */
 static int effects_of_claimed(
     struct inbox_world *w, const char *id, enum end end, enum belief belief)
 {
@@ -256,13 +278,16 @@ static int effects_of_claimed(
     return outside.effects;
 }
 
-CASE(test_external_effects_reconciled_after_a_crash)
+CASE(test_effect_happens_once_if_unfinished_claims_are_checked_at_start)
 {
     static const char *const ids[ENDS] = {"0", "1", "2"};
 
     for (enum end end = BEFORE_CALL; end < ENDS; end++)
         assert_int_equal(effects_of_claimed(w, ids[end], end, WAITS), 1);
-    /* Control: without reconciliation, the effect is repeated or lost. */
+    /*
+     * For comparison: if the application guesses instead of asking the external
+     * system, the effect is repeated or lost.
+     */
     assert_int_equal(effects_of_claimed(w, "3", AFTER_CALL, DOES_IT_AGAIN), 2);
     assert_int_equal(
         effects_of_claimed(w, "4", BEFORE_CALL, TAKES_IT_FOR_DONE), 0);

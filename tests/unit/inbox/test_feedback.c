@@ -1,15 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* A device that subscribes to its own messages, with a mock broker that sends
- * each one back. */
+/*
+ * Tests feedback loops, in which a device receives its own messages as commands.
+ * The mock broker sends each published message back to the device.
+ */
 #include "command_desk.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
 
 static struct {
-    int puts;                   /* messages put by each run of the handler */
-    int is_counting;            /* each run uses a different payload */
-    const char *response_topic; /* of the echoed messages */
-    size_t echoed;              /* sends that have come back */
+    int puts; /* messages put by each run of the handler */
+    /* If nonzero, each run of the handler puts a different payload. */
+    int is_counting;
+    /* The response topic of the messages that the broker sends back. */
+    const char *response_topic;
+    /* How many of the published messages the broker has sent back. */
+    size_t echoed;
 } loop;
 
 static enum postbag_outcome publish(
@@ -56,7 +61,10 @@ static void open_loop(
     open_for(d, "cmd/#", handler);
 }
 
-/* Returns how often the handler ran before the loop ended. */
+/*
+ * Delivers one command, and keeps sending the handler's messages back as new
+ * commands. Returns how often the handler ran before the engine ended that loop.
+ */
 static int run_loop(struct desk *d)
 {
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
@@ -75,8 +83,11 @@ static int64_t dead_in_a_loop(struct desk *d)
                              " AND error LIKE 'feedback loop%%'");
 }
 
-/* The first run is no step of the loop, and the last one exceeds the limit. */
-CASE(test_a_loop_ends_at_the_limit)
+/*
+ * inbox_loop_limit is 16. The handler runs once for the original command, 16 times
+ * within the limit, and once more, which exceeds the limit.
+ */
+CASE(test_feedback_loop_ends_at_inbox_loop_limit)
 {
     open_loop(d, publish, 1, 1);
     assert_int_equal(run_loop(d), 1 + 16 + 1);
@@ -85,14 +96,14 @@ CASE(test_a_loop_ends_at_the_limit)
     assert_int_equal(times_logged("gets our own output as a command"), 1);
 }
 
-CASE(test_a_repeated_message_counts_as_eight_steps)
+CASE(test_repeated_payload_counts_eight_times_against_the_loop_limit)
 {
     open_loop(d, publish, 1, 0);
     assert_int_equal(run_loop(d), 1 + 16 / 8 + 1);
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-CASE(test_a_loop_without_ids_ends)
+CASE(test_loop_of_commands_without_ids_is_ended)
 {
     d->c.envelope = "raw";
     d->c.no_identity = "unprotected";
@@ -101,15 +112,18 @@ CASE(test_a_loop_without_ids_ends)
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-/* The branches share one limit. A limit for each would allow 2^16 runs. */
-CASE(test_a_loop_that_doubles_ends)
+/*
+ * Each run of the handler puts two messages, so the loop branches. All branches
+ * count against one limit of 16. A limit for each branch would allow 2^16 runs.
+ */
+CASE(test_loop_that_doubles_its_messages_on_each_run_is_ended)
 {
     open_loop(d, publish, 2, 1);
     assert_in_range(run_loop(d), 16, 100);
     assert_true(dead_in_a_loop(d) > 1);
 }
 
-CASE(test_other_commands_with_the_same_payload_are_no_loop)
+CASE(test_foreign_commands_with_our_payload_are_not_taken_for_a_loop)
 {
     open_loop(d, publish, 1, 0);
     for (int i = 0; i < 10; i++) {
@@ -128,7 +142,7 @@ CASE(test_other_commands_with_the_same_payload_are_no_loop)
     assert_int_equal(times_logged("our own output"), 0);
 }
 
-CASE(test_a_pulled_loop_ends)
+CASE(test_loop_through_a_consumer_that_pulls_commands_is_ended)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
     struct postbag_writer *w = open_writer(d, NULL);
@@ -150,7 +164,7 @@ CASE(test_a_pulled_loop_ends)
     assert_int_equal(dead_in_a_loop(d), 1);
 }
 
-CASE(test_health_goes_only_to_its_exact_filter)
+CASE(test_own_health_message_reaches_only_a_consumer_of_its_exact_topic)
 {
     d->c.health_topic = "gw/health";
     d->c.no_identity = "unprotected";
@@ -164,7 +178,7 @@ CASE(test_health_goes_only_to_its_exact_filter)
         inbox(d, "consumer, topic"), "exact|gw/health all|gw/other");
 }
 
-CASE(test_health_that_comes_back_is_logged_once)
+CASE(test_own_health_message_that_comes_back_is_logged_once)
 {
     d->c.health_topic = "gw/health";
     open_for(d, "gw/#", NULL);
@@ -174,7 +188,7 @@ CASE(test_health_that_comes_back_is_logged_once)
     assert_int_equal(times_logged("our own health message comes back"), 1);
 }
 
-CASE(test_a_loop_gets_no_reply_that_could_restart_it)
+CASE(test_command_that_is_dead_because_of_a_loop_gets_no_reply)
 {
     d->c.reply_dead = 1;
     d->c.reply_topics = "#";
@@ -194,7 +208,7 @@ static enum postbag_outcome reply(
     return POSTBAG_DONE;
 }
 
-CASE(test_a_repeat_is_not_answered_on_its_own_topic)
+CASE(test_duplicate_gets_no_reply_on_the_topic_of_the_command_itself)
 {
     struct postbag_frame f = {.topic = "cmd/a",
         .payload = "{\"id\":1}",
@@ -225,8 +239,11 @@ static void arrive_with_sequence(struct desk *d, const char *stream, int count)
         assert_ok(arrive(d, &f));
 }
 
-/* Nothing can end a loop through another program, so it is reported. */
-CASE(test_many_of_our_own_messages_are_logged)
+/*
+ * The engine cannot end a feedback loop that passes through another program. So it
+ * logs a warning when many commands carry its own stream id.
+ */
+CASE(test_receiving_many_of_our_own_messages_logs_a_feedback_loop)
 {
     open_for(d, "cmd/#", NULL);
     arrive_with_sequence(d, "of another device", 256);

@@ -12,7 +12,7 @@
 
 /* ---- outcomes --------------------------------------------------------- */
 
-CASE(test_handling_done_commits_effect_mark_and_message)
+CASE(test_effect_message_and_state_done_commit_together)
 {
     script.put = 1;
     world_deliver(w, "1", NULL);
@@ -24,8 +24,11 @@ CASE(test_handling_done_commits_effect_mark_and_message)
     assert_int_equal(script.ran, 1);
 }
 
-/* An open statement would keep its snapshot, and hide all later commands. */
-CASE(test_handling_resets_a_statement_left_open)
+/*
+ * The handler leaves a SELECT unfinished. Unless the worker resets it, its read
+ * snapshot would hide all later commands from the worker.
+ */
+CASE(test_statement_that_a_handler_leaves_open_is_reset)
 {
     script.open_sql = "SELECT n FROM app";
     world_deliver(w, "1", NULL);
@@ -39,8 +42,11 @@ CASE(test_handling_resets_a_statement_left_open)
     assert_int_equal(in_state(w, "done"), 2);
 }
 
-/* json_object in a trigger is refused under trusted_schema=OFF. */
-CASE(test_handling_runs_the_applications_own_triggers)
+/*
+ * The trigger calls json_object, which SQLite refuses in a trigger under
+ * trusted_schema=OFF. So the handler's connection must not use that setting.
+ */
+CASE(test_application_triggers_work_in_a_handler)
 {
     temp_db_run(&w->t, "CREATE TABLE told(json);"
                        "CREATE TRIGGER tell AFTER UPDATE ON app BEGIN"
@@ -51,8 +57,11 @@ CASE(test_handling_runs_the_applications_own_triggers)
     assert_int_equal(in_state(w, "done"), 1);
 }
 
-/* The relay need not sync the WAL for rows committed with synchronous=FULL. */
-CASE(test_handling_done_wakes_the_relay_with_durable_rows)
+/*
+ * A handler's transaction commits with synchronous=FULL. Its messages are marked as
+ * durable, so that the relay need not sync the WAL before it sends them.
+ */
+CASE(test_commit_wakes_the_relay_and_marks_the_messages_as_durable)
 {
     const struct postbag_port *port = postbag_linux_port();
 
@@ -64,7 +73,7 @@ CASE(test_handling_done_wakes_the_relay_with_durable_rows)
     assert_int_equal(port->wait(port->ctx, w->shared.wake, 0), POSTBAG_WOKEN);
 }
 
-CASE(test_handling_retry_rolls_back_and_runs_again_later)
+CASE(test_retry_rolls_back_and_runs_again_later)
 {
     int64_t next_us;
     int did;
@@ -93,7 +102,7 @@ CASE(test_handling_retry_rolls_back_and_runs_again_later)
         2);
 }
 
-CASE(test_handling_retry_is_dead_after_max_attempts)
+CASE(test_retried_command_is_dead_after_max_attempts)
 {
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -111,7 +120,7 @@ CASE(test_handling_retry_is_dead_after_max_attempts)
         temp_db_get(&w->t, "SELECT payload = x'676f' FROM inbox"), 1);
 }
 
-CASE(test_handling_reject_rolls_back_and_is_dead)
+CASE(test_rejected_command_is_rolled_back_and_becomes_dead)
 {
     script.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
@@ -124,7 +133,7 @@ CASE(test_handling_reject_rolls_back_and_is_dead)
 
 /* ---- misbehaving handlers ---------------------------------------------- */
 
-CASE(test_handling_handler_cannot_end_the_transaction)
+CASE(test_handler_cannot_end_the_transaction)
 {
     static const char *const all[] = {"COMMIT", "ROLLBACK", "BEGIN",
         "SAVEPOINT s", "ATTACH ':memory:' AS m", "END"};
@@ -155,7 +164,7 @@ static enum postbag_outcome write_then_end(
     return POSTBAG_RETRY;
 }
 
-CASE(test_handling_postbag_end_is_refused)
+CASE(test_postbag_end_is_refused_inside_a_handler)
 {
     w->consumers.list[0].handler = write_then_end;
     world_deliver(w, "1", NULL);
@@ -165,10 +174,11 @@ CASE(test_handling_postbag_end_is_refused)
 }
 
 /*
- * OR ROLLBACK ends the transaction, and the authorizer cannot deny it. Without a
- * guard, the handler's later writes would commit on their own.
+ * INSERT OR ROLLBACK can end the handler's transaction, and SQLite's authorizer
+ * cannot forbid that. The worker must then refuse the handler's later writes, or
+ * each of them would commit on its own.
  */
-CASE(test_handling_lost_transaction_leaves_no_effect)
+CASE(test_rollback_by_the_handlers_sql_leaves_the_command_due)
 {
     temp_db_run(&w->t, "CREATE UNIQUE INDEX one ON app(n)");
     script.sql = "INSERT OR ROLLBACK INTO app VALUES (0)";
@@ -199,7 +209,7 @@ static enum postbag_outcome lose_then_write(
     return POSTBAG_DONE;
 }
 
-CASE(test_handling_write_after_lost_transaction_is_refused)
+CASE(test_handler_cannot_write_after_its_sql_has_rolled_back)
 {
     temp_db_run(&w->t, "CREATE UNIQUE INDEX one ON app(n)");
     w->consumers.list[0].handler = lose_then_write;
@@ -210,8 +220,11 @@ CASE(test_handling_write_after_lost_transaction_is_refused)
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
 }
 
-/* The handler's own write makes the commit fail, so the attempt is counted. */
-CASE(test_handling_effect_that_cannot_commit_is_a_retry)
+/*
+ * The handler violates a deferred foreign key, so the COMMIT fails. That is the
+ * handler's fault, so it uses one of the command's attempts.
+ */
+CASE(test_constraint_that_fails_at_commit_uses_an_attempt)
 {
     temp_db_run(&w->t, "CREATE TABLE parent(id INTEGER PRIMARY KEY);"
                        "CREATE TABLE child(id INTEGER REFERENCES parent"
@@ -235,7 +248,7 @@ CASE(test_handling_effect_that_cannot_commit_is_a_retry)
 
 /* ---- storage errors ---------------------------------------------------- */
 
-CASE(test_handling_busy_database_pauses_and_uses_no_attempt)
+CASE(test_busy_database_pauses_the_worker_and_uses_no_attempt)
 {
     int64_t next_us;
     int did;
@@ -254,7 +267,10 @@ CASE(test_handling_busy_database_pauses_and_uses_no_attempt)
     assert_int_equal(effects(w), 1);
 }
 
-/* Lifts the file size limit right after the commit, so only the commit fails. */
+/*
+ * A hook that lifts the file size limit right after the worker's COMMIT, so that
+ * only this COMMIT fails.
+ */
 static void lift_limit(void *ctx, const char *point)
 {
     (void)ctx;
@@ -262,7 +278,7 @@ static void lift_limit(void *ctx, const char *point)
         limit_files(RLIM_INFINITY);
 }
 
-CASE(test_handling_failed_commit_is_retried_and_uses_no_attempt)
+CASE(test_failed_commit_is_retried_and_uses_no_attempt)
 {
     int64_t next_us;
     int did;
@@ -308,8 +324,8 @@ static void close_all(struct inbox_world *w)
 }
 
 /*
- * Handles one command in a child process, which is killed at the hook point or in
- * the handler.
+ * Handles one command in a child process. The child is killed when it reaches the
+ * hook named `point`, or in the handler if `script.kill` is set.
  */
 static void handle_and_die(struct inbox_world *w, const char *point)
 {
@@ -340,27 +356,30 @@ static void expect_nothing_happened(struct inbox_world *w)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM outbox"), 0);
     assert_int_equal(in_state(w, "due"), 1);
     script.kill = 0;
-    /* A process counts its first attempt in advance, so the crash used one. */
+    /*
+     * A new process commits the attempt count before it first runs a handler. So
+     * the attempt that crashed has been counted.
+     */
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
     world_pass_ms(w, WORLD_RETRY_BASE_MS);
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_handling_killed_in_handler_has_no_effect)
+CASE(test_crash_in_the_handler_leaves_no_effect)
 {
     script.kill = 1;
     handle_and_die(w, "");
     expect_nothing_happened(w);
 }
 
-CASE(test_handling_killed_before_commit_has_no_effect)
+CASE(test_crash_before_the_commit_leaves_no_effect)
 {
     handle_and_die(w, "handle.marked");
     expect_nothing_happened(w);
 }
 
-CASE(test_handling_killed_after_commit_has_one_effect)
+CASE(test_crash_after_the_commit_leaves_exactly_one_effect)
 {
     handle_and_die(w, "handle.committed");
     assert_int_equal(effects(w), 1);

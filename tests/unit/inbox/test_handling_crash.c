@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A handler that crashes the process uses an attempt each time, until its command
- * is dead. Other commands continue. Handlers that do not crash rarely pay for the
- * extra commit that this needs.
+ * Each crash of a handler uses one of its command's attempts, until the command is
+ * dead. Other commands continue. To count a crash, the worker must commit the
+ * attempt before it calls the handler. It usually skips that extra commit for a
+ * handler that has not crashed.
  */
 #include "file_limit.h"
 #include "inbox_life.h"
@@ -47,7 +48,7 @@ static int count_deaths(struct inbox_world *w)
     return deaths;
 }
 
-CASE(test_handling_crashing_command_is_dead_after_max_attempts)
+CASE(test_crashing_command_is_dead_after_max_attempts)
 {
     world_deliver(w, "x", "k");
     world_deliver(w, "1", "k");
@@ -57,7 +58,7 @@ CASE(test_handling_crashing_command_is_dead_after_max_attempts)
                            " AND state = 'dead' AND payload NOT NULL"
                            " AND error LIKE 'the process ended while%'"),
         WORLD_MAX_ATTEMPTS);
-    /* The next command of the same key has run. */
+    /* Command "1" has the same key as the dead command "x", and has now run. */
     assert_int_equal(effects(w), 1);
     assert_int_equal(in_state(w, "done"), 1);
 }
@@ -66,7 +67,7 @@ CASE(test_handling_crashing_command_is_dead_after_max_attempts)
  * After a crash the command backs off like any other retry, so the next process
  * handles other commands first.
  */
-CASE(test_handling_crashing_command_blocks_no_others)
+CASE(test_crashing_command_does_not_block_other_commands)
 {
     world_deliver(w, "x", "k");
     world_deliver(w, "1", "other");
@@ -81,10 +82,11 @@ CASE(test_handling_crashing_command_blocks_no_others)
 }
 
 /*
- * New commands and a command that keeps retrying run before the crashing one. Its
- * attempts are still counted, apart from the first.
+ * The handler succeeds for other commands before it crashes on "x". So the worker
+ * trusts it, and does not count the first crash. It counts all later crashes,
+ * although command "0" keeps retrying ahead of "x".
  */
-CASE(test_handling_crashing_command_behind_others_is_found)
+CASE(test_crashing_command_becomes_dead_even_if_others_run_before_it)
 {
     script.refuse = "0";
     world_deliver(w, "0", "a");
@@ -100,10 +102,11 @@ CASE(test_handling_crashing_command_behind_others_is_found)
     assert_int_equal(effects(w), 2);
 }
 
-/* ---- the cost for handlers that do not crash ---------------------------- */
+/* ---- when an attempt is counted before the handler runs ----------------- */
 
 /*
- * The command's attempts, as another connection sees them while the handler runs.
+ * The command's column `attempts`, as another connection reads it while the handler
+ * runs. It includes the current attempt only if that was committed in advance.
  */
 static int64_t attempts_seen;
 
@@ -130,7 +133,7 @@ static void expect_charged_ahead(struct inbox_world *w, int64_t attempts)
 }
 
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_handling_counts_only_suspect_attempts_in_advance)
+    test_attempt_is_counted_in_advance_for_a_new_handler_or_a_retry)
 {
     for (size_t i = 0; i < w->consumers.count; i++) {
         w->consumers.list[i].handler = look_at_attempts;
@@ -147,7 +150,10 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
     script.outcome = POSTBAG_DONE;
     expect_charged_ahead(w, 2);
     assert_int_equal(script.attempt, 2);
-    /* The other consumer's handler has never returned, so it is not trusted yet. */
+    /*
+     * The handler of consumer "b" has not run yet, and might crash. So the worker
+     * commits the attempt before it calls that handler.
+     */
     assert_int_equal(world_deliver_on(w, "cmd/b", "4", NULL, "go"), POSTBAG_OK);
     expect_charged_ahead(w, 1);
     assert_int_equal(in_state(w, "done"), 4);
@@ -155,7 +161,7 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
         temp_db_get(&w->t, "SELECT sum(attempts) FROM inbox"), 1 + 1 + 2 + 1);
 }
 
-/* ---- the storage -------------------------------------------------------- */
+/* ---- storage errors ----------------------------------------------------- */
 
 static void fill_disk(void *ctx, const char *point)
 {
@@ -167,7 +173,7 @@ static void fill_disk(void *ctx, const char *point)
 }
 
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_handling_failed_commit_undoes_the_counted_attempt)
+    test_failed_commit_gives_back_the_attempt_counted_in_advance)
 {
     int64_t next_us;
     int did;
@@ -186,9 +192,12 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
     assert_int_equal(temp_db_get(&w->t, "SELECT attempts FROM inbox"), 1);
 }
 
-/* If the commit that counts the attempt fails, the handler must not run. */
+/*
+ * The worker commits the attempt count before it first runs a handler. If that
+ * commit fails, a crash would go uncounted, so the handler must not run.
+ */
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_handling_runs_no_handler_if_counting_the_attempt_fails)
+    test_handler_does_not_run_if_its_attempt_cannot_be_counted)
 {
     int64_t next_us;
     int did;

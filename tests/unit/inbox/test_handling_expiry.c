@@ -25,7 +25,7 @@ static void reboot(struct inbox_world *w)
     world_restart(w);
 }
 
-CASE(test_handling_expiry_in_time_is_handled)
+CASE(test_command_that_has_not_expired_is_handled)
 {
     deliver_for(w, "1", 10);
     world_pass_ms(w, 9999);
@@ -37,7 +37,7 @@ CASE(test_handling_expiry_in_time_is_handled)
     assert_int_equal(effects(w), 2);
 }
 
-CASE(test_handling_expiry_too_late_is_dead_without_a_run)
+CASE(test_expired_command_becomes_dead_without_running_the_handler)
 {
     deliver_for(w, "1", 10);
     deliver_for(w, "2", 20);
@@ -53,8 +53,7 @@ CASE(test_handling_expiry_too_late_is_dead_without_a_run)
     assert_string_equal(script.ids, "2 ");
 }
 
-/* Expiry is checked before a retry, as before the first attempt. */
-CASE(test_handling_expiry_counts_between_two_tries)
+CASE(test_command_that_expires_before_its_retry_becomes_dead)
 {
     script.outcome = POSTBAG_RETRY;
     deliver_for(w, "1", 1);
@@ -65,16 +64,16 @@ CASE(test_handling_expiry_counts_between_two_tries)
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
-CASE(test_handling_expiry_does_not_follow_a_clock_that_jumps)
+CASE(test_jump_of_the_wall_clock_does_not_expire_a_command)
 {
-    w->wall_ms = 60000; /* 1970 */
+    w->wall_ms = 60000; /* the wall clock is not set, so it says 1970 */
     deliver_for(w, "1", 10);
     w->wall_ms = INT64_C(1800000000000);
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_handling_expiry_over_a_reboot)
+CASE(test_command_expires_by_the_wall_clock_across_a_reboot)
 {
     deliver_for(w, "1", 3600);
     w->wall_ms += 3600000;
@@ -84,8 +83,11 @@ CASE(test_handling_expiry_over_a_reboot)
     assert_int_equal(script.ran, 0);
 }
 
-/* Without a wall clock, a command of an earlier boot is as old as the uptime. */
-CASE(test_handling_expiry_over_a_reboot_without_a_clock)
+/*
+ * The wall clock is unset after the reboot, so the time since boot is taken as the
+ * commands' age. After 10 s, command "1" has expired, but "2" has not.
+ */
+CASE(test_command_expires_by_uptime_after_a_reboot_without_a_clock)
 {
     deliver_for(w, "1", 10);
     deliver_for(w, "2", 20);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A full outbox is not the command's fault. It may stay full for as long as the
- * broker is unreachable, and no command becomes dead because of that.
+ * A handler may fail because the outbox is full, and the outbox may stay full for
+ * as long as the broker is unreachable. That is not the command's fault, so it must
+ * not make the command dead.
  */
 #include "inbox_script.h"
 
@@ -48,7 +49,10 @@ static void expect_it_waits_for_room(struct inbox_world *w)
     }
     expect_error(w, "outbox is full");
     assert_int_equal(effects(w), 0);
-    /* The retries back off to the cap, because each one writes to the disk. */
+    /*
+     * The retry delay has grown to retry_cap_ms. These retries use no attempt, but
+     * they still back off, because each one writes to the disk.
+     */
     assert_int_equal((next_us - w->mono_us) / 1000, 4 * WORLD_RETRY_BASE_MS);
     temp_db_run(&w->t, "UPDATE outbox_cursor SET settled_rows = 1");
     w->mono_us = next_us;
@@ -57,7 +61,7 @@ static void expect_it_waits_for_room(struct inbox_world *w)
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_handling_full_outbox_uses_no_attempt)
+CASE(test_retry_because_of_a_full_outbox_uses_no_attempt)
 {
     fill_outbox(w);
     w->consumers.list[0].handler = put_or_retry;
@@ -77,8 +81,11 @@ static enum postbag_outcome write_or_retry(
                : POSTBAG_RETRY;
 }
 
-/* The application's own statement fails, since its trigger puts a message. */
-CASE(test_handling_full_outbox_in_a_trigger_uses_no_attempt)
+/*
+ * The handler's UPDATE fires a trigger that puts a message. The outbox is full, so
+ * the UPDATE itself fails.
+ */
+CASE(test_full_outbox_that_fails_a_trigger_uses_no_attempt)
 {
     fill_outbox(w);
     temp_db_run(&w->t, "CREATE TRIGGER tells AFTER UPDATE ON app BEGIN"
@@ -89,7 +96,7 @@ CASE(test_handling_full_outbox_in_a_trigger_uses_no_attempt)
     expect_it_waits_for_room(w);
 }
 
-CASE(test_handling_reject_for_a_full_outbox_is_dead)
+CASE(test_rejected_command_is_dead_even_if_the_outbox_is_full)
 {
     fill_outbox(w);
     script.sql = "INSERT INTO outbox(topic, payload) VALUES ('evt', '')";
@@ -109,8 +116,11 @@ static enum postbag_outcome exhaust_memory(
     return POSTBAG_RETRY;
 }
 
-/* The first rollback of a worker must not need memory either. */
-CASE(test_handling_without_memory_frees_the_write_lock)
+/*
+ * The handler leaves SQLite without memory. The worker must still roll back and
+ * release the write lock, even if it has never rolled back before.
+ */
+CASE(test_write_lock_is_released_when_sqlite_runs_out_of_memory)
 {
     int64_t next_us;
     int did;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A consumer's slow part runs without a lock or a snapshot. Whatever happens
- * meanwhile, its command takes effect at most once, and in order.
+ * A consumer can have a slow part: a function that runs before its handler, outside
+ * any transaction (see postbag_on_slow). Whatever happens while the slow part runs,
+ * the command must take effect at most once, and in order.
  */
 #include <pthread.h>
 
@@ -12,11 +13,15 @@
 
 /* ---- what the slow part does ------------------------------------------- */
 
-/* The slow part of consumer a. It shares its ctx, the script, with the handler. */
+/*
+ * Controls run_slow, the slow part of consumer "a", and records its calls. The slow
+ * part runs before the handler, outside any transaction, with the same `ctx`.
+ */
 static struct {
     struct inbox_world *w;
     enum postbag_outcome outcome;
-    void (*meanwhile)(struct inbox_world *w); /* first run only; may be NULL */
+    /* If not NULL, the slow part calls this function during its first run. */
+    void (*meanwhile)(struct inbox_world *w);
     int kill;
     int ran;
     unsigned attempt;
@@ -65,7 +70,7 @@ static int64_t attempts(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT attempts FROM inbox WHERE id = '1'");
 }
 
-/* ---- an outside effect ------------------------------------------------- */
+/* ---- a slow part with an effect outside the database ------------------- */
 
 static struct {
     int is_free, is_held;
@@ -123,21 +128,21 @@ static void run_with_a_late_result(struct inbox_world *w)
     assert_int_equal(attempts(w), 1);
 }
 
-CASE(test_handling_slow_outside_success_is_recorded_later)
+CASE(test_success_of_an_outside_effect_is_recorded_once_writes_work)
 {
     run_with_a_late_result(w);
     assert_int_equal(in_state(w, "done"), 1);
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_handling_slow_outside_failure_is_recorded_later)
+CASE(test_failure_of_an_outside_effect_is_recorded_once_writes_work)
 {
     slow.outcome = POSTBAG_RETRY;
     run_with_a_late_result(w);
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
-CASE(test_handling_slow_refuses_inconsistent_options)
+CASE(test_inconsistent_consumer_options_are_refused)
 {
     const struct postbag_consumer_options wrong[] = {
         {.try_lock = try_lock}, {.has_outside_effect = 1}, {.max_attempts = 1}};
@@ -151,8 +156,8 @@ CASE(test_handling_slow_refuses_inconsistent_options)
 /* ---- no locks are held ------------------------------------------------- */
 
 /*
- * The write or the checkpoint fails if the worker has a transaction or a statement
- * open.
+ * Writes and checkpoints on another connection. One of the two fails if the worker,
+ * which runs the handlers, has a transaction or a statement open.
  */
 static void write_and_checkpoint(struct inbox_world *w)
 {
@@ -161,7 +166,7 @@ static void write_and_checkpoint(struct inbox_world *w)
     assert_int_equal(postbag__wal_truncate(&w->t.db), POSTBAG_OK);
 }
 
-CASE(test_handling_slow_holds_no_lock_and_no_snapshot)
+CASE(test_slow_part_runs_without_a_lock_or_a_snapshot)
 {
     slow.meanwhile = write_and_checkpoint;
     world_deliver(w, "1", NULL);
@@ -179,8 +184,11 @@ static void pass_the_gate(struct inbox_world *w)
     postbag__gate_leave(&w->shared);
 }
 
-/* The slow part can enter the gate only if the worker has left it. */
-CASE(test_handling_slow_releases_the_gate_while_it_runs)
+/*
+ * The gate is the lock at which the engine's threads queue to write to the
+ * database. The slow part can take it only if the worker has released it.
+ */
+CASE(test_other_threads_may_write_while_the_slow_part_runs)
 {
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);
@@ -193,11 +201,11 @@ CASE(test_handling_slow_releases_the_gate_while_it_runs)
     w->shared.gate = NULL;
 }
 
-/* ---- the command that it receives -------------------------------------- */
+/* ---- the command that the slow part receives --------------------------- */
 
 /*
- * Updates the command's row before checking the fields. They must stay valid,
- * because the slow part gets a copy.
+ * A slow part that checks every field of its command. It first updates the
+ * command's row. The fields must stay valid, because the slow part gets a copy.
  */
 static enum postbag_outcome compare_all(
     void *ctx, const struct postbag_command *c)
@@ -229,7 +237,7 @@ static enum postbag_outcome compare_all(
     return POSTBAG_DONE;
 }
 
-CASE(test_handling_slow_is_given_the_whole_command)
+CASE(test_slow_part_receives_every_field_of_the_command)
 {
     const struct postbag_property p[] = {{"id", "1"}, {"source", "/scada"},
         {"partitionkey", "k"}, {"keyversion", "7"}, {"traceparent", "00-1"},
@@ -267,7 +275,7 @@ static enum postbag_outcome compare_none(
     return POSTBAG_DONE;
 }
 
-CASE(test_handling_slow_is_given_null_for_absent_fields)
+CASE(test_slow_part_receives_null_for_absent_fields)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {
@@ -281,14 +289,15 @@ CASE(test_handling_slow_is_given_null_for_absent_fields)
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_handling_slow_out_of_memory_uses_no_attempt)
+CASE(test_lack_of_memory_before_the_slow_part_uses_no_attempt)
 {
     world_deliver(w, "1", NULL);
     mem_is_out = 1;
     assert_int_equal(run_and_fail(w), POSTBAG_ENOMEM);
     mem_is_out = 0;
     assert_int_equal(slow.ran, 0);
-    world_pass_ms(w, WORLD_RETRY_BASE_MS); /* backoff of the counted attempt */
+    /* The attempt was counted in advance, which set a retry delay. Wait it out. */
+    world_pass_ms(w, WORLD_RETRY_BASE_MS);
     assert_int_equal(world_run_one(w), 1);
     assert_int_equal(slow.attempt, 1);
     assert_int_equal(script.attempt, 1);
@@ -298,7 +307,7 @@ CASE(test_handling_slow_out_of_memory_uses_no_attempt)
 
 /* ---- outcomes ---------------------------------------------------------- */
 
-CASE(test_handling_slow_retry_uses_an_attempt_and_backs_off)
+CASE(test_retry_by_the_slow_part_uses_an_attempt_and_backs_off)
 {
     slow.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -315,7 +324,7 @@ CASE(test_handling_slow_retry_uses_an_attempt_and_backs_off)
     assert_int_equal(script.ran, 0);
 }
 
-CASE(test_handling_slow_reject_is_dead)
+CASE(test_command_rejected_by_the_slow_part_becomes_dead)
 {
     slow.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", NULL);
@@ -326,7 +335,7 @@ CASE(test_handling_slow_reject_is_dead)
     assert_int_equal(script.ran, 0);
 }
 
-CASE(test_handling_slow_runs_again_when_its_handler_retries)
+CASE(test_slow_part_runs_again_when_its_handler_asks_for_a_retry)
 {
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -347,7 +356,7 @@ static void pass_a_minute(struct inbox_world *w)
     world_pass_ms(w, 60000);
 }
 
-CASE(test_handling_slow_completes_if_the_command_expires_meanwhile)
+CASE(test_command_that_expires_during_the_slow_part_still_completes)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {.topic = "cmd/a",
@@ -363,7 +372,7 @@ CASE(test_handling_slow_completes_if_the_command_expires_meanwhile)
     assert_int_equal(in_state(w, "done"), 1);
 }
 
-/* ---- the command changes meanwhile ------------------------------------- */
+/* ---- the command's row changes while the slow part runs ---------------- */
 
 static void discard(struct inbox_world *w)
 {
@@ -371,7 +380,7 @@ static void discard(struct inbox_world *w)
                        " payload = NULL, due_ms = NULL, due_boot = NULL");
 }
 
-CASE(test_handling_slow_skips_the_handler_of_a_discarded_command)
+CASE(test_handler_is_skipped_if_the_command_was_discarded_meanwhile)
 {
     slow.meanwhile = discard;
     world_deliver(w, "1", NULL);
@@ -384,7 +393,7 @@ CASE(test_handling_slow_skips_the_handler_of_a_discarded_command)
     assert_string_equal(script.ids, "2 ");
 }
 
-CASE(test_handling_slow_reject_leaves_a_discarded_command_done)
+CASE(test_discarded_command_stays_done_if_the_slow_part_rejects_it)
 {
     slow.meanwhile = discard;
     slow.outcome = POSTBAG_REJECT;
@@ -394,14 +403,17 @@ CASE(test_handling_slow_reject_leaves_a_discarded_command_done)
     expect_error(w, "discarded");
 }
 
-/* Unlike a done command, a dead one keeps its payload. Only its state differs. */
+/*
+ * Makes the command dead, as another process might. A dead command keeps its
+ * payload, so only its state tells the worker not to run the handler.
+ */
 static void reject_elsewhere(struct inbox_world *w)
 {
     temp_db_run(&w->t,
         "UPDATE inbox SET state = 'dead', error = 'no', processed_ms = 1");
 }
 
-CASE(test_handling_slow_skips_the_handler_of_a_dead_command)
+CASE(test_handler_is_skipped_if_the_command_became_dead_meanwhile)
 {
     slow.meanwhile = reject_elsewhere;
     world_deliver(w, "1", NULL);
@@ -414,14 +426,15 @@ static void handle_in_another_worker(struct inbox_world *w)
 {
     struct worker *mine = w->worker;
 
-    world_pass_ms(w, WORLD_RETRY_BASE_MS); /* backoff of the counted attempt */
+    /* The first worker set a retry delay when it counted its attempt. Skip it. */
+    world_pass_ms(w, WORLD_RETRY_BASE_MS);
     world_open_worker(w, "");
     assert_int_equal(world_run_one(w), 1);
     postbag__worker_close(w->worker);
     w->worker = mine;
 }
 
-CASE(test_handling_slow_in_two_workers_has_one_effect)
+CASE(test_command_has_one_effect_if_two_workers_run_its_slow_part)
 {
     slow.meanwhile = handle_in_another_worker;
     world_deliver(w, "1", NULL);
@@ -439,7 +452,7 @@ static void requeue_the_elder(struct inbox_world *w)
                        " processed_ms = NULL WHERE id = '0'");
 }
 
-CASE(test_handling_slow_lets_an_older_requeued_command_go_first)
+CASE(test_older_command_requeued_during_the_slow_part_is_handled_first)
 {
     world_deliver(w, "0", "k");
     temp_db_run(&w->t, "UPDATE inbox SET state = 'dead'");
@@ -451,13 +464,16 @@ CASE(test_handling_slow_lets_an_older_requeued_command_go_first)
         ;
     assert_string_equal(script.ids, "0 1 ");
     assert_int_equal(slow.ran, 3);
-    /* The run whose result was discarded does not count as an attempt. */
+    /*
+     * The slow part ran twice for command "1". Its first result was thrown away to
+     * let command "0" go first, so that run did not use an attempt.
+     */
     assert_int_equal(attempts(w), 1);
 }
 
 /* ---- crashes ----------------------------------------------------------- */
 
-CASE(test_handling_slow_crash_is_dead_after_max_attempts)
+CASE(test_command_whose_slow_part_crashes_is_dead_after_max_attempts)
 {
     int deaths = 0;
 
@@ -480,8 +496,11 @@ static pthread_t owner;
 
 static void *let_go(void *arg)
 {
-    const struct timespec longer = {
-        .tv_sec = 1, .tv_nsec = 400000000}; /* exceeds a quick handler's wait */
+    /*
+     * Hold the write lock for longer than the worker would wait for it if the
+     * consumer had no slow part.
+     */
+    const struct timespec longer = {.tv_sec = 1, .tv_nsec = 400000000};
 
     (void)nanosleep(&longer, NULL);
     temp_db_run(&((struct inbox_world *)arg)->t, "COMMIT");
@@ -494,7 +513,7 @@ static void lock_for_long(struct inbox_world *w)
     assert_int_equal(pthread_create(&owner, NULL, let_go, w), 0);
 }
 
-CASE(test_handling_slow_waits_for_a_lock_longer_than_others)
+CASE(test_worker_waits_longer_for_the_write_lock_after_a_slow_part)
 {
     slow.meanwhile = lock_for_long;
     world_deliver(w, "1", NULL);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The id that a frame gets, from each location that can hold one. */
+/*
+ * Tests how the id of an incoming command is found. It can be in a user property,
+ * the Correlation Data, the JSON payload or the topic.
+ */
 #include "temp_db.h"
 
 #include <string.h>
@@ -68,7 +71,7 @@ static void expect_text(const struct identity *i, const char *id)
     assert_memory_equal(i->id, id, i->id_len);
 }
 
-CASE(test_identity_property_has_the_highest_precedence)
+CASE(test_id_property_is_preferred_to_correlation_data_and_payload)
 {
     const struct postbag_property p[] = {
         {"source", "/scada"}, {"id", "p-1"}, {"id", "p-2"}};
@@ -84,7 +87,7 @@ CASE(test_identity_property_has_the_highest_precedence)
     assert_string_equal(i.source, "/scada");
 }
 
-CASE(test_identity_correlation_has_precedence_over_payload)
+CASE(test_correlation_data_is_preferred_to_an_id_in_the_payload)
 {
     struct postbag_frame f = frame("{\"id\":\"j-1\",\"source\":\"/x\"}");
     struct identity i;
@@ -99,7 +102,7 @@ CASE(test_identity_correlation_has_precedence_over_payload)
     assert_string_equal(i.source, "");
 }
 
-CASE(test_identity_empty_property_is_ignored)
+CASE(test_empty_id_property_is_ignored)
 {
     const struct postbag_property p[] = {{"id", ""}};
     struct postbag_frame f = frame("{\"id\":\"j-1\"}");
@@ -111,7 +114,7 @@ CASE(test_identity_empty_property_is_ignored)
     expect_text(&i, "j-1");
 }
 
-CASE(test_identity_is_read_from_a_json_payload)
+CASE(test_id_is_read_from_a_json_payload)
 {
     static const struct {
         const char *payload, *id, *source;
@@ -137,7 +140,7 @@ CASE(test_identity_is_read_from_a_json_payload)
     }
 }
 
-CASE(test_identity_is_not_found_in_other_payloads)
+CASE(test_payload_without_a_valid_json_id_gives_no_id)
 {
     static const char *const all[] = {"", "open", "{", "{\"id\":}",
         "[{\"id\":1}]", "{\"id\":true}", "{\"id\":null}", "{\"id\":1.5}",
@@ -155,7 +158,7 @@ CASE(test_identity_is_not_found_in_other_payloads)
     }
 }
 
-CASE(test_identity_json_ends_at_a_nul)
+CASE(test_json_payload_is_read_only_up_to_a_nul_byte)
 {
     struct postbag_frame f = frame("");
     struct identity i;
@@ -169,7 +172,7 @@ CASE(test_identity_json_ends_at_a_nul)
     assert_int_equal(identify(state, &f).found, 0);
 }
 
-CASE(test_identity_frames_without_id_differ_by_topic_and_payload)
+CASE(test_commands_without_an_id_are_told_apart_by_topic_and_payload)
 {
     struct postbag_frame f = frame("open");
     struct postbag_frame other_payload = frame("close");
@@ -186,7 +189,7 @@ CASE(test_identity_frames_without_id_differ_by_topic_and_payload)
     assert_memory_equal(a.id, b.id, SHA256_BYTES);
 }
 
-CASE(test_identity_over_255_bytes_is_hashed)
+CASE(test_id_or_source_over_255_bytes_is_hashed)
 {
     char text[400];
     struct postbag_property p[] = {{"id", text}, {"source", text}};
@@ -209,7 +212,7 @@ CASE(test_identity_over_255_bytes_is_hashed)
     assert_int_equal(strlen(i.source), 64);
 }
 
-CASE(test_identity_content_covers_topic_payload_and_type)
+CASE(test_content_hash_covers_topic_payload_and_content_type)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame all[4] = {
@@ -238,10 +241,11 @@ CASE(test_identity_content_covers_topic_payload_and_type)
 }
 
 /*
- * A CloudEvent is identified by both id and source. If either is missing, the next
- * configured location is used.
+ * A CloudEvent is identified by its id and its source together. If either is
+ * missing, the next entry of the option `identity` applies, which here is the first
+ * topic level.
  */
-CASE(test_identity_event_needs_id_and_source)
+CASE(test_cloudevent_needs_both_an_id_and_a_source)
 {
     const struct postbag_property p[] = {{"source", "/scada"}, {"id", "p-1"}};
     struct postbag_frame f = frame("{\"id\":\"j-1\",\"source\":\"/j\"}");
@@ -268,7 +272,7 @@ CASE(test_identity_event_needs_id_and_source)
     expect_text(&i, "t");
 }
 
-CASE(test_identity_locations_are_tried_in_the_configured_order)
+CASE(test_id_locations_are_tried_in_the_configured_order)
 {
     const struct postbag_property p[] = {{"id", "p-1"}};
     static const struct {
@@ -291,7 +295,7 @@ CASE(test_identity_locations_are_tried_in_the_configured_order)
     }
 }
 
-CASE(test_identity_unconfigured_locations_are_ignored)
+CASE(test_id_in_a_location_that_is_not_configured_is_ignored)
 {
     const struct postbag_property p[] = {{"id", "p-1"}, {"source", "/s"},
         {"correlationid", "9"}, {"traceparent", "00-1-2-00"}};
@@ -305,8 +309,11 @@ CASE(test_identity_unconfigured_locations_are_ignored)
     assert_int_equal(identify(state, &f).found, 0);
 }
 
-/* A trace spans many commands, so it cannot identify one. */
-CASE(test_identity_is_not_taken_from_trace_properties)
+/*
+ * Many commands can share the same trace properties, so these cannot serve as a
+ * command's id.
+ */
+CASE(test_id_is_not_taken_from_trace_properties)
 {
     const struct postbag_property p[] = {{"correlationid", "9"},
         {"traceparent", "00-1-2-00"}, {"tracestate", "a=b"}};
@@ -320,10 +327,10 @@ CASE(test_identity_is_not_taken_from_trace_properties)
 }
 
 /*
- * SQLite must accept every path that the option allows, with any payload. An error
- * would refuse the command at each redelivery.
+ * SQLite must accept every JSON path that the option `identity` allows, whatever
+ * the payload. After an SQL error, the command would be refused at each redelivery.
  */
-CASE(test_identity_json_path_causes_no_error_on_any_payload)
+CASE(test_allowed_json_path_causes_no_error_on_any_payload)
 {
     static const char *const paths[] = {"json:$[0]", "json:$.a[0].b",
         "json:$.a.b[1]", "json:$.\"a\".b", "json:$.\"a[\"", "json:$.#",
@@ -341,7 +348,7 @@ CASE(test_identity_json_path_causes_no_error_on_any_payload)
     }
 }
 
-CASE(test_identity_is_the_content_hash_if_configured)
+CASE(test_missing_id_is_replaced_by_the_content_hash_if_configured)
 {
     struct postbag_frame f = frame("open");
     struct postbag_frame other = frame("close");
@@ -358,7 +365,7 @@ CASE(test_identity_is_the_content_hash_if_configured)
     assert_memory_not_equal(a.id, b.id, SHA256_BYTES);
 }
 
-CASE(test_identity_unprotected_is_never_the_same)
+CASE(test_no_identity_unprotected_gives_each_delivery_a_new_id)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -381,7 +388,7 @@ static int no_random(void *ctx, void *buf, size_t len)
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
-    test_identity_without_random_bytes_is_an_error)
+    test_failure_to_generate_a_random_id_is_reported)
 {
     struct postbag_port port = *postbag_linux_port();
     struct postbag_frame f = frame("open");
@@ -396,10 +403,10 @@ CASE_OF(set_up, tear_down, struct world *w,
 }
 
 /*
- * Two requesters may both start their Correlation Data at 1. Their commands are not
- * duplicates of each other.
+ * Two requesters may both number their Correlation Data from 1. The content hash
+ * includes the response topic, so that their commands are not taken for duplicates.
  */
-CASE(test_identity_by_correlation_hashes_the_response_topic)
+CASE(test_response_topic_is_hashed_if_the_id_is_correlation_data)
 {
     struct postbag_frame f = frame("open");
     struct identity a;
@@ -414,7 +421,7 @@ CASE(test_identity_by_correlation_hashes_the_response_topic)
     assert_memory_not_equal(a.content, b.content, SHA256_BYTES);
 }
 
-CASE(test_identity_derived_differs_by_content)
+CASE(test_ids_derived_for_conflicting_commands_differ_by_content)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame f = frame("a");
@@ -432,7 +439,7 @@ CASE(test_identity_derived_differs_by_content)
     assert_memory_not_equal(a.id, b.id, SHA256_BYTES);
 }
 
-CASE(test_identity_payload_that_begins_with_nul_is_no_json)
+CASE(test_payload_that_begins_with_nul_is_not_read_as_json)
 {
     static const char *const all[] = {"\0{\"id\":1}", " \0{\"id\":1}"};
 

@@ -3,7 +3,7 @@
 
 #include "inbox/identity/identity_options.h"
 
-PLAIN_CASE(test_locations_keep_the_order_of_the_option)
+PLAIN_CASE(test_id_locations_are_parsed_in_the_order_of_the_option)
 {
     struct id_locations p;
 
@@ -22,8 +22,11 @@ PLAIN_CASE(test_locations_keep_the_order_of_the_option)
     assert_int_equal(p.list[4].kind, ID_IN_CLOUDEVENT);
 }
 
-/* In particular, trace properties are refused: they do not identify a command. */
-PLAIN_CASE(test_locations_invalid_entries_are_refused_and_named)
+/*
+ * The list includes trace properties such as traceparent. They are refused as a
+ * place for the id, because many commands can share them.
+ */
+PLAIN_CASE(test_invalid_id_location_is_refused_and_named_in_the_error)
 {
     static const char *const all[] = {"", "id,", ",id", "ID", "ids",
         "traceparent", "tracestate", "correlationid", "hash", "json",
@@ -44,7 +47,7 @@ PLAIN_CASE(test_locations_invalid_entries_are_refused_and_named)
     assert_non_null(strstr(why.text, "'traceparent'"));
 }
 
-PLAIN_CASE(test_no_identity_accepts_only_its_three_values)
+PLAIN_CASE(test_option_no_identity_accepts_only_its_three_values)
 {
     enum no_id_policy n;
 
@@ -58,7 +61,7 @@ PLAIN_CASE(test_no_identity_accepts_only_its_three_values)
     assert_int_equal(postbag__no_id_parse(&n, "deadly", NULL), POSTBAG_EINVAL);
 }
 
-PLAIN_CASE(test_locations_topic_segment_is_found_or_empty)
+PLAIN_CASE(test_topic_level_is_found_by_its_number_or_is_empty_if_absent)
 {
     static const struct {
         const char *topic;

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_inbox_add, and a consumer that pulls what it has stored. */
+/*
+ * Tests postbag_inbox_add, with which an application stores a command itself. The
+ * tests read the commands back with postbag_inbox_next.
+ */
 #include "pullers.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct pullers *p, name)
@@ -22,7 +25,10 @@ static void add(struct pullers *p, const struct postbag_command *c, int ttl_ms)
     assert_ok(postbag_commit(p->w[0]));
 }
 
-/* Expects the add to fail, store nothing and leave the transaction open. */
+/*
+ * Asserts that postbag_inbox_add fails with `err` and a message that contains
+ * `text`. The call must store nothing and leave the transaction open.
+ */
 static void expect_refusal(struct pullers *p, const struct postbag_command *c,
     int64_t ttl_ms, int err, const char *text)
 {
@@ -35,7 +41,7 @@ static void expect_refusal(struct pullers *p, const struct postbag_command *c,
     assert_int_equal(rows(p), before);
 }
 
-CASE(test_add_keeps_the_fields)
+CASE(test_added_command_is_pulled_with_all_its_fields)
 {
     struct postbag_command c = plain;
 
@@ -56,7 +62,7 @@ CASE(test_add_keeps_the_fields)
     assert_string_equal(p->cmd.headers, c.headers);
 }
 
-CASE(test_add_does_not_deduplicate)
+CASE(test_adding_the_same_id_twice_stores_two_commands)
 {
     struct postbag_command c = plain;
 
@@ -69,7 +75,7 @@ CASE(test_add_does_not_deduplicate)
     assert_int_equal(rows(p), 2);
 }
 
-CASE(test_add_is_part_of_the_transaction)
+CASE(test_add_needs_a_transaction_and_is_undone_by_its_rollback)
 {
     assert_int_equal(postbag_inbox_add(p->w[0], &plain, 0), POSTBAG_ENOTXN);
     assert_ok(postbag_begin(p->w[0]));
@@ -78,7 +84,7 @@ CASE(test_add_is_part_of_the_transaction)
     assert_int_equal(rows(p), 0);
 }
 
-CASE(test_add_with_a_ttl_expires)
+CASE(test_added_command_becomes_dead_after_its_ttl)
 {
     add(p, &plain, 1000);
     world_pass_ms(p->world, 1001);
@@ -105,7 +111,7 @@ CASE(test_add_refuses_bad_arguments)
     assert_int_equal(postbag_inbox_add(p->w[0], NULL, 0), POSTBAG_EINVAL);
 }
 
-CASE(test_add_obeys_the_limits)
+CASE(test_add_is_refused_beyond_the_payload_and_inbox_limits)
 {
     struct postbag_command large = plain;
 

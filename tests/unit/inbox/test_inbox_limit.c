@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The counters of open commands follow every change, also by plain SQL. */
+/*
+ * The table inbox_sum counts the rows and bytes of unfinished commands, for the
+ * inbox's limits. The counters must follow every change, even one made by plain
+ * SQL.
+ */
 #include "inbox/inbox_limit.h"
 
 #include "outbox/limit_store.h"
@@ -48,7 +52,7 @@ static void run(struct temp_db *t, const char *sql, int64_t rows, int64_t bytes,
     " VALUES ('c', " id ", '" state "', 'xé', '{}', 1)"
 #define SET(id, set) "UPDATE inbox SET " set " WHERE id = " id
 
-CASE(test_inbox_limit_counters_follow_each_state_change)
+CASE(test_inbox_counters_follow_each_state_change)
 {
     run(t, PUT("1", "due"), 1, 5, 0);
     run(t, PUT("2", "deferred"), 2, 10, 0);
@@ -66,7 +70,7 @@ CASE(test_inbox_limit_counters_follow_each_state_change)
     run(t, "DELETE FROM inbox", 0, 0, 0);
 }
 
-CASE(test_inbox_limit_duplicate_is_counted_once)
+CASE(test_duplicate_command_is_counted_once)
 {
     run(t, PUT("1", "due"), 1, 5, 0);
     run(t, PUT("1", "due") " ON CONFLICT DO UPDATE SET seen = seen + 1", 1, 5,
@@ -85,7 +89,7 @@ static void take(struct temp_db *t, uint32_t max_rows, uint32_t max_bytes)
         postbag__inbox_limits_take(&t->db, max_rows, max_bytes, &was, &now));
 }
 
-CASE(test_inbox_limit_that_is_not_given_keeps_its_value)
+CASE(test_limit_that_is_not_given_keeps_its_stored_value)
 {
     take(t, 5, 0);
     assert_int_equal(fill(t).max_rows, 5);
@@ -98,7 +102,7 @@ CASE(test_inbox_limit_that_is_not_given_keeps_its_value)
     assert_int_equal(fill(t).max_bytes, 0);
 }
 
-CASE(test_inbox_limit_that_is_unchanged_writes_nothing)
+CASE(test_setting_unchanged_limits_writes_nothing)
 {
     uint32_t commits = t->db.commits;
 
@@ -107,7 +111,7 @@ CASE(test_inbox_limit_that_is_unchanged_writes_nothing)
     assert_int_equal(t->db.commits, commits);
 }
 
-CASE(test_inbox_limit_without_its_row_reports_corruption)
+CASE(test_missing_inbox_sum_row_is_reported_as_corruption)
 {
     struct inbox_fill was;
     struct inbox_fill now;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An operator's actions on commands. A requeued command runs again in its old
- * position. A discarded command is still recognized as a duplicate.
+ * Tests how an operator requeues and discards commands. A requeued command runs
+ * again at its original place in the order of arrival. A redelivery of a discarded
+ * command is still recognized as a duplicate.
  */
 #include "inbox/inbox_repair.h"
 
@@ -54,7 +55,7 @@ static void run_all(struct inbox_world *w)
         ;
 }
 
-CASE(test_inbox_repair_requeued_is_handled_in_its_old_place)
+CASE(test_requeued_command_runs_before_commands_that_arrived_later)
 {
     const struct postbag_inbox_choice one = by_id("2");
 
@@ -74,7 +75,7 @@ CASE(test_inbox_repair_requeued_is_handled_in_its_old_place)
     assert_int_equal(effects(w), 2);
 }
 
-CASE(test_inbox_repair_requeue_all_takes_only_dead_commands)
+CASE(test_requeuing_all_commands_affects_only_dead_ones)
 {
     struct postbag_inbox_choice of_b = {.consumer = "b"};
 
@@ -90,7 +91,7 @@ CASE(test_inbox_repair_requeue_all_takes_only_dead_commands)
         1);
 }
 
-CASE(test_inbox_repair_requeue_by_id_makes_a_retry_due_now)
+CASE(test_requeuing_a_command_by_id_makes_its_retry_due_at_once)
 {
     const struct postbag_inbox_choice one = by_id("1");
 
@@ -102,7 +103,7 @@ CASE(test_inbox_repair_requeue_by_id_makes_a_retry_due_now)
     assert_int_equal(script.attempt, 2);
 }
 
-CASE(test_inbox_repair_without_payload_stays_dead)
+CASE(test_dead_command_without_a_payload_is_not_requeued)
 {
     const struct postbag_inbox_choice one = {.arrival = 1};
 
@@ -112,7 +113,7 @@ CASE(test_inbox_repair_without_payload_stays_dead)
     assert_int_equal(in_state(w, "dead"), 1);
 }
 
-CASE(test_inbox_repair_done_is_never_handled_again)
+CASE(test_done_command_cannot_be_requeued_or_discarded)
 {
     const struct postbag_inbox_choice one = {.arrival = 1};
 
@@ -125,7 +126,7 @@ CASE(test_inbox_repair_done_is_never_handled_again)
         temp_db_get(&w->t, "SELECT processed_ms FROM inbox"), w->wall_ms);
 }
 
-CASE(test_inbox_repair_discarded_is_still_a_duplicate)
+CASE(test_redelivery_of_a_discarded_command_is_a_duplicate)
 {
     reject(w, 2);
     assert_int_equal(repair(w, &all, 1), 2);
@@ -141,7 +142,7 @@ CASE(test_inbox_repair_discarded_is_still_a_duplicate)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 2);
 }
 
-CASE(test_inbox_repair_discard_unblocks_its_key)
+CASE(test_discarding_a_command_lets_the_next_of_its_key_run)
 {
     const struct postbag_inbox_choice one = by_id("1");
 
@@ -155,8 +156,11 @@ CASE(test_inbox_repair_discard_unblocks_its_key)
     assert_string_equal(script.ids, "1 2 ");
 }
 
-/* Only the application that claimed a request may finish it. */
-CASE(test_inbox_repair_leaves_claims_alone)
+/*
+ * A row in the state 'claimed' is a request that an application registered with
+ * postbag_inbox_claim. Only that application may finish it, not an operator.
+ */
+CASE(test_claimed_request_cannot_be_requeued_or_discarded)
 {
     const struct postbag_inbox_choice one = by_id("1");
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * An operator requeues or discards a command whose version was never accepted.
- * Later versions then do not count it as a gap.
+ * An operator requeues or discards a command that was refused or deferred because
+ * of its version. From then on, later versions of the same key must not be refused
+ * or deferred for lack of that version.
  */
 #include "inbox/inbox_repair.h"
 #include "inbox_versions.h"
@@ -61,8 +62,12 @@ static int64_t last_version(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT last_version FROM inbox_key");
 }
 
-/* A redelivery would be a duplicate of the dead command, so it cannot help. */
-CASE(test_inbox_repair_requeued_gap_ends_the_refusals)
+/*
+ * Version 3 arrives before 2, so it is refused and becomes dead. A redelivery would
+ * be ignored as a duplicate. Requeuing it must therefore record version 3, or all
+ * later versions would be refused.
+ */
+CASE(test_next_version_is_accepted_after_a_refused_one_is_requeued)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -75,7 +80,7 @@ CASE(test_inbox_repair_requeued_gap_ends_the_refusals)
     assert_int_equal(told_count, 4);
 }
 
-CASE(test_inbox_repair_requeue_all_records_the_highest_version)
+CASE(test_requeuing_all_commands_records_the_highest_version)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -91,7 +96,7 @@ CASE(test_inbox_repair_requeue_all_records_the_highest_version)
     expect_told(5, 7, 6, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_inbox_repair_requeue_never_lowers_the_last_version)
+CASE(test_requeuing_never_lowers_the_last_version_of_a_key)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -101,11 +106,12 @@ CASE(test_inbox_repair_requeue_never_lowers_the_last_version)
 }
 
 /*
- * Version 9 was accepted before its command died. The sender has since restarted at
- * version 1.
+ * Version 9 is accepted, and its command later becomes dead. The sender then
+ * restarts its versions at 1. Requeuing the dead command must not make 9 the key's
+ * last version again.
  */
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_inbox_repair_requeue_does_not_record_a_version_twice)
+    test_requeuing_does_not_record_an_accepted_version_again)
 {
     send_all(w, "9");
     temp_db_run(&w->t, "UPDATE inbox SET state = 'dead', processed_ms = 1");
@@ -114,7 +120,7 @@ CASE_OF(set_up, tear_down, struct inbox_world *w,
     assert_int_equal(last_version(w), 1);
 }
 
-CASE(test_inbox_repair_discarded_gap_ends_the_refusals)
+CASE(test_next_version_is_accepted_after_refused_ones_are_discarded)
 {
     struct inbox_world *w = begin(state, &refuse);
 
@@ -127,7 +133,7 @@ CASE(test_inbox_repair_discarded_gap_ends_the_refusals)
     expect_told(2, 5, 4, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_inbox_repair_discarded_deferred_version_is_no_gap)
+CASE(test_later_version_does_not_wait_for_a_discarded_deferred_one)
 {
     struct inbox_world *w = begin(state, &defer);
 
@@ -143,10 +149,11 @@ CASE(test_inbox_repair_discarded_deferred_version_is_no_gap)
 }
 
 /*
- * A discarded version closes the gap for later versions. It is not recorded as
- * accepted, so the same version can still arrive under another id.
+ * Version 3 is refused and then discarded. Later versions no longer wait for it.
+ * But it is not recorded as accepted, so the sender can send version 3 again under
+ * another id.
  */
-CASE(test_inbox_repair_discarded_version_can_be_sent_again)
+CASE(test_discarded_version_can_be_sent_again_under_another_id)
 {
     struct inbox_world *w = begin(state, &refuse);
 

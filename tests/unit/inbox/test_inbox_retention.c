@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The housekeeper's retention of done and dead commands. */
+/* Tests how long the engine keeps done and dead commands, and how many. */
 #include "inbox/inbox_retention.h"
 
 #include "relay.h"
@@ -14,8 +14,9 @@ static int64_t in_state(struct bench *b, const char *name)
 }
 
 /*
- * Puts messages and runs the relay. The housekeeper checks the inbox after a
- * change, a batch of rows at a time.
+ * Puts a message and runs the relay for 11 s, `times` times. Each put changes the
+ * database, which prompts the engine to purge the inbox, one batch of rows at a
+ * time.
  */
 static void run_with_changes(struct relay *r, int times)
 {
@@ -34,7 +35,7 @@ static void put_dead(struct bench *b)
         " SELECT 'c', randomblob(8), 'dead', '', 1 FROM n");
 }
 
-CASE(test_inbox_keep_caps_dead_commands)
+CASE(test_dead_commands_are_limited_to_inbox_dead_max_rows)
 {
     struct relay *r;
 
@@ -45,13 +46,14 @@ CASE(test_inbox_keep_caps_dead_commands)
     assert_int_equal(in_state(b, "dead"), 3);
 }
 
-CASE(test_inbox_keep_logs_discarded_dead_commands_once_a_minute)
+CASE(test_discarded_dead_commands_are_logged_once_a_minute)
 {
     struct relay *r;
 
     b->r.options.inbox_dead_max_rows = 3;
     r = bench_up(b);
-    r->out->auto_settle = 1; /* keeps link warnings out of the log */
+    /* The broker acknowledges, so no warnings about the link fill the log. */
+    r->out->auto_settle = 1;
     put_dead(b);
     run_with_changes(r, 2);
     assert_has(r->log, "64 dead commands were discarded");
@@ -79,8 +81,11 @@ static void put_done(struct bench *b)
         (long long)(b->w.sim.mono_us / 1000));
 }
 
-/* The wall clock is not set. The time since boot is enough. */
-CASE(test_inbox_keep_forgets_done_commands)
+/*
+ * The wall clock is not set, so the commands age by the time since boot. The newest
+ * 1000 commands are always kept.
+ */
+CASE(test_done_commands_are_purged_after_inbox_keep_s)
 {
     struct relay *r;
 
@@ -110,26 +115,26 @@ static void assert_kept_for_days(struct bench *b, int days)
     assert_int_equal(in_state(b, "done"), 1000);
 }
 
-CASE(test_inbox_keep_unset_follows_a_long_session)
+CASE(test_default_retention_is_as_long_as_a_long_session_expiry)
 {
     b->r.options.session_expiry_s = 30 * 86400;
     assert_kept_for_days(b, 30);
 }
 
-CASE(test_inbox_keep_unset_is_at_least_a_week)
+CASE(test_default_retention_is_at_least_a_week)
 {
     b->r.options.session_expiry_s = 3600;
     assert_kept_for_days(b, 7);
 }
 
-CASE(test_inbox_keep_that_is_set_ignores_the_session)
+CASE(test_explicit_inbox_keep_s_ignores_the_session_expiry)
 {
     b->r.options.session_expiry_s = 30 * 86400;
     b->r.options.inbox_keep_s = 7 * 86400;
     assert_kept_for_days(b, 7);
 }
 
-CASE(test_inbox_keep_of_an_endless_session_is_limited_by_rows)
+CASE(test_only_the_row_limit_purges_if_the_session_never_expires)
 {
     b->r.options.session_expiry_s = INT32_MAX;
     b->r.options.inbox_done_max_rows = 1050;
@@ -139,8 +144,11 @@ CASE(test_inbox_keep_of_an_endless_session_is_limited_by_rows)
     assert_int_equal(in_state(b, "done"), 1050);
 }
 
-/* A command that became done in this boot does not age with the wall clock. */
-CASE(test_inbox_keep_is_not_misled_by_a_clock_that_leaps)
+/*
+ * The commands became done in this boot, so they age by the monotonic clock. Moving
+ * the wall clock a year ahead must not purge them.
+ */
+CASE(test_jump_of_the_wall_clock_does_not_purge_done_commands)
 {
     struct relay *r;
 
@@ -154,13 +162,14 @@ CASE(test_inbox_keep_is_not_misled_by_a_clock_that_leaps)
     assert_int_equal(in_state(b, "done"), 1100);
 }
 
-CASE(test_inbox_keep_purges_excess_done_commands_and_logs_once)
+CASE(test_excess_done_commands_are_purged_and_logged_once)
 {
     struct relay *r;
 
     b->r.options.inbox_done_max_rows = 1050;
     r = bench_up(b);
-    r->out->auto_settle = 1; /* keeps link warnings out of the log */
+    /* The broker acknowledges, so no warnings about the link fill the log. */
+    r->out->auto_settle = 1;
     put_done(b);
     run_with_changes(r, 4);
     assert_int_equal(in_state(b, "done"), 1050);
@@ -180,8 +189,11 @@ static struct relay *bench_up_narrow(struct bench *b)
     return bench_up(b);
 }
 
-/* The housekeeper continues without further changes, and also after a restart. */
-CASE(test_inbox_keep_enforces_the_limits_while_idle)
+/*
+ * The engine purges batch after batch until the inbox is within its limits,
+ * although the database does not change again. It does the same after a restart.
+ */
+CASE(test_row_limits_are_enforced_while_the_engine_is_idle)
 {
     struct relay *r;
 
@@ -206,8 +218,11 @@ CASE(test_inbox_keep_enforces_the_limits_while_idle)
         postbag__housekeeper_deadline(&r->e.housekeeper), INT64_MAX);
 }
 
-/* Each second adds more done commands than the housekeeper deletes in one batch. */
-CASE(test_inbox_keep_keeps_the_bound_under_load)
+/*
+ * Each second, the test adds more done commands than one batch of the purge
+ * deletes.
+ */
+CASE(test_number_of_done_commands_stays_bounded_under_load)
 {
     struct relay *r;
     int64_t most = 0;
@@ -220,7 +235,10 @@ CASE(test_inbox_keep_keeps_the_bound_under_load)
         put_done(b);
         relay_run_ms(r, 1000);
         now = in_state(b, "done");
-        /* Skip the first seconds: the first check found an empty inbox. */
+        /*
+         * Ignore the first 12 s. The engine's first check found an empty inbox, so
+         * it begins to purge only at its next check.
+         */
         most = i >= 12 && now > most ? now : most;
     }
     assert_true(most <= 1000 + 2 * 1100);

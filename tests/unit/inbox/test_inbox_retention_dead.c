@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Above the limit on dead commands, the oldest keep only their identity. */
+/*
+ * When there are more dead commands than inbox_dead_max_rows, the oldest are
+ * dropped. Their payloads are deleted, but their ids stay, so that a redelivery is
+ * still a duplicate.
+ */
 #include "inbox/inbox_retention.h"
 
 #include "inbox_script.h"
@@ -37,7 +41,7 @@ static int64_t cap(struct inbox_world *w, int64_t most, int64_t rows)
     return dropped;
 }
 
-CASE(test_inbox_cap_drops_the_oldest_in_batches)
+CASE(test_oldest_dead_commands_above_the_limit_are_dropped_in_batches)
 {
     assert_int_equal(cap(w, 2, 2), 2);
     assert_int_equal(temp_db_get(&w->t, "SELECT min(arrival) FROM inbox"
@@ -51,7 +55,7 @@ CASE(test_inbox_cap_drops_the_oldest_in_batches)
     assert_int_equal(in_state(w, "due"), 1);
 }
 
-CASE(test_inbox_cap_dropped_command_is_still_a_duplicate)
+CASE(test_redelivery_of_a_dropped_dead_command_is_a_duplicate)
 {
     assert_int_equal(cap(w, 4, 100), 1);
     assert_int_equal(temp_db_get(&w->t,
@@ -65,7 +69,7 @@ CASE(test_inbox_cap_dropped_command_is_still_a_duplicate)
     assert_int_equal(in_state(w, "dead"), 4);
 }
 
-CASE(test_inbox_cap_at_the_limit_writes_nothing)
+CASE(test_nothing_is_written_if_dead_commands_are_just_at_the_limit)
 {
     int64_t commits = w->t.db.commits;
 
@@ -74,7 +78,7 @@ CASE(test_inbox_cap_at_the_limit_writes_nothing)
     assert_int_equal(in_state(w, "dead"), 5);
 }
 
-CASE(test_inbox_cap_reports_a_busy_database)
+CASE(test_dropping_dead_commands_reports_a_busy_database)
 {
     const struct inbox_purge p = {.dead_max_rows = 1, .rows = 10};
     struct db second;

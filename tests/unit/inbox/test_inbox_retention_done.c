@@ -47,7 +47,10 @@ static void put(struct world *w, int n, const char *rows_state, int64_t at)
     temp_db_run(&w->t, sql);
 }
 
-/* Runs a full sweep at the time `now`, and returns the number of deleted rows. */
+/*
+ * Purges at the time `now`, in batches of `rows`, until the purge has gone through
+ * the whole inbox. Returns the number of deleted rows.
+ */
 static int64_t purge_at(struct world *w, struct moment now, int64_t rows)
 {
     const struct inbox_purge p = {.now = now,
@@ -76,7 +79,7 @@ static int64_t purge(struct world *w, int64_t now, int64_t rows)
     return purge_at(w, at, rows);
 }
 
-CASE(test_inbox_purge_deletes_old_done_rows)
+CASE(test_purge_deletes_old_done_rows)
 {
     put(w, 30, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW - HOUR / 2);
@@ -87,7 +90,7 @@ CASE(test_inbox_purge_deletes_old_done_rows)
     assert_int_equal(purge(w, NOW + HOUR, 7), 10);
 }
 
-CASE(test_inbox_purge_unfinished_and_dead_rows_stay)
+CASE(test_purge_keeps_unfinished_and_dead_rows)
 {
     put(w, 5, "due", NOW - 2 * HOUR);
     put(w, 5, "deferred", NOW - 2 * HOUR);
@@ -98,29 +101,29 @@ CASE(test_inbox_purge_unfinished_and_dead_rows_stay)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1015);
 }
 
-CASE(test_inbox_purge_newest_thousand_stay)
+CASE(test_purge_keeps_the_newest_thousand_rows)
 {
     put(w, INBOX_KEEP_NEWEST + 1, "done", NOW - 2 * HOUR);
     assert_int_equal(purge(w, NOW, 100), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT min(arrival) FROM inbox"), 2);
 }
 
-CASE(test_inbox_purge_unset_clock_deletes_nothing)
+CASE(test_purge_deletes_nothing_while_the_clock_is_unset)
 {
     put(w, 10, "done", 1000);
     put(w, INBOX_KEEP_NEWEST, "due", 1000);
     assert_int_equal(purge(w, 10 * HOUR, 100), 0);
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1010);
-    /* The purge also does not restamp the rows with the unset clock's time. */
+    /* The purge has not overwritten processed_ms with the unset clock's time. */
     assert_int_equal(
         temp_db_get(&w->t, "SELECT max(processed_ms) FROM inbox"), 1000);
 }
 
 /*
- * The rows became done while the clock said 1970, so their age is unknown. They age
- * from the first purge that has a valid clock.
+ * The commands became done while the wall clock said 1970, so their age is unknown.
+ * Their age counts from the first purge that runs with a valid clock.
  */
-CASE(test_inbox_purge_rows_of_unset_clock_age_from_now)
+CASE(test_rows_dated_1970_age_from_the_first_purge_with_a_valid_clock)
 {
     put(w, 10, "done", 1000);
     put(w, INBOX_KEEP_NEWEST, "due", NOW);
@@ -130,8 +133,9 @@ CASE(test_inbox_purge_rows_of_unset_clock_age_from_now)
 }
 
 /*
- * Inserts ten rows that became done 5 ms into boot 1, and enough newer rows that
- * the ten can be purged.
+ * Inserts ten commands that became done 5 ms after the start of boot 1. A purge
+ * always keeps the newest INBOX_KEEP_NEWEST rows, so this also adds that many newer
+ * rows.
  */
 static void put_of_boot(struct world *w, int64_t processed_ms)
 {
@@ -149,16 +153,19 @@ static struct moment at(uint8_t boot, int64_t mono_ms, int64_t wall_ms)
     return now;
 }
 
-CASE(test_inbox_purge_ignores_clock_jumps_within_a_boot)
+CASE(test_purge_ignores_clock_jumps_within_a_boot)
 {
     put_of_boot(w, NOW);
     assert_int_equal(purge_at(w, at(1, 6, NOW + 1000 * HOUR), 100), 0);
-    /* Within a boot only monotonic time counts, even if the wall clock is unset. */
+    /*
+     * Within one boot, only the monotonic clock decides a row's age. It does not
+     * matter whether the wall clock has gone back or is unset.
+     */
     assert_int_equal(purge_at(w, at(1, 5 + HOUR, NOW - HOUR), 100), 0);
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, 1000), 100), 10);
 }
 
-CASE(test_inbox_purge_later_boot_counts_by_the_wall_clock)
+CASE(test_rows_of_an_earlier_boot_age_by_the_wall_clock)
 {
     put_of_boot(w, NOW);
     assert_int_equal(purge_at(w, at(2, 7, NOW + HOUR), 100), 0);
@@ -166,16 +173,22 @@ CASE(test_inbox_purge_later_boot_counts_by_the_wall_clock)
     assert_int_equal(purge_at(w, at(2, 7, NOW + HOUR + 1), 100), 10);
 }
 
-/* Without a wall clock, rows of an earlier boot are as old as the uptime. */
-CASE(test_inbox_purge_later_boot_without_a_clock_uses_the_uptime)
+/*
+ * The rows are from an earlier boot, and the wall clock is unset. So the purge
+ * takes the time since this boot as their age.
+ */
+CASE(test_rows_of_an_earlier_boot_age_by_uptime_if_the_clock_is_unset)
 {
     put_of_boot(w, 1000);
     assert_int_equal(purge_at(w, at(2, HOUR, 1000), 100), 0);
     assert_int_equal(purge_at(w, at(2, HOUR + 1, 1000), 100), 10);
 }
 
-/* Once the clock is set, a row stamped 1970 is redated by its monotonic age. */
-CASE(test_inbox_purge_redates_rows_once_the_clock_is_set)
+/*
+ * The rows' processed_ms lies in 1970. Once the wall clock is set, the purge
+ * corrects it to the current time minus the rows' age on the monotonic clock.
+ */
+CASE(test_purge_corrects_times_from_1970_once_the_clock_is_set)
 {
     put_of_boot(w, 1000);
     assert_int_equal(purge_at(w, at(1, 5 + HOUR, NOW), 100), 0);
@@ -185,7 +198,7 @@ CASE(test_inbox_purge_redates_rows_once_the_clock_is_set)
     assert_int_equal(purge_at(w, at(1, 6 + HOUR, NOW), 100), 10);
 }
 
-CASE(test_inbox_purge_without_work_writes_nothing)
+CASE(test_purge_without_work_writes_nothing)
 {
     struct db other;
     int64_t before = 0;
@@ -205,7 +218,7 @@ CASE(test_inbox_purge_without_work_writes_nothing)
     postbag__db_close(&other);
 }
 
-CASE(test_inbox_purge_reports_a_busy_database_and_resumes)
+CASE(test_purge_reports_a_busy_database_and_resumes)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
@@ -241,7 +254,7 @@ static int64_t forgotten(struct world *w)
     return temp_db_get(&w->t, "SELECT forgotten FROM inbox_sum");
 }
 
-CASE(test_inbox_purge_deletes_the_oldest_above_the_limit)
+CASE(test_purge_deletes_the_oldest_above_the_limit)
 {
     put(w, 5, "dead", NOW);
     put(w, 30, "done", NOW - HOUR / 2);
@@ -259,8 +272,11 @@ CASE(test_inbox_purge_deletes_the_oldest_above_the_limit)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox"), 1033);
 }
 
-/* The limit drops in the middle of a sweep that has passed the oldest rows. */
-CASE(test_inbox_purge_restarts_its_sweep_when_over_the_limit)
+/*
+ * The test lowers done_max_rows when the purge has already scanned past the oldest
+ * rows. The purge must go back, so that it deletes the oldest rows first.
+ */
+CASE(test_purge_rescans_from_the_oldest_row_when_over_the_limit)
 {
     struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
@@ -284,7 +300,7 @@ CASE(test_inbox_purge_restarts_its_sweep_when_over_the_limit)
     assert_int_equal(forgotten(w), 15);
 }
 
-CASE(test_inbox_purge_does_not_count_expired_rows_as_excess)
+CASE(test_rows_purged_for_age_are_not_counted_as_purged_for_the_limit)
 {
     put(w, 10, "done", NOW - 2 * HOUR);
     put(w, 10, "done", NOW);
@@ -294,7 +310,7 @@ CASE(test_inbox_purge_does_not_count_expired_rows_as_excess)
     assert_int_equal(forgotten(w), 2);
 }
 
-CASE(test_inbox_purge_reports_the_age_of_the_youngest_excess_row)
+CASE(test_purge_reports_the_age_of_the_youngest_row_deleted_for_the_limit)
 {
     const struct inbox_purge p = {.now = {.wall_ms = NOW},
         .keep_ms = HOUR,
@@ -315,7 +331,7 @@ CASE(test_inbox_purge_reports_the_age_of_the_youngest_excess_row)
     assert_int_equal(w->sweep.forgotten, 0);
 }
 
-CASE(test_inbox_purge_keeps_the_newest_thousand_above_the_limit)
+CASE(test_purge_keeps_the_newest_thousand_above_the_limit)
 {
     put(w, INBOX_KEEP_NEWEST + 3, "done", NOW);
     w->done_max_rows = 1;

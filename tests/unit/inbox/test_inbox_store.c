@@ -97,7 +97,7 @@ static int64_t next(struct world *w, const char *consumer)
     return number;
 }
 
-CASE(test_inbox_store_first_arrival_is_due)
+CASE(test_new_command_is_due_for_its_consumer_only)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -106,7 +106,7 @@ CASE(test_inbox_store_first_arrival_is_due)
     assert_int_equal(next(w, "other"), 0);
 }
 
-CASE(test_inbox_store_trace_is_handed_over)
+CASE(test_trace_headers_are_passed_on_with_the_command)
 {
     struct inbox_arrival a = arrival(w, "1");
     struct inbox_row row;
@@ -125,7 +125,7 @@ CASE(test_inbox_store_trace_is_handed_over)
     postbag__finish(&w->selected);
 }
 
-CASE(test_inbox_store_same_content_is_counted_in_its_row)
+CASE(test_duplicate_is_counted_in_the_row_of_the_original)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -136,7 +136,7 @@ CASE(test_inbox_store_same_content_is_counted_in_its_row)
     assert_int_equal(temp_db_get(&w->t, "SELECT seen FROM inbox"), 3);
 }
 
-CASE(test_inbox_store_other_content_changes_nothing)
+CASE(test_same_id_with_other_content_is_a_conflict_and_changes_nothing)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -146,7 +146,7 @@ CASE(test_inbox_store_other_content_changes_nothing)
     assert_int_equal(temp_db_get(&w->t, "SELECT sum(seen) FROM inbox"), 1);
 }
 
-CASE(test_inbox_store_other_identity_gets_its_own_row)
+CASE(test_other_consumer_source_or_id_gets_its_own_row)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -161,8 +161,11 @@ CASE(test_inbox_store_other_identity_gets_its_own_row)
     assert_int_equal(put(w, &a), INBOX_NEW);
 }
 
-/* The bindings of one insert must not leak into the next row. */
-CASE(test_inbox_store_absent_fields_are_null)
+/*
+ * The first command sets every optional field, and the second sets none. The first
+ * one's bound values must not end up in the second one's row.
+ */
+CASE(test_absent_fields_are_stored_as_null)
 {
     struct inbox_arrival full = arrival(w, "1");
     struct inbox_arrival bare = arrival(w, "2");
@@ -197,7 +200,7 @@ CASE(test_inbox_store_absent_fields_are_null)
         1);
 }
 
-CASE(test_inbox_store_row_comes_back_as_a_command)
+CASE(test_stored_command_is_read_back_with_all_its_fields)
 {
     struct inbox_arrival a = arrival(w, "1");
     struct inbox_row row;
@@ -229,7 +232,7 @@ CASE(test_inbox_store_row_comes_back_as_a_command)
     postbag__finish(&w->selected);
 }
 
-CASE(test_inbox_store_done_forgets_payload_not_identity)
+CASE(test_done_command_loses_its_payload_but_keeps_its_id)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -250,7 +253,7 @@ CASE(test_inbox_store_done_forgets_payload_not_identity)
     assert_int_equal(put(w, &a), INBOX_CONFLICT);
 }
 
-CASE(test_inbox_store_outcome_of_finished_row_is_refused)
+CASE(test_done_command_cannot_be_marked_done_dead_or_for_retry)
 {
     put_keyed(w, "1", NULL);
     assert_int_equal(postbag__inbox_done(&w->t.db, 1, &w->now, 1), POSTBAG_OK);
@@ -267,7 +270,7 @@ CASE(test_inbox_store_outcome_of_finished_row_is_refused)
         1);
 }
 
-CASE(test_inbox_store_retry_waits_for_its_time)
+CASE(test_retry_is_not_due_before_its_delay_has_passed)
 {
     int64_t at = 0;
 
@@ -286,8 +289,11 @@ CASE(test_inbox_store_retry_waits_for_its_time)
         POSTBAG_ENOTFOUND);
 }
 
-/* The retry's deadline refers to the monotonic clock of an earlier boot. */
-CASE(test_inbox_store_retry_of_other_boot_is_due)
+/*
+ * A retry time is on the monotonic clock, so it means nothing after a reboot. The
+ * command is then due at once.
+ */
+CASE(test_retry_from_an_earlier_boot_is_due_at_once)
 {
     int64_t at;
 
@@ -301,7 +307,7 @@ CASE(test_inbox_store_retry_of_other_boot_is_due)
         POSTBAG_ENOTFOUND);
 }
 
-CASE(test_inbox_store_row_waits_only_for_older_rows_of_its_key)
+CASE(test_command_waits_only_for_older_commands_of_its_key)
 {
     put_keyed(w, "1", "k");
     put_keyed(w, "2", "k");
@@ -319,7 +325,7 @@ CASE(test_inbox_store_row_waits_only_for_older_rows_of_its_key)
     assert_int_equal(next(w, "c"), 2);
 }
 
-CASE(test_inbox_store_key_of_another_consumer_does_not_block)
+CASE(test_same_key_of_another_consumer_does_not_block_a_command)
 {
     struct inbox_arrival a = arrival(w, "1");
 
@@ -345,10 +351,11 @@ static int64_t steps_of_next(struct world *w, int64_t expected)
 }
 
 /*
- * Each key has a row that waits for a retry, and another row behind it. The search
- * must cost only a constant amount per row.
+ * Each of 1000 keys has one command that waits for a retry, and a second command
+ * that waits for the first. The search for a due command must skip them all in
+ * fewer than 50 SQLite VM steps per row.
  */
-CASE(test_inbox_store_next_behind_many_retries_is_found_soon)
+CASE(test_search_for_a_due_command_is_linear_in_the_waiting_rows)
 {
     enum { KEYS = 1000 };
 
@@ -363,7 +370,7 @@ CASE(test_inbox_store_next_behind_many_retries_is_found_soon)
     assert_int_equal(steps_of_next(w, 2 * KEYS + 1) < 2 * KEYS * 50, 1);
 }
 
-CASE(test_inbox_store_command_dead_on_arrival_is_not_due)
+CASE(test_command_dead_on_arrival_is_not_due)
 {
     struct inbox_arrival a = arrival(w, "1");
 

@@ -39,7 +39,7 @@ static const struct postbag_command whole = {
     .order = POSTBAG_ORDER_BACK,
 };
 
-PLAIN_CASE(test_command_copy_copies_every_field)
+PLAIN_CASE(test_copy_of_a_command_has_its_own_memory_for_every_field)
 {
     struct postbag_command c = whole;
     struct arena a = {0};
@@ -67,8 +67,11 @@ PLAIN_CASE(test_command_copy_copies_every_field)
     postbag__arena_free(&a);
 }
 
-/* The payload exceeds the arena's initial size, so the arena moves as it grows. */
-PLAIN_CASE(test_command_copy_of_a_large_one_is_whole)
+/*
+ * The copy is stored in the buffer `a`. This payload exceeds that buffer's initial
+ * size, so the buffer moves during the copy. All pointers must still be valid.
+ */
+PLAIN_CASE(test_copy_of_a_command_with_a_large_payload_is_complete)
 {
     enum { SIZE = 100000 };
     struct postbag_command c = whole;
@@ -87,7 +90,7 @@ PLAIN_CASE(test_command_copy_of_a_large_one_is_whole)
     postbag__arena_free(&a);
 }
 
-PLAIN_CASE(test_command_copy_keeps_absent_fields_null)
+PLAIN_CASE(test_absent_fields_stay_null_in_the_copy)
 {
     struct postbag_command c = {.consumer = "c", .source = "", .topic = "t"};
     struct arena a = {0};

@@ -13,7 +13,10 @@
 
 #define SCHEMA_SQL "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = "
 #define OF_INBOX " WHERE name = 'inbox'; PRAGMA writable_schema=OFF"
-/* Rewrites the table's definition so that any column accepts any value. */
+/*
+ * An SQL expression that rewrites the CREATE TABLE text in `sql`, so that every
+ * column accepts any value.
+ */
 #define LAX \
     "replace(replace(replace(replace(replace(replace(sql, ') STRICT', ')')," \
     " ' INTEGER,', ' BLOB,'), ' INTEGER NOT NULL', ' BLOB')," \
@@ -110,14 +113,17 @@ static void check_one(const char *set, const char *column)
     (void)tear_down(&state);
 }
 
-PLAIN_CASE(test_inbox_damage_is_dead_unhandled_and_blocks_nothing)
+PLAIN_CASE(test_damaged_command_becomes_dead_and_does_not_block_its_key)
 {
     for (size_t i = 0; i < sizeof(spoilt) / sizeof(spoilt[0]); i++)
         check_one(spoilt[i][0], spoilt[i][1]);
 }
 
-/* The next attempt overwrites due_ms and error, so damage there is harmless. */
-CASE_WITH(NULL, NULL, test_inbox_damage_of_a_retry_time_makes_it_due_now)
+/*
+ * The test damages the columns due_ms and error. The next attempt overwrites both,
+ * so the command need not become dead.
+ */
+CASE_WITH(NULL, NULL, test_command_with_a_damaged_retry_time_is_due_at_once)
 {
     struct inbox_world *w;
 
@@ -133,7 +139,7 @@ CASE_WITH(NULL, NULL, test_inbox_damage_of_a_retry_time_makes_it_due_now)
     (void)tear_down(state);
 }
 
-CASE_WITH(NULL, NULL, test_inbox_damage_is_not_requeued)
+CASE_WITH(NULL, NULL, test_damaged_command_cannot_be_requeued)
 {
     struct inbox_world *w;
     const struct postbag_inbox_choice one = {.arrival = 1};
@@ -153,7 +159,7 @@ CASE_WITH(NULL, NULL, test_inbox_damage_is_not_requeued)
     (void)tear_down(state);
 }
 
-CASE_WITH(NULL, NULL, test_inbox_damage_is_not_pulled)
+CASE_WITH(NULL, NULL, test_pulling_skips_a_damaged_command_and_makes_it_dead)
 {
     struct inbox_world *w;
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
@@ -182,10 +188,10 @@ CASE_WITH(NULL, NULL, test_inbox_damage_is_not_pulled)
 }
 
 /*
- * A deferred row is not selected for a handler, so its damage must be detected when
- * the deferral ends.
+ * A deferred command waits for a missing version of its key. It is not read for a
+ * handler meanwhile, so its damage must be detected when the wait ends.
  */
-CASE_WITH(NULL, NULL, test_inbox_damage_of_a_deferred_command_makes_it_dead)
+CASE_WITH(NULL, NULL, test_damaged_deferred_command_becomes_dead)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 10};
@@ -225,7 +231,7 @@ static int look(void *ctx, const struct postbag_inbox_row *row)
     return 0;
 }
 
-CASE_WITH(NULL, NULL, test_inbox_damage_is_listed)
+CASE_WITH(NULL, NULL, test_damaged_command_can_still_be_listed)
 {
     const struct postbag_inbox_filter all = {.struct_size = sizeof(all)};
     struct inbox_world *w;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A command's row must be on disk before its PUBACK, and with its effect. These
- * tests count the WAL's syncs while commands are accepted and handled.
+ * A command must be on disk before its PUBACK is sent. Its state `done` must reach
+ * the disk together with its effect. These tests check both by counting WAL syncs.
  */
 #include "wal_syncs.h"
 
@@ -20,10 +20,10 @@ static int64_t commands(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_inbox_sync_precedes_every_puback)
+CASE(test_command_is_synced_before_every_puback)
 {
-    assert_int_equal(
-        deliver(w, "0"), POSTBAG_OK); /* this also starts the WAL */
+    /* The first write also starts the WAL, so the test ignores its syncs. */
+    assert_int_equal(deliver(w, "0"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1"), POSTBAG_OK);
     assert_int_equal(wal_syncs, 1);
     /*
@@ -36,7 +36,7 @@ CASE(test_inbox_sync_precedes_every_puback)
     assert_int_equal(commands(w), 2);
 }
 
-CASE(test_inbox_commit_that_fails_is_not_acknowledged)
+CASE(test_command_is_not_acknowledged_if_its_commit_fails)
 {
     struct receiver_counts counts;
 
@@ -48,7 +48,7 @@ CASE(test_inbox_commit_that_fails_is_not_acknowledged)
     assert_int_equal(counts.accepted, 0);
 }
 
-CASE(test_inbox_done_is_synced_with_its_effect)
+CASE(test_state_done_is_synced_together_with_the_effect)
 {
     prove_handler(w);
     world_deliver(w, "1", NULL);
@@ -58,7 +58,7 @@ CASE(test_inbox_done_is_synced_with_its_effect)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_inbox_death_is_synced)
+CASE(test_state_dead_is_synced_when_a_command_is_rejected)
 {
     prove_handler(w);
     script.outcome = POSTBAG_REJECT;
@@ -69,7 +69,7 @@ CASE(test_inbox_death_is_synced)
     assert_int_equal(wal_syncs, 1);
 }
 
-CASE(test_inbox_retry_time_needs_no_sync)
+CASE(test_scheduling_a_retry_does_not_sync_the_wal)
 {
     prove_handler(w);
     script.outcome = POSTBAG_RETRY;

@@ -42,12 +42,19 @@ static int deliver(struct inbox_world *w, int number)
 
     (void)snprintf(id, sizeof(id), "%d", number);
     (void)snprintf(key, sizeof(key), "k%d", number % 4);
-    /* Use a new connection, because a refusal ends the previous one. */
+    /*
+     * Simulate a new connection. Once the receiver has refused a command, it
+     * refuses all later commands of the same connection.
+     */
     w->generation++;
     return postbag__receiver_accept(w->receiver, w->generation, &f);
 }
 
-/* Delivers unacknowledged commands, and at random repeats acknowledged ones. */
+/*
+ * Delivers the commands that are not yet acknowledged, and repeats some
+ * acknowledged ones at random. While SQL calls can fail, it also skips commands at
+ * random.
+ */
 static void deliver_some(struct inbox_world *w, char acked[COMMANDS])
 {
     for (int i = 0; i < COMMANDS; i++) {
@@ -108,7 +115,7 @@ static void live_once(uint64_t seed)
     world_free(w);
 }
 
-PLAIN_CASE(test_no_statement_commands_have_one_effect)
+PLAIN_CASE(test_each_command_has_one_effect_or_is_dead_despite_sql_failures)
 {
     run_lives("F16_statements_inbox", 15, live_once);
 }

@@ -2,7 +2,7 @@
 #include "inbox/versions/order.h"
 #include "unit.h"
 
-PLAIN_CASE(test_order_follows_from_the_two_versions)
+PLAIN_CASE(test_version_is_classified_by_comparing_it_with_the_previous_one)
 {
     static const struct {
         int64_t version, previous;
@@ -24,7 +24,7 @@ PLAIN_CASE(test_order_follows_from_the_two_versions)
         postbag__order_of(NULL, &all[0].previous), POSTBAG_ORDER_NONE);
 }
 
-PLAIN_CASE(test_order_is_refused_only_where_an_option_says_so)
+PLAIN_CASE(test_gap_repeat_or_step_back_is_refused_only_if_its_option_says_so)
 {
     static const struct {
         struct order_rules rules;
@@ -46,7 +46,7 @@ PLAIN_CASE(test_order_is_refused_only_where_an_option_says_so)
         }
 }
 
-PLAIN_CASE(test_order_rules_are_parsed_and_validated)
+PLAIN_CASE(test_version_options_are_parsed_and_validated)
 {
     struct order_rules r;
     struct postbag_fault why;

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Versions of keys, from their arrival to their handler. */
+/*
+ * Tests how a command's version is compared with the last version of its key, and
+ * what the handler is told about the result.
+ */
 #include "inbox/versions/versions.h"
 
 #include "inbox_versions.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 
-CASE(test_order_store_handler_receives_the_order_of_each_version)
+CASE(test_handler_is_told_how_each_version_relates_to_the_previous_one)
 {
     send_all(w, "12553");
     work(w);
@@ -19,10 +22,10 @@ CASE(test_order_store_handler_receives_the_order_of_each_version)
 }
 
 /*
- * A sender that restarts its versions steps back only once. It need not catch up
- * with its old version.
+ * The sender restarts its versions at 1 after version 9. Only version 1 is reported
+ * as a step back. Version 2 then counts as the next one, although it is below 9.
  */
-CASE(test_order_store_continues_from_a_version_that_went_back)
+CASE(test_versions_continue_from_a_version_that_went_back)
 {
     send_all(w, "912");
     work(w);
@@ -30,7 +33,7 @@ CASE(test_order_store_continues_from_a_version_that_went_back)
     expect_told(2, 2, 1, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_order_store_duplicate_does_not_change_the_version)
+CASE(test_duplicate_does_not_change_the_last_version_of_its_key)
 {
     send(w, "cmd/a", "k", "1", "x");
     send(w, "cmd/a", "k", "2", "y");
@@ -41,7 +44,7 @@ CASE(test_order_store_duplicate_does_not_change_the_version)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_order_store_keys_and_consumers_count_apart)
+CASE(test_versions_are_tracked_separately_per_key_and_consumer)
 {
     world_add(w, "b", "cmd/b", note, NULL);
     send(w, "cmd/a", "k", "1", "1");
@@ -57,7 +60,7 @@ CASE(test_order_store_keys_and_consumers_count_apart)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 3);
 }
 
-CASE(test_order_store_without_key_or_version_has_no_order)
+CASE(test_command_without_a_key_or_version_is_not_ordered)
 {
     send(w, "cmd/a", "k", "", "1");
     send(w, "cmd/a", NULL, "5", "2");
@@ -68,8 +71,11 @@ CASE(test_order_store_without_key_or_version_has_no_order)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 0);
 }
 
-/* Later versions are refused until the missing version has arrived. */
-CASE(test_order_store_gap_is_refused_until_it_is_filled)
+/*
+ * Versions 3 and 4 arrive before 2, so they are refused. After version 2, the
+ * sender sends 3 again, and it is accepted.
+ */
+CASE(test_later_versions_are_refused_until_the_missing_one_arrives)
 {
     static const struct order_rules rules = {.gap = ORDER_REFUSE};
 
@@ -84,7 +90,7 @@ CASE(test_order_store_gap_is_refused_until_it_is_filled)
     expect_told(2, 3, 2, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_order_store_repeat_and_back_are_refused)
+CASE(test_repeated_and_lower_versions_are_refused_if_configured)
 {
     static const struct order_rules rules = {
         .repeat = ORDER_REFUSE, .back = ORDER_REFUSE};
@@ -98,8 +104,11 @@ CASE(test_order_store_repeat_and_back_are_refused)
     expect_told(1, 6, 5, POSTBAG_ORDER_NEXT);
 }
 
-/* No handler runs for version 2, so version 3 follows a gap. */
-CASE(test_order_store_ignores_a_version_that_is_dead_on_arrival)
+/*
+ * The command with version 2 has no id, so it is stored as dead and never handled.
+ * The handler must therefore be told of a gap before version 3.
+ */
+CASE(test_version_of_a_command_that_is_dead_on_arrival_is_not_recorded)
 {
     const struct postbag_property p[] = {
         {"keyversion", "2"}, {"partitionkey", "k"}};
@@ -116,7 +125,7 @@ CASE(test_order_store_ignores_a_version_that_is_dead_on_arrival)
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-CASE(test_order_store_is_remembered_across_a_restart)
+CASE(test_last_version_of_a_key_survives_a_restart)
 {
     send(w, "cmd/a", "k", "1", "1");
     world_restart(w);
@@ -125,8 +134,11 @@ CASE(test_order_store_is_remembered_across_a_restart)
     expect_told(1, 3, 1, POSTBAG_ORDER_GAP);
 }
 
-/* This ensures that there are never more keys than commands. */
-CASE(test_order_store_key_is_forgotten_with_its_last_command)
+/*
+ * A key's row in inbox_key is deleted with the key's last command. So that table
+ * never has more rows than the inbox.
+ */
+CASE(test_last_version_is_deleted_with_the_last_command_of_its_key)
 {
     send_all(w, "12");
     temp_db_run(&w->t, "DELETE FROM inbox WHERE key_version = 1");
@@ -136,8 +148,12 @@ CASE(test_order_store_key_is_forgotten_with_its_last_command)
     assert_int_equal(temp_db_get(&w->t, "SELECT count(*) FROM inbox_key"), 0);
 }
 
-/* Otherwise the missing version would be treated as the key's first. */
-CASE(test_order_store_key_is_kept_while_a_command_is_deferred)
+/*
+ * Version 3 waits for version 2 while the command with version 1 is deleted. The
+ * key's last version must stay on record, or version 2 would count as the key's
+ * first.
+ */
+CASE(test_last_version_is_kept_while_a_command_of_its_key_is_deferred)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -154,7 +170,7 @@ CASE(test_order_store_key_is_kept_while_a_command_is_deferred)
         expect_told(i, i + 1, i, POSTBAG_ORDER_NEXT);
 }
 
-CASE(test_order_store_key_is_forgotten_once_none_waits)
+CASE(test_last_version_is_deleted_once_no_deferred_command_needs_it)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commands that the application pulls: their order, their transaction, their
- * replies, and a worker that runs alongside.
+ * Tests commands that the application pulls, that is, fetches itself with
+ * postbag_inbox_next. The tests cover their order, their transactions and their
+ * replies, and a worker that runs handlers at the same time.
  */
 #include "pullers.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct pullers *p, name)
 
-/* ---- next and done ----------------------------------------------------- */
+/* ---- postbag_inbox_next and postbag_inbox_done ------------------------- */
 
-CASE(test_pull_effect_and_mark_commit_together)
+CASE(test_effect_and_state_done_commit_together)
 {
     world_deliver(p->world, "1", NULL);
     assert_ok(postbag_begin(p->w[0]));
@@ -71,7 +72,7 @@ static void expect_all_parts(const struct postbag_command *c)
     assert_true(c->received_ms == INT64_C(1800000000000));
 }
 
-CASE(test_pull_command_stays_valid_until_the_next_pull)
+CASE(test_pulled_command_stays_valid_until_the_next_pull)
 {
     char consumer[] = "p";
 
@@ -90,7 +91,7 @@ CASE(test_pull_command_stays_valid_until_the_next_pull)
     assert_null(p->cmd.response_topic);
 }
 
-CASE(test_pull_keeps_the_order_of_a_key)
+CASE(test_commands_of_one_key_are_pulled_in_order)
 {
     world_deliver(p->world, "1", "k");
     world_deliver(p->world, "2", "k");
@@ -105,7 +106,7 @@ CASE(test_pull_keeps_the_order_of_a_key)
     assert_string_equal(effects(p), "3 1 2");
 }
 
-CASE(test_pull_next_leaves_no_transaction_open)
+CASE(test_pulling_a_command_leaves_no_transaction_open)
 {
     world_deliver(p->world, "1", NULL);
     expect_next(p, "1");
@@ -114,7 +115,7 @@ CASE(test_pull_next_leaves_no_transaction_open)
 }
 
 /* Both writers fetch the command before either begins a transaction. */
-CASE(test_pull_only_one_of_two_writers_can_mark_it_done)
+CASE(test_only_one_of_two_writers_can_mark_a_command_done)
 {
     int64_t arrival;
 
@@ -134,7 +135,7 @@ CASE(test_pull_only_one_of_two_writers_can_mark_it_done)
     assert_string_equal(row_is(p, "state, attempts"), "done|1");
 }
 
-CASE(test_pull_done_needs_the_transaction_of_its_effect)
+CASE(test_marking_a_command_done_needs_an_open_transaction)
 {
     world_deliver(p->world, "1", NULL);
     expect_next(p, "1");
@@ -156,7 +157,7 @@ static int reply(struct pullers *p)
     return postbag_reply(p->w[0], &p->cmd, &m, NULL);
 }
 
-CASE(test_pull_reply_commits_and_is_repeated)
+CASE(test_reply_commits_with_the_command_and_is_resent_for_a_duplicate)
 {
     deliver_all_parts(p);
     for (int is_good = 0; is_good < 2; is_good++) {
@@ -177,7 +178,7 @@ CASE(test_pull_reply_commits_and_is_repeated)
         "re/1|ok|2|1");
 }
 
-CASE(test_pull_reply_to_a_forbidden_topic_is_refused)
+CASE(test_reply_to_a_forbidden_topic_is_refused)
 {
     deliver_all_parts(p);
     assert_ok(postbag_begin(p->w[0]));
@@ -187,7 +188,7 @@ CASE(test_pull_reply_to_a_forbidden_topic_is_refused)
     postbag_rollback(p->w[0]);
 }
 
-CASE(test_pull_writer_without_topics_gives_no_reply)
+CASE(test_writer_without_reply_topics_cannot_reply)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .db = p->db[0],
@@ -209,7 +210,7 @@ CASE(test_pull_writer_without_topics_gives_no_reply)
 
 /* ---- pulling alongside the worker -------------------------------------- */
 
-CASE(test_pull_worker_skips_pulled_consumers)
+CASE(test_worker_skips_the_commands_of_consumers_without_a_handler)
 {
     world_deliver(p->world, "1", NULL);
     assert_int_equal(world_run_one(p->world), 0);
@@ -231,7 +232,7 @@ static void deliver_version(
         postbag__receiver_accept(p->world->receiver, p->world->generation, &f));
 }
 
-CASE(test_pull_worker_ends_a_deferral_that_timed_out)
+CASE(test_deferred_command_can_be_pulled_after_the_worker_times_it_out)
 {
     p->world->consumers.list[0].versions = (struct order_rules){
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 10};
@@ -248,7 +249,7 @@ CASE(test_pull_worker_ends_a_deferral_that_timed_out)
 
 /* ---- invalid calls ----------------------------------------------------- */
 
-CASE(test_pull_refuses_null_and_unknown_struct_sizes)
+CASE(test_null_arguments_and_unknown_struct_sizes_are_refused)
 {
     const struct postbag_put_off how = {0};
     struct {
@@ -270,8 +271,11 @@ CASE(test_pull_refuses_null_and_unknown_struct_sizes)
         postbag_inbox_put_off(NULL, 1, NULL, NULL), POSTBAG_EINVAL);
 }
 
-/* An older program passes a smaller struct. Nothing beyond it may be written. */
-CASE(test_pull_fills_an_older_struct)
+/*
+ * A program built with an older header passes a smaller `struct postbag_command`.
+ * The library must not write beyond its struct_size.
+ */
+CASE(test_pull_does_not_write_beyond_an_older_and_smaller_struct)
 {
     world_deliver(p->world, "1", NULL);
     memset(&p->cmd, 0, sizeof(p->cmd));

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Pulled commands that are postponed, dead or expired, or that a crashed process
- * leaves unfinished.
+ * Tests commands that the application fetches with postbag_inbox_next and does not
+ * complete. It postpones them with postbag_inbox_put_off, or they expire, or the
+ * process crashes.
  */
 #include "pullers.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct pullers *p, name)
 
-CASE(test_pull_put_off_uses_an_attempt_and_backs_off)
+CASE(test_postponing_a_command_uses_an_attempt_and_backs_off)
 {
     const struct postbag_put_off how = {.struct_size = sizeof(how),
         .why = "jammed\n",
@@ -30,14 +31,15 @@ CASE(test_pull_put_off_uses_an_attempt_and_backs_off)
     assert_ok(postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, NULL));
     assert_string_equal(
         row_is(p, "attempts, due_ms - 61000, error"), "2|80|jammed?");
-    p->world->boot++; /* a retry time of an earlier boot is due at once */
+    /* Simulate a reboot, after which a postponed command is due at once. */
+    p->world->boot++;
     leave(p);
     connect_one(p, 0);
     connect_one(p, 1);
     expect_next(p, "1");
 }
 
-CASE(test_pull_put_off_beyond_an_options_range_is_refused)
+CASE(test_postponing_with_an_option_out_of_range_is_refused)
 {
     static const struct {
         struct postbag_put_off how;
@@ -62,7 +64,7 @@ CASE(test_pull_put_off_beyond_an_options_range_is_refused)
     assert_string_equal(row_is(p, "state, attempts"), "due|0");
 }
 
-CASE(test_pull_last_attempt_is_dead)
+CASE(test_postponing_the_last_attempt_makes_the_command_dead)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 2};
@@ -82,7 +84,7 @@ CASE(test_pull_last_attempt_is_dead)
         POSTBAG_ENOTFOUND);
 }
 
-CASE(test_pull_for_good_is_dead_at_once)
+CASE(test_flag_for_good_makes_the_command_dead_at_once)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .for_good = 1, .why = "no such valve"};
@@ -99,7 +101,7 @@ CASE(test_pull_for_good_is_dead_at_once)
     serve(p, "2");
 }
 
-CASE(test_pull_put_off_is_refused_inside_a_transaction)
+CASE(test_postponing_is_refused_inside_a_transaction)
 {
     world_deliver(p->world, "1", NULL);
     assert_ok(postbag_begin(p->w[0]));
@@ -133,7 +135,7 @@ static void live_until(struct pullers *p, enum point end)
     connect_one(p, 1);
 }
 
-CASE(test_pull_crash_at_each_point_leaves_one_effect)
+CASE(test_command_has_one_effect_wherever_the_process_crashes)
 {
     static const char *const ids[POINTS] = {"0", "1", "2", "3"};
 
@@ -148,10 +150,11 @@ CASE(test_pull_crash_at_each_point_leaves_one_effect)
 }
 
 /*
- * The application postpones the command before slow work. That counts an attempt
- * and hides the command from other writers, but it can still be marked done.
+ * An application may postpone a command before it starts slow work on it. That
+ * counts an attempt and hides the command from other writers. The application can
+ * still mark the command done afterwards.
  */
-CASE(test_pull_postponed_command_can_still_be_marked_done)
+CASE(test_postponed_command_can_still_be_marked_done)
 {
     struct postbag_command none = {.struct_size = sizeof(none)};
 
@@ -166,7 +169,7 @@ CASE(test_pull_postponed_command_can_still_be_marked_done)
     assert_string_equal(row_is(p, "state, due_ms, error"), "done|NULL|NULL");
 }
 
-CASE(test_pull_crash_loop_makes_the_command_dead)
+CASE(test_postponing_before_the_work_makes_a_crashing_command_dead)
 {
     const struct postbag_put_off how = {
         .struct_size = sizeof(how), .max_attempts = 3};
@@ -178,7 +181,8 @@ CASE(test_pull_crash_loop_makes_the_command_dead)
         expect_next(p, "1");
         assert_ok(
             postbag_inbox_put_off(p->w[0], p->cmd.arrival, &how, &is_dead));
-        begun += !is_dead; /* the work begins, and the process crashes */
+        /* Unless the command is dead, the application starts work and crashes. */
+        begun += !is_dead;
         world_pass_ms(p->world, 10000);
     }
     assert_int_equal(begun, 2);
@@ -205,7 +209,7 @@ static void deliver_for(struct pullers *p, const char *id, uint32_t s)
     "SELECT count(*) FROM inbox WHERE state = 'dead' AND attempts = 0" \
     " AND error LIKE 'expired%%'"
 
-CASE(test_pull_expired_is_dead_in_the_open_transaction)
+CASE(test_expired_command_becomes_dead_within_the_callers_transaction)
 {
     deliver_for(p, "1", 10);
     deliver_for(p, "2", 20);
@@ -221,7 +225,7 @@ CASE(test_pull_expired_is_dead_in_the_open_transaction)
     assert_int_equal(sql_get(p->db[0], DEAD_ROWS), 1);
 }
 
-CASE(test_pull_expired_is_dead_also_without_a_transaction)
+CASE(test_expired_command_becomes_dead_even_without_a_transaction)
 {
     deliver_for(p, "1", 10);
     deliver_for(p, "2", 10);
@@ -232,7 +236,7 @@ CASE(test_pull_expired_is_dead_also_without_a_transaction)
     assert_int_equal(sql_get(p->db[1], DEAD_ROWS), 2);
 }
 
-/* ---- a long queue behind a retry ---- */
+/* ---- many commands wait for a postponed command of the same key ---- */
 
 static void block_a_key(struct pullers *p)
 {
@@ -254,7 +258,7 @@ static void finish_first(struct postbag_writer *w)
     assert_ok(postbag_commit(w));
 }
 
-CASE(test_pull_returns_to_a_retry_that_is_due)
+CASE(test_postponed_command_is_pulled_first_once_it_is_due)
 {
     block_a_key(p);
     world_pass_ms(p->world, 1000);
@@ -262,7 +266,7 @@ CASE(test_pull_returns_to_a_retry_that_is_due)
     serve(p, "2");
 }
 
-CASE(test_pull_follows_a_retry_by_another_writer)
+CASE(test_key_continues_after_another_writer_finishes_its_retry)
 {
     block_a_key(p);
     world_pass_ms(p->world, 1000);
@@ -270,14 +274,14 @@ CASE(test_pull_follows_a_retry_by_another_writer)
     serve(p, "2");
 }
 
-CASE(test_pull_follows_a_command_that_is_done_early)
+CASE(test_key_continues_if_its_postponed_command_is_done_early)
 {
     block_a_key(p);
     finish_first(p->w[0]);
     serve(p, "2");
 }
 
-CASE(test_pull_returns_a_command_again_after_a_rollback)
+CASE(test_command_is_pulled_again_after_a_rollback)
 {
     block_a_key(p);
     world_deliver(p->world, "a", NULL);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* QoS 0 commands that cannot be stored at once, because the inbox is full. */
+/*
+ * Tests QoS 0 commands that arrive while the inbox is full. The broker will not
+ * send them again, so the engine queues them in memory.
+ */
 #include "command_desk.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
@@ -12,7 +15,10 @@ static unsigned arrived_qos(struct postbag_transport *t)
     return qos;
 }
 
-/* The inbox has room for one command, and "first" takes it. */
+/*
+ * Opens an engine whose inbox has room for one command, and fills the inbox with
+ * the command "first".
+ */
 static struct desk *open_full(void **state)
 {
     struct desk *d = *state;
@@ -49,7 +55,8 @@ CASE(test_queued_commands_keep_their_order_and_content)
         .property_count = COUNT(p)};
 
     assert_ok(arrive(d, &f));
-    memset(text, 'x', 6); /* the frame was only borrowed */
+    /* Overwrite the frame's strings, to check that the engine has copied them. */
+    memset(text, 'x', 6);
     work_all(d);
     assert_ok(deliver(d, "cmd/a", "{\"id\":\"third\"}"));
     step_ms(d, 3000);
@@ -95,7 +102,7 @@ static int deliver_id(
     return arrive(d, &f);
 }
 
-CASE(test_commands_beyond_a_mebibyte_are_lost_and_counted)
+CASE(test_commands_beyond_a_mebibyte_of_queue_are_lost_and_counted)
 {
     struct desk *d = *state;
 
@@ -112,7 +119,7 @@ CASE(test_commands_beyond_a_mebibyte_are_lost_and_counted)
     assert_int_equal(times_logged("a QoS 0 command on cmd/a is lost"), 1);
 }
 
-CASE(test_the_wait_counts_against_the_expiry)
+CASE(test_time_in_the_queue_counts_towards_the_expiry_of_a_command)
 {
     struct desk *d = open_full(state);
 
@@ -129,7 +136,7 @@ CASE(test_the_wait_counts_against_the_expiry)
     assert_has(lines, "it expired before it could be stored");
 }
 
-CASE(test_a_close_stores_what_fits_and_logs_the_rest)
+CASE(test_closing_stores_queued_commands_that_fit_and_logs_the_rest)
 {
     struct desk *d = open_full(state);
 

@@ -56,7 +56,7 @@ static int64_t rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_receiver_accepted_command_is_stored_whole)
+CASE(test_accepted_command_is_stored_with_all_its_fields)
 {
     const struct postbag_property p[] = {{"id", "7"}, {"source", "/scada"},
         {"partitionkey", "valve"}, {"keyversion", "12"},
@@ -90,7 +90,7 @@ CASE(test_receiver_accepted_command_is_stored_whole)
         1);
 }
 
-CASE(test_receiver_payload_is_text_only_if_marked_and_valid)
+CASE(test_payload_is_stored_as_text_only_if_marked_and_valid_utf8)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     struct postbag_frame f = {.topic = "cmd/x",
@@ -107,7 +107,7 @@ CASE(test_receiver_payload_is_text_only_if_marked_and_valid)
         2);
 }
 
-CASE(test_receiver_invalid_keyversion_is_ignored)
+CASE(test_invalid_keyversion_property_is_ignored)
 {
     static const char *const odd[] = {"", "x", "1x", "99999999999999999999"};
 
@@ -126,7 +126,7 @@ CASE(test_receiver_invalid_keyversion_is_ignored)
         4);
 }
 
-CASE(test_receiver_duplicate_is_one_row_seen_twice)
+CASE(test_duplicate_is_counted_in_the_row_of_the_original)
 {
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
@@ -136,8 +136,11 @@ CASE(test_receiver_duplicate_is_one_row_seen_twice)
     assert_int_equal(counts(w).duplicates, 1);
 }
 
-/* If a duplicate wrote nothing, SQLite would commit without a sync. */
-CASE(test_receiver_duplicate_is_a_write)
+/*
+ * A duplicate must change the database. If it wrote nothing, SQLite would commit
+ * without a sync, and the PUBACK could precede the first copy's write to disk.
+ */
+CASE(test_duplicate_causes_a_database_write)
 {
     int64_t before;
 
@@ -147,7 +150,7 @@ CASE(test_receiver_duplicate_is_a_write)
     assert_true(temp_db_get(&w->t, "PRAGMA data_version") != before);
 }
 
-CASE(test_receiver_conflict_is_stored_as_dead)
+CASE(test_same_id_with_other_content_is_stored_as_dead)
 {
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
     assert_int_equal(deliver(w, "1", "close"), POSTBAG_OK);
@@ -169,7 +172,7 @@ CASE(test_receiver_conflict_is_stored_as_dead)
     assert_int_equal(counts(w).duplicates, 1);
 }
 
-CASE(test_receiver_without_id_is_one_dead_row)
+CASE(test_repeated_command_without_an_id_is_stored_once_as_dead)
 {
     const struct postbag_frame f = {
         .topic = "cmd/x", .payload = "open", .payload_len = 4};
@@ -196,7 +199,7 @@ static void reopen(
     world_open_receiver(w, 100);
 }
 
-CASE(test_receiver_without_id_is_handled_as_configured)
+CASE(test_command_without_an_id_follows_option_no_identity)
 {
     const struct postbag_frame f = {
         .topic = "cmd/x", .payload = "open", .payload_len = 4};
@@ -221,8 +224,11 @@ CASE(test_receiver_without_id_is_handled_as_configured)
         2);
 }
 
-/* A configured location may give different commands the same id. */
-CASE(test_receiver_same_topic_segment_with_other_content_is_a_conflict)
+/*
+ * With `identity = topic:2`, the id is the second topic level. So all three
+ * commands below have the same id, "x".
+ */
+CASE(test_same_id_from_the_topic_with_other_content_is_a_conflict)
 {
     reopen(w, "topic:2", "dead");
     assert_int_equal(deliver(w, "1", "open"), POSTBAG_OK);
@@ -236,7 +242,7 @@ CASE(test_receiver_same_topic_segment_with_other_content_is_a_conflict)
         1);
 }
 
-CASE(test_receiver_oversized_command_is_dead_without_its_payload)
+CASE(test_oversized_command_is_stored_as_dead_without_its_payload)
 {
     char payload[1002];
 
@@ -254,7 +260,7 @@ CASE(test_receiver_oversized_command_is_dead_without_its_payload)
         1000);
 }
 
-CASE(test_receiver_each_matching_consumer_has_a_row)
+CASE(test_each_matching_consumer_gets_its_own_row)
 {
     assert_int_equal(world_deliver_on(w, "cmd/a", "1", NULL, "go"), POSTBAG_OK);
     assert_int_equal(
@@ -267,7 +273,7 @@ CASE(test_receiver_each_matching_consumer_has_a_row)
     assert_int_equal(counts(w).accepted, 3);
 }
 
-CASE(test_receiver_unmatched_is_counted_not_stored)
+CASE(test_command_that_matches_no_consumer_is_counted_but_not_stored)
 {
     assert_int_equal(world_deliver_on(w, "other", "1", NULL, "go"), POSTBAG_OK);
     assert_int_equal(rows(w), 0);
@@ -282,8 +288,11 @@ static int64_t real_ms(void)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-/* The limit applies only to the wait for the lock, so allow for a busy machine. */
-CASE(test_receiver_busy_database_is_nack_in_time)
+/*
+ * The receiver waits at most 100 ms for the write lock. Its other work has no time
+ * limit, so the test allows 1 s in case the machine is busy.
+ */
+CASE(test_command_is_refused_promptly_if_the_database_is_locked)
 {
     int64_t began;
 
@@ -297,8 +306,11 @@ CASE(test_receiver_busy_database_is_nack_in_time)
     assert_int_equal(counts(w).accepted, 0);
 }
 
-/* Later commands on the same connection must not overtake the refused one. */
-CASE(test_receiver_after_nack_refuses_the_rest_of_the_connection)
+/*
+ * After refusing a command, the receiver refuses all later commands of the same
+ * connection (number 7 here). Otherwise they would overtake the refused command.
+ */
+CASE(test_later_commands_of_a_connection_are_refused_after_a_refusal)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     const struct postbag_frame f = {
@@ -315,7 +327,7 @@ CASE(test_receiver_after_nack_refuses_the_rest_of_the_connection)
     assert_int_equal(rows(w), 1);
 }
 
-CASE(test_receiver_broken_table_is_nack)
+CASE(test_command_is_refused_if_its_insert_fails)
 {
     temp_db_run(&w->t, "CREATE TRIGGER no BEFORE INSERT ON inbox BEGIN"
                        " SELECT RAISE(ABORT, 'no'); END");
@@ -332,7 +344,7 @@ static void expect_woken(struct postbag_wake *const wakes[2], unsigned reason)
         assert_int_equal(port->wait(port->ctx, wakes[i], 0), reason);
 }
 
-CASE(test_receiver_new_command_wakes_the_workers)
+CASE(test_new_command_wakes_the_workers)
 {
     struct postbag_wake *wakes[2];
     struct inbox_config c = {.db_path = w->t.path,
@@ -370,10 +382,11 @@ CASE(test_receiver_reports_a_missing_database)
 }
 
 /*
- * The worker commits back to back. On a busy machine, a receiver that did not queue
- * at the gate would never find the write lock free.
+ * The gate is the lock at which the engine's threads queue to write to the
+ * database. The worker commits one handler after another. On a busy machine, a
+ * receiver that bypassed the gate would never find SQLite's write lock free.
  */
-CASE(test_receiver_waits_for_its_turn_at_the_gate)
+CASE(test_command_is_refused_while_another_thread_has_the_turn_to_write)
 {
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);
@@ -386,7 +399,7 @@ CASE(test_receiver_waits_for_its_turn_at_the_gate)
     w->shared.gate = NULL;
 }
 
-CASE(test_receiver_leaves_the_gate_after_success_and_failure)
+CASE(test_other_threads_can_write_after_a_stored_or_refused_command)
 {
     assert_int_equal(
         w->port.gate_new(w->port.ctx, &w->shared.gate), POSTBAG_OK);

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The receiver's process is killed; two receivers take the same command. */
+/*
+ * Tests the receiver, which stores incoming commands. In some tests its process is
+ * killed. In another, two receivers get the same commands at once.
+ */
 #include "inbox_world.h"
 
 #include <pthread.h>
@@ -58,9 +61,9 @@ static void crash(void *ctx, const char *point)
 }
 
 /*
- * Accepts one command in a child process, which is killed at the hook point.
- * Returns the wait status. A surviving child exits with 0 if it acknowledged the
- * command.
+ * Delivers one command to a receiver in a child process. The child is killed when
+ * it reaches the hook named `point`. Returns the child's wait status. A child that
+ * survives exits with 0 if it acknowledged the command.
  */
 static int accept_and_die(struct inbox_world *w, const char *point)
 {
@@ -84,7 +87,7 @@ static int accept_and_die(struct inbox_world *w, const char *point)
     return status;
 }
 
-CASE(test_receiver_killed_before_commit_has_stored_nothing)
+CASE(test_crash_before_the_commit_stores_no_command)
 {
     int status = accept_and_die(*state, "accept.stored");
 
@@ -92,7 +95,7 @@ CASE(test_receiver_killed_before_commit_has_stored_nothing)
     assert_int_equal(rows(*state), 0);
 }
 
-CASE(test_receiver_killed_after_commit_has_stored_all)
+CASE(test_crash_after_the_commit_keeps_the_command)
 {
     int status = accept_and_die(*state, "accept.committed");
 
@@ -100,7 +103,7 @@ CASE(test_receiver_killed_after_commit_has_stored_all)
     assert_int_equal(rows(*state), 1);
 }
 
-CASE(test_receiver_acknowledged_command_outlives_its_process)
+CASE(test_acknowledged_command_is_still_stored_after_the_process_exits)
 {
     int status = accept_and_die(*state, "nowhere");
 
@@ -119,7 +122,10 @@ struct racer {
     int failed;
 };
 
-/* Both threads deliver each id at the same time. */
+/*
+ * The body of each of the two threads. A barrier makes both deliver the same
+ * command id at the same time.
+ */
 static void *race(void *arg)
 {
     struct racer *me = arg;
@@ -139,7 +145,7 @@ static void *race(void *arg)
 }
 
 CASE_OF(set_up, tear_down, struct inbox_world *w,
-    test_receiver_two_at_once_make_one_row_of_an_id)
+    test_two_concurrent_receivers_store_each_id_once)
 {
     pthread_barrier_t line;
     struct racer racers[2];

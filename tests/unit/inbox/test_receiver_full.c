@@ -4,7 +4,10 @@
 
 #define CASE(name) CASE_OF(set_up_full, tear_down, struct inbox_world *w, name)
 
-/* The topic cmd/x matches only consumer c. The topic cmd/a matches a and c. */
+/*
+ * Adds the consumer "c". A command on cmd/x then goes only to "c". A command on
+ * cmd/a goes to both "a" and "c".
+ */
 static int set_up_full(void **state)
 {
     int err = set_up(state);
@@ -23,7 +26,7 @@ static int64_t rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_receiver_full_inbox_is_nack_until_there_is_room)
+CASE(test_full_inbox_refuses_a_new_command_until_there_is_room)
 {
     const struct postbag_property p[] = {{"id", "4"}};
     const struct postbag_frame f = {
@@ -33,7 +36,7 @@ CASE(test_receiver_full_inbox_is_nack_until_there_is_room)
     assert_int_equal(deliver(w, "1", "x"), POSTBAG_OK);
     assert_int_equal(deliver(w, "2", "x"), POSTBAG_OK);
     assert_int_equal(deliver(w, "3", "x"), POSTBAG_OK);
-    /* a duplicate needs no room */
+    /* A duplicate needs no new row, so the full inbox accepts it. */
     assert_int_equal(deliver(w, "3", "x"), POSTBAG_OK);
     assert_int_equal(
         postbag__receiver_accept(w->receiver, 2, &f), POSTBAG_EFULL);
@@ -44,10 +47,11 @@ CASE(test_receiver_full_inbox_is_nack_until_there_is_room)
 }
 
 /*
- * A frame for two consumers is stored even if only one row fits. Otherwise a frame
- * for more consumers than inbox_max_rows would be redelivered for ever.
+ * A command that matches two consumers needs two rows. Both are stored even if only
+ * one fits. Otherwise a command that matches more consumers than inbox_max_rows
+ * would never fit, and the broker would redeliver it for ever.
  */
-CASE(test_receiver_stores_a_frame_for_all_consumers_if_one_fits)
+CASE(test_command_is_stored_for_all_consumers_if_one_row_fits)
 {
     temp_db_run(&w->t, "UPDATE inbox_sum SET max_rows = 3");
     assert_int_equal(world_deliver_on(w, "cmd/a", "1", NULL, "go"), POSTBAG_OK);
@@ -58,8 +62,11 @@ CASE(test_receiver_stores_a_frame_for_all_consumers_if_one_fits)
     assert_int_equal(rows(w), 4);
 }
 
-/* Done and dead commands, even if dead on arrival, do not count for the limit. */
-CASE(test_receiver_finished_commands_take_no_room)
+/*
+ * The limit does not count commands that are done or dead. That includes
+ * `nameless`, which is stored as dead because it has no id.
+ */
+CASE(test_done_and_dead_commands_do_not_count_against_the_limit)
 {
     const struct postbag_frame nameless = {.topic = "cmd/x"};
 
@@ -76,14 +83,15 @@ CASE(test_receiver_finished_commands_take_no_room)
 }
 
 /*
- * The last command may exceed the limit. Otherwise a command larger than the limit
- * would be redelivered for ever.
+ * A command is accepted while the inbox is below max_bytes, even if it takes the
+ * inbox above that limit. Otherwise a command larger than the limit would be
+ * redelivered for ever.
  */
-CASE(test_receiver_bytes_are_bounded)
+CASE(test_new_command_is_refused_once_the_byte_limit_is_reached)
 {
     temp_db_run(&w->t, "UPDATE inbox_sum SET max_bytes = 5");
     assert_int_equal(deliver(w, "1", "123456789"), POSTBAG_OK);
-    /* a duplicate needs no room */
+    /* A duplicate adds no bytes, so the full inbox accepts it. */
     assert_int_equal(deliver(w, "1", "123456789"), POSTBAG_OK);
     assert_int_equal(deliver(w, "2", ""), POSTBAG_EFULL);
     temp_db_run(&w->t,

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The receiver's log messages. */
+/* Tests what the receiver logs about the commands that it stores as dead. */
 #include "inbox_world.h"
 
 static enum postbag_outcome never(
@@ -20,7 +20,10 @@ static void keep_lines(void *ctx, const struct postbag_log_line *line)
     (void)strcat(lines, "\n");
 }
 
-/* Each line counts the commands since the last one. Closing logs the remainder. */
+/*
+ * Each log line gives the number of dead commands since the previous line. Closing
+ * the receiver logs those that have not been reported yet.
+ */
 PLAIN_CASE(test_receiver_logs_dead_commands_once_a_minute)
 {
     enum { MINUTE_US = 60 * 1000 * 1000 };

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Eight receivers, two threads in each of four processes, get the same command at
- * the same time. As a negative control, eight threads check and then insert.
+ * the same time. It must be stored once. A deliberately unsafe variant, which
+ * selects and then inserts, shows that the test can detect a race.
  */
 #include "inbox_world.h"
 
@@ -77,11 +78,12 @@ static void accept_all(struct inbox_world *w, struct track *track)
     postbag__receiver_close(r);
 }
 
-/* ---- the control ------------------------------------------------------- */
+/* ---- an unsafe variant, to show that the test detects a race ----------- */
 
 /*
- * Runs SELECT and then INSERT, without a unique constraint. The barrier makes all
- * threads select before any inserts, so the race also occurs on a busy machine.
+ * Stores an id unsafely on purpose: it runs SELECT and then INSERT, without a
+ * unique constraint. The barrier lets all threads select before any thread inserts,
+ * so the race occurs even on a busy machine.
  */
 static int look_and_insert(struct db *db, struct track *track, int number)
 {
@@ -186,7 +188,7 @@ static void end_track(struct track *track)
     (void)munmap(track, sizeof(*track));
 }
 
-PLAIN_CASE(test_receiver_eight_at_once_make_one_effect_of_an_id)
+PLAIN_CASE(test_command_has_one_effect_if_eight_receivers_get_it_at_once)
 {
     struct inbox_world *w = world_new();
     struct track *track = new_track();
@@ -210,7 +212,7 @@ PLAIN_CASE(test_receiver_eight_at_once_make_one_effect_of_an_id)
     world_free(w);
 }
 
-PLAIN_CASE(test_receiver_race_shows_a_select_before_the_insert)
+PLAIN_CASE(test_race_is_detected_if_threads_select_and_then_insert)
 {
     struct inbox_world *w = world_new();
     struct track *track = new_track();

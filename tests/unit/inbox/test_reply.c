@@ -9,7 +9,10 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct inbox_world *w, name)
 
-/* The handler's reply and outcome, and the result of postbag_reply. */
+/*
+ * The handler sends the reply `m` and returns `outcome`. It stores the result of
+ * postbag_reply in `err`.
+ */
 struct answer {
     struct postbag_message m;
     enum postbag_outcome outcome;
@@ -72,7 +75,10 @@ static int64_t outbox_rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM outbox");
 }
 
-/* Asserts the value of a header of the only reply. NULL means that it is absent. */
+/*
+ * Asserts that the header `name` of the only reply in the outbox has this value. If
+ * `value` is NULL, the header must be absent.
+ */
 static void expect_header(
     struct inbox_world *w, const char *name, const char *value)
 {
@@ -113,14 +119,14 @@ CASE(test_reply_is_undone_with_its_transaction)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-CASE(test_reply_without_correlation_has_none)
+CASE(test_reply_has_no_correlation_data_if_the_command_had_none)
 {
     assert_int_equal(ask(w, "re/1", NULL, 0), POSTBAG_OK);
     expect_header(w, "correlation_data", NULL);
     expect_header(w, "correlation_data_hex", NULL);
 }
 
-CASE(test_reply_unprintable_correlation_is_hex)
+CASE(test_unprintable_correlation_data_is_stored_as_hex)
 {
     static const struct {
         const char *bytes;
@@ -159,7 +165,7 @@ CASE(test_reply_unprintable_correlation_is_hex)
     }
 }
 
-CASE(test_reply_own_headers_win)
+CASE(test_headers_set_by_the_handler_override_those_of_the_command)
 {
     reply.m.headers = "{\"traceparent\":\"mine\",\"subject\":\"valve\"}";
     assert_int_equal(ask(w, "answers/x/res", "c-1", 3), POSTBAG_OK);
@@ -182,7 +188,7 @@ CASE(test_reply_headers_must_be_an_object)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-CASE(test_reply_to_other_topics_is_refused)
+CASE(test_reply_to_a_topic_outside_reply_topics_is_refused)
 {
     static const char *const all[] = {
         "other", "answers/x", "answers/x/y/res", "re/+", "re/#", "$SYS/re"};
@@ -195,7 +201,7 @@ CASE(test_reply_to_other_topics_is_refused)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-CASE(test_reply_is_refused_where_nothing_is_allowed)
+CASE(test_reply_is_refused_if_reply_topics_is_not_set)
 {
     postbag__worker_close(w->worker);
     world_open_worker(w, NULL);
@@ -203,7 +209,7 @@ CASE(test_reply_is_refused_where_nothing_is_allowed)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-CASE(test_reply_without_response_topic_is_not_found)
+CASE(test_reply_without_a_response_topic_returns_enotfound)
 {
     assert_int_equal(ask(w, NULL, NULL, 0), POSTBAG_ENOTFOUND);
 }
@@ -220,8 +226,11 @@ CASE(test_reply_refuses_invalid_arguments)
     assert_int_equal(outbox_rows(w), 0);
 }
 
-/* This writer was opened without reply_topics. */
-CASE(test_reply_outside_a_handler_is_refused)
+/*
+ * The writer below does not belong to a handler, and was opened without
+ * reply_topics. So it may not reply on any topic.
+ */
+CASE(test_reply_by_a_writer_without_reply_topics_is_refused)
 {
     const struct postbag_command cmd = {
         .struct_size = sizeof(cmd), .response_topic = "re/1"};

@@ -26,7 +26,10 @@ static enum postbag_outcome answer(
 
     a->ran++;
     a->err = postbag_reply(w, cmd, &a->m, NULL);
-    /* postbag_reply has updated the row. The command's strings must stay valid. */
+    /*
+     * postbag_reply has stored the reply in the command's row. The strings in `cmd`
+     * must still be valid after that update.
+     */
     assert_string_equal(cmd->topic, "cmd/a");
     assert_string_equal(cmd->response_topic, "re/1");
     return a->outcome;
@@ -54,7 +57,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Deliver a request with an id. */
+/* Delivers a command that asks for a reply on `response_topic`. */
 static void ask(struct inbox_world *w, const char *id,
     const char *response_topic, const char *correlation)
 {
@@ -82,7 +85,7 @@ static int64_t outbox_rows(struct inbox_world *w)
     return temp_db_get(&w->t, "SELECT count(*) FROM outbox");
 }
 
-CASE(test_reply_store_done_command_is_answered_again)
+CASE(test_duplicate_of_a_done_command_gets_the_stored_reply)
 {
     serve(w);
     for (int i = 0; i < 3; i++) {
@@ -98,8 +101,11 @@ CASE(test_reply_store_done_command_is_answered_again)
         1);
 }
 
-/* The relay need not sync the WAL for rows committed with synchronous=FULL. */
-CASE(test_reply_store_wakes_the_relay_with_durable_rows)
+/*
+ * The repeated reply is committed with synchronous=FULL. It is marked as durable,
+ * so that the relay need not sync the WAL before it sends the reply.
+ */
+CASE(test_repeated_reply_wakes_the_relay_and_is_marked_as_durable)
 {
     const struct postbag_port *port = postbag_linux_port();
 
@@ -110,7 +116,7 @@ CASE(test_reply_store_wakes_the_relay_with_durable_rows)
     assert_int_equal(postbag__is_durable(&w->shared, 2), 1);
 }
 
-CASE(test_reply_store_survives_a_restart)
+CASE(test_stored_reply_survives_a_restart)
 {
     serve(w);
     w->boot++;
@@ -121,8 +127,11 @@ CASE(test_reply_store_survives_a_restart)
     assert_int_equal(reply.ran, 1);
 }
 
-/* The requester may have restarted, and now listens on another topic. */
-CASE(test_reply_store_answers_on_the_new_response_topic)
+/*
+ * The duplicate has another response topic than the original, as when the requester
+ * has restarted. The repeated reply must go to the new topic.
+ */
+CASE(test_repeated_reply_goes_to_the_response_topic_of_the_duplicate)
 {
     serve(w);
     ask(w, "1", "re/2", "c-2");
@@ -135,7 +144,7 @@ CASE(test_reply_store_answers_on_the_new_response_topic)
         1);
 }
 
-CASE(test_reply_store_keeps_all_of_a_message)
+CASE(test_repeated_reply_has_all_fields_of_the_original)
 {
     reply.m.payload = "{\"open\":1}";
     reply.m.payload_len = 10;
@@ -164,7 +173,7 @@ CASE(test_reply_store_keeps_all_of_a_message)
         1);
 }
 
-CASE(test_reply_store_keeps_coalesce)
+CASE(test_stored_reply_keeps_its_coalesce_value)
 {
     reply.m.coalesce = "answer";
     serve(w);
@@ -173,7 +182,7 @@ CASE(test_reply_store_keeps_coalesce)
         1);
 }
 
-CASE(test_reply_store_the_last_of_several_is_kept)
+CASE(test_only_the_last_of_several_replies_is_stored)
 {
     const struct postbag_message first = {
         .struct_size = sizeof(first), .payload = "wait", .payload_len = 4};
@@ -194,7 +203,7 @@ CASE(test_reply_store_the_last_of_several_is_kept)
     assert_int_equal(temp_db_get(&w->t, "SELECT result = x'' FROM inbox"), 1);
 }
 
-CASE(test_reply_store_too_long_a_reply_is_sent_once)
+CASE(test_reply_too_long_to_store_is_sent_only_once)
 {
     static const char longest[POSTBAG_RESULT_MAX + 1];
 
@@ -210,7 +219,7 @@ CASE(test_reply_store_too_long_a_reply_is_sent_once)
         1);
 }
 
-CASE(test_reply_store_of_a_retry_is_not_kept)
+CASE(test_reply_is_not_stored_if_the_handler_asks_for_a_retry)
 {
     reply.outcome = POSTBAG_RETRY;
     serve(w);
@@ -221,8 +230,11 @@ CASE(test_reply_store_of_a_retry_is_not_kept)
         0);
 }
 
-/* A duplicate of a pending command gets no reply. The handler will send one. */
-CASE(test_reply_store_sends_nothing_before_the_command_is_done)
+/*
+ * A duplicate of a command that has not run yet gets no reply of its own. The
+ * handler will send the only reply.
+ */
+CASE(test_duplicate_gets_no_reply_before_the_command_is_done)
 {
     ask(w, "1", "re/1", "c-1");
     ask(w, "1", "re/1", "c-1");
@@ -231,7 +243,7 @@ CASE(test_reply_store_sends_nothing_before_the_command_is_done)
     assert_int_equal(outbox_rows(w), 1);
 }
 
-CASE(test_reply_store_other_topics_are_refused_again)
+CASE(test_duplicate_without_an_allowed_response_topic_gets_no_reply)
 {
     serve(w);
     ask(w, "1", "elsewhere", "c-1");
@@ -241,7 +253,7 @@ CASE(test_reply_store_other_topics_are_refused_again)
     assert_int_equal(w->shared.meter.replies_dropped.count, 0);
 }
 
-CASE(test_reply_store_counts_a_reply_that_cannot_be_stored)
+CASE(test_repeated_reply_that_cannot_be_put_is_counted_as_dropped)
 {
     serve(w);
     temp_db_run(&w->t, "CREATE TRIGGER broken BEFORE INSERT ON outbox BEGIN"
@@ -251,7 +263,7 @@ CASE(test_reply_store_counts_a_reply_that_cannot_be_stored)
     assert_int_equal(w->shared.meter.replies_dropped.count, 1);
 }
 
-CASE(test_reply_store_sends_nothing_without_reply_topics)
+CASE(test_reply_is_not_repeated_if_reply_topics_is_empty)
 {
     serve(w);
     w->again_topics = "";
@@ -264,7 +276,7 @@ CASE(test_reply_store_sends_nothing_without_reply_topics)
  * A duplicate is acknowledged even if the outbox has no space for its reply.
  * Otherwise the broker would redeliver it for ever.
  */
-CASE(test_reply_store_full_outbox_accepts_and_keeps_the_reply)
+CASE(test_full_outbox_postpones_the_reply_but_the_duplicate_is_accepted)
 {
     serve(w);
     temp_db_run(&w->t, "CREATE TRIGGER full BEFORE INSERT ON outbox BEGIN"
@@ -276,10 +288,11 @@ CASE(test_reply_store_full_outbox_accepts_and_keeps_the_reply)
 }
 
 /*
- * If storing the reply makes SQLite roll back, the acceptance is undone too. Any
- * later write, here for consumer b, would commit on its own.
+ * The trigger rolls back the whole transaction when the repeated reply is put. That
+ * also undoes the storing of the duplicate. The receiver must stop there, because
+ * its next write, for consumer "b", would commit on its own.
  */
-CASE(test_reply_store_lost_transaction_is_not_acknowledged)
+CASE(test_duplicate_is_not_acknowledged_if_its_reply_causes_a_rollback)
 {
     const struct postbag_property p[] = {{"id", "1"}};
     const struct postbag_frame f = {.topic = "cmd/a",

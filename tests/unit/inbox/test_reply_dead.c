@@ -48,8 +48,9 @@ static int64_t outbox_rows(struct inbox_world *w)
 }
 
 /*
- * Asserts that the command is dead, and that the outbox holds only one reply: an
- * empty one with this status and the correlation headers.
+ * Asserts that the command is dead, and that the outbox holds exactly one message.
+ * That message must be an empty reply, with the header `status` and the command's
+ * correlation and trace headers.
  */
 static void expect_told(struct inbox_world *w, const char *status)
 {
@@ -73,7 +74,7 @@ static void expect_told(struct inbox_world *w, const char *status)
         1);
 }
 
-CASE(test_reply_dead_reports_a_rejection)
+CASE(test_sender_is_told_that_its_command_was_rejected)
 {
     const struct postbag_port *port = postbag_linux_port();
 
@@ -89,7 +90,7 @@ CASE(test_reply_dead_reports_a_rejection)
     assert_int_equal(postbag__is_durable(&w->shared, 1), 1);
 }
 
-CASE(test_reply_dead_reports_only_the_last_attempt)
+CASE(test_sender_is_told_of_a_failure_only_after_the_last_attempt)
 {
     script.outcome = POSTBAG_RETRY;
     ask(w, "1", "re/1", 0);
@@ -101,7 +102,7 @@ CASE(test_reply_dead_reports_only_the_last_attempt)
     expect_told(w, "failed");
 }
 
-CASE(test_reply_dead_reports_a_command_that_crashed_the_process)
+CASE(test_sender_is_told_that_a_crashing_command_has_failed)
 {
     char sql[100];
 
@@ -114,7 +115,7 @@ CASE(test_reply_dead_reports_a_command_that_crashed_the_process)
     expect_told(w, "failed");
 }
 
-CASE(test_reply_dead_reports_an_expired_command)
+CASE(test_sender_is_told_that_its_command_has_expired)
 {
     ask(w, "1", "re/1", 10);
     world_pass_ms(w, 10000);
@@ -122,7 +123,7 @@ CASE(test_reply_dead_reports_an_expired_command)
     expect_told(w, "expired");
 }
 
-CASE(test_reply_dead_is_silent_unless_asked_for)
+CASE(test_failure_reply_needs_the_option_and_an_allowed_response_topic)
 {
     script.outcome = POSTBAG_REJECT;
     ask(w, "1", NULL, 0);
@@ -139,7 +140,7 @@ CASE(test_reply_dead_is_silent_unless_asked_for)
 
 /* ---- after the command is dead ------------------------------------------ */
 
-CASE(test_reply_dead_is_not_repeated)
+CASE(test_failure_reply_is_not_repeated_for_a_duplicate)
 {
     script.outcome = POSTBAG_REJECT;
     w->again_topics = "re/#";
@@ -162,7 +163,7 @@ static enum postbag_outcome answer(
     return POSTBAG_DONE;
 }
 
-CASE(test_reply_dead_is_followed_by_the_reply_once_requeued)
+CASE(test_requeued_command_sends_its_reply_after_the_failure_reply)
 {
     const struct postbag_inbox_choice all = {
         .struct_size = sizeof(all), .consumer = "a"};
@@ -185,7 +186,7 @@ CASE(test_reply_dead_is_followed_by_the_reply_once_requeued)
 
 /* ---- replies that cannot be put ----------------------------------------- */
 
-CASE(test_reply_dead_in_a_full_outbox_is_kept)
+CASE(test_failure_reply_waits_in_the_inbox_if_the_outbox_is_full)
 {
     const struct limits limits = {.max_rows = 1};
 
@@ -200,10 +201,11 @@ CASE(test_reply_dead_in_a_full_outbox_is_kept)
 }
 
 /*
- * If storing the reply makes SQLite roll back, the state dead is undone too. The
- * worker then writes that state again, without the reply.
+ * The trigger rolls back the whole transaction when the reply is put. That also
+ * undoes the command's state `dead`. The worker then writes that state again,
+ * without the reply.
  */
-CASE(test_reply_dead_that_ends_the_transaction_is_left_out)
+CASE(test_command_is_dead_even_if_its_failure_reply_causes_a_rollback)
 {
     temp_db_run(&w->t, "CREATE TRIGGER gone BEFORE INSERT ON outbox BEGIN"
                        " SELECT RAISE(ROLLBACK, 'gone'); END");
@@ -218,8 +220,11 @@ CASE(test_reply_dead_that_ends_the_transaction_is_left_out)
     assert_int_equal(world_run_one(w), 0);
 }
 
-/* Any sender could name such a topic, so it is no reason for a warning. */
-CASE(test_reply_dead_to_a_forbidden_topic_is_not_counted)
+/*
+ * Any sender can name a response topic that reply_topics forbids. So the missing
+ * reply is not counted in replies_dropped, which would warn the operator.
+ */
+CASE(test_failure_reply_to_a_forbidden_topic_is_not_counted_as_dropped)
 {
     script.outcome = POSTBAG_REJECT;
     ask(w, "1", "elsewhere", 0);

@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* Replies that a puller keeps while the outbox is full, and the engine that
- * queues them later. */
+/*
+ * If the outbox is full, postbag_reply_or_keep keeps a reply in the table
+ * inbox_reply. These tests check how the engine later moves such replies to the
+ * outbox.
+ */
 #include "command_desk.h"
 
 #define CASE(name) CASE_OF(set_up, close_all, struct desk *d, name)
 
 static struct postbag_writer *puller;
 
-/* The outbox is full, and nothing leaves until postbag_allow_bulk(). */
+/*
+ * Fills the outbox with bulk messages. The relay sends none of them until the test
+ * calls postbag_allow_bulk().
+ */
 static void fill_outbox(struct desk *d)
 {
     d->c.max_rows = 8;
@@ -23,7 +29,11 @@ static int close_all(void **state)
     return tear_down(state);
 }
 
-/* Adds a command, and answers it; the caller has begun a transaction. */
+/*
+ * Adds a command with the response topic `topic`, replies with `m`, and marks the
+ * command done. Returns the result of postbag_reply_or_keep. The caller must have
+ * begun a transaction.
+ */
 static int answer(const char *topic, const struct postbag_message *m)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd),
@@ -55,7 +65,10 @@ static int64_t kept(struct desk *d)
     return sql_get(d->t.app, "SELECT count(*) FROM inbox_reply");
 }
 
-/* Allows bulk messages, and returns the topics of the replies that are sent. */
+/*
+ * Lets the relay send the eight bulk messages that fill the outbox. Returns the
+ * topics of the replies that it sends after them.
+ */
 static const char *send_all(struct desk *d)
 {
     postbag_allow_bulk(d->p, 1, 3600);
@@ -63,7 +76,7 @@ static const char *send_all(struct desk *d)
     return fake_topics(d->out, 8);
 }
 
-CASE(test_an_engine_without_consumers_queues_kept_replies)
+CASE(test_engine_without_consumers_sends_waiting_replies_once_they_fit)
 {
     fill_outbox(d);
     open_it(d);
@@ -78,8 +91,9 @@ CASE(test_an_engine_without_consumers_queues_kept_replies)
 }
 
 /*
- * Keeps two unchecked replies, as plain SQL would, so the engine's reply_topics
- * decides whether they are sent.
+ * Stores two replies that wait for room in the outbox. Their topics are marked as
+ * not yet checked, as if plain SQL had stored them. So the engine's option
+ * reply_topics decides whether they are sent.
  */
 static void keep_unchecked(struct desk *d)
 {
@@ -88,7 +102,7 @@ static void keep_unchecked(struct desk *d)
     sql_run(d->t.app, "UPDATE inbox_reply SET is_allowed = 0");
 }
 
-CASE(test_a_forbidden_reply_is_dropped_and_logged)
+CASE(test_waiting_reply_to_a_forbidden_topic_is_dropped_and_logged)
 {
     fill_outbox(d);
     d->c.reply_topics = "re/#";
@@ -99,8 +113,11 @@ CASE(test_a_forbidden_reply_is_dropped_and_logged)
     assert_int_equal(kept(d), 0);
 }
 
-/* Another engine, which has the replies' consumer, may allow their topics. */
-CASE(test_an_engine_without_consumers_drops_none)
+/*
+ * This engine's reply_topics does not allow the two waiting replies. It must not
+ * drop them, because another engine, which runs their consumer, may allow them.
+ */
+CASE(test_engine_without_consumers_does_not_drop_forbidden_replies)
 {
     fill_outbox(d);
     open_it(d);
@@ -110,7 +127,7 @@ CASE(test_an_engine_without_consumers_drops_none)
     assert_int_equal(kept(d), 2);
 }
 
-CASE(test_a_reply_that_can_never_be_put_blocks_no_other)
+CASE(test_reply_that_can_never_be_put_does_not_block_later_replies)
 {
     const struct postbag_message unknown_dest = {
         .struct_size = sizeof(unknown_dest), .dest = "nowhere"};
@@ -130,7 +147,7 @@ CASE(test_a_reply_that_can_never_be_put_blocks_no_other)
     assert_int_equal(stats(d).replies_dropped.count, 2);
 }
 
-CASE(test_a_bad_reply_is_refused_also_in_a_full_outbox)
+CASE(test_invalid_reply_is_refused_even_if_the_outbox_is_full)
 {
     static const char zeros[1001];
     struct postbag_message m = {.struct_size = sizeof(m)};
@@ -150,7 +167,7 @@ CASE(test_a_bad_reply_is_refused_also_in_a_full_outbox)
     assert_int_equal(kept(d), 1);
 }
 
-CASE(test_keeping_needs_a_transaction)
+CASE(test_reply_or_keep_needs_a_transaction)
 {
     const struct postbag_message m = {.struct_size = sizeof(m)};
     const struct postbag_command cmd = {
@@ -166,12 +183,15 @@ CASE(test_keeping_needs_a_transaction)
 }
 
 /*
- * A service reply is urgent, although its priority is set only when it is queued.
+ * A reply to a cloud service, here an RPC response, gets an urgent priority only
+ * when it moves to the outbox. It must still overtake a bulk reply that waits for
+ * room.
  */
-CASE(test_a_reply_to_a_service_passes_kept_bulk)
+CASE(test_reply_to_a_cloud_service_overtakes_waiting_bulk_replies)
 {
     fill_outbox(d);
-    d->c.max_rows = 9; /* full for bulk only */
+    /* The outbox then has room for an urgent message, but not for bulk. */
+    d->c.max_rows = 9;
     open_for(d, "cmd/#", NULL);
     keep("re/1", 1);
     keep("v1/devices/me/rpc/response/7", 0);
@@ -180,7 +200,7 @@ CASE(test_a_reply_to_a_service_passes_kept_bulk)
     assert_int_equal(kept(d), 1);
 }
 
-CASE(test_many_kept_replies_keep_their_order)
+CASE(test_many_replies_that_wait_for_room_are_sent_in_order)
 {
     const struct postbag_message m = {.struct_size = sizeof(m)};
     char topic[24];
@@ -200,7 +220,7 @@ CASE(test_many_kept_replies_keep_their_order)
         assert_int_equal(strtol(d->out->sent[8 + i].topic + 3, NULL, 10), i);
 }
 
-CASE(test_repeats_fill_at_most_half_of_the_inbox_s_bytes)
+CASE(test_replies_to_duplicates_use_at_most_half_of_inbox_max_bytes)
 {
     static const char zeros[300];
     const struct postbag_message m = {

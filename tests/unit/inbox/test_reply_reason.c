@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* A command's name, postbag_reply_text, and the reason for a rejection. */
+/*
+ * Tests the field `name` of a command, postbag_reply_text, and the reason that the
+ * sender gets when its command is rejected.
+ */
 #include "command_desk.h"
 
 #define CASE(name) CASE_OF(set_up_replies, tear_down, struct desk *d, name)
 
-static const char *text; /* of the reply or the reason */
+/* The text that the handlers use as their reply, or as their reason to reject. */
+static const char *text;
 static char name[64];
 
 static enum postbag_outcome replies(
@@ -87,7 +91,7 @@ static void expect_last_reply(
         reason);
 }
 
-CASE(test_name_follows_cmd_or_is_the_last_level)
+CASE(test_command_name_is_the_topic_after_cmd_or_else_its_last_level)
 {
     static const char *const cases[][2] = {{"gw/gw1/cmd/dose", "dose"},
         {"gw/gw1/cmd/valve/open", "valve/open"}, {"gw/cmd/cmd/open", "open"},
@@ -102,7 +106,7 @@ CASE(test_name_follows_cmd_or_is_the_last_level)
     }
 }
 
-CASE(test_reply_text_returns_the_outcome)
+CASE(test_reply_text_returns_the_outcome_that_suits_its_error)
 {
     d->c.max_payload = 4;
     d->c.max_rows = 1;
@@ -122,7 +126,7 @@ CASE(test_reply_text_returns_the_outcome)
         sql_text(d->t.app, "SELECT payload FROM outbox WHERE seq = 2"), "pong");
 }
 
-CASE(test_reason_reaches_the_sender_as_valid_short_text)
+CASE(test_rejection_reason_reaches_the_sender_as_valid_short_text)
 {
     static const char *const cases[][2] = {
         {"litres must be 0.1 to 100", "litres must be 0.1 to 100"},
@@ -140,7 +144,10 @@ CASE(test_reason_reaches_the_sender_as_valid_short_text)
     assert_string_equal(
         sql_text(d->t.app, "SELECT error FROM inbox WHERE arrival = 1"),
         cases[0][0]);
-    /* The limit falls into a character of two bytes. */
+    /*
+     * The reason is too long, and POSTBAG_REASON_MAX falls inside a two-byte UTF-8
+     * character. The whole character must be cut off.
+     */
     memset(reason, 'x', sizeof(reason) - 1);
     reason[POSTBAG_REASON_MAX - 1] = '\xc3';
     reason[POSTBAG_REASON_MAX] = '\xbc';
@@ -150,7 +157,7 @@ CASE(test_reason_reaches_the_sender_as_valid_short_text)
     expect_last_reply(d, "rejected", cut);
 }
 
-CASE(test_no_other_error_leaves_the_device)
+CASE(test_sql_errors_and_retry_reasons_are_not_sent_to_the_sender)
 {
     open_for(d, "cmd/#", fails_in_sql);
     ask(d, "cmd/reject", "res/1");
@@ -159,7 +166,7 @@ CASE(test_no_other_error_leaves_the_device)
     expect_last_reply(d, "failed", "none");
 }
 
-CASE(test_slow_part_can_give_a_reason)
+CASE(test_slow_part_of_a_consumer_can_give_a_rejection_reason)
 {
     open_logged(d);
     assert_ok(postbag_on_slow(d->p, "a", "cmd/#", rejects_slowly, replies, d));
@@ -171,7 +178,7 @@ CASE(test_slow_part_can_give_a_reason)
     assert_string_equal(inbox(d, "error"), text);
 }
 
-CASE(test_reason_is_kept_while_the_outbox_is_full)
+CASE(test_rejection_reason_is_sent_once_the_full_outbox_has_room)
 {
     d->c.max_rows = 1;
     open_for(d, "cmd/#", rejects);

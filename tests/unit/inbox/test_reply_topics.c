@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Ids and reply topics that come from a consumer's options or from a service's
- * rule, and the form of the replies. */
+/*
+ * Tests how a command gets its id and its reply topic from the consumer's options,
+ * or from the built-in rules for a cloud service. Also tests the form of the
+ * replies.
+ */
 #include "inbox_world.h"
 
 #include "base/config.h"
@@ -11,7 +14,7 @@
 struct fixture {
     struct inbox_world *w;
     int runs, reply_err;
-    const char *headers; /* of the reply */
+    const char *headers; /* the headers that the handler gives its reply */
 };
 
 static enum postbag_outcome handle(
@@ -112,7 +115,7 @@ CASE(test_each_consumer_has_its_own_id_and_reply_topic)
         "res/B\xc3\xbcro/?n=5 res/sender");
 }
 
-CASE(test_query_ids_are_decoded)
+CASE(test_id_from_a_query_string_in_the_topic_is_percent_decoded)
 {
     start(f, "any", "#");
     assert_int_equal(SET(f, .identity = "query:$.mid"), POSTBAG_OK);
@@ -126,7 +129,7 @@ CASE(test_query_ids_are_decoded)
     assert_int_equal(f->runs, 3);
 }
 
-CASE(test_values_cannot_change_the_topic)
+CASE(test_payload_values_cannot_add_levels_or_wildcards_to_a_reply_topic)
 {
     static const char *const values[] = {"\"a/b\"", "\"+\"", "\"#\"", "\"\"",
         "\"a?b\"", "\"a&b\"", "\"a=b\"", "\"a%2Fb\"", "\"$SYS\"", "\"a\\nb\"",
@@ -143,7 +146,10 @@ CASE(test_values_cannot_change_the_topic)
         assert_int_equal(f->runs, i + 1);
         assert_int_equal(f->reply_err, POSTBAG_ENOTFOUND);
     }
-    /* 255 digits make the topic too long, and 256 are too long for one value. */
+    /*
+     * Neither value gives a reply topic. With 255 digits, the whole topic is too
+     * long. With 256 digits, the value itself is too long.
+     */
     for (int digits = 255; digits <= 256; digits++) {
         (void)snprintf(payload, sizeof(payload), "{\"v\":\"%0*d\"}", digits, 1);
         deliver(f, "cmd", payload);
@@ -152,7 +158,7 @@ CASE(test_values_cannot_change_the_topic)
     expect(f, TOPICS, "res/{topic:1}/{topic:1}");
 }
 
-CASE(test_reply_topics_still_applies)
+CASE(test_reply_topic_from_a_template_must_match_reply_topics)
 {
     start(f, "any", "#");
     assert_int_equal(SET(f, .reply_topic = "{topic:2}/x"), POSTBAG_OK);
@@ -161,7 +167,7 @@ CASE(test_reply_topics_still_applies)
     expect(f, TOPICS, "");
 }
 
-CASE(test_bad_options_change_nothing)
+CASE(test_invalid_consumer_options_are_refused_and_change_nothing)
 {
     static const char *const bad[] = {"", "res/+", "res/#", "res/{topic:2",
         "res/}", "res/{}", "res/{topic:0}", "res/{query:}", "res/{json:a}",
@@ -177,7 +183,7 @@ CASE(test_bad_options_change_nothing)
     expect(f, TOPICS, "res/kept");
 }
 
-CASE(test_method_has_a_status_and_a_short_life)
+CASE(test_iothub_method_reply_has_a_status_and_a_30_second_ttl)
 {
     f->w->reply_dead = 1;
     start(f, "iothub", "$iothub/methods/POST/#");
@@ -200,7 +206,7 @@ CASE(test_method_has_a_status_and_a_short_life)
     "{\"timestamp\":" time ",\"execution\":{\"jobId\":\"" id "\"," \
     "\"executionNumber\":1}}"
 
-CASE(test_job_is_known_by_its_id_alone)
+CASE(test_aws_job_with_a_new_timestamp_is_still_a_duplicate)
 {
     start(f, "aws", NEXT);
     deliver(f, NEXT, JOB("j", "1"));
@@ -213,7 +219,7 @@ CASE(test_job_is_known_by_its_id_alone)
         "{\"status\":\"SUCCEEDED\",\"executionNumber\":1}");
 }
 
-CASE(test_an_old_notification_does_not_cancel_the_next_job)
+CASE(test_old_aws_notification_does_not_cancel_the_next_job)
 {
     start(f, "aws", NEXT);
     receive(f, NEXT, JOB("j", "2"));
@@ -224,7 +230,7 @@ CASE(test_an_old_notification_does_not_cancel_the_next_job)
     expect(f, STATES, "done2");
 }
 
-CASE(test_an_own_id_gives_no_execution_number)
+CASE(test_job_reply_has_no_execution_number_if_the_id_is_customized)
 {
     start(f, "aws", NEXT);
     assert_int_equal(
@@ -234,8 +240,12 @@ CASE(test_an_own_id_gives_no_execution_number)
     expect(f, "SELECT payload AS x FROM outbox", "{\"status\":\"SUCCEEDED\"}");
 }
 
-/* Programs written before the profile had a rule for the service keep their ids. */
-CASE(test_option_identity_comes_before_the_rule)
+/*
+ * The profile "aws" has a built-in rule that takes the id from the topic. The
+ * option `identity` comes first, so that programs older than that rule keep their
+ * ids.
+ */
+CASE(test_option_identity_takes_precedence_over_the_aws_id_rule)
 {
     f->w->identity = "json:$.mine";
     start(f, "aws", "$aws/commands/#");

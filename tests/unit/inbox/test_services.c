@@ -16,7 +16,7 @@ static size_t polls_after_s(struct desk *d, int64_t seconds)
     return fake_count(d->out, JOBS "start-next");
 }
 
-CASE(test_start_next_is_repeated_until_it_is_accepted)
+CASE(test_aws_start_next_request_is_repeated_until_it_is_accepted)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -34,7 +34,7 @@ CASE(test_start_next_is_repeated_until_it_is_accepted)
     assert_int_equal(polls_after_s(d, 600), 4);
 }
 
-CASE(test_a_filter_for_any_thing_runs_announced_jobs)
+CASE(test_aws_job_is_stored_directly_if_the_filter_has_a_wildcard_thing)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -45,7 +45,7 @@ CASE(test_a_filter_for_any_thing_runs_announced_jobs)
     assert_non_null(strstr(lines, "can be cancelled"));
 }
 
-CASE(test_a_forbidden_rpc_reply_is_logged)
+CASE(test_rpc_request_whose_reply_topic_is_forbidden_is_logged)
 {
     d->c.reply_topics = "a/#";
     open_for(d, "#", NULL);
@@ -64,7 +64,7 @@ static enum postbag_outcome reply_blindly(
     return POSTBAG_DONE;
 }
 
-CASE(test_a_handler_s_forbidden_reply_is_logged)
+CASE(test_reply_by_a_handler_to_a_forbidden_topic_is_logged)
 {
     int err = POSTBAG_OK;
 
@@ -82,7 +82,10 @@ CASE(test_a_handler_s_forbidden_reply_is_logged)
         strstr(lines, "consumer a gets no reply: option reply_topics"));
 }
 
-/* Command 1 is stored but its PUBACK is lost, and command 2 is refused. */
+/*
+ * Stores command 1, and refuses command 2 because the database is locked. Then
+ * reconnects and redelivers command 1, as if its PUBACK had been lost.
+ */
 static void refuse_and_reconnect(struct desk *d)
 {
     open_for(d, "cmd/#", NULL);
@@ -104,7 +107,7 @@ static uint32_t overtaken(struct desk *d)
     return s.commands_overtaken.count;
 }
 
-CASE(test_a_command_before_the_refused_one_is_reported)
+CASE(test_command_that_overtakes_a_refused_one_is_reported)
 {
     refuse_and_reconnect(d);
     assert_ok(deliver(d, "cmd/a", "{\"id\":3}"));
@@ -114,7 +117,7 @@ CASE(test_a_command_before_the_refused_one_is_reported)
     assert_int_equal(overtaken(d), 1);
 }
 
-CASE(test_a_redelivery_in_order_is_not_reported)
+CASE(test_redelivery_in_order_is_not_reported_as_overtaking)
 {
     refuse_and_reconnect(d);
     assert_ok(deliver(d, "cmd/a", "{\"id\":2}"));
@@ -123,13 +126,13 @@ CASE(test_a_redelivery_in_order_is_not_reported)
     assert_int_equal(overtaken(d), 0);
 }
 
-/* ---- replies in the form of a service ---- */
+/* ---- replies in the format of a cloud service ---- */
 
 #define METHOD "$iothub/methods/POST/open/?$rid="
 
 /*
- * Replies with the payload as the header `status`. The payload "fail" asks for a
- * retry instead.
+ * A handler that replies with the command's payload in the header `status`. If the
+ * payload is "fail", it asks for a retry instead.
  */
 static enum postbag_outcome reply_with_status(
     void *ctx, const struct postbag_command *cmd, struct postbag_writer *w)
@@ -150,7 +153,7 @@ static enum postbag_outcome reply_with_status(
     return POSTBAG_DONE;
 }
 
-CASE(test_a_method_s_status_goes_into_the_topic)
+CASE(test_status_of_an_iothub_method_reply_goes_into_the_topic)
 {
     d->c.profile = "iothub";
     d->c.reply_topics = "$iothub/#";
@@ -169,11 +172,14 @@ CASE(test_a_method_s_status_goes_into_the_topic)
         " 500/?$rid=4|3|30000");
 }
 
-CASE(test_another_request_number_is_the_same_call)
+CASE(test_same_id_under_a_new_request_number_is_a_duplicate)
 {
     static const char *const topics[][2] = {{"a/request/1", "a/request/22"},
         {"a/req/1", "a/req/2"}, {"rpc/1", "rpc/2"}, {"a/?$rid=1", "a/?$rid=x"},
-        /* The remaining pairs are conflicts. */
+        /*
+         * In the remaining pairs, the second topic is not a repeat of the same
+         * call. The id is the same, so the second command is a conflict.
+         */
         {"a/req/1", "b/req/1"}, {"a/myreq/1", "a/myreq/2"},
         {"a/req/1", "a/req/"}, {"a/req/1", "a/req/1x"}};
     char payload[24];
@@ -193,9 +199,9 @@ CASE(test_another_request_number_is_the_same_call)
         4);
 }
 
-/* ---- structured events ---- */
+/* ---- CloudEvents whose attributes are in the JSON payload ---- */
 
-CASE(test_members_of_an_event_count_as_properties)
+CASE(test_json_members_of_a_cloudevent_act_as_mqtt_properties)
 {
     static const char *const members[] = {
         "\"responsetopic\":\"r\",\"correlationdata\":\"ab\"",
@@ -216,7 +222,7 @@ CASE(test_members_of_an_event_count_as_properties)
         "due|r|6162 due|-|00FF due|-| due|-|");
 }
 
-CASE(test_json_within_quotes_is_named_as_the_cause)
+CASE(test_error_says_so_if_a_json_payload_is_wrapped_in_quotes)
 {
     open_for(d, "#", NULL);
     assert_ok(deliver(d, "cmd/a", "'{\"id\":1}'"));
@@ -228,7 +234,7 @@ CASE(test_json_within_quotes_is_named_as_the_cause)
 
 /* ---- retained commands ---- */
 
-CASE(test_clearing_a_retained_command_is_no_command)
+CASE(test_empty_message_that_clears_a_retained_command_is_not_stored)
 {
     const struct postbag_frame f = {.topic = "cmd/state",
         .payload = "{\"id\":1}",
@@ -270,8 +276,11 @@ CASE(test_each_consumer_follows_its_own_options)
         "plain|dead|- hash|due|- reply|dead|re/a last|dead|-");
 }
 
-/* A server that is no longer waiting for the first call asks again. */
-CASE(test_a_waiting_call_is_answered_to_its_newest_request)
+/*
+ * A server that has given up on a call repeats it under a new request number,
+ * before the command has run. The reply must go to the newer request.
+ */
+CASE(test_repeated_rpc_call_is_answered_on_its_newest_response_topic)
 {
     struct postbag_frame f = {.topic = "a/request/1",
         .payload = "{\"id\":1}",
@@ -291,7 +300,7 @@ CASE(test_a_waiting_call_is_answered_to_its_newest_request)
         inbox(d, "seen, response_topic, correlation_data"), "2|re/2|two");
 }
 
-CASE(test_an_event_s_id_is_found_whatever_the_path)
+CASE(test_cloudevent_id_is_found_in_the_payload_without_a_json_path)
 {
     d->c.identity = "id";
     open_for(d, "#", NULL);
@@ -300,7 +309,7 @@ CASE(test_an_event_s_id_is_found_whatever_the_path)
     assert_string_equal(inbox(d, "state, source, id"), "due|s|7");
 }
 
-CASE(test_two_consumers_of_the_jobs_ask_once)
+CASE(test_two_consumers_of_aws_jobs_cause_only_one_start_next_request)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";
@@ -315,7 +324,7 @@ CASE(test_two_consumers_of_the_jobs_ask_once)
     assert_string_equal(inbox(d, "consumer, id"), "a|j/1 b|j/1");
 }
 
-CASE(test_a_rejection_after_an_old_acceptance_is_retried)
+CASE(test_rejected_start_next_is_retried_despite_an_earlier_acceptance)
 {
     d->c.profile = "aws";
     d->c.reply_topics = "$aws/#";

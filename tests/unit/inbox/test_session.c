@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The inbound session over a mock transport and a simulated clock. */
+/*
+ * Tests the MQTT session on which commands arrive. The tests use a mock transport
+ * and a simulated clock.
+ */
 #include "command_desk.h"
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
@@ -14,10 +17,12 @@ static int deliver_inbound(struct desk *d)
 }
 
 /*
- * The table of release 0.1.0 ends at cork. The bytes after it must not be called.
+ * In release 0.1.0, `cork` is the last member of `struct postbag_transport_ops`.
+ * The test fills the later members with 0xff, so the engine would crash if it
+ * called one.
  */
 CASE_OF(set_up, tear_down, struct desk *d,
-    test_session_works_with_a_released_transport)
+    test_commands_arrive_through_a_transport_built_for_release_0_1_0)
 {
     static struct postbag_transport_ops old;
     const size_t size =
@@ -37,7 +42,7 @@ CASE_OF(set_up, tear_down, struct desk *d,
 }
 
 CASE_OF(set_up, tear_down, struct desk *d,
-    test_session_is_not_written_again_at_a_reconnect)
+    test_reconnect_does_not_write_to_the_database)
 {
     add_inbound(d);
     d->in->link.session_present = 1;
@@ -52,7 +57,7 @@ CASE_OF(set_up, tear_down, struct desk *d,
 }
 
 CASE_OF(set_up, tear_down, struct desk *d,
-    test_session_forgets_a_refusal_that_is_not_redelivered)
+    test_blocked_status_clears_if_a_refused_command_is_not_redelivered)
 {
     add_inbound(d);
     d->c.inbox_accept_ms = 1;
@@ -69,8 +74,9 @@ CASE_OF(set_up, tear_down, struct desk *d,
 }
 
 /*
- * Refuses a command on each connection because the database is locked. Returns the
- * number of connects in 20 s.
+ * Locks the database so that the engine must refuse a command on every connection.
+ * If `stores_first` is set, each connection first delivers one command
+ * successfully. Returns how often the engine connects in 20 s.
  */
 static unsigned meet_locks(struct desk *d, int stores_first)
 {
@@ -97,24 +103,32 @@ static unsigned meet_locks(struct desk *d, int stores_first)
     return connects;
 }
 
-CASE(test_session_backs_off_while_the_database_stays_locked)
+CASE(test_reconnects_back_off_while_the_database_stays_locked)
 {
     assert_in_range(meet_locks(*state, 0), 2, 12);
 }
 
-CASE(test_session_reconnects_soon_while_commands_get_through)
+CASE(test_reconnects_stay_quick_while_some_commands_are_stored)
 {
     assert_in_range(meet_locks(*state, 1), 20, 100);
 }
 
-/* ---- a broker that answers each request ---- */
+/* ---- a mock broker that answers SUBSCRIBE and UNSUBSCRIBE ---- */
 
 static struct {
-    int granted;  /* the reason code of each SUBACK */
-    int unsuback; /* POSTBAG_UNANSWERED: it disconnects instead */
+    int granted; /* the reason code of each SUBACK */
+    /*
+     * The reason code of each UNSUBACK. With POSTBAG_UNANSWERED, the broker
+     * disconnects instead of answering.
+     */
+    int unsuback;
     unsigned unsubscribes;
     uint32_t expiry_s;
-    struct desk *redelivers_to; /* if set, a command replaces the SUBACK */
+    /*
+     * If not NULL, the broker sends this engine a command instead of a SUBACK, and
+     * the connection then ends.
+     */
+    struct desk *redelivers_to;
 } broker;
 
 static int answer_requests(struct postbag_transport *base,
@@ -165,7 +179,7 @@ static void reconnect(struct desk *d)
     step_ms(d, 3000);
 }
 
-CASE(test_session_does_not_blame_the_broker_for_our_refusal)
+CASE(test_disconnect_for_a_refused_command_is_not_logged_as_a_missing_suback)
 {
     struct desk *d = attach_broker(state);
 
@@ -180,7 +194,7 @@ CASE(test_session_does_not_blame_the_broker_for_our_refusal)
     assert_int_equal(stats(d).filters_refused.count, 0);
 }
 
-CASE(test_session_reports_a_filter_at_qos_0_while_it_lasts)
+CASE(test_filter_granted_at_qos_0_is_reported_until_qos_1_is_granted)
 {
     struct desk *d = attach_broker(state);
 
@@ -194,7 +208,7 @@ CASE(test_session_reports_a_filter_at_qos_0_while_it_lasts)
     assert_int_equal(stats(d).filters_qos0.count, 0);
 }
 
-CASE(test_session_reports_each_shorter_expiry_once)
+CASE(test_each_shortened_session_expiry_is_logged_once)
 {
     struct desk *d = attach_broker(state);
 
@@ -211,7 +225,7 @@ CASE(test_session_reports_each_shorter_expiry_once)
     assert_int_equal(stats(d).session_shortened.count, 0);
 }
 
-/* An earlier run has subscribed to old/#. */
+/* Records the filter old/# in the database, as if an earlier run had subscribed. */
 static void add_old_filter(struct desk *d)
 {
     sql_run(d->t.app, "INSERT INTO outbox_meta VALUES ('session/main/0',"
@@ -224,8 +238,11 @@ static int64_t has_old_filter(struct desk *d)
                              " FROM outbox_meta WHERE key = 'session/main/0'");
 }
 
-/* The next start tries again, so the filter must stay on record. */
-CASE(test_session_remembers_a_filter_that_it_cannot_unsubscribe)
+/*
+ * The broker refuses the UNSUBSCRIBE. The filter must stay recorded in the
+ * database, so that the engine tries again at its next start.
+ */
+CASE(test_filter_stays_recorded_if_the_broker_refuses_to_unsubscribe)
 {
     struct desk *d = attach_broker(state);
 
@@ -239,7 +256,7 @@ CASE(test_session_remembers_a_filter_that_it_cannot_unsubscribe)
     assert_true(has_old_filter(d));
 }
 
-CASE(test_session_outlasts_a_disconnect_at_unsubscribe)
+CASE(test_commands_arrive_although_the_broker_hangs_up_on_unsubscribe)
 {
     struct desk *d = attach_broker(state);
 
@@ -253,7 +270,7 @@ CASE(test_session_outlasts_a_disconnect_at_unsubscribe)
     assert_ok(deliver(d, "cmd/a", "{\"id\":1}"));
 }
 
-CASE(test_session_that_is_lost_has_no_old_filters)
+CASE(test_old_filters_are_forgotten_if_the_broker_lost_the_session)
 {
     struct desk *d = attach_broker(state);
 
@@ -267,7 +284,7 @@ CASE(test_session_that_is_lost_has_no_old_filters)
     assert_int_equal(stats(d).sessions_lost.count, 1);
 }
 
-/* ---- one connection, and a command that cannot be stored ---- */
+/* ---- a command cannot be stored, and shares its connection with the relay ---- */
 
 static int withhold_puback(struct postbag_transport *t)
 {
@@ -275,7 +292,7 @@ static int withhold_puback(struct postbag_transport *t)
     return 1;
 }
 
-CASE(test_session_reconnects_once_the_inbox_is_below_max_bytes)
+CASE(test_engine_reconnects_once_the_inbox_is_below_max_bytes)
 {
     struct desk *d = attach_broker(state);
 
@@ -309,7 +326,7 @@ static int deliver_large(struct desk *d)
     return arrive(d, &f);
 }
 
-CASE(test_session_reconnects_only_when_the_disk_has_room)
+CASE(test_engine_reconnects_for_a_command_only_when_the_disk_has_room)
 {
     struct desk *d = attach_broker(state);
     unsigned connects;

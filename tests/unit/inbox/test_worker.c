@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* The worker's scheduling: order, retry times, its thread, and two workers. */
+/*
+ * Tests the worker, which runs the handlers of due commands. The tests cover the
+ * order of commands, retry times, the worker's thread, and two workers on one
+ * database.
+ */
 #include "inbox_script.h"
 
 #include <pthread.h>
@@ -8,7 +12,7 @@
 
 /* ---- retry times ------------------------------------------------------ */
 
-CASE(test_worker_duplicate_of_done_is_not_handled_again)
+CASE(test_duplicate_of_a_done_command_is_not_handled_again)
 {
     world_deliver(w, "1", NULL);
     assert_int_equal(world_run_one(w), 1);
@@ -17,7 +21,7 @@ CASE(test_worker_duplicate_of_done_is_not_handled_again)
     assert_int_equal(effects(w), 1);
 }
 
-CASE(test_worker_retry_waits_twice_as_long_each_time)
+CASE(test_retry_delay_doubles_with_each_attempt)
 {
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -30,7 +34,7 @@ CASE(test_worker_retry_waits_twice_as_long_each_time)
     assert_int_equal(world_run_one(w), 1);
 }
 
-CASE(test_worker_retry_is_due_after_a_reboot)
+CASE(test_retry_is_due_at_once_after_a_reboot)
 {
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", NULL);
@@ -43,8 +47,11 @@ CASE(test_worker_retry_is_due_after_a_reboot)
     assert_int_equal(effects(w), 1);
 }
 
-/* This happens in a container whose time namespace is recreated. */
-CASE(test_worker_retry_is_due_when_the_monotonic_clock_restarts)
+/*
+ * The monotonic clock can restart without a reboot, in a container whose time
+ * namespace is recreated. The stored retry time then lies far in the future.
+ */
+CASE(test_retry_is_due_at_once_if_the_monotonic_clock_restarts)
 {
     script.outcome = POSTBAG_RETRY;
     w->mono_us = INT64_C(10000000000);
@@ -59,7 +66,7 @@ CASE(test_worker_retry_is_due_when_the_monotonic_clock_restarts)
 
 /* ---- order ------------------------------------------------------------- */
 
-CASE(test_worker_key_is_handled_in_order_of_arrival)
+CASE(test_commands_of_one_key_are_handled_in_order_of_arrival)
 {
     script.refuse = "1";
     world_deliver(w, "1", "k");
@@ -76,7 +83,7 @@ CASE(test_worker_key_is_handled_in_order_of_arrival)
     assert_string_equal(script.ids, "1 3 4 1 2 ");
 }
 
-CASE(test_worker_dead_command_unblocks_its_key)
+CASE(test_dead_command_lets_the_next_command_of_its_key_run)
 {
     script.outcome = POSTBAG_REJECT;
     world_deliver(w, "1", "k");
@@ -87,7 +94,7 @@ CASE(test_worker_dead_command_unblocks_its_key)
     assert_string_equal(script.ids, "1 2 ");
 }
 
-CASE(test_worker_retry_of_one_consumer_blocks_no_other)
+CASE(test_retry_of_one_consumer_does_not_block_another_consumer)
 {
     script.outcome = POSTBAG_RETRY;
     world_deliver(w, "1", "k");
@@ -97,7 +104,7 @@ CASE(test_worker_retry_of_one_consumer_blocks_no_other)
     assert_string_equal(other.ids, "2 ");
 }
 
-CASE(test_worker_consumers_take_turns)
+CASE(test_worker_alternates_between_consumers)
 {
     for (int i = 0; i < 4; i++) {
         char id[2] = {(char)('1' + i), '\0'};
@@ -113,10 +120,10 @@ CASE(test_worker_consumers_take_turns)
 }
 
 /*
- * A row that is due, but waits behind an older row of its key, must not wake the
- * worker early.
+ * Command "2" is due, but must wait for the retry of the older command "1" of its
+ * key. So the worker must sleep until that retry, and not wake earlier for "2".
  */
-CASE(test_worker_blocked_row_does_not_keep_it_awake)
+CASE(test_command_that_waits_for_its_key_does_not_wake_the_worker)
 {
     int64_t next_us;
     int did;
@@ -155,7 +162,7 @@ static void run_loop_until_done(struct inbox_world *w, int64_t wanted)
     port->thread_join(port->ctx, thread);
 }
 
-CASE(test_worker_loop_handles_stops_and_starts_again)
+CASE(test_worker_thread_handles_commands_again_after_a_restart)
 {
     world_deliver(w, "1", NULL);
     world_deliver(w, "2", NULL);
@@ -165,7 +172,7 @@ CASE(test_worker_loop_handles_stops_and_starts_again)
     assert_string_equal(script.ids, "1 2 3 ");
 }
 
-CASE(test_worker_idle_loop_ends_at_once_when_stopped)
+CASE(test_idle_worker_loop_returns_at_once_when_stopped)
 {
     postbag__worker_stop(w->worker);
     postbag__worker_loop(w->worker);
@@ -203,8 +210,11 @@ static void *work_to_the_end(void *arg)
     return NULL;
 }
 
-/* Two processes may run workers on one database. */
-CASE(test_worker_two_handle_each_command_once)
+/*
+ * The two threads below stand for two processes that each run a worker on the same
+ * database.
+ */
+CASE(test_two_workers_handle_each_command_only_once)
 {
     enum { COMMANDS = 60 };
     struct rival rivals[2];

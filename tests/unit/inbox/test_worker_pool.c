@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Each slow consumer has its own worker, so it blocks no other consumer. */
+/*
+ * A consumer can have a slow part, which runs before its handler (see
+ * postbag_on_slow). Each such consumer gets its own worker thread, so that it does
+ * not block other consumers.
+ */
 #include <pthread.h>
 
 #include "inbox/worker_pool.h"
@@ -93,7 +97,10 @@ static void open_all(struct inbox_world *w)
     world_open_receiver(w, 1000);
 }
 
-/* Uses the real clock, because the threads sleep on it. */
+/*
+ * Creates the fixture with the real clock instead of the simulated one, because the
+ * worker threads sleep in real time.
+ */
 static int set_up(void **state)
 {
     struct inbox_world *w = world_new();
@@ -133,7 +140,7 @@ static int64_t effects(struct inbox_world *w)
 
 /* ---- threads ----------------------------------------------------------- */
 
-CASE(test_pool_slow_part_holds_up_no_other_consumer)
+CASE(test_slow_consumer_does_not_delay_other_consumers)
 {
     add(w, "a", "cmd/a", 1);
     add(w, "b", "cmd/b", 0);
@@ -144,7 +151,8 @@ CASE(test_pool_slow_part_holds_up_no_other_consumer)
     wait_for(&begun, 1);
     deliver(w, "cmd/b", "2");
     wait_for(&handled, 1);
-    deliver(w, "cmd/c", "3"); /* two slow parts run at the same time */
+    /* The slow part of "c" must begin while that of "a" is still running. */
+    deliver(w, "cmd/c", "3");
     wait_for(&begun, 2);
     assert_int_equal(ended, 0);
     note(&may_end);
@@ -163,7 +171,7 @@ static void *let_end_later(void *arg)
     return NULL;
 }
 
-CASE(test_pool_stop_waits_for_a_slow_part_and_its_effect)
+CASE(test_stop_waits_until_a_running_slow_consumer_has_committed)
 {
     pthread_t other;
 
@@ -188,7 +196,7 @@ static int start_some(void *ctx, struct postbag_thread **out, const char *name,
                              : POSTBAG_EIO;
 }
 
-CASE(test_pool_that_lacks_a_thread_can_start_again)
+CASE(test_pool_can_start_again_after_a_thread_failed_to_start)
 {
     add(w, "a", "cmd/a", 1);
     add(w, "b", "cmd/b", 0);
