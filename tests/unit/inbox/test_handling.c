@@ -145,7 +145,7 @@ CASE(test_handler_cannot_end_the_transaction)
         world_deliver(w, id, NULL);
         assert_int_equal(world_run_one(w), 1);
         if (script.rc != SQLITE_AUTH)
-            fail_msg("%s gave %d", all[i], script.rc);
+            fail_msg("%s returned %d, not SQLITE_AUTH", all[i], script.rc);
     }
     assert_int_equal(in_state(w, "done"), 6);
 }

@@ -41,7 +41,7 @@ PLAIN_CASE(test_invalid_id_location_is_refused_and_named_in_the_error)
 
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__id_locations_parse(&p, all[i], &why) != POSTBAG_EINVAL)
-            fail_msg("took %s", all[i]);
+            fail_msg("the invalid id location %s was not refused", all[i]);
     assert_int_equal(postbag__id_locations_parse(&p, "id,traceparent", &why),
         POSTBAG_EINVAL);
     assert_non_null(strstr(why.text, "'traceparent'"));
@@ -77,7 +77,8 @@ PLAIN_CASE(test_topic_level_is_found_by_its_number_or_is_empty_if_absent)
         const char *part = postbag__topic_segment(all[i].topic, all[i].n, &len);
 
         if (len != strlen(all[i].part) || memcmp(part, all[i].part, len) != 0)
-            fail_msg("part %u of %s", (unsigned)all[i].n, all[i].topic);
+            fail_msg("level %u of the topic %s is wrong", (unsigned)all[i].n,
+                all[i].topic);
     }
 }
 

@@ -16,7 +16,7 @@ static enum postbag_outcome never(
     (void)ctx;
     (void)cmd;
     (void)w;
-    fail_msg("the receiver does not run handlers");
+    fail_msg("the receiver ran a handler, but only a worker may");
     return POSTBAG_RETRY;
 }
 

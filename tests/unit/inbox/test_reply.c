@@ -89,7 +89,8 @@ static void expect_header(
         value == NULL ? "" : "'", value == NULL ? "NULL" : value,
         value == NULL ? "" : "'");
     if (temp_db_get(&w->t, sql) != 1)
-        fail_msg("%s is not %s", name, value == NULL ? "absent" : value);
+        fail_msg("the reply header %s is not %s", name,
+            value == NULL ? "absent" : value);
 }
 
 CASE(test_reply_goes_to_response_topic_with_correlation_headers)

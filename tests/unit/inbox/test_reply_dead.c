@@ -66,7 +66,7 @@ static void expect_told(struct inbox_world *w, const char *status)
         status);
     assert_int_equal(outbox_rows(w), 1);
     if (temp_db_get(&w->t, sql) != 1)
-        fail_msg("the sender was not told %s", status);
+        fail_msg("the outbox lacks the expected reply with status %s", status);
     assert_int_equal(in_state(w, "dead"), 1);
     assert_int_equal(temp_db_get(&w->t, "SELECT result IS NULL AND reply IS"
                                         " NULL AND payload NOT NULL FROM"
