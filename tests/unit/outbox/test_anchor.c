@@ -58,7 +58,7 @@ static const char *losses(struct bench *b)
     return sql_text(b->w.t.app, "SELECT n, reason FROM outbox_lost");
 }
 
-CASE(test_purge_starts_over_after_a_restore)
+CASE(test_delivered_rows_are_still_purged_after_a_backup_is_restored)
 {
     struct relay *r = start(b);
     sqlite3 *backup = back_up(b);
@@ -70,7 +70,7 @@ CASE(test_purge_starts_over_after_a_restore)
     assert_sound(&b->w.t);
 }
 
-CASE(test_restored_newer_backup_sends_its_pending_rows)
+CASE(test_pending_rows_of_a_restored_newer_backup_are_sent)
 {
     struct relay *r = start(b);
     sqlite3 *older = back_up(b);
@@ -88,9 +88,9 @@ CASE(test_restored_newer_backup_sends_its_pending_rows)
     assert_sound(&b->w.t);
 }
 
-/* After the restore, the relay's next access saves its cursor, with no refresh
- * before it. */
-CASE(test_stale_cursor_is_not_saved_into_a_backup)
+/* The relay is closed right after the backup is restored. So it tries to save
+ * its cursor before it has read anything from the restored database. */
+CASE(test_stale_cursor_is_not_saved_into_a_restored_backup)
 {
     struct relay *r = start(b);
     sqlite3 *backup = back_up(b);
@@ -104,7 +104,7 @@ CASE(test_stale_cursor_is_not_saved_into_a_backup)
         sql_get(b->w.t.app, "SELECT max(acked) FROM outbox_cursor"), 0);
 }
 
-CASE(test_limits_are_applied_to_a_backup)
+CASE(test_size_limits_are_applied_to_a_restored_backup)
 {
     sqlite3 *backup = back_up(b);
     struct relay *r;
@@ -120,7 +120,7 @@ CASE(test_limits_are_applied_to_a_backup)
         500);
 }
 
-CASE(test_cursor_moved_back_sends_again)
+CASE(test_rows_are_sent_again_if_the_cursor_is_moved_back)
 {
     struct relay *r = start(b);
 
@@ -131,7 +131,7 @@ CASE(test_cursor_moved_back_sends_again)
     assert_sound(&b->w.t);
 }
 
-CASE(test_cursor_moved_ahead_is_recorded)
+CASE(test_rows_skipped_by_moving_the_cursor_are_recorded_as_discarded)
 {
     struct relay *r = start(b);
 
@@ -155,7 +155,7 @@ CASE(test_cursor_beyond_the_log_skips_no_later_row)
     assert_sound(&b->w.t);
 }
 
-CASE(test_deleted_rows_are_recorded)
+CASE(test_rows_deleted_by_another_program_are_recorded_as_discarded)
 {
     struct relay *r = start(b);
 
@@ -168,9 +168,9 @@ CASE(test_deleted_rows_are_recorded)
     assert_sound(&b->w.t);
 }
 
-/* The commit looks like a plain put, after which the relay does not normally
- * read the stream id. */
-CASE(test_new_stream_beside_a_put_is_seen_before_sending)
+/* To the relay, these changes look like an ordinary put. After an ordinary put,
+ * the relay does not normally read the stream id again. */
+CASE(test_stream_id_changed_just_before_a_put_is_noticed_before_sending)
 {
     struct relay *r = start(b);
 
@@ -185,7 +185,7 @@ CASE(test_new_stream_beside_a_put_is_seen_before_sending)
     assert_int_equal(fake_count(r->out, "b1"), 1);
 }
 
-CASE(test_cursor_moved_beside_a_put_is_seen)
+CASE(test_cursor_moved_back_just_before_a_put_causes_a_resend)
 {
     struct relay *r = start(b);
 
@@ -207,9 +207,9 @@ CASE(test_vacuum_and_new_tables_cause_no_reconnect)
     assert_int_equal(r->out->connects, 1);
 }
 
-/* Each relay sees the other's new stream id, and must not react by creating yet
- * another. */
-CASE(test_two_relays_agree_on_the_new_stream)
+/* After the restore, one relay creates a new stream id. The other relay must
+ * adopt that id, and must not create yet another one. */
+CASE(test_two_relays_agree_on_one_new_stream_id_after_a_restore)
 {
     static struct relay other;
     struct relay *r = start(b);
@@ -234,7 +234,7 @@ CASE(test_two_relays_agree_on_the_new_stream)
     relay_close(&other);
 }
 
-CASE(test_put_into_a_replaced_file_is_refused)
+CASE(test_put_is_refused_after_the_database_file_was_removed)
 {
     const struct postbag_writer_config config = {.struct_size = sizeof(config),
         .db = b->w.t.app,

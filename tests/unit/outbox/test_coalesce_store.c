@@ -48,8 +48,9 @@ static const char *rows(void)
         " ORDER BY seq)");
 }
 
-/* Returns a lane's settled rows and bytes, its dropped and passed counts, and
- * the destination's entry in outbox_lost. */
+/* Returns the ledger of one lane as text: the settled rows, the settled bytes,
+ * the dropped rows and the passed rows. The destination's entry in outbox_lost
+ * follows. */
 static const char *books(const char *dest, int lane)
 {
     return sql_text(t.app,
@@ -86,22 +87,23 @@ static void expect_balance(void)
         0);
 }
 
-CASE(test_coalesce_newest_of_a_thousand_stays)
+CASE(test_only_the_newest_of_a_thousand_coalescing_rows_is_kept)
 {
     (void)sql_repeat(t.app, 1000,
         "INSERT INTO outbox(topic, payload, coalesce) VALUES ('t', 'xyz', "
         "'temp')");
     assert_string_equal(rows(), "1000");
     assert_int_equal(sql_get(t.app, "SELECT count(*) FROM outbox_lost"), 2);
-    /* A running total is written every 256 rows and counts only the row that
-     * still exists then. So only 3 rows add to settled_bytes. */
+    /* Every 256 rows, outbox_sum gets a running total of bytes. Each total
+     * includes only the one row that has not been replaced by then. So only 3
+     * rows of 4 bytes each add to settled_bytes. */
     assert_string_equal(
         books("main", 0), "999|12|999|0|1-999 999 3996 coalesced");
     assert_string_equal(books("cloud", 0), books("main", 0));
     expect_balance();
 }
 
-CASE(test_coalesce_keeps_rows_without_a_matching_value)
+CASE(test_rows_without_a_matching_coalesce_value_are_kept)
 {
     put("NULL, NULL, 0, NULL");
     put("NULL, NULL, 0, NULL");
@@ -111,7 +113,7 @@ CASE(test_coalesce_keeps_rows_without_a_matching_value)
     assert_string_equal(books("main", 0), "0|0|0|0|");
 }
 
-CASE(test_coalesce_only_rows_addressed_alike_are_replaced)
+CASE(test_only_rows_with_matching_key_priority_and_dest_are_replaced)
 {
     static const char *const others[] = {"'c', 'k', 0, NULL",
         "'c', NULL, 1, NULL", "'c', NULL, 0, NULL", "'c', NULL, 0, 'cloud'"};
@@ -132,7 +134,7 @@ CASE(test_coalesce_only_rows_addressed_alike_are_replaced)
     expect_balance();
 }
 
-CASE(test_coalesce_reserved_rows_stay)
+CASE(test_reserved_rows_are_not_replaced)
 {
     put("'c', NULL, 0, NULL");
     put("'c', NULL, 1, NULL");
@@ -146,7 +148,7 @@ CASE(test_coalesce_reserved_rows_stay)
     expect_balance();
 }
 
-CASE(test_coalesce_rollback_undoes_it)
+CASE(test_rollback_restores_the_replaced_row)
 {
     put("'c', NULL, 0, NULL");
     sql_run(t.app, "BEGIN IMMEDIATE");
@@ -157,8 +159,10 @@ CASE(test_coalesce_rollback_undoes_it)
     assert_string_equal(books("main", 0), "0|0|0|0|");
 }
 
-/* A statement's own conflict clause would override one in the trigger. */
-CASE(test_coalesce_conflict_clause_of_the_statement_is_harmless)
+/* In SQLite, the OR IGNORE or OR REPLACE of an INSERT overrides the conflict
+ * clauses inside its triggers. The trigger that coalesces rows must work in
+ * spite of that. */
+CASE(test_coalescing_works_under_insert_or_ignore_and_insert_or_replace)
 {
     for (int i = 0; i < 4; i++) {
         sql_run(t.app, "INSERT OR IGNORE INTO outbox(topic, payload, coalesce)"
@@ -170,7 +174,7 @@ CASE(test_coalesce_conflict_clause_of_the_statement_is_harmless)
     expect_balance();
 }
 
-CASE(test_coalesce_works_within_a_multi_row_insert)
+CASE(test_coalescing_works_within_a_multi_row_insert)
 {
     sql_run(t.app,
         "INSERT INTO outbox(topic, payload, coalesce)"
@@ -183,7 +187,7 @@ CASE(test_coalesce_works_within_a_multi_row_insert)
 
 /* ---- the relay's queries ---- */
 
-CASE(test_coalesce_newer_row_of_the_log_is_found)
+CASE(test_query_finds_a_newer_row_that_replaces_a_given_row)
 {
     put("'c', NULL, 0, NULL");
     put("NULL, NULL, 0, NULL");
@@ -211,7 +215,7 @@ static void hold(int seq, const char *state)
         state, seq);
 }
 
-CASE(test_coalesce_held_row_and_a_newer_one_find_each_other)
+CASE(test_queries_match_a_held_row_with_the_newer_row_that_replaces_it)
 {
     int64_t seq = 0;
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Destinations are added and removed. Each ledger is exact from the start. */
+/* Tests adding and removing destinations. The ledger of a new destination must
+ * be exact from the start. */
 #include "outbox/dest_store.h"
 
 #include "outbox/gauge.h"
@@ -38,7 +39,8 @@ static void put(struct world *w, int count, int priority)
         count, priority);
 }
 
-/* Marks all rows as delivered to main, as a relay with keep_s would. */
+/* Marks all rows as delivered to the destination "main". The rows stay in the
+ * log, as they do when a relay runs with keep_s. */
 static void deliver_all(struct world *w)
 {
     sql_run(w->t.app,
@@ -72,7 +74,7 @@ static struct postbag_pressure pressure(struct world *w)
 
 /* ---- adding ---- */
 
-CASE(test_dest_from_now_skips_existing_rows)
+CASE(test_destination_added_from_now_skips_existing_rows)
 {
     struct postbag_status s;
 
@@ -93,9 +95,10 @@ CASE(test_dest_from_now_skips_existing_rows)
     assert_int_equal(s.pending_bytes, 20);
 }
 
-/* The next running total includes rows that the new destination has already
- * settled. */
-CASE(test_dest_from_now_stays_exact_over_the_next_total)
+/* Every 256 rows, outbox_sum gets a running total of bytes. The first total
+ * after "cloud" is added includes the 100 older rows. Their bytes must not
+ * become pending for "cloud". */
+CASE(test_destination_added_from_now_counts_only_later_bytes_as_pending)
 {
     struct postbag_status s;
 
@@ -107,18 +110,18 @@ CASE(test_dest_from_now_stays_exact_over_the_next_total)
     assert_int_equal(s.pending_bytes, 5000);
 }
 
-CASE(test_dest_from_now_in_an_empty_log_gets_the_first_row)
+CASE(test_destination_added_to_an_empty_log_gets_the_first_row)
 {
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
     put(w, 1, 0);
     assert_int_equal(status(w, "cloud").pending, 1);
 }
 
-/* Rows that keep_s retains are already delivered. They are pending again only
- * for a destination that is added "from oldest". */
-CASE(test_dest_gets_retained_rows_only_from_oldest)
+/* With keep_s, delivered rows stay in the log. A new destination gets these
+ * rows only if it is added with POSTBAG_FROM_OLDEST. */
+CASE(test_new_destination_gets_kept_rows_only_if_added_from_oldest)
 {
-    struct limits l = {.max_rows = 57}; /* 50 for bulk */
+    struct limits l = {.max_rows = 57}; /* Bulk may use 50 of these rows. */
 
     assert_ok(postbag__limits_set(&w->db, &l));
     put(w, 40, 0);
@@ -147,8 +150,10 @@ static int64_t purge(struct world *w, int64_t keep_ms)
     return p.deleted;
 }
 
-/* Urgent rows may be purged before older bulk ones, which leaves a hole. */
-CASE(test_dest_from_oldest_counts_what_is_stored)
+/* Urgent rows may be purged before older bulk rows, which leaves a gap in the
+ * seqs. The rows of that gap must not count as pending for a new
+ * destination. */
+CASE(test_destination_added_from_oldest_counts_only_stored_rows)
 {
     struct postbag_status s;
 
@@ -170,7 +175,7 @@ CASE(test_dest_from_oldest_counts_what_is_stored)
     assert_int_equal(status(w, "main").pending, 190);
 }
 
-CASE(test_dest_from_now_lets_older_rows_be_purged)
+CASE(test_destination_added_from_now_lets_older_rows_be_purged)
 {
     put(w, 600, 0);
     deliver_all(w);
@@ -178,7 +183,7 @@ CASE(test_dest_from_now_lets_older_rows_be_purged)
     assert_int_equal(purge(w, 1000), 512);
 }
 
-CASE(test_dest_added_twice_is_unchanged)
+CASE(test_adding_an_existing_destination_changes_nothing)
 {
     put(w, 3, 0);
     assert_ok(postbag__dest_add(&w->db, "main", POSTBAG_FROM_NOW));
@@ -186,7 +191,7 @@ CASE(test_dest_added_twice_is_unchanged)
     assert_int_equal(status(w, "main").pending, 3);
 }
 
-CASE(test_dest_invalid_name_is_refused)
+CASE(test_invalid_destination_name_is_refused)
 {
     static const char *const bad[] = {"", "a b", "a/b", "a'b", "\xc3\xa4",
         "12345678901234567890123456789012345678901234567890123456789012345"};
@@ -214,7 +219,7 @@ CASE(test_dest_from_accepts_only_now_and_oldest)
 
 /* ---- removing ---- */
 
-CASE(test_dest_removed_leaves_nothing_behind)
+CASE(test_removing_a_destination_deletes_its_rows_from_all_tables)
 {
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
     assert_ok(
@@ -256,9 +261,9 @@ CASE(test_dest_removed_leaves_nothing_behind)
     assert_int_equal(postbag__dest_remove(&w->db, "cloud"), POSTBAG_ENOTFOUND);
 }
 
-CASE(test_dest_removal_frees_space_under_the_limit)
+CASE(test_removing_a_slow_destination_frees_space_under_the_limit)
 {
-    struct limits l = {.max_rows = 6}; /* 5 for bulk */
+    struct limits l = {.max_rows = 6}; /* Bulk may use 5 of these rows. */
 
     assert_ok(postbag__limits_set(&w->db, &l));
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_NOW));
@@ -270,7 +275,7 @@ CASE(test_dest_removal_frees_space_under_the_limit)
     assert_int_equal(status(w, "main").pending, 5);
 }
 
-CASE(test_dest_removed_and_added_again_starts_over)
+CASE(test_destination_that_is_removed_and_added_again_gets_all_rows)
 {
     put(w, 4, 0);
     assert_ok(postbag__dest_add(&w->db, "cloud", POSTBAG_FROM_OLDEST));
@@ -279,7 +284,7 @@ CASE(test_dest_removed_and_added_again_starts_over)
     assert_int_equal(status(w, "main").pending, 4);
 }
 
-CASE(test_dest_last_destination_cannot_be_removed)
+CASE(test_last_destination_cannot_be_removed)
 {
     assert_int_equal(postbag__dest_remove(&w->db, "main"), POSTBAG_ESTATE);
     assert_has(w->db.fault.text, "last destination");
@@ -290,7 +295,7 @@ CASE(test_dest_last_destination_cannot_be_removed)
     assert_int_equal(status(w, "cloud").pending, 1);
 }
 
-CASE(test_dest_failed_add_or_remove_changes_nothing)
+CASE(test_failed_add_or_remove_changes_nothing)
 {
     sql_run(w->t.app, "CREATE TRIGGER a BEFORE INSERT ON outbox_cursor BEGIN"
                       " SELECT RAISE(ABORT, 'no'); END;"

@@ -51,13 +51,13 @@ static void settle(struct world *w, const char *dest, int lane, int upto)
         upto, dest, lane);
 }
 
-CASE(test_gauge_reports_the_oldest_row_of_all_lanes)
+CASE(test_gauge_reports_the_age_of_the_oldest_pending_row_of_all_lanes)
 {
     assert_int_equal(oldest_s(w), 0);
-    put(w, 90, 0, ""); /* 1 */
-    put(w, 80, 3, ""); /* 2 */
-    put(w, 70, 0, ""); /* 3 */
-    put(w, 60, 1, ""); /* 4 */
+    put(w, 90, 0, ""); /* seq 1 */
+    put(w, 80, 3, ""); /* seq 2 */
+    put(w, 70, 0, ""); /* seq 3 */
+    put(w, 60, 1, ""); /* seq 4 */
     assert_int_equal(oldest_s(w), 90);
     settle(w, "main", 0, 1);
     assert_int_equal(oldest_s(w), 80);
@@ -69,19 +69,20 @@ CASE(test_gauge_reports_the_oldest_row_of_all_lanes)
     assert_int_equal(oldest_s(w), 0);
 }
 
-CASE(test_gauge_slowest_destination_counts)
+CASE(test_gauge_reports_the_oldest_row_of_the_slowest_destination)
 {
     assert_ok(postbag__schema_add_dest(&w->db, "cloud"));
-    put(w, 90, 0, "main"); /* 1 */
-    put(w, 80, 0, "");     /* 2 */
+    put(w, 90, 0, "main"); /* seq 1 */
+    put(w, 80, 0, "");     /* seq 2 */
     put(w, 70, 0, "cloud");
     settle(w, "main", 0, 3);
-    assert_int_equal(oldest_s(w), 80); /* Row 1 is not for cloud. */
+    /* Row 1 is not for "cloud", so row 2 is the oldest pending row. */
+    assert_int_equal(oldest_s(w), 80);
     settle(w, "cloud", 0, 2);
     assert_int_equal(oldest_s(w), 70);
 }
 
-CASE(test_gauge_age_goes_by_the_time_since_boot)
+CASE(test_row_age_is_measured_by_the_time_since_boot)
 {
     long long mono_ms = (long long)(w->sim.mono_us / 1000);
 
@@ -95,8 +96,8 @@ CASE(test_gauge_age_goes_by_the_time_since_boot)
     assert_int_equal(oldest_s(w), 40);
 }
 
-/* The search stops after 1000 rows of other lanes, so that it never scans the
- * whole backlog. */
+/* The search for a lane's oldest pending row gives up after 1000 rows of other
+ * lanes, so that it never scans the whole backlog. */
 CASE(test_gauge_scans_at_most_1000_rows_per_lane)
 {
     sql_run(w->t.app, "INSERT INTO outbox(topic, payload, priority)"

@@ -28,7 +28,7 @@ static const char *due_at(struct shelf *s, const struct due *now)
     return out;
 }
 
-CASE(test_held_copy_outlives_the_log)
+CASE(test_held_copy_is_readable_after_its_log_row_is_deleted)
 {
     hold(s, 1, "retry", 500);
     sql_run(s->t.app, "DELETE FROM outbox WHERE seq = 1");
@@ -41,7 +41,7 @@ CASE(test_held_copy_outlives_the_log)
     assert_int_equal(postbag__held_fetch(&s->h, 9, &s->arena, &s->row), 0);
 }
 
-CASE(test_held_twice_is_held_once)
+CASE(test_holding_a_row_a_second_time_changes_nothing)
 {
     hold(s, 1, "retry", 500);
     hold(s, 1, "dead", 0);
@@ -73,19 +73,20 @@ static int before(struct shelf *s, int64_t seq)
     return postbag__held_before(&s->h, seq, 2);
 }
 
-CASE(test_held_key_holds_back_later_rows_of_its_lane_only)
+CASE(test_held_row_blocks_only_later_rows_of_the_same_key_and_lane)
 {
     hold(s, 2, "retry", 500);
     assert_int_equal(before(s, 6), 1);
-    assert_int_equal(before(s, 1), 0); /* older */
-    assert_int_equal(before(s, 3), 0); /* key b */
-    assert_int_equal(before(s, 4), 0); /* lane 1 */
-    assert_int_equal(before(s, 5), 0); /* no key */
+    assert_int_equal(before(s, 1), 0); /* Row 1 is older than row 2. */
+    assert_int_equal(before(s, 3), 0); /* Row 3 has another key. */
+    assert_int_equal(before(s, 4), 0); /* Row 4 is in another lane. */
+    assert_int_equal(before(s, 5), 0); /* Row 5 has no key. */
     assert_ok(postbag__held_dead_letter(&s->h, 2, "no", 88, NULL));
-    assert_int_equal(before(s, 6), 0); /* dead */
+    /* A dead row no longer blocks its key. */
+    assert_int_equal(before(s, 6), 0);
 }
 
-CASE(test_held_older_rows_are_counted_up_to_a_bound)
+CASE(test_count_of_older_held_rows_of_a_key_stops_at_the_given_limit)
 {
     sql_run(s->t.app,
         "INSERT INTO outbox(topic, payload, key) VALUES ('7', 'p7', 'a')");
@@ -97,7 +98,7 @@ CASE(test_held_older_rows_are_counted_up_to_a_bound)
     assert_int_equal(before(s, 7), 2);
 }
 
-CASE(test_held_rows_come_due_by_boot_and_time)
+CASE(test_held_row_is_due_at_its_retry_time_or_after_a_reboot)
 {
     struct due now = at(500);
     const struct due rebooted = {.boot = other_boot, .ms = 1};
@@ -112,7 +113,7 @@ CASE(test_held_rows_come_due_by_boot_and_time)
     assert_string_equal(due_at(s, &rebooted), "5 1 3");
 }
 
-CASE(test_held_next_due_is_the_earliest)
+CASE(test_next_due_time_is_the_earliest_of_all_held_rows)
 {
     struct due now = at(100);
     const struct due rebooted = {.boot = other_boot, .ms = 1};
@@ -126,7 +127,7 @@ CASE(test_held_next_due_is_the_earliest)
     assert_ok(postbag__held_next_due(&s->h, &now, &ms));
     assert_int_equal(ms, 400);
     assert_ok(postbag__held_next_due(&s->h, &rebooted, &ms));
-    assert_int_equal(ms, 0); /* now */
+    assert_int_equal(ms, 0); /* 0 means that a row is due now. */
 }
 
 CASE(test_held_due_time_too_far_ahead_counts_as_due)
@@ -166,7 +167,7 @@ CASE(test_held_queries_for_due_rows_use_index_seeks)
     assert_null(strstr(last_plan(&s->db), "TEMP B-TREE"));
 }
 
-CASE(test_held_reschedule_counts_an_attempt_and_sets_the_time)
+CASE(test_rescheduling_counts_an_attempt_and_sets_the_due_time)
 {
     const struct due now = at(600);
     const struct due later = at(900);
@@ -182,8 +183,8 @@ CASE(test_held_reschedule_counts_an_attempt_and_sets_the_time)
     assert_int_equal(ms, 900);
 }
 
-/* These are the three ways in which the oldest row stops blocking its key. Row
- * 2 waits behind it, and then row 6. */
+/* bury(), deliver() and drop() are the three ways to finish a held row. After
+ * each of them, the row no longer blocks the later rows of its key. */
 static int bury(struct shelf *s, int64_t seq)
 {
     return postbag__held_dead_letter(&s->h, seq, "no", 88, NULL);
@@ -199,7 +200,7 @@ static int drop(struct shelf *s, int64_t seq)
     return postbag__held_remove(&s->h, seq, "ttl", 88);
 }
 
-CASE(test_held_finished_row_makes_the_next_of_its_key_due)
+CASE(test_finishing_a_held_row_makes_the_next_row_of_its_key_due)
 {
     static const struct {
         int (*end)(struct shelf *s, int64_t seq);
@@ -222,8 +223,9 @@ CASE(test_held_finished_row_makes_the_next_of_its_key_due)
     }
 }
 
-/* Row 2 waits behind row 1, so dropping any other row does not release it. */
-CASE(test_held_dropping_an_unrelated_row_releases_no_row)
+/* Row 2 waits behind row 1, which has the same key. Dropping any row other than
+ * row 1 must not release row 2. */
+CASE(test_dropping_an_unrelated_row_releases_no_waiting_row)
 {
     static const int64_t others[] = {3, 4, 5, 6, 9};
 
@@ -237,7 +239,7 @@ CASE(test_held_dropping_an_unrelated_row_releases_no_row)
     }
 }
 
-CASE(test_held_deliver_removes_and_counts_once)
+CASE(test_delivered_held_row_is_removed_and_counted_once)
 {
     static const char counted[] =
         "SELECT delivered FROM outbox_cursor WHERE lane = 1";
@@ -250,7 +252,7 @@ CASE(test_held_deliver_removes_and_counts_once)
     assert_int_equal(sql_get(s->t.app, counted), 1);
 }
 
-CASE(test_held_drop_removes_counts_and_records_once)
+CASE(test_dropped_held_row_is_removed_and_recorded_as_lost_once)
 {
     hold(s, 4, "dead", 0);
     for (int i = 0; i < 2; i++) {
@@ -265,7 +267,7 @@ CASE(test_held_drop_removes_counts_and_records_once)
     }
 }
 
-CASE(test_held_rows_of_other_destinations_are_not_seen)
+CASE(test_queries_ignore_held_rows_of_other_destinations)
 {
     struct dest cloud;
     struct held_stats stats;

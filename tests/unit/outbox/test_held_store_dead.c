@@ -4,7 +4,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct shelf *s, name)
 
-CASE(test_held_dead_row_records_time_and_reason)
+CASE(test_dead_row_records_time_and_reason)
 {
     hold(s, 1, "retry", 500);
     hold(s, 3, "dead", 0);
@@ -26,7 +26,7 @@ static void hold_dead(struct shelf *s)
     hold(s, 6, "retry", 0);
 }
 
-CASE(test_held_dead_oldest_rows_over_the_limit_are_dropped)
+CASE(test_oldest_dead_rows_over_the_limit_are_dropped)
 {
     static const struct {
         uint32_t rows, bytes;
@@ -58,7 +58,7 @@ CASE(test_held_dead_oldest_rows_over_the_limit_are_dropped)
         sql_get(s->t.app, "SELECT sum(dropped) FROM outbox_cursor"), 7);
 }
 
-CASE(test_held_dead_row_ahead_of_the_cursor_is_kept)
+CASE(test_dead_row_ahead_of_the_cursor_is_not_dropped_at_the_limit)
 {
     hold_dead(s);
     sql_run(s->t.app, "UPDATE outbox_cursor SET acked = 1");
@@ -66,8 +66,9 @@ CASE(test_held_dead_row_ahead_of_the_cursor_is_kept)
     assert_string_equal(states(s), "2|dead|1 3|dead|1 5|dead|1 6|retry|1");
 }
 
-/* A transaction drops at most 256 rows, even after the limit was lowered. */
-CASE(test_held_dead_are_dropped_in_short_transactions)
+/* One call drops at most 256 dead rows, even if far more rows exceed the limit.
+ * This keeps each transaction short. */
+CASE(test_at_most_256_dead_rows_are_dropped_per_transaction)
 {
     sql_run(s->t.app,
         "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS (VALUES(1)"
@@ -82,7 +83,7 @@ CASE(test_held_dead_are_dropped_in_short_transactions)
 }
 
 /* Every function that stores an error text truncates and sanitizes it. */
-CASE(test_held_error_is_short_and_printable)
+CASE(test_stored_error_text_is_truncated_and_made_printable)
 {
     static const char is_sound[] =
         "SELECT count(*) FROM outbox_held WHERE error = 'no: ?[31m?? \"it''s\" "

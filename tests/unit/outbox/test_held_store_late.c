@@ -57,7 +57,7 @@ static const char *late(struct shelf *s)
     return sql_text(s->t.app, "SELECT * FROM outbox_late");
 }
 
-CASE(test_late_records_time_and_attempts_of_a_held_row)
+CASE(test_delivery_of_a_held_row_is_recorded_with_time_and_attempts)
 {
     hold(s, 1);
     assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));
@@ -67,7 +67,7 @@ CASE(test_late_records_time_and_attempts_of_a_held_row)
         "1|70|4 2|50|1 3|NULL|1");
 }
 
-CASE(test_late_omits_dead_and_dropped_rows)
+CASE(test_dead_and_dropped_rows_are_not_recorded_as_delivered_late)
 {
     hold(s, 1);
     hold(s, 2);
@@ -76,15 +76,16 @@ CASE(test_late_omits_dead_and_dropped_rows)
     assert_string_equal(late(s), "");
 }
 
-/* Without keep_s no delivery times are kept, so nothing is written. */
-CASE(test_late_is_empty_where_no_times_are_kept)
+/* Row 3 has no delivery time in outbox_acks, as is the case without keep_s. So
+ * its late delivery is not recorded in outbox_late either. */
+CASE(test_late_delivery_is_not_recorded_if_no_delivery_times_are_kept)
 {
     hold(s, 3);
     assert_ok(postbag__held_remove(&s->h, 3, NULL, 70));
     assert_string_equal(late(s), "");
 }
 
-CASE(test_late_is_empty_where_the_row_is_purged)
+CASE(test_late_delivery_of_a_purged_row_is_not_recorded)
 {
     hold(s, 1);
     sql_run(s->t.app, "DELETE FROM outbox WHERE seq = 1");
@@ -92,7 +93,7 @@ CASE(test_late_is_empty_where_the_row_is_purged)
     assert_string_equal(late(s), "");
 }
 
-CASE(test_late_keeps_the_first_delivery_after_a_replay)
+CASE(test_replay_does_not_change_the_recorded_time_of_the_first_delivery)
 {
     hold(s, 1);
     assert_ok(postbag__held_remove(&s->h, 1, NULL, 70));

@@ -14,7 +14,8 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct lane *l, name)
 
-enum { SIZE = 7 }; /* not a power of two */
+/* The size of the lane's ring buffer is deliberately not a power of two. */
+enum { SIZE = 7 };
 
 static int set_up(void **state)
 {
@@ -47,7 +48,7 @@ CASE(test_lane_starts_at_the_saved_cursor)
     assert_int_equal(l->count, 0);
 }
 
-CASE(test_lane_cursor_waits_for_the_oldest_unsettled_row)
+CASE(test_cursor_waits_for_the_oldest_unsettled_row)
 {
     for (int64_t seq = 101; seq <= 103; seq++)
         (void)postbag__lane_push(l, seq, 10, 0);
@@ -59,7 +60,7 @@ CASE(test_lane_cursor_waits_for_the_oldest_unsettled_row)
     assert_int_equal(l->count, 0);
 }
 
-CASE(test_lane_cursor_skips_other_lanes_rows_when_empty)
+CASE(test_cursor_of_an_empty_lane_skips_the_rows_of_other_lanes)
 {
     postbag__lane_scanned_to(l, 150);
     assert_int_equal(l->acked, 150);
@@ -70,7 +71,7 @@ CASE(test_lane_cursor_skips_other_lanes_rows_when_empty)
     assert_int_equal(l->acked, 180);
 }
 
-CASE(test_lane_scan_never_goes_back)
+CASE(test_scan_position_never_moves_backwards)
 {
     postbag__lane_scanned_to(l, 150);
     postbag__lane_scanned_to(l, 140);
@@ -78,7 +79,7 @@ CASE(test_lane_scan_never_goes_back)
     assert_int_equal(l->acked, 150);
 }
 
-CASE(test_lane_gain_counts_each_outcome)
+CASE(test_settled_rows_are_counted_by_their_outcome)
 {
     static const enum outcome outcomes[] = {
         OUTCOME_DELIVERED, OUTCOME_PASSED, OUTCOME_HELD, OUTCOME_DELIVERED};
@@ -92,9 +93,10 @@ CASE(test_lane_gain_counts_each_outcome)
     assert_int_equal(l->gain.passed, 1);
 }
 
-/* Each run of replaced rows gets its own range. When the ranges are used up,
- * the last one takes all further rows. */
-CASE(test_lane_gain_keeps_ranges_of_replaced_rows_separate)
+/* `gain` holds the changes to the ledger that are not yet saved. Each run of
+ * consecutive coalesced rows gets its own range of seqs in `gain.replaced`.
+ * When that array is full, its last range takes all further coalesced rows. */
+CASE(test_each_run_of_coalesced_rows_is_recorded_as_its_own_range)
 {
     enum { LAST = POSTBAG__LANE_RANGES - 1 };
     const struct lost *ranges = l->gain.replaced;
@@ -114,7 +116,7 @@ CASE(test_lane_gain_keeps_ranges_of_replaced_rows_separate)
     assert_int_equal(l->gain.dropped, 2 * (LAST + 4));
 }
 
-CASE(test_lane_gain_counts_only_rows_that_the_cursor_passed)
+CASE(test_settled_row_is_not_counted_until_the_cursor_passes_it)
 {
     (void)postbag__lane_push(l, 101, 10, 0);
     (void)postbag__lane_push(l, 102, 10, 0);
@@ -122,7 +124,7 @@ CASE(test_lane_gain_counts_only_rows_that_the_cursor_passed)
     assert_int_equal(l->gain.rows, 0);
 }
 
-CASE(test_lane_release_makes_only_in_flight_rows_ready)
+CASE(test_release_makes_only_in_flight_rows_ready)
 {
     for (int64_t seq = 101; seq <= 103; seq++)
         postbag__lane_push(l, seq, 10, 0)->state = ENTRY_FLYING;
@@ -135,7 +137,7 @@ CASE(test_lane_release_makes_only_in_flight_rows_ready)
     assert_int_equal(postbag__lane_find(l, 104)->state, ENTRY_READY);
 }
 
-CASE(test_lane_restart_forgets_rows_and_gain)
+CASE(test_restart_discards_the_rows_and_the_unsaved_counts)
 {
     (void)postbag__lane_push(l, 101, 10, 0);
     settle(l, 101);
@@ -147,7 +149,7 @@ CASE(test_lane_restart_forgets_rows_and_gain)
     assert_null(postbag__lane_find(l, 102));
 }
 
-CASE_WITH(set_up, tear_down, test_lane_init_reports_out_of_memory)
+CASE_WITH(set_up, tear_down, test_init_reports_out_of_memory)
 {
     struct lane l;
 
@@ -156,10 +158,11 @@ CASE_WITH(set_up, tear_down, test_lane_init_reports_out_of_memory)
     postbag__lane_free(&l);
 }
 
-/* ---- against a model ---- */
+/* ---- comparing the lane with a plain array ---- */
 
-/* The model keeps every row pushed since the restart. Rows before `first` have
- * left the ring. */
+/* A plain array that the lane's ring buffer is compared with. It keeps every
+ * row that was pushed since the lane's restart. The rows before index `first`
+ * have left the ring buffer. */
 struct model {
     struct entry rows[4096];
     size_t first, count;
@@ -313,7 +316,7 @@ CASE(test_lane_matches_an_array_model_in_random_operations)
     }
 }
 
-CASE(test_lane_head_is_overtaken_by_a_later_delivery)
+CASE(test_oldest_row_counts_as_overtaken_once_a_later_row_is_delivered)
 {
     postbag__lane_restart(l, 0, 0);
     assert_null(postbag__lane_overtaken(l));
@@ -321,14 +324,15 @@ CASE(test_lane_head_is_overtaken_by_a_later_delivery)
         (void)postbag__lane_push(l, seq, 1, 0);
     assert_null(postbag__lane_overtaken(l));
     postbag__lane_settle(l, postbag__lane_find(l, 3), OUTCOME_HELD);
-    assert_null(postbag__lane_overtaken(l)); /* A held row does not overtake. */
+    /* Row 3 is held, not delivered, so it has not overtaken row 1. */
+    assert_null(postbag__lane_overtaken(l));
     settle(l, 2);
     assert_ptr_equal(postbag__lane_overtaken(l), postbag__lane_find(l, 1));
     settle(l, 1);
     assert_null(postbag__lane_overtaken(l));
 }
 
-CASE(test_lane_has_follower_finds_later_unsettled_rows_of_a_key)
+CASE(test_has_follower_finds_later_unsettled_rows_of_a_key)
 {
     postbag__lane_restart(l, 0, 0);
     for (int64_t seq = 1; seq <= 5; seq++)
@@ -342,7 +346,7 @@ CASE(test_lane_has_follower_finds_later_unsettled_rows_of_a_key)
         postbag__lane_has_follower(l, postbag__lane_find(l, 2)), 0);
 }
 
-CASE(test_lane_has_older_finds_older_unsettled_rows_of_a_key)
+CASE(test_has_older_finds_older_unsettled_rows_of_a_key)
 {
     postbag__lane_restart(l, 100, 0);
     (void)postbag__lane_push(l, 101, 10, 5);
@@ -355,8 +359,9 @@ CASE(test_lane_has_older_finds_older_unsettled_rows_of_a_key)
     assert_int_equal(postbag__lane_has_older(l, 2), 0);
 }
 
-/* A range in outbox_lost has only one reason. */
-CASE(test_lane_damaged_and_expired_rows_need_separate_ranges)
+/* An entry in outbox_lost has only one reason. So the lane cannot drop an
+ * expired row while it has an unsaved range of damaged rows. */
+CASE(test_damaged_and_expired_rows_do_not_share_a_range_of_lost_rows)
 {
     for (int64_t seq = 101; seq <= 103; seq++)
         (void)postbag__lane_push(l, seq, 10, 0);

@@ -55,7 +55,8 @@ static int64_t saved_cursor(struct pair *p)
         p->w.t.app, "SELECT acked FROM outbox_cursor WHERE lane = 0");
 }
 
-/* Relay a hangs while a message waits, until b has replaced it. */
+/* Lets relay `a` hang, and runs relay `b` until it has taken over the lease. A
+ * message must be waiting, or no takeover happens. */
 static void replace_hung_owner(struct pair *p)
 {
     run_alone(&p->b, LEASE_MS + 2000);
@@ -71,7 +72,7 @@ static void assert_replacement_noticed(const struct relay *r)
 
 /* ---- acquiring ---- */
 
-CASE(test_first_relay_acquires_at_once)
+CASE(test_first_relay_acquires_the_lease_at_once)
 {
     assert_int_equal(stored_epoch(&p->w), 1);
     assert_string_equal(
@@ -111,7 +112,8 @@ static void store_lease_of_another_boot(struct pair *p)
         "UPDATE outbox_dest SET boot = zeroblob(16), lease_until = 1 << 50");
 }
 
-/* No process survives a reboot, whatever its deadline says. */
+/* The stored lease is from an earlier boot. Its owner cannot be alive, however
+ * far ahead the lease's deadline is. */
 CASE(test_owner_of_another_boot_is_replaced_without_lock_files)
 {
     relay_kill(&p->a);
@@ -122,9 +124,10 @@ CASE(test_owner_of_another_boot_is_replaced_without_lock_files)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* The holder of the lock is about to take over.  If b did too, both would send
- * until the earlier owner's next write. */
-CASE(test_lease_of_another_boot_is_left_to_the_lock_holder)
+/* The stored lease is from another boot, but relay `a` holds the lock file. To
+ * relay `b`, this means that `a` is about to take over. If `b` took over too,
+ * both would send until the replaced relay's next write. */
+CASE(test_standby_does_not_take_over_at_once_while_the_lock_file_is_held)
 {
     store_lease_of_another_boot(p);
     run_alone(&p->b, 2000);
@@ -134,7 +137,7 @@ CASE(test_lease_of_another_boot_is_left_to_the_lock_holder)
     assert_true(is_owner(&p->b));
 }
 
-CASE(test_hung_owner_is_replaced_after_messages_waited_a_lease)
+CASE(test_hung_owner_is_replaced_after_a_message_has_waited_for_lease_ms)
 {
     run_both(p, 1000);
     relay_put(&p->a, "t", 1);
@@ -145,7 +148,8 @@ CASE(test_hung_owner_is_replaced_after_messages_waited_a_lease)
     assert_string_equal(fake_topics(p->b.out, 0), "t1");
 }
 
-/* A writer settles the rows that it replaces.  That is not the owner's work. */
+/* A put that coalesces older rows counts them as settled. The standby must not
+ * mistake that for progress by the hung relay. */
 CASE(test_hung_owner_is_replaced_while_a_writer_coalesces)
 {
     run_both(p, 1000);
@@ -165,7 +169,7 @@ CASE(test_idle_owner_is_not_replaced)
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-CASE(test_deadline_beyond_one_lease_counts_as_expired)
+CASE(test_deadline_more_than_lease_ms_ahead_counts_as_expired)
 {
     relay_put(&p->a, "t", 1);
     sql_run(p->w.t.app, "UPDATE outbox_dest SET lease_until = 1 << 50");
@@ -203,7 +207,8 @@ static void extend_deadline(void *db)
     sql_run(db, "UPDATE outbox_dest SET lease_until = lease_until + 1");
 }
 
-/* The row changes after b has read it, and before b's transaction. */
+/* Makes a takeover by relay `b` fail. `change` alters the lease in outbox_dest
+ * after `b` has read it, but before `b` begins its transaction. */
 static void race_with_takeover(struct pair *p, void (*change)(void *db))
 {
     relay_kill(&p->a);
@@ -215,13 +220,13 @@ static void race_with_takeover(struct pair *p, void (*change)(void *db))
     assert_false(is_locked(&p->w, LEASE_SECOND));
 }
 
-CASE(test_takeover_yields_to_a_faster_takeover)
+CASE(test_takeover_is_abandoned_if_another_relay_took_over_first)
 {
     race_with_takeover(p, raise_epoch);
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-CASE(test_takeover_yields_to_a_renewal)
+CASE(test_takeover_is_abandoned_if_the_owner_renews_the_lease)
 {
     race_with_takeover(p, extend_deadline);
     assert_int_equal(stored_epoch(&p->w), 1);
@@ -254,7 +259,9 @@ CASE(test_replaced_owner_saves_nothing_and_stands_by)
 {
     p->a.out->auto_settle = 1;
     relay_put(&p->a, "t", 3);
-    relay_run_ms(&p->a, 10); /* acknowledged, but not yet saved */
+    /* The broker acknowledges the messages, but the relay does not yet save its
+     * cursor. */
+    relay_run_ms(&p->a, 10);
     replace_hung_owner(p);
     relay_run_ms(&p->a, 1500);
     assert_replacement_noticed(&p->a);
@@ -266,8 +273,9 @@ CASE(test_replaced_owner_saves_nothing_and_stands_by)
     assert_int_equal(stored_epoch(&p->w), 2);
 }
 
-/* Reserved rows are sent without a transaction, so only the check after the
- * deadline can stop them. */
+/* A relay sends reserved rows without a transaction, so no write tells it that
+ * it was replaced. It must check the lease before it sends, once the lease's
+ * deadline has passed. */
 CASE(test_replaced_owner_sends_no_reserved_rows)
 {
     p->a.out->auto_settle = 1;
@@ -297,7 +305,7 @@ CASE(test_replaced_owner_can_take_over_again)
     assert_int_equal(saved_cursor(p), 1);
 }
 
-CASE(test_idle_new_owner_locks_the_first_file_once_it_is_free)
+CASE(test_idle_new_owner_takes_the_first_lock_file_once_it_is_free)
 {
     p->b.out->auto_settle = 1;
     relay_put(&p->a, "t", 1);
@@ -315,7 +323,7 @@ CASE(test_idle_new_owner_locks_the_first_file_once_it_is_free)
 
 /* ---- renewal ---- */
 
-CASE(test_owner_renews_while_messages_wait_beside_a_standby)
+CASE(test_owner_renews_its_lease_if_messages_wait_and_a_standby_exists)
 {
     relay_put(&p->a, "t", 1);
     run_both(p, (int64_t)4 * LEASE_MS);
@@ -325,7 +333,7 @@ CASE(test_owner_renews_while_messages_wait_beside_a_standby)
     assert_int_equal(stored_epoch(&p->w), 1);
 }
 
-CASE(test_owner_without_a_standby_writes_nothing)
+CASE(test_owner_without_a_standby_does_not_write_to_renew_its_lease)
 {
     int64_t version;
 
@@ -341,7 +349,7 @@ CASE(test_owner_without_a_standby_writes_nothing)
     assert_int_not_equal(p->a.link->state, LINK_OFF);
 }
 
-/* ---- fenced transactions ---- */
+/* ---- transactions that check the lease ---- */
 
 static void assert_nothing_held(struct pair *p)
 {
@@ -349,7 +357,7 @@ static void assert_nothing_held(struct pair *p)
     assert_int_equal(p->w.sim.open_gates, 0);
 }
 
-CASE(test_transaction_holds_the_gate_until_it_ends)
+CASE(test_transaction_holds_the_in_process_writer_lock_until_it_ends)
 {
     struct lease *l = &p->a.e.lease;
 
@@ -363,7 +371,7 @@ CASE(test_transaction_holds_the_gate_until_it_ends)
     assert_nothing_held(p);
 }
 
-CASE(test_refused_transaction_holds_nothing)
+CASE(test_failed_begin_leaves_no_transaction_open_and_no_lock_held)
 {
     struct lease *l = &p->a.e.lease;
 
@@ -407,8 +415,9 @@ static int refuse_one_write_in_epoch_2(void *ctx, enum sim_call call)
     return POSTBAG_EBUSY;
 }
 
-/* Restarts relay a with receipts, whose setup needs a write.  That write is
- * refused, so the relay gives up the lease. */
+/* Restarts relay `a` so that its start fails just after it has acquired the
+ * lease. The relay must write to turn receipts on, and that write is refused
+ * once. */
 static void prepare_a_failed_start(struct pair *p)
 {
     relay_kill(&p->b);
@@ -429,13 +438,15 @@ static void restart_with_a_failed_start(struct pair *p)
     assert_true(fake_count(p->a.out, "t1") > 0);
 }
 
-/* Poison detection marks the messages that are sent after a crash. */
+/* Returns the number of lanes that have a crash mark. After a crash, a relay
+ * marks the message that it sends in the column `tried`, to find out whether
+ * that message causes the crash. */
 static int64_t crash_marks(struct pair *p)
 {
     return sql_get(p->w.t.app, "SELECT sum(tried > 0) FROM outbox_cursor");
 }
 
-CASE(test_failed_start_after_a_clean_stop_is_no_crash)
+CASE(test_failed_start_after_a_clean_stop_does_not_count_as_a_crash)
 {
     relay_put(&p->a, "t", 1);
     relay_run_ms(&p->a, 10);
@@ -481,7 +492,7 @@ static int commit_at_the_fourth_try(void *ctx, enum sim_call call)
     return 0;
 }
 
-CASE(test_stop_waits_for_another_writer)
+CASE(test_stop_waits_for_another_writer_and_then_frees_the_lease)
 {
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
     p->w.sim.decide = commit_at_the_fourth_try;
@@ -490,7 +501,7 @@ CASE(test_stop_waits_for_another_writer)
     assert_int_equal(owners(p), 0);
 }
 
-CASE(test_stop_behind_a_lasting_lock_warns)
+CASE(test_stop_logs_a_warning_if_the_database_stays_locked)
 {
     sql_run(p->w.t.app, "BEGIN IMMEDIATE");
     relay_close(&p->a);

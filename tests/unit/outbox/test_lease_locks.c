@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The lease's two owner files, with three relays on one database.  The first
- * owner hangs and holds the first file.  The relay that has replaced it holds
- * the second file.  The third relay stands by.
- */
+/* Tests the two lock files by which a lease's owner shows that it is alive.
+ * Three relays share one database. The relay `hung` was the first owner, and
+ * still locks the first file. The relay `owner` has replaced it, and locks the
+ * second file. The third relay is a standby. */
 #include "outbox/lease_locks.h"
 
 #include "lease_probes.h"
@@ -72,22 +71,24 @@ CASE(test_owner_keeps_the_lease_when_the_hung_relay_dies)
     assert_no_takeover(t, 3000);
 }
 
-CASE(test_standby_takes_over_at_once_when_both_have_died)
+CASE(test_standby_takes_over_at_once_when_both_other_relays_have_died)
 {
     relay_kill(&t->hung);
     relay_kill(&t->owner);
     assert_takeover(t, NEXT_CHECK_MS);
 }
 
-CASE(test_standby_waits_a_lease_while_the_hung_relay_lives)
+CASE(test_standby_waits_for_lease_ms_while_the_hung_relay_is_alive)
 {
     relay_kill(&t->owner);
     assert_no_takeover(t, 3000);
     assert_takeover(t, LEASE_MS);
 }
 
-/* Otherwise a relay that takes over meanwhile would find no file to lock. */
-CASE(test_standby_holds_no_owner_file_between_attempts)
+/* A standby whose takeover fails must release both of the lease's lock files.
+ * Otherwise another relay that takes over meanwhile would find no file to
+ * lock. */
+CASE(test_standby_holds_no_lock_file_between_takeover_attempts)
 {
     relay_kill(&t->hung);
     relay_kill(&t->owner);
@@ -98,7 +99,8 @@ CASE(test_standby_holds_no_owner_file_between_attempts)
     assert_takeover(t, 200);
 }
 
-/* A new relay takes over while others hold both files.  They then free them. */
+/* Makes a new relay the owner of the lease while both lock files are taken, so
+ * that it cannot lock either. Both files are then released. */
 static void replace_owner_without_a_lock(struct trio *t)
 {
     struct postbag_lock *second;
@@ -114,7 +116,7 @@ static void replace_owner_without_a_lock(struct trio *t)
     assert_locked(t, 0, 0);
 }
 
-CASE(test_new_owner_has_until_the_next_check_to_lock_a_file)
+CASE(test_new_owner_without_a_lock_file_is_not_replaced_at_once)
 {
     assert_no_takeover(t, NEXT_CHECK_MS);
     replace_owner_without_a_lock(t);

@@ -36,7 +36,8 @@ static uint32_t limit_for(uint32_t bulk)
     return bulk + (urgent == 0 && bulk > 1 ? 1 : urgent);
 }
 
-/* Sets drop_oldest, and limits that allow bulk this many rows and bytes. */
+/* Sets overflow = drop_oldest. The limits are chosen so that bulk messages may
+ * use `rows` rows and `bytes` bytes. 0 means no limit. */
 static void set(uint32_t rows, uint32_t bytes)
 {
     struct limits l = {
@@ -103,7 +104,7 @@ static void expect_balance(void)
         "0|0|0");
 }
 
-CASE(test_drops_remove_the_oldest_rows)
+CASE(test_full_outbox_drops_its_oldest_rows)
 {
     set(5, 0);
     put_bulk(1000);
@@ -124,9 +125,10 @@ CASE(test_drops_free_as_many_bytes_as_a_put_needs)
     expect_balance();
 }
 
-/* More rows must be dropped than the first scan covers. The bytes of blob
- * payloads count too. */
-CASE(test_drops_many_small_rows_for_a_large_one)
+/* The limit trigger first scans only a few of the oldest rows. This large put
+ * needs more rows dropped than that scan covers. The payloads are blobs, whose
+ * bytes must count too. */
+CASE(test_large_put_drops_many_small_rows)
 {
     set(0, 1000);
     put_bulk(100);
@@ -143,7 +145,7 @@ CASE(test_drops_many_small_rows_for_a_large_one)
     expect_balance();
 }
 
-CASE(test_drops_keep_only_the_newest_row_at_a_limit_of_one)
+CASE(test_only_the_newest_row_is_kept_at_a_limit_of_one)
 {
     set(1, 0);
     put_bulk(3);
@@ -151,14 +153,16 @@ CASE(test_drops_keep_only_the_newest_row_at_a_limit_of_one)
     expect_balance();
 }
 
-CASE(test_drops_spare_urgent_and_reserved_rows)
+CASE(test_urgent_and_reserved_rows_are_not_dropped)
 {
     set(4, 0);
     put_bulk(1);
     put_urgent(1);
     put_bulk(2);
     reserve(1);
-    put_urgent(1); /* It uses the eighth that is reserved for urgent rows. */
+    /* This row fits into the eighth of the limit that is kept for urgent rows,
+     * so nothing is dropped. */
+    put_urgent(1);
     assert_string_equal(rows(), "1,2,3,4,5");
     put_bulk(1);
     assert_string_equal(rows(), "1,2,4,5,6");
@@ -174,8 +178,10 @@ CASE(test_drops_spare_urgent_and_reserved_rows)
     expect_balance();
 }
 
-/* An urgent row between two dropped rows is not reported as dropped. */
-CASE(test_drops_between_urgent_rows_are_one_entry)
+/* Bulk rows 1, 3 and 5 are dropped, and one entry in outbox_lost spans them.
+ * The urgent rows 2 and 4 lie in that range, but must not be reported as
+ * dropped. */
+CASE(test_one_loss_entry_spans_dropped_rows_but_excludes_urgent_ones)
 {
     set(6, 0);
     for (int i = 0; i < 3; i++) {
@@ -195,9 +201,10 @@ CASE(test_drops_between_urgent_rows_are_one_entry)
         "2|published 4|published 6|pending");
 }
 
-/* Rows between the two drops were sent, so the first entry cannot be
- * extended. */
-CASE(test_drops_after_a_drain_start_a_new_entry)
+/* Row 1 is dropped, rows 2 and 3 are delivered, and then row 4 is dropped. One
+ * entry in outbox_lost would span the delivered rows, so row 4 needs a new
+ * entry. */
+CASE(test_drop_after_delivered_rows_starts_a_new_loss_entry)
 {
     set(2, 0);
     put_bulk(3);
@@ -211,7 +218,9 @@ CASE(test_drops_after_a_drain_start_a_new_entry)
     assert_string_equal(lost(), "main|1|1|1|10|limit main|4|5|2|20|limit");
 }
 
-/* A summary entry (exact = 0) also spans rows that were sent. */
+/* An entry in outbox_lost with exact = 0 is a summary, whose range may include
+ * delivered rows. A new drop gets an exact entry instead of extending the
+ * summary. */
 CASE(test_drops_do_not_extend_a_summary_entry)
 {
     set(2, 0);
@@ -225,7 +234,7 @@ CASE(test_drops_do_not_extend_a_summary_entry)
     expect_balance();
 }
 
-CASE(test_drops_below_an_earlier_drop_are_recorded)
+CASE(test_drop_of_a_lower_seq_than_an_earlier_drop_is_recorded)
 {
     set(4, 0);
     put_bulk(4);
@@ -238,7 +247,7 @@ CASE(test_drops_below_an_earlier_drop_are_recorded)
     expect_balance();
 }
 
-CASE(test_drops_count_for_each_destination)
+CASE(test_drops_are_counted_for_each_destination)
 {
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
     set(3, 0);
@@ -267,8 +276,9 @@ CASE(test_drops_are_undone_by_a_rollback)
     expect_balance();
 }
 
-/* A row that replaces another needs no extra space. */
-CASE(test_drops_nothing_for_a_row_that_replaces_one)
+/* A row that replaces another by coalescing needs no extra space. So a full
+ * outbox neither drops a row for it nor refuses it. */
+CASE(test_put_that_coalesces_a_row_drops_nothing_at_the_limit)
 {
     const struct limits reject = {.max_rows = 4, .max_bytes = 34};
 
@@ -289,8 +299,8 @@ CASE(test_drops_nothing_for_a_row_that_replaces_one)
     expect_balance();
 }
 
-/* Puts rows of one byte each. `values` is SQL for the priority, key and
- * coalesce of row i. */
+/* Puts `count` rows of one byte each. `values` is SQL for the columns priority,
+ * key and coalesce. It may use `i`, the row's number from 1. */
 static void put_many(int count, const char *values)
 {
     sql_run(t.app,
@@ -300,7 +310,7 @@ static void put_many(int count, const char *values)
         count, values);
 }
 
-CASE(test_drops_behind_any_number_of_urgent_rows)
+CASE(test_bulk_rows_are_dropped_even_behind_10000_urgent_rows)
 {
     put_many(10010, "i <= 10001, NULL, NULL");
     set(10010, 0);
@@ -311,7 +321,7 @@ CASE(test_drops_behind_any_number_of_urgent_rows)
     expect_balance();
 }
 
-CASE(test_drops_any_number_of_small_rows)
+CASE(test_one_put_can_drop_more_than_10000_small_rows)
 {
     put_many(10010, "0, NULL, NULL");
     set(0, 10010);
@@ -320,7 +330,7 @@ CASE(test_drops_any_number_of_small_rows)
     expect_balance();
 }
 
-CASE(test_drops_apply_to_coalescing_rows_of_other_keys)
+CASE(test_coalescing_put_with_another_key_still_drops_the_oldest_row)
 {
     set(3, 0);
     put_many(5, "0, i, 'c'");
@@ -331,7 +341,7 @@ CASE(test_drops_apply_to_coalescing_rows_of_other_keys)
     expect_balance();
 }
 
-CASE(test_drops_include_rows_whose_reservation_ended)
+CASE(test_row_can_be_dropped_once_it_is_no_longer_reserved)
 {
     set(105, 0);
     reserve(1);

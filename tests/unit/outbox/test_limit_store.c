@@ -58,8 +58,8 @@ static void expect_full(struct tempdb *t, const char *verb, const char *text)
         "%s INTO outbox(topic, payload, priority) VALUES ('t', '', 1)", verb);
 }
 
-/* Updates the ledger as a relay does after settling `count` messages of
- * put(). */
+/* Updates the ledger as a relay does after it has settled `count` messages of
+ * 10 bytes each. */
 static void settle(struct tempdb *t, const char *dest, int lane, int count)
 {
     sql_run(t->app,
@@ -68,7 +68,7 @@ static void settle(struct tempdb *t, const char *dest, int lane, int count)
         count, 10 * count, dest, lane);
 }
 
-CASE(test_limit_store_rows_that_wait_are_counted)
+CASE(test_insert_is_refused_while_pending_rows_are_at_max_rows)
 {
     static const char full[] =
         "postbag: outbox is full: max_rows (300) messages wait";
@@ -93,12 +93,13 @@ CASE(test_limit_store_rows_that_wait_are_counted)
     put(t, 5);
 }
 
-CASE(test_limit_store_bytes_that_wait_are_counted)
+CASE(test_insert_is_refused_while_pending_bytes_are_at_max_bytes)
 {
     static const char full[] =
         "postbag: outbox is full: max_bytes (2991) bytes wait";
 
-    /* 300 rows cover one running total and some rows after it. */
+    /* The 300 rows test both parts of the byte count: the running total that
+     * outbox_sum stores at row 256, and the rows after it. */
     set(t, 0, 2991);
     put(t, 300);
     expect_full(t, "INSERT", full);
@@ -112,7 +113,7 @@ CASE(test_limit_store_bytes_that_wait_are_counted)
     expect_full(t, "INSERT", full);
 }
 
-CASE(test_limit_store_both_limits_hold)
+CASE(test_max_rows_and_max_bytes_both_apply_when_both_are_set)
 {
     set(t, 3, 20);
     put(t, 2);
@@ -129,9 +130,9 @@ static void expect_bulk_full(struct tempdb *t, const char *text)
         t->app, text, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-/* The reserve is an eighth, rounded down. It is at least one row, unless the
- * limit is 1. */
-CASE(test_limit_store_bulk_leaves_an_eighth_to_urgent_rows)
+/* An eighth of the limit, rounded down, is kept for urgent rows. At least one
+ * row is kept for them, unless the limit is 1. */
+CASE(test_last_eighth_of_max_rows_is_kept_for_urgent_rows)
 {
     static const struct {
         int limit, bulk;
@@ -153,7 +154,7 @@ CASE(test_limit_store_bulk_leaves_an_eighth_to_urgent_rows)
     }
 }
 
-CASE(test_limit_store_bulk_leaves_an_eighth_of_the_bytes)
+CASE(test_last_eighth_of_max_bytes_is_kept_for_urgent_rows)
 {
     set(t, 0, 80);
     put_some(t, 0, 7);
@@ -162,7 +163,7 @@ CASE(test_limit_store_bulk_leaves_an_eighth_of_the_bytes)
     expect_full(t, "INSERT", "max_bytes (80) bytes wait");
 }
 
-CASE(test_limit_store_slowest_destination_counts)
+CASE(test_limits_apply_to_the_backlog_of_the_slowest_destination)
 {
     struct db db;
 
@@ -182,13 +183,13 @@ CASE(test_limit_store_slowest_destination_counts)
 
 /* Rows that were deleted before a destination was added must not count as
  * pending for it. Otherwise the outbox would stay full for ever. */
-CASE(test_limit_store_new_destination_counts_only_stored_rows)
+CASE(test_new_destination_counts_only_stored_rows)
 {
     struct db db;
 
     put(t, 600);
-    /* This leaves holes, as when urgent rows are purged before older bulk
-     * rows. */
+    /* This leaves gaps in the seqs, as when urgent rows are purged before older
+     * bulk rows. */
     sql_run(t->app, "DELETE FROM outbox WHERE seq < 500 OR seq IN (505, 550)");
     assert_ok(postbag__db_borrow(&db, t->app));
     assert_ok(postbag__schema_add_dest(&db, "cloud"));
@@ -204,7 +205,7 @@ CASE(test_limit_store_new_destination_counts_only_stored_rows)
     expect_full(t, "INSERT", "max_bytes");
 }
 
-CASE(test_limit_store_held_and_dead_messages_do_not_count)
+CASE(test_held_and_dead_messages_do_not_count_against_the_limit)
 {
     set(t, 2, 0);
     put(t, 2);
@@ -218,7 +219,7 @@ CASE(test_limit_store_held_and_dead_messages_do_not_count)
     expect_full(t, "INSERT", "max_rows");
 }
 
-CASE(test_limit_store_refusal_keeps_the_callers_other_changes)
+CASE(test_refusal_keeps_the_callers_other_changes)
 {
     set(t, 1, 0);
     put(t, 1);
@@ -230,7 +231,7 @@ CASE(test_limit_store_refusal_keeps_the_callers_other_changes)
     assert_int_equal(sql_get(t->app, "SELECT count(*) FROM outbox"), 1);
 }
 
-CASE(test_limit_store_full_outbox_allows_deletes_and_updates)
+CASE(test_full_outbox_allows_deletes_and_updates)
 {
     set(t, 2, 1);
     put(t, 1);
@@ -243,7 +244,7 @@ CASE(test_limit_store_full_outbox_allows_deletes_and_updates)
     expect_full(t, "INSERT", "max_rows");
 }
 
-CASE(test_limit_store_set_again_writes_nothing)
+CASE(test_setting_the_same_limits_again_writes_nothing)
 {
     int64_t before;
 
@@ -264,7 +265,7 @@ CASE(test_limit_store_set_again_writes_nothing)
 }
 
 /* An older library may have left a different trigger of the same name. */
-CASE(test_limit_store_outdated_trigger_is_replaced)
+CASE(test_outdated_trigger_is_replaced)
 {
     set(t, 1, 0);
     sql_run(t->app, "DROP TRIGGER outbox_limit_rows;"

@@ -49,7 +49,7 @@ static const char *entries(struct world *w)
                               " FROM outbox_lost ORDER BY dest, lo");
 }
 
-CASE(test_lost_consecutive_rows_share_one_entry)
+CASE(test_consecutive_lost_rows_share_one_entry)
 {
     note(w, 3, 3, "ttl");
     note(w, 4, 6, "ttl");
@@ -57,7 +57,7 @@ CASE(test_lost_consecutive_rows_share_one_entry)
     assert_string_equal(entries(w), "main|3|7|5|50|ttl|7");
 }
 
-CASE(test_lost_entry_grows_after_a_later_entry_was_added)
+CASE(test_entry_is_still_extended_after_a_later_entry_was_added)
 {
     note(w, 3, 3, "ttl");
     note(w, 9, 9, "ttl");
@@ -65,7 +65,7 @@ CASE(test_lost_entry_grows_after_a_later_entry_was_added)
     assert_string_equal(entries(w), "main|3|4|2|20|ttl|4 main|9|9|1|10|ttl|9");
 }
 
-CASE(test_lost_gap_reason_or_destination_starts_a_new_entry)
+CASE(test_seq_gap_or_other_reason_or_destination_starts_a_new_entry)
 {
     struct dest cloud;
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
@@ -80,17 +80,18 @@ CASE(test_lost_gap_reason_or_destination_starts_a_new_entry)
         " main|4|4|1|10|discarded|4");
 }
 
-/* This happens when two lanes skip the same range of the log. */
-CASE(test_lost_repeated_range_adds_to_its_entry)
+/* The same range is recorded twice when two lanes skip the same part of the
+ * log. */
+CASE(test_range_recorded_twice_adds_to_the_counts_of_one_entry)
 {
     note(w, 3, 6, "detached");
     note(w, 3, 6, "detached");
     assert_string_equal(entries(w), "main|3|6|8|80|detached|6");
 }
 
-/* Other rows in the range were delivered, and must not be reported as
- * dropped. */
-CASE(test_lost_range_with_gaps_becomes_a_summary_entry)
+/* Only 3 of the rows 2 to 6 were dropped. The entry gets exact = 0, so that the
+ * delivered rows in its range are not reported as dropped. */
+CASE(test_range_with_gaps_becomes_a_summary_entry)
 {
     const struct lost apart = {.lo = 2, .hi = 6, .n = 3, .bytes = 30};
 
@@ -121,7 +122,7 @@ static const char *sums(struct world *w)
                               " FROM outbox_lost WHERE NOT exact ORDER BY lo");
 }
 
-CASE(test_lost_oldest_entries_over_the_limit_are_summarized)
+CASE(test_oldest_entries_over_the_limit_are_summarized)
 {
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST; i++)
         note(w, 2 * i, 2 * i, i % 10 == 0 ? "ttl" : "dead_overflow");
@@ -137,9 +138,10 @@ CASE(test_lost_oldest_entries_over_the_limit_are_summarized)
         sql_get(w->t.app, "SELECT sum(bytes) FROM outbox_lost"), 30000);
 }
 
-/* Entries are summarized in seq order, not in the order of recording, because
- * the seq decides whether a row is still stored. */
-CASE(test_lost_entry_with_the_lowest_seq_is_summarized_first)
+/* When outbox_lost has too many exact entries, some are merged into a summary.
+ * The entry with the lowest seq is merged first, even if it is the newest
+ * entry, because its rows are the first to be purged from the log. */
+CASE(test_entry_with_the_lowest_seq_is_summarized_first)
 {
     for (int64_t i = 1; i <= POSTBAG__LOST_MOST; i++)
         note(w, 100 + 2 * i, 100 + 2 * i, "ttl");
@@ -148,7 +150,7 @@ CASE(test_lost_entry_with_the_lowest_seq_is_summarized_first)
     assert_string_equal(sums(w), "7|7|1|10|discarded|7");
 }
 
-CASE(test_lost_entry_limit_is_per_destination)
+CASE(test_entry_limit_is_per_destination)
 {
     struct dest cloud;
     const struct lost lost = {.lo = 1, .hi = 1, .n = 1, .bytes = 1};
@@ -170,9 +172,10 @@ CASE(test_lost_entry_limit_is_per_destination)
         "cloud|1 main|1000");
 }
 
-/* An application's INSERT OR ... may fire a limit trigger that records a drop.
- * Its conflict policy then applies to all nested statements. */
-CASE(test_lost_is_bounded_under_any_conflict_policy)
+/* An application's INSERT OR IGNORE, OR REPLACE or OR FAIL may fire a limit
+ * trigger that records a drop. SQLite then applies that conflict policy to all
+ * nested statements, including those that limit the size of outbox_lost. */
+CASE(test_number_of_entries_is_bounded_under_any_conflict_policy)
 {
     static const char *const policies[] = {"IGNORE", "REPLACE", "FAIL"};
 
@@ -188,7 +191,7 @@ CASE(test_lost_is_bounded_under_any_conflict_policy)
     assert_string_equal(sums(w), "2|12|6|60|limit|12");
 }
 
-CASE(test_lost_entry_deleted_is_not_counted)
+CASE(test_deleting_an_entry_lowers_the_stored_count_of_entries)
 {
     note(w, 1, 1, "ttl");
     note(w, 3, 3, "ttl");
@@ -197,7 +200,7 @@ CASE(test_lost_entry_deleted_is_not_counted)
 }
 
 /* Neither extending an entry nor reading the status view scans the table. */
-CASE(test_lost_is_found_by_a_seek)
+CASE(test_loss_entries_are_found_by_an_index_seek)
 {
     assert_has(
         sql_text(w->t.app, "EXPLAIN QUERY PLAN SELECT state, published_at"
@@ -214,7 +217,7 @@ CASE(test_lost_is_found_by_a_seek)
         "TEMP B-TREE"));
 }
 
-CASE(test_lost_without_the_table_is_an_error)
+CASE(test_recording_a_loss_fails_if_the_table_is_missing)
 {
     const struct lost lost = {.lo = 5, .hi = 5, .n = 1, .bytes = 1};
 

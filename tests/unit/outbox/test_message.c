@@ -7,7 +7,8 @@
 
 #include "unit.h"
 
-static char longest[65537]; /* 65535 characters, or one more */
+/* A text of 65535 characters, which is the limit, or of 65536. */
+static char longest[65537];
 
 static int set_up_texts(void **state)
 {
@@ -44,14 +45,14 @@ static void accept(const struct postbag_message *m)
         fail_msg("%s", why.text);
 }
 
-PLAIN_CASE(test_message_with_a_topic_alone_is_good)
+PLAIN_CASE(test_message_with_only_a_topic_is_accepted)
 {
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
 
     accept(&m);
 }
 
-PLAIN_CASE(test_message_bad_topic_is_named)
+PLAIN_CASE(test_bad_topic_is_refused_with_the_reason)
 {
     static const struct {
         const char *topic, *part;
@@ -99,7 +100,7 @@ static struct postbag_message with_text(size_t i, const char *text)
     return m;
 }
 
-PLAIN_CASE(test_message_text_that_is_not_utf8_is_named)
+PLAIN_CASE(test_text_field_with_invalid_utf8_is_refused_and_named)
 {
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_message m = with_text(i, "a\xc0\x80");
@@ -108,7 +109,7 @@ PLAIN_CASE(test_message_text_that_is_not_utf8_is_named)
     }
 }
 
-PLAIN_CASE(test_message_text_over_65535_bytes_is_named)
+PLAIN_CASE(test_text_field_over_65535_bytes_is_refused_and_named)
 {
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct postbag_message m = with_text(i, longest);
@@ -120,7 +121,7 @@ PLAIN_CASE(test_message_text_over_65535_bytes_is_named)
     }
 }
 
-PLAIN_CASE(test_message_bad_number_is_named)
+PLAIN_CASE(test_numeric_field_out_of_range_is_refused_and_named)
 {
     struct postbag_message priority = good();
     struct postbag_message ttl = good();
@@ -134,7 +135,7 @@ PLAIN_CASE(test_message_bad_number_is_named)
     refuse(&version, "key_version");
 }
 
-PLAIN_CASE(test_message_highest_numbers_are_good)
+PLAIN_CASE(test_highest_values_of_the_numeric_fields_are_accepted)
 {
     struct postbag_message m = good();
 
@@ -145,7 +146,7 @@ PLAIN_CASE(test_message_highest_numbers_are_good)
     accept(&m);
 }
 
-PLAIN_CASE(test_message_payload_that_is_missing_is_named)
+PLAIN_CASE(test_null_payload_is_refused_unless_its_length_is_zero)
 {
     struct postbag_message m = good();
 
@@ -156,7 +157,7 @@ PLAIN_CASE(test_message_payload_that_is_missing_is_named)
     accept(&m);
 }
 
-PLAIN_CASE(test_message_payload_must_be_utf8_only_as_text)
+PLAIN_CASE(test_payload_must_be_utf8_only_if_it_is_marked_as_text)
 {
     struct postbag_message m = good();
 

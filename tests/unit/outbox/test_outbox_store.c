@@ -76,7 +76,7 @@ static void put(struct shelf *s)
         " ('5', '', 0, 'main', ''), ('6', '', 1, 'cloud', NULL)");
 }
 
-CASE(test_outbox_scan_sees_one_lane_in_order)
+CASE(test_scan_returns_the_rows_of_one_lane_in_order)
 {
     put(s);
     assert_string_equal(scan(s, 0, 0, 10), "1 3- 5");
@@ -88,7 +88,7 @@ CASE(test_outbox_scan_sees_one_lane_in_order)
     assert_string_equal(scan(s, 0, 5, 10), "");
 }
 
-CASE(test_outbox_scan_returns_sizes_and_key_hashes)
+CASE(test_scan_returns_sizes_and_key_hashes)
 {
     struct scan rows;
     struct scanned a, b;
@@ -105,7 +105,7 @@ CASE(test_outbox_scan_returns_sizes_and_key_hashes)
     assert_int_equal(postbag__scan_next(&rows, &b), 1);
     assert_int_equal(b.key, a.key); /* A key has the same hash in every lane. */
     assert_int_equal(postbag__scan_next(&rows, &b), 1);
-    assert_int_not_equal(b.key, 0); /* the empty key is a key */
+    assert_int_not_equal(b.key, 0); /* An empty key still counts as a key. */
     postbag__scan_end(&rows);
 }
 
@@ -118,7 +118,7 @@ static void assert_seeks(struct shelf *s, const char *seek)
 }
 
 /* The cost of a scan must not grow with the backlog. */
-CASE(test_outbox_scans_are_seeks)
+CASE(test_scans_and_fetches_use_index_seeks)
 {
     struct row row;
 
@@ -131,7 +131,7 @@ CASE(test_outbox_scans_are_seeks)
     assert_seeks(s, "USING INTEGER PRIMARY KEY (rowid=?)");
 }
 
-CASE(test_outbox_fetch_returns_the_row_or_not_found)
+CASE(test_fetch_returns_the_row_or_not_found)
 {
     struct row row;
 
@@ -144,7 +144,7 @@ CASE(test_outbox_fetch_returns_the_row_or_not_found)
     assert_has(s->db.fault.text, "row 7");
 }
 
-CASE(test_outbox_load_starts_the_lanes_at_their_cursors)
+CASE(test_load_starts_the_lanes_at_their_cursors)
 {
     sql_run(s->t.app,
         "UPDATE outbox_cursor SET acked = 10 + lane, sent_hi = 20 + lane");
@@ -155,14 +155,14 @@ CASE(test_outbox_load_starts_the_lanes_at_their_cursors)
     }
 }
 
-CASE(test_outbox_load_without_all_cursors_is_corrupt)
+CASE(test_load_reports_corruption_if_a_cursor_is_missing)
 {
     sql_run(s->t.app, "DELETE FROM outbox_cursor WHERE lane = 2");
     assert_int_equal(postbag__outbox_load(&s->o, s->lanes), POSTBAG_ECORRUPT);
     assert_has(s->db.fault.text, "3 cursors");
 }
 
-CASE(test_outbox_save_adds_the_gains_and_moves_forward_only)
+CASE(test_save_adds_to_the_ledger_and_never_moves_the_cursor_back)
 {
     struct lane l = {.acked = 8,
         .gain = {.rows = 5, .bytes = 50, .delivered = 3, .passed = 1}};
@@ -184,7 +184,7 @@ CASE(test_outbox_save_adds_the_gains_and_moves_forward_only)
         "9|40");
 }
 
-CASE(test_outbox_note_ack_twice_is_one_entry)
+CASE(test_recording_the_same_ack_twice_stores_one_entry)
 {
     struct moment at = {
         .wall_ms = 100, .mono_ms = 7, .boot = "0123456789abcde"};

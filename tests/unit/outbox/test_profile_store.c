@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A destination's profile binds every writer, in plain SQL too. */
+/* A destination's profile is the set of limits of its broker, such as "aws".
+ * Tests that these limits apply to every writer, including plain SQL. */
 #include "outbox/profile_store.h"
 
 #include <sqlite3.h>
@@ -62,8 +63,9 @@ static int64_t triggers(struct tempdb *t)
 
 /* ---- the rules, by plain SQL ---- */
 
-/* Each case has a profile, SQL for three columns, and the expected error text.
- * `rule` is NULL if the row is accepted. */
+/* Each case has the name of a broker profile, and SQL for the columns topic,
+ * payload and retain. `rule` is the expected error text, or NULL if the row is
+ * accepted. */
 static const struct {
     const char *profile, *topic, *payload, *retain, *rule;
 } rows[] = {
@@ -73,7 +75,8 @@ static const struct {
     {"aws", "hex(zeroblob(128))", "''", "0", NULL},
     {"aws", "hex(zeroblob(128)) || 'x'", "''", "0",
         "profile aws: topic has more than 256 bytes"},
-    /* 128 characters of two bytes */
+    /* This topic has 128 characters of two bytes each, so it is exactly at the
+     * limit of 256 bytes. */
     {"aws", "replace(hex(zeroblob(64)), '0', char(233))", "''", "0", NULL},
     {"aws", "replace(hex(zeroblob(64)), '0', char(233)) || 'x'", "''", "0",
         "topic has more than 256 bytes"},
@@ -94,7 +97,8 @@ static const struct {
     {"iothub", "'$iothub/twin/GET/'", "''", "0", NULL},
     {"iothub", "'telemetry'", "''", "0",
         "profile iothub: topic must begin with one of devices/,$iothub/"},
-    /* Without MQTT 5, a blob is sent as base64 and text is sent unchanged. */
+    /* The profile iothub has no MQTT 5. So a blob is sent as base64, which is a
+     * third larger, while text is sent unchanged. */
     {"iothub", "'devices/'", "zeroblob((262144 - 1024 - 8) / 4 * 3)", "0",
         NULL},
     {"iothub", "'devices/'", "zeroblob((262144 - 1024 - 8) / 4 * 3 + 1)", "0",
@@ -141,19 +145,21 @@ static void put_all(struct tempdb *t, const char *verb)
     }
 }
 
-CASE(test_profile_store_rules_hold_to_the_byte)
+CASE(test_profile_limits_are_enforced_to_the_exact_byte)
 {
     put_all(t, "INSERT");
 }
 
-CASE(test_profile_store_rules_raise_under_insert_or_ignore)
+CASE(test_profile_violation_is_an_error_even_under_insert_or_ignore)
 {
     sql_run(t->app, "PRAGMA trusted_schema=OFF");
     put_all(t, "INSERT OR IGNORE");
 }
 
-/* The trigger and the check before a send must enforce the same rules. */
-CASE(test_profile_store_topic_rules_match_the_send_check)
+/* A broker profile is enforced twice: by a trigger at the INSERT, and by
+ * postbag__profile_check before a send. Both must apply the same topic
+ * rules. */
+CASE(test_trigger_and_check_before_sending_apply_the_same_topic_rules)
 {
     for (size_t i = 0; i < COUNT(rows); i++) {
         const struct postbag_profile *p = postbag_profile_find(rows[i].profile);
@@ -171,7 +177,7 @@ CASE(test_profile_store_topic_rules_match_the_send_check)
 }
 
 /* Every column that is sent counts towards the size, not only the payload. */
-CASE(test_profile_store_size_counts_all_columns)
+CASE(test_size_limit_counts_all_columns_that_are_sent)
 {
     static const char *const columns[] = {
         "key", "type", "content_type", "headers"};
@@ -187,7 +193,7 @@ CASE(test_profile_store_size_counts_all_columns)
     }
 }
 
-CASE(test_profile_store_rules_apply_only_to_their_destination)
+CASE(test_rules_apply_only_to_their_destination)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload, dest) VALUES ('1/2/3/4/5/6/7/8/9',"
@@ -206,8 +212,9 @@ CASE(test_profile_store_rules_apply_only_to_their_destination)
     sql_run(t->app, put, "'main'");
 }
 
-/* SQLite compares trigger names case-insensitively. */
-CASE(test_profile_store_names_differing_in_case_keep_own_rules)
+/* Each destination has its own trigger for its profile, and SQLite ignores case
+ * in trigger names. The triggers for "main" and "Main" must not collide. */
+CASE(test_destinations_that_differ_only_in_case_keep_their_own_rules)
 {
     static const char put[] = "INSERT INTO outbox(topic, payload, dest)"
                               " VALUES ('1/2/3/4/5/6/7/8/9', '', '%s')";
@@ -225,7 +232,7 @@ CASE(test_profile_store_names_differing_in_case_keep_own_rules)
 
 /* ---- setting and reading ---- */
 
-CASE(test_profile_store_profile_is_stored_and_removed)
+CASE(test_profile_is_stored_and_removed)
 {
     char name[32];
 
@@ -241,7 +248,7 @@ CASE(test_profile_store_profile_is_stored_and_removed)
     assert_int_equal(triggers(t), 0);
 }
 
-CASE(test_profile_store_set_again_writes_nothing)
+CASE(test_setting_the_same_profile_again_writes_nothing)
 {
     int64_t before;
 
@@ -251,8 +258,9 @@ CASE(test_profile_store_set_again_writes_nothing)
     assert_int_equal(sql_get(t->app, "PRAGMA data_version"), before);
 }
 
-/* The stale trigger stands for one from a library with other limits. */
-CASE(test_profile_store_stale_trigger_is_replaced)
+/* The test installs a different trigger under the same name, as a library
+ * version with other limits would have done. */
+CASE(test_stale_trigger_is_replaced)
 {
     assert_ok(set(t, "main", "aws", NULL));
     sql_run(t->app, "DROP TRIGGER outbox_profile_6D61696E;"
@@ -262,7 +270,7 @@ CASE(test_profile_store_stale_trigger_is_replaced)
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-CASE(test_profile_store_unknown_names_are_refused)
+CASE(test_unknown_profile_or_destination_is_refused)
 {
     char text[200];
     char name[32];
@@ -277,8 +285,9 @@ CASE(test_profile_store_unknown_names_are_refused)
     assert_int_equal(read_name(t, "main", name), POSTBAG_EINVAL);
 }
 
-/* A destination's name has letters, digits, _ - and . */
-CASE(test_profile_store_accepts_the_longest_destination_name)
+/* A destination's name has at most 64 characters. It may contain letters,
+ * digits, "_", "-" and ".". */
+CASE(test_profile_works_with_the_longest_destination_name)
 {
     static const char longest[] =
         "a-b.c_d-0123456789-0123456789-0123456789-0123456789-0123456789-0";

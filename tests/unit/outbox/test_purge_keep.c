@@ -14,13 +14,14 @@ static void add_ack_of_boot(
     temp_db_run(t, sql);
 }
 
-/* Adds an ack entry from the previous boot, whose wall clock was correct. */
+/* Records in outbox_acks that the rows up to seq `upto` were delivered at the
+ * wall-clock time `at_ms`, during the previous boot. */
 static void add_ack(struct temp_db *t, int64_t upto, int64_t at_ms)
 {
     add_ack_of_boot(t, upto, at_ms, 1, 500);
 }
 
-PLAIN_CASE(test_purge_keep_rows_until_their_ack_is_old)
+PLAIN_CASE(test_delivered_rows_are_kept_until_keep_s_has_passed)
 {
     struct temp_db t;
 
@@ -32,13 +33,14 @@ PLAIN_CASE(test_purge_keep_rows_until_their_ack_is_old)
     add_ack(&t, 300, now_ms - hour_ms / 2);
     assert_int_equal(purge_all(&t, hour_ms), 200);
     assert_int_equal(lowest(&t), 201);
-    /* Only the ack entry for the remaining settled rows is left. */
+    /* The entries of outbox_acks for the purged rows are gone. Only the entry
+     * for rows 201 to 300 is left. */
     assert_int_equal(temp_db_get(&t, "SELECT min(upto) FROM outbox_acks"), 300);
     assert_int_equal(purge_all(&t, 4 * hour_ms), 0);
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keep_handles_more_acks_than_one_step_reads)
+PLAIN_CASE(test_purge_handles_more_ack_entries_than_one_step_reads)
 {
     struct temp_db t;
 
@@ -52,8 +54,9 @@ PLAIN_CASE(test_purge_keep_handles_more_acks_than_one_step_reads)
     temp_db_close(&t);
 }
 
-/* Returns how many of 300 settled rows are purged. They share one ack entry,
- * and keep_s is one hour. */
+/* Returns how many of 300 delivered rows are purged when keep_s is one hour.
+ * The first three parameters say when the rows were delivered. Boot 2 is the
+ * current boot, and boot 1 is an earlier one. */
 static int64_t expired(int64_t at_ms, int boot, int64_t mono_ms,
     int64_t now_wall_ms, int64_t now_mono_ms)
 {
@@ -73,7 +76,7 @@ static int64_t expired(int64_t at_ms, int boot, int64_t mono_ms,
 }
 
 /* Within one boot the wall clock is ignored, however it jumps. */
-PLAIN_CASE(test_purge_keep_within_a_boot_goes_by_boottime)
+PLAIN_CASE(test_keep_s_ignores_the_wall_clock_within_one_boot)
 {
     static const int64_t walls[] = {1000, 1, 1800000000000, 4000000000000};
 
@@ -86,29 +89,34 @@ PLAIN_CASE(test_purge_keep_within_a_boot_goes_by_boottime)
         }
 }
 
-/* The wall clock is trusted if it was set both at the ack and now, and has not
- * gone backwards. */
-PLAIN_CASE(test_purge_keep_across_boots_goes_by_a_trusted_clock)
+/* For rows that were delivered in an earlier boot, keep_s uses the wall clock.
+ * That clock must have been set at the delivery, must be set now, and must not
+ * have gone backwards. */
+PLAIN_CASE(test_keep_s_uses_the_wall_clock_across_boots_only_if_it_is_plausible)
 {
     assert_int_equal(expired(now_ms - hour_ms, 1, 1, now_ms, 0), 300);
     assert_int_equal(expired(now_ms - hour_ms + 1, 1, 1, now_ms, 0), 0);
-    /* The clock was unset at the ack, is unset now, or was ahead at the ack. */
+    /* Nothing is purged if the wall clock was not set at the delivery, is not
+     * set now, or showed a future time at the delivery. */
     assert_int_equal(expired(20000, 1, 1, now_ms, 0), 0);
     assert_int_equal(expired(now_ms - 9 * hour_ms, 1, 1, 20000, 0), 0);
     assert_int_equal(expired(now_ms + 9 * hour_ms, 1, 1, now_ms, 0), 0);
 }
 
-/* An entry from another boot is at least as old as the current uptime. So no
- * row is kept for ever, whatever the clocks showed. */
-PLAIN_CASE(test_purge_keep_across_boots_falls_back_to_uptime)
+/* A delivery in an earlier boot is at least as old as the current uptime. So
+ * its rows are purged once the uptime reaches keep_s, whatever the wall clock
+ * showed. */
+PLAIN_CASE(test_rows_of_an_earlier_boot_are_purged_once_uptime_reaches_keep_s)
 {
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms - 1), 0);
     assert_int_equal(expired(20000, 1, 1, 20000, hour_ms), 300);
     assert_int_equal(expired(now_ms + hour_ms, 1, 1, now_ms, hour_ms), 300);
 }
 
-/* An entry that precedes an expired entry is older, so it has expired too. */
-PLAIN_CASE(test_purge_keep_untrusted_ack_expires_with_a_later_ack)
+/* Rows up to 100 were delivered while the clock was not set, so their age is
+ * unknown. But rows up to 200 were delivered later, and are older than keep_s.
+ * So all 200 rows are purged. */
+PLAIN_CASE(test_rows_of_unknown_age_are_purged_with_later_delivered_rows)
 {
     struct temp_db t;
 
@@ -122,7 +130,7 @@ PLAIN_CASE(test_purge_keep_untrusted_ack_expires_with_a_later_ack)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_keep_rows_of_each_lane_by_number)
+PLAIN_CASE(test_keep_rows_applies_to_each_lane_separately)
 {
     struct temp_db t;
     struct moment at = now();
@@ -164,7 +172,7 @@ PLAIN_CASE(test_purge_keeps_rows_that_keep_s_or_keep_rows_retains)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_deletes_the_acks_of_purged_rows_without_keep)
+PLAIN_CASE(test_purge_deletes_the_delivery_times_of_purged_rows)
 {
     struct temp_db t;
 

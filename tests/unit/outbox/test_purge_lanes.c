@@ -15,7 +15,9 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/* The purge never deletes the rows after the newest running total. */
+/* Every 256 rows, outbox_sum gets a running total of bytes. The purge never
+ * deletes the rows after the newest total, so up to TAIL settled rows
+ * remain. */
 enum { TAIL = 256 };
 
 static int64_t rows(struct bench *b, const char *where)
@@ -23,7 +25,9 @@ static int64_t rows(struct bench *b, const char *where)
     return sql_get(b->w.t.app, "SELECT count(*) FROM outbox WHERE %s", where);
 }
 
-/* The rows above a destination's cursors are those that it has not settled. */
+/* Checks that the purge has deleted no pending row. For each destination, the
+ * log must have as many rows above the cursors as the ledger counts as
+ * pending. */
 static void assert_nothing_is_missing(struct bench *b)
 {
     assert_string_equal(
@@ -87,7 +91,8 @@ CASE(test_purge_skips_an_unsettled_urgent_row)
     assert_in_range(rows(b, "1"), 1, TAIL);
 }
 
-/* Each of the three urgent lanes is unused or has one old, settled row. */
+/* Urgent lanes 1 and 3 are never used, and lane 2 has only one old row. These
+ * idle lanes must not keep the bulk rows from being purged. */
 CASE(test_purge_is_not_held_up_by_idle_lanes)
 {
     put_one(b, "u", 2);

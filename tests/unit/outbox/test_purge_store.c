@@ -3,7 +3,7 @@
 
 #include "purge_steps.h"
 
-PLAIN_CASE(test_purge_nothing_settled_keeps_all)
+PLAIN_CASE(test_purge_keeps_all_rows_if_none_is_settled)
 {
     struct temp_db t;
 
@@ -14,7 +14,7 @@ PLAIN_CASE(test_purge_nothing_settled_keeps_all)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_empty_log_does_nothing)
+PLAIN_CASE(test_purge_of_an_empty_log_does_nothing)
 {
     struct temp_db t;
 
@@ -36,7 +36,7 @@ PLAIN_CASE(test_purge_deletes_settled_rows_up_to_the_cursor)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_rows_above_the_last_sum_stay_and_are_counted)
+PLAIN_CASE(test_rows_after_the_last_byte_total_are_kept_for_the_next_total)
 {
     struct temp_db t;
 
@@ -48,12 +48,13 @@ PLAIN_CASE(test_purge_rows_above_the_last_sum_stay_and_are_counted)
     temp_db_put(&t, 12, 0);
     assert_int_equal(
         temp_db_get(&t, "SELECT bytes FROM outbox_sum WHERE seq = 512"),
-        /* 10 bytes of payload, and "t/" with 1, 2 or 3 digits */
+        /* The total includes the purged rows. Each row has 10 bytes of payload,
+         * and a topic of "t/" and 1, 2 or 3 digits. */
         512 * 12 + 9 + 90 * 2 + 401 * 3 + 9 + 3 * 2);
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_newest_row_on_a_sum_boundary_stays)
+PLAIN_CASE(test_newest_row_is_kept_even_if_a_byte_total_includes_it)
 {
     struct temp_db t;
 
@@ -69,7 +70,7 @@ PLAIN_CASE(test_purge_newest_row_on_a_sum_boundary_stays)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_slowest_destination_decides)
+PLAIN_CASE(test_purge_stops_at_the_cursor_of_the_slowest_destination)
 {
     struct temp_db t;
 
@@ -87,7 +88,7 @@ PLAIN_CASE(test_purge_slowest_destination_decides)
 
 /* A damaged database may lack a cursor. The destination then counts as having
  * settled nothing. */
-PLAIN_CASE(test_purge_destination_without_a_cursor_keeps_all)
+PLAIN_CASE(test_purge_keeps_all_rows_if_a_destination_has_no_cursor)
 {
     struct temp_db t;
 
@@ -101,7 +102,7 @@ PLAIN_CASE(test_purge_destination_without_a_cursor_keeps_all)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_later_destination_does_not_need_older_rows)
+PLAIN_CASE(test_destination_added_later_does_not_block_purging_older_rows)
 {
     struct temp_db t;
 
@@ -115,7 +116,7 @@ PLAIN_CASE(test_purge_later_destination_does_not_need_older_rows)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_without_destination_keeps_all)
+PLAIN_CASE(test_purge_keeps_all_rows_if_there_is_no_destination)
 {
     struct temp_db t;
 
@@ -126,7 +127,7 @@ PLAIN_CASE(test_purge_without_destination_keeps_all)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_each_lane_has_its_own_limit)
+PLAIN_CASE(test_each_lane_is_purged_up_to_its_own_cursor)
 {
     struct temp_db t;
 
@@ -141,7 +142,8 @@ PLAIN_CASE(test_purge_each_lane_has_its_own_limit)
     assert_int_equal(LANE(0, "min(seq)"), 101);
     assert_int_equal(LANE(1, "min(seq)"), 202);
     assert_int_equal(LANE(2, "count(*)"), 150);
-    /* The last running total is at 512. */
+    /* Lane 3 is settled up to 600. But the purge stops at row 512, where
+     * outbox_sum has its last running total of bytes. */
     assert_int_equal(LANE(3, "min(seq)"), 516);
     temp_db_close(&t);
 }
@@ -166,7 +168,7 @@ PLAIN_CASE(test_purge_step_is_bounded_and_reports_remaining_work)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_budget_is_shared_by_the_lanes)
+PLAIN_CASE(test_row_limit_of_a_purge_step_is_shared_by_all_lanes)
 {
     struct temp_db t;
     struct purge p = {.max_rows = 64};
@@ -211,7 +213,7 @@ PLAIN_CASE(test_purge_scans_past_old_pending_rows_only_once)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_purge_held_copies_stay)
+PLAIN_CASE(test_purge_keeps_the_held_copy_of_a_purged_row)
 {
     struct temp_db t;
 
@@ -251,7 +253,7 @@ static int open_nothing(sqlite3_vfs *vfs, const char *name, sqlite3_file *file,
     return SQLITE_CANTOPEN;
 }
 
-PLAIN_CASE(test_purge_of_many_pages_needs_no_other_file)
+PLAIN_CASE(test_purge_of_many_pages_opens_no_temporary_file)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     const sqlite3_vfs before = *vfs;

@@ -47,7 +47,8 @@ static void confirm(struct temp_db *t, const char *dest, int64_t seq)
     assert_ok(postbag__receipt_save(DEST(&t->db, dest), 0, seq));
 }
 
-/* The statement of release 0.1.0's purge, for one lane and range. */
+/* Runs the DELETE with which release 0.1.0 purges, on the bulk rows after seq
+ * `after` and up to seq `upto`. That release knows nothing of receipts. */
 static void old_purge(struct temp_db *t, int after, int upto)
 {
     for (; after < upto; after += 8)
@@ -67,7 +68,8 @@ static void end_held(struct temp_db *t, int64_t seq, enum held_end how)
                              : postbag__held_remove(&held, seq, "ttl", now_ms));
 }
 
-/* Holds a row as if it had been refused, and undoes its count by deliver(). */
+/* Makes a row held, as if the broker had refused it. deliver() has already
+ * counted the row as delivered, so this takes that count back. */
 static void hold(struct temp_db *t, int64_t seq)
 {
     temp_db_hold(t, seq, "retry");
@@ -75,7 +77,7 @@ static void hold(struct temp_db *t, int64_t seq)
                    " SET delivered = delivered - 1 WHERE lane = 0");
 }
 
-CASE(test_off_restores_schema_1_exactly)
+CASE(test_turning_receipts_off_restores_the_original_schema_exactly)
 {
     static const char all[] =
         "SELECT (SELECT sum(length(sql)) || ' ' || group_concat(name)"
@@ -95,7 +97,7 @@ CASE(test_off_restores_schema_1_exactly)
     sqlite3_free(before);
 }
 
-CASE(test_on_starts_at_acked_only_once)
+CASE(test_confirmed_seq_starts_at_the_cursor_when_receipts_are_first_on)
 {
     temp_db_put(t, 30, 0);
     deliver(&t->db, "main", 0, 10);
@@ -106,7 +108,7 @@ CASE(test_on_starts_at_acked_only_once)
     assert_int_equal(receipts_on(&t->db, "main"), 20);
 }
 
-CASE(test_purge_stops_at_each_lanes_confirmed_seq)
+CASE(test_purge_stops_at_the_confirmed_seq_of_each_lane)
 {
     struct purge p = {.max_rows = 256};
 
@@ -129,7 +131,7 @@ CASE(test_purge_stops_at_each_lanes_confirmed_seq)
     assert_false(p.awaits_receipts);
 }
 
-CASE(test_old_purge_skips_rows_until_they_are_confirmed)
+CASE(test_purge_of_an_old_release_skips_unconfirmed_rows)
 {
     assert_ok(postbag__dest_add(&t->db, "cloud", POSTBAG_FROM_OLDEST));
     receipts_on(&t->db, "main");
@@ -148,7 +150,7 @@ CASE(test_old_purge_skips_rows_until_they_are_confirmed)
     assert_int_equal(lowest(t), 401);
 }
 
-CASE(test_old_relay_is_paused_at_the_limits)
+CASE(test_relay_without_receipt_support_is_paused_at_the_size_limits)
 {
     static const struct limits limits[] = {
         {.max_rows = 100}, {.max_bytes = 1400}};
@@ -170,7 +172,7 @@ CASE(test_old_relay_is_paused_at_the_limits)
     assert_false(status(t).paused);
 }
 
-CASE(test_an_operators_pause_stays)
+CASE(test_turning_receipts_on_or_off_keeps_a_pause_by_an_operator)
 {
     receipts_on(&t->db, "main");
     assert_ok(postbag__dest_pause(&t->db, "main", 1));
@@ -196,7 +198,7 @@ CASE(test_writers_still_drop_and_coalesce_pending_rows)
     assert_int_equal(rows(t), 120);
 }
 
-CASE(test_held_row_is_owed_after_its_puback)
+CASE(test_held_row_becomes_unconfirmed_after_its_puback)
 {
     receipts_on(&t->db, "main");
     temp_db_put(t, 300, 0);
@@ -222,7 +224,7 @@ CASE(test_held_row_is_owed_after_its_puback)
     assert_int_equal(status(t).unconfirmed, 0);
 }
 
-CASE(test_off_sends_all_unconfirmed_once_more)
+CASE(test_turning_receipts_off_requeues_all_unconfirmed_rows)
 {
     receipts_on(&t->db, "main");
     temp_db_put(t, 300, 0);
@@ -242,7 +244,7 @@ CASE(test_off_sends_all_unconfirmed_once_more)
     assert_false(status(t).receipts);
 }
 
-CASE(test_tables_stay_while_a_destination_uses_them)
+CASE(test_receipt_tables_stay_while_any_destination_uses_them)
 {
     assert_ok(postbag__dest_add(&t->db, "cloud", POSTBAG_FROM_OLDEST));
     receipts_on(&t->db, "cloud");
@@ -271,7 +273,7 @@ static int count_finding(
     return 0;
 }
 
-CASE(test_verify_finds_a_wrong_or_missing_cursor)
+CASE(test_verify_finds_a_wrong_or_missing_confirmed_seq)
 {
     int findings = 0;
     const struct postbag_verify v = {

@@ -20,7 +20,7 @@ static int set_up(void **state)
 
     memset(&w, 0, sizeof(w));
     mem_is_out = 0;
-    /* no file is made for a database of this name */
+    /* The empty name opens a temporary database, so no file is created. */
     assert_int_equal(
         postbag__db_open(&w.db, "", DB_READ, DB_NORMAL, 0), POSTBAG_OK);
     *state = &w;
@@ -41,7 +41,8 @@ static int tear_down(void **state)
 /* The columns after the payload, with no optional field set. */
 #define NOTHING "NULL, NULL, NULL, NULL, NULL, 0, 0, NULL, 0, NULL, NULL"
 
-/* Selects and reads one row. An extra first column tests the column offset. */
+/* Selects the SQL `values` and reads them into w->row. An extra column comes
+ * first, to test that postbag__row_read can start at column 1. */
 static int read(struct world *w, const char *values)
 {
     char sql[600];
@@ -52,7 +53,7 @@ static int read(struct world *w, const char *values)
     return postbag__row_read(&w->s, 1, &w->arena, &w->row);
 }
 
-CASE(test_row_all_columns_reach_their_fields)
+CASE(test_every_column_is_copied_to_its_field)
 {
     const struct row *r = &w->row;
     uint8_t boot[BOOT_MARK];
@@ -96,7 +97,7 @@ CASE(test_row_null_columns_are_null_or_zero)
     assert_memory_equal(w->row.boot, zeros, sizeof(zeros));
 }
 
-CASE(test_row_empty_payload_is_not_missing)
+CASE(test_empty_payload_is_read_as_a_non_null_pointer)
 {
     static const char *const values[] = {
         ID ", 't', '', " NOTHING, ID ", 't', x'', " NOTHING};
@@ -116,7 +117,7 @@ CASE(test_row_distinguishes_text_from_blob)
     assert_false(w->row.is_text);
 }
 
-CASE(test_row_outlives_its_statement)
+CASE(test_row_stays_valid_after_its_statement_is_finished)
 {
     assert_ok(read(w, ID ", 'topic', 'payload', " NOTHING));
     postbag__finish(&w->s);
@@ -137,7 +138,8 @@ CASE(test_row_id_of_a_wrong_size_is_corrupt)
         assert_int_equal(read(w, values[i]), POSTBAG_ECORRUPT);
 }
 
-/* Such values appear if cells of another table are read as an outbox row. */
+/* In a damaged database, cells of another table can be read as an outbox row.
+ * The columns then have impossible types or values, like these. */
 CASE(test_row_with_impossible_column_values_is_damaged)
 {
     static const struct {
@@ -177,7 +179,7 @@ CASE(test_row_with_impossible_column_values_is_damaged)
     assert_false(w->row.is_damaged);
 }
 
-CASE(test_row_boot_of_a_wrong_size_is_unknown)
+CASE(test_boot_id_of_a_wrong_size_is_read_as_unknown)
 {
     static const uint8_t zeros[BOOT_MARK];
 
@@ -231,15 +233,15 @@ PLAIN_CASE(test_row_ttl_uses_the_wall_clock_across_boots)
     }
 }
 
-PLAIN_CASE(test_row_ttl_is_undiminished_if_the_age_is_unknown)
+PLAIN_CASE(test_full_ttl_remains_if_the_age_of_the_row_is_unknown)
 {
     const struct {
         int64_t created_ms, wall_ms;
     } all[] = {
-        {PUT_MS, PUT_MS - 1}, /* went back */
-        {PUT_MS, 60000},      /* not set now */
-        {60000, PUT_MS},      /* not set then */
-        {INT64_MIN, PUT_MS},  /* nonsense */
+        {PUT_MS, PUT_MS - 1}, /* The clock went back. */
+        {PUT_MS, 60000},      /* The clock is not set now. */
+        {60000, PUT_MS},      /* The clock was not set at the put. */
+        {INT64_MIN, PUT_MS},  /* The time of the put is nonsense. */
         {POSTBAG_CLOCK_IS_SET_MS - 1, PUT_MS},
     };
 
@@ -253,7 +255,8 @@ PLAIN_CASE(test_row_ttl_is_undiminished_if_the_age_is_unknown)
     }
 }
 
-/* Plain SQL may set boot without mono_ms. */
+/* An INSERT in plain SQL may set the column `boot` without `mono_ms`. The row's
+ * age then comes from the wall clock. */
 PLAIN_CASE(test_row_ttl_ignores_a_boot_id_without_mono_ms)
 {
     const struct row row = {.ttl_ms = 10000, .created_ms = PUT_MS, .boot = {1}};
@@ -269,12 +272,12 @@ PLAIN_CASE(test_row_expiry_uses_only_trusted_timestamps)
         int64_t created_ms, mono_ms, seen_ms, over_in_ms;
         uint8_t boot;
     } all[] = {
-        {PUT_MS, 60000, 0, 7000, 1},    /* this boot */
-        {5, 60000, 9999, 7000, 1},      /* likewise */
-        {PUT_MS, 60000, 9999, 6000, 2}, /* another boot, clock set */
-        {5, 60000, 2000, 8000, 2},      /* another boot, clock not set */
+        {PUT_MS, 60000, 0, 7000, 1},    /* put in this boot */
+        {5, 60000, 9999, 7000, 1},      /* put in this boot, clock not set */
+        {PUT_MS, 60000, 9999, 6000, 2}, /* put in another boot, clock set */
+        {5, 60000, 2000, 8000, 2},      /* put in another boot, clock not set */
         {5, 60000, 10000, 0, 2},
-        {PUT_MS, 0, 0, 10000, 0}, /* plain SQL */
+        {PUT_MS, 0, 0, 10000, 0}, /* put by plain SQL, without mono_ms */
         {PUT_MS, 0, 9999, 1, 0},
         {PUT_MS, 0, 10000, 0, 1},
     };
@@ -292,7 +295,7 @@ PLAIN_CASE(test_row_expiry_uses_only_trusted_timestamps)
     }
 }
 
-PLAIN_CASE(test_row_without_a_ttl_never_ends)
+PLAIN_CASE(test_row_without_a_ttl_never_expires)
 {
     const struct row row = {.created_ms = PUT_MS};
     const struct moment now = {.wall_ms = PUT_MS + 1000};

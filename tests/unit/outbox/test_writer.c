@@ -80,7 +80,7 @@ static int64_t app_value(struct desk *d)
 
 /* ---- one transaction ---- */
 
-CASE(test_writer_commit_keeps_state_and_message)
+CASE(test_commit_keeps_state_and_message)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -91,7 +91,7 @@ CASE(test_writer_commit_keeps_state_and_message)
     assert_true(sqlite3_get_autocommit(d->t.app));
 }
 
-CASE(test_writer_rollback_discards_state_and_message)
+CASE(test_rollback_discards_state_and_message)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -99,10 +99,11 @@ CASE(test_writer_rollback_discards_state_and_message)
     postbag_rollback(d->w);
     assert_int_equal(app_value(d), 0);
     assert_int_equal(rows(d), 0);
-    postbag_rollback(d->w); /* fine without a transaction */
+    /* A rollback without an open transaction is harmless. */
+    postbag_rollback(d->w);
 }
 
-CASE(test_writer_closed_connection_discards_state_and_message)
+CASE(test_closing_the_connection_discards_state_and_message)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
@@ -115,7 +116,7 @@ CASE(test_writer_closed_connection_discards_state_and_message)
     assert_int_equal(rows(d), 0);
 }
 
-CASE(test_writer_rollback_to_a_savepoint_undoes_later_puts)
+CASE(test_rollback_to_a_savepoint_undoes_later_puts)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "keep"));
@@ -128,7 +129,7 @@ CASE(test_writer_rollback_to_a_savepoint_undoes_later_puts)
         sql_text(d->t.app, "SELECT seq, topic FROM outbox"), "1|keep 2|after");
 }
 
-CASE(test_writer_in_the_callers_own_transaction_works)
+CASE(test_put_works_in_a_transaction_begun_by_plain_sql)
 {
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     assert_ok(put(d, "a"));
@@ -141,7 +142,7 @@ CASE(test_writer_in_the_callers_own_transaction_works)
     assert_string_equal(sql_text(d->t.app, "SELECT topic FROM outbox"), "a b");
 }
 
-CASE(test_writer_without_a_transaction_queues_nothing)
+CASE(test_put_without_a_transaction_is_refused)
 {
     assert_int_equal(put(d, "a"), POSTBAG_ENOTXN);
     assert_has(postbag_writer_fault(d->w)->text, "open transaction");
@@ -149,7 +150,7 @@ CASE(test_writer_without_a_transaction_queues_nothing)
     assert_int_equal(rows(d), 0);
 }
 
-CASE(test_writer_begin_inside_a_transaction_is_refused)
+CASE(test_begin_inside_a_transaction_is_refused)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "a"));
@@ -158,7 +159,7 @@ CASE(test_writer_begin_inside_a_transaction_is_refused)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_writer_changes_nothing_on_the_connection)
+CASE(test_writer_changes_no_setting_of_the_connection)
 {
     static const char *const pragmas[] = {"busy_timeout", "synchronous",
         "wal_autocheckpoint", "trusted_schema", "foreign_keys", "cache_size"};
@@ -170,7 +171,8 @@ CASE(test_writer_changes_nothing_on_the_connection)
     for (size_t i = 0; i < COUNT(pragmas); i++)
         assert_int_equal(sql_get(d->t.app, "PRAGMA %s", pragmas[i]),
             sql_get(plain, "PRAGMA %s", pragmas[i]));
-    /* Each setter returns the previous hook. */
+    /* Each of these SQLite calls returns the previous hook's argument. NULL
+     * shows that the writer has installed no hook. */
     assert_null(sqlite3_commit_hook(d->t.app, NULL, NULL));
     assert_null(sqlite3_rollback_hook(d->t.app, NULL, NULL));
     assert_null(sqlite3_update_hook(d->t.app, NULL, NULL));
@@ -179,7 +181,7 @@ CASE(test_writer_changes_nothing_on_the_connection)
 
 /* ---- put ---- */
 
-CASE(test_writer_every_field_is_stored)
+CASE(test_every_field_is_stored)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m),
@@ -210,7 +212,7 @@ CASE(test_writer_every_field_is_stored)
         "|temp|900|2|1|1800000000000|0101010101010101|60000");
 }
 
-CASE(test_writer_minimal_message_stores_nulls)
+CASE(test_minimal_message_is_stored_with_null_optional_columns)
 {
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
 
@@ -225,7 +227,7 @@ CASE(test_writer_minimal_message_stores_nulls)
         "blob|0|NULL|NULL|NULL|NULL|NULL|NULL|NULL|NULL|0|0");
 }
 
-CASE(test_writer_text_payload_stays_text)
+CASE(test_text_payload_stays_text)
 {
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "t",
@@ -241,7 +243,7 @@ CASE(test_writer_text_payload_stays_text)
         "text|007");
 }
 
-CASE(test_writer_id_of_the_caller_is_kept)
+CASE(test_id_supplied_by_the_caller_is_stored)
 {
     struct postbag_id mine, out;
     struct postbag_message m = {
@@ -264,7 +266,7 @@ CASE(test_writer_id_of_the_caller_is_kept)
     assert_int_equal(stored, 1);
 }
 
-CASE(test_writer_finds_a_held_message_whose_row_is_gone)
+CASE(test_find_reports_a_held_message_whose_log_row_is_purged)
 {
     struct postbag_id id;
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
@@ -286,7 +288,8 @@ CASE(test_writer_finds_a_held_message_whose_row_is_gone)
     assert_int_equal(stored, 0);
 }
 
-/* A refused put queues nothing and leaves the transaction open. */
+/* Checks that putting `m` fails with `err` and an error text that contains
+ * `part`. The put must queue nothing and leave the transaction open. */
 static void expect_refusal(
     struct desk *d, const struct postbag_message *m, int err, const char *part)
 {
@@ -303,7 +306,7 @@ static void expect_refusal(
     assert_int_equal(app_value(d), 1);
 }
 
-CASE(test_writer_bad_messages_are_named_and_the_rest_commits)
+CASE(test_bad_message_is_refused_with_a_reason_and_the_rest_commits)
 {
     static char large[65537];
     const struct {
@@ -340,7 +343,8 @@ CASE(test_writer_bad_messages_are_named_and_the_rest_commits)
     }
 }
 
-/* Sets the profile while the writer is open, as another process may. */
+/* Sets the broker profile of the destination "main" while the writer is open,
+ * as another process may do. */
 static void set_profile(struct desk *d, const char *name)
 {
     struct db db;
@@ -350,7 +354,7 @@ static void set_profile(struct desk *d, const char *name)
     postbag__db_close(&db);
 }
 
-CASE(test_writer_messages_that_the_broker_refuses_are_named)
+CASE(test_put_that_violates_the_broker_profile_is_refused_with_a_reason)
 {
     static char large[65536 - 1024 - 3 + 1];
     static char long_topic[257 + 1];
@@ -393,7 +397,7 @@ CASE(test_writer_messages_that_the_broker_refuses_are_named)
     assert_ok(postbag_commit(d->w));
 }
 
-CASE(test_writer_handles_older_and_newer_message_structs)
+CASE(test_put_accepts_older_and_newer_sizes_of_the_message_struct)
 {
     struct {
         struct postbag_message m;
@@ -417,7 +421,7 @@ CASE(test_writer_handles_older_and_newer_message_structs)
         sql_text(d->t.app, "SELECT topic, key FROM outbox"), "old|NULL t|NULL");
 }
 
-CASE(test_writer_queues_nothing_if_id_generation_fails)
+CASE(test_put_queues_nothing_if_id_generation_fails)
 {
     d->sim.fails[SIM_UUID] = POSTBAG_EIO;
     assert_ok(postbag_begin(d->w));
@@ -428,7 +432,7 @@ CASE(test_writer_queues_nothing_if_id_generation_fails)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_writer_reports_a_full_file_and_recovers)
+CASE(test_put_reports_a_full_database_and_works_once_there_is_space)
 {
     static char large[60000];
     const struct postbag_message m = {.struct_size = sizeof(m),
@@ -468,7 +472,7 @@ static void assert_ended(struct desk *d, int err, int code, const char *text)
     assert_true(sqlite3_get_autocommit(d->t.app));
 }
 
-CASE(test_writer_end_names_each_cause_and_goes_on)
+CASE(test_postbag_end_reports_each_failure_and_the_writer_stays_usable)
 {
     static const char add[] = "UPDATE app SET v = v + 1";
 
@@ -491,7 +495,7 @@ CASE(test_writer_end_names_each_cause_and_goes_on)
     }
 }
 
-CASE(test_writer_end_follows_a_failed_begin)
+CASE(test_postbag_end_returns_the_error_of_a_failed_begin)
 {
     sqlite3 *other = tempdb_connect(&d->t);
 
@@ -507,7 +511,7 @@ CASE(test_writer_end_follows_a_failed_begin)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_writer_end_leaves_the_callers_transaction_open)
+CASE(test_postbag_end_leaves_a_transaction_that_it_does_not_own_open)
 {
     sql_run(d->t.app, "BEGIN; UPDATE app SET v = 1");
     assert_int_equal(store(d, "", "a"), POSTBAG_ESTATE);
@@ -522,7 +526,7 @@ CASE(test_writer_end_leaves_the_callers_transaction_open)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_writer_outer_end_still_ends_after_a_nested_begin)
+CASE(test_outer_postbag_end_ends_the_transaction_after_a_nested_begin)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(put(d, "outer"));
@@ -530,7 +534,9 @@ CASE(test_writer_outer_end_still_ends_after_a_nested_begin)
         "the application reported");
     assert_int_equal(rows(d), 0);
 
-    /* A helper may use the error to join the transaction, and never end it. */
+    /* A nested postbag_begin returns POSTBAG_ESTATE. A helper function may then
+     * put into its caller's transaction without calling postbag_end. The
+     * caller's postbag_end must still end the transaction. */
     for (int failed = 1; failed >= 0; failed--) {
         assert_ok(postbag_begin(d->w));
         assert_int_equal(postbag_begin(d->w), POSTBAG_ESTATE);
@@ -541,7 +547,7 @@ CASE(test_writer_outer_end_still_ends_after_a_nested_begin)
     }
 }
 
-CASE(test_writer_end_reports_a_failed_commit)
+CASE(test_postbag_end_reports_a_failed_commit)
 {
     sql_run(d->t.app, "PRAGMA foreign_keys = ON; CREATE TABLE a(k PRIMARY KEY);"
                       "CREATE TABLE b(k REFERENCES a DEFERRABLE INITIALLY"
@@ -551,7 +557,7 @@ CASE(test_writer_end_reports_a_failed_commit)
     assert_int_equal(rows(d), 0);
 }
 
-CASE(test_writer_end_prefers_an_sql_error_to_not_found)
+CASE(test_postbag_end_reports_an_sql_error_rather_than_earlier_not_found)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
@@ -565,7 +571,7 @@ CASE(test_writer_end_prefers_an_sql_error_to_not_found)
         POSTBAG_ENOTFOUND, "unknown consumer");
 }
 
-CASE(test_writer_fault_outlasts_the_next_transaction)
+CASE(test_last_error_stays_readable_after_a_successful_transaction)
 {
     assert_int_equal(store(d, "", "#"), POSTBAG_EINVAL);
     assert_ok(store(d, "", "a"));

@@ -96,7 +96,8 @@ static void drop_locks(const char *suffix)
     assert_ok(close(open(path_with(suffix), O_RDONLY)));
 }
 
-/* Another process counts the messages. */
+/* Returns the number of messages, as counted by the sqlite3 shell in another
+ * process. */
 static int visit(void)
 {
     char line[256];
@@ -124,7 +125,7 @@ static void assert_in_child(int (*holds)(void))
     assert_int_equal(status, 0);
 }
 
-CASE(test_commits_persist_after_the_files_were_read)
+CASE(test_commits_persist_after_a_stray_close_drops_the_file_locks)
 {
     struct postbag_writer *second;
 
@@ -139,7 +140,7 @@ CASE(test_commits_persist_after_the_files_were_read)
     }
 }
 
-CASE(test_an_engine_protects_plain_sql)
+CASE(test_open_engine_keeps_plain_sql_commits_safe_after_locks_are_lost)
 {
     open_engine();
     drop_locks("");
@@ -148,7 +149,7 @@ CASE(test_an_engine_protects_plain_sql)
     assert_int_equal(visit(), 1);
 }
 
-CASE(test_closing_leaves_the_locks_as_they_were)
+CASE(test_closing_a_writer_leaves_the_file_locks_of_sqlite_unchanged)
 {
     assert_ok(open_writer(&w));
     postbag_writer_close(w);
@@ -159,9 +160,11 @@ CASE(test_closing_leaves_the_locks_as_they_were)
         sql_text(t.app, "PRAGMA journal_mode=DELETE"), "delete");
 }
 
-/* Each guard picks one of 510 lock bytes, so freeing one of these guards also
- * releases the writer's locks. */
-CASE(test_locks_return_after_other_guards_were_freed)
+/* A guard is the port's object that protects a connection's file locks. Each
+ * guard locks one of 510 bytes of the database file. The test creates and frees
+ * 510 guards, so one of them shares the writer's byte and releases the writer's
+ * locks too. */
+CASE(test_writer_retakes_file_locks_that_another_handle_released)
 {
     struct flock in_use = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = 128, .l_len = 1};
@@ -190,7 +193,7 @@ CASE(test_connection_that_has_lost_its_wal_is_refused)
     assert_has(why.text, "locks");
 }
 
-CASE(test_older_port_notices_the_lost_wal)
+CASE(test_commit_with_an_older_port_fails_after_the_wal_was_deleted)
 {
     port = postbag_linux_port_v3();
     assert_ok(open_writer(&w));
@@ -200,7 +203,7 @@ CASE(test_older_port_notices_the_lost_wal)
     assert_true(has_failed(commit_one(), POSTBAG_ESTORAGE, "locks"));
 }
 
-CASE(test_write_lock_is_taken_again)
+CASE(test_lost_write_lock_is_taken_again_and_the_commit_succeeds)
 {
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
@@ -212,7 +215,7 @@ CASE(test_write_lock_is_taken_again)
     assert_int_equal(visit(), 2);
 }
 
-CASE(test_commit_fails_without_the_write_lock)
+CASE(test_commit_fails_if_another_process_wrote_while_the_lock_was_lost)
 {
     char line[256];
 
@@ -232,7 +235,7 @@ CASE(test_commit_fails_without_the_write_lock)
     }
 }
 
-CASE(test_commit_fails_without_the_exclusive_lock)
+CASE(test_commit_fails_after_the_exclusive_lock_was_lost)
 {
     assert_ok(sqlite3_close(t.app));
     assert_ok(
@@ -264,15 +267,15 @@ CASE(test_commit_fails_after_a_file_was_deleted)
         assert_ok(unlink(path_with(suffixes[i])));
         assert_true(has_failed(postbag_commit(w), POSTBAG_ESTORAGE, "deleted"));
         assert_has(postbag_writer_fault(w)->text, suffixes[i]);
-        /* The caller may run its own COMMIT, so the put must report the
-         * error. */
+        /* The caller may commit with plain SQL instead of postbag_commit. So
+         * postbag_put must report the deleted file too. */
         sql_run(t.app, "BEGIN IMMEDIATE");
         assert_int_equal(postbag_put(w, &message, NULL), POSTBAG_ESTORAGE);
         assert_ok(tear_down(state) || set_up(state));
     }
 }
 
-CASE(test_an_admin_handle_protects_the_wal)
+CASE(test_open_admin_handle_keeps_other_processes_from_deleting_the_wal)
 {
     const struct postbag_admin_config c = {.struct_size = sizeof(c),
         .db_path = t.path,
@@ -329,7 +332,7 @@ static int refuses_everything(void)
     return holds;
 }
 
-CASE(test_forked_child_is_refused_and_harms_nothing)
+CASE(test_calls_in_a_forked_child_fail_and_do_not_harm_the_parent)
 {
     open_engine();
     assert_ok(open_writer(&w));
@@ -343,7 +346,7 @@ CASE(test_forked_child_is_refused_and_harms_nothing)
     assert_int_equal(visit(), 1);
 }
 
-CASE(test_last_insert_rowid_stays)
+CASE(test_put_and_inbox_add_leave_last_insert_rowid_unchanged)
 {
     const struct postbag_command command = {
         .struct_size = sizeof(command), .consumer = "c", .topic = "t"};
@@ -358,7 +361,7 @@ CASE(test_last_insert_rowid_stays)
     assert_int_equal(sqlite3_last_insert_rowid(t.app), 500);
 }
 
-CASE(test_database_in_memory_takes_puts)
+CASE(test_in_memory_database_accepts_puts_only_without_an_engine)
 {
     struct postbag_writer *second;
     sqlite3_backup *copy;
@@ -373,13 +376,16 @@ CASE(test_database_in_memory_takes_puts)
     for (int i = 0; i < 300; i++)
         assert_ok(commit_one());
     assert_int_equal(sql_get(memory, "SELECT count(*) FROM outbox"), 300);
-    open_engine(); /* The engine could never see these messages. */
+    /* An engine opens a file, so it could never see the messages in memory. A
+     * writer with an engine must therefore be refused. */
+    open_engine();
     assert_int_equal(open_writer(&second), POSTBAG_ESTORAGE);
     assert_has(why.text, "memory");
 }
 
-/* Opens the file, as another connection would. The store is relaxed, so TSan
- * sees no synchronization. */
+/* A thread that opens the database file, as another connection would. It stores
+ * the descriptor in *fd with relaxed ordering, so that ThreadSanitizer sees no
+ * synchronization. */
 static void *open_database(void *fd)
 {
     atomic_store_explicit((atomic_int *)fd, open(t.path, O_RDWR | O_CLOEXEC),
@@ -387,7 +393,7 @@ static void *open_database(void *fd)
     return NULL;
 }
 
-CASE(test_descriptor_of_another_thread_is_no_data_race)
+CASE(test_descriptor_opened_by_another_thread_causes_no_data_race)
 {
     int lowest;
     atomic_int fd = 0;
@@ -403,7 +409,8 @@ CASE(test_descriptor_of_another_thread_is_no_data_race)
     assert_ok(open_writer(&w));
     assert_ok(commit_one());
     assert_ok(pthread_join(thread, NULL));
-    /* The descriptor is the lowest, so the writer found it first. */
+    /* The other thread's descriptor has the lowest number. So the writer found
+     * that one first when it searched for a descriptor of the database file. */
     assert_int_equal(fd, lowest);
     assert_ok(close(fd));
 }

@@ -57,8 +57,7 @@ static void set_limits(struct desk *d, uint32_t max_rows, uint32_t max_bytes)
     postbag__db_close(&db);
 }
 
-/* The caller can still commit the rest of the transaction. */
-CASE(test_writer_limits_full_outbox_refuses_and_the_rest_commits)
+CASE(test_full_outbox_refuses_a_put_but_the_transaction_still_commits)
 {
     set_limits(d, 2, 0);
     assert_ok(postbag_begin(d->w));
@@ -88,7 +87,7 @@ static struct postbag_pressure pressure(struct desk *d)
     return p;
 }
 
-CASE(test_writer_limits_pressure_reports_the_fill_levels)
+CASE(test_pressure_reports_the_fill_levels)
 {
     struct postbag_pressure p = pressure(d);
 
@@ -98,12 +97,14 @@ CASE(test_writer_limits_pressure_reports_the_fill_levels)
     assert_int_equal(p.rows_fill, 0);
     assert_int_equal(p.bytes_fill, 0);
     set_limits(d, 8, 30);
-    /* The application has a temporary table with the same name as ours. */
+    /* The application has a temporary table with the name of one of Postbag's
+     * tables. postbag_pressure must not read the temporary one. */
     sql_run(d->t.app, "CREATE TEMP TABLE outbox_cursor(dest, settled_rows)");
     assert_ok(postbag_begin(d->w));
     for (int i = 0; i < 5; i++)
         assert_ok(put(d, "1234"));
-    p = pressure(d); /* It includes the uncommitted rows. */
+    /* The pressure includes the rows that are not yet committed. */
+    p = pressure(d);
     assert_int_equal(p.rows, 5);
     assert_int_equal(p.bytes, 20);
     assert_int_equal(p.max_rows, 8);
@@ -119,7 +120,7 @@ CASE(test_writer_limits_pressure_reports_the_fill_levels)
     assert_int_equal(p.bytes_fill, 148);
 }
 
-CASE(test_writer_limits_pressure_respects_struct_size)
+CASE(test_pressure_respects_struct_size)
 {
     struct postbag_pressure p = {
         .struct_size = offsetof(struct postbag_pressure, bytes), .bytes = 77};

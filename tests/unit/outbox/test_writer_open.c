@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * Tests which connections a writer accepts, and how it shares SQLite's write
- * lock with the engine in its process: the gate, the wake-up and the durable
- * mark.
- */
+/* Tests which connections a writer accepts, and how a writer cooperates with
+ * the engine in its process. Both take the gate, an in-process lock, before
+ * SQLite's write lock. After a commit, the writer wakes the relay and tells it
+ * whether the commit was synced. */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -100,7 +99,7 @@ static int try_open(struct desk *d, struct sqlite3 *db, unsigned allow,
     return err;
 }
 
-CASE(test_writer_open_requires_db_and_port)
+CASE(test_open_requires_db_and_port)
 {
     struct postbag_writer_config c = {.db = d->t.app, .port = &d->sim.port};
     struct postbag_writer *w;
@@ -116,7 +115,7 @@ CASE(test_writer_open_requires_db_and_port)
     assert_int_equal(postbag_writer_open(&w, &c, NULL), POSTBAG_EINVAL);
 }
 
-CASE(test_writer_open_without_busy_timeout_is_refused)
+CASE(test_open_without_busy_timeout_is_refused)
 {
     struct postbag_fault why;
 
@@ -142,7 +141,7 @@ static void expect_unfit(struct desk *d, const char *sql, int err)
     tempdb_remove(&other);
 }
 
-CASE(test_writer_open_on_an_unfit_database_is_refused)
+CASE(test_open_refuses_a_database_without_wal_utf8_or_outbox_tables)
 {
     expect_unfit(d, "CREATE TABLE app(v)", POSTBAG_ESTORAGE);
     expect_unfit(d, "PRAGMA encoding='UTF-16le'; PRAGMA journal_mode=WAL",
@@ -151,7 +150,7 @@ CASE(test_writer_open_on_an_unfit_database_is_refused)
 }
 
 /* A transaction over two files would not commit atomically. */
-CASE(test_writer_open_on_an_attached_outbox_is_refused)
+CASE(test_open_on_an_attached_outbox_is_refused)
 {
     struct tempdb other;
     struct postbag_fault why;
@@ -165,7 +164,7 @@ CASE(test_writer_open_on_an_attached_outbox_is_refused)
     tempdb_remove(&other);
 }
 
-CASE(test_writer_open_without_the_table_outbox_is_refused)
+CASE(test_open_without_the_table_outbox_is_refused)
 {
     struct postbag_fault why;
 
@@ -181,7 +180,7 @@ static int mock_mounted_alone(void *ctx, const char *path)
     return POSTBAG_ESTATE;
 }
 
-CASE(test_writer_open_on_a_file_mounted_alone_is_refused)
+CASE(test_open_refuses_a_database_file_mounted_without_its_folder)
 {
     struct postbag_fault why;
 
@@ -190,7 +189,7 @@ CASE(test_writer_open_on_a_file_mounted_alone_is_refused)
     assert_has(why.text, "mount the folder");
 }
 
-CASE(test_writer_open_without_boot_id_fails)
+CASE(test_open_fails_if_the_boot_id_cannot_be_read)
 {
     struct postbag_fault why;
 
@@ -198,9 +197,9 @@ CASE(test_writer_open_without_boot_id_fails)
     assert_int_equal(try_open(d, d->t.app, 0, &why), POSTBAG_EIO);
 }
 
-/* ---- the gate ---- */
+/* ---- the gate, an in-process lock taken before SQLite's write lock ---- */
 
-CASE(test_writer_holds_the_gate_from_begin_to_commit)
+CASE(test_writer_holds_the_in_process_lock_from_begin_to_commit)
 {
     assert_ok(postbag_begin(d->w));
     assert_int_equal(d->sim.open_gates, 1);
@@ -212,7 +211,7 @@ CASE(test_writer_holds_the_gate_from_begin_to_commit)
     assert_int_equal(d->sim.open_gates, 0);
 }
 
-CASE(test_writer_begin_fails_while_another_holds_the_gate)
+CASE(test_begin_fails_while_another_writer_holds_the_in_process_lock)
 {
     struct sqlite3 *db = tempdb_connect(&d->t);
     struct postbag_writer *other = writer_on(d, db);
@@ -228,7 +227,7 @@ CASE(test_writer_begin_fails_while_another_holds_the_gate)
     (void)sqlite3_close(db);
 }
 
-CASE(test_writer_that_cannot_lock_leaves_the_gate)
+CASE(test_begin_on_a_locked_database_releases_the_in_process_lock)
 {
     struct sqlite3 *foreign = tempdb_connect(&d->t);
 
@@ -243,7 +242,7 @@ CASE(test_writer_that_cannot_lock_leaves_the_gate)
     (void)sqlite3_close(foreign);
 }
 
-CASE(test_writer_leaves_the_gate_of_a_transaction_ended_by_sql)
+CASE(test_in_process_lock_is_released_after_plain_sql_ends_a_transaction)
 {
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "ROLLBACK");
@@ -261,7 +260,7 @@ CASE(test_writer_leaves_the_gate_of_a_transaction_ended_by_sql)
 
 /* ---- notifying the relay ---- */
 
-CASE(test_writer_commit_wakes_the_relay_if_something_was_put)
+CASE(test_commit_wakes_the_relay_if_something_was_put)
 {
     assert_ok(postbag_begin(d->w));
     assert_ok(postbag_commit(d->w));
@@ -277,7 +276,7 @@ CASE(test_writer_commit_wakes_the_relay_if_something_was_put)
     assert_int_equal(rows(d), 1);
 }
 
-CASE(test_writer_commit_is_durable_only_with_synchronous_full)
+CASE(test_commit_is_durable_only_with_synchronous_full)
 {
     struct shared *shared = postbag__engine_shared(d->engine);
 
@@ -302,7 +301,7 @@ static int commit_is_durable(struct desk *d)
     return postbag__is_durable(postbag__engine_shared(d->engine), rows(d));
 }
 
-CASE(test_writer_never_assumes_full_and_soon_notices_it)
+CASE(test_writer_notices_changes_of_pragma_synchronous)
 {
     for (int i = 0; i < 40; i++)
         assert_false(commit_is_durable(d));
@@ -320,9 +319,9 @@ static int veto(void *ctx)
     return 1;
 }
 
-/* The seq of a failed commit is reused, perhaps by a commit that is not
- * synced. */
-CASE(test_writer_failed_commit_is_not_durable_and_wakes_no_relay)
+/* A failed commit must not mark its seq as synced to disk. The next commit
+ * reuses that seq, and may not be synced. */
+CASE(test_failed_commit_is_not_durable_and_wakes_no_relay)
 {
     struct shared *shared = postbag__engine_shared(d->engine);
 
