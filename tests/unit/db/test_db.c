@@ -42,7 +42,7 @@ static int tear_down(void **state)
 
 /* ---- statements ---- */
 
-CASE(test_db_binds_keep_type_and_bytes)
+CASE(test_bound_values_keep_their_type_and_bytes)
 {
     struct stmt *s = &d->s;
     size_t len;
@@ -70,7 +70,7 @@ CASE(test_db_binds_keep_type_and_bytes)
     assert_int_equal(postbag__row(s), 0);
 }
 
-CASE(test_db_null_column_differs_from_an_empty_one)
+CASE(test_null_column_differs_from_an_empty_one)
 {
     struct stmt *s = &d->s;
     size_t len = 9;
@@ -86,7 +86,7 @@ CASE(test_db_null_column_differs_from_an_empty_one)
     assert_int_equal(postbag__col_is_null(s, 2), 0);
 }
 
-CASE(test_db_statement_does_not_run_after_a_bind_error)
+CASE(test_statement_does_not_run_after_a_bind_error)
 {
     static const char sql[] = "INSERT INTO x VALUES (?1, ?2)";
 
@@ -98,7 +98,7 @@ CASE(test_db_statement_does_not_run_after_a_bind_error)
     assert_int_equal(postbag__last_rowid(&d->db), 1);
 }
 
-CASE(test_db_cached_statement_has_no_old_bindings)
+CASE(test_cached_statement_has_no_old_bindings)
 {
     static const char sql[] = "INSERT INTO x VALUES (?1, ?2)";
 
@@ -107,7 +107,7 @@ CASE(test_db_cached_statement_has_no_old_bindings)
     assert_string_equal(sql_text(d->t.app, "SELECT * FROM x"), "7|8 9|NULL");
 }
 
-CASE(test_db_columns_of_a_row_keep_their_types)
+CASE(test_columns_bound_from_another_result_row_keep_their_types)
 {
     assert_ok(SQL_GET_ROW(&d->db, &d->s, "SELECT 0, 1.5, x'61', 4"));
     assert_ok(SQL_RUN(&d->db, "INSERT INTO x VALUES (?1, ?2), (?3, ?4)",
@@ -117,14 +117,14 @@ CASE(test_db_columns_of_a_row_keep_their_types)
         "7|1.5 X'61'|'b'");
 }
 
-CASE(test_db_bad_sql_is_a_schema_error)
+CASE(test_bad_sql_is_a_schema_error)
 {
     assert_int_equal(
         SQL_SELECT(&d->db, &d->s, "SELECT * FROM nowhere"), POSTBAG_ESCHEMA);
     assert_has(d->db.fault.text, "nowhere");
 }
 
-CASE(test_db_query_without_a_row_is_not_found)
+CASE(test_query_without_a_result_row_returns_not_found)
 {
     int64_t n = 5;
 
@@ -136,7 +136,7 @@ CASE(test_db_query_without_a_row_is_not_found)
         SQL_GET(&d->db, "SELECT c FROM x", SQL_TO(&n)), POSTBAG_ESCHEMA);
 }
 
-CASE(test_db_cached_statement_follows_the_schema)
+CASE(test_cached_statement_adapts_to_schema_changes)
 {
     static const char sql[] = "SELECT x + ?1 FROM here";
     int64_t n = 0;
@@ -150,7 +150,7 @@ CASE(test_db_cached_statement_follows_the_schema)
     assert_int_equal(n, 8);
 }
 
-CASE(test_db_same_text_runs_twice_at_a_time)
+CASE(test_same_sql_can_run_again_while_its_first_run_is_unfinished)
 {
     static const char sql[] = "SELECT a FROM x WHERE a >= ?1 ORDER BY a";
     int64_t n = 0;
@@ -173,8 +173,9 @@ static int compiled_statements(struct db *db)
     return count;
 }
 
-/* The changing SQL texts share one buffer, so they have the same address. */
-CASE(test_db_cache_is_bounded_and_keeps_hot_statements)
+/* All the different SQL texts are written into one buffer. So the statement
+ * cache must not identify a statement by the address of its text alone. */
+CASE(test_statement_cache_is_bounded_and_keeps_often_used_statements)
 {
     char sql[32];
     int64_t n;
@@ -195,7 +196,7 @@ CASE(test_db_cache_is_bounded_and_keeps_hot_statements)
 
 /* ---- transactions ---- */
 
-CASE(test_db_transaction_takes_the_write_lock_at_once)
+CASE(test_transaction_takes_the_write_lock_at_once)
 {
     (void)sqlite3_busy_timeout(d->t.app, 0);
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
@@ -209,7 +210,7 @@ CASE(test_db_transaction_takes_the_write_lock_at_once)
     sql_run(d->t.app, "ROLLBACK");
 }
 
-CASE(test_db_begin_sets_how_durable_the_commit_is)
+CASE(test_begin_sets_the_requested_synchronous_level)
 {
     int64_t level = 0;
 
@@ -224,7 +225,7 @@ CASE(test_db_begin_sets_how_durable_the_commit_is)
     assert_int_equal(d->db.commits, 2);
 }
 
-CASE(test_db_begin_leaves_a_borrowed_connections_level_alone)
+CASE(test_begin_keeps_the_synchronous_level_of_a_borrowed_connection)
 {
     struct db borrowed;
     int64_t level = 0;
@@ -238,7 +239,7 @@ CASE(test_db_begin_leaves_a_borrowed_connections_level_alone)
     postbag__db_give_back(&borrowed);
 }
 
-CASE(test_db_commit_that_fails_has_rolled_back)
+CASE(test_failed_commit_rolls_the_transaction_back)
 {
     assert_ok(postbag__exec(&d->db,
         "PRAGMA foreign_keys=ON; CREATE TABLE p(id INTEGER PRIMARY KEY);"
@@ -252,7 +253,7 @@ CASE(test_db_commit_that_fails_has_rolled_back)
 }
 
 /* The heap limit makes every further allocation fail. */
-CASE(test_db_rollback_needs_no_memory)
+CASE(test_rollback_needs_no_memory)
 {
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
     (void)sqlite3_hard_heap_limit64(1);
@@ -261,17 +262,18 @@ CASE(test_db_rollback_needs_no_memory)
     assert_int_equal(postbag__in_transaction(&d->db), 0);
 }
 
-CASE(test_db_rollback_keeps_the_fault_that_led_to_it)
+CASE(test_rollback_keeps_the_error_text_of_the_failed_statement)
 {
     assert_ok(postbag__begin(&d->db, DB_NORMAL));
     assert_int_equal(postbag__exec(&d->db, "INSERT INTO nowhere VALUES (1)"),
         POSTBAG_ESCHEMA);
     postbag__rollback(&d->db);
     assert_has(d->db.fault.text, "nowhere");
-    postbag__rollback(&d->db); /* fine without a transaction */
+    /* A rollback without an open transaction is harmless. */
+    postbag__rollback(&d->db);
 }
 
-CASE(test_db_denied_statements_cannot_end_the_transaction)
+CASE(test_statements_that_could_end_a_transaction_fail_while_denied)
 {
     static const char *const all[] = {"BEGIN", "COMMIT", "ROLLBACK",
         "SAVEPOINT s", "ATTACH ':memory:' AS m", "END", "PRAGMA query_only=1",
@@ -293,7 +295,9 @@ CASE(test_db_denied_statements_cannot_end_the_transaction)
     denied = 0;
     assert_ok(postbag__commit(&d->db));
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM x"), 1);
-    denied = 1; /* Outside a transaction, the autocommit is denied too. */
+    /* While `denied` is set, a write outside a transaction fails too, because
+     * it would commit by itself. */
+    denied = 1;
     assert_int_not_equal(
         postbag__exec(&d->db, "INSERT INTO x VALUES (2, 2)"), POSTBAG_OK);
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM x"), 1);
@@ -302,7 +306,8 @@ CASE(test_db_denied_statements_cannot_end_the_transaction)
 
 int main(void)
 {
-    /* Lookaside memory would escape the heap limit. */
+    /* Turn off SQLite's lookaside memory. A test makes allocations fail with a
+     * heap limit, which does not apply to lookaside memory. */
     if (sqlite3_config(SQLITE_CONFIG_LOOKASIDE, 0, 0) != SQLITE_OK)
         return 1;
     return run_cases();

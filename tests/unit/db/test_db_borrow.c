@@ -23,7 +23,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-CASE(test_borrow_leaves_the_connection_as_it_was)
+CASE(test_borrowing_a_connection_leaves_its_settings_unchanged)
 {
     static const char pragmas[] =
         "SELECT * FROM pragma_synchronous, pragma_cache_size,"
@@ -40,7 +40,7 @@ CASE(test_borrow_leaves_the_connection_as_it_was)
     assert_int_equal(sql_get(t->app, "PRAGMA wal_autocheckpoint"), 1000);
 }
 
-CASE(test_borrow_begin_does_not_set_how_durable_a_commit_is)
+CASE(test_begin_on_a_borrowed_connection_keeps_pragma_synchronous)
 {
     struct db db;
 
@@ -53,7 +53,7 @@ CASE(test_borrow_begin_does_not_set_how_durable_a_commit_is)
     assert_int_equal(sql_get(t->app, "PRAGMA synchronous"), DB_FULL);
 }
 
-CASE(test_borrow_of_a_temporary_file_is_refused)
+CASE(test_connection_to_a_temporary_database_is_refused)
 {
     sqlite3 *temporary;
     struct db db;
@@ -64,9 +64,10 @@ CASE(test_borrow_of_a_temporary_file_is_refused)
     assert_int_equal(sqlite3_close(temporary), SQLITE_OK);
 }
 
-/* A connection from another copy of SQLite has a VFS that is not registered in
- * ours.  Unregistering the VFS simulates that. */
-CASE(test_borrow_from_another_sqlite_is_refused)
+/* A connection that was opened by another copy of SQLite uses a VFS that
+ * Postbag's copy does not know. The test simulates that by unregistering the
+ * connection's VFS. */
+CASE(test_connection_from_another_copy_of_sqlite_is_refused)
 {
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);
     struct db db;

@@ -11,7 +11,9 @@
 
 static struct {
     sqlite3_vfs vfs;
-    sqlite3 *holder; /* commits after lets_go_after sleeps; 0: never */
+    /* `holder` has the write lock. It commits after `lets_go_after` sleeps, or
+     * never if that number is 0. */
+    sqlite3 *holder;
     unsigned lets_go_after;
     unsigned sleeps;
     int64_t slept_us;
@@ -68,13 +70,13 @@ static int begin_beside(
     return err;
 }
 
-CASE(test_busy_wait_gives_up_after_about_its_time)
+CASE(test_busy_wait_gives_up_after_about_the_timeout)
 {
     assert_int_equal(begin_beside(*state, 1000, 0), POSTBAG_EBUSY);
     assert_in_range(sleeper.slept_us, 900 * 1000, 1100 * 1000);
 }
 
-CASE(test_busy_wait_of_zero_does_not_wait)
+CASE(test_busy_timeout_of_zero_does_not_wait)
 {
     assert_int_equal(begin_beside(*state, 0, 0), POSTBAG_EBUSY);
     assert_int_equal(sleeper.sleeps, 0);

@@ -39,7 +39,8 @@ static void shell(const char *command)
     assert_int_equal(system(line), 0);
 }
 
-/* The backup has no row.  The WAL has one. */
+/* Creates a database and copies it to a backup file. Then opens `db` and
+ * commits one row. That row is in the WAL, but not in the backup. */
 static void open_and_write(unsigned how)
 {
     tempdb_make_outbox(&t);
@@ -63,7 +64,7 @@ static int64_t rows_after(const char *command)
     return rows;
 }
 
-PLAIN_CASE(test_last_close_leaves_no_frame_and_keeps_the_blocks)
+PLAIN_CASE(test_last_close_invalidates_the_wal_but_keeps_its_disk_blocks)
 {
     const unsigned modes[] = {
         DB_WRITE, DB_ALONE, DB_WRITE | DB_SINGLE, DB_WRITE | DB_PADDED};
@@ -84,7 +85,7 @@ PLAIN_CASE(test_last_close_leaves_no_frame_and_keeps_the_blocks)
     }
 }
 
-PLAIN_CASE(test_wal_stays_valid_beside_another_connection)
+PLAIN_CASE(test_close_keeps_the_wal_valid_while_another_connection_is_open)
 {
     struct db reader;
 
@@ -95,8 +96,10 @@ PLAIN_CASE(test_wal_stays_valid_beside_another_connection)
     assert_int_equal(rows_after("true"), 1);
 }
 
-/* The backup stands for a file whose unsynced pages a power cut has undone. */
-PLAIN_CASE(test_wal_stays_valid_unless_the_file_is_synced)
+/* The sync of the database file fails at the close, so the WAL must stay valid.
+ * Copying the backup over the file simulates a power cut that undoes the
+ * unsynced pages. */
+PLAIN_CASE(test_close_keeps_the_wal_valid_if_the_database_sync_fails)
 {
     for (int is_copied = 0; is_copied <= 1; is_copied++) {
         open_and_write(DB_WRITE);
@@ -124,8 +127,10 @@ PLAIN_CASE(test_close_without_a_commit_writes_nothing)
     tempdb_remove(&t);
 }
 
-/* A handler may keep a statement on our connection beyond postbag_close. */
-PLAIN_CASE(test_close_that_a_statement_delays_leaves_no_frame)
+/* A command handler may keep a prepared statement on Postbag's connection after
+ * postbag_close. SQLite then delays the close until that statement is
+ * finalized. */
+PLAIN_CASE(test_close_delayed_by_an_open_statement_still_invalidates_the_wal)
 {
     sqlite3_stmt *kept;
 

@@ -11,7 +11,8 @@
 /* The WAL index holds this many frames before it must grow. */
 enum { FRAMES = 4062 };
 
-/* Without powersafe overwrite SQLite pads commits, as for sector_padding. */
+/* Opens the database on `disk`. If `is_powersafe` is 0, SQLite pads each commit
+ * to a sector boundary, as it does with the option sector_padding. */
 static sqlite3 *connect_with(const struct memdisk *disk, int is_powersafe)
 {
     sqlite3 *db;
@@ -48,7 +49,9 @@ static int64_t rows(struct db *db)
     return count;
 }
 
-/* Commits until the index must grow, which fails with rc. */
+/* Commits rows until the WAL index must grow, and makes that growth fail with
+ * `rc`. Returns the commit's error. *told_out gets the number of commits that
+ * reported success. */
 static int commit_until_it_fails(
     struct memdisk *disk, struct db *db, int rc, int64_t *told_out)
 {
@@ -81,17 +84,18 @@ static void expect_unknown(int rc, int cause)
     disconnect(&db);
     memdisk_process(disk, 1);
     db = (struct db){.handle = connect(disk)};
-    assert_int_equal(rows(&db), told + 1); /* the commit survived */
+    /* WAL recovery has replayed the commit that reported a failure. */
+    assert_int_equal(rows(&db), told + 1);
     disconnect(&db);
     memdisk_free(disk);
 }
 
-PLAIN_CASE(test_commit_without_room_for_its_index_is_unknown)
+PLAIN_CASE(test_commit_outcome_is_unknown_if_the_wal_index_lacks_disk_space)
 {
     expect_unknown(SQLITE_IOERR_SHMSIZE, SQLITE_IOERR_SHMSIZE);
 }
 
-PLAIN_CASE(test_commit_without_memory_for_its_index_is_unknown)
+PLAIN_CASE(test_commit_outcome_is_unknown_if_the_wal_index_lacks_memory)
 {
     expect_unknown(SQLITE_IOERR_NOMEM, SQLITE_NOMEM);
 }
@@ -115,7 +119,8 @@ PLAIN_CASE(test_commit_without_room_in_the_wal_is_rolled_back)
     memdisk_free(disk);
 }
 
-/* Cuts the power, and frees the disk and the connection. */
+/* Simulates a power cut, and returns the number of rows after recovery. Frees
+ * the disk and the connection. */
 static int64_t rows_after_cut(
     struct memdisk *disk, struct db *db, enum memdisk_left left, uint64_t seed)
 {
@@ -132,7 +137,8 @@ static int64_t rows_after_cut(
     return count;
 }
 
-/* One row is committed, and a second one waits for its COMMIT. */
+/* Commits one row. Then inserts a second row, and leaves that transaction
+ * open. */
 static void begin_second_row(struct db *db)
 {
     assert_ok(postbag__begin(db, DB_FULL));
@@ -142,8 +148,10 @@ static void begin_second_row(struct db *db)
     assert_ok(postbag__exec(db, "INSERT INTO x VALUES (zeroblob(600))"));
 }
 
-/* Fails each write of a padded commit in turn.  With `stays_full` no later
- * write succeeds either, as on a copy-on-write file system. */
+/* Makes each write of a sector-padded commit fail in turn, and cuts the power.
+ * A commit that reported a failure must not reappear after recovery. With
+ * `stays_full`, all later writes fail too, as on a copy-on-write file
+ * system. */
 static void expect_no_refused_commit_returns(
     int stays_full, enum memdisk_left left)
 {
@@ -163,10 +171,12 @@ static void expect_no_refused_commit_returns(
             rows_after_cut(disk, &db, left, 1), err == POSTBAG_OK ? 2 : 1);
     }
     assert_ok(err);
-    assert_true(nth > 10); /* the commit takes six writes, then the padding */
+    /* The loop has reached the padding: the commit itself takes only six
+     * writes. */
+    assert_true(nth > 10);
 }
 
-PLAIN_CASE(test_commit_without_room_for_its_padding_stays_undone)
+PLAIN_CASE(test_commit_without_space_for_padding_is_absent_after_a_power_cut)
 {
     for (int stays_full = 0; stays_full <= 1; stays_full++) {
         expect_no_refused_commit_returns(stays_full, MEMDISK_ALL);
@@ -174,7 +184,9 @@ PLAIN_CASE(test_commit_without_room_for_its_padding_stays_undone)
     }
 }
 
-/* SQLite's own VFS reports a failed sync as an I/O error; another may not. */
+/* Makes the sync of a commit fail with SQLITE_FULL, and checks that the commit
+ * returns `expected`. SQLite's own VFS reports a failed sync as an I/O error,
+ * but another VFS may report a full disk. */
 static void expect_after_full_sync(int stays_full, int expected)
 {
     struct memdisk *disk = memdisk_new(1);
@@ -187,18 +199,19 @@ static void expect_after_full_sync(int stays_full, int expected)
     assert_int_equal(rows_after_cut(disk, &db, MEMDISK_ALL, 1), 1);
 }
 
-PLAIN_CASE(test_commit_without_room_to_sync_stays_undone)
+PLAIN_CASE(test_commit_whose_sync_lacks_space_is_absent_after_a_power_cut)
 {
     expect_after_full_sync(0, POSTBAG_ENOSPC);
 }
 
-PLAIN_CASE(test_commit_that_cannot_be_undone_durably_is_unknown)
+PLAIN_CASE(test_commit_outcome_is_unknown_if_its_undo_cannot_be_synced)
 {
     expect_after_full_sync(1, POSTBAG_EIO);
 }
 
-/* The WAL then still has the frames from before the checkpoint.  If recovery
- * replayed only the first of them, they would undo later commits. */
+/* The first write after a checkpoint restarts the WAL. If that write fails, the
+ * WAL still has its old frames. A recovery that replayed only some of those
+ * frames would undo later commits. */
 PLAIN_CASE(test_failed_wal_restart_loses_no_commit)
 {
     for (int commits = 1; commits <= 20; commits++) {
@@ -208,7 +221,9 @@ PLAIN_CASE(test_failed_wal_restart_loses_no_commit)
         for (int i = 0; i < commits; i++)
             assert_ok(postbag__exec(&db, "INSERT INTO x VALUES (1)"));
         assert_ok(postbag__exec(&db, "PRAGMA wal_checkpoint"));
-        memdisk_lie(disk, 1); /* as if the cut came before the next sync */
+        /* From here on, syncs do nothing, as if the power cut came before the
+         * next sync. */
+        memdisk_lie(disk, 1);
         for (int i = 0; i < 3; i++) {
             assert_ok(postbag__begin(&db, DB_FULL));
             assert_ok(postbag__exec(&db, "INSERT INTO x VALUES (1)"));

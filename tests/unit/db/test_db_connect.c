@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The options single_process and sector_padding apply to each of our
- * connections, are required of the application's, and affect the files. */
+/* Tests the options single_process and sector_padding. Postbag applies them to
+ * each connection that it opens, and requires them of the application's
+ * connection. The tests also check their effect on the files. */
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -17,7 +18,8 @@
 
 enum { SECTOR = 4096, FRAME = 4096 + 24 };
 
-/* Counts the connections to files that the current test has opened. */
+/* Counts the connections to database files that the current test has opened:
+ * all of them, those with single_process, and those with sector_padding. */
 static struct {
     int all, single, padded;
 } seen;
@@ -31,7 +33,7 @@ static int see(sqlite3 *db, char **error, const sqlite3_api_routines *api)
     (void)api;
     if (sqlite3_file_control(db, "main", SQLITE_FCNTL_POWERSAFE_OVERWRITE,
             &is_powersafe) != SQLITE_OK)
-        return SQLITE_OK; /* in memory */
+        return SQLITE_OK; /* An in-memory database is not counted. */
     assert_ok(sqlite3_file_control(db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs));
     seen.all++;
     seen.single += strcmp(vfs->zName, "unix-excl") == 0;
@@ -72,7 +74,8 @@ static struct postbag_admin_config tool(const struct desk *d, unsigned writable)
         .sector_padding = d->c.sector_padding};
 }
 
-/* Opens a writer on a connection with the current options of d->c. */
+/* Opens a new connection with the options that d->c has now, and tries to open
+ * a writer on it. Returns the result of postbag_writer_open. */
 static int try_writer(struct desk *d, struct postbag_fault *why)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
@@ -89,7 +92,7 @@ static int try_writer(struct desk *d, struct postbag_fault *why)
     return err;
 }
 
-CASE(test_connect_options_apply_to_all_engine_connections)
+CASE(test_options_apply_to_all_engine_connections)
 {
     d->c.single_process = d->c.sector_padding = 1;
     add_inbound(d);
@@ -106,7 +109,7 @@ CASE(test_connect_options_apply_to_all_engine_connections)
     assert_int_equal(d->sim.calls[SIM_RESERVE_PAGES], 0);
 }
 
-CASE(test_connect_options_apply_to_all_admin_connections)
+CASE(test_options_apply_to_all_admin_connections)
 {
     char to[160];
     struct postbag_salvage how = {.struct_size = sizeof(how), .to = to};
@@ -125,13 +128,14 @@ CASE(test_connect_options_apply_to_all_admin_connections)
     assert_ok(postbag_admin_salvage(&c, &how, NULL, NULL));
     assert_true(seen.all >= 8);
     assert_int_equal(seen.single, seen.all);
-    /* The connection that the salvage reads from is not padded. */
+    /* The salvage reads the old database through one connection without
+     * sector_padding. */
     assert_int_equal(seen.padded, seen.all - 1);
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
     assert_int_equal(size_of(to, "-shm"), -1);
 }
 
-CASE(test_connect_single_reader_leaves_the_files_alone)
+CASE(test_single_process_reader_leaves_the_wal_and_shm_files_unchanged)
 {
     struct postbag_admin_config c;
     struct postbag_admin *a;
@@ -149,7 +153,7 @@ CASE(test_connect_single_reader_leaves_the_files_alone)
     assert_int_equal(size_of(d->t.path, "-shm"), -1);
 }
 
-CASE(test_connect_writer_that_lacks_an_option_is_refused)
+CASE(test_writer_whose_connection_lacks_an_engine_option_is_refused)
 {
     struct postbag_fault why;
 
@@ -167,7 +171,8 @@ CASE(test_connect_writer_that_lacks_an_option_is_refused)
 /* Returns whether another process would be refused a read lock. */
 static int is_locked(const char *path)
 {
-    enum { SHARED_FIRST = 0x40000002 }; /* in SQLite's lock-byte page */
+    /* SQLite's shared locks on a database file start at this offset. */
+    enum { SHARED_FIRST = 0x40000002 };
     struct flock lock = {
         .l_type = F_RDLCK, .l_start = SHARED_FIRST, .l_len = 1};
     int status;
@@ -183,7 +188,7 @@ static int is_locked(const char *path)
     return WEXITSTATUS(status);
 }
 
-CASE(test_connect_single_lock_outlasts_other_connections)
+CASE(test_single_process_lock_stays_held_when_other_connections_close)
 {
     const struct postbag_admin_config usual = tool(d, 0);
     struct postbag_admin *a;
@@ -203,7 +208,7 @@ CASE(test_connect_single_lock_outlasts_other_connections)
     assert_int_equal(is_locked(d->t.path), 0);
 }
 
-CASE(test_connect_to_a_locked_database_creates_no_file)
+CASE(test_opening_a_locked_database_creates_no_file)
 {
     struct postbag_admin_config c = tool(d, 0);
     char to[160];
@@ -224,7 +229,7 @@ CASE(test_connect_to_a_locked_database_creates_no_file)
     assert_int_equal(size_of(to, ""), -1);
 }
 
-CASE(test_connect_that_cannot_map_names_the_option)
+CASE(test_error_for_a_failed_shm_mapping_suggests_single_process)
 {
     struct db db = {0};
 
@@ -232,7 +237,7 @@ CASE(test_connect_that_cannot_map_names_the_option)
     assert_has(db.fault.text, "single_process");
 }
 
-CASE(test_connect_reports_a_missing_vfs)
+CASE(test_open_reports_that_the_unix_excl_vfs_is_missing)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find("unix-excl");
     struct postbag_fault why;
@@ -246,7 +251,7 @@ CASE(test_connect_reports_a_missing_vfs)
     assert_has(why.text, "no VFS unix-excl");
 }
 
-CASE(test_connect_padded_path_is_no_uri)
+CASE(test_path_is_not_parsed_as_a_uri_with_sector_padding)
 {
     char path[160];
 
@@ -258,8 +263,9 @@ CASE(test_connect_padded_path_is_no_uri)
     assert_int_equal(seen.padded, seen.all);
 }
 
-/* Would the next write to the WAL touch a sector that the last commit needs?
- * SQLite pads by repeating the commit's last frame: same page, same size. */
+/* Returns whether the next write to the WAL would touch a sector that holds
+ * part of the last commit. SQLite pads a commit by repeating its last frame, so
+ * such a repeated frame does not count as part of the commit. */
 static int is_last_commit_exposed(const struct desk *d)
 {
     unsigned char last[8];
@@ -282,14 +288,14 @@ static int is_last_commit_exposed(const struct desk *d)
     return (needed - 1) / SECTOR == end / SECTOR;
 }
 
-CASE(test_connect_padded_commit_shares_no_sector)
+CASE(test_padded_commit_shares_no_sector_with_the_next_write)
 {
     d->c.sector_padding = 1;
     open_it(d);
     assert_false(is_last_commit_exposed(d));
 }
 
-CASE(test_connect_usual_commit_shares_its_last_sector)
+CASE(test_unpadded_commit_shares_its_last_sector_with_the_next_write)
 {
     open_it(d);
     assert_true(is_last_commit_exposed(d));
@@ -305,7 +311,7 @@ static void store_padding(struct desk *d)
     assert_ok(postbag_admin_init(&c, 0, NULL));
 }
 
-CASE(test_connect_follows_the_stored_padding)
+CASE(test_connection_uses_the_sector_padding_stored_in_the_database)
 {
     struct db db;
 
@@ -317,7 +323,7 @@ CASE(test_connect_follows_the_stored_padding)
     postbag__db_close(&db);
 }
 
-CASE(test_connect_unpadded_writer_commits_again)
+CASE(test_writer_on_an_unpadded_connection_adds_the_stored_padding)
 {
     struct postbag_writer_config c = {.struct_size = sizeof(c),
         .port = d->c.port,
@@ -330,7 +336,8 @@ CASE(test_connect_unpadded_writer_commits_again)
     for (int i = 0; i < 2; i++) {
         sql_run(c.db, "PRAGMA wal_checkpoint(TRUNCATE)");
         assert_ok(postbag_begin(w));
-        sql_run(c.db, "PRAGMA user_version = 1"); /* one frame */
+        /* This writes one WAL frame. */
+        sql_run(c.db, "PRAGMA user_version = 1");
         assert_ok(postbag_commit(w));
         assert_true(size_of(d->t.path, "-wal") > FRAME + SECTOR);
     }

@@ -24,7 +24,7 @@ static void fails(struct world *w, const char *sql, int err, int cause)
     assert_int_equal(w->db.fault.cause, cause);
 }
 
-CASE(test_failures_of_statements_map_to_our_errors)
+CASE(test_statement_failures_map_to_postbag_errors)
 {
     static const struct {
         const char *sql;
@@ -47,23 +47,23 @@ CASE(test_failures_of_statements_map_to_our_errors)
         fails(w, all[i].sql, all[i].err, all[i].cause);
 }
 
-CASE(test_failures_first_of_two_bind_errors_is_reported)
+CASE(test_first_of_two_bind_errors_is_reported)
 {
-    assert_int_equal(SQL_RUN(&w->db, "SELECT ?1", SQL_INT(1),
-                         SQL_INT(2),                /* there is no ?2 */
-                         SQL_BLOB("", 3000000000)), /* too big, but later */
+    /* The second value fails, because there is no ?2. The third value is too big, but that later error must not be the one that is reported. */
+    assert_int_equal(SQL_RUN(&w->db, "SELECT ?1", SQL_INT(1), SQL_INT(2),
+                         SQL_BLOB("", 3000000000)),
         POSTBAG_EINVAL);
     assert_int_equal(w->db.fault.cause, SQLITE_RANGE);
 }
 
-CASE(test_failures_lock_of_another_is_busy)
+CASE(test_write_lock_held_by_another_connection_gives_ebusy)
 {
     sql_run(w->t.app, "BEGIN IMMEDIATE");
     fails(w, "BEGIN IMMEDIATE", POSTBAG_EBUSY, SQLITE_BUSY);
     sql_run(w->t.app, "COMMIT");
 }
 
-CASE(test_failures_old_snapshot_is_busy)
+CASE(test_write_from_an_outdated_snapshot_gives_ebusy)
 {
     assert_ok(postbag__pin(&w->db));
     sql_run(w->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
@@ -72,7 +72,7 @@ CASE(test_failures_old_snapshot_is_busy)
     postbag__rollback(&w->db);
 }
 
-CASE(test_failures_checkpoint_in_an_own_transaction_is_busy)
+CASE(test_checkpoint_inside_an_open_transaction_gives_ebusy)
 {
     int in_wal;
     int done;
@@ -84,7 +84,7 @@ CASE(test_failures_checkpoint_in_an_own_transaction_is_busy)
     postbag__rollback(&w->db);
 }
 
-CASE(test_failures_database_that_may_not_grow_is_no_space)
+CASE(test_database_at_max_page_count_gives_enospc)
 {
     char sql[64];
 
@@ -95,7 +95,7 @@ CASE(test_failures_database_that_may_not_grow_is_no_space)
         POSTBAG_ENOSPC, SQLITE_FULL);
 }
 
-CASE(test_failures_write_on_a_read_only_connection_is_eio)
+CASE(test_write_on_a_read_only_connection_gives_eio)
 {
     postbag__db_close(&w->db);
     assert_ok(postbag__db_open(&w->db, w->t.path, DB_READ, DB_NORMAL, 0));
@@ -108,7 +108,7 @@ static int stop(void *ctx)
     return 1;
 }
 
-CASE(test_failures_interrupted_may_be_tried_again)
+CASE(test_interrupted_statement_gives_eagain)
 {
     sqlite3_progress_handler(w->db.handle, 10, stop, NULL);
     fails(w,
@@ -117,8 +117,9 @@ CASE(test_failures_interrupted_may_be_tried_again)
         POSTBAG_EAGAIN, SQLITE_INTERRUPT);
 }
 
-/* The connection's last message belongs to another call, so it is not used. */
-CASE(test_failures_stale_message_is_not_reported)
+/* The connection's last error message is from the failed SELECT. It must not
+ * appear in the text for a later, different error code. */
+CASE(test_error_text_of_an_earlier_call_is_not_reported)
 {
     fails(w, "SELECT * FROM nowhere", POSTBAG_ESCHEMA, SQLITE_ERROR);
     assert_int_equal(
@@ -127,7 +128,7 @@ CASE(test_failures_stale_message_is_not_reported)
     assert_null(strstr(w->db.fault.text, "nowhere"));
 }
 
-CASE(test_failures_success_leaves_the_last_fault_alone)
+CASE(test_success_leaves_the_last_error_unchanged)
 {
     fails(w, "SELECT * FROM nowhere", POSTBAG_ESCHEMA, SQLITE_ERROR);
     assert_ok(postbag__exec(&w->db, "SELECT 1"));
@@ -155,7 +156,7 @@ static void close_all(struct world *w)
     w->t.app = NULL;
 }
 
-CASE(test_failures_file_that_is_no_database_is_corrupt)
+CASE(test_file_that_is_not_a_database_gives_ecorrupt)
 {
     close_all(w);
     write_at(&w->t, 0, "This file holds no tables at all");
@@ -165,7 +166,7 @@ CASE(test_failures_file_that_is_no_database_is_corrupt)
     assert_int_equal(w->db.fault.cause, SQLITE_NOTADB);
 }
 
-CASE(test_failures_page_of_rubbish_is_corrupt)
+CASE(test_overwritten_page_gives_ecorrupt)
 {
     long root = (long)sql_get(w->t.app,
         "SELECT rootpage FROM sqlite_schema WHERE name = 'outbox_sum'");

@@ -7,7 +7,7 @@
 #include "tempdb.h"
 #include "unit.h"
 
-PLAIN_CASE(test_codes_of_sqlite_map_to_our_errors)
+PLAIN_CASE(test_sqlite_result_codes_map_to_postbag_errors)
 {
     static const struct {
         int rc, err;
@@ -53,8 +53,9 @@ PLAIN_CASE(test_codes_of_sqlite_map_to_our_errors)
     }
 }
 
-/* The message of the trigger's RAISE(ABORT) selects the error. */
-PLAIN_CASE(test_codes_of_constraints_depend_on_the_message)
+/* All these triggers fail with the same SQLite code. The text in RAISE(ABORT)
+ * decides which Postbag error is returned. */
+PLAIN_CASE(test_error_for_a_trigger_abort_depends_on_its_message)
 {
     static const struct {
         const char *text;
@@ -87,8 +88,9 @@ PLAIN_CASE(test_codes_of_constraints_depend_on_the_message)
     (void)sqlite3_close(db.handle);
 }
 
-/* SQLite 3 has only the schema format numbers 1 to 4, so 9 is damage. */
-PLAIN_CASE(test_codes_of_an_unknown_file_format_mean_corruption)
+/* The test writes 9 as the schema format number in the file's header. SQLite 3
+ * has only the formats 1 to 4, so the file counts as corrupt. */
+PLAIN_CASE(test_unknown_file_format_is_reported_as_corruption)
 {
     static const unsigned char never[] = {0, 0, 0, 9};
     struct tempdb t;
@@ -119,8 +121,9 @@ static int quota_is_over(sqlite3_vfs *vfs, int size, char *text)
     return EDQUOT;
 }
 
-/* SQLite's code names the operation, and errno gives the cause. */
-PLAIN_CASE(test_codes_of_file_errors_depend_on_errno)
+/* SQLite's result code says only which operation failed, such as an open. errno
+ * gives the cause, so EDQUOT turns the error into POSTBAG_ENOSPC. */
+PLAIN_CASE(test_error_for_a_failed_file_operation_depends_on_errno)
 {
     sqlite3_vfs vfs = *sqlite3_vfs_find(NULL);
     struct db db = {.handle = NULL};
@@ -134,7 +137,8 @@ PLAIN_CASE(test_codes_of_file_errors_depend_on_errno)
     assert_int_equal(postbag__db_fault(&db, SQLITE_CANTOPEN), POSTBAG_ENOSPC);
     assert_non_null(strstr(db.fault.text, "quota"));
     assert_int_equal(db.fault.cause, SQLITE_CANTOPEN);
-    /* After a failed sync the data on disk is unknown, so it is EIO. */
+    /* A failed sync gives POSTBAG_EIO whatever errno says, because the state of
+     * the data on disk is then unknown. */
     assert_int_equal(postbag__db_fault(&db, SQLITE_IOERR_FSYNC), POSTBAG_EIO);
     (void)sqlite3_close(db.handle);
     assert_ok(sqlite3_vfs_unregister(&vfs));

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Headers that a writer with SQLite 3.42 or later has stored as JSON5. */
+/* Tests the conversion of JSON5 to JSON. A writer with SQLite 3.42 or later can
+ * store a message's headers as JSON5. */
 #include <sqlite3.h>
 
 #include "db/db_json5.h"

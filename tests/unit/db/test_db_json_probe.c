@@ -11,7 +11,9 @@ static int remove_modules(
 {
     (void)error;
     (void)api;
-    /* newer versions register json_each at its first use, if the name is free */
+    /* Newer SQLite versions register json_each at its first use, so dropping
+     * the modules is not enough. A table of that name prevents the
+     * registration. */
     (void)sqlite3_drop_modules(db, NULL);
     return sqlite3_exec(db, "CREATE TEMP TABLE json_each(x)", NULL, NULL, NULL);
 }

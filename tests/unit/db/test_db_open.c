@@ -62,7 +62,7 @@ static void make_file(const char *sql)
     sql_run(t.app, "%s", sql);
 }
 
-CASE(test_db_open_creates_a_file_only_with_db_create)
+CASE(test_open_creates_a_file_only_with_db_create)
 {
     assert_int_equal(open_and_close(DB_READ), POSTBAG_EIO);
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_EIO);
@@ -72,15 +72,16 @@ CASE(test_db_open_creates_a_file_only_with_db_create)
     assert_ok(open_and_close(DB_READ));
 }
 
-CASE(test_db_open_puts_the_database_into_wal_mode)
+CASE(test_open_puts_the_database_into_wal_mode)
 {
     make_file("CREATE TABLE app(v)");
     assert_ok(open_and_close(DB_CREATE));
-    sql_run(t.app, "SELECT * FROM app"); /* rereads the file's header */
+    /* This read makes the connection notice the new journal mode. */
+    sql_run(t.app, "SELECT * FROM app");
     assert_string_equal(sql_text(t.app, "PRAGMA journal_mode"), "wal");
 }
 
-CASE(test_db_open_keeps_a_foreign_files_journal_mode)
+CASE(test_open_keeps_the_journal_mode_of_a_database_of_another_program)
 {
     make_file("CREATE TABLE app(v)");
     assert_ok(open_and_close(DB_WRITE));
@@ -90,7 +91,7 @@ CASE(test_db_open_keeps_a_foreign_files_journal_mode)
     assert_string_equal(sql_text(t.app, "PRAGMA journal_mode"), "delete");
 }
 
-CASE(test_db_open_does_not_parse_the_path_as_a_uri)
+CASE(test_open_does_not_parse_the_path_as_a_uri)
 {
     static const char name[] = "file:x%20y.db?mode=memory";
     char *before = getcwd(NULL, 0);
@@ -107,7 +108,7 @@ CASE(test_db_open_does_not_parse_the_path_as_a_uri)
     free(before);
 }
 
-CASE(test_db_open_without_wal_is_refused)
+CASE(test_database_that_cannot_use_wal_mode_is_refused)
 {
     struct db db;
 
@@ -117,7 +118,7 @@ CASE(test_db_open_without_wal_is_refused)
     postbag__db_close(&db);
 }
 
-CASE(test_db_open_of_another_encoding_is_refused)
+CASE(test_database_in_utf16_is_refused)
 {
     struct db db;
 
@@ -130,7 +131,7 @@ CASE(test_db_open_of_another_encoding_is_refused)
     }
 }
 
-CASE(test_db_open_reports_a_text_file_as_corrupt)
+CASE(test_open_reports_a_text_file_as_corrupt)
 {
     static const char text[4096] = "This is no database, but a long text.";
     FILE *f = fopen(t.path, "w");
@@ -141,7 +142,7 @@ CASE(test_db_open_reports_a_text_file_as_corrupt)
     assert_int_equal(open_and_close(DB_WRITE), POSTBAG_ECORRUPT);
 }
 
-CASE(test_db_open_sets_pragmas_and_defensive_mode)
+CASE(test_open_sets_pragmas_and_defensive_mode)
 {
     struct db db;
 
@@ -157,7 +158,7 @@ CASE(test_db_open_sets_pragmas_and_defensive_mode)
         postbag__exec(&db, "DELETE FROM sqlite_schema"), POSTBAG_OK);
     assert_string_equal(postbag__db_path(&db), t.path);
     postbag__db_close(&db);
-    postbag__db_close(&db); /* twice is fine */
+    postbag__db_close(&db); /* A second close is harmless. */
 }
 
 static void same(sqlite3_context *ctx, int argc, sqlite3_value **argv)
@@ -174,7 +175,7 @@ static int add_same(sqlite3 *app, char **error, const void *api)
         SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, same, NULL, NULL);
 }
 
-CASE(test_db_open_accepts_the_functions_of_the_application)
+CASE(test_open_accepts_a_schema_that_uses_application_functions)
 {
     static const char schema[] =
         "CREATE TABLE t(d CHECK (json_valid(d)), e AS (same(d)));"
@@ -197,7 +198,7 @@ CASE(test_db_open_accepts_the_functions_of_the_application)
     sqlite3_reset_auto_extension();
 }
 
-CASE(test_db_open_path_is_that_of_the_real_file)
+CASE(test_db_path_resolves_a_symbolic_link)
 {
     char link[sizeof(t.folder) + 8];
     char real[PATH_MAX];
@@ -212,7 +213,7 @@ CASE(test_db_open_path_is_that_of_the_real_file)
     postbag__db_close(&db);
 }
 
-CASE(test_db_open_with_full_syncs_each_commit)
+CASE(test_open_with_db_full_sets_synchronous_full)
 {
     struct db db;
 
@@ -221,8 +222,9 @@ CASE(test_db_open_with_full_syncs_each_commit)
     postbag__db_close(&db);
 }
 
-/* Allocating the WAL again would wear the flash. */
-CASE(test_db_open_keeps_the_wal_file)
+/* The WAL file is not deleted at the close, because allocating it again at each
+ * open would wear the flash. */
+CASE(test_close_does_not_delete_the_wal_file)
 {
     char wal[200];
     struct db db;
@@ -234,7 +236,7 @@ CASE(test_db_open_keeps_the_wal_file)
     assert_int_equal(access(wal, F_OK), 0);
 }
 
-CASE(test_db_open_gives_up_on_a_lock_in_time)
+CASE(test_begin_gives_up_on_a_locked_database_after_the_busy_timeout)
 {
     struct db db;
 
@@ -248,7 +250,7 @@ CASE(test_db_open_gives_up_on_a_lock_in_time)
     postbag__db_close(&db);
 }
 
-CASE(test_db_borrow_takes_wal_and_utf8_only)
+CASE(test_borrowed_connection_must_use_wal_mode_and_utf8)
 {
     static const struct {
         const char *sql, *part;
@@ -275,7 +277,7 @@ CASE(test_db_borrow_takes_wal_and_utf8_only)
     }
 }
 
-CASE(test_db_checkpoint_safety_depends_on_the_version)
+CASE(test_checkpoint_safety_depends_on_the_sqlite_version)
 {
     static const struct {
         int version, is_sound;
@@ -301,7 +303,7 @@ CASE(test_db_checkpoint_safety_depends_on_the_version)
             postbag__db_checkpoint_is_sound(all[i].version), all[i].is_sound);
 }
 
-CASE(test_db_library_version_is_the_runtime_version)
+CASE(test_library_version_is_the_runtime_version)
 {
     assert_ok(postbag__db_library_check(NULL));
     assert_int_equal(

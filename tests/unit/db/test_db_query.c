@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* One-shot statements, and postbag__db_end. */
+/* Tests the macros that run a statement in one call, such as SQL_RUN and
+ * SQL_GET, and tests postbag__db_end. */
 #include <sqlite3.h>
 
 #include "db/db.h"
@@ -24,7 +25,8 @@ static int close_db(void **state)
 {
     (void)state;
     postbag__stmt_cache_clear(&db);
-    /* nothing but the connection's ROLLBACK is left unfinalized */
+    /* Check that no statement has leaked. Only the connection's own prepared
+     * ROLLBACK may remain. */
     assert_ptr_equal(sqlite3_next_stmt(db.handle, NULL), db.rollback);
     assert_null(sqlite3_next_stmt(db.handle, db.rollback));
     postbag__db_close(&db);
@@ -61,7 +63,7 @@ CASE(test_query_reports_whether_a_row_was_found)
     assert_int_equal(n, 20);
 }
 
-CASE(test_query_returns_errors_of_each_step)
+CASE(test_query_returns_errors_from_prepare_bind_and_step)
 {
     struct stmt s;
 

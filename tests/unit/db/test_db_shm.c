@@ -74,7 +74,7 @@ static int open_files(void)
     return n;
 }
 
-CASE(test_shm_has_its_blocks_after_open)
+CASE(test_open_allocates_the_disk_blocks_of_the_shm_file)
 {
     close_app(w);
     assert_ok(open_backed(w, DB_WRITE));
@@ -82,7 +82,7 @@ CASE(test_shm_has_its_blocks_after_open)
     assert_true(shm_blocks(w) >= REGION);
 }
 
-CASE(test_shm_without_room_is_no_space_and_leaves_nothing_open)
+CASE(test_open_without_space_for_the_shm_fails_and_leaks_no_descriptor)
 {
     int before;
 
@@ -97,8 +97,9 @@ CASE(test_shm_without_room_is_no_space_and_leaves_nothing_open)
     assert_ok(open_backed(w, DB_WRITE));
 }
 
-/* The database is not yet in WAL mode. */
-CASE(test_shm_without_room_leaves_the_journal_mode)
+/* The database is not yet in WAL mode. An open that has no space for the -shm
+ * file must not switch it to WAL mode. */
+CASE(test_open_without_space_for_the_shm_keeps_the_journal_mode)
 {
     (void)sql_text(w->t.app, "PRAGMA journal_mode=DELETE");
     close_app(w);
@@ -123,12 +124,13 @@ CASE(test_shm_grows_with_the_wal)
     w->sim.fails[SIM_RESERVE_PAGES] = POSTBAG_ENOSPC;
     assert_int_equal(
         postbag__shm_back(&w->db, &w->sim.port, 9000), POSTBAG_ENOSPC);
-    /* The existing regions are kept, so the database still works. */
+    /* The -shm file could not grow, but it keeps the parts that it had. So the
+     * database still works. */
     assert_ok(postbag__exec(&w->db, "DELETE FROM outbox_lost"));
     assert_string_equal(sql_text(w->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-CASE(test_shm_older_port_is_not_asked_to_reserve_pages)
+CASE(test_older_port_is_not_asked_to_reserve_pages)
 {
     w->sim.port.struct_size = offsetof(struct postbag_port, reserve_pages);
     assert_ok(open_backed(w, DB_WRITE));
@@ -138,7 +140,7 @@ CASE(test_shm_older_port_is_not_asked_to_reserve_pages)
     assert_ok(postbag__shm_back(&w->db, &w->sim.port, 0));
 }
 
-CASE(test_shm_other_errors_are_left_to_sqlite)
+CASE(test_open_ignores_shm_allocation_errors_other_than_a_full_disk)
 {
     w->sim.fails[SIM_RESERVE_PAGES] = POSTBAG_EIO;
     assert_ok(open_backed(w, DB_WRITE));

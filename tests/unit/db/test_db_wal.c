@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the length of the WAL, and how checkpoints and pins affect it. */
+/* Tests the length of the WAL, and how checkpoints and pins affect it. A pin is
+ * a read transaction that is kept open. */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -68,7 +69,7 @@ static void checkpoint_all(struct desk *d)
     assert_int_equal(total, done);
 }
 
-CASE(test_wal_frames_count_the_written_frames)
+CASE(test_wal_frame_count_rises_with_each_written_frame)
 {
     int64_t before = frames(d);
 
@@ -76,8 +77,9 @@ CASE(test_wal_frames_count_the_written_frames)
     assert_int_equal(frames(d), before + 10);
 }
 
-/* A restarted WAL still contains old frames after the new ones. */
-CASE(test_wal_frames_exclude_those_before_a_restart)
+/* After a restart of the WAL, its file still contains old frames behind the new
+ * ones. Those old frames must not be counted. */
+CASE(test_wal_frame_count_excludes_frames_from_before_a_restart)
 {
     int64_t bytes, again;
 
@@ -110,7 +112,7 @@ CASE(test_wal_checkpoint_copies_up_to_the_oldest_reader)
     checkpoint_all(d);
 }
 
-CASE(test_wal_pin_holds_its_snapshot)
+CASE(test_pinned_snapshot_hides_later_commits_and_limits_checkpoints)
 {
     struct db other;
     int64_t before, now;
@@ -131,7 +133,7 @@ CASE(test_wal_pin_holds_its_snapshot)
     postbag__db_close(&other);
 }
 
-CASE(test_wal_pin_without_our_tables_leaves_nothing_open)
+CASE(test_failed_snapshot_pin_leaves_no_transaction_open)
 {
     sql_run(d->t.app, "DROP VIEW outbox_status; DROP TABLE outbox_meta");
     assert_int_equal(postbag__pin(&d->db), POSTBAG_ESCHEMA);

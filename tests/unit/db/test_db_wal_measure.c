@@ -45,7 +45,8 @@ static int64_t frames(struct db *db)
     return count;
 }
 
-/* Returns SQLite's own count of frames, which takes a checkpoint. */
+/* Returns SQLite's own count of the WAL's frames. It runs a checkpoint to get
+ * that count. */
 static int64_t true_frames(struct sqlite3 *app)
 {
     int count = -1;
@@ -58,7 +59,7 @@ static int64_t true_frames(struct sqlite3 *app)
 
 /* ---- frames and bytes ---- */
 
-CASE(test_wal_measure_frames_are_those_that_sqlite_counts)
+CASE(test_wal_frame_count_equals_the_count_of_sqlite)
 {
     static const int counts[] = {1, 2, 3, 7, 20, 100, 5};
 
@@ -74,7 +75,7 @@ CASE(test_wal_measure_frames_are_those_that_sqlite_counts)
     }
 }
 
-PLAIN_CASE(test_wal_measure_frames_of_any_page_size)
+PLAIN_CASE(test_wal_frame_count_is_correct_for_any_page_size)
 {
     static const int sizes[] = {512, 1024, 4096, 65536};
 
@@ -96,7 +97,7 @@ PLAIN_CASE(test_wal_measure_frames_of_any_page_size)
     }
 }
 
-PLAIN_CASE(test_wal_measure_is_zero_without_a_wal)
+PLAIN_CASE(test_frames_and_bytes_are_zero_without_a_wal)
 {
     sqlite3 *memory;
     struct db db = {0};
@@ -110,7 +111,7 @@ PLAIN_CASE(test_wal_measure_is_zero_without_a_wal)
     assert_int_equal(sqlite3_close(memory), SQLITE_OK);
 }
 
-CASE(test_wal_measure_bytes_are_the_size_of_the_file)
+CASE(test_wal_bytes_equal_the_size_of_the_wal_file)
 {
     char path[sizeof(w->t.path) + 4];
     struct stat file;
@@ -132,9 +133,11 @@ static int refuse_size(sqlite3_file *file, sqlite3_int64 *out)
     return SQLITE_IOERR_FSTAT;
 }
 
-/* SQLite's xFileSize would also query the WAL's timestamps. */
-CASE_WITH(set_up, tear_down,
-    test_wal_measure_with_a_guard_takes_the_size_from_the_port)
+/* After postbag__guard_open, the WAL's size must come from the port. SQLite's
+ * xFileSize would also query the file's timestamps, so the test makes xFileSize
+ * fail. */
+CASE_WITH(
+    set_up, tear_down, test_wal_size_is_read_through_the_port_without_xfilesize)
 {
     struct world *w = *state;
     sqlite3_file *wal = postbag__db_wal(&w->db);
@@ -146,8 +149,8 @@ CASE_WITH(set_up, tear_down,
     methods.xFileSize = refuse_size;
     assert_ok(postbag__guard_open(&w->db, postbag_linux_port()));
     wal->pMethods = &methods;
-    test_wal_measure_frames_are_those_that_sqlite_counts(state);
-    test_wal_measure_bytes_are_the_size_of_the_file(state);
+    test_wal_frame_count_equals_the_count_of_sqlite(state);
+    test_wal_bytes_equal_the_size_of_the_wal_file(state);
     committed = frames(&w->db);
     sql_run(w->t.app, "PRAGMA cache_size = 2; BEGIN");
     put(w->t.app, 100);
@@ -156,12 +159,12 @@ CASE_WITH(set_up, tear_down,
     wal->pMethods = real;
 }
 
-CASE_WITH(set_up, tear_down, test_wal_measure_with_an_older_port)
+CASE_WITH(set_up, tear_down, test_wal_size_is_correct_with_an_older_port)
 {
     struct world *w = *state;
 
     assert_ok(postbag__guard_open(&w->db, postbag_linux_port_v4()));
-    test_wal_measure_bytes_are_the_size_of_the_file(state);
+    test_wal_bytes_equal_the_size_of_the_wal_file(state);
 }
 
 /* ---- sync ---- */
@@ -192,7 +195,7 @@ static void count_syncs(struct db *db, sqlite3_io_methods *methods)
     sync_rc = SQLITE_OK;
 }
 
-CASE(test_sync_wal_syncs_it_once)
+CASE(test_sync_wal_calls_xsync_once)
 {
     static sqlite3_io_methods methods;
 
@@ -201,7 +204,7 @@ CASE(test_sync_wal_syncs_it_once)
     assert_int_equal(syncs, 1);
 }
 
-CASE(test_sync_wal_that_fails_is_an_error)
+CASE(test_failed_wal_sync_is_reported_as_eio)
 {
     static sqlite3_io_methods methods;
 
@@ -211,7 +214,7 @@ CASE(test_sync_wal_that_fails_is_an_error)
     assert_int_equal(w->db.fault.cause, SQLITE_IOERR_FSYNC);
 }
 
-PLAIN_CASE(test_sync_wal_without_one_has_nothing_to_do)
+PLAIN_CASE(test_sync_wal_succeeds_if_there_is_no_wal)
 {
     sqlite3 *memory;
     struct db db = {0};
@@ -222,7 +225,7 @@ PLAIN_CASE(test_sync_wal_without_one_has_nothing_to_do)
     assert_int_equal(sqlite3_close(memory), SQLITE_OK);
 }
 
-CASE(test_sync_full_commit_syncs_and_normal_does_not)
+CASE(test_commit_syncs_the_wal_with_full_but_not_with_normal)
 {
     static sqlite3_io_methods methods;
 

@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: MIT */
-/* Safeguards against SQLite versions and copies that may not be installed. */
+/* Tests safeguards that matter only with SQLite's WAL-reset bug, or with a
+ * second copy of SQLite in the process. The tests work without either. */
 #include "hooked_vfs.h"
 #include "reset_bug.h"
 #include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-enum { WAL_READ_LOCK_0 = 3 }; /* SQLite's file format, WAL index */
+/* The number of read lock 0 in SQLite's WAL index. A checkpoint takes this lock
+ * just before it copies frames. */
+enum { WAL_READ_LOCK_0 = 3 };
 
-/* Called once, when a checkpoint has begun and is about to copy. */
+/* A callback that runs once, when a checkpoint has begun and is about to copy
+ * frames into the database file. */
 static void (*on_copy)(struct bench *b);
 static struct bench *on_copy_bench;
 
@@ -24,8 +28,9 @@ static int shm_lock(sqlite3_file *file, int offset, int n, int flags)
     return hooked_db.real.xShmLock(file, offset, n, flags);
 }
 
-/* Another copy of SQLite in the process has its own VFSs.  An unregistered VFS
- * looks the same. */
+/* A connection that was opened by another copy of SQLite uses a VFS that
+ * Postbag's copy does not know. The test simulates that by unregistering the
+ * connection's VFS. */
 CASE(test_connection_of_another_sqlite_copy_is_refused)
 {
     sqlite3_vfs theirs = *sqlite3_vfs_find(NULL);
@@ -44,7 +49,8 @@ CASE(test_connection_of_another_sqlite_copy_is_refused)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }
 
-/* A pinned WAL that is due for a checkpoint at the relay's next step. */
+/* Starts the relay, and fills the WAL so that the relay's next step runs a
+ * checkpoint. `call` runs when any checkpoint is about to copy frames. */
 static void start_and_fill_wal(struct bench *b, void (*call)(struct bench *b))
 {
     (void)start_with_short_wal(b);
@@ -60,7 +66,8 @@ static void assert_checkpointed_and_pinned(struct bench *b)
     assert_true(wal_frames(b) - copied_frames(b) < FRAMES);
     relay_put(&b->r, "t", 1);
     (void)sqlite3_busy_timeout(b->w.t.app, 1);
-    /* the first column is "busy" */
+    /* The first result column is 1 if the checkpoint was blocked. That shows
+     * that the relay holds its read transaction. */
     assert_int_equal(
         sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0], '1');
 }
@@ -70,9 +77,11 @@ static void step_relay(struct bench *b)
     relay_step(&b->r);
 }
 
-/* The WAL may restart after another program's checkpoint has begun.  Only the
- * old pin keeps that checkpoint from copying. */
-CASE(test_pin_stays_while_a_foreign_checkpoint_runs)
+/* The relay pins the WAL with an open read transaction. It must keep that pin
+ * while another program's checkpoint runs. The WAL may restart after that
+ * checkpoint has begun, and then only the old pin keeps the checkpoint from
+ * copying frames. */
+CASE(test_relay_keeps_its_snapshot_while_another_program_checkpoints)
 {
     int64_t copied;
 
@@ -81,7 +90,9 @@ CASE(test_pin_stays_while_a_foreign_checkpoint_runs)
     (void)sql_text(b->w.t.app, "PRAGMA wal_checkpoint(PASSIVE)");
     assert_null(on_copy);
     assert_int_equal(copied_frames(b), copied);
-    relay_run_ms(&b->r, 1000); /* now the pin can move */
+    /* The other checkpoint has ended, so the relay can run its own and renew
+     * its read transaction. */
+    relay_run_ms(&b->r, 1000);
     assert_checkpointed_and_pinned(b);
 }
 
@@ -90,7 +101,8 @@ static void assert_locked(struct bench *b)
     sql_fails(b->w.t.app, "locked", "BEGIN IMMEDIATE");
 }
 
-/* A commit during the relay's checkpoint could restart the WAL. */
+/* The relay holds the write lock during its checkpoint. Otherwise a commit
+ * could restart the WAL meanwhile, which triggers SQLite's WAL-reset bug. */
 CASE(test_checkpoint_holds_the_write_lock)
 {
     start_and_fill_wal(b, assert_locked);

@@ -61,7 +61,8 @@ static void commit(struct post *p)
     sql_run(p->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
 }
 
-/* Steps at each deadline for this long.  Returns the number of wake-ups. */
+/* Lets `ms` milliseconds pass, and steps the watch at each deadline that it
+ * asks for. Returns the number of these wake-ups. */
 static int wake_ups(struct post *p, int64_t ms)
 {
     int64_t end = p->now_us + ms * 1000;
@@ -76,12 +77,12 @@ static int wake_ups(struct post *p, int64_t ms)
     return count;
 }
 
-CASE(test_watch_idle_wakes_for_the_safety_poll_only)
+CASE(test_idle_watch_wakes_only_once_per_poll_interval)
 {
     assert_int_equal(wake_ups(p, 3600 * 1000), 3600 * 1000 / POLL_MS);
 }
 
-CASE(test_watch_poll_finds_a_commit_without_an_event)
+CASE(test_poll_finds_a_commit_without_a_file_event)
 {
     commit(p);
     assert_int_equal(step(p, 0), 0);
@@ -91,7 +92,7 @@ CASE(test_watch_poll_finds_a_commit_without_an_event)
     assert_int_equal(step(p, 0), 0);
 }
 
-CASE(test_watch_wake_up_causes_one_immediate_check)
+CASE(test_wake_up_causes_one_immediate_check)
 {
     commit(p);
     p->now_us += 10;
@@ -100,8 +101,9 @@ CASE(test_watch_wake_up_causes_one_immediate_check)
         postbag__watch_deadline(&p->w), p->now_us + POLL_MS * 1000);
 }
 
-/* The file event comes with the write, but the commit is visible only later. */
-CASE(test_watch_event_searches_until_the_commit_is_seen)
+/* The file-change event arrives when the WAL is written, but the commit becomes
+ * visible only later. So the watch polls quickly until it sees the commit. */
+CASE(test_file_event_starts_fast_polling_until_the_commit_is_seen)
 {
     int looks = 0;
 
@@ -112,7 +114,8 @@ CASE(test_watch_event_searches_until_the_commit_is_seen)
         assert_int_equal(step(p, 0), 0);
         looks++;
     }
-    assert_in_range(looks, 7, 8); /* the intervals double */
+    /* There are so few polls because the interval doubles each time. */
+    assert_in_range(looks, 7, 8);
     commit(p);
     p->now_us = postbag__watch_deadline(&p->w);
     assert_int_equal(step(p, 0), 1);
@@ -121,7 +124,7 @@ CASE(test_watch_event_searches_until_the_commit_is_seen)
         postbag__watch_deadline(&p->w), p->now_us + POLL_MS * 1000);
 }
 
-CASE(test_watch_event_without_a_commit_ends_after_a_second)
+CASE(test_fast_polling_ends_after_a_second_without_a_commit)
 {
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 0);
     assert_in_range(wake_ups(p, 1100), 15, 22);
@@ -129,16 +132,19 @@ CASE(test_watch_event_without_a_commit_ends_after_a_second)
     assert_int_equal(wake_ups(p, POLL_MS), 1);
 }
 
-/* An event that comes with a commit may belong to the next one. */
-CASE(test_watch_event_beside_a_commit_keeps_searching)
+/* The watch gets a file-change event and finds a commit. The event may belong
+ * to a later commit that is not yet visible, so the fast polling must go on. */
+CASE(test_file_event_starts_fast_polling_even_if_a_commit_is_found)
 {
     commit(p);
     assert_int_equal(step(p, POSTBAG_FILE_CHANGED), 1);
     assert_int_equal(postbag__watch_deadline(&p->w) - p->now_us, 200);
 }
 
-/* The guard provides the WAL index. */
-CASE(test_watch_event_of_a_visible_commit_needs_no_search)
+/* After postbag__guard_open, the watch can read the WAL index. The index shows
+ * that no commit is under way, so a file-change event starts no fast
+ * polling. */
+CASE(test_no_fast_polling_starts_if_the_wal_index_shows_the_commit_ended)
 {
     assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
     commit(p);
@@ -156,7 +162,8 @@ static struct {
     int loses_locks;
 } syncing;
 
-/* Gives the watch the last file event while the writer is still syncing. */
+/* Replaces the WAL's xSync. It gives the watch the commit's last file-change
+ * event while the writer is still syncing, so before the commit is visible. */
 static int step_and_sync(sqlite3_file *wal, int flags)
 {
     struct post *p = syncing.post;
@@ -189,18 +196,20 @@ static void assert_found_at_the_first_poll(struct post *p, const char *sql)
     assert_int_equal(wake_ups(p, POLL_MS - 1), 0);
 }
 
-CASE(test_watch_searches_while_a_commit_is_synced)
+CASE(test_watch_polls_fast_while_a_commit_is_being_synced)
 {
     assert_ok(postbag__guard_open(&p->db, postbag_linux_port()));
     sql_run(p->t.app, "PRAGMA synchronous = FULL; PRAGMA cache_size = 2");
     commit(p);
     assert_int_equal(step(p, POSTBAG_WOKEN), 1);
     assert_found_at_the_first_poll(p, "CREATE TABLE t(x)");
-    /* This transaction spills its pages, and then overwrites their frames. */
+    /* This transaction outgrows the page cache, so it writes frames to the WAL
+     * before its commit. The UPDATE then overwrites those frames. */
     assert_found_at_the_first_poll(p,
         "BEGIN; INSERT INTO t SELECT randomblob(3000) FROM sqlite_master;"
         " UPDATE t SET x = randomblob(3000); COMMIT");
-    /* This commit restarts the WAL, over frames with other salts. */
+    /* After this checkpoint, the next commit restarts the WAL. It overwrites
+     * old frames, whose salts differ from its own. */
     sql_run(p->t.app, "PRAGMA wal_checkpoint(RESTART)");
     (void)step(p, POSTBAG_WOKEN);
     assert_found_at_the_first_poll(p, "INSERT INTO t VALUES (1)");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* However a write turn ends, it frees the gate and the write lock, and restores
- * the connection's own lock wait. */
+/* A write turn holds the gate, which is an in-process lock, and then SQLite's
+ * write lock. However the turn ends, it must release both and restore the
+ * connection's own busy timeout. */
 #include "db/write_turn.h"
 
 #include <sqlite3.h>
@@ -78,7 +79,7 @@ static void assert_ended(struct fixture *f, int committed_rows)
         sql_get(f->t.app, "SELECT count(*) FROM item"), committed_rows);
 }
 
-CASE(test_turn_holds_gate_and_write_lock_until_its_commit)
+CASE(test_in_process_lock_and_write_lock_are_held_until_the_commit)
 {
     assert_ok(begin(f, TURN_WAIT_MS));
     assert_int_equal(f->sim.open_gates, 1);
@@ -90,7 +91,7 @@ CASE(test_turn_holds_gate_and_write_lock_until_its_commit)
     assert_ended(f, 1);
 }
 
-CASE(test_turn_without_a_lock_wait_uses_the_connections)
+CASE(test_lock_wait_of_zero_keeps_the_busy_timeout_of_the_connection)
 {
     assert_ok(begin(f, 0));
     assert_int_equal(f->db.busy_ms, OWN_WAIT_MS);
@@ -98,7 +99,7 @@ CASE(test_turn_without_a_lock_wait_uses_the_connections)
     assert_ended(f, 0);
 }
 
-CASE(test_callers_error_rolls_back_and_is_returned)
+CASE(test_error_passed_by_the_caller_rolls_back_and_is_returned)
 {
     assert_ok(begin(f, TURN_WAIT_MS));
     insert(f);
@@ -106,8 +107,9 @@ CASE(test_callers_error_rolls_back_and_is_returned)
     assert_ended(f, 0);
 }
 
-/* SQLite leaves the transaction open when a deferred constraint fails. */
-CASE(test_failed_commit_holds_nothing)
+/* SQLite leaves the transaction open when a deferred constraint fails at
+ * COMMIT. postbag__turn_end must then roll it back and release the locks. */
+CASE(test_failed_commit_releases_all_locks)
 {
     assert_ok(postbag__exec(&f->db,
         "PRAGMA foreign_keys = ON; CREATE TABLE node(id INTEGER PRIMARY KEY,"
@@ -119,7 +121,7 @@ CASE(test_failed_commit_holds_nothing)
     assert_ended(f, 0);
 }
 
-CASE(test_busy_write_lock_holds_nothing)
+CASE(test_begin_on_a_locked_database_leaves_no_lock_held)
 {
     sql_run(f->t.app, "BEGIN IMMEDIATE");
     assert_int_equal(begin(f, TURN_WAIT_MS), POSTBAG_EBUSY);
@@ -129,7 +131,7 @@ CASE(test_busy_write_lock_holds_nothing)
     assert_ended(f, 0);
 }
 
-CASE(test_busy_gate_stays_with_its_holder)
+CASE(test_failed_begin_does_not_release_the_lock_of_another_writer)
 {
     assert_ok(postbag__gate_enter(&f->shared, 0));
     assert_int_equal(begin(f, TURN_WAIT_MS), POSTBAG_EBUSY);
@@ -145,7 +147,7 @@ static void pass_40_ms(void *sim)
     sim_pass_ms(sim, 40);
 }
 
-CASE(test_time_at_the_gate_shortens_the_lock_wait)
+CASE(test_wait_for_the_in_process_lock_shortens_the_busy_timeout)
 {
     static const struct {
         uint32_t limit_ms, left_ms;
@@ -174,7 +176,7 @@ CASE(test_release_rolls_back_only_the_open_transaction)
     assert_ended(f, 1);
 }
 
-CASE(test_turn_works_without_an_engine)
+CASE(test_write_transaction_works_without_an_engine)
 {
     assert_ok(postbag__turn_begin_within(&f->db, NULL, DB_FULL, TURN_WAIT_MS));
     assert_int_equal(f->db.busy_ms, TURN_WAIT_MS);
