@@ -15,7 +15,7 @@ static struct relay *start_idle(struct bench *b)
 
 /* ---- measuring ---- */
 
-CASE(test_idle_relay_measures_without_a_write_or_wake_up)
+CASE(test_idle_relay_measures_free_space_without_a_write_or_extra_wake_up)
 {
     struct relay *r = start_idle(b);
     int64_t commits;
@@ -32,7 +32,7 @@ CASE(test_idle_relay_measures_without_a_write_or_wake_up)
     assert_int_equal(commit_count(b), commits);
 }
 
-CASE(test_burst_of_commits_is_measured_once)
+CASE(test_burst_of_commits_causes_one_free_space_measurement)
 {
     (void)start_idle(b);
     b->w.sim.calls[SIM_ROOM] = 0;
@@ -40,8 +40,9 @@ CASE(test_burst_of_commits_is_measured_once)
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 1);
 }
 
-/* Simulates that the relay's last step used up the free space.  The trigger
- * must be installed although no commit follows. */
+/* Sets the free space to 0, as if the relay's last step had used it up. Checks
+ * that the relay then installs the trigger that refuses plain SQL inserts,
+ * although no further commit happens. */
 static void assert_trigger_follows(struct bench *b)
 {
     b->w.sim.room.free_bytes = 0;
@@ -79,8 +80,10 @@ CASE(test_space_is_measured_after_the_shm_has_grown)
     assert_trigger_follows(b);
 }
 
-/* The second commit comes too soon for a measurement, and is the last. */
-CASE(test_skipped_measurement_is_done_later)
+/* The second commit follows the first so closely that the relay skips measuring
+ * the free space. No further commit follows, so the relay must measure later by
+ * itself. */
+CASE(test_skipped_free_space_measurement_is_made_later)
 {
     struct relay *r = start_idle(b);
 
@@ -94,20 +97,22 @@ CASE(test_skipped_measurement_is_done_later)
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
 }
 
-/* ---- the trigger ---- */
+/* ---- the trigger that refuses plain SQL inserts on a full disk ---- */
 
 static void start_and_fill_disk(struct bench *b)
 {
     (void)start_idle(b);
     assert_false(refuses_all_sql(b));
     b->w.sim.room.free_bytes = MIN_FREE_BYTES;
-    assert_int_equal(plain_put(b), SQLITE_OK); /* not yet measured */
+    /* This put succeeds, because the relay has not yet measured the free
+     * space. */
+    assert_int_equal(plain_put(b), SQLITE_OK);
     relay_step(&b->r);
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
     assert_has(sqlite3_errmsg(b->w.t.app), "min_free_bytes");
 }
 
-CASE(test_trigger_stays_until_an_eighth_more_is_free)
+CASE(test_inserts_fail_until_free_space_is_an_eighth_above_the_minimum)
 {
     start_and_fill_disk(b);
     b->w.sim.room.free_bytes = 9000;
@@ -119,7 +124,7 @@ CASE(test_trigger_stays_until_an_eighth_more_is_free)
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_trigger_follows_other_programs_while_idle)
+CASE(test_idle_relay_notices_when_other_programs_fill_or_free_the_disk)
 {
     struct relay *r = start_idle(b);
 
@@ -150,8 +155,9 @@ CASE(test_idle_relay_does_not_write_to_a_full_disk)
     assert_int_equal(commit_count(b), commits);
 }
 
-/* Without a relay, nothing would remove it when space comes back. */
-CASE(test_clean_stop_removes_the_trigger)
+/* The relay removes the trigger that refuses inserts when it stops. Otherwise
+ * nothing would remove that trigger when the disk has space again. */
+CASE(test_clean_stop_removes_the_full_disk_trigger)
 {
     start_and_fill_disk(b);
     relay_close(&b->r);
@@ -168,14 +174,14 @@ static void assert_next_relay_removes_trigger(struct bench *b)
     assert_int_equal(plain_put(b), SQLITE_OK);
 }
 
-CASE(test_trigger_of_a_killed_relay_is_removed)
+CASE(test_next_relay_removes_the_full_disk_trigger_of_a_killed_relay)
 {
     start_and_fill_disk(b);
     relay_kill(&b->r);
     assert_next_relay_removes_trigger(b);
 }
 
-CASE(test_trigger_left_by_a_locked_out_stop_is_removed)
+CASE(test_next_relay_removes_a_trigger_that_a_stop_could_not_remove)
 {
     start_and_fill_disk(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
@@ -184,7 +190,7 @@ CASE(test_trigger_left_by_a_locked_out_stop_is_removed)
     assert_next_relay_removes_trigger(b);
 }
 
-CASE(test_trigger_is_installed_soon_after_a_held_lock)
+CASE(test_full_disk_trigger_is_installed_soon_after_the_write_lock_is_free)
 {
     struct relay *r = start_idle(b);
 
@@ -197,8 +203,8 @@ CASE(test_trigger_is_installed_soon_after_a_held_lock)
     assert_int_equal(plain_put(b), SQLITE_CONSTRAINT);
 }
 
-/* Starts on a full disk with many free pages in the database.  Returns whether
- * all plain SQL is refused. */
+/* Starts the relay on a full disk, with many free pages in the database.
+ * Returns whether the relay's trigger then refuses all inserts in plain SQL. */
 static int is_full_despite_free_pages(struct bench *b)
 {
     sql_run(b->w.t.app,
@@ -208,12 +214,12 @@ static int is_full_despite_free_pages(struct bench *b)
     return refuses_all_sql(b);
 }
 
-CASE(test_free_pages_keep_the_trigger_away)
+CASE(test_inserts_are_accepted_on_a_full_disk_if_the_database_has_free_pages)
 {
     assert_false(is_full_despite_free_pages(b));
 }
 
-CASE(test_free_pages_are_no_room_with_copy_on_write)
+CASE(test_free_pages_do_not_count_as_space_with_copy_on_write)
 {
     b->w.sim.is_copy_on_write = 1;
     assert_true(is_full_despite_free_pages(b));

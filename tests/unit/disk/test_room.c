@@ -17,7 +17,7 @@ static int set_up(void **state)
 {
     struct world *w = world_open(state);
 
-    /* Grow the file ahead, as the housekeeper would. */
+    /* Grow the database file in advance, as a running relay would. */
     assert_true(postbag__db_grow_ahead(&w->db, &w->db, 4096, 0, 0) >= 0);
     memset(&room, 0, sizeof(room));
     assert_ok(postbag__room_init(&room, &w->db, &w->sim.port));
@@ -34,11 +34,12 @@ static int check(struct world *d)
     return postbag__room_check(&room, d->sim.mono_us, 0, 0);
 }
 
-CASE(test_room_limit_is_stored_once)
+CASE(test_min_free_bytes_is_written_only_when_it_changes)
 {
     uint32_t before = d->db.commits;
 
-    assert_ok(postbag__room_set(&d->db, 262144)); /* the option's default */
+    /* 262144 is the default of min_free_bytes, so nothing is written. */
+    assert_ok(postbag__room_set(&d->db, 262144));
     assert_int_equal(d->db.commits, before);
     assert_ok(postbag__room_set(&d->db, 4000000000u));
     assert_ok(postbag__room_set(&d->db, 4000000000u));
@@ -52,7 +53,7 @@ CASE(test_room_limit_is_stored_once)
     assert_int_equal(d->db.commits, before + 2);
 }
 
-CASE(test_room_limit_that_cannot_be_stored_is_an_error)
+CASE(test_setting_min_free_bytes_fails_while_the_database_is_locked)
 {
     sql_run(d->t.app, "BEGIN IMMEDIATE");
     assert_int_equal(postbag__room_set(&d->db, 5), POSTBAG_EBUSY);
@@ -60,7 +61,7 @@ CASE(test_room_limit_that_cannot_be_stored_is_an_error)
     assert_ok(postbag__room_set(&d->db, 5));
 }
 
-CASE(test_room_at_the_limit_is_full)
+CASE(test_put_is_refused_when_free_space_equals_min_free_bytes)
 {
     assert_ok(postbag__room_set(&d->db, 1000));
     d->sim.room.free_bytes = 1001;
@@ -76,7 +77,7 @@ CASE(test_room_at_the_limit_is_full)
     assert_ok(check(d));
 }
 
-CASE(test_room_is_measured_every_10_ms_while_ample)
+CASE(test_free_space_is_measured_every_10_ms_while_it_is_ample)
 {
     assert_ok(postbag__room_set(&d->db, 1000));
     for (int i = 0; i < 1000; i++) {
@@ -86,7 +87,7 @@ CASE(test_room_is_measured_every_10_ms_while_ample)
     assert_int_equal(d->sim.calls[SIM_ROOM], 100);
 }
 
-CASE(test_room_is_measured_for_each_put_while_short)
+CASE(test_free_space_is_measured_for_each_put_while_it_is_short)
 {
     assert_ok(postbag__room_set(&d->db, 1000));
     d->sim.room.free_bytes = 1 << 20;
@@ -95,8 +96,8 @@ CASE(test_room_is_measured_for_each_put_while_short)
     assert_int_equal(check(d), POSTBAG_EFULL);
 }
 
-/* The check applies without min_free_bytes too. */
-CASE(test_room_must_hold_the_message_twice)
+/* A put needs free space for twice its size, even if min_free_bytes is 0. */
+CASE(test_put_needs_free_space_for_twice_the_message_size)
 {
     assert_ok(postbag__room_set(&d->db, 0));
     d->sim.room.free_bytes = 1500000;
@@ -106,7 +107,7 @@ CASE(test_room_must_hold_the_message_twice)
     assert_has(d->db.fault.text, "a message of 1000000 bytes needs room");
 }
 
-CASE(test_room_in_free_pages_of_the_database_counts)
+CASE(test_free_pages_of_the_database_count_as_free_space)
 {
     struct postbag_pressure p;
 
@@ -127,7 +128,7 @@ static void use_copy_on_write(struct world *d)
     assert_ok(postbag__room_init(&room, &d->db, &d->sim.port));
 }
 
-CASE(test_room_excludes_free_pages_with_copy_on_write)
+CASE(test_free_pages_do_not_count_as_free_space_with_copy_on_write)
 {
     struct postbag_pressure p;
 
@@ -141,9 +142,10 @@ CASE(test_room_excludes_free_pages_with_copy_on_write)
     assert_int_equal(p.free_bytes, 100000);
 }
 
-/* The file never shrinks, so it must stop growing before min_free_bytes.
- * Otherwise a purge could not end the refusal. */
-CASE(test_room_returns_with_a_purge_with_copy_on_write)
+/* The database file never shrinks. On a copy-on-write file system, puts must
+ * therefore be refused before the free space falls to min_free_bytes. Otherwise
+ * they would still be refused after a purge. */
+CASE(test_puts_are_accepted_again_after_a_purge_with_copy_on_write)
 {
     use_copy_on_write(d);
     sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000)");
@@ -153,7 +155,7 @@ CASE(test_room_returns_with_a_purge_with_copy_on_write)
     assert_ok(check(d));
 }
 
-CASE(test_room_must_hold_the_wal_again_with_copy_on_write)
+CASE(test_put_needs_space_for_a_copy_of_the_wal_with_copy_on_write)
 {
     use_copy_on_write(d);
     sql_run(d->t.app, "CREATE TABLE big AS SELECT zeroblob(2000000) AS a;"
@@ -165,7 +167,7 @@ CASE(test_room_must_hold_the_wal_again_with_copy_on_write)
     assert_int_equal(check(d), POSTBAG_EFULL);
 }
 
-CASE(test_room_that_is_unknown_refuses_nothing)
+CASE(test_no_put_is_refused_if_the_free_space_is_unknown)
 {
     struct postbag_pressure p;
 
@@ -183,7 +185,7 @@ CASE(test_room_that_is_unknown_refuses_nothing)
     assert_int_equal(p.free_fill, 0);
 }
 
-CASE(test_room_fill_is_1000_when_puts_are_refused)
+CASE(test_disk_fill_level_is_1000_exactly_when_puts_are_refused)
 {
     static const struct {
         int64_t free_bytes, fill;
@@ -205,7 +207,7 @@ CASE(test_room_fill_is_1000_when_puts_are_refused)
     }
 }
 
-CASE(test_room_put_is_refused_and_the_rest_commits)
+CASE(test_full_disk_refuses_a_put_but_the_transaction_still_commits)
 {
     struct postbag_writer_config c = {
         .struct_size = sizeof(c), .db = d->t.app, .port = &d->sim.port};
@@ -220,7 +222,8 @@ CASE(test_room_put_is_refused_and_the_rest_commits)
     sql_run(d->t.app, "INSERT INTO app VALUES (7)");
     assert_int_equal(postbag_put(w, &m, NULL), POSTBAG_EFULL);
     assert_has(postbag_writer_fault(w)->text, "min_free_bytes");
-    /* plain SQL passes until a relay installs the trigger */
+    /* An INSERT in plain SQL still succeeds, because no relay has installed the
+     * trigger that checks the free space. */
     sql_run(d->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', '')");
     assert_ok(postbag_commit(w));
     assert_int_equal(sql_get(d->t.app, "SELECT v FROM app"), 7);
@@ -242,8 +245,10 @@ static void leave_guard_behind(struct world *d)
     assert_ok(postbag__sql_guard_step(&space, d->sim.mono_us, 1));
 }
 
-/* A killed relay has left the trigger, and space has come back. */
-CASE(test_room_trigger_refuses_no_postbag_put)
+/* A killed relay has left behind its trigger that refuses inserts on a full
+ * disk. Once the disk has space again, postbag_put must succeed, although plain
+ * SQL is still refused. */
+CASE(test_leftover_full_disk_trigger_does_not_refuse_postbag_put)
 {
     struct postbag_writer_config c = {
         .struct_size = sizeof(c), .db = d->t.app, .port = &d->sim.port};

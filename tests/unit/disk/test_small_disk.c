@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/*
- * The housekeeper's parts together, on a disk of a few MiB that refuses writes
- * when it is full.
- */
+/* Tests how the relay's purge, checkpoints and free-space checks work together.
+ * The simulated disk has a few MiB, and refuses writes when it is full. */
 #include "limited_disk.h"
 #include "upkeep.h"
 
@@ -31,10 +29,11 @@ static struct relay *start_on_disk(struct bench *b, int64_t bytes)
     return start(b);
 }
 
-/* ---- growing ahead ---- */
+/* ---- growing the database file in advance ---- */
 
-/* The application fills the WAL up to the disk's last byte, and the relay gets
- * no step in between. */
+/* The application writes to the WAL until the disk is full, while the relay
+ * does not run. The relay's checkpoint must still succeed, because it has grown
+ * the database file in advance. */
 CASE(test_checkpoint_finishes_after_the_wal_filled_the_disk)
 {
     struct relay *r = start_on_disk(b, 8 * MIB);
@@ -54,8 +53,10 @@ CASE(test_checkpoint_finishes_after_the_wal_filled_the_disk)
     assert_intact(b);
 }
 
-/* Allocated blocks would not spare a copy-on-write system any space. */
-CASE(test_file_grows_little_ahead_with_copy_on_write)
+/* A copy-on-write file system needs new blocks for every write. Growing the
+ * database file far in advance would reserve nothing there, so the relay grows
+ * it only a little. */
+CASE(test_file_is_grown_only_a_little_in_advance_with_copy_on_write)
 {
     b->w.sim.is_copy_on_write = 1;
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
@@ -64,7 +65,8 @@ CASE(test_file_grows_little_ahead_with_copy_on_write)
 
 /* ---- plain SQL ---- */
 
-/* The payload and the headers of a row with so many bytes. */
+/* SQL for the columns payload and headers. Each macro puts `bytes` bytes into
+ * one of the two columns. */
 #define IN_PAYLOAD "zeroblob(bytes), NULL"
 #define IN_HEADERS "'', json_object('a', hex(zeroblob(bytes / 2)))"
 
@@ -88,8 +90,10 @@ static int64_t put_burst(struct bench *b, const char *columns, int bytes)
     return total;
 }
 
-/* During an outage, a writer that runs as root stores as much as it can between
- * the relay's steps. */
+/* Simulates an outage in which plain SQL stores as much as it can between the
+ * relay's steps. The writer may use the blocks reserved for root. Checks that
+ * no write to the database file fails, and that at least `least_mib` MiB are
+ * stored. */
 static void assert_bursts_leave_room(
     struct bench *b, const char *columns, int bytes, int least_mib)
 {
@@ -109,28 +113,28 @@ static void assert_bursts_leave_room(
     assert_intact(b);
 }
 
-CASE(test_bursts_of_small_rows_leave_room)
+CASE(test_bursts_of_small_rows_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_PAYLOAD, 300, 4);
 }
 
 /* Each of these rows takes a whole page. */
-CASE(test_bursts_of_half_page_rows_leave_room)
+CASE(test_bursts_of_half_page_rows_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_PAYLOAD, 2100, 2);
 }
 
-CASE(test_bursts_of_large_rows_leave_room)
+CASE(test_bursts_of_large_rows_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_PAYLOAD, 60000, 5);
 }
 
-CASE(test_bursts_of_small_headers_leave_room)
+CASE(test_bursts_of_small_headers_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_HEADERS, 300, 4);
 }
 
-CASE(test_bursts_of_large_headers_leave_room)
+CASE(test_bursts_of_large_headers_leave_space_for_checkpoints)
 {
     assert_bursts_leave_room(b, IN_HEADERS, 60000, 5);
 }
@@ -145,17 +149,17 @@ static struct bench *with_pages_of(struct bench *b, int bytes)
     return b;
 }
 
-CASE(test_bursts_leave_room_with_small_pages)
+CASE(test_bursts_leave_space_for_checkpoints_with_small_pages)
 {
     assert_bursts_leave_room(with_pages_of(b, 1024), IN_PAYLOAD, 60000, 5);
 }
 
-CASE(test_half_page_rows_leave_room_with_large_pages)
+CASE(test_half_page_rows_leave_space_for_checkpoints_with_large_pages)
 {
     assert_bursts_leave_room(with_pages_of(b, 32768), IN_PAYLOAD, 16500, 1);
 }
 
-CASE(test_spare_file_goes_when_the_disk_has_grown)
+CASE(test_file_that_reserves_space_is_deleted_once_the_disk_is_large)
 {
     relay_run_ms(start_on_disk(b, 64 * MIB), 100);
     assert_true(disk.spare_bytes > 0);
@@ -164,7 +168,7 @@ CASE(test_spare_file_goes_when_the_disk_has_grown)
     assert_int_equal(disk.spare_bytes, 0);
 }
 
-CASE(test_guard_follows_a_large_minimum)
+CASE(test_plain_inserts_fail_only_below_a_large_min_free_bytes)
 {
     b->r.options.min_free_bytes = 400 * MIB;
     relay_run_ms(start_on_disk(b, 399 * MIB), 100);
@@ -181,7 +185,9 @@ static const char *stall(struct bench *b)
     return postbag__storage_stall_reason(&b->r.e.storage, b->w.sim.mono_us);
 }
 
-/* A mock quota: the free space looks vast, and a write ends in mid-frame. */
+/* Replaces the WAL's xWrite to simulate a disk quota, under which the free
+ * space still looks large. While `is_over_quota` is set, a frame's header is
+ * written but its page is refused. */
 static int write_within_quota(
     sqlite3_file *file, const void *buf, int len, sqlite3_int64 at)
 {
@@ -189,7 +195,7 @@ static int write_within_quota(
                                      : write_wal(file, buf, len, at);
 }
 
-CASE(test_refused_writes_of_others_are_reported)
+CASE(test_relay_reports_a_full_disk_when_writes_of_another_writer_fail)
 {
     relay_run_ms(start_on_disk(b, 1024 * MIB), 20000);
     is_over_quota = 1;
@@ -201,7 +207,7 @@ CASE(test_refused_writes_of_others_are_reported)
     assert_string_equal(stall(b), "");
 }
 
-CASE(test_large_rollback_costs_one_commit)
+CASE(test_relay_commits_only_once_after_a_large_application_rollback)
 {
     int64_t commits;
 
@@ -215,22 +221,24 @@ CASE(test_large_rollback_costs_one_commit)
     assert_int_equal(commit_count(b), commits + 1);
 }
 
-/* ---- the allowance ---- */
+/* ---- the allowance: how much plain SQL may insert while space is short
+ * ---- */
 
-CASE(test_clean_stop_lifts_the_allowance)
+CASE(test_clean_stop_removes_the_cap_on_plain_sql_inserts)
 {
     relay_run_ms(start_on_disk(b, 8 * MIB), 100);
     disk.path = NULL;
     assert_in_range(put_burst(b, IN_PAYLOAD, 60000), 3 * MIB, 4 * MIB);
     assert_non_null(strstr(sqlite3_errmsg(b->w.t.app), "outbox is full"));
-    /* The relay has not yet measured this free space. */
+    /* The relay has not yet measured this free space when it stops. The large
+     * INSERT after the stop must succeed nevertheless. */
     b->w.sim.room.free_bytes = 32 * MIB;
     relay_close(&b->r);
     sql_run(b->w.t.app,
         "INSERT INTO outbox(topic, payload) SELECT topic, payload FROM outbox");
 }
 
-CASE(test_large_rows_leave_an_allowance_for_small_ones)
+CASE(test_small_inserts_are_still_accepted_after_large_rows)
 {
     struct relay *r = start_on_disk(b, 4 * MIB);
 
@@ -267,7 +275,8 @@ static int put(struct bench *b, size_t bytes)
     postbag_writer_close(writer);
     relay_run_ms(&b->r, 100);
     if (b->r.out->in_flight == 0)
-        b->r.out->count = 0; /* empty the record of sends */
+        /* Clear the mock transport's list of sent messages. */
+        b->r.out->count = 0;
     return err;
 }
 
@@ -279,7 +288,9 @@ CASE(test_no_put_is_refused_while_the_broker_answers)
     assert_int_equal(b->r.errors, 0);
 }
 
-/* In each outage, the backlog must reach about a third of the disk. */
+/* Simulates three outages, in which messages of `bytes` bytes are put until the
+ * disk is full. Each backlog must reach about a third of the disk, and puts
+ * must work again once it is delivered. */
 static void assert_outages_end(struct bench *b, size_t bytes)
 {
     struct relay *r = start_on_disk(b, 3 * MIB);
@@ -303,32 +314,34 @@ static void assert_outages_end(struct bench *b, size_t bytes)
     assert_intact(b);
 }
 
-CASE(test_room_comes_back_after_outages)
+CASE(test_puts_resume_after_an_outage_filled_the_disk)
 {
     assert_outages_end(b, 60000);
 }
 
-CASE(test_room_comes_back_with_copy_on_write)
+CASE(test_puts_resume_after_a_full_disk_with_copy_on_write)
 {
     b->w.sim.is_copy_on_write = 1;
     assert_outages_end(b, 60000);
 }
 
-CASE(test_room_comes_back_despite_keep_s)
+CASE(test_puts_resume_after_a_full_disk_despite_keep_s)
 {
     b->r.options.keep_s = 86400;
     assert_outages_end(b, 60000);
 }
 
-/* A put lacks room before min_free_bytes is reached. */
-CASE(test_kept_rows_yield_above_a_tiny_minimum)
+/* With such a small min_free_bytes, puts are refused for lack of space before
+ * that minimum is reached. The relay must still purge the rows that keep_s
+ * retains. */
+CASE(test_kept_rows_are_purged_for_space_even_with_tiny_min_free_bytes)
 {
     b->r.options.keep_s = 86400;
     b->r.options.min_free_bytes = 1;
     assert_outages_end(b, 60000);
 }
 
-CASE(test_kept_rows_yield_to_large_messages)
+CASE(test_kept_rows_are_purged_to_make_space_for_large_messages)
 {
     b->r.options.keep_rows = 1000;
     b->r.options.max_payload = LARGE_BYTES;
@@ -339,20 +352,21 @@ CASE(test_kept_rows_yield_to_large_messages)
     }
 }
 
-CASE(test_room_comes_back_for_large_messages)
+CASE(test_large_puts_resume_after_an_outage_filled_the_disk)
 {
     b->r.options.max_payload = LARGE_BYTES;
     assert_outages_end(b, LARGE_BYTES);
 }
 
-CASE(test_room_for_large_messages_returns_with_copy_on_write)
+CASE(test_large_puts_resume_after_a_full_disk_with_copy_on_write)
 {
     b->w.sim.is_copy_on_write = 1;
     b->r.options.max_payload = LARGE_BYTES;
     assert_outages_end(b, LARGE_BYTES);
 }
 
-/* The file never shrinks, so smaller messages must leave the WAL its space. */
+/* The database file never shrinks. So a backlog of smaller messages must not
+ * grow it so far that the WAL has no space left for the largest message. */
 CASE(test_largest_message_fits_after_smaller_ones)
 {
     struct relay *r;
@@ -370,7 +384,7 @@ CASE(test_largest_message_fits_after_smaller_ones)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-CASE(test_room_does_not_wait_for_ack_delay_ms)
+CASE(test_space_is_freed_without_waiting_for_ack_delay_ms)
 {
     b->r.options.ack_delay_ms = 60000;
     b->r.options.max_payload = LARGE_BYTES;
@@ -401,8 +415,9 @@ static void fill_the_rest(struct bench *b)
     b->w.sim.room.size_bytes -= free_bytes();
 }
 
-/* A refused message is copied to outbox_held. */
-CASE(test_full_disk_has_room_to_hold_a_message)
+/* The relay copies a message that the broker refuses to outbox_held. There must
+ * be space for that copy even when puts are already refused. */
+CASE(test_refused_message_can_be_held_while_the_disk_is_too_full_for_puts)
 {
     struct relay *r = fill_with_large_messages(b);
 
@@ -416,7 +431,7 @@ CASE(test_full_disk_has_room_to_hold_a_message)
     assert_ok(put(b, LARGE_BYTES));
 }
 
-CASE(test_copy_without_room_is_not_written)
+CASE(test_refused_message_is_not_copied_if_the_disk_has_no_space)
 {
     struct relay *r = fill_with_large_messages(b);
 
@@ -426,14 +441,15 @@ CASE(test_copy_without_room_is_not_written)
     assert_int_equal(disk.refused_wal_writes, 0);
 }
 
-/* With full auto-vacuum, a DELETE moves as many pages as it frees. */
+/* Turns on full auto-vacuum. A DELETE then moves as many pages as it frees, so
+ * a purge needs much space in the WAL. */
 static void use_full_auto_vacuum(struct bench *b)
 {
     sql_run(b->w.t.app, "PRAGMA auto_vacuum = FULL; VACUUM;"
                         "PRAGMA wal_checkpoint(TRUNCATE)");
 }
 
-CASE(test_room_comes_back_with_full_auto_vacuum)
+CASE(test_puts_resume_after_a_full_disk_with_full_auto_vacuum)
 {
     struct relay *r;
 
@@ -462,8 +478,9 @@ CASE(test_purge_without_room_backs_off)
 
 /* ---- a WAL that was full for a moment ---- */
 
-/* Everything is settled, but a reader keeps the full WAL from restarting, so
- * the purge fails.  Returns when that reader has gone. */
+/* Makes the relay's purge of 1000 settled rows fail for `ms` milliseconds. The
+ * WAL has filled the disk, and a reader keeps it from restarting. The reader is
+ * closed at the end. */
 static void fail_purge_for_ms(struct bench *b, int64_t ms)
 {
     struct relay *r;
@@ -471,7 +488,9 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
 
     b->r.options.keep_s = 60;
     limit_disk(&b->w.sim, b->w.t.path, 3 * MIB);
-    b->w.sim.port.resize_spare = NULL; /* it would give the WAL room */
+    /* Without this, the relay would shrink its spare file, which reserves disk
+     * space, and the WAL could grow again. */
+    b->w.sim.port.resize_spare = NULL;
     r = start(b);
     r->out->auto_settle = 1;
     relay_put(r, "t", 1000);
@@ -485,11 +504,13 @@ static void fail_purge_for_ms(struct bench *b, int64_t ms)
          i++)
         (void)sqlite3_exec(
             b->w.t.app, "INSERT INTO big VALUES (1)", NULL, NULL, NULL);
-    b->w.sim.mono_us += 70 * 1000 * 1000; /* beyond keep_s */
+    /* Let more than keep_s pass, so that the rows are due for the purge. */
+    b->w.sim.mono_us += 70 * 1000 * 1000;
     relay_step(r);
     for (int i = 0; i < 5 && r->next_us <= b->w.sim.mono_us; i++)
         relay_tick(r);
-    assert_true(r->next_us > b->w.sim.mono_us); /* it does not spin */
+    /* The relay waits before it retries the purge. */
+    assert_true(r->next_us > b->w.sim.mono_us);
     relay_idle_ms(r, ms);
     assert_int_equal(log_rows(b), 1000);
     assert_int_equal(sqlite3_close(reader), SQLITE_OK);
@@ -502,7 +523,7 @@ CASE(test_purge_resumes_soon_after_a_full_wal)
     assert_int_equal(log_rows(b), 1);
 }
 
-CASE(test_purge_regains_its_size_after_a_full_wal)
+CASE(test_purge_returns_to_large_transactions_after_a_full_wal)
 {
     int64_t commits;
 
