@@ -35,8 +35,8 @@ static int set_up_empty(void **state)
     return 0;
 }
 
-/* Ensures the schema as an engine does, and copies the fault's text to
- * `text`. */
+/* Creates or checks Postbag's tables, as an engine does when it opens. Returns
+ * the result, and copies the error text to `text` unless that is NULL. */
 static int ensure(struct tempdb *t, uint32_t max_payload, char *text)
 {
     struct db db;
@@ -58,7 +58,7 @@ static int64_t rows(struct tempdb *t)
 /* ---- creation ---- */
 
 CASE_OF(set_up_empty, tear_down, struct tempdb *t,
-    test_schema_in_an_apps_database_leaves_its_tables_alone)
+    test_creating_the_schema_leaves_application_tables_unchanged)
 {
     char before[2000];
     static const char theirs[] =
@@ -79,7 +79,7 @@ CASE_OF(set_up_empty, tear_down, struct tempdb *t,
     assert_int_equal(rows(t), 0);
 }
 
-CASE(test_schema_that_is_ready_is_not_written_to)
+CASE(test_existing_schema_is_not_written_again)
 {
     int64_t before = sql_get(t->app, "PRAGMA data_version");
 
@@ -107,9 +107,9 @@ CASE(test_schema_of_a_newer_version_is_refused)
         POSTBAG__MAX_PAYLOAD_DEFAULT);
 }
 
-/* A missing version means a damaged outbox, unless other tables are missing
- * too. */
-CASE(test_schema_without_its_version_is_corrupt)
+/* A database without a valid schema_version counts as corrupt. If other tables
+ * of Postbag are missing too, the error is POSTBAG_ESCHEMA instead. */
+CASE(test_schema_without_a_version_is_reported_as_corrupt)
 {
     static const char *const damages[] = {
         "DELETE FROM outbox_meta WHERE key = 'schema_version'",
@@ -133,9 +133,10 @@ CASE(test_schema_without_its_version_is_corrupt)
     postbag__db_give_back(&db);
 }
 
-/* Foreign names are refused, and nothing of ours is left behind. */
+/* The application already has an object with a name that Postbag needs.
+ * Creating the schema must fail and leave the database unchanged. */
 CASE_OF(set_up_empty, tear_down, struct tempdb *t,
-    test_schema_beside_foreign_names_is_refused)
+    test_creation_fails_if_the_application_uses_one_of_the_names)
 {
     static const char *const foreign[] = {
         "CREATE TABLE outbox(a)",
@@ -167,7 +168,7 @@ CASE_OF(set_up_empty, tear_down, struct tempdb *t,
 }
 
 CASE_OF(set_up_empty, tear_down, struct tempdb *t,
-    test_schema_while_another_writes_is_busy_and_leaves_nothing)
+    test_creation_on_a_locked_database_fails_and_leaves_no_table)
 {
     sql_run(t->app, "BEGIN IMMEDIATE");
     assert_int_equal(ensure(t, 0, NULL), POSTBAG_EBUSY);
@@ -177,7 +178,7 @@ CASE_OF(set_up_empty, tear_down, struct tempdb *t,
 }
 
 CASE_OF(set_up_empty, tear_down, struct tempdb *t,
-    test_schema_check_without_outbox_names_the_main_database)
+    test_outbox_in_an_attached_database_does_not_pass_the_schema_check)
 {
     struct tempdb other;
     struct db db;
@@ -194,7 +195,7 @@ CASE_OF(set_up_empty, tear_down, struct tempdb *t,
 
 /* ---- row contents ---- */
 
-CASE(test_schema_two_columns_suffice_for_a_message)
+CASE(test_topic_and_payload_suffice_to_insert_a_message)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', 'p');"
                     "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
@@ -205,14 +206,14 @@ CASE(test_schema_two_columns_suffice_for_a_message)
         "1|0|0|16|4|8 2|0|0|16|4|8");
     assert_int_equal(
         sql_get(t->app, "SELECT count(DISTINCT id) FROM outbox"), 2);
-    /* within a minute of SQLite's own clock */
+    /* The default of created_ms is within a minute of SQLite's own clock. */
     assert_int_equal(
         sql_get(t->app, "SELECT max(abs(created_ms / 1000"
                         " - strftime('%%s', 'now'))) < 60 FROM outbox"),
         1);
 }
 
-CASE(test_schema_payload_keeps_its_type_and_bytes)
+CASE(test_payload_keeps_its_type_and_bytes)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload, key) VALUES"
                     " ('007', '007', '0012'), ('b', x'00610062', NULL),"
@@ -224,7 +225,7 @@ CASE(test_schema_payload_keeps_its_type_and_bytes)
         " text|e|text||- text|z|blob||-");
 }
 
-CASE(test_schema_sum_stores_a_byte_total_every_256_rows)
+CASE(test_byte_total_is_stored_every_256_rows)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " WITH RECURSIVE n(i) AS (VALUES(1) UNION ALL"
@@ -234,7 +235,7 @@ CASE(test_schema_sum_stores_a_byte_total_every_256_rows)
         sql_text(t->app, "SELECT * FROM outbox_sum"), "0|0 256|1280 512|2560");
 }
 
-/* ---- guards ---- */
+/* ---- the triggers that refuse invalid rows ---- */
 
 static const struct guard {
     const char *columns, *values, *message;
@@ -247,7 +248,8 @@ static const struct guard {
     {"topic, payload", "'', 'p'", "topic must have 1..65535 bytes"},
     {"topic, payload", "printf('%.*c', 65536, 'x'), 'p'",
         "topic must have 1..65535 bytes"},
-    /* STRICT refuses it before the guard can */
+    /* The table is STRICT, so SQLite refuses a blob as the topic before
+     * Postbag's trigger can. */
     {"topic, payload", "x'74', 'p'", "cannot store BLOB value in TEXT"},
     {"topic, payload", "'a/+', 'p'", "topic must not contain + # or NUL"},
     {"topic, payload", "'a/#', 'p'", "topic must not contain + # or NUL"},
@@ -289,19 +291,20 @@ static void check_guards(struct tempdb *t, const char *verb)
     assert_int_equal(rows(t), 0);
 }
 
-CASE(test_schema_guards_name_what_is_wrong)
+CASE(test_invalid_insert_fails_with_an_error_that_names_the_problem)
 {
     check_guards(t, "INSERT");
 }
 
-/* Under OR IGNORE, a CHECK constraint would drop such a row silently. */
-CASE(test_schema_guards_raise_errors_under_insert_or_ignore)
+/* Triggers validate the rows. A CHECK constraint would not do, because INSERT
+ * OR IGNORE would then drop an invalid row silently. */
+CASE(test_invalid_insert_fails_even_with_or_ignore_and_or_replace)
 {
     check_guards(t, "INSERT OR IGNORE");
     check_guards(t, "INSERT OR REPLACE");
 }
 
-CASE(test_schema_guards_work_with_an_untrusted_schema)
+CASE(test_rows_are_validated_with_trusted_schema_off)
 {
     sql_run(t->app, "PRAGMA trusted_schema=OFF");
     check_guards(t, "INSERT");
@@ -310,7 +313,7 @@ CASE(test_schema_guards_work_with_an_untrusted_schema)
     assert_int_equal(rows(t), 1);
 }
 
-CASE(test_schema_guard_in_an_apps_trigger_stops_its_change)
+CASE(test_invalid_put_in_an_application_trigger_aborts_the_outer_insert)
 {
     sql_run(t->app,
         "CREATE TABLE app(v); CREATE TRIGGER tell AFTER INSERT ON app BEGIN"
@@ -322,7 +325,7 @@ CASE(test_schema_guard_in_an_apps_trigger_stops_its_change)
     assert_int_equal(rows(t), 1);
 }
 
-CASE(test_schema_queued_row_is_not_changed)
+CASE(test_queued_row_cannot_be_updated)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
     sql_fails(t->app, "a queued message is not changed",
@@ -333,7 +336,7 @@ CASE(test_schema_queued_row_is_not_changed)
         sql_text(t->app, "SELECT seq, payload FROM outbox"), "1|p");
 }
 
-CASE(test_schema_newest_row_is_not_deleted)
+CASE(test_newest_row_cannot_be_deleted)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " VALUES ('1', ''), ('2', ''), ('3', '')");
@@ -345,7 +348,7 @@ CASE(test_schema_newest_row_is_not_deleted)
     assert_string_equal(sql_text(t->app, "SELECT seq FROM outbox"), "3 4");
 }
 
-CASE(test_schema_guards_survive_recursive_triggers_and_replace)
+CASE(test_replace_cannot_overwrite_a_row_even_with_recursive_triggers)
 {
     sql_run(t->app, "PRAGMA recursive_triggers=ON;"
                     "INSERT INTO outbox(topic, payload) VALUES ('t', 'p')");
@@ -355,7 +358,7 @@ CASE(test_schema_guards_survive_recursive_triggers_and_replace)
         sql_text(t->app, "SELECT seq, payload FROM outbox"), "1|p");
 }
 
-CASE(test_schema_max_payload_moves_the_guard_and_is_kept)
+CASE(test_changed_max_payload_is_enforced_and_stored)
 {
     static const char put[] =
         "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(%d))";
@@ -385,7 +388,7 @@ static void add_dest(struct tempdb *t, const char *name)
     postbag__db_give_back(&db);
 }
 
-CASE(test_schema_new_destination_starts_at_the_oldest_row)
+CASE(test_new_destination_starts_at_the_oldest_row)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload)"
                     " VALUES ('1', ''), ('2', ''), ('3', '');"
@@ -403,7 +406,7 @@ CASE(test_schema_new_destination_starts_at_the_oldest_row)
         "3");
 }
 
-CASE(test_schema_sum_follows_a_large_row_at_once)
+CASE(test_byte_total_is_stored_at_once_after_a_large_row)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload) VALUES"
                     " ('t', zeroblob(4096)), ('t', zeroblob(4097)), ('t', '')");
@@ -411,7 +414,7 @@ CASE(test_schema_sum_follows_a_large_row_at_once)
         sql_text(t->app, "SELECT * FROM outbox_sum"), "0|0 2|8195");
 }
 
-CASE(test_schema_view_shows_each_rows_state)
+CASE(test_status_view_shows_the_state_of_each_row)
 {
     add_dest(t, "b");
     sql_run(t->app,

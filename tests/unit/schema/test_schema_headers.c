@@ -54,12 +54,12 @@ static void check_guards(struct tempdb *t, const char *verb)
     assert_int_equal(rows(t), 0);
 }
 
-CASE(test_schema_headers_guards_name_what_is_wrong)
+CASE(test_invalid_headers_fail_with_an_error_that_names_the_problem)
 {
     check_guards(t, "INSERT");
 }
 
-CASE(test_schema_headers_guards_raise_errors_in_every_mode)
+CASE(test_invalid_headers_fail_with_any_conflict_clause_or_trust_setting)
 {
     check_guards(t, "INSERT OR IGNORE");
     check_guards(t, "INSERT OR REPLACE");
@@ -67,7 +67,7 @@ CASE(test_schema_headers_guards_raise_errors_in_every_mode)
     check_guards(t, "INSERT");
 }
 
-CASE(test_schema_headers_of_reserved_names_are_refused)
+CASE(test_headers_with_reserved_names_are_refused)
 {
     static const char *const names[] = {"specversion", "id", "source", "type",
         "sequence", "partitionkey", "keyversion", "replay", "datacontenttype",
@@ -80,9 +80,10 @@ CASE(test_schema_headers_of_reserved_names_are_refused)
             names[i]);
 }
 
-/* Names that only resemble reserved ones pass, and so do unreserved
- * attributes. */
-CASE(test_schema_headers_with_unreserved_names_pass)
+/* Names such as "ID" and "ids" only resemble reserved header names, so they are
+ * accepted. So are the CloudEvents attributes that are not reserved, such as
+ * "time". */
+CASE(test_headers_with_unreserved_names_are_accepted)
 {
     sql_run(t->app,
         "INSERT INTO outbox(topic, payload, headers) VALUES ('t', 'p',"
@@ -90,9 +91,10 @@ CASE(test_schema_headers_with_unreserved_names_pass)
     assert_int_equal(rows(t), 1);
 }
 
-/* Line ends between JSON tokens pass, and so does an escaped backslash before
- * u0000. */
-CASE(test_schema_headers_that_look_like_control_characters_pass)
+/* Headers must not contain control characters. But white space between JSON
+ * tokens is accepted, and so is an escaped backslash that is followed by the
+ * text u0000. */
+CASE(test_headers_that_only_seem_to_have_control_characters_are_accepted)
 {
     sql_run(t->app, "INSERT INTO outbox(topic, payload, headers)"
                     " VALUES ('t', 'p', '\r\n\t {\n\"a\":\t\"1\"\n}\n')");

@@ -13,9 +13,10 @@ static const char *counted(struct shelf *s)
         " WHERE lane < 2 ORDER BY lane");
 }
 
-/* Triggers keep the counts in outbox_cursor, whichever program changes the
+/* Triggers on outbox_held update the counts of held and dead rows in
+ * outbox_cursor. So the counts stay correct whichever program changes the
  * rows. */
-CASE(test_schema_held_rows_and_bytes_are_counted_by_lane)
+CASE(test_held_rows_and_bytes_are_counted_by_lane)
 {
     sql_run(s->t.app, "INSERT INTO outbox(topic, payload, priority)"
                       " VALUES ('\u00e9', '\u00e9\u00e9', 1)");
@@ -32,9 +33,10 @@ CASE(test_schema_held_rows_and_bytes_are_counted_by_lane)
     assert_string_equal(counted(s), "0|0|0|0 0|0|0|0");
 }
 
-/* Rows 1, 2 and 6 share a key, and are held in every order.  Row 3 has another
- * key, row 4 is in another lane, and row 5 has no key. */
-CASE(test_schema_held_only_the_oldest_of_a_key_is_tried)
+/* Rows 1, 2 and 6 share a key. In whatever order they are held, only row 1 may
+ * be retried, and the other two are behind it. Row 3 has another key, row 4 is
+ * in another lane, and row 5 has no key. */
+CASE(test_only_the_oldest_held_row_of_a_key_is_due_for_a_retry)
 {
     static const int64_t orders[][3] = {
         {1, 2, 6}, {1, 6, 2}, {2, 1, 6}, {2, 6, 1}, {6, 1, 2}, {6, 2, 1}};
@@ -53,7 +55,7 @@ CASE(test_schema_held_only_the_oldest_of_a_key_is_tried)
     }
 }
 
-CASE(test_schema_held_dead_row_does_not_block_its_key)
+CASE(test_dead_row_does_not_block_its_key)
 {
     hold(s, 1, "dead", 0);
     hold(s, 6, "retry", 500);
@@ -62,7 +64,7 @@ CASE(test_schema_held_dead_row_does_not_block_its_key)
 }
 
 /* These queries use an index, so they stay fast with many held rows. */
-CASE(test_schema_held_is_found_by_seeks)
+CASE(test_queries_for_held_rows_use_indexes)
 {
     static const struct {
         const char *sql, *plan;
@@ -83,9 +85,9 @@ CASE(test_schema_held_is_found_by_seeks)
             all[i].plan);
 }
 
-/* EXPLAIN shows no plans for triggers, so the test extracts the trigger's
- * UPDATE. */
-CASE(test_schema_held_key_order_trigger_uses_an_index)
+/* EXPLAIN QUERY PLAN does not cover the statements inside a trigger. So the
+ * test extracts the UPDATE from the trigger's SQL, and explains that. */
+CASE(test_trigger_that_orders_held_rows_by_key_uses_an_index)
 {
     char update[1000];
 
@@ -101,7 +103,7 @@ CASE(test_schema_held_key_order_trigger_uses_an_index)
         "autoindex_outbox_held_1 (dest=? AND seq=?)");
 }
 
-CASE(test_schema_held_is_not_made_twice)
+CASE(test_creating_the_schema_a_second_time_fails)
 {
     assert_int_not_equal(postbag__schema_create(&s->db), POSTBAG_OK);
 }

@@ -28,7 +28,7 @@ static int tear_down(void **state)
 }
 
 /* The UNIQUE constraint detects duplicates, without a SELECT beforehand. */
-CASE(test_schema_inbox_has_an_id_once_per_consumer_and_source)
+CASE(test_command_id_is_unique_per_consumer_and_source)
 {
     sql_run(t->app, COMMAND "('a', 's', 'x', 'due', 1)");
     sql_fails(t->app, "UNIQUE constraint failed",
@@ -39,14 +39,14 @@ CASE(test_schema_inbox_has_an_id_once_per_consumer_and_source)
 }
 
 /* A text and a blob of the same bytes are two ids. */
-CASE(test_schema_inbox_ids_keep_their_type)
+CASE(test_text_id_and_blob_id_with_the_same_bytes_are_distinct)
 {
     sql_run(t->app, COMMAND "('a', 's', 'x', 'due', 1)");
     sql_run(t->app, COMMAND "('a', 's', x'78', 'due', 2)");
     assert_int_equal(sql_get(t->app, "SELECT count(*) FROM inbox"), 2);
 }
 
-CASE(test_schema_inbox_knows_five_states)
+CASE(test_inbox_accepts_only_its_five_states)
 {
     sql_run(t->app,
         COMMAND "('a', '', 1, 'due', 1), ('a', '', 2, 'deferred', 1),"

@@ -48,7 +48,8 @@ static int starts_clause(const char *word)
     return strncmp(word, "WHEN ", 5) == 0 || strncmp(word, "BEGIN ", 6) == 0;
 }
 
-/* A table gets one line per column. */
+/* Appends a statement to `page`, broken into lines. A CREATE TABLE gets one
+ * line for each column. */
 static void print_wrapped(const char *sql)
 {
     int is_table = strncmp(sql, "CREATE TABLE", 12) == 0;
@@ -72,7 +73,8 @@ static void print_wrapped(const char *sql)
     sqlite3_str_appendall(page, ";\n");
 }
 
-/* Length of the subquery in parentheses that starts here, or 0. */
+/* Returns the length of the subquery at the start of `sql`, including its
+ * parentheses. Returns 0 if no subquery starts there. */
 static int subquery_length(const char *sql)
 {
     int len = 1;
@@ -84,7 +86,9 @@ static int subquery_length(const char *sql)
     return len;
 }
 
-/* Number of the shared subquery that starts here, from 1; or 0. */
+/* `sql` starts with a subquery of `len` bytes. If that subquery occurs more
+ * than once, this returns its number in `shared`, counted from 1, and adds it
+ * there if needed. Otherwise it returns 0. */
 static int shared_number(const char *sql, int len)
 {
     char *text;
@@ -102,8 +106,9 @@ static int shared_number(const char *sql, int len)
     return shared_count;
 }
 
-/* If `sql` is a shared subquery, `number` is its number.  For a trigger it is
- * 0. */
+/* Prints `sql` with each long, repeated subquery replaced by "$N". If `sql` is
+ * itself such a subquery, `number` is its N and "$N = " is printed first. For a
+ * trigger, `number` is 0. */
 static void print_abbreviated(const char *sql, int number)
 {
     sqlite3_str *line = sqlite3_str_new(NULL);
@@ -124,8 +129,8 @@ static void print_abbreviated(const char *sql, int number)
     sqlite3_free(sqlite3_str_finish(line));
 }
 
-/* Prints the definitions whose names match, in the order of their creation.
- * Returns their number. */
+/* Prints the definitions in sqlite_schema whose names match `glob`, in the
+ * order of their creation. Returns how many it printed. */
 static int print_stored(struct db *db, const char *glob, int abbreviate)
 {
     struct stmt s;
@@ -229,7 +234,7 @@ static void print_page(void)
     tempdb_remove(&t);
 }
 
-PLAIN_CASE(test_schema_sql_is_exact)
+PLAIN_CASE(test_docs_schema_sql_matches_the_schema_of_a_real_database)
 {
     static char committed[MAX_FILE];
     FILE *file;

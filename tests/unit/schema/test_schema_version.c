@@ -13,7 +13,7 @@ static void set_newer(struct bench *b, const char *oldest)
         oldest);
 }
 
-CASE(test_newer_tables_that_allow_it_are_used_as_they_are)
+CASE(test_newer_schema_marked_as_compatible_is_used_unchanged)
 {
     set_newer(b, "1");
     b->r.options.max_payload = 100;
@@ -26,7 +26,7 @@ CASE(test_newer_tables_that_allow_it_are_used_as_they_are)
         9);
 }
 
-CASE(test_newer_tables_that_are_incompatible_are_refused)
+CASE(test_newer_schema_not_marked_as_compatible_is_refused)
 {
     static const char *const oldest[] = {"8", "0", "NULL", "'x'"};
     struct postbag_fault why = {0};
