@@ -43,7 +43,9 @@ PLAIN_CASE(test_inbox_list_filters_by_consumer_and_state)
 
 struct shown {
     int count;
-    int end_at; /* the nth callback ends the walk; 0: none does */
+    /* The callback ends the listing at this call, counted from 1. With 0 it
+     * never does. */
+    int end_at;
     char text[256];
 };
 
@@ -104,7 +106,7 @@ PLAIN_CASE(test_command_is_shown_with_all_its_fields)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_command_is_found_by_id_of_every_consumer)
+PLAIN_CASE(test_search_by_id_finds_the_commands_of_all_consumers)
 {
     struct temp_db t;
     struct shown out = {0};

@@ -5,7 +5,7 @@
 
 #include "temp_db.h"
 
-/* "seq:state seq:state ..." */
+/* Collects the listed rows in `text`, such as "1:published 2:sending". */
 struct listing {
     char text[1536];
     int stop_after;
@@ -38,9 +38,10 @@ static const char *list(
 
 #define LIST(t, ...) list(t, &(struct postbag_row_filter){__VA_ARGS__})
 
-/* Row 1 is published, 2 is urgent and sending, 3 is in retry, 5 is sending, and
- * 6 is for another destination.  Rows 4 and 8 are urgent and pending, and 7 and
- * 10 are pending.  Row 9 is dead and purged from the log. */
+/* Puts ten rows in different states for the destination "main". Row 1 is
+ * published, rows 2 and 5 are sending, and row 3 is held for a retry. Rows 4,
+ * 7, 8 and 10 are pending. Row 6 is for another destination. Row 9 is dead, and
+ * purged from the log. Rows 2, 4 and 8 are urgent. */
 static void make_every_state(struct temp_db *t)
 {
     assert_int_equal(postbag__schema_add_dest(&t->db, "cloud"), POSTBAG_OK);
@@ -63,7 +64,7 @@ static void make_every_state(struct temp_db *t)
                    " WHERE dest = 'main' AND lane = 2");
 }
 
-PLAIN_CASE(test_list_merges_lanes_and_held_by_seq)
+PLAIN_CASE(test_list_merges_all_lanes_and_held_rows_in_seq_order)
 {
     struct temp_db t;
 
@@ -75,7 +76,7 @@ PLAIN_CASE(test_list_merges_lanes_and_held_by_seq)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_list_one_state_shows_no_other)
+PLAIN_CASE(test_list_filtered_by_state_shows_only_that_state)
 {
     struct temp_db t;
 
@@ -96,7 +97,7 @@ PLAIN_CASE(test_list_one_state_shows_no_other)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_list_pages_and_prefix)
+PLAIN_CASE(test_list_can_be_paged_and_filtered_by_topic_prefix)
 {
     struct temp_db t;
 
@@ -110,7 +111,7 @@ PLAIN_CASE(test_list_pages_and_prefix)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_list_callback_ends_the_walk)
+PLAIN_CASE(test_nonzero_callback_result_ends_the_listing)
 {
     struct temp_db t;
     struct listing l = {.stop_after = 2};
@@ -125,8 +126,8 @@ PLAIN_CASE(test_list_callback_ends_the_walk)
 
 /* ---- the list and the view --------------------------------------------- */
 
-/* Creates two destinations, of which cloud starts at row 4.  Main has rows in
- * every state. */
+/* Fills the outbox for two destinations. "main" gets rows in every state, and
+ * "cloud" starts at row 4. */
 static void make_two_views(struct temp_db *t)
 {
     static const char *const held[] = {"retry", "behind", "suspect", "dead"};
@@ -197,12 +198,13 @@ static void expect_list_is_the_view(
     assert_int_equal(
         postbag__list_rows(&t->db, &filter, note_all, &listed), POSTBAG_OK);
     assert_string_equal(listed.text, view.text);
-    /* Check that the fixture has a row in each state. */
+    /* The test data must give "main" a row in this state. Otherwise the test
+     * would only compare two empty lists. */
     if (strcmp(dest, "main") == 0)
         assert_string_not_equal(view.text, "");
 }
 
-PLAIN_CASE(test_list_and_view_agree_on_every_state)
+PLAIN_CASE(test_list_agrees_with_the_status_view_for_every_state)
 {
     struct temp_db t;
 
@@ -222,7 +224,7 @@ static int keep_reason(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_show_dropped_row_says_why)
+PLAIN_CASE(test_show_gives_the_reason_why_a_row_was_dropped)
 {
     static const struct {
         const char *dest;
@@ -245,7 +247,7 @@ PLAIN_CASE(test_show_dropped_row_says_why)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_show_and_view_agree_on_every_row)
+PLAIN_CASE(test_show_agrees_with_the_status_view_for_every_row)
 {
     static const char *const dests[] = {"main", "cloud"};
     struct temp_db t;
@@ -268,7 +270,7 @@ PLAIN_CASE(test_show_and_view_agree_on_every_row)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_list_dropped_is_not_published)
+PLAIN_CASE(test_dropped_and_passed_rows_are_listed_under_their_own_states)
 {
     struct temp_db t;
 
@@ -294,7 +296,7 @@ static int keep_payload(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_show_finds_log_held_and_foreign_rows)
+PLAIN_CASE(test_show_finds_published_dead_and_passed_rows)
 {
     struct temp_db t;
     struct postbag_id id = {.b = {1}};

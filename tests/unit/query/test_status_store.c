@@ -33,7 +33,7 @@ static void put_aged(struct temp_db *t, int n, int priority, int64_t age_ms)
     temp_db_run(t, sql);
 }
 
-PLAIN_CASE(test_status_empty_outbox_is_all_zero)
+PLAIN_CASE(test_status_of_an_empty_outbox_is_all_zero)
 {
     struct temp_db t;
     struct postbag_status s;
@@ -79,7 +79,7 @@ PLAIN_CASE(test_status_tells_why_messages_were_dropped)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_unknown_destination_is_not_found)
+PLAIN_CASE(test_status_of_an_unknown_destination_returns_not_found)
 {
     struct temp_db t;
     struct postbag_status s = {0};
@@ -91,7 +91,7 @@ PLAIN_CASE(test_status_unknown_destination_is_not_found)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_pending_is_put_less_settled_in_rows_and_bytes)
+PLAIN_CASE(test_pending_rows_and_bytes_equal_put_minus_settled)
 {
     struct temp_db t;
     struct postbag_status s;
@@ -112,7 +112,7 @@ PLAIN_CASE(test_status_pending_is_put_less_settled_in_rows_and_bytes)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_counts_held_rows_by_state_and_balances)
+PLAIN_CASE(test_held_rows_are_counted_by_state_and_the_ledger_balances)
 {
     struct temp_db t;
     struct postbag_status s;
@@ -142,7 +142,7 @@ PLAIN_CASE(test_status_counts_held_rows_by_state_and_balances)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_lost_count_shows_as_a_ledger_gap)
+PLAIN_CASE(test_settled_rows_without_an_outcome_show_as_a_ledger_gap)
 {
     struct temp_db t;
 
@@ -154,13 +154,13 @@ PLAIN_CASE(test_status_lost_count_shows_as_a_ledger_gap)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_oldest_pending_is_searched_in_all_lanes)
+PLAIN_CASE(test_oldest_pending_row_is_searched_for_in_all_lanes)
 {
     struct temp_db t;
     struct postbag_status s;
 
     temp_db_open(&t);
-    put_aged(&t, 1, 0, 90000); /* settled below */
+    put_aged(&t, 1, 0, 90000); /* This row is settled below. */
     put_aged(&t, 1, 2, 80000);
     put_aged(&t, 1, 0, 70000);
     temp_db_settle(&t, "main", 0, 1);
@@ -174,7 +174,7 @@ PLAIN_CASE(test_status_oldest_pending_is_searched_in_all_lanes)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_oldest_of_this_boot_ages_by_the_monotonic_clock)
+PLAIN_CASE(test_age_of_a_row_of_this_boot_comes_from_the_monotonic_clock)
 {
     struct temp_db t;
 
@@ -188,7 +188,7 @@ PLAIN_CASE(test_status_oldest_of_this_boot_ages_by_the_monotonic_clock)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_rows_of_another_destination_are_not_the_oldest)
+PLAIN_CASE(test_oldest_pending_age_ignores_rows_for_another_destination)
 {
     struct temp_db t;
 
@@ -204,7 +204,7 @@ PLAIN_CASE(test_status_rows_of_another_destination_are_not_the_oldest)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_sending_counts_reserved_rows_of_the_lane)
+PLAIN_CASE(test_sending_count_is_the_number_of_reserved_rows_in_all_lanes)
 {
     struct temp_db t;
 
@@ -230,7 +230,7 @@ static void set_lease(struct temp_db *t, const char *boot, int64_t until)
     temp_db_run(t, sql);
 }
 
-PLAIN_CASE(test_status_lease_is_judged_by_boot_and_time)
+PLAIN_CASE(test_lease_state_depends_on_the_boot_id_and_the_deadline)
 {
     static const char this_boot[] = "01020300000000000000000000000000";
     static const char old_boot[] = "02020300000000000000000000000000";
@@ -254,12 +254,12 @@ PLAIN_CASE(test_status_lease_is_judged_by_boot_and_time)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_put_rate_of_a_steady_stream)
+PLAIN_CASE(test_put_rate_matches_a_steady_stream_of_puts)
 {
     struct temp_db t;
 
     temp_db_open(&t);
-    for (int i = 100; i > 0; i--) /* one each 500 ms */
+    for (int i = 100; i > 0; i--) /* one row every 500 ms */
         put_aged(&t, 1, 0, i * 500);
     assert_in_range(read_status(&t, "main").put_rate_milli, 1900, 2100);
     temp_db_close(&t);
@@ -272,13 +272,14 @@ PLAIN_CASE(test_status_put_rate_ignores_idle_time_before_a_burst)
     temp_db_open(&t);
     put_aged(&t, 100, 0, INT64_C(86400000));
     put_aged(&t, 100, 0, 200);
-    /* The window of 10 s has 100 rows.  The search doubles its steps, so it
-     * finds at least half of them. */
+    /* The put rate covers the last 10 s, in which 100 rows were put. The search
+     * for the first of these rows doubles its step each time, so it may count
+     * as few as half of them. */
     assert_in_range(read_status(&t, "main").put_rate_milli, 5000, 10000);
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_status_put_rate_of_a_silent_outbox_is_zero)
+PLAIN_CASE(test_put_rate_is_zero_without_recent_puts)
 {
     struct temp_db t;
 
@@ -298,7 +299,7 @@ PLAIN_CASE(test_status_put_rate_over_a_few_ms_is_unknown)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_database_sizes_and_inbox_are_counted)
+PLAIN_CASE(test_database_status_reports_sizes_limits_and_inbox_counts)
 {
     struct temp_db t;
     struct postbag_database d = {0};
@@ -345,19 +346,21 @@ PLAIN_CASE(test_status_counts_rows_suspected_of_a_crash)
     temp_db_hold(&t, 1, "retry");
     temp_db_hold(&t, 2, "dead");
     temp_db_hold(&t, 3, "retry");
-    temp_db_run(&t,
-        "UPDATE outbox_held SET deaths = 5 WHERE seq < 3;"
-        "UPDATE outbox_cursor SET acked = 3, tried = 4, deaths = 1"
-        " WHERE dest = 'main' AND lane = 0;" /* its row is not settled */
-        "UPDATE outbox_cursor SET acked = 3, tried = 3, deaths = 1"
-        " WHERE dest = 'main' AND lane = 1;" /* its row is settled */
-        "UPDATE outbox_cursor SET tried = 4"
-        " WHERE dest = 'main' AND lane = 2"); /* did not crash */
+    /* `tried` is the row that a lane was sending, and `deaths` counts crashes.
+     * Two rows are suspected: held row 1, and row 4 in lane 0. Row 2 is dead,
+     * lane 1 has settled its tried row, and lane 2 had no crash. */
+    temp_db_run(&t, "UPDATE outbox_held SET deaths = 5 WHERE seq < 3;"
+                    "UPDATE outbox_cursor SET acked = 3, tried = 4, deaths = 1"
+                    " WHERE dest = 'main' AND lane = 0;"
+                    "UPDATE outbox_cursor SET acked = 3, tried = 3, deaths = 1"
+                    " WHERE dest = 'main' AND lane = 1;"
+                    "UPDATE outbox_cursor SET tried = 4"
+                    " WHERE dest = 'main' AND lane = 2");
     assert_int_equal(read_status(&t, "main").on_trial, 2);
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_database_fill_is_1000_at_the_bulk_limit)
+PLAIN_CASE(test_fill_level_is_1000_at_the_limit_for_bulk_rows)
 {
     const struct limits limits = {.max_rows = 8, .max_bytes = 10000};
     struct temp_db t;
@@ -376,7 +379,7 @@ PLAIN_CASE(test_database_fill_is_1000_at_the_bulk_limit)
 }
 
 /* The limits apply to the largest backlog, whichever destination has it. */
-PLAIN_CASE(test_database_reports_the_slowest_destinations_backlog)
+PLAIN_CASE(test_database_status_reports_the_backlog_of_the_slowest_destination)
 {
     struct temp_db t;
     struct postbag_database d = {0};

@@ -5,7 +5,7 @@
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-CASE(test_stats_backlog_is_split_by_lane)
+CASE(test_backlog_is_reported_for_each_lane)
 {
     static const int64_t rows[] = {2, 0, 1, 2};
     static const int64_t bytes[] = {5, 0, 4, 2};
@@ -40,7 +40,7 @@ static int note(void *ctx, const struct postbag_consumer *c)
     return c->name[0] == 'b' ? 7 : 0;
 }
 
-CASE(test_stats_consumer_has_the_age_of_its_oldest_due)
+CASE(test_consumer_stats_include_the_age_of_the_oldest_due_command)
 {
     struct postbag_admin *a = open_admin(b);
     char text[400] = "";
