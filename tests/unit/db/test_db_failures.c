@@ -20,7 +20,8 @@ static int tear_down(void **state)
 static void fails(struct world *w, const char *sql, int err, int cause)
 {
     if (postbag__exec(&w->db, sql) != err)
-        fail_msg("%s: not %d but %s", sql, err, w->db.fault.text);
+        fail_msg(
+            "%s: expected error %d, but got: %s", sql, err, w->db.fault.text);
     assert_int_equal(w->db.fault.cause, cause);
 }
 

@@ -32,7 +32,8 @@ static void refuse(const struct postbag_message *m, const char *part)
     struct postbag_fault why = {0};
 
     if (postbag__message_check(m, &why) != POSTBAG_EINVAL)
-        fail_msg("accepted, but should name \"%s\"", part);
+        fail_msg(
+            "the message was accepted; expected an error with \"%s\"", part);
     assert_int_equal(why.code, POSTBAG_EINVAL);
     assert_has(why.text, part);
 }

@@ -296,7 +296,8 @@ static void expect_refusal(
     assert_ok(postbag_begin(d->w));
     sql_run(d->t.app, "UPDATE app SET v = 1");
     if (postbag_put(d->w, m, NULL) != err)
-        fail_msg("not %s for: %s", postbag_error_name(err), part);
+        fail_msg("the put did not fail with %s in the case \"%s\"",
+            postbag_error_name(err), part);
     assert_int_equal(postbag_writer_fault(d->w)->code, err);
     assert_has(postbag_writer_fault(d->w)->text, part);
     assert_ok(put(d, "fine"));
@@ -387,7 +388,7 @@ CASE(test_put_that_violates_the_broker_profile_is_refused_with_a_reason)
         set_profile(d, all[i].profile);
         assert_ok(postbag_begin(d->w));
         if (postbag_put(d->w, &m, NULL) != all[i].err)
-            fail_msg("not refused: %s", all[i].part);
+            fail_msg("wrong result of the put in the case \"%s\"", all[i].part);
         assert_has(postbag_writer_fault(d->w)->text, all[i].part);
         postbag_rollback(d->w);
     }
