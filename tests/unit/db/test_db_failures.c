@@ -50,7 +50,8 @@ CASE(test_statement_failures_map_to_postbag_errors)
 
 CASE(test_first_of_two_bind_errors_is_reported)
 {
-    /* The second value fails, because there is no ?2. The third value is too big, but that later error must not be the one that is reported. */
+    /* The second value fails, because there is no ?2. The third value is too
+     * big, but that later error must not be the one that is reported. */
     assert_int_equal(SQL_RUN(&w->db, "SELECT ?1", SQL_INT(1), SQL_INT(2),
                          SQL_BLOB("", 3000000000)),
         POSTBAG_EINVAL);
