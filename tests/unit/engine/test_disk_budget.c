@@ -58,7 +58,8 @@ static void assert_reserve(void)
     assert_int_equal(query("SELECT n FROM effects"), dev.commands);
 }
 
-/* Every hundredth message has no TTL, and must arrive. */
+/* Puts more data than fits while the relay is offline.  Most messages expire, and
+ * must be dropped to make room.  Every hundredth has no TTL, and must arrive. */
 static void assert_expired_rows_yield(size_t bytes)
 {
     go_offline();
@@ -73,7 +74,9 @@ static void assert_expired_rows_yield(size_t bytes)
     assert_int_equal(lost("ttl"), 1485);
 }
 
-/* The relay comes back with a changed option, so it must write at its start. */
+/* Fills the disk with the WAL while no relay runs, and checks that a new relay
+ * recovers.  The new relay has a changed option, so it must write when it
+ * starts. */
 static void assert_full_wal_recovers(
     int mib, int autocheckpoint, const char *sql)
 {
@@ -144,7 +147,7 @@ CASE(test_alarms_and_commands_work_with_a_full_backlog)
     assert_int_equal(lost("*"), 0);
 }
 
-CASE(test_plain_sql_leaves_the_reserve)
+CASE(test_plain_sql_puts_leave_space_for_alarms_and_commands)
 {
     start_on(8);
     sql_run(dev.t.app, "UPDATE outbox_dest SET paused = 1");
@@ -155,7 +158,7 @@ CASE(test_plain_sql_leaves_the_reserve)
     assert_reserve();
 }
 
-CASE(test_rows_with_a_client_boot_stamp_are_limited_too)
+CASE(test_full_disk_also_refuses_rows_that_carry_a_boot_stamp)
 {
     start_on(8);
     go_offline();
@@ -200,7 +203,7 @@ CASE(test_dead_messages_are_deleted_after_delivered_ones)
     assert_in_range(lost("dead_overflow"), 60, 85);
 }
 
-CASE(test_one_refusal_loses_no_backlog_of_its_key)
+CASE(test_refused_message_does_not_lose_the_backlog_of_its_key)
 {
     struct postbag_message m = {
         .topic = "bad", .key = "k", .payload_len = 3000};
@@ -212,7 +215,8 @@ CASE(test_one_refusal_loses_no_backlog_of_its_key)
     dev.is_offline = 0;
     dev.denied = "bad";
     run_ms(300 * 1000);
-    /* The other rows stay in the log, where they need no extra space. */
+    /* Only a few messages are copied to outbox_held.  The rest stay in the log,
+     * where they need no extra space. */
     assert_in_range(query("SELECT count(*) FROM outbox_held"), 1, 200);
     assert_recovers();
     assert_int_equal(lost("*"), 0);
@@ -233,7 +237,7 @@ CASE(test_stored_replies_are_deleted_but_ids_stay)
     assert_int_equal(dev.replies, dev.commands);
 }
 
-CASE(test_unsent_replies_leave_the_reserve)
+CASE(test_unsent_replies_leave_space_for_an_alarm)
 {
     start_on(8);
     dev.reply_bytes = 50000;
@@ -264,7 +268,7 @@ CASE(test_absent_consumer_leaves_room_for_the_outbox)
     assert_recovers();
 }
 
-CASE(test_done_backlog_frees_its_pages)
+CASE(test_handled_commands_free_their_pages)
 {
     start_on(64);
     for (int i = 0; i < 300; i++)
@@ -339,25 +343,25 @@ CASE(test_disk_filled_by_other_files_drops_no_backlog)
     assert_int_equal(lost("*"), 0);
 }
 
-/* Earlier releases asked every writer to switch its checkpoints off. */
-CASE(test_wal_of_small_puts_recovers)
+/* The writer's automatic checkpoints are off, as earlier releases required. */
+CASE(test_relay_recovers_after_small_puts_fill_the_disk_with_wal)
 {
     assert_full_wal_recovers(32, 0, BULK_SQL(65));
 }
 
-CASE(test_wal_of_large_puts_recovers)
+CASE(test_relay_recovers_after_large_puts_fill_the_disk_with_wal)
 {
     assert_full_wal_recovers(8, 0, BULK_SQL(60000));
 }
 
-CASE(test_wal_of_default_length_recovers)
+CASE(test_relay_recovers_a_full_disk_with_default_autocheckpoints)
 {
     assert_full_wal_recovers(24, 1000, BULK_SQL(60000));
 }
 
-/* The WAL can grow larger than the space that the spare file can free for the
- * checkpoint. */
-CASE(test_stop_on_a_nearly_full_disk_recovers)
+/* While the relay is stopped, the WAL fills the disk.  The relay's spare file,
+ * which reserves space for the checkpoint, may be smaller than that WAL. */
+CASE(test_relay_recovers_after_it_stopped_on_a_nearly_full_disk)
 {
     static const struct {
         int mib, backlog_kib;
@@ -373,7 +377,8 @@ CASE(test_stop_on_a_nearly_full_disk_recovers)
             run_ms(100);
         }
         stop_cleanly();
-        /* The checkpoint gives the file's preallocated space to the WAL. */
+        /* The checkpoint truncates the database file, so the WAL can also take the
+         * space that was preallocated in that file. */
         sql_run(dev.t.app, "INSERT INTO own VALUES (1); PRAGMA wal_checkpoint");
         assert_true(repeat(BULK_SQL(60000)) >= 2);
         start_relay();
@@ -382,8 +387,9 @@ CASE(test_stop_on_a_nearly_full_disk_recovers)
     }
 }
 
-/* A large max_payload keeps the spare file small, although space is free. */
-CASE(test_stopped_relay_lets_puts_use_half_of_the_disk)
+/* The spare file reserves disk space for checkpoints.  A large max_payload keeps
+ * that file small although the disk has free space, and puts must still work. */
+CASE(test_puts_can_use_half_of_the_disk_while_the_relay_is_stopped)
 {
     make_device(14, 0);
     dev.options.max_payload = 2 * MIB;
@@ -395,7 +401,7 @@ CASE(test_stopped_relay_lets_puts_use_half_of_the_disk)
     assert_int_equal(lost("*"), 0);
 }
 
-CASE(test_stop_with_enough_spare_leaves_no_trigger)
+CASE(test_stop_removes_the_disk_limit_trigger_if_space_is_reserved)
 {
     start_on(16);
     assert_true(has_guard());
@@ -403,7 +409,7 @@ CASE(test_stop_with_enough_spare_leaves_no_trigger)
     assert_false(has_guard());
 }
 
-CASE(test_put_without_a_relay_can_use_the_disk)
+CASE(test_puts_can_use_most_of_the_disk_if_no_relay_has_run)
 {
     make_device(8, 0);
     sql_run(dev.t.app, "PRAGMA wal_autocheckpoint = 100");
@@ -413,14 +419,14 @@ CASE(test_put_without_a_relay_can_use_the_disk)
     assert_recovers();
 }
 
-CASE(test_own_table_can_be_emptied_again)
+CASE(test_application_can_empty_its_table_that_filled_the_disk)
 {
     start_on(16);
     fill_own_table(10);
     empty_own_table();
 }
 
-/* The application has gone on inserting for hours. */
+/* The application keeps trying to insert into its own table for twelve hours. */
 CASE(test_purge_recovers_a_disk_that_was_full_for_hours)
 {
     start_on(8);
@@ -438,7 +444,7 @@ CASE(test_file_shrinks_after_a_drain)
     assert_in_range(file_after_a_drain(), 1, MIB);
 }
 
-CASE(test_prepared_file_keeps_its_size)
+CASE(test_preallocated_file_keeps_its_size_after_a_drain)
 {
     make_device(64, 1);
     sql_run(dev.t.app,

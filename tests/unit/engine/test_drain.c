@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_drain, with a mock transport. */
+/* Tests postbag_drain with a mock transport. */
 #include "desk.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
 
-CASE(test_waits_until_all_lanes_are_delivered)
+CASE(test_drain_waits_until_all_lanes_are_delivered)
 {
     int64_t begun_us = d->sim.mono_us;
 
@@ -22,7 +22,7 @@ CASE(test_waits_until_all_lanes_are_delivered)
     assert_int_equal(postbag_drain(d->p, 5000), POSTBAG_ESTATE);
 }
 
-CASE(test_gives_up_at_the_timeout)
+CASE(test_drain_gives_up_at_the_timeout)
 {
     int64_t begun_us = d->sim.mono_us;
 
@@ -35,7 +35,7 @@ CASE(test_gives_up_at_the_timeout)
     assert_ok(postbag_drain(d->p, 700));
 }
 
-CASE(test_waits_for_a_retry)
+CASE(test_drain_waits_for_the_retry_of_a_refused_message)
 {
     d->out->reason = 0x87;
     open_it(d);
@@ -45,18 +45,20 @@ CASE(test_waits_for_a_retry)
     assert_ok(postbag_drain(d->p, 20000));
 }
 
-CASE(test_reports_a_dead_letter_once)
+CASE(test_drain_reports_a_dead_letter_only_once)
 {
     d->c.max_attempts = 1;
     d->out->reason = 0x87;
     open_it(d);
     put(d);
-    step_ms(d, 2000); /* The message is dead before the call. */
+    /* The message died before this call.  The first drain still reports it, and the
+     * second does not. */
+    step_ms(d, 2000);
     assert_int_equal(postbag_drain(d->p, 500), POSTBAG_EREFUSED);
     assert_ok(postbag_drain(d->p, 500));
 }
 
-CASE(test_reports_an_expired_message)
+CASE(test_drain_reports_an_expired_message)
 {
     d->out->auto_up = 0;
     open_it(d);
@@ -65,7 +67,7 @@ CASE(test_reports_an_expired_message)
     assert_int_equal(postbag_drain(d->p, 5000), POSTBAG_EREFUSED);
 }
 
-CASE(test_waits_for_a_receipt)
+CASE(test_drain_waits_for_a_receipt)
 {
     d->c.receipt_topic = "r";
     open_it(d);
@@ -74,7 +76,7 @@ CASE(test_waits_for_a_receipt)
     assert_has(fake_topics(d->out, 0), "t r/ask");
 }
 
-CASE(test_waits_for_the_thread)
+CASE(test_drain_waits_until_the_relay_thread_has_delivered)
 {
     d->c.port = &d->port;
     open_it(d);

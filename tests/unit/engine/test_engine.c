@@ -28,13 +28,14 @@ CASE(test_engine_delivers_a_row_without_a_wake_up)
 
     r->out->auto_settle = 1;
     relay_put(r, "t", 3);
-    /* This covers the safety poll and the delayed save of the cursor. */
+    /* Seven seconds are enough for the periodic poll to find the rows, and for the
+     * cursor to be saved after its delay. */
     relay_idle_ms(r, 7000);
     assert_string_equal(fake_topics(r->out, 0), "t1 t2 t3");
     assert_int_equal(cursor(b), 3);
 }
 
-CASE(test_engine_idle_wakes_seldom_and_writes_nothing)
+CASE(test_idle_engine_wakes_seldom_and_writes_nothing)
 {
     struct relay *r = bench_up(b);
     int64_t before;
@@ -45,11 +46,11 @@ CASE(test_engine_idle_wakes_seldom_and_writes_nothing)
     before = sql_get(b->w.t.app, "PRAGMA data_version");
     r->steps = 0;
     relay_idle_ms(r, 3600 * 1000);
-    assert_in_range(r->steps, 700, 740); /* one in 5 s */
+    assert_in_range(r->steps, 700, 740); /* one step every 5 s */
     assert_int_equal(sql_get(b->w.t.app, "PRAGMA data_version"), before);
 }
 
-CASE(test_engine_idle_with_a_live_state_wakes_seldom)
+CASE(test_idle_engine_wakes_seldom_even_with_a_live_state_file)
 {
     struct relay *r;
 
@@ -63,7 +64,7 @@ CASE(test_engine_idle_with_a_live_state_wakes_seldom)
     assert_true(r->steps < 3600 / 4);
 }
 
-CASE(test_engine_offline_with_a_backlog_wakes_seldom)
+CASE(test_offline_engine_with_a_backlog_wakes_seldom)
 {
     struct relay *r = bench_up(b);
 
@@ -76,7 +77,7 @@ CASE(test_engine_offline_with_a_backlog_wakes_seldom)
     assert_true(r->steps < 3600);
 }
 
-CASE(test_engine_without_a_watch_polls_once_a_second)
+CASE(test_engine_polls_once_a_second_if_it_cannot_watch_the_wal)
 {
     struct relay *r;
 
@@ -97,7 +98,7 @@ CASE(test_engine_watches_the_wal)
     assert_string_equal(b->w.sim.watched, path);
 }
 
-CASE(test_engine_draining_takes_no_new_rows)
+CASE(test_stopping_engine_sends_no_new_rows)
 {
     struct relay *r = bench_up(b);
 
@@ -111,12 +112,13 @@ CASE(test_engine_draining_takes_no_new_rows)
     (void)fake_settle_all(r->out, 0);
     relay_step(r);
     assert_int_equal(postbag__engine_is_drained(&r->e), 1);
-    assert_int_equal(cursor(b), 2); /* saved at once */
+    assert_int_equal(
+        cursor(b), 2); /* a draining engine saves the cursor at once */
 }
 
-/* A draining engine does not retry due rows, and must not spin because of
- * them. */
-CASE(test_engine_draining_beside_a_due_row_does_not_spin)
+/* During a stop, the engine waits for PUBACKs (`is_draining`) and retries no held
+ * rows.  A row whose retry is due must not cause a busy loop. */
+CASE(test_stopping_engine_does_not_spin_when_a_retry_is_due)
 {
     struct relay *r = bench_up(b);
 
@@ -130,7 +132,7 @@ CASE(test_engine_draining_beside_a_due_row_does_not_spin)
     assert_int_equal(r->out->count, 2);
 }
 
-CASE(test_engine_shut_saves_and_disconnects_cleanly)
+CASE(test_shutdown_saves_the_cursor_and_disconnects_cleanly)
 {
     struct relay *r = bench_up(b);
 
@@ -155,7 +157,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-CASE(test_engine_live_state_reports_role_and_link)
+CASE(test_live_state_file_reports_the_role_and_the_link)
 {
     struct relay *r;
     const char *text;
@@ -173,7 +175,7 @@ CASE(test_engine_live_state_reports_role_and_link)
 
 /* ---- failing storage ---- */
 
-CASE(test_engine_behind_a_foreign_writer_becomes_owner_later)
+CASE(test_engine_takes_the_lease_once_another_writer_unlocks)
 {
     struct relay *r = &b->r;
 
@@ -194,7 +196,7 @@ static unsigned draw(unsigned *random, unsigned below)
 
 /* Another connection repeatedly holds the write lock for up to 400 ms.
  * Meanwhile messages are refused, throttled and delivered. */
-CASE(test_engine_beside_a_greedy_writer_loses_nothing)
+CASE(test_no_message_is_lost_if_another_writer_often_holds_the_lock)
 {
     static const int reasons[] = {0, 0, 0, 0x87, 0x97};
     struct sqlite3 *greedy = tempdb_connect(&b->w.t);
@@ -238,9 +240,9 @@ static void set_page_limit(struct relay *r, int64_t pages)
     assert_ok(postbag__exec(&r->e.db, sql));
 }
 
-/* If a send result cannot be stored, the row waits. The cursor does not move,
- * and the row is not sent again. */
-CASE(test_engine_on_a_full_file_keeps_the_row)
+/* The broker refuses the row, but the full file has no room to store it as dead.
+ * Until there is room, the cursor stays and the row is not sent again. */
+CASE(test_refused_row_is_not_lost_or_resent_while_the_file_is_full)
 {
     struct relay *r = bench_up(b);
 
@@ -268,7 +270,7 @@ static int interrupt(void *ctx)
     return *(const int *)ctx;
 }
 
-CASE(test_engine_retries_a_failed_refresh)
+CASE(test_engine_retries_a_failed_search_for_new_rows)
 {
     struct relay *r = bench_up(b);
     int broken = 1;
@@ -333,7 +335,7 @@ CASE(test_engine_logs_that_its_file_was_replaced)
     assert_int_equal(cursor(b), 4);
 }
 
-CASE(test_engine_reports_a_stall_behind_a_lasting_lock)
+CASE(test_engine_reports_a_stall_if_the_database_stays_locked)
 {
     struct sqlite3 *other = tempdb_connect(&b->w.t);
     struct relay *r;
@@ -377,8 +379,9 @@ CASE(test_engine_backs_off_while_the_write_lock_stays_busy)
     (void)sqlite3_close(other);
 }
 
-/* The engine's thread may sleep during a burst only if it keeps up. */
-CASE(test_engine_keeps_up_while_no_message_waits)
+/* The engine's thread may sleep during a burst of puts only while every unsettled
+ * message is in flight.  Here the second message must wait for its key. */
+CASE(test_sender_reports_whether_all_unsettled_rows_are_in_flight)
 {
     struct relay *r = bench_up(b);
 
@@ -389,9 +392,9 @@ CASE(test_engine_keeps_up_while_no_message_waits)
     }
 }
 
-/* ---- a failing port ---- */
+/* ---- calls to the operating system (the port) fail ---- */
 
-CASE(test_engine_waits_while_the_gate_is_busy)
+CASE(test_engine_sends_nothing_while_the_writer_mutex_is_busy)
 {
     struct relay *r = bench_up(b);
 
@@ -405,7 +408,7 @@ CASE(test_engine_waits_while_the_gate_is_busy)
     assert_int_equal(r->errors, 0);
 }
 
-CASE(test_engine_without_randomness_goes_on)
+CASE(test_engine_delivers_even_if_random_numbers_are_unavailable)
 {
     struct relay *r = bench_up(b);
 
@@ -421,7 +424,7 @@ CASE(test_engine_without_randomness_goes_on)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-CASE(test_engine_that_cannot_write_its_live_state_relays)
+CASE(test_engine_delivers_even_if_the_live_state_cannot_be_written)
 {
     struct relay *r;
 

@@ -37,7 +37,7 @@ static const char *stored(struct bench *b)
         " ORDER BY key)");
 }
 
-CASE(test_engine_limits_from_the_options_are_enforced)
+CASE(test_limits_from_the_options_are_enforced)
 {
     b->r.options.max_rows = 2;
     b->r.options.max_bytes = 7;
@@ -54,9 +54,9 @@ CASE(test_engine_limits_from_the_options_are_enforced)
     assert_string_equal(stored(b), "0 0 262144 reject");
 }
 
-/* This happens when another relay opens, or the same relay with fewer
- * options. */
-CASE(test_engine_limits_stay_when_the_options_are_omitted)
+/* The options are omitted when a relay for another destination opens the database,
+ * or when the same relay restarts with fewer options. */
+CASE(test_stored_limits_stay_when_the_options_are_omitted)
 {
     open_once(b);
     assert_string_equal(stored(b), "0 0 262144 reject");
@@ -82,7 +82,7 @@ CASE(test_engine_limits_stay_when_the_options_are_omitted)
     sql_fails(b->w.t.app, "max_rows (2)", put);
 }
 
-CASE(test_engine_limits_changes_are_logged)
+CASE(test_changes_of_the_limits_are_logged)
 {
     b->r.options.max_rows = 2;
     b->r.options.overflow = "drop_oldest";
@@ -101,7 +101,7 @@ CASE(test_engine_limits_changes_are_logged)
     assert_null(strstr(b->r.log, "overflow"));
 }
 
-CASE(test_engine_limits_of_the_inbox_stay_till_others_are_given)
+CASE(test_stored_inbox_limits_stay_until_new_ones_are_given)
 {
     static const char sql[] =
         "SELECT max_rows || ' ' || max_bytes FROM inbox_sum";
@@ -122,7 +122,7 @@ CASE(test_engine_limits_of_the_inbox_stay_till_others_are_given)
     assert_null(strstr(b->r.log, "of the database"));
 }
 
-CASE(test_limits_database_in_ram_is_warned_of)
+CASE(test_database_in_ram_causes_a_warning)
 {
     b->w.sim.room.is_in_ram = 1;
     assert_has(bench_up(b)->log, "is in RAM");

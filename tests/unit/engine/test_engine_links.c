@@ -52,7 +52,7 @@ CASE(test_engine_goes_back_to_the_first_server)
     assert_int_equal(r->out->count, 1);
 }
 
-CASE(test_engine_waits_for_pubacks_before_it_leaves)
+CASE(test_engine_waits_for_pubacks_before_it_changes_servers)
 {
     struct relay *r = away(b);
 
@@ -61,7 +61,8 @@ CASE(test_engine_waits_for_pubacks_before_it_leaves)
     assert_int_equal(r->out->count, 2);
     relay_put(r, "u", 1);
     relay_run_ms(r, 4000);
-    assert_int_equal(r->out->count, 2); /* No new row is sent. */
+    /* No new row is sent while the link waits to change servers. */
+    assert_int_equal(r->out->count, 2);
     assert_int_equal(r->out->disconnects, 0);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 10);
@@ -72,7 +73,7 @@ CASE(test_engine_waits_for_pubacks_before_it_leaves)
     assert_int_equal(cursor(b), 2); /* Settled rows are not sent again. */
 }
 
-CASE(test_engine_does_not_wait_for_ever_before_it_leaves)
+CASE(test_engine_changes_servers_even_if_pubacks_never_arrive)
 {
     struct relay *r = away(b);
 
@@ -98,7 +99,8 @@ CASE(test_engine_logs_that_a_message_may_have_ended_the_link)
     assert_has(r->log, "packet too large (0x95)");
     assert_has(r->log, "one of the 2 messages in flight");
     r->log[0] = '\0';
-    r->sender->flow.throttled_us = INT64_MAX; /* nothing is in flight */
+    /* Stop sending, so that no message is in flight. */
+    r->sender->flow.throttled_us = INT64_MAX;
     relay_run_ms(r, 2000);
     r->sender->flow.throttled_us = INT64_MAX;
     (void)fake_settle_all(r->out, 0);
@@ -120,7 +122,7 @@ static const char *live_state(const struct relay *r)
     return text;
 }
 
-CASE(test_engine_live_state_keeps_certificate_expiry_times)
+CASE(test_live_state_file_keeps_certificate_expiry_times_offline)
 {
     struct relay *r = &b->r;
 
@@ -189,7 +191,8 @@ CASE(test_engine_logs_many_dead_messages_in_one_line)
     for (int i = 0; i < 17; i++)
         bury_one(r);
     assert_null(strstr(r->log, "dead"));
-    relay_idle_ms(r, 10000); /* The engine wakes by itself to log them. */
+    /* The engine wakes by itself to log the 17 dead messages. */
+    relay_idle_ms(r, 10000);
     assert_string_equal(r->log,
         "17 messages are dead, the last one: refused: topic name invalid"
         " (0x90); see postbag dead ls\n");
@@ -210,9 +213,9 @@ CASE(test_engine_logs_dead_messages_at_shutdown)
 
 /* ---- the clock ---- */
 
-/* The hold starts when the hint arrives. It does not start when the relay
- * acquires the lease, which may be much later. */
-CASE(test_engine_standby_times_a_hint_from_its_arrival)
+/* A hint that the network is down delays connecting by reconnect_cap_ms.  The delay
+ * starts when the hint arrives, not when the relay later gets the lease. */
+CASE(test_delay_after_a_network_down_hint_starts_at_the_hint)
 {
     struct relay *r = &b->r;
     int64_t told_us;
@@ -245,7 +248,8 @@ CASE(test_engine_connects_at_once_when_the_clock_is_set)
     r->out->connect_err = 0;
     assert_int_equal(r->out->connects, 1);
     b->w.sim.wall_ms += INT64_C(400000000000);
-    relay_idle_ms(r, 5100); /* its safety poll */
+    /* The engine notices the clock change at its next periodic poll. */
+    relay_idle_ms(r, 5100);
     assert_int_equal(r->link->state, LINK_UP);
 }
 

@@ -11,7 +11,7 @@
 
 /* ---- opening ---- */
 
-CASE(test_engine_open_with_a_failing_port_fails_and_frees)
+CASE(test_open_fails_and_cleans_up_if_a_system_call_fails)
 {
     static const struct {
         enum sim_call call;
@@ -36,7 +36,7 @@ CASE(test_engine_open_with_a_failing_port_fails_and_frees)
     (void)bench_up(b);
 }
 
-CASE(test_engine_open_names_the_option_that_is_wrong)
+CASE(test_open_names_the_option_that_is_wrong)
 {
     struct postbag_fault why;
 
@@ -67,18 +67,18 @@ CASE(test_engine_open_names_the_option_that_is_wrong)
 
 /* If the inbox forgets a command before the broker does, a redelivery is
  * handled twice. */
-CASE(test_engine_open_warns_if_inbox_keep_is_below_the_session)
+CASE(test_open_warns_if_the_inbox_forgets_ids_before_the_broker)
 {
     b->r.options.inbox_keep_s = 604799;
     relay_open(&b->r);
-    /* There is no inbound transport, so there is no warning. */
+    /* Without an inbound transport, no commands arrive and no warning is needed. */
     assert_null(strstr(b->r.log, "inbox_keep_s"));
     relay_close(&b->r);
     relay_init(&b->r, &b->w);
     b->r.options.inbound = &fake_transport_new()->base;
     b->r.options.session_expiry_s = 30 * 86400;
     relay_open(&b->r);
-    /* The default is long enough. */
+    /* The default of inbox_keep_s is long enough even for a session of 30 days. */
     assert_null(strstr(b->r.log, "inbox_keep_s"));
     relay_close(&b->r);
     relay_init(&b->r, &b->w);
@@ -89,7 +89,7 @@ CASE(test_engine_open_warns_if_inbox_keep_is_below_the_session)
         "inbox_keep_s (604799) is less than session_expiry_s (604800)");
 }
 
-CASE(test_engine_open_of_an_unfit_database_is_refused)
+CASE(test_open_refuses_utf16_or_a_foreign_table_named_outbox)
 {
     static const struct {
         const char *sql;
@@ -112,7 +112,7 @@ CASE(test_engine_open_of_an_unfit_database_is_refused)
     }
 }
 
-CASE(test_engine_open_creates_the_file_and_its_tables)
+CASE(test_open_creates_the_file_and_its_tables)
 {
     struct tempdb fresh;
 
@@ -127,7 +127,8 @@ CASE(test_engine_open_creates_the_file_and_its_tables)
     tempdb_remove(&fresh);
 }
 
-/* The first open writes, because it stores the database's location. */
+/* Opens the database once and kills the relay.  The first open always writes,
+ * because it records which file and machine the database is on. */
 static void open_once(struct bench *b)
 {
     relay_open(&b->r);
@@ -135,7 +136,7 @@ static void open_once(struct bench *b)
     relay_init(&b->r, &b->w);
 }
 
-CASE(test_engine_open_again_writes_nothing)
+CASE(test_second_open_writes_nothing)
 {
     int64_t before;
 
@@ -148,7 +149,7 @@ CASE(test_engine_open_again_writes_nothing)
 
 /* A normal open takes no write lock, so a long transaction does not block
  * it. */
-CASE(test_engine_open_beside_a_long_transaction_does_not_wait)
+CASE(test_open_does_not_wait_for_a_long_write_transaction)
 {
     open_once(b);
     sql_run(b->w.t.app, "BEGIN IMMEDIATE");
@@ -157,7 +158,7 @@ CASE(test_engine_open_beside_a_long_transaction_does_not_wait)
     sql_run(b->w.t.app, "COMMIT");
 }
 
-CASE(test_engine_open_of_an_unknown_destination_is_refused)
+CASE(test_open_of_an_unknown_destination_is_refused)
 {
     struct postbag_fault why;
 
@@ -175,8 +176,8 @@ CASE(test_engine_open_of_an_unknown_destination_is_refused)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_dest"), 1);
 }
 
-/* Checks which topics a relay sends if it adds its destination after t1 and t2
- * were put. */
+/* Starts a relay that adds its destination after t1 and t2 were put, with `from` as
+ * the option dest_from.  Then puts u1, and checks which topics are sent. */
 static void assert_sends(struct bench *b, const char *from, const char *topics)
 {
     struct relay *r = &b->r;
@@ -191,19 +192,19 @@ static void assert_sends(struct bench *b, const char *from, const char *topics)
     assert_has(r->log, "destination cloud is new");
 }
 
-CASE(test_engine_open_adds_a_destination_from_oldest)
+CASE(test_new_destination_from_oldest_gets_the_existing_backlog)
 {
     assert_sends(b, "oldest", "t1 t2 u1");
 }
 
-CASE(test_engine_open_adds_a_destination_from_now)
+CASE(test_new_destination_from_now_gets_only_new_messages)
 {
     assert_sends(b, "now", "u1");
 }
 
 /* ---- events ---- */
 
-CASE(test_engine_events_wake_the_thread)
+CASE(test_transport_events_wake_the_engine_thread)
 {
     struct relay *r = bench_up(b);
     unsigned before;
@@ -217,7 +218,7 @@ CASE(test_engine_events_wake_the_thread)
     assert_int_equal(b->w.sim.calls[SIM_WAKE], before + 2);
 }
 
-CASE(test_engine_logs_more_send_results_than_sends)
+CASE(test_engine_logs_an_error_if_it_gets_more_results_than_sends)
 {
     struct relay *r;
 
@@ -230,7 +231,7 @@ CASE(test_engine_logs_more_send_results_than_sends)
     assert_int_equal(postbag__sender_status(r->sender).delivered, 0);
 }
 
-CASE(test_engine_counts_a_message_on_the_outbound_link)
+CASE(test_message_that_arrives_on_the_outbound_link_is_counted)
 {
     const struct postbag_frame f = {.topic = "t"};
     struct relay *r = bench_up(b);

@@ -85,7 +85,7 @@ static unsigned attempts_in(const struct relay *r, int64_t ms)
 
 /* ---- outages ---- */
 
-CASE(test_outage_of_a_day_reconnects_at_the_backoff_rate)
+CASE(test_relay_reconnects_at_the_backoff_rate_during_a_long_outage)
 {
     struct relay *r = &b->r;
     unsigned attempts;
@@ -107,7 +107,7 @@ CASE(test_outage_of_a_day_reconnects_at_the_backoff_rate)
 
 /* More than 60 messages are in flight when the outage begins. Connection
  * attempts then fail in all three ways. */
-CASE(test_outage_of_a_day_during_sending_loses_nothing)
+CASE(test_day_long_outage_during_sending_loses_no_message)
 {
     struct relay *r = bench_up(b);
 
@@ -146,7 +146,7 @@ static void boot_anew(struct bench *b, int is_orderly)
     relay_open(r);
 }
 
-CASE(test_outage_of_a_month_with_boots_at_1970_loses_nothing)
+CASE(test_month_long_outage_with_reboots_at_1970_loses_no_message)
 {
     struct relay *r = &b->r;
     unsigned connects = 0;
@@ -174,9 +174,9 @@ CASE(test_outage_of_a_month_with_boots_at_1970_loses_nothing)
     assert_int_equal(r->errors, 0);
 }
 
-/* Each day the link is up too briefly for a PUBACK, and later the power fails.
- * The link was lost before the power cut, so no attempt is counted. */
-CASE(test_outage_of_a_month_with_brief_links_counts_no_attempt)
+/* Each day the link is up too briefly for a PUBACK, and later the power fails.  The
+ * link was lost before the power cut, so the messages are not blamed for it. */
+CASE(test_brief_connections_during_an_outage_count_no_attempts)
 {
     struct relay *r = &b->r;
 

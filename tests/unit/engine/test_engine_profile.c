@@ -23,7 +23,7 @@ static int64_t tables(struct bench *b)
     return sql_get(b->w.t.app, "SELECT count(*) FROM sqlite_schema");
 }
 
-CASE(test_engine_profile_unknown_name_lists_the_known_ones)
+CASE(test_error_for_an_unknown_profile_lists_the_known_ones)
 {
     struct postbag_fault why;
     int64_t before = tables(b);
@@ -37,7 +37,7 @@ CASE(test_engine_profile_unknown_name_lists_the_known_ones)
         sql_get(b->w.t.app, "SELECT count(*) FROM outbox_dest"), 1);
 }
 
-CASE(test_engine_profile_window_above_the_profile_is_refused)
+CASE(test_window_above_the_limit_of_the_profile_is_refused)
 {
     struct postbag_fault why;
 
@@ -49,8 +49,7 @@ CASE(test_engine_profile_window_above_the_profile_is_refused)
     (void)bench_up(b);
 }
 
-/* The default options must be valid for every profile. */
-CASE(test_engine_profile_defaults_suit_every_profile)
+CASE(test_default_options_are_valid_for_every_profile)
 {
     static const char *const names[] = {
         "aws", "iothub", "eventgrid", "thingsboard", "any"};
@@ -66,7 +65,7 @@ CASE(test_engine_profile_defaults_suit_every_profile)
     }
 }
 
-CASE(test_engine_profile_with_one_connection_leaves_inbound_unused)
+CASE(test_single_connection_profile_ignores_the_inbound_transport)
 {
     struct fake_transport *inbound = fake_transport_new();
     unsigned destroyed = 0;
@@ -81,7 +80,7 @@ CASE(test_engine_profile_with_one_connection_leaves_inbound_unused)
     assert_int_equal(destroyed, 1);
 }
 
-CASE(test_engine_profile_is_checked_by_each_transport)
+CASE(test_each_transport_checks_the_profile)
 {
     struct postbag_fault why;
     struct fake_transport *inbound = fake_transport_new();
@@ -101,7 +100,7 @@ CASE(test_engine_profile_is_checked_by_each_transport)
         0);
 }
 
-CASE(test_engine_profile_refuses_two_links_with_one_client_id)
+CASE(test_two_links_with_the_same_client_id_are_refused)
 {
     struct postbag_fault why;
     struct fake_transport *inbound = fake_transport_new();
@@ -116,8 +115,9 @@ CASE(test_engine_profile_refuses_two_links_with_one_client_id)
     (void)bench_up(b);
 }
 
-/* The transport is from a program that was built before ops.check existed. */
-CASE(test_engine_profile_skips_the_check_of_an_older_transport)
+/* The transport comes from a program that was built before ops.check existed, so
+ * the engine must not call that function. */
+CASE(test_older_transport_is_not_asked_to_check_the_profile)
 {
     struct postbag_transport_ops older = *b->r.out->base.ops;
 
@@ -129,7 +129,7 @@ CASE(test_engine_profile_skips_the_check_of_an_older_transport)
     relay_close(&b->r);
 }
 
-CASE(test_engine_profile_without_a_profile_obeys_the_stored_one)
+CASE(test_stored_profile_applies_if_the_option_is_omitted)
 {
     struct postbag_fault why;
 

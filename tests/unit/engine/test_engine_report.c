@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_stats: the link, the lease, and commands. */
+/* Tests what postbag_stats reports about the link, the lease and commands. */
 #include "base/rfc3339.h"
 #include "desk.h"
 #include "postbag/stats.h"
@@ -14,7 +14,7 @@ static struct postbag_stats stats(struct desk *d)
     return s;
 }
 
-CASE(test_report_lost_links_are_counted_by_reason)
+CASE(test_lost_connections_are_counted_by_reason)
 {
     d->c.reconnect_cap_ms = 1000;
     open_it(d);
@@ -33,7 +33,7 @@ CASE(test_report_lost_links_are_counted_by_reason)
     assert_int_equal(stats(d).takeovers, 0);
 }
 
-CASE(test_report_lease_of_a_dead_owner_is_a_takeover)
+CASE(test_taking_the_lease_of_a_dead_relay_counts_as_a_takeover)
 {
     sql_run(d->t.app, "UPDATE outbox_dest SET owner = randomblob(16),"
                       " boot = randomblob(16), lease_until = 1");
@@ -57,7 +57,7 @@ static void command(struct desk *d, const char *id, const char *sent)
     assert_ok(postbag_work(d->p, &did));
 }
 
-CASE(test_report_command_latency_ignores_implausible_times)
+CASE(test_command_latency_ignores_implausible_send_times)
 {
     char sent[RFC3339_SIZE];
     struct postbag_stats s;
@@ -80,7 +80,7 @@ CASE(test_report_command_latency_ignores_implausible_times)
     assert_int_equal(s.command_sent_to_done.buckets[0], 0);
 }
 
-CASE(test_report_respects_an_older_callers_struct_size)
+CASE(test_stats_respect_the_struct_size_of_an_older_caller)
 {
     struct postbag_stats s = {.sent = 7, .nacks = 7};
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests when the health message is sent, and that it never harms outbox
- * rows. */
+/* Tests when the relay sends its periodic health message, and that this message
+ * never blocks outbox rows or gets them blamed for a disconnect. */
 #include "relay.h"
 #include "unit.h"
 
@@ -17,7 +17,7 @@ static struct relay *up(void **state, int auto_settle)
     return &b->r;
 }
 
-CASE(test_health_is_off_unless_it_has_a_topic)
+CASE(test_no_health_message_is_sent_without_a_health_topic)
 {
     struct relay *r = bench_up(*state);
 
@@ -26,7 +26,7 @@ CASE(test_health_is_off_unless_it_has_a_topic)
     assert_null(r->out->connect.will_topic);
 }
 
-CASE(test_health_is_sent_at_its_interval_without_a_commit)
+CASE(test_health_message_is_sent_periodically_without_a_commit)
 {
     struct relay *r = up(state, 1);
     uint32_t commits = r->e.db.commits;
@@ -38,7 +38,7 @@ CASE(test_health_is_sent_at_its_interval_without_a_commit)
     assert_int_equal(r->e.db.commits, commits);
 }
 
-CASE(test_health_changes_are_sent_early_but_rate_limited)
+CASE(test_health_changes_are_sent_early_but_at_a_limited_rate)
 {
     struct relay *r = up(state, 1);
 
@@ -51,7 +51,7 @@ CASE(test_health_changes_are_sent_early_but_rate_limited)
     assert_int_equal(fake_count(r->out, "h"), 3);
 }
 
-CASE(test_health_is_sent_on_each_new_connection)
+CASE(test_health_message_is_sent_on_each_new_connection)
 {
     struct relay *r = up(state, 1);
 
@@ -60,7 +60,7 @@ CASE(test_health_is_sent_on_each_new_connection)
     assert_string_equal(fake_topics(r->out, 0), "h h");
 }
 
-CASE(test_health_uses_only_the_next_free_window_slot)
+CASE(test_health_message_waits_for_a_free_slot_in_the_window)
 {
     struct bench *b = *state;
     struct relay *r;
@@ -78,7 +78,7 @@ CASE(test_health_uses_only_the_next_free_window_slot)
     assert_int_equal(r->out->most_in_flight, 1);
 }
 
-CASE(test_health_waits_behind_a_large_row_on_a_slow_link)
+CASE(test_health_message_waits_for_a_large_row_on_a_slow_link)
 {
     struct relay *r = up(state, 1);
 
@@ -93,7 +93,7 @@ CASE(test_health_waits_behind_a_large_row_on_a_slow_link)
     assert_int_equal(r->out->disconnects, 0);
 }
 
-CASE(test_health_that_ends_a_connection_blames_no_row)
+CASE(test_no_row_is_blamed_if_the_health_message_may_end_the_link)
 {
     struct relay *r = up(state, 0);
 
@@ -108,7 +108,7 @@ CASE(test_health_that_ends_a_connection_blames_no_row)
     assert_has(r->log, "the reason may be one of");
 }
 
-CASE(test_health_once_accepted_leaves_rows_under_suspicion)
+CASE(test_rows_are_blamed_again_once_a_health_message_was_accepted)
 {
     struct relay *r = up(state, 1);
 
@@ -122,7 +122,7 @@ CASE(test_health_once_accepted_leaves_rows_under_suspicion)
     assert_has(r->log, "the reason may be one of");
 }
 
-CASE(test_health_that_is_refused_is_tried_less_often)
+CASE(test_refused_health_message_is_retried_less_and_less_often)
 {
     struct bench *b = *state;
 
@@ -133,7 +133,7 @@ CASE(test_health_that_is_refused_is_tried_less_often)
     assert_has(b->r.log, "not accepted: not authorized; again in 2560 s");
 }
 
-CASE(test_health_that_is_never_answered_lets_rows_pass)
+CASE(test_unacknowledged_health_message_does_not_block_rows)
 {
     struct relay *r = up(state, 0);
 
@@ -146,7 +146,7 @@ CASE(test_health_that_is_never_answered_lets_rows_pass)
     assert_string_equal(fake_topics(r->out, 0), "h t1 t2");
 }
 
-CASE(test_health_that_is_too_large_lets_rows_pass)
+CASE(test_oversized_health_message_does_not_block_rows)
 {
     struct bench *b = *state;
 
@@ -156,7 +156,7 @@ CASE(test_health_that_is_too_large_lets_rows_pass)
     assert_string_equal(fake_topics(up(state, 1)->out, 0), "t1");
 }
 
-CASE(test_health_clean_stop_triggers_the_will)
+CASE(test_clean_stop_triggers_the_last_will_on_the_health_topic)
 {
     struct relay *r = up(state, 1);
 
@@ -165,7 +165,7 @@ CASE(test_health_clean_stop_triggers_the_will)
     assert_int_equal(r->out->aborts, 1);
 }
 
-CASE(test_health_replaced_relay_does_not_trigger_the_will)
+CASE(test_relay_that_lost_its_lease_does_not_trigger_the_last_will)
 {
     struct relay *r = up(state, 1);
 
@@ -176,7 +176,7 @@ CASE(test_health_replaced_relay_does_not_trigger_the_will)
     assert_int_equal(r->out->aborts, 0);
 }
 
-CASE(test_health_topic_that_breaks_the_profile_is_refused)
+CASE(test_health_topic_that_violates_the_profile_is_refused)
 {
     struct relay *r = &((struct bench *)*state)->r;
     struct postbag_fault why;
@@ -188,11 +188,12 @@ CASE(test_health_topic_that_breaks_the_profile_is_refused)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_health_reports_when_bulk_starts_to_wait)
+    test_health_message_is_sent_when_bulk_hours_end)
 {
     struct relay *r;
 
-    b->r.options.bulk_hours = "07:00-08:01"; /* it is 08:00 */
+    /* The simulated time is 08:00, so bulk must wait in a minute. */
+    b->r.options.bulk_hours = "07:00-08:01";
     b->r.options.health_topic = "h";
     b->r.out->auto_settle = 1;
     r = bench_up(b);

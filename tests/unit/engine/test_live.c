@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the contents of the live state file, and how often it is written. */
+/* Tests the contents of the live state file, in which a running relay shows its
+ * status, and how often that file is written. */
 #include "engine/live.h"
 
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
 struct world {
-    struct tempdb t; /* Only its folder is used. */
+    struct tempdb t; /* Only the temporary folder is used, not the database. */
     struct sim_port sim;
     struct live live;
     struct live_facts facts;
@@ -79,7 +80,7 @@ static const char *content(const struct world *w)
 
 /* ---- contents ---- */
 
-CASE(test_live_file_contains_every_field)
+CASE(test_file_contains_every_field)
 {
     w->facts = (struct live_facts){
         .is_owner = 1,
@@ -122,14 +123,14 @@ CASE(test_live_file_contains_every_field)
                            "put_to_puback=16 0 2 0 0 0 0 0 0 0 0 0 0\n");
 }
 
-CASE(test_live_role_without_the_lease_is_standby)
+CASE(test_role_without_the_lease_is_standby)
 {
     w->facts.is_owner = 0;
     step(w);
     assert_has(content(w), "\nrole=standby\n");
 }
 
-CASE(test_live_largest_values_fit)
+CASE(test_largest_values_fit_in_the_file)
 {
     char error[280]; /* as long as a link's error text */
 
@@ -165,7 +166,7 @@ CASE(test_live_largest_values_fit)
 }
 
 /* 50 messages in 10 s are 5 per second, even if the counter wraps. */
-CASE(test_live_rate_is_that_of_the_last_ten_seconds)
+CASE(test_delivery_rate_covers_the_last_ten_seconds)
 {
     w->facts.stats.delivered = UINT32_MAX - 10;
     step(w);
@@ -175,7 +176,7 @@ CASE(test_live_rate_is_that_of_the_last_ten_seconds)
     assert_has(content(w), "\nrate_delivered_milli=5000\n");
 }
 
-CASE(test_live_rate_of_a_silent_relay_falls_to_zero)
+CASE(test_delivery_rate_falls_to_zero_when_nothing_is_delivered)
 {
     step(w);
     w->facts.stats.delivered = 50;
@@ -188,11 +189,12 @@ CASE(test_live_rate_of_a_silent_relay_falls_to_zero)
 
 /* ---- write frequency ---- */
 
-CASE(test_live_unchanged_facts_are_not_written_again)
+CASE(test_unchanged_state_is_not_written_again)
 {
     step(w);
     sim_pass_ms(&w->sim, 10000);
-    step(w); /* the rate is known now */
+    step(
+        w); /* this write adds the delivery rate, which takes 10 s to measure */
     w->sim.calls[SIM_REPLACE_FILE] = 0;
     for (int i = 0; i < 100; i++) {
         sim_pass_ms(&w->sim, 1000);
@@ -201,7 +203,7 @@ CASE(test_live_unchanged_facts_are_not_written_again)
     assert_int_equal(writes(w), 0);
 }
 
-CASE(test_live_facts_that_change_are_written_once_a_second)
+CASE(test_changing_state_is_written_once_a_second)
 {
     for (int i = 0; i < 1000; i++) {
         w->facts.stats.delivered++;
@@ -211,8 +213,9 @@ CASE(test_live_facts_that_change_are_written_once_a_second)
     assert_int_equal(writes(w), 10);
 }
 
-/* Without a deadline, the next step might come much later. */
-CASE(test_live_change_within_a_second_sets_a_deadline)
+/* A change within a second of the last write is not written at once.  The deadline
+ * wakes the engine to write it, or the file could stay stale for long. */
+CASE(test_change_soon_after_a_write_is_written_a_second_after_it)
 {
     int64_t deadline;
 
@@ -227,7 +230,7 @@ CASE(test_live_change_within_a_second_sets_a_deadline)
     assert_has(content(w), "\nlink=down\n");
 }
 
-CASE(test_live_has_no_deadline_when_the_file_is_current)
+CASE(test_no_wake_up_is_planned_when_the_file_is_up_to_date)
 {
     step(w);
     sim_pass_ms(&w->sim, 1000);
@@ -238,7 +241,7 @@ CASE(test_live_has_no_deadline_when_the_file_is_current)
 
 /* ---- write errors ---- */
 
-CASE(test_live_error_is_logged_once_and_pauses_for_a_minute)
+CASE(test_write_error_is_logged_once_and_stops_writes_for_a_minute)
 {
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     for (int i = 0; i < 60; i++) {
@@ -250,7 +253,7 @@ CASE(test_live_error_is_logged_once_and_pauses_for_a_minute)
     assert_int_equal(w->warnings, 1);
 }
 
-CASE(test_live_write_is_retried_after_a_minute)
+CASE(test_failed_write_is_retried_after_a_minute)
 {
     w->sim.fails[SIM_REPLACE_FILE] = POSTBAG_EIO;
     step(w);
@@ -265,7 +268,7 @@ CASE(test_live_write_is_retried_after_a_minute)
 
 /* ---- open ---- */
 
-CASE(test_live_run_dir_none_writes_nothing)
+CASE(test_no_file_is_written_if_run_dir_is_none)
 {
     assert_ok(postbag__live_open(
         &w->live, &w->sim.port, "none", "/data/gw.db", "main"));
@@ -275,7 +278,7 @@ CASE(test_live_run_dir_none_writes_nothing)
         postbag__live_deadline(&w->live, w->sim.mono_us), INT64_MAX);
 }
 
-CASE(test_live_path_that_is_too_long_is_refused)
+CASE(test_path_that_is_too_long_is_refused)
 {
     char run_dir[400];
 
@@ -286,7 +289,7 @@ CASE(test_live_path_that_is_too_long_is_refused)
         POSTBAG_ETOOBIG);
 }
 
-CASE(test_live_boot_id_that_cannot_be_read_is_an_error)
+CASE(test_open_fails_if_the_boot_id_cannot_be_read)
 {
     w->sim.fails[SIM_BOOT_ID] = POSTBAG_EIO;
     assert_int_equal(postbag__live_open(

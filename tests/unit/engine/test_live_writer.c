@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Messages leave while the write of the live state hangs.  Real threads; the
- * hanging file system is a mock of the port's replace_file. */
+/* Tests that messages are still sent while a write of the relay's status file (the
+ * live state) hangs.  The threads are real.  A mock of replace_file hangs. */
 #include <stdatomic.h>
 #include <time.h>
 
@@ -25,7 +25,7 @@ static int hang(void *ctx, const char *path, const void *buf, size_t len)
 }
 
 CASE_OF(set_up, tear_down, struct desk *d,
-    test_hanging_live_state_stops_no_delivery)
+    test_delivery_continues_while_writing_the_live_state_hangs)
 {
     int64_t sent;
 

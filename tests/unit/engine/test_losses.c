@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Stored counts of losses, their alarm, and findings in the health message. */
+/* Tests the stored counts of lost messages, the alarm that a loss raises, and how
+ * the health message reports both. */
 #include "relay.h"
 #include "unit.h"
 
@@ -47,7 +48,7 @@ static void pass(struct relay *r, int64_t ms)
     relay_run_ms(r, 6000);
 }
 
-CASE(test_the_alarm_survives_a_reboot_and_ends_after_a_day)
+CASE(test_loss_alarm_survives_a_reboot_and_ends_after_a_day)
 {
     struct relay *r = up(b);
     uint32_t commits;
@@ -69,7 +70,7 @@ CASE(test_the_alarm_survives_a_reboot_and_ends_after_a_day)
     assert_null(strstr(health(r), ALARM));
 }
 
-CASE(test_the_alarm_ends_despite_power_cuts_without_a_clock)
+CASE(test_loss_alarm_ends_despite_power_cuts_and_an_unset_clock)
 {
     struct relay *r = up(b);
     int hours = 0;
@@ -84,7 +85,7 @@ CASE(test_the_alarm_ends_despite_power_cuts_without_a_clock)
     assert_in_range(hours, 24, 48);
 }
 
-CASE(test_losses_are_saved_in_batches_and_at_a_stop)
+CASE(test_loss_counts_are_saved_in_batches_and_at_a_stop)
 {
     struct relay *r = up(b);
     uint32_t commits = r->e.db.commits;
@@ -99,7 +100,7 @@ CASE(test_losses_are_saved_in_batches_and_at_a_stop)
     assert_has(health(up(b)), "\"losses\":{\"forward_lost\":600}");
 }
 
-CASE(test_a_malformed_record_is_replaced)
+CASE(test_malformed_stored_loss_counts_are_replaced)
 {
     struct relay *r = up(b);
 
@@ -110,7 +111,7 @@ CASE(test_a_malformed_record_is_replaced)
     assert_has(health(r), "\"losses\":{\"forward_lost\":1}");
 }
 
-CASE(test_a_new_finding_does_not_wait_for_the_interval)
+CASE(test_new_problem_sends_a_health_message_before_the_interval)
 {
     struct relay *r = up(b);
 

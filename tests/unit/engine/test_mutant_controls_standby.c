@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Two relays share one database. The relay without the lease sends nothing and
- * does not write the live state. */
+/* Two relays share one database.  The relay without the lease sends nothing, and
+ * does not write the status file (the live state). */
 #include <sqlite3.h>
 #include <stdlib.h>
 
@@ -58,7 +58,7 @@ static void read_file(const char *path, char *out, size_t size)
     (void)fclose(f);
 }
 
-CASE(test_standby_leaves_the_live_state_to_the_owner)
+CASE(test_standby_does_not_write_the_live_state_file)
 {
     char before[2000];
     char after[2000];
@@ -74,9 +74,10 @@ CASE(test_standby_leaves_the_live_state_to_the_owner)
     assert_string_equal(after, before);
 }
 
-/* The owner's reservation would let it send without a write. So after its
- * deadline it checks before each send that it still holds the lease. */
-CASE(test_overdue_owner_with_a_reservation_sends_nothing)
+/* The owner has already reserved further seqs, so it could send without a write
+ * that would reveal the takeover.  Once its lease has run out, it must therefore
+ * check before each send that it still holds the lease. */
+CASE(test_replaced_relay_does_not_send_even_its_reserved_rows)
 {
     relay_put(&p->owner, "t", 1);
     relay_run_ms(&p->owner, 100);

@@ -91,7 +91,8 @@ static int see_finding(
     return 0;
 }
 
-/* Checks that a call that failed has stored the error code that it returned. */
+/* If the call failed, checks that postbag_admin_fault reports the same error code
+ * that the call returned. */
 static void check_fault(struct postbag_admin *a, int err, const char *call)
 {
     const struct postbag_fault *fault = postbag_admin_fault(a);
@@ -230,7 +231,7 @@ static void live_once(uint64_t seed)
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
-PLAIN_CASE(test_no_statement_relay_delivers_once_sqlite_works)
+PLAIN_CASE(test_relay_delivers_all_after_random_sql_failures_end)
 {
     run_lives("F16_statements", 15, live_once);
 }
@@ -252,7 +253,8 @@ static void run_backlog(struct relay *r, int reason, int seconds)
 {
     r->out->reason = reason;
     for (int i = 0; i < seconds; i++) {
-        r->out->count = 0; /* or the mock's record overflows */
+        /* Empty the mock's list of sent messages, or it would overflow. */
+        r->out->count = 0;
         relay_run_ms(r, 1000);
     }
 }
@@ -289,7 +291,7 @@ static void live_refused(uint64_t seed)
     assert_int_equal(bench_tear_down((void **)&b), 0);
 }
 
-PLAIN_CASE(test_no_statement_refused_backlog_arrives)
+PLAIN_CASE(test_refused_backlog_is_delivered_despite_random_sql_failures)
 {
     run_lives("F16_statements", 15, live_refused);
 }

@@ -13,10 +13,10 @@
 
 enum { DENIED = 0x87 };
 
-/* ---- the sweep of expired held rows ---- */
+/* ---- deleting held rows that have expired ---- */
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_sweep_that_fails_ends_its_transaction)
+    test_failed_drop_of_expired_held_rows_ends_its_transaction)
 {
     struct relay *r;
 
@@ -47,14 +47,14 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
         "1|1|1|ttl");
 }
 
-/* ---- a deferred command that waits for the arriving one ---- */
+/* ---- an arriving command releases the next version of its key ---- */
 
 static int64_t stored(struct inbox_world *w)
 {
     return temp_db_get(&w->t, "SELECT count(*) FROM inbox");
 }
 
-CASE(test_command_is_refused_if_releasing_its_successor_fails)
+CASE(test_command_is_refused_if_releasing_the_next_version_fails)
 {
     static const struct order_rules defer = {
         .gap = ORDER_DEFER, .defer_ms = 1000, .defer_rows = 3};
@@ -75,7 +75,7 @@ CASE(test_command_is_refused_if_releasing_its_successor_fails)
         postbag__receiver_accept(w->receiver, w->generation, &f), POSTBAG_EIO);
     assert_null(fails_in);
     assert_int_equal(stored(w), 2);
-    w->generation++; /* the connection ended; the broker sends it again */
+    w->generation++; /* the broker redelivers the command on a new connection */
     assert_ok(postbag__receiver_accept(w->receiver, w->generation, &f));
     work(w);
     assert_int_equal(told_count, 3);
@@ -131,7 +131,8 @@ CASE(test_purge_of_the_inbox_is_atomic)
         if (failures == 0) {
             assert_ok(err);
             assert_int_equal(deleted, 15);
-            assert_true(nth > 10); /* The purge runs at least 10 statements. */
+            /* So at least 10 statements of the purge have failed in turn. */
+            assert_true(nth > 10);
             break;
         }
         assert_int_equal(err, POSTBAG_EIO);
@@ -143,7 +144,8 @@ CASE(test_purge_of_the_inbox_is_atomic)
 
 /* ---- preallocating files ---- */
 
-/* The cleanup fails too, because the filler table does not exist. */
+/* Creating the table outbox_filler fails with ENOMEM.  The cleanup then fails too,
+ * because that table does not exist. */
 PLAIN_CASE(test_prepare_returns_the_first_of_two_errors)
 {
     struct tempdb t;

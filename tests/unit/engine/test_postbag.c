@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The public handle: opening, stepping, commands, threads, stopping. */
+/* Tests the public functions of struct postbag: opening, stepping, commands,
+ * threads and stopping. */
 #include <time.h>
 
 #include "desk.h"
@@ -9,7 +10,7 @@
 
 /* ---- opening ---- */
 
-CASE(test_postbag_open_that_fails_destroys_the_transports)
+CASE(test_open_with_a_bad_option_destroys_the_transports)
 {
     struct postbag_fault why;
 
@@ -21,7 +22,7 @@ CASE(test_postbag_open_that_fails_destroys_the_transports)
     assert_int_equal(d->destroyed, 2);
 }
 
-CASE(test_postbag_open_that_fails_late_destroys_the_transports)
+CASE(test_open_with_unfit_storage_destroys_the_transports)
 {
     struct postbag_fault why;
 
@@ -32,7 +33,7 @@ CASE(test_postbag_open_that_fails_late_destroys_the_transports)
     assert_int_equal(d->destroyed, 2);
 }
 
-CASE(test_postbag_open_without_arguments_is_refused)
+CASE(test_null_arguments_are_refused_or_ignored)
 {
     assert_int_equal(postbag_open(&d->p, NULL, NULL), POSTBAG_EINVAL);
     assert_null(d->p);
@@ -52,18 +53,20 @@ CASE(test_postbag_open_without_arguments_is_refused)
 
 /* ---- stepping ---- */
 
-CASE(test_postbag_step_relays_without_a_thread)
+CASE(test_step_delivers_messages_without_a_thread)
 {
     open_it(d);
     put(d);
-    assert_int_equal(d->out->connects, 0); /* nothing before the first step */
+    /* The engine does not connect before the first step. */
+    assert_int_equal(d->out->connects, 0);
     step_ms(d, 2000);
     assert_int_equal(d->out->count, 1);
     assert_int_equal(cursor(d), 1);
-    assert_int_equal(postbag_start(d->p), POSTBAG_ESTATE); /* no threads */
+    /* The simulated port has no threads. */
+    assert_int_equal(postbag_start(d->p), POSTBAG_ESTATE);
 }
 
-CASE(test_postbag_step_and_work_require_an_output_pointer)
+CASE(test_step_and_work_require_an_output_pointer)
 {
     int did = 1;
 
@@ -78,7 +81,7 @@ CASE(test_postbag_step_and_work_require_an_output_pointer)
 }
 
 /* If next_us were not set, the caller would retry in a busy loop. */
-CASE(test_postbag_step_sets_a_retry_time_after_an_io_error)
+CASE(test_step_sets_a_retry_time_after_an_io_error)
 {
     int64_t next_us = 0;
 
@@ -92,7 +95,7 @@ CASE(test_postbag_step_sets_a_retry_time_after_an_io_error)
     assert_ok(postbag_step(d->p, &next_us));
 }
 
-CASE(test_postbag_stop_waits_for_pubacks_and_gives_up)
+CASE(test_stop_waits_for_pubacks_until_its_timeout)
 {
     int64_t before;
 
@@ -110,7 +113,7 @@ CASE(test_postbag_stop_waits_for_pubacks_and_gives_up)
     assert_int_equal(d->out->aborts, 0);
 }
 
-CASE(test_postbag_stop_with_all_settled_saves_at_once)
+CASE(test_stop_returns_at_once_if_all_messages_are_settled)
 {
     int64_t before;
 
@@ -124,7 +127,7 @@ CASE(test_postbag_stop_with_all_settled_saves_at_once)
     assert_true(d->sim.mono_us - before < 200 * 1000);
 }
 
-CASE(test_postbag_close_without_a_stop_loses_nothing)
+CASE(test_close_without_a_stop_loses_no_message)
 {
     open_it(d);
     put(d);
@@ -141,7 +144,7 @@ CASE(test_postbag_close_without_a_stop_loses_nothing)
     assert_int_equal(cursor(d), 1);
 }
 
-CASE(test_postbag_wake_signals_the_port)
+CASE(test_wake_calls_the_wake_function_of_the_port)
 {
     open_it(d);
     postbag_wake(d->p);
@@ -150,13 +153,13 @@ CASE(test_postbag_wake_signals_the_port)
 
 /* ---- commands ---- */
 
-CASE(test_postbag_on_needs_an_inbound_transport)
+CASE(test_handler_cannot_be_added_without_an_inbound_transport)
 {
     open_it(d);
     assert_int_equal(postbag_on(d->p, "a", "cmd/#", handle, d), POSTBAG_ESTATE);
 }
 
-CASE(test_postbag_on_is_refused_after_the_first_step)
+CASE(test_handler_cannot_be_added_after_the_first_step)
 {
     int64_t next_us;
 
@@ -169,7 +172,7 @@ CASE(test_postbag_on_is_refused_after_the_first_step)
     assert_int_equal(postbag_on(d->p, "b", "cmd/#", handle, d), POSTBAG_ESTATE);
 }
 
-CASE(test_postbag_command_is_stored_then_handled_once)
+CASE(test_command_is_stored_then_handled_once)
 {
     const struct postbag_property id = {"id", "1"};
     const struct postbag_frame f = {.topic = "cmd/a",
@@ -195,7 +198,7 @@ CASE(test_postbag_command_is_stored_then_handled_once)
     assert_int_equal(d->handled, 1);
 }
 
-CASE(test_postbag_step_sets_a_retry_time_when_out_of_memory)
+CASE(test_step_sets_a_retry_time_when_out_of_memory)
 {
     int64_t next_us = -1;
 
@@ -219,7 +222,7 @@ static enum postbag_outcome note_slow(
     return POSTBAG_DONE;
 }
 
-CASE(test_postbag_slow_part_runs_before_its_handler)
+CASE(test_slow_callback_runs_before_the_handler_of_a_command)
 {
     const struct postbag_frame f = {.topic = "cmd/a"};
     int did = 0;
@@ -252,7 +255,7 @@ static void wait_for_cursor(struct desk *d, int64_t seq)
     assert_int_equal(cursor(d), seq);
 }
 
-CASE(test_postbag_thread_relays_what_a_writer_commits)
+CASE(test_relay_thread_delivers_what_a_writer_commits)
 {
     struct postbag_writer_config wc = {
         .struct_size = sizeof(wc), .db = d->t.app, .port = &d->port};
@@ -280,7 +283,7 @@ CASE(test_postbag_thread_relays_what_a_writer_commits)
     postbag_writer_close(w);
 }
 
-CASE(test_postbag_starts_again_after_a_stop)
+CASE(test_engine_starts_again_after_a_stop)
 {
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
@@ -305,7 +308,7 @@ static int no_thread(void *ctx, struct postbag_thread **out, const char *name,
     return POSTBAG_EIO;
 }
 
-CASE(test_postbag_start_without_a_thread_can_be_repeated)
+CASE(test_start_can_be_retried_if_no_thread_could_be_created)
 {
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;
@@ -318,7 +321,7 @@ CASE(test_postbag_start_without_a_thread_can_be_repeated)
     wait_for_cursor(d, 1);
 }
 
-CASE(test_postbag_close_ends_a_running_thread)
+CASE(test_close_ends_a_running_thread)
 {
     d->c.port = &d->port;
     d->c.ack_delay_ms = 1;

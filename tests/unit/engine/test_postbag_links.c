@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the public handle with two links. Hints and reconnects apply to
- * both. */
+/* Tests struct postbag with an outbound and an inbound link.  Both links obey
+ * postbag_link_hint and postbag_reconnect. */
 #include "desk.h"
 #include "postbag/bulk.h"
 #include "postbag/stats.h"
@@ -11,7 +11,7 @@
 
 /* ---- inbound ---- */
 
-CASE(test_postbag_failed_subscription_is_tried_again)
+CASE(test_failed_subscription_is_tried_again)
 {
     add_inbound(d);
     d->in->subscribe_err = POSTBAG_ELINK;
@@ -24,7 +24,7 @@ CASE(test_postbag_failed_subscription_is_tried_again)
 }
 
 /* Without a SUBACK the link would stay up, but never receive a command. */
-CASE(test_postbag_missing_suback_causes_a_reconnect)
+CASE(test_missing_suback_causes_a_reconnect)
 {
     add_inbound(d);
     d->in->is_suback_kept_back = 1;
@@ -42,7 +42,7 @@ CASE(test_postbag_missing_suback_causes_a_reconnect)
 }
 
 /* If the session has many queued commands, they arrive before the SUBACK. */
-CASE(test_postbag_suback_wait_is_extended_while_commands_arrive)
+CASE(test_suback_wait_is_extended_while_commands_arrive)
 {
     char payload[] = "x";
 
@@ -81,7 +81,7 @@ static const char *live_state(const struct desk *d)
     return text;
 }
 
-CASE(test_postbag_live_state_shows_a_link_that_is_subscribing)
+CASE(test_live_state_shows_a_link_that_is_subscribing)
 {
     add_inbound(d);
     d->c.run_dir = d->t.folder;
@@ -95,23 +95,24 @@ CASE(test_postbag_live_state_shows_a_link_that_is_subscribing)
     assert_has(live_state(d), "\ninbound=up\n");
 }
 
-/* A connection without a SUBACK never counts as stable, however long it
- * lasts. */
-CASE(test_postbag_missing_subacks_increase_the_backoff)
+/* A connection without a SUBACK never counts as stable, however long it lasts.  So
+ * it does not reset the backoff. */
+CASE(test_missing_subacks_increase_the_backoff)
 {
     add_inbound(d);
     d->in->is_suback_kept_back = 1;
     d->c.stable_ms = 2000;
     d->c.ack_timeout_ms = 5000;
-    d->sim.random_byte = 0xff; /* the longest waits: 1, 2, 4, ... s */
+    /* Always draw the longest backoff: 1 s, 2 s, 4 s and so on. */
+    d->sim.random_byte = 0xff;
     open_with_commands(d);
     step_ms(d, 600 * 1000);
     assert_in_range(d->in->connects, 3, 20);
 }
 
-/* Otherwise an inbound link that breaks once a day would wait longer each
- * day. */
-CASE(test_postbag_inbound_backoff_restarts_without_commands)
+/* A stable connection resets the backoff even if no command arrived on it.  If not,
+ * an inbound link that breaks once a day would wait longer each day. */
+CASE(test_inbound_backoff_is_reset_even_if_no_command_arrived)
 {
     add_inbound(d);
     open_with_commands(d);
@@ -139,7 +140,7 @@ static void lose_both(struct desk *d)
     d->out->connect_err = d->in->connect_err = 0;
 }
 
-CASE(test_postbag_hint_that_the_network_is_back_connects_both)
+CASE(test_network_up_hint_connects_both_links_at_once)
 {
     lose_both(d);
     postbag_link_hint(d->p, 1);
@@ -148,17 +149,18 @@ CASE(test_postbag_hint_that_the_network_is_back_connects_both)
     assert_true(d->out->is_up && d->in->is_up);
 }
 
-CASE(test_postbag_hint_that_the_network_is_gone_holds_both)
+CASE(test_network_down_hint_delays_both_links)
 {
     lose_both(d);
     postbag_link_hint(d->p, 0);
-    step_ms(d, 299 * 1000); /* Their backoffs have ended by now. */
+    /* Without the hint, both links would have retried by now. */
+    step_ms(d, 299 * 1000);
     assert_int_equal(d->out->connects + d->in->connects, 2);
     step_ms(d, 2 * 1000);
     assert_true(d->out->is_up && d->in->is_up);
 }
 
-CASE(test_postbag_reconnect_replaces_both_connections)
+CASE(test_reconnect_replaces_both_connections)
 {
     add_inbound(d);
     open_with_commands(d);
@@ -173,7 +175,8 @@ CASE(test_postbag_reconnect_replaces_both_connections)
     put(d);
     step_ms(d, 1000);
     assert_int_equal(d->in->connects, 2);
-    assert_int_equal(d->out->disconnects, 0); /* waits for the PUBACK */
+    /* The outbound link first waits for the PUBACK. */
+    assert_int_equal(d->out->disconnects, 0);
     assert_int_equal(d->out->count, 1);
     d->out->auto_settle = 1;
     (void)fake_settle_all(d->out, 0);
@@ -185,7 +188,7 @@ CASE(test_postbag_reconnect_replaces_both_connections)
     assert_int_equal(cursor(d), 2);
 }
 
-CASE(test_postbag_inbound_link_goes_back_to_the_first_server)
+CASE(test_inbound_link_goes_back_to_the_first_server)
 {
     add_inbound(d);
     d->in->servers = 2;
@@ -202,7 +205,7 @@ CASE(test_postbag_inbound_link_goes_back_to_the_first_server)
     assert_int_equal(d->in->subscribes, 2);
 }
 
-CASE(test_postbag_allow_bulk_overrides_bulk_hours)
+CASE(test_allow_bulk_overrides_bulk_hours)
 {
     struct postbag_stats s = {.struct_size = sizeof(s)};
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_on_versions sets the rules of one consumer. The other consumers
- * follow the options. */
+/* postbag_on_versions sets how one consumer treats commands whose version is
+ * skipped, repeated or older.  The other consumers follow the options. */
 #include "postbag/versions.h"
 
 #include "desk.h"
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct desk *d, name)
 
-/* Opens with two consumers, a and b, of the same commands. */
+/* Opens the engine with two consumers, "a" and "b", that get the same commands. */
 static void open_two(struct desk *d)
 {
     add_inbound(d);
@@ -51,7 +51,7 @@ static void expect_states(
         states);
 }
 
-CASE(test_postbag_versions_apply_to_one_consumer)
+CASE(test_version_rules_apply_to_only_one_consumer)
 {
     open_two(d);
     assert_ok(set_rules(d, "b",
@@ -62,8 +62,9 @@ CASE(test_postbag_versions_apply_to_one_consumer)
     expect_states(d, "b", "due dead dead deferred");
 }
 
-/* When b's deferred commands time out, the worker also applies b's rules. */
-CASE(test_postbag_versions_also_apply_after_a_deferral)
+/* Consumer "b" defers both commands of version 3, because version 2 is missing.
+ * When that wait times out, its rule against repeats must still apply. */
+CASE(test_version_rules_also_apply_to_deferred_commands)
 {
     int did = 1;
 
@@ -79,7 +80,7 @@ CASE(test_postbag_versions_also_apply_after_a_deferral)
     expect_states(d, "b", "done done dead");
 }
 
-CASE(test_postbag_versions_omitted_rules_use_the_options)
+CASE(test_omitted_version_rules_come_from_the_options)
 {
     d->c.version_repeat = "refuse";
     d->c.version_back = "refuse";
@@ -91,7 +92,7 @@ CASE(test_postbag_versions_omitted_rules_use_the_options)
     expect_states(d, "b", "due dead due due");
 }
 
-CASE(test_postbag_versions_the_last_call_counts)
+CASE(test_later_version_rules_replace_earlier_ones)
 {
     open_two(d);
     assert_ok(
@@ -102,7 +103,7 @@ CASE(test_postbag_versions_the_last_call_counts)
     expect_states(d, "b", "due due dead");
 }
 
-CASE(test_postbag_versions_refuses_invalid_arguments)
+CASE(test_invalid_version_rules_are_refused)
 {
     const struct postbag_version_rules none = {.struct_size = 0};
     struct postbag_version_rules good = {.struct_size = sizeof(good)};

@@ -56,7 +56,8 @@ static void open_single(struct desk *d)
     wait_up(d);
 }
 
-/* Nothing handles commands here, so these stay open. */
+/* Opens the engine and fills the inbox to its limit of `rows` commands.  No handler
+ * runs here, so the commands keep their places. */
 static void fill_inbox(struct desk *d, unsigned rows)
 {
     char payload[32];
@@ -86,12 +87,12 @@ static void assert_full_window(struct desk *d)
     assert_int_equal(sql_get(d->t.app, "SELECT count(*) FROM outbox_held"), 0);
 }
 
-CASE(test_single_full_inbox_does_not_block_sending)
+CASE(test_full_inbox_does_not_block_sending)
 {
     let_withhold(d);
     fill_inbox(d, 4);
     assert_ok(deliver(d, "{\"id\":\"late\"}"));
-    /* A duplicate's PUBACK is withheld too. */
+    /* While the inbox is full, the PUBACK of a duplicate is withheld too. */
     assert_ok(deliver(d, "{\"id\":\"0\"}"));
     assert_int_equal(withheld, 2);
     put(d);
@@ -105,7 +106,7 @@ CASE(test_single_full_inbox_does_not_block_sending)
     assert_int_equal(withheld, 2);
 }
 
-CASE(test_single_nearly_full_inbox_waits_for_more_room)
+CASE(test_reconnect_for_redelivery_waits_until_the_inbox_has_room)
 {
     let_withhold(d);
     fill_inbox(d, 4);
@@ -131,8 +132,9 @@ static int64_t log_rows(struct desk *d)
     return sql_get(d->t.app, "SELECT count(*) FROM outbox");
 }
 
-/* A command is refused because the disk is full, and its redelivery is pending.
- * Meanwhile enough rows are delivered to make a purge due. */
+/* Refuses a command because the disk is full, and reconnects so that the broker can
+ * redeliver it.  Then delivers many rows, and checks that they are not purged while
+ * that redelivery is awaited. */
 static void drain_during_redelivery(struct desk *d)
 {
     let_withhold(d);
@@ -152,7 +154,7 @@ static void drain_during_redelivery(struct desk *d)
     assert_int_equal(log_rows(d), DRAINED);
 }
 
-CASE(test_single_purge_waits_for_a_pending_redelivery)
+CASE(test_purge_waits_until_a_refused_command_is_redelivered)
 {
     drain_during_redelivery(d);
     assert_ok(deliver(d, large_command()));
@@ -161,14 +163,14 @@ CASE(test_single_purge_waits_for_a_pending_redelivery)
     assert_true(log_rows(d) < DRAINED);
 }
 
-CASE(test_single_purge_resumes_if_no_command_comes)
+CASE(test_purge_resumes_if_no_command_is_redelivered)
 {
     drain_during_redelivery(d);
     step_ms(d, 30 * 1000);
     assert_true(log_rows(d) < DRAINED);
 }
 
-CASE(test_single_refusing_by_disconnect_blames_no_message)
+CASE(test_disconnect_to_refuse_a_command_makes_no_message_a_suspect)
 {
     d->out->auto_settle = 0;
     fill_inbox(d, 1);
@@ -181,7 +183,7 @@ CASE(test_single_refusing_by_disconnect_blames_no_message)
     }
 }
 
-CASE(test_single_disconnect_over_a_filter_blames_no_message)
+CASE(test_disconnect_before_the_suback_makes_no_message_a_suspect)
 {
     d->out->auto_settle = 0;
     d->out->is_suback_kept_back = 1;
@@ -197,9 +199,9 @@ CASE(test_single_disconnect_over_a_filter_blames_no_message)
     assert_full_window(d);
 }
 
-/* This is the control for the two tests above: here a message does become a
- * suspect. */
-CASE(test_single_suspects_a_message_while_a_command_waits)
+/* An unexplained disconnect still makes a message a suspect, even while a command's
+ * PUBACK is withheld.  A suspect is sent alone. */
+CASE(test_message_can_become_a_suspect_while_a_puback_is_withheld)
 {
     let_withhold(d);
     d->out->auto_settle = 0;
@@ -215,7 +217,7 @@ CASE(test_single_suspects_a_message_while_a_command_waits)
     assert_int_equal(d->out->in_flight, 1);
 }
 
-CASE(test_single_profile_keeps_inbound_of_another_device)
+CASE(test_inbound_link_of_another_device_stays_a_separate_link)
 {
     add_inbound(d);
     let_withhold(d);

@@ -6,7 +6,7 @@
 
 enum { SECOND = 1000 * 1000 };
 
-PLAIN_CASE(test_write_stall_lock_is_reported_once_after_five_seconds)
+PLAIN_CASE(test_locked_database_is_reported_once_after_five_seconds)
 {
     struct write_stall s = {0};
     int64_t t = 100 * SECOND;
@@ -25,7 +25,7 @@ PLAIN_CASE(test_write_stall_lock_is_reported_once_after_five_seconds)
         WRITE_STALL_SAME);
 }
 
-PLAIN_CASE(test_write_stall_ignores_locks_between_commits)
+PLAIN_CASE(test_short_locks_between_commits_are_not_reported)
 {
     struct write_stall s = {0};
 
@@ -40,7 +40,7 @@ PLAIN_CASE(test_write_stall_ignores_locks_between_commits)
 }
 
 /* A step that had nothing to write does not end the stall. */
-PLAIN_CASE(test_write_stall_is_over_with_a_commit)
+PLAIN_CASE(test_stall_ends_only_with_a_successful_commit)
 {
     struct write_stall s = {0};
 
@@ -67,7 +67,7 @@ PLAIN_CASE(test_write_stall_is_over_with_a_commit)
         postbag__write_stall_note(&s, SECOND, POSTBAG_OK, 1), WRITE_STALL_SAME);
 }
 
-PLAIN_CASE(test_write_stall_reports_are_rate_limited_when_it_recurs)
+PLAIN_CASE(test_recurring_stalls_are_reported_at_a_limited_rate)
 {
     struct write_stall s = {0};
     int told = 0;
@@ -82,7 +82,8 @@ PLAIN_CASE(test_write_stall_reports_are_rate_limited_when_it_recurs)
             postbag__write_stall_name(&s), s.is_reported ? "failing" : "");
         (void)postbag__write_stall_note(&s, t + SECOND + 1, POSTBAG_OK, 1);
     }
-    assert_in_range(told, 8, 13); /* in two minutes */
+    /* 60 stalls in two minutes cause about ten reports. */
+    assert_in_range(told, 8, 13);
 }
 
 int main(void)

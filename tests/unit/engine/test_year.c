@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A year of an unattended device on a small disk.  A seed draws the order and the
- * length of its faults, and the traffic.  The clock jumps between bursts.
- *
- * Usage: unit_test_year [SEED [MIB]]
+ * Simulates a year of an unattended device on a small disk.  The seed determines
+ * the traffic, and the order and length of the faults.  The clock jumps ahead
+ * between bursts of traffic.  Usage: unit_test_year [SEED [MIB]]
  */
 #include "device.h"
 
@@ -22,7 +21,8 @@ static unsigned long seed = 1;
 static int mib = 8;
 static uint64_t generator;
 static int day, refusals;
-/* Messages that have no TTL or coalesce, on a topic that is always allowed. */
+/* Indexed by seq.  Marks the messages that must be delivered: they have no TTL and
+ * no coalesce value, and the broker always allows their topic. */
 static char must_arrive[MAX_SEQ];
 
 static int draw(int below)
@@ -87,14 +87,16 @@ static void assert_bounds(void)
                       "'outbox_seen', 'inbox_key')");
     if (dev.engine == NULL || put_bulk(0) == POSTBAG_OK)
         return;
-    /* The disk is full, so all expendable data must have been deleted. */
+    /* The disk is full, so most dead messages, dead commands and stored replies
+     * must have been deleted. */
     assert_at_most(13, "SELECT sum(dead_bytes) FROM outbox_cursor");
     assert_at_most(
         13, "SELECT total(length(payload)) FROM inbox WHERE state = 'dead'");
     assert_at_most(3, "SELECT total(length(result)) FROM inbox");
 }
 
-/* A fault fills the disk in about two weeks. */
+/* Simulates one day of traffic.  During a fault, the traffic is enough to fill the
+ * disk in about two weeks. */
 static void live_a_day(unsigned faults)
 {
     day++;
@@ -140,7 +142,8 @@ CASE_WITH(NULL, remove_device, test_year_of_faults_loses_no_required_message)
     for (int first = draw(FAULTS); day < 365; first = (first + 1) % FAULTS) {
         unsigned faults = 1u << first;
 
-        /* a second fault follows the first, or joins it */
+        /* A second fault comes after the first one, which may or may not
+         * continue. */
         live_through(faults, 14 + draw(14));
         if (first == STOPPED_RELAY)
             assert_recovers();
