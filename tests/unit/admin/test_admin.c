@@ -42,7 +42,7 @@ static void tear_down(struct world *w)
 
 /* ---- open -------------------------------------------------------------- */
 
-PLAIN_CASE(test_admin_open_without_a_file_fails_and_makes_none)
+PLAIN_CASE(test_open_of_a_missing_file_fails_and_creates_no_file)
 {
     const struct postbag_admin_config config = {
         .struct_size = sizeof(config),
@@ -59,7 +59,7 @@ PLAIN_CASE(test_admin_open_without_a_file_fails_and_makes_none)
     assert_int_equal(access(config.db_path, F_OK), -1);
 }
 
-PLAIN_CASE(test_admin_open_without_tables_is_a_schema_error)
+PLAIN_CASE(test_open_without_tables_is_a_schema_error)
 {
     struct temp_db t;
     struct postbag_admin *a;
@@ -75,7 +75,7 @@ PLAIN_CASE(test_admin_open_without_tables_is_a_schema_error)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_admin_open_config_without_size_is_refused)
+PLAIN_CASE(test_open_refuses_a_config_without_a_struct_size)
 {
     const struct postbag_admin_config config = {
         .db_path = "x", .port = postbag_linux_port()};
@@ -85,7 +85,7 @@ PLAIN_CASE(test_admin_open_config_without_size_is_refused)
     assert_int_equal(postbag_admin_open(&a, NULL, NULL), POSTBAG_EINVAL);
 }
 
-PLAIN_CASE(test_admin_init_makes_an_outbox_and_sets_the_limit)
+PLAIN_CASE(test_init_creates_an_outbox_and_sets_max_payload)
 {
     struct world w;
     struct postbag_database d = {.struct_size = sizeof(d)};
@@ -108,7 +108,7 @@ PLAIN_CASE(test_admin_init_makes_an_outbox_and_sets_the_limit)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_profile_is_set_for_every_writer)
+PLAIN_CASE(test_stored_profile_is_enforced_on_later_puts)
 {
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "telemetry",
@@ -136,7 +136,7 @@ PLAIN_CASE(test_admin_profile_is_set_for_every_writer)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_read_only_handle_refuses_changes)
+PLAIN_CASE(test_read_only_handle_refuses_changes)
 {
     const struct postbag_message m = {
         .struct_size = sizeof(m), .topic = "t", .payload = "p"};
@@ -157,7 +157,7 @@ PLAIN_CASE(test_admin_read_only_handle_refuses_changes)
 
 /* ---- queries ---- */
 
-PLAIN_CASE(test_admin_result_fits_an_older_callers_struct)
+PLAIN_CASE(test_status_respects_the_struct_size_of_an_older_caller)
 {
     struct {
         size_t struct_size;
@@ -184,7 +184,7 @@ static int note_name(void *ctx, const char *name)
     return 0;
 }
 
-PLAIN_CASE(test_admin_destinations_come_in_the_order_of_names)
+PLAIN_CASE(test_destinations_are_listed_in_the_order_of_their_names)
 {
     struct world w;
     char all[64] = "";
@@ -197,7 +197,7 @@ PLAIN_CASE(test_admin_destinations_come_in_the_order_of_names)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_live_path_is_that_of_the_real_file)
+PLAIN_CASE(test_live_state_path_is_the_same_through_a_symlink)
 {
     struct world w;
     struct postbag_admin *other;
@@ -226,7 +226,7 @@ static int note_row(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_admin_list_bad_filter_is_refused)
+PLAIN_CASE(test_list_refuses_an_invalid_filter)
 {
     struct world w;
     struct postbag_row_filter filter = {.state = POSTBAG_ROW_ANY};
@@ -263,7 +263,7 @@ static int keep_payload(void *ctx, const struct postbag_row *row)
 
 /* ---- repair ------------------------------------------------------------ */
 
-PLAIN_CASE(test_admin_put_queues_a_message_that_show_finds_by_id)
+PLAIN_CASE(test_put_queues_a_message_that_show_finds_by_id)
 {
     const struct postbag_message m = {.struct_size = sizeof(m),
         .topic = "a/b",
@@ -283,7 +283,7 @@ PLAIN_CASE(test_admin_put_queues_a_message_that_show_finds_by_id)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_put_under_a_stored_id_queues_nothing)
+PLAIN_CASE(test_put_with_an_existing_id_queues_nothing)
 {
     const struct postbag_id mine = {{1, 2, 3}};
     const struct postbag_message m = {
@@ -297,7 +297,7 @@ PLAIN_CASE(test_admin_put_under_a_stored_id_queues_nothing)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_put_bad_topic_is_named_and_leaves_no_transaction)
+PLAIN_CASE(test_put_with_a_bad_topic_names_it_and_ends_the_transaction)
 {
     struct postbag_message m = {.struct_size = sizeof(m), .topic = "a/#"};
     struct world w;
@@ -310,7 +310,7 @@ PLAIN_CASE(test_admin_put_bad_topic_is_named_and_leaves_no_transaction)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_locked_database_is_busy)
+PLAIN_CASE(test_changes_to_a_locked_database_return_ebusy)
 {
     const struct postbag_message m = {.struct_size = sizeof(m), .topic = "t"};
     struct world w;
@@ -335,7 +335,7 @@ static void put_keyed(struct world *w, int n, const char *key)
         temp_db_run(&w->t, sql);
 }
 
-PLAIN_CASE(test_admin_requeue_one_keeps_id_and_is_due_at_once)
+PLAIN_CASE(test_requeued_message_keeps_its_id_and_is_due_at_once)
 {
     struct world w;
     int64_t n = 0;
@@ -359,7 +359,7 @@ PLAIN_CASE(test_admin_requeue_one_keeps_id_and_is_due_at_once)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_requeue_orders_the_rows_of_a_key_by_seq)
+PLAIN_CASE(test_requeue_orders_the_rows_of_a_key_by_seq)
 {
     struct world w;
     int64_t n = 0;
@@ -369,7 +369,8 @@ PLAIN_CASE(test_admin_requeue_orders_the_rows_of_a_key_by_seq)
     put_keyed(&w, 2, "other");
     temp_db_hold(&w.t, 1, "dead");
     temp_db_hold(&w.t, 2, "dead");
-    /* Row 3 is the key's oldest live row until 1 and 2 are requeued. */
+    /* Row 3 is the oldest row of its key that is not dead, so it is the one being
+     * retried until rows 1 and 2 are requeued. */
     temp_db_hold(&w.t, 3, "retry");
     temp_db_hold(&w.t, 4, "behind");
     temp_db_hold(&w.t, 5, "retry");
@@ -384,7 +385,7 @@ PLAIN_CASE(test_admin_requeue_orders_the_rows_of_a_key_by_seq)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_requeue_by_id_ignores_a_row_in_state_behind)
+PLAIN_CASE(test_requeue_by_id_ignores_a_row_in_state_behind)
 {
     struct world w;
     struct postbag_id id;
@@ -406,7 +407,7 @@ PLAIN_CASE(test_admin_requeue_by_id_ignores_a_row_in_state_behind)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_purge_takes_no_more_than_asked)
+PLAIN_CASE(test_purge_deletes_no_more_rows_than_requested)
 {
     struct world w;
     int64_t n = 0;
@@ -422,7 +423,7 @@ PLAIN_CASE(test_admin_purge_takes_no_more_than_asked)
     tear_down(&w);
 }
 
-PLAIN_CASE(test_admin_purge_of_many_rows_keeps_the_wal_small)
+PLAIN_CASE(test_purge_of_many_rows_keeps_the_wal_small)
 {
     struct world w;
     int64_t before = 0;
@@ -432,7 +433,7 @@ PLAIN_CASE(test_admin_purge_of_many_rows_keeps_the_wal_small)
     set_up(&w, 1);
     temp_db_put(&w.t, 60000, 0);
     temp_db_settle_all(&w.t, "main", 60000);
-    /* start from an empty WAL */
+    /* Reopen the database and truncate the WAL, so that the WAL starts empty. */
     postbag__db_close(&w.t.db);
     postbag_admin_close(w.a);
     assert_int_equal(
@@ -442,7 +443,8 @@ PLAIN_CASE(test_admin_purge_of_many_rows_keeps_the_wal_small)
     w.a = open_admin(w.t.path, 1);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &before), POSTBAG_OK);
     assert_int_equal(postbag_admin_purge(w.a, 0, &n), POSTBAG_OK);
-    /* The purge stops at the newest running total. */
+    /* The outbox stores a running total of its bytes at every 256th seq.  The purge
+     * stops at the newest such seq, 59904. */
     assert_int_equal(n, 59904);
     assert_int_equal(temp_db_get(&w.t, "SELECT min(seq) FROM outbox"), 59905);
     assert_int_equal(postbag__wal_bytes(&w.t.db, &after), POSTBAG_OK);

@@ -12,7 +12,7 @@ static int is_on_no_disk(void *ctx, const char *path)
     return POSTBAG_EIO;
 }
 
-PLAIN_CASE(test_admin_failed_storage_check_is_reported)
+PLAIN_CASE(test_failed_storage_check_is_reported)
 {
     struct postbag_port port = *postbag_linux_port();
     struct postbag_admin_config config = {.struct_size = sizeof(config),
@@ -35,7 +35,7 @@ static int tell_no_row(void *ctx, const struct postbag_row *row)
     return 0;
 }
 
-PLAIN_CASE(test_admin_invalid_sizes_and_states_are_refused)
+PLAIN_CASE(test_invalid_sizes_and_states_are_refused)
 {
     struct postbag_row_filter filter = {.struct_size = sizeof(filter)};
     struct postbag_database d = {.struct_size = sizeof(d) + 1};
@@ -60,7 +60,7 @@ PLAIN_CASE(test_admin_invalid_sizes_and_states_are_refused)
     temp_db_close(&t);
 }
 
-PLAIN_CASE(test_admin_arguments_that_are_missing_are_named)
+PLAIN_CASE(test_error_text_names_the_missing_argument)
 {
     struct postbag_admin_config config = {.struct_size = sizeof(config),
         .db_path = "/tmp/none.db",
@@ -90,7 +90,7 @@ static int sync_nothing(void *ctx)
     return 0;
 }
 
-PLAIN_CASE(test_admin_invalid_replay_and_archive_are_refused)
+PLAIN_CASE(test_invalid_replay_and_archive_are_refused)
 {
     struct postbag_admin_config config = {.struct_size = sizeof(config),
         .port = postbag_linux_port(),

@@ -15,7 +15,7 @@ struct world {
     struct tempdb t;
     struct postbag_admin *a;
     char told[1024];
-    int end_at; /* the nth callback returns 7; 0: none does */
+    int end_at; /* the callback with this number returns 7; if 0, all succeed */
 };
 
 static struct postbag_admin *open_admin(const char *path, unsigned writable)
@@ -117,7 +117,7 @@ static void drop_two(struct world *w)
         " ('main', 2, 2, 1, 2, 'discarded', 1, 1)");
 }
 
-CASE(test_admin_care_verify_reports_findings_and_counts)
+CASE(test_verify_reports_findings_and_counts)
 {
     drop_two(w);
     assert_ok(verify(w));
@@ -128,7 +128,7 @@ CASE(test_admin_care_verify_reports_findings_and_counts)
     assert_string_equal(w->told, "ledger|main 3 put 2 dropped|main ttl 1 2|");
 }
 
-CASE(test_admin_care_verify_is_stopped_by_a_callback)
+CASE(test_verify_is_stopped_by_a_callback)
 {
     drop_two(w);
     sql_run(w->t.app, "DELETE FROM outbox_lost WHERE lo = 2;"
@@ -145,8 +145,8 @@ CASE(test_admin_care_verify_is_stopped_by_a_callback)
     }
 }
 
-/* Verify ends its read transaction, so it does not pin the WAL. */
-CASE(test_admin_care_verify_ends_its_transaction)
+/* An open read transaction would keep checkpoints from resetting the WAL. */
+CASE(test_verify_ends_its_transaction)
 {
     assert_ok(verify(w));
     assert_false(postbag__in_transaction(&w->a->db));
@@ -155,7 +155,7 @@ CASE(test_admin_care_verify_ends_its_transaction)
     assert_has(w->told, "main 3 put");
 }
 
-CASE(test_admin_care_verify_without_callbacks)
+CASE(test_verify_works_without_callbacks)
 {
     const struct postbag_verify v = {.struct_size = sizeof(v)};
     const struct postbag_verify other = {.struct_size = 0};
@@ -166,16 +166,16 @@ CASE(test_admin_care_verify_without_callbacks)
     assert_has(postbag_admin_fault(w->a)->text, "struct_size");
 }
 
-CASE(test_admin_care_verify_continues_past_a_missing_table)
+CASE(test_verify_continues_past_a_missing_table)
 {
     drop_two(w);
     sql_run(w->t.app, "DROP TABLE outbox_held");
     assert_ok(verify(w));
-    assert_has(w->told, "schema|"); /* the table is missing */
+    assert_has(w->told, "schema|"); /* verify reports the missing table */
     assert_has(w->told, "|ledger|");
 }
 
-CASE(test_admin_care_verify_reports_missing_totals)
+CASE(test_verify_reports_missing_byte_totals)
 {
     drop_two(w);
     sql_run(w->t.app, "DELETE FROM outbox_sum");
@@ -183,7 +183,7 @@ CASE(test_admin_care_verify_reports_missing_totals)
     assert_string_equal(w->told, "ledger|total|ledger|");
 }
 
-CASE(test_admin_care_verify_reports_a_missing_dest_table)
+CASE(test_verify_reports_a_missing_dest_table)
 {
     sql_run(w->t.app, "DROP TABLE outbox_dest");
     assert_ok(verify(w));
@@ -196,7 +196,7 @@ CASE(test_admin_care_verify_reports_a_missing_dest_table)
 
 /* ---- replay ---- */
 
-CASE(test_admin_care_replay_queues_delivered_rows)
+CASE(test_replay_queues_delivered_rows)
 {
     struct postbag_admin *a = open_admin(w->t.path, 1);
     const struct postbag_replay which = {
@@ -223,7 +223,7 @@ CASE(test_admin_care_replay_queues_delivered_rows)
     postbag_admin_close(a);
 }
 
-CASE(test_admin_care_replay_refusals_change_nothing)
+CASE(test_refused_replay_changes_nothing)
 {
     struct postbag_admin *a = open_admin(w->t.path, 1);
     struct postbag_replay which = {.struct_size = sizeof(which)};
@@ -266,7 +266,7 @@ static int64_t archived(struct world *w)
     return sql_get(w->t.app, "SELECT archived FROM outbox_dest");
 }
 
-CASE(test_admin_care_archive_saves_progress_only_after_sync)
+CASE(test_archive_saves_progress_only_after_sync)
 {
     struct postbag_admin *a = open_admin(w->t.path, 1);
     struct postbag_archive x = {
@@ -304,7 +304,7 @@ CASE(test_admin_care_archive_saves_progress_only_after_sync)
     postbag_admin_close(a);
 }
 
-CASE(test_admin_care_archive_exports_all_of_many_rows)
+CASE(test_archive_exports_all_rows_of_a_long_log)
 {
     struct postbag_admin *a = open_admin(w->t.path, 1);
     const struct postbag_archive x = {
@@ -350,7 +350,7 @@ static void fill_and_empty(struct world *w)
         "DELETE FROM mine; INSERT INTO mine VALUES (42)");
 }
 
-CASE(test_admin_care_vacuum_gives_space_back)
+CASE(test_vacuum_gives_space_back)
 {
     int64_t before = 0;
     int64_t after = 0;
@@ -369,7 +369,7 @@ CASE(test_admin_care_vacuum_gives_space_back)
     assert_string_equal(sql_text(w->t.app, "PRAGMA journal_mode"), "wal");
 }
 
-CASE(test_admin_care_vacuum_refuses_a_database_in_use)
+CASE(test_vacuum_refuses_a_database_in_use)
 {
     int64_t before;
 
@@ -386,7 +386,7 @@ CASE(test_admin_care_vacuum_refuses_a_database_in_use)
 }
 
 /* While a DB_ALONE connection is open, no other connection can open. */
-CASE(test_admin_care_exclusive_connection_locks_others_out)
+CASE(test_exclusive_connection_locks_others_out)
 {
     struct db alone;
     struct db other;
@@ -404,7 +404,7 @@ CASE(test_admin_care_exclusive_connection_locks_others_out)
     postbag__db_close(&other);
 }
 
-CASE(test_admin_care_vacuum_without_an_outbox_is_refused)
+CASE(test_vacuum_without_an_outbox_is_refused)
 {
     struct tempdb strange;
     struct world other;

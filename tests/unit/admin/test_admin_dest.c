@@ -46,7 +46,7 @@ static int64_t count(struct world *w)
     return sql_get(w->t.app, "SELECT count(*) FROM outbox_dest");
 }
 
-CASE(test_admin_dest_owned_by_a_relay_is_not_removed)
+CASE(test_destination_that_a_relay_owns_is_not_removed)
 {
     for (int is_second = 0; is_second < 2; is_second++) {
         char *path = postbag__lease_lock_path(w->t.path, "cloud", is_second);
@@ -63,8 +63,9 @@ CASE(test_admin_dest_owned_by_a_relay_is_not_removed)
     }
 }
 
-/* A destination of the same name can then be added again. */
-CASE(test_admin_dest_removed_leaves_the_locks_free)
+/* The locks must be free, so that a destination of the same name can be added and
+ * served again. */
+CASE(test_removing_a_destination_releases_its_lock_files)
 {
     assert_ok(postbag_admin_dest_remove(w->a, "cloud"));
     assert_int_equal(count(w), 1);
@@ -78,14 +79,14 @@ CASE(test_admin_dest_removed_leaves_the_locks_free)
     }
 }
 
-CASE(test_admin_dest_whose_lock_fails_is_not_removed)
+CASE(test_destination_is_not_removed_if_locking_its_file_fails)
 {
     w->sim.fails[SIM_LOCK_FILE] = POSTBAG_EIO;
     assert_int_equal(postbag_admin_dest_remove(w->a, "cloud"), POSTBAG_EIO);
     assert_int_equal(count(w), 2);
 }
 
-CASE(test_admin_dest_arguments_are_checked)
+CASE(test_add_and_remove_refuse_invalid_arguments)
 {
     assert_int_equal(
         postbag_admin_dest_add(w->a, NULL, POSTBAG_FROM_NOW), POSTBAG_EINVAL);

@@ -55,7 +55,7 @@ static int64_t in_state(struct world *w, const char *name)
         w->t.app, "SELECT count(*) FROM inbox WHERE state = '%s'", name);
 }
 
-CASE(test_admin_inbox_requeue_by_bytes_of_the_id)
+CASE(test_requeue_finds_a_command_by_its_binary_id)
 {
     struct postbag_inbox_choice c = {
         .struct_size = sizeof(c), .id = "\0\xff", .id_len = 2};
@@ -71,7 +71,7 @@ CASE(test_admin_inbox_requeue_by_bytes_of_the_id)
     assert_int_equal(n, 0);
 }
 
-CASE(test_admin_inbox_discard_one_then_all)
+CASE(test_discard_marks_one_or_all_dead_commands_as_done)
 {
     struct postbag_inbox_choice c = {.struct_size = sizeof(c), .arrival = 1};
     int64_t n = 0;
@@ -83,7 +83,7 @@ CASE(test_admin_inbox_discard_one_then_all)
     assert_int_equal(in_state(w, "done"), 3);
 }
 
-CASE(test_admin_inbox_command_that_is_not_dead_is_not_found)
+CASE(test_command_that_is_not_dead_cannot_be_requeued_or_discarded)
 {
     struct postbag_inbox_choice c = {.struct_size = sizeof(c), .arrival = 3};
 
@@ -95,7 +95,7 @@ CASE(test_admin_inbox_command_that_is_not_dead_is_not_found)
     assert_int_equal(in_state(w, "dead"), 2);
 }
 
-CASE(test_admin_inbox_arguments_are_checked)
+CASE(test_bad_struct_size_and_read_only_handle_are_refused)
 {
     struct postbag_inbox_choice c = {.struct_size = 0};
 

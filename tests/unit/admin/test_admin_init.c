@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the page size.  The other tests of postbag_admin_init are in
- * test_admin.c. */
+/* Tests the page size that postbag_admin_init sets.  The other tests of that
+ * function are in test_admin.c. */
 #include <sys/stat.h>
 
 #include "postbag/linux.h"
@@ -9,7 +9,7 @@
 #include "unit.h"
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_admin_init_page_size_cannot_be_changed_later)
+    test_page_size_cannot_be_changed_after_init)
 {
     static const size_t wrong[] = {256, 1000, 131072};
     char path[400];

@@ -16,7 +16,7 @@ static void write_file(const char *path, const char *text)
     assert_int_equal(fclose(f), 0);
 }
 
-CASE(test_admin_salvage_refuses_an_existing_target)
+CASE(test_salvage_refuses_an_existing_target)
 {
     settle_file(w);
     write_file(w->saved, "mine");
@@ -24,7 +24,7 @@ CASE(test_admin_salvage_refuses_an_existing_target)
     assert_has(w->why.text, "there is a file");
 }
 
-CASE(test_admin_salvage_requires_a_target_path)
+CASE(test_salvage_requires_a_target_path)
 {
     const struct postbag_salvage nowhere = {.struct_size = sizeof(nowhere)};
 
@@ -32,7 +32,7 @@ CASE(test_admin_salvage_requires_a_target_path)
     assert_int_equal(salvage_with(w, NULL), POSTBAG_EINVAL);
 }
 
-CASE(test_admin_salvage_reports_a_text_file_as_corrupt)
+CASE(test_salvage_reports_a_text_file_as_corrupt)
 {
     settle_file(w);
     write_file(w->t.path, "this is no database, and never was, of any kind");
@@ -41,7 +41,7 @@ CASE(test_admin_salvage_reports_a_text_file_as_corrupt)
 }
 
 /* The output of an interrupted salvage can be neither opened nor salvaged. */
-CASE(test_admin_salvage_refuses_an_interrupted_salvage)
+CASE(test_output_of_an_interrupted_salvage_is_refused)
 {
     struct postbag_fault why = {0};
     const struct postbag_admin_config c = {
@@ -58,8 +58,9 @@ CASE(test_admin_salvage_refuses_an_interrupted_salvage)
     assert_has(w->why.text, "an interrupted salvage");
 }
 
-/* SQLite does not open a file that is shorter than its header states. */
-CASE(test_admin_salvage_of_a_truncated_file_saves_early_rows)
+/* SQLite normally refuses to open a file that is shorter than its header states.
+ * The salvage must still read the pages that remain. */
+CASE(test_salvage_of_a_truncated_file_saves_early_rows)
 {
     uint32_t pages;
 
@@ -88,7 +89,7 @@ static int refuse(void *ctx, const char *name, int64_t rows, int64_t damaged,
     return 42;
 }
 
-CASE(test_admin_salvage_is_stopped_by_a_callback)
+CASE(test_salvage_is_stopped_by_a_callback)
 {
     const struct postbag_salvage how = {
         .struct_size = sizeof(how), .to = w->saved, .table = refuse};
@@ -97,7 +98,7 @@ CASE(test_admin_salvage_is_stopped_by_a_callback)
     assert_int_equal(salvage_with(w, &how), 42);
 }
 
-CASE(test_admin_salvage_ignores_an_invalid_wal)
+CASE(test_salvage_ignores_an_invalid_wal)
 {
     char wal[160];
 
@@ -109,7 +110,7 @@ CASE(test_admin_salvage_ignores_an_invalid_wal)
     assert_int_equal(w->s.messages, 20);
 }
 
-CASE(test_admin_salvage_sqlite_version_is_reported)
+CASE(test_sqlite_version_is_reported)
 {
     unsigned bug = 7;
 

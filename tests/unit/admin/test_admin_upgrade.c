@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The public calls for upgrades, on tables of this version and a later one. */
+/* Tests the public functions for schema upgrades, on tables of this schema version
+ * and of a later one. */
 #include <sqlite3.h>
 
 #include "failing_sql.h"
@@ -18,7 +19,8 @@ static struct postbag_admin_config config_of(struct bench *b)
         .busy_ms = 1};
 }
 
-/* Runs postbag_admin_contract while no other connection is open. */
+/* Runs postbag_admin_contract, the last step of a schema upgrade.  That call needs
+ * the database to itself, so the test's connection is closed meanwhile. */
 static int contract(struct bench *b)
 {
     const struct postbag_admin_config c = config_of(b);
@@ -30,7 +32,7 @@ static int contract(struct bench *b)
     return err;
 }
 
-/* Replaces the bench's database by one without an outbox. */
+/* Replaces the test's database with one that has no outbox. */
 static void start_empty(struct bench *b)
 {
     struct tempdb *t = &b->w.t;
@@ -48,8 +50,9 @@ static int64_t fingerprint(struct bench *b)
         " + sum(value) FROM outbox_meta WHERE key GLOB 'schema_*'");
 }
 
-/* Fails each statement in turn, until the tables are created. */
-CASE(test_tables_are_created_all_or_not_at_all)
+/* Makes each statement of postbag_admin_init fail in turn, until a run creates the
+ * tables. */
+CASE(test_init_creates_all_tables_or_none)
 {
     static const char count[] = "SELECT count(*) FROM sqlite_schema";
     int64_t all = sql_get(b->w.t.app, count) + 1;
@@ -71,8 +74,9 @@ CASE(test_tables_are_created_all_or_not_at_all)
     assert_sound(&b->w.t);
 }
 
-/* DDL expires the connection's prepared ROLLBACK. */
-CASE(test_the_creating_connection_rolls_back_without_memory)
+/* Creating the tables expires the connection's prepared ROLLBACK statement.  A
+ * rollback must still work when there is no memory to prepare it again. */
+CASE(test_rollback_needs_no_memory_after_the_tables_are_created)
 {
     struct db db;
 
@@ -87,7 +91,7 @@ CASE(test_the_creating_connection_rolls_back_without_memory)
     postbag__db_close(&db);
 }
 
-CASE(test_contract_checks_and_changes_nothing)
+CASE(test_finishing_an_upgrade_changes_nothing_in_current_tables)
 {
     const struct postbag_admin_config c = config_of(b);
     int64_t before = fingerprint(b);
@@ -100,7 +104,7 @@ CASE(test_contract_checks_and_changes_nothing)
     assert_int_equal(contract(b), POSTBAG_ESCHEMA);
 }
 
-CASE(test_contract_leaves_newer_tables_to_their_version)
+CASE(test_finishing_an_upgrade_does_not_change_newer_tables)
 {
     int64_t before;
 

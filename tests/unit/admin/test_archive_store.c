@@ -34,7 +34,9 @@ static int set_up(void **state)
         " SELECT 'main', seq, 'dead', 'why', 1, 2, id, topic, payload,"
         "  priority, retain, created_ms FROM outbox WHERE seq = 2;"
         "INSERT INTO outbox_lost VALUES ('main', 4, 4, 1, 2, 'ttl', 1, 1),"
-        /* The summary entry for coalesced rows covers no stored row. */
+        /* This entry counts coalesced rows somewhere between seq 1 and 9.  It is
+         * not exact, so it must not keep the stored rows in that range from being
+         * exported. */
         " ('main', 1, 9, 2, 4, 'coalesced', 0, 1);"
         "UPDATE outbox_cursor SET acked = 8, sent_hi = 9 WHERE lane = 0");
     *state = &w;
@@ -61,7 +63,8 @@ static int note(void *ctx, const struct postbag_row *row)
     return row->seq == 99 ? 5 : 0;
 }
 
-/* Exports and marks the next batch.  Returns the list of its rows. */
+/* Exports the next batch, and saves the archive's position after it.  Returns the
+ * seq and state of each exported row. */
 static const char *next(struct world *w, int64_t most)
 {
     w->told[0] = '\0';
@@ -81,7 +84,8 @@ CASE(test_archive_stops_at_the_first_pending_row)
                       " WHERE lane = 1");
     assert_string_equal(next(w, 100), "7 published|8 published|");
     assert_string_equal(next(w, 100), "");
-    /* The mark also passes a final row that is dropped and not exported. */
+    /* Row 9 is dropped and not exported, but the archive's position still moves
+     * past it. */
     sql_run(w->t.app, "UPDATE outbox_cursor SET acked = 9 WHERE lane = 0;"
                       "INSERT INTO outbox_lost"
                       " VALUES ('main', 9, 9, 1, 2, 'ttl', 1, 1)");
@@ -89,7 +93,7 @@ CASE(test_archive_stops_at_the_first_pending_row)
     assert_int_equal(w->batch.upto, 9);
 }
 
-CASE(test_archive_goes_on_after_each_batch)
+CASE(test_archive_continues_where_the_last_batch_ended)
 {
     assert_string_equal(next(w, 2), "1 published|2 dead|");
     assert_string_equal(next(w, 2), "5 published|6 published|");
@@ -116,7 +120,7 @@ static int fail_with_1(void *ctx, const struct postbag_row *row)
     return 1;
 }
 
-CASE(test_archive_takes_a_callbacks_1_for_a_failure)
+CASE(test_archive_fails_if_the_callback_returns_1)
 {
     assert_int_equal(
         postbag__archive_next(&w->db, "main", 9, fail_with_1, w, &w->batch), 1);
@@ -138,7 +142,7 @@ CASE(test_archive_starts_at_the_destinations_first_seq)
     assert_int_equal(w->batch.gone, 0);
 }
 
-CASE(test_archive_mark_never_goes_back)
+CASE(test_saved_archive_position_never_moves_back)
 {
     assert_ok(postbag__archive_mark(&w->db, "main", 6));
     assert_ok(postbag__archive_mark(&w->db, "main", 5));

@@ -78,7 +78,7 @@ CASE(test_discard_releases_the_next_row_of_its_key)
     }
 }
 
-CASE(test_discard_makes_the_next_due_at_once)
+CASE(test_discard_makes_the_next_row_of_the_key_due_at_once)
 {
     hold(w, "main", 1, "retry", "k", 0);
     hold(w, "main", 2, "behind", "k", 0);
@@ -104,7 +104,7 @@ CASE(test_discard_of_a_row_above_the_cursor_is_refused)
     assert_int_equal(sql_get(w->t.app, "SELECT count(*) FROM outbox_lost"), 0);
 }
 
-CASE(test_discard_without_the_table_is_an_error)
+CASE(test_discard_fails_if_the_table_of_held_rows_is_missing)
 {
     sql_run(w->t.app, "ALTER TABLE outbox_held RENAME TO gone");
     assert_int_equal(discard(w, 1, NULL), POSTBAG_ESCHEMA);

@@ -75,7 +75,7 @@ CASE(test_prepare_preallocates_a_new_database)
     assert_string_equal(sql_text(d->t.app, "PRAGMA integrity_check"), "ok");
 }
 
-CASE(test_prepare_files_do_not_grow_later)
+CASE(test_preallocated_files_do_not_grow_later)
 {
     int64_t file;
     int64_t wal;
@@ -84,7 +84,7 @@ CASE(test_prepare_files_do_not_grow_later)
     file = bytes(d, "");
     wal = bytes(d, "-wal");
     d->t.app = tempdb_connect(&d->t);
-    for (int i = 0; i < 150; i++) { /* 600 KiB */
+    for (int i = 0; i < 150; i++) { /* puts 600 KiB in all */
         sql_run(d->t.app,
             "INSERT INTO outbox(topic, payload) VALUES ('t', zeroblob(4000))");
         if (i % 10 == 9)
@@ -96,7 +96,7 @@ CASE(test_prepare_files_do_not_grow_later)
 
 CASE(test_prepare_keeps_existing_rows)
 {
-    assert_ok(prepare(d, 0, WAL_BYTES)); /* the WAL alone */
+    assert_ok(prepare(d, 0, WAL_BYTES)); /* preallocate only the WAL */
     assert_true(bytes(d, "-wal") >= WAL_BYTES);
     d->t.app = tempdb_connect(&d->t);
     sql_run(d->t.app, "INSERT INTO outbox(topic, payload) VALUES ('t', 'x');"
@@ -104,7 +104,8 @@ CASE(test_prepare_keeps_existing_rows)
     assert_int_equal(prepare(d, DB_BYTES, 0), POSTBAG_EBUSY);
     assert_has(d->why.text, "in use");
     assert_int_equal(sqlite3_close(d->t.app), SQLITE_OK);
-    /* This also removes the filler table that a failed prepare left behind. */
+    /* This call also removes outbox_filler.  The test created that table above, as
+     * a failed postbag_prepare would leave it behind. */
     assert_ok(prepare(d, DB_BYTES, 0));
     assert_true(bytes(d, "") >= DB_BYTES);
     d->t.app = tempdb_connect(&d->t);
@@ -159,7 +160,8 @@ CASE(test_prepare_releases_space_if_the_disk_fills_meanwhile)
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 
-/* Limits the database to 8 MiB on each new connection. */
+/* SQLite runs this extension on each new connection.  It limits the database to 8
+ * MiB. */
 static int limit_file(sqlite3 *db, char **why, const void *api)
 {
     (void)why;
@@ -167,7 +169,7 @@ static int limit_file(sqlite3 *db, char **why, const void *api)
     return sqlite3_exec(db, "PRAGMA max_page_count = 2048", NULL, NULL, NULL);
 }
 
-CASE(test_prepare_releases_space_if_free_space_is_unknown)
+CASE(test_failed_prepare_releases_space_if_free_space_is_unknown)
 {
     int err;
 
@@ -181,7 +183,8 @@ CASE(test_prepare_releases_space_if_free_space_is_unknown)
     assert_true(bytes(d, "") < SMALL && bytes(d, "-wal") < SMALL);
 }
 
-/* A vacuum would destroy the rows that a rebuild could not reach. */
+/* After a failure, postbag_prepare normally vacuums to give the space back.  In a
+ * repaired database, that would destroy the rows that the repair could not read. */
 CASE(test_prepare_does_not_vacuum_after_a_repair)
 {
     sqlite3 *db;
@@ -200,7 +203,7 @@ CASE(test_prepare_does_not_vacuum_after_a_repair)
     assert_has(d->why.text, "then run postbag vacuum");
 }
 
-CASE(test_prepare_errors_are_returned)
+CASE(test_prepare_returns_argument_and_storage_errors)
 {
     struct postbag_admin_config c = {.struct_size = sizeof(c)};
 

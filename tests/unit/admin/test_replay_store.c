@@ -82,8 +82,8 @@ static const char *replayed(struct table *w)
                               " WHERE replay = 1 ORDER BY seq");
 }
 
-/* The summary entry for coalesced rows does not exclude the stored rows in its
- * range. */
+/* One outbox_lost entry counts the coalesced rows between seq 1 and 8.  It is not
+ * exact, so the delivered rows in that range can still be replayed. */
 CASE(test_replay_queues_stored_rows_in_a_coalesced_range)
 {
     const struct postbag_replay all = {.from_seq = 1};
@@ -123,7 +123,7 @@ CASE(test_replay_queues_only_delivered_rows)
     assert_int_equal(replay(w, &all), 0);
 }
 
-CASE(test_replay_bounds_include_their_ends)
+CASE(test_replay_ranges_include_both_ends)
 {
     static const struct {
         struct postbag_replay which;
@@ -160,8 +160,9 @@ CASE(test_replay_goes_on_where_it_stopped)
     assert_int_equal(w->next, 0);
 }
 
-/* A later row of the key changes from retry to behind. */
-CASE(test_replay_comes_before_later_rows_of_its_key)
+/* Row 8 is being retried.  When the older row 6 of its key is replayed, row 8 must
+ * wait in the state `behind`. */
+CASE(test_replayed_row_is_sent_before_later_rows_of_its_key)
 {
     const struct postbag_replay which = {.from_seq = 6, .to_seq = 6};
 
@@ -213,7 +214,7 @@ static int64_t replay_all(struct bench *b)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_replay_is_sent_with_its_id_and_a_replay_mark)
+    test_replayed_message_keeps_its_id_and_is_marked_as_a_replay)
 {
     struct relay *r;
 
@@ -238,7 +239,8 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
     for (int i = 0; i < 3; i++) {
         assert_string_equal(r->out->sent[i].id, r->out->sent[i + 3].id);
         assert_int_equal(r->out->sent[i].seq, r->out->sent[i + 3].seq);
-        /* The bytes differ, because a replayed message is marked as such. */
+        /* The sent bytes differ, because a replayed message is marked as a
+         * replay. */
         assert_false(r->out->sent[i].print == r->out->sent[i + 3].print);
     }
     assert_string_equal(
@@ -249,7 +251,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 
 /* The ledger still balances when a replayed row becomes dead. */
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_replay_that_is_refused_is_dead_like_others)
+    test_replayed_message_becomes_dead_if_it_is_refused)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = sound_finding};
@@ -299,7 +301,7 @@ static struct relay *with_values(struct bench *b)
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_replay_is_not_coalesced)
+    test_replayed_messages_are_not_coalesced)
 {
     struct relay *r = with_values(b);
 
@@ -320,7 +322,7 @@ CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
 }
 
 CASE_OF(bench_set_up, bench_tear_down, struct bench *b,
-    test_replay_that_is_dropped_stays_published)
+    test_message_stays_published_if_its_replay_is_dropped)
 {
     const struct postbag_verify v = {
         .struct_size = sizeof(v), .finding = sound_finding};

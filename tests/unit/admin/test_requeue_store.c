@@ -17,7 +17,7 @@ static int64_t requeue(
     return count;
 }
 
-CASE(test_requeue_one_is_due_at_once_as_if_new)
+CASE(test_requeued_row_is_due_at_once_with_its_attempts_reset)
 {
     hold(w, "main", 1, "dead", "", 0);
     hold(w, "main", 2, "dead", "", 0);
@@ -40,7 +40,7 @@ CASE(test_requeue_by_id_ignores_the_seq)
     assert_string_equal(states(w), "1|dead 2|retry");
 }
 
-CASE(test_requeue_all_affects_only_dead_rows)
+CASE(test_requeue_of_all_rows_affects_only_dead_rows)
 {
     hold(w, "main", 1, "retry", "", 0);
     hold(w, "main", 2, "dead", "", 0);
@@ -54,7 +54,7 @@ CASE(test_requeue_all_affects_only_dead_rows)
         states(w), "1|retry 2|retry 3|suspect 4|retry 5|behind");
 }
 
-CASE(test_requeue_by_name_hurries_what_is_tried_again)
+CASE(test_requeue_by_seq_or_id_makes_a_retry_due_at_once)
 {
     struct postbag_id id;
 
@@ -73,7 +73,7 @@ CASE(test_requeue_by_name_hurries_what_is_tried_again)
         "now 5 5,now 5 5,99 5 5");
 }
 
-CASE(test_requeue_skips_a_behind_or_missing_row)
+CASE(test_requeue_skips_a_row_that_is_missing_or_in_state_behind)
 {
     struct postbag_id id;
 
@@ -97,7 +97,7 @@ CASE(test_requeue_leaves_other_destinations_alone)
 }
 
 /* A row waits only behind an older row of the same key and lane. */
-CASE(test_requeue_only_the_oldest_of_a_key_is_tried)
+CASE(test_only_the_oldest_row_of_a_key_is_retried_after_a_requeue)
 {
     static const struct {
         const char *what, *one, *two, *key_one, *key_two, *outcome;
@@ -140,7 +140,7 @@ CASE(test_requeue_is_not_blocked_by_another_destination)
     assert_string_equal(states(w), "2|retry");
 }
 
-CASE(test_requeue_without_the_table_is_an_error)
+CASE(test_requeue_fails_if_the_table_of_held_rows_is_missing)
 {
     int64_t count;
 
