@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Structs of callers that were built with an older or a newer header. */
+/* Tests how the library reads a struct from a caller that was built with an older
+ * or a newer header. */
 #include "base/abi.h"
 
 #include "unit.h"
@@ -16,7 +17,7 @@ struct later {
     int c;
 };
 
-PLAIN_CASE(test_abi_same_version_is_copied)
+PLAIN_CASE(test_struct_of_the_same_version_is_copied)
 {
     const struct now from = {sizeof(from), 7, "b"};
     struct now to;
@@ -27,7 +28,7 @@ PLAIN_CASE(test_abi_same_version_is_copied)
     assert_string_equal(to.b, "b");
 }
 
-PLAIN_CASE(test_abi_older_caller_gets_zeros_for_missing_fields)
+PLAIN_CASE(test_older_caller_gets_zeros_for_missing_fields)
 {
     const struct now from = {offsetof(struct now, b), 7, "not looked at"};
     struct now to;
@@ -39,7 +40,7 @@ PLAIN_CASE(test_abi_older_caller_gets_zeros_for_missing_fields)
     assert_int_equal(to.struct_size, sizeof(to));
 }
 
-PLAIN_CASE(test_abi_newer_caller_is_accepted_if_new_fields_are_zero)
+PLAIN_CASE(test_newer_caller_is_accepted_if_new_fields_are_zero)
 {
     struct later from;
     struct now to;
@@ -53,7 +54,7 @@ PLAIN_CASE(test_abi_newer_caller_is_accepted_if_new_fields_are_zero)
     assert_int_equal(postbag__adopt(&to, sizeof(to), &from), POSTBAG_EVERSION);
 }
 
-PLAIN_CASE(test_abi_unset_size_is_refused)
+PLAIN_CASE(test_struct_without_a_valid_size_is_refused)
 {
     struct now from = {0, 7, "b"};
     struct now to;

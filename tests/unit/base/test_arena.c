@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* An arena stores the fields of one row in one growing block. */
+/* Tests the arena, which stores the fields of one row in one growing block. */
 #include "base/arena.h"
 
 #include "failing_mem.h"
@@ -24,7 +24,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-CASE(test_arena_added_bytes_end_with_nul)
+CASE(test_bytes_added_to_the_arena_end_with_a_nul)
 {
     ptrdiff_t one = postbag__arena_add(a, "one-and-more", 3);
     ptrdiff_t two = postbag__arena_add(a, "two", 3);
@@ -52,8 +52,9 @@ CASE(test_arena_keeps_its_content_when_it_grows)
     assert_int_equal(postbag__arena_at(a, second)[sizeof(large)], '\0');
 }
 
-/* Tries lengths near the block size, where the NUL could overflow it. */
-CASE(test_arena_any_size_has_room_for_its_nul)
+/* Tries lengths near the size of the arena's block, where the terminating NUL could
+ * overflow the block. */
+CASE(test_arena_has_room_for_the_nul_at_any_length)
 {
     static char text[9000];
 
@@ -68,7 +69,7 @@ CASE(test_arena_any_size_has_room_for_its_nul)
     }
 }
 
-CASE(test_arena_reset_uses_its_block_again)
+CASE(test_arena_reuses_its_block_after_a_reset)
 {
     static const char text[5000];
     unsigned requests;
@@ -82,7 +83,7 @@ CASE(test_arena_reset_uses_its_block_again)
     assert_int_equal(mem_requests, requests);
 }
 
-CASE(test_arena_failed_growth_sticks_until_reset)
+CASE(test_arena_refuses_data_after_a_failed_allocation_until_reset)
 {
     static const char large[5000];
     ptrdiff_t first = postbag__arena_add(a, "first", 5);
@@ -98,7 +99,7 @@ CASE(test_arena_failed_growth_sticks_until_reset)
     assert_int_equal(postbag__arena_add(a, "fits", 4), 0);
 }
 
-CASE(test_arena_gives_a_large_block_back_after_the_peak)
+CASE(test_arena_frees_a_large_block_once_rows_are_small_again)
 {
     static const char large[1024 * 1024];
 

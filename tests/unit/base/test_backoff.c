@@ -5,7 +5,7 @@
 #include "unit.h"
 
 /* A random value of UINT32_MAX gives the longest delay, the ceiling. */
-PLAIN_CASE(test_backoff_ceiling_doubles_up_to_the_cap)
+PLAIN_CASE(test_longest_delay_doubles_up_to_the_cap)
 {
     static const struct {
         uint32_t failures, base_ms, cap_ms, ceiling_ms;
@@ -18,13 +18,13 @@ PLAIN_CASE(test_backoff_ceiling_doubles_up_to_the_cap)
         {10, 1000, 300000, 300000},
         {1000, 1000, 300000, 300000},
         {UINT32_MAX, 1000, 300000, 300000},
-        /* These would overflow 32 or 64 bits. */
+        /* Doubling the base this often would overflow 32 or 64 bits. */
         {23, 1000, UINT32_MAX, 4194304000u},
         {24, 1000, UINT32_MAX, UINT32_MAX},
         {1000, 1, UINT32_MAX, UINT32_MAX},
         {2, UINT32_MAX, UINT32_MAX, UINT32_MAX},
         {1000, 0x80000001u, UINT32_MAX, UINT32_MAX},
-        /* a base above the cap */
+        /* The cap also applies if the base is above it. */
         {1, 5000, 1000, 1000},
         {2, 5000, 1000, 1000},
         {1, 1, 1, 1},
@@ -36,7 +36,7 @@ PLAIN_CASE(test_backoff_ceiling_doubles_up_to_the_cap)
             fail_msg("row %zu", i);
 }
 
-PLAIN_CASE(test_backoff_floor_is_a_tenth_of_the_ceiling)
+PLAIN_CASE(test_shortest_delay_is_a_tenth_of_the_longest)
 {
     assert_int_equal(postbag__backoff_ms(1, 1000, 300000, 0), 100);
     assert_int_equal(postbag__backoff_ms(3, 1000, 300000, 0), 400);
@@ -46,7 +46,7 @@ PLAIN_CASE(test_backoff_floor_is_a_tenth_of_the_ceiling)
 }
 
 /* Each tenth of the range gets about a tenth of the delays. */
-PLAIN_CASE(test_backoff_of_a_fleet_spreads_over_the_whole_range)
+PLAIN_CASE(test_random_delays_spread_evenly_over_the_whole_range)
 {
     unsigned share[10] = {0};
     uint32_t random = 1;

@@ -20,7 +20,7 @@ PLAIN_CASE(test_burst_is_more_than_a_thousand_puts_a_second)
 {
     struct burst b = {0};
 
-    /* a damaged seq */
+    /* A damaged database can give any seq, which must not cause an overflow. */
     assert_false(postbag__burst_is_on(&b, 1000000, INT64_MIN));
     assert_false(postbag__burst_is_on(&b, 2000000, 0));
     assert_int_equal(puts_in_burst(&b, 1000), 0);
@@ -28,7 +28,7 @@ PLAIN_CASE(test_burst_is_more_than_a_thousand_puts_a_second)
     assert_in_range(puts_in_burst(&b, BURST_NAP_US), 0, 4);
 }
 
-PLAIN_CASE(test_burst_is_over_for_the_first_put_after_a_pause)
+PLAIN_CASE(test_burst_ends_with_the_first_put_after_a_pause)
 {
     struct burst b = {0};
 

@@ -14,8 +14,8 @@ struct option {
     enum kind kind;
     const char *name;
     size_t at;
-    uint32_t number;  /* default of a U32 */
-    const char *text; /* default of a STR */
+    uint32_t number;  /* the default, if the option is a number */
+    const char *text; /* the default, if the option is a string */
     uint32_t min, max;
 };
 
@@ -54,7 +54,7 @@ static const char **text_of(struct postbag_config *c, const struct option *o)
     return (const char **)(void *)((char *)c + o->at);
 }
 
-PLAIN_CASE(test_config_zero_means_the_default)
+PLAIN_CASE(test_option_that_is_zero_gets_its_default)
 {
     const struct postbag_config from = least();
     struct postbag_config c;
@@ -121,8 +121,9 @@ static void check_text(const struct option *o)
     free(text);
 }
 
-/* With one message in flight, Paho's sender may oversleep by a second. */
-PLAIN_CASE(test_config_window_of_fewer_than_16_is_refused)
+/* The window has a minimum because, with only one message in flight, Paho's sending
+ * thread may sleep a second too long. */
+PLAIN_CASE(test_window_of_fewer_than_16_is_refused)
 {
     struct postbag_config from = least();
     struct postbag_config c;
@@ -132,7 +133,7 @@ PLAIN_CASE(test_config_window_of_fewer_than_16_is_refused)
     postbag__config_free(&c);
 }
 
-PLAIN_CASE(test_config_each_range_is_enforced)
+PLAIN_CASE(test_range_of_each_option_is_enforced)
 {
     for (size_t i = 0; i < COUNT(options); i++) {
         if (options[i].kind == U32)
@@ -142,18 +143,18 @@ PLAIN_CASE(test_config_each_range_is_enforced)
     }
 }
 
-PLAIN_CASE(test_config_defaults_are_within_their_ranges)
+PLAIN_CASE(test_defaults_are_within_their_ranges)
 {
     for (size_t i = 0; i < COUNT(options); i++) {
         const struct option *o = &options[i];
 
-        /* An unset timeout is derived from the link. */
+        /* A timeout of 0 means that the value is derived from the link. */
         if (strstr(o->name, "_timeout_ms") != NULL && o->number == 0)
             continue;
-        /* If unset, it is derived from session_expiry_s. */
+        /* An inbox_keep_s of 0 means that it is derived from session_expiry_s. */
         if (strcmp(o->name, "inbox_keep_s") == 0 && o->number == 0)
             continue;
-        /* If unset, it is 12, except for a topic that is not authorized. */
+        /* A max_attempts of 0 means 12 attempts, except on a forbidden topic. */
         if (strcmp(o->name, "max_attempts") == 0 && o->number == 0)
             continue;
         assert_in_range(
@@ -161,7 +162,7 @@ PLAIN_CASE(test_config_defaults_are_within_their_ranges)
     }
 }
 
-PLAIN_CASE(test_config_texts_are_copies)
+PLAIN_CASE(test_string_options_are_copied)
 {
     struct postbag_config from = least();
     struct postbag_config c;
@@ -195,7 +196,7 @@ PLAIN_CASE(test_config_without_required_fields_is_refused)
     }
 }
 
-PLAIN_CASE(test_config_struct_size_selects_the_version)
+PLAIN_CASE(test_struct_size_decides_which_fields_are_read)
 {
     struct {
         struct postbag_config c;
@@ -208,7 +209,8 @@ PLAIN_CASE(test_config_struct_size_selects_the_version)
     assert_int_equal(postbag__config_copy(&c, &from, NULL), POSTBAG_EVERSION);
     postbag__config_free(&c);
     from.struct_size = offsetof(struct postbag_config, window);
-    from.window = 7; /* this caller does not have the field */
+    from.window =
+        7; /* invalid, but ignored because it lies beyond struct_size */
     assert_ok(postbag__config_copy(&c, &from, NULL));
     assert_int_equal(c.window, 64);
     postbag__config_free(&c);
@@ -223,7 +225,7 @@ PLAIN_CASE(test_config_struct_size_selects_the_version)
     postbag__config_free(&c);
 }
 
-PLAIN_CASE(test_config_reply_topics_must_be_filters)
+PLAIN_CASE(test_reply_topics_must_be_valid_topic_filters)
 {
     struct postbag_config from = least();
     struct postbag_config c;
@@ -239,7 +241,7 @@ PLAIN_CASE(test_config_reply_topics_must_be_filters)
 }
 
 /* Text options must be valid MQTT text, but a path may have any bytes. */
-PLAIN_CASE(test_config_texts_must_be_valid_mqtt_text)
+PLAIN_CASE(test_string_options_must_be_valid_mqtt_text)
 {
     static const char *const bad[] = {"a\x01", "a\x7f", "a\xff", "\xc2\x85"};
     static const char *const names[] = {"dest", "source", "reply_topics"};

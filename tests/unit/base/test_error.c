@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests error codes, their names and texts, and how a fault is filled in. */
+/* Tests error codes, their names and texts, and how a struct postbag_fault is
+ * filled in. */
 #include "base/error.h"
 
 #include "unit.h"
@@ -45,7 +46,7 @@ PLAIN_CASE(test_error_codes_keep_their_values)
     assert_int_equal(COUNT(all), COUNT(codes) + 1);
 }
 
-PLAIN_CASE(test_error_each_code_has_a_text_of_its_own)
+PLAIN_CASE(test_each_error_code_has_a_text_of_its_own)
 {
     for (size_t i = 0; i < COUNT(codes); i++) {
         const char *text = postbag_error_text(codes[i]);
@@ -56,14 +57,14 @@ PLAIN_CASE(test_error_each_code_has_a_text_of_its_own)
     }
 }
 
-PLAIN_CASE(test_error_unknown_code_is_named_so)
+PLAIN_CASE(test_unknown_error_code_gets_a_placeholder_name_and_text)
 {
     assert_string_equal(postbag_error_name(-999), "?");
     assert_string_equal(postbag_error_text(-999), "unknown error");
     assert_string_equal(postbag_error_text(0), "no error");
 }
 
-PLAIN_CASE(test_error_version_string_matches_the_macros)
+PLAIN_CASE(test_version_string_matches_the_version_macros)
 {
     char parts[32];
 
@@ -72,7 +73,7 @@ PLAIN_CASE(test_error_version_string_matches_the_macros)
     assert_string_equal(postbag_version(), parts);
 }
 
-PLAIN_CASE(test_fail_fills_the_fault_and_returns_the_code)
+PLAIN_CASE(test_reporting_an_error_fills_the_fault_and_returns_the_code)
 {
     struct postbag_fault why = {.cause = 7};
 
@@ -83,7 +84,7 @@ PLAIN_CASE(test_fail_fills_the_fault_and_returns_the_code)
     assert_string_equal(why.text, "option dest");
 }
 
-PLAIN_CASE(test_fail_text_that_is_too_long_is_cut)
+PLAIN_CASE(test_error_text_that_is_too_long_is_cut)
 {
     char longer[300];
     struct postbag_fault why;
@@ -94,12 +95,12 @@ PLAIN_CASE(test_fail_text_that_is_too_long_is_cut)
     assert_int_equal(strlen(why.text), sizeof(why.text) - 1);
 }
 
-PLAIN_CASE(test_fail_without_a_fault_returns_the_code)
+PLAIN_CASE(test_reporting_an_error_to_a_null_fault_returns_the_code)
 {
     assert_int_equal(postbag__fail(NULL, POSTBAG_EBUSY, "busy"), POSTBAG_EBUSY);
 }
 
-PLAIN_CASE(test_pass_copies_the_whole_fault)
+PLAIN_CASE(test_passing_an_error_on_copies_the_whole_fault)
 {
     const struct postbag_fault from = {
         .code = POSTBAG_EIO, .cause = 778, .text = "disk"};
@@ -110,7 +111,7 @@ PLAIN_CASE(test_pass_copies_the_whole_fault)
     assert_int_equal(postbag__pass(NULL, &from), POSTBAG_EIO);
 }
 
-PLAIN_CASE(test_error_worst_keeps_the_text_of_the_worst_error)
+PLAIN_CASE(test_worst_of_several_errors_is_kept_with_its_text)
 {
     struct postbag_fault last = {0};
     struct worst w = {.last = &last};

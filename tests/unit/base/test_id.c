@@ -29,7 +29,7 @@ PLAIN_CASE(test_id_parse_reads_either_case)
     }
 }
 
-PLAIN_CASE(test_id_parse_refuses_other_texts_and_leaves_out_alone)
+PLAIN_CASE(test_parse_refuses_invalid_text_and_keeps_the_output_unchanged)
 {
     static const char *const texts[] = {
         "",
@@ -65,7 +65,7 @@ PLAIN_CASE(test_id_null_arguments_are_refused)
     assert_int_equal(postbag_id_new(&sim.port, NULL), POSTBAG_EINVAL);
 }
 
-PLAIN_CASE(test_id_new_returns_the_ports_uuid_or_error)
+PLAIN_CASE(test_new_id_returns_the_uuid_or_the_error_of_the_port)
 {
     struct sim_port sim;
     struct postbag_id a;

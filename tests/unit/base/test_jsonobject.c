@@ -14,14 +14,14 @@ static void expect(struct jsonobject *j, const char *wanted)
     postbag__free(text);
 }
 
-PLAIN_CASE(test_jsonobject_empty_is_an_object)
+PLAIN_CASE(test_object_without_members_is_two_braces)
 {
     struct jsonobject j = {0};
 
     expect(&j, "{}");
 }
 
-PLAIN_CASE(test_jsonobject_specials_are_escaped)
+PLAIN_CASE(test_special_characters_are_escaped)
 {
     struct jsonobject j = {0};
 
@@ -30,7 +30,7 @@ PLAIN_CASE(test_jsonobject_specials_are_escaped)
     expect(&j, "{\"a\\\"b\":\"c\\\\d\\u000a\\u0001\\u007f\",\"\":\"\"}");
 }
 
-PLAIN_CASE(test_jsonobject_bytes_that_are_not_text_are_replaced)
+PLAIN_CASE(test_invalid_utf8_bytes_are_replaced)
 {
     struct jsonobject j = {0};
 
@@ -46,8 +46,9 @@ PLAIN_CASE(test_jsonobject_bytes_that_are_not_text_are_replaced)
                "\"}");
 }
 
-/* Uses every nonzero byte in keys and values, and outgrows the first block. */
-PLAIN_CASE(test_jsonobject_any_bytes_are_valid_json)
+/* Uses every nonzero byte in keys and values.  The text gets long enough that its
+ * buffer must grow. */
+PLAIN_CASE(test_any_input_bytes_give_valid_json)
 {
     struct temp_db t;
     struct jsonobject j = {0};

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* A binary of release 0.1.0 that copies the Linux port also copies its
- * struct_size.  So that size must not exceed the binary's own struct. */
+/* A program built for release 0.1.0 may copy the Linux port's struct, including its
+ * struct_size.  So the library must give that program a struct_size no larger than
+ * the struct that it was compiled with. */
 #include "postbag/linux.h"
 #include "unit.h"
 
-PLAIN_CASE(test_new_programs_get_the_whole_table)
+PLAIN_CASE(test_new_programs_get_the_whole_port_struct)
 {
     assert_int_equal(
         postbag_linux_port()->struct_size, sizeof(struct postbag_port));
@@ -12,7 +13,7 @@ PLAIN_CASE(test_new_programs_get_the_whole_table)
 
 #undef postbag_linux_port
 
-PLAIN_CASE(test_old_binaries_get_the_table_of_their_release)
+PLAIN_CASE(test_old_binaries_get_the_port_struct_size_of_their_release)
 {
     const struct postbag_port *port = postbag_linux_port();
 

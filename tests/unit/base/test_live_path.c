@@ -5,18 +5,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-PLAIN_CASE(test_live_path_known_hash_gives_known_name)
+PLAIN_CASE(test_file_name_has_the_hash_of_the_database_path)
 {
     char out[64];
 
-    /* FNV-1a 64 of "a", from the published test vectors */
+    /* The file name has the 64-bit FNV-1a hash of the database path.  The hash of
+     * "a" is a published test vector. */
     assert_int_equal(
         postbag__live_path("/run/postbag", "a", "main", out, sizeof(out)),
         POSTBAG_OK);
     assert_string_equal(out, "/run/postbag/af63dc4c8601ec8c-main.state");
 }
 
-PLAIN_CASE(test_live_path_replaces_unsafe_characters_in_dest)
+PLAIN_CASE(test_unsafe_characters_in_the_destination_name_are_replaced)
 {
     char out[64];
 
@@ -26,7 +27,7 @@ PLAIN_CASE(test_live_path_replaces_unsafe_characters_in_dest)
     assert_string_equal(out, "/r x/cbf29ce484222325-.._A_b_.state");
 }
 
-PLAIN_CASE(test_live_path_small_buffer_is_refused)
+PLAIN_CASE(test_buffer_that_is_too_small_is_refused)
 {
     char out[64];
     const size_t need = sizeof("/r/cbf29ce484222325-main.state");
@@ -37,7 +38,7 @@ PLAIN_CASE(test_live_path_small_buffer_is_refused)
         postbag__live_path("/r", "", "main", out, need - 1), POSTBAG_ETOOBIG);
 }
 
-PLAIN_CASE(test_live_path_keeps_exactly_the_safe_characters)
+PLAIN_CASE(test_exactly_the_safe_characters_are_kept)
 {
     char out[64];
 

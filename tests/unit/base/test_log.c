@@ -19,7 +19,7 @@ static void hear(void *ctx, const struct postbag_log_line *line)
     h->lines++;
 }
 
-PLAIN_CASE(test_log_hands_over_level_code_and_text)
+PLAIN_CASE(test_log_hook_receives_the_level_code_and_text)
 {
     struct heard h = {0};
     const struct log log = {.write = hear, .ctx = &h};
@@ -32,7 +32,7 @@ PLAIN_CASE(test_log_hands_over_level_code_and_text)
     assert_string_equal(h.text, "link 7");
 }
 
-PLAIN_CASE(test_log_fault_names_the_failed_operation)
+PLAIN_CASE(test_logged_fault_names_the_failed_operation)
 {
     const struct postbag_fault fault = {
         .code = POSTBAG_ENOSPC, .cause = 13, .text = "disk full"};

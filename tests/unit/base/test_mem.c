@@ -29,7 +29,7 @@ PLAIN_CASE(test_resize_keeps_the_content)
     postbag__free(block);
 }
 
-PLAIN_CASE(test_copy_is_another_block_with_the_same_text)
+PLAIN_CASE(test_copied_string_is_independent_of_the_original)
 {
     char text[] = "text";
     char *copy = postbag__copy(text);

@@ -16,7 +16,7 @@ static struct postbag_histogram read_one(const struct meter *m)
     return s.put_to_puback;
 }
 
-PLAIN_CASE(test_meter_bucket_holds_its_own_bound)
+PLAIN_CASE(test_histogram_bucket_includes_its_upper_bound)
 {
     static const uint32_t expected[POSTBAG_BUCKETS] = {2, 1, [10] = 1, 1};
     const int64_t took[] = {-3, 5, 6, week_ms, week_ms + 1};
@@ -38,7 +38,7 @@ static void *observe_many(void *m)
     return NULL;
 }
 
-PLAIN_CASE(test_meter_sum_of_two_threads_passes_32_bits)
+PLAIN_CASE(test_sum_from_two_threads_is_exact_beyond_32_bits)
 {
     static struct meter m;
     pthread_t other;

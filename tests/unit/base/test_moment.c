@@ -6,7 +6,7 @@
 #include "sim_port.h"
 #include "unit.h"
 
-/* 2027-01-15, an hour after boot 1. */
+/* The tests use this wall time, 2027-01-15, as the present. */
 static const int64_t today_ms = INT64_C(1800000000000);
 enum { HOUR_MS = 3600 * 1000, MINUTE_MS = 60 * 1000 };
 
@@ -18,7 +18,7 @@ static struct moment moment(int boot, int64_t mono_ms, int64_t wall_ms)
     return m;
 }
 
-PLAIN_CASE(test_moment_wall_time_is_corrected_or_unknown)
+PLAIN_CASE(test_past_wall_time_is_corrected_or_reported_as_unknown)
 {
     static const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
@@ -55,7 +55,7 @@ PLAIN_CASE(test_moment_wall_time_is_corrected_or_unknown)
             fail_msg("%s", all[i].what);
 }
 
-PLAIN_CASE(test_moment_now_reads_the_ports_clocks)
+PLAIN_CASE(test_current_moment_is_read_from_the_clocks_of_the_port)
 {
     struct sim_port sim;
     uint8_t boot[16];
@@ -75,8 +75,9 @@ PLAIN_CASE(test_moment_now_reads_the_ports_clocks)
     assert_memory_equal(began.boot, boot, sizeof(boot));
 }
 
-/* The age is a lower bound: it counts only time that a clock can prove. */
-PLAIN_CASE(test_moment_age_is_a_lower_bound)
+/* The age counts only the time that the boot clock or the wall clock proves to have
+ * passed, so the true age may be higher. */
+PLAIN_CASE(test_age_of_a_timestamp_is_a_lower_bound)
 {
     const int64_t set = POSTBAG_CLOCK_IS_SET_MS;
     const struct {
@@ -111,7 +112,7 @@ PLAIN_CASE(test_moment_age_is_a_lower_bound)
             fail_msg("%s", all[i].what);
 }
 
-PLAIN_CASE(test_moment_furthest_saturates_at_int64_max)
+PLAIN_CASE(test_adding_a_duration_to_a_time_saturates_at_int64_max)
 {
     assert_int_equal(postbag__moment_furthest(5, 7), 12);
     assert_int_equal(postbag__moment_furthest(INT64_MAX - 6, 7), INT64_MAX);

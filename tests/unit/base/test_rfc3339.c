@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-PLAIN_CASE(test_rfc3339_known_instants_give_known_text)
+PLAIN_CASE(test_known_times_are_formatted_correctly)
 {
     /* The numbers come from `date -u -d TEXT +%s`. */
     const struct {
@@ -29,7 +29,7 @@ PLAIN_CASE(test_rfc3339_known_instants_give_known_text)
     }
 }
 
-PLAIN_CASE(test_rfc3339_formats_times_before_1970)
+PLAIN_CASE(test_times_before_1970_are_formatted)
 {
     char out[RFC3339_SIZE];
 
@@ -39,7 +39,7 @@ PLAIN_CASE(test_rfc3339_formats_times_before_1970)
     assert_string_equal(out, "1900-01-01T00:00:00.000Z");
 }
 
-PLAIN_CASE(test_rfc3339_outside_years_are_clamped)
+PLAIN_CASE(test_years_outside_1_to_9999_are_clamped)
 {
     char out[RFC3339_SIZE];
 
@@ -49,7 +49,7 @@ PLAIN_CASE(test_rfc3339_outside_years_are_clamped)
     assert_string_equal(out, "0001-01-01T00:00:00.000Z");
 }
 
-PLAIN_CASE(test_rfc3339_only_real_instants_are_valid)
+PLAIN_CASE(test_only_real_dates_and_times_are_valid)
 {
     static const char *const valid[] = {"2024-02-29T23:59:60Z",
         "2000-02-29t00:00:00z", "2030-12-31T12:00:00.123456-23:59",
@@ -70,7 +70,7 @@ PLAIN_CASE(test_rfc3339_only_real_instants_are_valid)
 }
 
 /* A command's expirytime may use these forms. */
-PLAIN_CASE(test_rfc3339_iso_8601_is_read_in_any_zone)
+PLAIN_CASE(test_iso_8601_times_are_read_in_any_time_zone)
 {
     static const char *const same[] = {"2027-01-15T08:00Z", "20270115T080000",
         "2027-01-15 09:30:00 +01:30", "2027-01-14T23:00:00,000-09",

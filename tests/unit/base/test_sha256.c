@@ -26,7 +26,7 @@ static void hash(const char *text, size_t len, size_t piece, char out[65])
     to_hex(sum, out);
 }
 
-PLAIN_CASE(test_sha256_published_messages_give_published_sums)
+PLAIN_CASE(test_published_messages_give_published_sums)
 {
     static const struct {
         const char *text, *sum;
@@ -51,7 +51,7 @@ PLAIN_CASE(test_sha256_published_messages_give_published_sums)
     }
 }
 
-PLAIN_CASE(test_sha256_a_million_bytes_give_the_published_sum)
+PLAIN_CASE(test_a_million_bytes_give_the_published_sum)
 {
     static char text[1000000];
     char hex[65];
@@ -63,7 +63,7 @@ PLAIN_CASE(test_sha256_a_million_bytes_give_the_published_sum)
 }
 
 /* Covers the block and padding boundaries, with many chunk sizes. */
-PLAIN_CASE(test_sha256_any_pieces_give_the_same_sum)
+PLAIN_CASE(test_sum_does_not_depend_on_how_the_input_is_split)
 {
     char text[200];
     char whole[65];
@@ -80,7 +80,7 @@ PLAIN_CASE(test_sha256_any_pieces_give_the_same_sum)
     }
 }
 
-PLAIN_CASE(test_sha256_fields_cut_elsewhere_give_another_sum)
+PLAIN_CASE(test_sum_changes_if_the_boundary_between_fields_moves)
 {
     struct sha256 h;
     uint8_t a[SHA256_BYTES];

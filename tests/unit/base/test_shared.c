@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the durable mark over its whole 32-bit range, and the writers' gate. */
+/* Tests the durable mark, which is the highest seq known to be on disk, over its
+ * whole 32-bit range.  Also tests the gate, the mutex that writers take in turn. */
 #include "base/shared.h"
 
 #include "sim_port.h"
 #include "unit.h"
 
-PLAIN_CASE(test_durable_mark_covers_all_up_to_it)
+PLAIN_CASE(test_all_seqs_up_to_the_last_synced_one_are_durable)
 {
     static const int64_t marks[] = {1, 1000, INT64_C(0x7fffffff),
         INT64_C(0x80000000), INT64_C(0xfffffffe), INT64_C(0xffffffff),
@@ -15,8 +16,9 @@ PLAIN_CASE(test_durable_mark_covers_all_up_to_it)
     for (size_t i = 0; i < COUNT(marks); i++) {
         struct shared s = {.port = NULL};
 
-        /* The mark advances in steps below 2^31, so start just below the
-         * target. */
+        /* s.durable holds only the low 32 bits of the highest synced seq.  It can
+         * advance by less than 2^31 at a time, so start just below the seq under
+         * test. */
         atomic_init(&s.durable, (unsigned)(marks[i] - 5) & 0xffffffffu);
         postbag__note_durable(&s, marks[i]);
         assert_true(postbag__is_durable(&s, marks[i] - 1000));
@@ -28,7 +30,7 @@ PLAIN_CASE(test_durable_mark_covers_all_up_to_it)
     }
 }
 
-PLAIN_CASE(test_durable_mark_never_goes_back)
+PLAIN_CASE(test_highest_durable_seq_never_goes_back)
 {
     struct shared s = {.port = NULL};
 
@@ -38,7 +40,7 @@ PLAIN_CASE(test_durable_mark_never_goes_back)
     assert_false(postbag__is_durable(&s, 101));
 }
 
-PLAIN_CASE(test_durable_mark_goes_on_across_the_wrap)
+PLAIN_CASE(test_highest_durable_seq_advances_across_the_32_bit_wrap)
 {
     struct shared s = {.port = NULL};
     int64_t seq = INT64_C(0xfffffff0);
@@ -50,21 +52,22 @@ PLAIN_CASE(test_durable_mark_goes_on_across_the_wrap)
         postbag__note_durable(&s, seq);
         assert_true(postbag__is_durable(&s, seq));
     }
-    /* A late report from before the wrap must not move the mark back. */
+    /* A late report of a seq from before the 32-bit wrap must not lower the highest
+     * durable seq. */
     postbag__note_durable(&s, INT64_C(0xfffffff5));
     assert_true(postbag__is_durable(&s, seq));
 }
 
-PLAIN_CASE(test_durable_mark_covers_nothing_at_first)
+PLAIN_CASE(test_no_seq_is_durable_at_first)
 {
     struct shared s = {.port = NULL};
 
     assert_false(postbag__is_durable(&s, 1));
 }
 
-/* ---- the gate ---- */
+/* ---- the gate: the mutex that writers take in turn ---- */
 
-PLAIN_CASE(test_gate_admits_one_holder_at_a_time)
+PLAIN_CASE(test_writer_mutex_admits_one_holder_at_a_time)
 {
     struct sim_port sim;
     struct shared s = {.port = &sim.port};
@@ -89,7 +92,7 @@ static int enter(void *ctx, struct postbag_gate *g, int64_t until_us)
     return POSTBAG_OK;
 }
 
-PLAIN_CASE(test_gate_wait_ends_at_a_time_of_the_monotonic_clock)
+PLAIN_CASE(test_writer_mutex_timeout_uses_the_monotonic_clock)
 {
     int no_gate;
     struct sim_port sim;
@@ -101,7 +104,7 @@ PLAIN_CASE(test_gate_wait_ends_at_a_time_of_the_monotonic_clock)
     assert_int_equal(asked_until_us, sim.mono_us + (int64_t)UINT32_MAX * 1000);
 }
 
-PLAIN_CASE(test_gate_calls_succeed_without_a_gate)
+PLAIN_CASE(test_lock_and_unlock_succeed_if_there_is_no_writer_mutex)
 {
     struct shared s = {.port = NULL};
 

@@ -8,7 +8,7 @@
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-PLAIN_CASE(test_topicfilter_valid_ones_are_taken)
+PLAIN_CASE(test_valid_filters_are_accepted)
 {
     static const char *const all[] = {"a", "/", "#", "+", "a/b", "a/+", "a/#",
         "+/+/#", "/+", "a//b", "$SYS/#", "+/b/+", "a b", "$share/g/a/#",
@@ -19,7 +19,7 @@ PLAIN_CASE(test_topicfilter_valid_ones_are_taken)
             fail_msg("refused %s", all[i]);
 }
 
-PLAIN_CASE(test_topicfilter_invalid_ones_are_refused)
+PLAIN_CASE(test_invalid_filters_are_refused)
 {
     static const char *const all[] = {"", "a#", "#/a", "a/#/b", "a+", "+a",
         "a/b+/c", "##", "++", "$share/", "$share/g", "$share/g/", "$share//a",
@@ -31,7 +31,7 @@ PLAIN_CASE(test_topicfilter_invalid_ones_are_refused)
             fail_msg("took %s", all[i]);
 }
 
-PLAIN_CASE(test_topicfilter_longest_is_65535_bytes)
+PLAIN_CASE(test_filter_may_have_at_most_65535_bytes)
 {
     static char filter[65537];
 
@@ -41,7 +41,7 @@ PLAIN_CASE(test_topicfilter_longest_is_65535_bytes)
     assert_false(postbag__filter_is_valid(filter));
 }
 
-PLAIN_CASE(test_topicfilter_matching_topics_match)
+PLAIN_CASE(test_filters_match_the_topics_that_they_select)
 {
     static const char *const all[][2] = {{"a/b", "a/b"}, {"#", "a"},
         {"#", "a/b/c"}, {"#", "/"}, {"+", "a"}, {"a/+", "a/b"}, {"a/+", "a/"},
@@ -55,7 +55,7 @@ PLAIN_CASE(test_topicfilter_matching_topics_match)
             fail_msg("%s does not select %s", all[i][0], all[i][1]);
 }
 
-PLAIN_CASE(test_topicfilter_other_topics_do_not_match)
+PLAIN_CASE(test_filters_do_not_match_other_topics)
 {
     static const char *const all[][2] = {{"a/b", "a"}, {"a", "a/b"},
         {"a/b", "a/bc"}, {"a/bc", "a/b"}, {"+", "a/b"}, {"+", "/a"},
@@ -70,7 +70,7 @@ PLAIN_CASE(test_topicfilter_other_topics_do_not_match)
             fail_msg("%s selects %s", all[i][0], all[i][1]);
 }
 
-PLAIN_CASE(test_topicfilter_list_matches_if_any_filter_does)
+PLAIN_CASE(test_list_matches_if_any_filter_does)
 {
     assert_true(postbag__filters_match("a/+,b/#", "b/c/d"));
     assert_true(postbag__filters_match(" a/+ , b ", "a/x"));
@@ -82,7 +82,7 @@ PLAIN_CASE(test_topicfilter_list_matches_if_any_filter_does)
     assert_false(postbag__filters_match(NULL, "a"));
 }
 
-PLAIN_CASE(test_topicfilter_list_is_valid_if_each_is)
+PLAIN_CASE(test_list_is_valid_only_if_each_filter_is_valid)
 {
     assert_true(postbag__filters_are_valid(NULL));
     assert_true(postbag__filters_are_valid(""));
@@ -91,9 +91,9 @@ PLAIN_CASE(test_topicfilter_list_is_valid_if_each_is)
     assert_false(postbag__filters_are_valid("a,b#"));
 }
 
-/* A filter this long cannot occur, because the option that holds the list is
- * shorter. */
-PLAIN_CASE(test_topicfilter_list_rejects_an_overlong_filter)
+/* A filter of more than 1023 bytes is refused.  No real list has one, because the
+ * options that hold such lists are shorter. */
+PLAIN_CASE(test_list_rejects_an_overlong_filter)
 {
     static char list[2048];
 
@@ -107,7 +107,7 @@ PLAIN_CASE(test_topicfilter_list_rejects_an_overlong_filter)
     assert_true(postbag__filters_are_valid(list));
 }
 
-PLAIN_CASE(test_topicfilter_invalid_topic_or_filter_never_matches)
+PLAIN_CASE(test_invalid_topic_or_filter_never_matches)
 {
     assert_false(postbag__filter_matches("#", ""));
     assert_false(postbag__filter_matches("#", "a/+"));

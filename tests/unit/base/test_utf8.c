@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests both sides of each boundary in RFC 3629. */
+/* Tests the UTF-8 validator on both sides of each boundary in RFC 3629. */
 #include "base/utf8.h"
 
 #include <string.h>
@@ -24,7 +24,7 @@ static void check(const struct sample *all, size_t count, int valid)
             fail_msg("%s", all[i].what);
 }
 
-PLAIN_CASE(test_utf8_well_formed_text_is_valid)
+PLAIN_CASE(test_well_formed_text_is_valid)
 {
     static const struct sample all[] = {
         S("empty", ""),
@@ -43,7 +43,7 @@ PLAIN_CASE(test_utf8_well_formed_text_is_valid)
     check(all, COUNT(all), 1);
 }
 
-PLAIN_CASE(test_utf8_malformed_bytes_are_invalid)
+PLAIN_CASE(test_malformed_bytes_are_invalid)
 {
     static const struct sample all[] = {
         S("NUL alone", "\0"),
@@ -76,7 +76,7 @@ PLAIN_CASE(test_utf8_malformed_bytes_are_invalid)
 
 /* The bytes after the given length would complete the sequence, but must not be
  * read. */
-PLAIN_CASE(test_utf8_truncated_sequence_is_invalid)
+PLAIN_CASE(test_truncated_sequence_is_invalid)
 {
     static const char *const whole[] = {
         "\xc3\xa4", "\xe2\x82\xac", "\xf0\x9f\x93\xae"};
@@ -87,7 +87,7 @@ PLAIN_CASE(test_utf8_truncated_sequence_is_invalid)
 }
 
 /* Encodes every code point by the rules of the RFC, and checks it. */
-PLAIN_CASE(test_utf8_accepts_all_but_surrogates_and_nul)
+PLAIN_CASE(test_all_code_points_but_surrogates_and_nul_are_valid)
 {
     for (uint32_t c = 0; c < 0x120000; c++) {
         const char four[] = {(char)(0xf0 | c >> 18),
@@ -107,8 +107,9 @@ PLAIN_CASE(test_utf8_accepts_all_but_surrogates_and_nul)
     }
 }
 
-/* MQTT 5, 1.5.4: control characters and non-characters. */
-PLAIN_CASE(test_utf8_mqtt_string_has_no_control_character)
+/* Section 1.5.4 of MQTT 5 lets a receiver refuse control characters and
+ * noncharacters. */
+PLAIN_CASE(test_mqtt_text_may_not_contain_control_characters)
 {
     static const char *const bad[] = {"a\n", "\x01", "\x1f", "\x7f", "\xc2\x80",
         "\xc2\x9f", "\xef\xb7\x90", "\xef\xb7\xaf", "\xef\xbf\xbe",
@@ -122,7 +123,7 @@ PLAIN_CASE(test_utf8_mqtt_string_has_no_control_character)
         assert_true(postbag_is_mqtt_text(good[i], strlen(good[i])));
 }
 
-PLAIN_CASE(test_utf8_invisible_characters_are_not_printable)
+PLAIN_CASE(test_invisible_characters_are_not_printable)
 {
     static const struct {
         const char *text;
@@ -134,17 +135,17 @@ PLAIN_CASE(test_utf8_invisible_characters_are_not_printable)
         {"\xc2\x85", 0},     /* U+0085 */
         {"\xe2\x80\x8a", 3}, /* U+200A, a thin space */
         {"\xe2\x80\x8b", 0}, /* U+200B, zero width */
-        {"\xe2\x80\x8f", 0}, /* U+200F, right to left */
+        {"\xe2\x80\x8f", 0}, /* U+200F, right-to-left mark */
         {"\xe2\x80\x90", 3}, /* U+2010, a hyphen */
         {"\xe2\x80\xa7", 3},
         {"\xe2\x80\xa8", 0}, /* U+2028, line separator */
-        {"\xe2\x80\xae", 0}, /* U+202E, an override */
+        {"\xe2\x80\xae", 0}, /* U+202E, right-to-left override */
         {"\xe2\x80\xaf", 3},
         {"\xe2\x81\x9f", 3},
-        {"\xe2\x81\xa0", 0}, /* U+2060 */
+        {"\xe2\x81\xa0", 0}, /* U+2060, word joiner */
         {"\xe2\x81\xaf", 0},
         {"\xe2\x81\xb0", 3},
-        {"\xef\xbb\xbf", 0}, /* U+FEFF */
+        {"\xef\xbb\xbf", 0}, /* U+FEFF, byte order mark */
         {"\xf0\x9f\x98\x80", 4},
     };
 

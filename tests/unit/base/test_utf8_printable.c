@@ -16,7 +16,7 @@ static const char *printed(const char *text)
     return out;
 }
 
-PLAIN_CASE(test_printable_text_stays)
+PLAIN_CASE(test_printable_text_is_unchanged)
 {
     static const char *const all[] = {"", "not authorized",
         "\"quotes\", 'quotes' and \\ back", "gr\u00fc\u00df \u20ac \U0001f4ee"};
@@ -25,16 +25,16 @@ PLAIN_CASE(test_printable_text_stays)
         assert_string_equal(printed(all[i]), all[i]);
 }
 
-PLAIN_CASE(test_printable_replaces_control_characters)
+PLAIN_CASE(test_control_characters_are_replaced)
 {
     static const struct {
         const char *text, *printed;
     } all[] = {
         {"\x1b[31mred\x1b]0;title\a", "?[31mred?]0;title?"},
         {"two\r\nlines\tand more", "two??lines?and more"},
-        {"\x7f\xc2\x9b[31m", "???[31m"},          /* DEL, and CSI as C1 */
-        {"\xe2\x80\xa8|\xe2\x80\xa9", "???|???"}, /* separators of lines */
-        {"\xe2\x80\xae|\xe2\x81\xa6", "???|???"}, /* right to left */
+        {"\x7f\xc2\x9b[31m", "???[31m"},          /* DEL, and U+009B (CSI) */
+        {"\xe2\x80\xa8|\xe2\x80\xa9", "???|???"}, /* U+2028 and U+2029 */
+        {"\xe2\x80\xae|\xe2\x81\xa6", "???|???"}, /* text direction marks */
         {"\xef\xbb\xbf|\xef\xbf\xbf", "???|???"}, /* BOM, noncharacter */
         {"\xff\xfe|\xc0\xaf|\xed\xa0\x80", "??|??|???"}, /* not UTF-8 */
         {"cut \xe2\x82", "cut ??"},
@@ -44,7 +44,7 @@ PLAIN_CASE(test_printable_replaces_control_characters)
         assert_string_equal(printed(all[i].text), all[i].printed);
 }
 
-PLAIN_CASE(test_printable_long_text_is_cut_between_characters)
+PLAIN_CASE(test_long_text_is_cut_between_characters)
 {
     char *text = malloc(65536);
     char out[8];
