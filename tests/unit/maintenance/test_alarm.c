@@ -44,12 +44,12 @@ static void put(struct relay *r, int count)
     relay_run_ms(r, 200);
 }
 
-CASE(test_alarm_reports_each_level_once)
+CASE(test_each_pressure_level_is_reported_once)
 {
     struct told t;
     struct relay *r;
 
-    b->r.options.max_rows = 22; /* 20 for bulk */
+    b->r.options.max_rows = 22; /* bulk may use 20 of the 22 rows */
     r = up(b, &t);
     put(r, 9);
     assert_int_equal(t.count, 0);
@@ -59,7 +59,7 @@ CASE(test_alarm_reports_each_level_once)
     assert_int_equal(t.last.rows_fill, 500);
     put(r, 5);
     assert_int_equal(t.count, 1);
-    put(r, 5); /* crosses several thresholds at once */
+    put(r, 5); /* passes the levels 80, 95 and 100 at once */
     expect(&t, 2, 100);
     (void)fake_settle_all(r->out, 0);
     relay_run_ms(r, 2000);
@@ -67,15 +67,16 @@ CASE(test_alarm_reports_each_level_once)
     assert_int_equal(t.last.rows, 0);
 }
 
-CASE(test_alarm_checks_a_burst_ten_times_a_second)
+CASE(test_pressure_is_checked_at_most_ten_times_a_second)
 {
     struct told t;
     struct relay *r;
 
-    b->r.options.max_rows = 228; /* 200 for bulk */
+    b->r.options.max_rows = 228; /* bulk may use 200 of the 228 rows */
     r = up(b, &t);
     relay_run_ms(r, 500);
-    /* This put causes a check, so the burst must wait for the next one. */
+    /* This put makes the alarm check the fill level.  The burst of puts below is
+     * then too early for another check. */
     relay_put(r, "t", 1);
     relay_run_ms(r, 1);
     b->w.sim.calls[SIM_ROOM] = 0;
@@ -85,9 +86,10 @@ CASE(test_alarm_checks_a_burst_ten_times_a_second)
     }
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 0);
     assert_int_equal(t.count, 0);
-    relay_tick(r); /* nothing has changed since */
+    relay_tick(r); /* one more step, without a new put */
     relay_idle_ms(r, 110);
-    /* The alarm measures once, and so does the guard against a full disk. */
+    /* The free space was read twice: once for the alarm, and once for the guard
+     * that refuses puts on a full disk. */
     assert_int_equal(b->w.sim.calls[SIM_ROOM], 2);
     expect(&t, 1, 50);
 }
@@ -113,11 +115,11 @@ CASE(test_alarm_detects_a_disk_filled_by_other_programs)
     expect(&t, 3, 0);
 }
 
-CASE(test_alarm_without_a_callback_costs_nothing)
+CASE(test_pressure_is_not_checked_without_a_callback)
 {
     struct relay *r;
 
-    b->r.options.max_rows = 22; /* 20 for bulk */
+    b->r.options.max_rows = 22; /* bulk may use 20 of the 22 rows */
     b->r.options.min_free_bytes = 1000;
     r = bench_up(b);
     put(r, 20);

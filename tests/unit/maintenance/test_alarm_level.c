@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how the alarm level follows a rising or falling fill. */
+/* Tests how the alarm level (in percent) follows the outbox's fill (in thousandths
+ * of the limit) as it rises and falls. */
 #include "maintenance/alarm.h"
 
 #include "unit.h"
 
-PLAIN_CASE(test_level_rises_at_each_mark)
+PLAIN_CASE(test_level_rises_at_each_threshold)
 {
     static const struct {
         int64_t fill;
@@ -16,7 +17,7 @@ PLAIN_CASE(test_level_rises_at_each_mark)
         assert_int_equal(postbag__alarm_level(0, all[i].fill), all[i].level);
 }
 
-PLAIN_CASE(test_level_falls_only_well_below_a_mark)
+PLAIN_CASE(test_level_falls_only_well_below_its_threshold)
 {
     static const struct {
         int before;
@@ -43,7 +44,7 @@ PLAIN_CASE(test_level_does_not_flap_around_a_threshold)
         level = now;
     }
     assert_int_equal(level, 80);
-    assert_int_equal(changes, 2); /* 0, 50, 80 */
+    assert_int_equal(changes, 2); /* the level went from 0 to 50 to 80 */
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The relay beside a writer that almost always holds the write lock. */
+/* Tests the relay while another writer almost always holds the write lock. */
 #include "upkeep.h"
 
 #define CASE(name) CASE_WITH(bench_set_up, bench_tear_down, name)
@@ -10,7 +10,8 @@ static sqlite3 *app;
 static sqlite3_vfs sleeper;
 static int sleeps;
 
-/* The lock becomes free only for a relay that keeps trying. */
+/* Replaces SQLite's sleep between attempts to get a lock.  The application commits
+ * at every 50th sleep, so only a relay that keeps trying gets the lock. */
 static int commit_during_sleep(sqlite3_vfs *vfs, int us)
 {
     (void)vfs;
@@ -47,7 +48,7 @@ static void step_beside_transaction(struct relay *r, int puts)
         sql_run(app, "COMMIT");
 }
 
-CASE(test_relay_keeps_up_with_a_writer_that_never_pauses)
+CASE(test_relay_saves_progress_beside_a_writer_that_never_pauses)
 {
     struct relay *r = start_and_count_sleeps(*state);
 
@@ -56,7 +57,8 @@ CASE(test_relay_keeps_up_with_a_writer_that_never_pauses)
 
         step_beside_transaction(r, 10);
         sent = (int64_t)postbag__sender_status(r->sender).sends;
-        /* the messages that a crash would send again */
+        /* A crash would repeat the sends after the saved cursor, so they must be
+         * few. */
         assert_true(sent - saved_cursor() <= 3 * (int64_t)r->config.window + 1);
     }
     (void)sqlite3_vfs_unregister(&sleeper);

@@ -20,30 +20,30 @@ static void assert_wal_stays_short(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-/* Can another program copy and reset the WAL? */
+/* Returns whether another program can checkpoint and reset the WAL. */
 static int foreign_checkpoint_finishes(struct bench *b)
 {
     relay_put(&b->r, "t", 10);
     (void)sqlite3_busy_timeout(b->w.t.app, 1);
-    /* the first column is "busy" */
+    /* The first result column is 0 unless the checkpoint was blocked. */
     return sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)")[0] == '0';
 }
 
-CASE(test_wal_stays_short_and_pinned_with_the_bug)
+CASE(test_with_the_reset_bug_only_the_relay_may_reset_the_wal)
 {
     (void)start_on(b, WITH_RESET_BUG);
     assert_wal_stays_short(b);
     assert_false(foreign_checkpoint_finishes(b));
 }
 
-CASE(test_wal_stays_short_and_unpinned_without_the_bug)
+CASE(test_without_the_reset_bug_any_program_may_reset_the_wal)
 {
     (void)start_on(b, WITHOUT_RESET_BUG);
     assert_wal_stays_short(b);
     assert_true(foreign_checkpoint_finishes(b));
 }
 
-CASE(test_pin_lasts_from_the_start_to_the_stop)
+CASE(test_relay_blocks_foreign_checkpoints_from_start_to_stop)
 {
     sqlite_version = WITH_RESET_BUG;
     (void)start(b);
@@ -52,8 +52,10 @@ CASE(test_pin_lasts_from_the_start_to_the_stop)
     assert_true(foreign_checkpoint_finishes(b));
 }
 
-/* Its pin would never move, so the WAL would grow without end. */
-CASE(test_second_relay_does_not_pin)
+/* With the WAL-reset bug, the first relay keeps a read transaction open (a pin) to
+ * block other checkpoints.  A second relay must not: it would never renew its pin,
+ * so the WAL would grow without end. */
+CASE(test_second_relay_does_not_block_checkpoints)
 {
     struct relay other;
 
@@ -71,8 +73,9 @@ static void commit_once(void *app)
     sql_run(app, "PRAGMA user_version = 1");
 }
 
-/* A second checkpoint would cost three syncs and restart the WAL again. */
-CASE(test_no_checkpoint_if_the_wal_restarts_during_the_wait)
+/* Another commit restarts the WAL while the relay waits for its turn to write.  A
+ * checkpoint after that would cost three syncs and restart the WAL again. */
+CASE(test_checkpoint_is_skipped_if_the_wal_has_just_restarted)
 {
     struct housekeeper *h = &start_on(b, WITH_RESET_BUG)->e.housekeeper;
     const struct housekeeper_news news = {.has_changed = 1};
@@ -100,7 +103,7 @@ CASE(test_wal_is_reused_after_a_long_reader)
     assert_true(grown > 2 * FRAMES * FRAME_BYTES);
     assert_int_equal(sqlite3_close(reader), SQLITE_OK);
     commit_and_step(b, 120);
-    /* only the first of these commits may extend the file */
+    /* After the reader has closed, only the first commit may extend the WAL. */
     assert_true(wal_bytes(b) < grown + 10 * FRAME_BYTES);
     assert_true(wal_frames(b) < 2 * FRAMES);
 }
@@ -116,7 +119,7 @@ CASE(test_checkpoint_follows_a_long_write_transaction)
     assert_true(wal_frames(b) - copied_frames(b) >= FRAMES);
     sql_run(b->w.t.app, "COMMIT");
     relay_idle_ms(r, 1000);
-    relay_put(r, "t", 1); /* restarts the WAL */
+    relay_put(r, "t", 1); /* this commit restarts the WAL */
     relay_run_ms(r, 10);
     assert_true(wal_frames(b) < FRAMES);
     assert_int_equal(r->errors, 0);
@@ -137,8 +140,9 @@ CASE(test_failed_write_causes_one_early_checkpoint)
     assert_int_equal(copied_frames(b), 0);
 }
 
-/* A writer's commit fails if the WAL must grow, and the relay sees only a write
- * to the file.  The next commit must be able to restart the WAL. */
+/* On a full disk, a writer's commit fails if the WAL must grow.  The relay sees
+ * only that the file was written.  It must checkpoint, so that the next commit can
+ * restart the WAL. */
 CASE(test_idle_relay_checkpoints_on_a_full_disk)
 {
     struct relay *r;
@@ -149,7 +153,7 @@ CASE(test_idle_relay_checkpoints_on_a_full_disk)
     relay_run_ms(r, 20000);
     assert_true(wal_frames(b) > 20);
     b->w.sim.room.free_bytes = 0;
-    /* like a failed commit, this leaves frames after the last good one */
+    /* Like a failed commit, this rollback leaves uncommitted frames in the WAL. */
     sql_run(b->w.t.app, "PRAGMA cache_size = 2; BEGIN;"
                         "UPDATE state SET n = randomblob(200000); ROLLBACK");
     assert_ok(postbag__engine_step(&r->e, POSTBAG_FILE_CHANGED, &r->next_us));
@@ -162,11 +166,13 @@ CASE(test_idle_relay_checkpoints_on_a_full_disk)
 
 /* ---- commits during a checkpoint ---- */
 
-static sqlite3 *rival; /* tries to commit during each checkpoint; or NULL */
+/* If not NULL, this connection tries to commit during each checkpoint. */
+static sqlite3 *rival;
 static int checkpoints;
 static int rival_commits;
 
-/* Only a checkpoint syncs the database file. */
+/* Counts checkpoints, and tries to commit during each.  Only a checkpoint syncs the
+ * database file, so this xSync hook sees them all. */
 static int sync_database(sqlite3_file *file, int flags)
 {
     if (rival != NULL) {
@@ -206,13 +212,13 @@ static void copy_long_wal(struct bench *b, int version)
     assert_true(wal_frames(b) < 10);
 }
 
-CASE(test_long_wal_is_copied_beside_commits_without_the_bug)
+CASE(test_without_the_reset_bug_a_long_checkpoint_allows_commits)
 {
     copy_long_wal(b, WITHOUT_RESET_BUG);
     assert_int_equal(rival_commits, 1);
 }
 
-CASE(test_long_wal_is_copied_under_the_lock_with_the_bug)
+CASE(test_with_the_reset_bug_a_long_checkpoint_blocks_commits)
 {
     copy_long_wal(b, WITH_RESET_BUG);
     assert_int_equal(rival_commits, 0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A relay detaches another destination that blocks the purge of the log.  The
- * dropped rows are recorded exactly, and that destination resumes after
- * them. */
+/* If a destination lags so far that the log cannot be purged, another destination's
+ * relay detaches it: it drops that backlog.  The dropped rows are recorded exactly,
+ * and the lagging destination resumes after them. */
 #include "maintenance/detach.h"
 
 #include <sqlite3.h>
@@ -19,8 +19,8 @@
 
 enum { MINUTE_MS = 60 * 1000, HOUR_S = 3600 };
 
-/* Relay a serves main, and its messages are acknowledged at once.  A test may
- * open relay b, which serves the destination cloud. */
+/* Relay `a` serves the destination "main", and its messages are acknowledged at
+ * once.  A test may open relay `b`, which serves the destination "cloud". */
 struct pair {
     struct world w;
     struct relay a, b;
@@ -64,7 +64,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Opens relay a with these options, and runs it for over a minute. */
+/* Opens the relay of "main" with these detach limits.  Runs it past its first
+ * minute, in which it detaches no destination. */
 static void open_a(struct pair *p, uint32_t after_s, uint32_t after_bytes)
 {
     p->a.options.detach_after_s = after_s;
@@ -83,7 +84,7 @@ static void put(struct pair *p, int count, int priority, const char *dest)
         count, priority, dest, (long long)p->w.sim.wall_ms);
 }
 
-/* Runs relay a long enough for one check of the other destinations. */
+/* Runs the relay of "main" until it has checked the other destinations for lag. */
 static void look(struct pair *p)
 {
     relay_run_ms(&p->a, 11 * 1000);
@@ -132,7 +133,7 @@ CASE(test_detach_is_off_by_default)
     assert_int_equal(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 300);
 }
 
-CASE(test_detach_by_bytes_at_the_limit)
+CASE(test_backlog_is_dropped_when_it_reaches_the_byte_limit)
 {
     open_a(p, 0, 100);
     put(p, 9, 0, "");
@@ -147,7 +148,7 @@ CASE(test_detach_by_bytes_at_the_limit)
     assert_has(p->a.log, "10 messages (100 bytes)");
 }
 
-CASE(test_detach_by_age_of_a_plain_row)
+CASE(test_backlog_is_dropped_when_a_bulk_row_gets_too_old)
 {
     open_a(p, HOUR_S, 0);
     put(p, 1, 0, "");
@@ -160,7 +161,7 @@ CASE(test_detach_by_age_of_a_plain_row)
     assert_string_equal(lost(p), "cloud|1|2|2|20|detached");
 }
 
-CASE(test_detach_by_age_of_an_urgent_row)
+CASE(test_backlog_is_dropped_when_an_urgent_row_gets_too_old)
 {
     open_a(p, HOUR_S, 0);
     put(p, 1, 3, "");
@@ -170,7 +171,7 @@ CASE(test_detach_by_age_of_an_urgent_row)
 
 /* The row was put before the wall clock was set, so its age comes from the boot
  * clock. */
-CASE(test_detach_by_age_of_a_stamped_row)
+CASE(test_age_comes_from_the_boot_clock_if_the_wall_clock_was_unset)
 {
     open_a(p, HOUR_S, 0);
     sql_run(p->w.t.app,
@@ -183,7 +184,8 @@ CASE(test_detach_by_age_of_a_stamped_row)
     assert_detached(p, 1);
 }
 
-/* A row of unknown age never causes a detach. */
+/* One row is from another boot and one has no boot id, and the wall clock was unset
+ * for both.  So their age is unknown. */
 CASE(test_detach_ignores_rows_of_unknown_age)
 {
     open_a(p, HOUR_S, 0);
@@ -208,8 +210,9 @@ CASE(test_detach_waits_a_minute_after_the_start)
     assert_detached(p, 1);
 }
 
-/* If relay a gets no PUBACKs either, cloud is not what holds the log back. */
-CASE(test_detach_is_not_done_by_an_offline_relay)
+/* The relay of "main" gets no PUBACKs either.  Dropping the backlog of "cloud"
+ * would free no rows, so that backlog stays. */
+CASE(test_offline_relay_does_not_detach_another_destination)
 {
     p->a.out->auto_settle = 0;
     open_a(p, HOUR_S, 100);
@@ -218,7 +221,7 @@ CASE(test_detach_is_not_done_by_an_offline_relay)
     assert_detached(p, 0);
 }
 
-CASE(test_detach_is_not_done_by_a_standby)
+CASE(test_standby_does_not_detach_another_destination)
 {
     struct relay owner;
 
@@ -237,7 +240,8 @@ CASE(test_detach_is_not_done_by_a_standby)
 
 /* ---- which rows are dropped ---- */
 
-/* Rows that are pending for main too must stay in the log anyway. */
+/* Rows that are also pending for "main" must stay in the log anyway, so they are
+ * not dropped for "cloud". */
 CASE(test_detach_keeps_rows_that_main_has_not_settled)
 {
     open_a(p, 0, 100);
@@ -255,16 +259,16 @@ CASE(test_detach_keeps_rows_that_main_has_not_settled)
         "pending");
 }
 
-/* The ranges cover only dropped rows, not held rows or rows for other
- * destinations. */
+/* The ranges in outbox_lost cover only dropped rows.  They leave out held rows and
+ * rows for other destinations. */
 CASE(test_detach_records_exact_ranges_of_each_lane)
 {
-    put(p, 2, 0, "");      /* 1 2 */
-    put(p, 1, 0, "main");  /* 3 */
-    put(p, 2, 0, "cloud"); /* 4 5 */
-    put(p, 1, 2, "");      /* 6 */
-    put(p, 2, 0, "");      /* 7 8: 8 is held */
-    put(p, 1, 2, "main");  /* 9 */
+    put(p, 2, 0, "");      /* seq 1 and 2 */
+    put(p, 1, 0, "main");  /* seq 3 */
+    put(p, 2, 0, "cloud"); /* seq 4 and 5 */
+    put(p, 1, 2, "");      /* seq 6 */
+    put(p, 2, 0, "");      /* seq 7 and 8; row 8 is held below */
+    put(p, 1, 2, "main");  /* seq 9 */
     sql_run(p->w.t.app,
         "INSERT INTO outbox_held(dest, seq, state, id, topic, payload,"
         " priority, retain, created_ms) SELECT 'cloud', seq, 'retry', id,"
@@ -287,7 +291,7 @@ CASE(test_detach_records_exact_ranges_of_each_lane)
         "dropped dropped passed dropped dropped dropped dropped retry passed");
 }
 
-CASE(test_detach_passes_rows_of_others_without_a_loss)
+CASE(test_rows_for_other_destinations_are_skipped_without_a_loss)
 {
     open_a(p, 0, 100);
     put(p, 300, 0, "main");
@@ -297,8 +301,8 @@ CASE(test_detach_passes_rows_of_others_without_a_loss)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 50);
 }
 
-/* The detach takes three transactions that each fence the owner, but it is
- * logged once. */
+/* Dropping this backlog takes three transactions, and each raises the epoch of the
+ * lease of "cloud".  Still, only one line is logged. */
 CASE(test_detach_of_many_rows_is_recorded_and_logged_once)
 {
     const char *first;
@@ -316,7 +320,7 @@ CASE(test_detach_of_many_rows_is_recorded_and_logged_once)
     assert_in_range(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 1, 256);
 }
 
-CASE(test_detach_lets_the_purge_with_keep_s_go_on)
+CASE(test_detached_rows_are_purged_after_keep_s)
 {
     p->a.options.keep_s = 60;
     open_a(p, 0, 100);
@@ -328,10 +332,11 @@ CASE(test_detach_lets_the_purge_with_keep_s_go_on)
     assert_int_equal(sql_get(p->w.t.app, "SELECT count(*) FROM outbox"), 88);
 }
 
-/* After the detach, a destination without a relay no longer blocks puts. */
-CASE(test_detach_makes_room_below_the_limit)
+/* No relay serves "cloud", so its backlog fills the outbox.  Once that backlog is
+ * dropped, puts succeed again. */
+CASE(test_detach_lets_puts_succeed_again_at_the_size_limit)
 {
-    p->a.options.max_rows = 22; /* 20 for bulk */
+    p->a.options.max_rows = 22; /* bulk may use 20 of the 22 rows */
     open_a(p, 0, 150);
     put(p, 20, 0, "");
     relay_run_ms(&p->a, 2000);
@@ -342,7 +347,7 @@ CASE(test_detach_makes_room_below_the_limit)
     assert_detached(p, 1);
 }
 
-CASE(test_detach_with_a_failing_table_changes_nothing)
+CASE(test_detach_changes_nothing_if_the_loss_cannot_be_recorded)
 {
     sql_run(p->w.t.app, "CREATE TRIGGER no BEFORE INSERT ON outbox_lost BEGIN"
                         " SELECT RAISE(ABORT, 'no'); END");
@@ -352,7 +357,7 @@ CASE(test_detach_with_a_failing_table_changes_nothing)
     assert_detached(p, 0);
     assert_int_equal(status(p, "cloud").pending, 20);
     assert_int_equal(sql_get(p->w.t.app, "SELECT sum(epoch) FROM outbox_dest"),
-        1); /* only main's epoch */
+        1); /* only the epoch of "main" has risen */
     sql_run(p->w.t.app, "DROP TRIGGER no");
     look(p);
     assert_detached(p, 1);
@@ -387,7 +392,7 @@ static void open_dropping(struct pair *p, uint32_t rows, uint32_t bytes)
     relay_open(&p->a);
 }
 
-/* Puts ten messages of ten bytes each second. */
+/* Puts `count` messages of ten bytes each, at ten messages per second. */
 static void put_steadily(struct pair *p, int count, int priority)
 {
     for (int i = 0; i < count; i += 10) {
@@ -397,8 +402,9 @@ static void put_steadily(struct pair *p, int count, int priority)
     relay_run_ms(&p->a, 2000);
 }
 
-/* The limit allows 350 bulk messages.  Cloud keeps the newest of them, and the
- * urgent ones. */
+/* Overfills the outbox, whose limit allows 350 bulk messages.  Checks that "main"
+ * gets all messages, and that the offline "cloud" loses only its oldest bulk
+ * ones. */
 static void assert_only_cloud_loses(struct pair *p)
 {
     put_steadily(p, 10, 2);
@@ -414,19 +420,19 @@ static void assert_only_cloud_loses(struct pair *p)
         0);
 }
 
-CASE(test_drop_oldest_by_rows_spares_the_online_dest)
+CASE(test_drop_oldest_at_max_rows_affects_only_the_offline_dest)
 {
     open_dropping(p, 400, 0);
     assert_only_cloud_loses(p);
 }
 
-CASE(test_drop_oldest_by_bytes_spares_the_online_dest)
+CASE(test_drop_oldest_at_max_bytes_affects_only_the_offline_dest)
 {
     open_dropping(p, 100000, 4000);
     assert_only_cloud_loses(p);
 }
 
-CASE(test_drop_oldest_lets_the_offline_relay_go_on)
+CASE(test_offline_relay_resumes_after_its_oldest_rows_were_dropped)
 {
     int64_t dropped;
 
@@ -454,7 +460,7 @@ CASE(test_drop_oldest_keeps_an_urgent_backlog)
         0);
 }
 
-CASE(test_reject_drops_nothing_for_the_offline_dest)
+CASE(test_overflow_reject_drops_nothing_for_the_offline_destination)
 {
     p->a.options.max_rows = 400;
     relay_open(&p->a);
@@ -463,11 +469,12 @@ CASE(test_reject_drops_nothing_for_the_offline_dest)
     assert_string_equal(lost(p), "");
 }
 
-/* ---- the other relay ---- */
+/* ---- the relay of the detached destination ---- */
 
-/* Relay b runs, but its broker does not answer.  Its messages in flight count
- * as dropped even if they are acknowledged later.  Later puts are sent. */
-CASE(test_detach_fences_an_owner_with_rows_in_flight)
+/* The relay of "cloud" runs, but its broker does not answer.  Its messages in
+ * flight count as dropped even if they are acknowledged later.  Messages that are
+ * put after the detach are sent. */
+CASE(test_detach_also_drops_rows_that_are_in_flight)
 {
     size_t sent;
 
@@ -491,7 +498,7 @@ CASE(test_detach_fences_an_owner_with_rows_in_flight)
     assert_int_equal(status(p, "cloud").dropped, 12);
 }
 
-CASE(test_detach_owner_that_keeps_up_is_left_alone)
+CASE(test_destination_without_a_lag_is_not_detached)
 {
     int64_t epoch;
 
@@ -557,7 +564,7 @@ static void assert_waits_then_arrives(struct pair *p, int wait_s, int more_s)
     assert_int_equal(status(p, "cloud").delivered, 1);
 }
 
-CASE(test_detach_by_age_spares_a_batch)
+CASE(test_waiting_batch_is_sent_before_the_detach_age_is_reached)
 {
     open_a(p, 120, 0);
     open_waiting_b(p);
@@ -565,7 +572,7 @@ CASE(test_detach_by_age_spares_a_batch)
     assert_waits_then_arrives(p, 50, 100);
 }
 
-CASE(test_detach_that_starts_later_spares_a_batch)
+CASE(test_waiting_batch_is_sent_if_a_detach_age_is_set_later)
 {
     open_waiting_b(p);
     put(p, 1, 0, "");
@@ -575,8 +582,10 @@ CASE(test_detach_that_starts_later_spares_a_batch)
     assert_waits_then_arrives(p, 0, 80);
 }
 
-/* The cursor stays behind the waiting row, so main's rows count as lag. */
-CASE(test_detach_by_bytes_spares_a_batch)
+/* The cursor of "cloud" stays before the row that waits for a batch.  So the later
+ * rows for "main" count towards detach_after_bytes, and the batch must be sent
+ * before that limit is reached. */
+CASE(test_waiting_batch_is_sent_before_the_detach_size_is_reached)
 {
     open_a(p, 0, 1000);
     p->b.options.detach_after_bytes = 1000;
@@ -590,7 +599,7 @@ CASE(test_detach_by_bytes_spares_a_batch)
     assert_detached(p, 0);
 }
 
-CASE(test_detach_that_is_turned_off_shortens_no_wait)
+CASE(test_removed_detach_age_no_longer_shortens_the_batch_wait)
 {
     open_a(p, 60, 0);
     relay_close(&p->a);

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-/* Exactly one relay per database does the housekeeping. */
+/* Exactly one relay per database does the housekeeping, such as checkpoints. */
 #include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
 
-/* Leaves work that only a housekeeper does. */
+/* Writes a long WAL, which only the relay that does the housekeeping will
+ * checkpoint. */
 static void write_long_wal(struct bench *b)
 {
     sql_run(b->w.t.app, "PRAGMA wal_autocheckpoint=0;"
@@ -24,7 +25,7 @@ static int is_failing(struct relay *r)
     return (int)stats.housekeeping_failing.count;
 }
 
-CASE(test_second_relay_takes_over_when_the_first_dies)
+CASE(test_second_relay_does_the_housekeeping_when_the_first_dies)
 {
     struct relay *first = start(b);
     struct relay second;
@@ -51,7 +52,8 @@ CASE(test_failed_lock_file_is_reported_and_retried)
     relay_run_ms(r, 1000);
     assert_true(has_long_wal(b));
     assert_has(r->log, "housekeeping");
-    relay_idle_ms(r, 3000); /* between two attempts */
+    /* The failure must stay visible between two attempts to lock. */
+    relay_idle_ms(r, 3000);
     assert_true(is_failing(r));
     b->w.sim.fails[SIM_LOCK_FILE] = 0;
     relay_idle_ms(r, 6000);
@@ -59,7 +61,7 @@ CASE(test_failed_lock_file_is_reported_and_retried)
     assert_false(is_failing(r));
 }
 
-CASE(test_idle_housekeeper_plans_no_wake_up)
+CASE(test_idle_relay_plans_no_wake_up_for_housekeeping)
 {
     relay_run_ms(start(b), 11 * 1000);
     assert_no_wake_up_planned(b);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A drained backlog is purged slowly while the application commits. */
+/* After a backlog is delivered, its rows are purged at a limited rate (paced) as
+ * long as the application keeps committing. */
 #include "upkeep.h"
 
 #define CASE(name) CASE_OF(bench_set_up, bench_tear_down, struct bench *b, name)
@@ -12,11 +13,12 @@ static void commit_for_ms(struct relay *r, int ms, int puts_each_50_ms)
         relay_put(r, "t", puts_each_50_ms);
         relay_run_ms(r, 50);
         if (r->out->in_flight == 0)
-            r->out->count = 0; /* empty the record of sends */
+            r->out->count = 0; /* empty the mock's list of sent messages */
     }
 }
 
-/* A backlog has built up, and the broker begins to answer. */
+/* Starts a relay and builds up a backlog.  Then lets the broker acknowledge all
+ * messages. */
 static struct relay *start_drain(struct bench *b)
 {
     struct relay *r = start(b);
@@ -27,7 +29,7 @@ static struct relay *start_drain(struct bench *b)
     return r;
 }
 
-CASE(test_purge_is_paced_until_the_writer_stops)
+CASE(test_purge_is_slow_until_the_application_stops_committing)
 {
     commit_for_ms(start_drain(b), 2000, 1);
     assert_true(
@@ -39,13 +41,13 @@ CASE(test_purge_is_paced_until_the_writer_stops)
     assert_true(log_rows(b) <= PURGE_ROWS);
 }
 
-CASE(test_paced_purge_gains_on_a_fast_writer)
+CASE(test_slowed_purge_still_deletes_faster_than_a_writer_puts)
 {
     commit_for_ms(start_drain(b), 2500, 100);
     assert_true(log_rows(b) < 3 * PURGE_ROWS);
 }
 
-CASE(test_purge_is_not_paced_when_space_is_short)
+CASE(test_purge_is_not_slowed_when_space_is_short)
 {
     struct relay *r = start_drain(b);
 
@@ -54,8 +56,9 @@ CASE(test_purge_is_not_paced_when_space_is_short)
     assert_true(log_rows(b) <= PURGE_ROWS);
 }
 
-/* Otherwise the log would grow from one short run to the next. */
-CASE(test_purge_is_not_paced_for_the_last_relays_rows)
+/* A new relay purges at full speed what the previous relay delivered.  If it did
+ * not, the log would grow from one short run to the next. */
+CASE(test_purge_is_not_slowed_for_rows_of_the_previous_relay)
 {
     struct relay *r = start_drain(b);
 

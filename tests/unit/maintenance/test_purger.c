@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which rows the relay purges from the log, and when. */
+/* Tests which rows the relay purges from the log, and when. */
 #include "schema/schema.h"
 #include "upkeep.h"
 
@@ -25,7 +25,7 @@ CASE(test_log_stays_short_under_steady_load)
     for (int i = 0; i < 80; i++) {
         relay_put(r, "t", 50);
         relay_run_ms(r, 100);
-        r->out->count = 0; /* empty the record of sends */
+        r->out->count = 0; /* empty the mock's list of sent messages */
         assert_true(log_rows(b) < 900);
     }
     assert_int_equal(newest_seq(b), 4000);
@@ -33,7 +33,7 @@ CASE(test_log_stays_short_under_steady_load)
     assert_true(log_rows(b) < 2 * PURGE_ROWS);
 }
 
-CASE(test_unsettled_rows_stay)
+CASE(test_unsettled_rows_are_not_purged)
 {
     struct relay *r = start(b);
 
@@ -133,7 +133,8 @@ static void put_rows(struct bench *b, int rows, int bytes)
     relay_run_ms(&b->r, 3000);
 }
 
-/* The newest row always stays, because it marks the end of the log. */
+/* Delivers `rows` messages, lowers the free space, and checks that they are purged.
+ * The newest row always stays, because it marks the end of the log. */
 static void assert_all_purged_at(
     struct bench *b, int64_t free_bytes, int rows, int bytes)
 {
@@ -151,8 +152,9 @@ CASE(test_few_large_rows_are_purged_when_space_is_short)
     assert_all_purged_at(b, 4 * MIB, 20, 60000);
 }
 
-/* Small rows have a running total only at every 256th seq. */
-CASE(test_rows_after_the_last_total_are_purged_too)
+/* A normal purge stops at the last stored total of the log's bytes.  Small rows get
+ * such a total only at every 256th seq, so these 172 rows have none. */
+CASE(test_partial_batch_of_rows_is_purged_when_space_is_short)
 {
     assert_all_purged_at(b, 4 * MIB, 172, 4000);
 }
@@ -162,7 +164,7 @@ CASE(test_tiny_rows_are_purged_when_space_is_low)
     assert_all_purged_at(b, 300 * KIB, 5, 10);
 }
 
-CASE(test_wal_is_cut_when_space_is_low)
+CASE(test_wal_is_truncated_when_space_is_low)
 {
     (void)start_delivering(b);
     put_rows(b, 40, 60000);
@@ -190,11 +192,12 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
 
     (void)start_delivering(b);
     put_rows(b, 600, 4000);
-    set_free_bytes(b, 900 * KIB); /* just above the reserve and a few puts */
+    /* Room for the space that is kept free, and for a few puts. */
+    set_free_bytes(b, 900 * KIB);
     assert_int_equal(log_rows(b), 600);
     assert_null(strstr(b->r.log, EARLY_PURGE_WARNING));
     set_free_bytes(b, 0);
-    /* one step has freed enough pages, so the other rows stay */
+    /* One purge step has freed enough pages, so the remaining rows are kept. */
     assert_in_range(log_rows(b), 600 - PURGE_ROWS, 599);
     warning = strstr(b->r.log, EARLY_PURGE_WARNING);
     assert_non_null(warning);
@@ -203,13 +206,13 @@ static void assert_kept_rows_yield_only_to_a_full_disk(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_keep_s_yields_to_a_full_disk)
+CASE(test_full_disk_purges_rows_despite_keep_s)
 {
     b->r.options.keep_s = 86400;
     assert_kept_rows_yield_only_to_a_full_disk(b);
 }
 
-CASE(test_keep_rows_yields_to_a_full_disk)
+CASE(test_full_disk_purges_rows_despite_keep_rows)
 {
     b->r.options.keep_rows = 10000;
     assert_kept_rows_yield_only_to_a_full_disk(b);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The database and -shm files grow ahead, and an oversized WAL is cut. */
+/* The relay enlarges the database and -shm files before the space is needed, and
+ * truncates an oversized WAL. */
 #include <unistd.h>
 
 #include "postbag/prepare.h"
@@ -21,8 +22,9 @@ static int tear_down(void **state)
 
 /* ---- growing ---- */
 
-/* Otherwise a WAL that has filled the disk could not be copied. */
-CASE(test_database_file_grows_ahead_of_the_wal)
+/* The database file must already have room for the pages in the WAL.  Without that
+ * room, a WAL that has filled the disk could not be checkpointed. */
+CASE(test_database_file_is_enlarged_before_the_wal_is_checkpointed)
 {
     (void)start(b);
     sql_run(b->w.t.app, "CREATE TABLE big(a)");
@@ -32,13 +34,15 @@ CASE(test_database_file_grows_ahead_of_the_wal)
         assert_true(sql_get(b->w.t.app, "PRAGMA page_count") > 50 * i);
         assert_true(bytes_ahead(b) >= AHEAD_BYTES);
     }
-    commit_and_step(b, 150); /* a checkpoint leaves whole chunks */
+    /* A checkpoint leaves the file at a multiple of its growth step. */
+    commit_and_step(b, 150);
     assert_int_equal(file_bytes(b) % (AHEAD_BYTES / 2), 0);
     assert_intact(b);
 }
 
-/* Otherwise that space is free for a moment, and the WAL can take it. */
-CASE(test_checkpoint_keeps_the_space_ahead)
+/* A checkpoint must not release the space that is preallocated in the database
+ * file, even for a moment, because the WAL could take that space. */
+CASE(test_checkpoint_keeps_the_preallocated_space)
 {
     (void)start_with_short_wal(b);
     sql_run(b->w.t.app, "CREATE TABLE big(a)");
@@ -61,9 +65,10 @@ CASE(test_checkpoint_shrinks_a_vacuumed_file)
     assert_intact(b);
 }
 
-/* The application closed last, with nothing to copy.  SQLite then counts the
- * space ahead as pages, and calls a shorter file corrupt. */
-CASE(test_file_that_was_left_large_is_not_cut)
+/* The application was the last to close the database, with nothing to checkpoint,
+ * so the file kept its preallocated space.  SQLite then counts that space as pages,
+ * and would report a shortened file as corrupt. */
+CASE(test_database_file_that_was_left_large_is_not_truncated)
 {
     assert_ok(sqlite3_close(b->w.t.app));
     assert_ok(truncate(b->w.t.path, 4096 * KIB));
@@ -74,10 +79,12 @@ CASE(test_file_that_was_left_large_is_not_cut)
     assert_true(wal_bytes(b) < 2 * FRAMES * FRAME_BYTES);
 }
 
-/* Another program's checkpoint truncates the file to its pages. */
+/* Starts a relay.  Then runs a checkpoint as another program would, which removes
+ * the preallocated space from the database file. */
 static void start_and_truncate_file(struct bench *b)
 {
-    sqlite_version = WITHOUT_RESET_BUG; /* no pin prevents it */
+    /* So the relay does not block other checkpoints. */
+    sqlite_version = WITHOUT_RESET_BUG;
     b->r.options.checkpoint_frames = 100000;
     relay_put(start(b), "t", 1);
     (void)sql_text(b->w.t.app, "PRAGMA wal_checkpoint(TRUNCATE)");
@@ -102,7 +109,8 @@ static void checkpoint_lock(struct bench *b, int action)
         SQLITE_OK);
 }
 
-/* Without fallocate, growing writes zeros, which could hit a copied page. */
+/* Without fallocate, the file is enlarged by writing zeros.  These could overwrite
+ * a page that another program's checkpoint has just copied. */
 CASE(test_file_does_not_grow_during_a_checkpoint)
 {
     int64_t before;
@@ -117,7 +125,7 @@ CASE(test_file_does_not_grow_during_a_checkpoint)
     assert_true(file_bytes(b) >= before + AHEAD_BYTES);
 }
 
-CASE(test_shm_file_grows_ahead_of_a_long_wal)
+CASE(test_shm_file_is_enlarged_before_a_long_wal_needs_it)
 {
     unsigned at_open;
 
@@ -132,7 +140,7 @@ CASE(test_shm_file_grows_ahead_of_a_long_wal)
     assert_int_equal(b->w.sim.calls[SIM_RESERVE_PAGES], at_open + 2);
 }
 
-/* ---- cutting ---- */
+/* ---- truncating the WAL ---- */
 
 static void write_peak(struct bench *b)
 {
@@ -150,14 +158,14 @@ static void assert_cut_and_idle(struct bench *b)
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_peak_before_the_start_is_cut)
+CASE(test_wal_that_grew_large_before_the_start_is_truncated)
 {
     write_peak(b);
     (void)start(b);
     assert_cut_and_idle(b);
 }
 
-CASE(test_peak_is_cut_without_the_reset_bug)
+CASE(test_large_wal_is_truncated_without_the_reset_bug_too)
 {
     sqlite_version = WITHOUT_RESET_BUG;
     (void)start(b);
@@ -165,7 +173,7 @@ CASE(test_peak_is_cut_without_the_reset_bug)
     assert_cut_and_idle(b);
 }
 
-CASE(test_cut_waits_for_a_reader_without_writing)
+CASE(test_wal_truncation_waits_for_a_reader_without_writing)
 {
     sqlite3 *reader;
     int64_t commits;
@@ -182,7 +190,8 @@ CASE(test_cut_waits_for_a_reader_without_writing)
     assert_cut_and_idle(b);
 }
 
-/* A write fails with this much space left, and the reader ends wait_ms later. */
+/* A reader makes the WAL grow, and a write fails with free_bytes left on the disk.
+ * The reader closes wait_ms later.  Checks that the WAL is then truncated. */
 static void assert_cut_after_failed_write(
     struct bench *b, int64_t free_bytes, int wait_ms)
 {
@@ -204,17 +213,17 @@ static void assert_cut_after_failed_write(
     assert_int_equal(b->r.errors, 0);
 }
 
-CASE(test_failed_write_cuts_the_wal_when_the_reader_ends)
+CASE(test_wal_is_truncated_after_a_failed_write_once_a_reader_ends)
 {
     assert_cut_after_failed_write(b, 1024 * MIB, 0);
 }
 
-CASE(test_low_space_cuts_the_wal_after_a_long_reader)
+CASE(test_wal_is_truncated_on_low_space_once_a_long_reader_ends)
 {
     assert_cut_after_failed_write(b, 400 * KIB, 10000);
 }
 
-/* Returns the size of the prepared WAL. */
+/* Preallocates the WAL with postbag_prepare, and returns its size. */
 static int64_t prepare(struct bench *b, int64_t bytes)
 {
     const struct postbag_admin_config config = {.struct_size = sizeof(config),
@@ -227,7 +236,7 @@ static int64_t prepare(struct bench *b, int64_t bytes)
     return wal_bytes(b);
 }
 
-CASE(test_large_prepared_wal_keeps_its_size)
+CASE(test_large_preallocated_wal_keeps_its_size)
 {
     int64_t prepared = prepare(b, 7 * MIB);
 
@@ -238,7 +247,7 @@ CASE(test_large_prepared_wal_keeps_its_size)
     assert_in_range(wal_bytes(b), prepared, 8 * MIB);
 }
 
-CASE(test_prepared_wal_survives_a_full_disk)
+CASE(test_preallocated_wal_keeps_its_size_on_a_full_disk)
 {
     int64_t prepared = prepare(b, 0);
 

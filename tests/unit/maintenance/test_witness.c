@@ -30,7 +30,8 @@ static const char *witness_path(struct bench *b)
     return path;
 }
 
-/* Returns the newest seq in the witness file, or -1 if it cannot be read. */
+/* Returns the newest seq that the relay has noted in the file <db>-witness, or -1
+ * if that file cannot be read. */
 static int64_t noted(struct bench *b)
 {
     const struct postbag_port *port = &b->w.sim.port;
@@ -98,8 +99,8 @@ static void assert_same(struct bench *b)
     stop(b);
 }
 
-/* Asserts that the next relay starts a new stream, and the one after it does
- * not. */
+/* Asserts that the next relay logs `text`, starts a new stream and sends the topics
+ * in `sends`.  The relay after that one must keep the new stream. */
 static void assert_seen(struct bench *b, const char *text, const char *sends)
 {
     struct relay *r = again(b);
@@ -115,22 +116,22 @@ static void assert_seen(struct bench *b, const char *text, const char *sends)
 
 /* ---- the same database ---- */
 
-CASE(test_witness_same_database_keeps_its_stream)
+CASE(test_same_database_keeps_its_stream_id)
 {
     live(b);
     assert_int_equal(noted(b), 3);
     assert_same(b);
     relay_put(again(b), "u", 2);
     relay_run_ms(&b->r, 3000);
-    assert_same(b); /* after a kill */
+    assert_same(b); /* the stream also stays after the relay is killed */
     assert_int_equal(unlink(witness_path(b)), 0);
     assert_same(b);
     assert_int_equal(noted(b), 5);
 }
 
-/* The database may come from an image for many devices that already has the
- * tables. */
-CASE(test_witness_first_relay_begins_a_stream_of_its_own)
+/* The database may come from an image that was made for many devices, with the
+ * tables already in it.  So the first relay must choose a new stream id. */
+CASE(test_first_relay_chooses_a_new_stream_id)
 {
     remember(b);
     assert_null(strstr(again(b)->log, "stream"));
@@ -145,10 +146,11 @@ CASE(test_witness_first_relay_begins_a_stream_of_its_own)
 
 static struct {
     struct relay relay;
-    int countdown; /* the rival starts before the nth statement */
+    int countdown; /* statements left until this second relay starts */
 } rival;
 
-/* Counts the statements outside transactions. */
+/* This SQLite trace callback counts down the statements outside transactions.  At
+ * zero, it runs a second relay, which sends three messages and stops. */
 static int start_rival(unsigned event, void *bench, void *stmt, void *sql)
 {
     struct bench *b = bench;
@@ -168,7 +170,7 @@ static int start_rival(unsigned event, void *bench, void *stmt, void *sql)
     return 0;
 }
 
-CASE(test_witness_relays_that_start_together_agree)
+CASE(test_relays_that_start_together_agree_on_the_stream_id)
 {
     const struct log quiet = {0};
 
@@ -194,7 +196,7 @@ CASE(test_witness_relays_that_start_together_agree)
 
 /* ---- a different database ---- */
 
-CASE(test_witness_detects_an_older_copy_and_skips_nothing)
+CASE(test_older_copy_gets_a_new_stream_and_its_pending_rows_are_sent)
 {
     live(b);
     /* Simulate a copy from before row 3 was put and row 2 was delivered. */
@@ -206,26 +208,27 @@ CASE(test_witness_detects_an_older_copy_and_skips_nothing)
     assert_int_equal(noted(b), 2);
 }
 
-CASE(test_witness_detects_a_copied_file)
+CASE(test_copied_database_gets_a_new_stream_id)
 {
     live(b);
     b->w.sim.file = 77;
-    assert_same(b); /* the witness shows that no row is missing */
+    /* The stream stays, as the -witness file shows that no row is missing. */
+    assert_same(b);
     b->w.sim.file = 78;
     assert_int_equal(unlink(witness_path(b)), 0);
     assert_seen(b, "is a copy of another file", "");
 }
 
-CASE(test_witness_detects_another_machine)
+CASE(test_database_from_another_machine_gets_a_new_stream_id)
 {
     live(b);
     b->w.sim.machine = 2;
     assert_seen(b, "comes from another machine", "");
 }
 
-/* If the power fails after the new stream id is stored but before the witness
- * is written, the next relay starts one more stream. */
-CASE(test_witness_power_cut_before_its_write_is_harmless)
+/* Simulates a power cut after a new stream id is stored in the database, but before
+ * it reaches the -witness file.  The next relay just starts another stream. */
+CASE(test_power_cut_during_a_stream_change_starts_another_stream)
 {
     live(b);
     b->w.sim.machine = 2;
@@ -238,7 +241,7 @@ CASE(test_witness_power_cut_before_its_write_is_harmless)
 
 /* ---- the witness file ---- */
 
-CASE(test_witness_is_written_seldom_and_never_when_idle)
+CASE(test_witness_file_is_written_seldom_and_never_when_idle)
 {
     struct relay *r = again(b);
     unsigned before;
@@ -260,7 +263,7 @@ CASE(test_witness_is_written_seldom_and_never_when_idle)
     assert_int_equal(b->w.sim.calls[SIM_REPLACE_FILE], before);
 }
 
-CASE(test_witness_write_failure_is_logged_once)
+CASE(test_failure_to_write_the_witness_file_is_logged_once)
 {
     const char *told;
     struct relay *r;
@@ -278,7 +281,7 @@ CASE(test_witness_write_failure_is_logged_once)
     assert_int_equal(r->out->count, 3);
 }
 
-CASE(test_witness_that_cannot_be_read_is_ignored)
+CASE(test_unreadable_witness_file_is_ignored)
 {
     live(b);
     b->w.sim.fails[SIM_READ_FILE] = POSTBAG_EIO;
@@ -288,8 +291,9 @@ CASE(test_witness_that_cannot_be_read_is_ignored)
     assert_null(strstr(b->r.log, "cannot be read"));
 }
 
-/* A power cut must not make the database older than its witness. */
-CASE(test_witness_records_only_synced_rows)
+/* The -witness file may name only rows that are on disk.  If it named others, a
+ * power cut would make the database look like an older copy. */
+CASE(test_witness_file_records_only_rows_that_are_synced)
 {
     struct relay *r;
 
@@ -308,7 +312,7 @@ CASE(test_witness_records_only_synced_rows)
     assert_int_equal(noted(b), 3);
 }
 
-CASE(test_witness_is_off_if_the_port_lacks_file_id)
+CASE(test_copies_are_not_detected_if_the_port_has_no_file_ids)
 {
     live(b);
     b->w.sim.machine = 2;

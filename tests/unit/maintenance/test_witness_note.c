@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the format of the witness note, and the verdict from comparing a note
- * with the database. */
+/* A relay keeps a note in the file <db>-witness, to detect a copied or restored
+ * database.  Tests the note's format, and how it is compared with the database. */
 #include "maintenance/witness.h"
 
 #include "unit.h"
@@ -17,7 +17,7 @@ static struct witness_note note(
 
 /* ---- text ---- */
 
-PLAIN_CASE(test_witness_note_round_trips)
+PLAIN_CASE(test_note_is_the_same_after_formatting_and_parsing)
 {
     const struct witness_note was = note(0xa0, 0x0f, UINT64_MAX,
         UINT64_C(0x0123456789abcdef), INT64_C(4000000000001));
@@ -34,7 +34,7 @@ PLAIN_CASE(test_witness_note_round_trips)
 }
 
 /* A power cut can leave a truncated or garbled note. */
-PLAIN_CASE(test_witness_note_truncated_or_garbled_is_refused)
+PLAIN_CASE(test_truncated_or_garbled_note_is_refused)
 {
     const struct witness_note was = note(1, 2, 3, 4, 5);
     struct witness_note is;
@@ -55,12 +55,14 @@ PLAIN_CASE(test_witness_note_truncated_or_garbled_is_refused)
 
 /* ---- verdicts ---- */
 
-PLAIN_CASE(test_witness_note_gives_the_verdict_for_each_case)
+PLAIN_CASE(test_comparison_tells_copied_and_restored_databases_apart)
 {
     static const struct {
         const char *what;
-        /* The fields are stream, machine, file, path and newest.  A first field
-         * below 0 means that the record or note is missing. */
+        /* `here` describes the database now, `record` the ids stored in it, and
+         * `left` the -witness file.  The numbers are the stream, machine, file,
+         * path and newest seq.  A first number of -1 means that `record` or `left`
+         * is missing. */
         int64_t here[5], record[3], left[5];
         enum witness_verdict verdict;
     } all[] = {
