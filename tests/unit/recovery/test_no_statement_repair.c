@@ -11,9 +11,9 @@
 enum { LARGE = 1500, RESULT = 1024, CALLS = 1024, LONG_ENOUGH_MS = 20000 };
 
 struct scenario {
-    void (*prepare)(struct bench *b); /* leaves the relay open */
-    const char *first_sql;            /* marks the start of the repair */
-    const char *result;               /* in the format of describe() */
+    void (*prepare)(struct bench *b); /* prepares and opens the relay */
+    const char *first_sql; /* the repair begins with this statement */
+    const char *result;    /* the expected output of describe() */
 };
 
 static void open_relay(struct bench *b, int reason)
@@ -23,7 +23,8 @@ static void open_relay(struct bench *b, int reason)
     b->r.out->reason = reason;
 }
 
-/* Runs a relay whose broker answers with this reason, and ends it. */
+/* Runs a relay for `ms` and closes it.  Its broker answers every message with the
+ * MQTT reason code `reason`. */
 static void run_earlier_relay(struct bench *b, int reason, int64_t ms)
 {
     const char *receipt_topic = b->r.options.receipt_topic;
@@ -35,7 +36,7 @@ static void run_earlier_relay(struct bench *b, int reason, int64_t ms)
     b->r.options.receipt_topic = receipt_topic;
 }
 
-/* ---- scenarios; a leaf has two LARGE rows ---- */
+/* ---- scenarios; each leaf page holds two rows of LARGE bytes ---- */
 
 static void damage_log(struct bench *b)
 {
@@ -47,7 +48,8 @@ static void damage_log(struct bench *b)
 static void damage_end_of_log(struct bench *b)
 {
     put(b, 6, LARGE, 0);
-    run_earlier_relay(b, 0x97, 1); /* the witness learns the newest seq */
+    /* This relay notes the newest seq in the -witness file. */
+    run_earlier_relay(b, 0x97, 1);
     (void)zero_leaf(b, "outbox", -1);
     open_relay(b, 0);
 }
@@ -60,7 +62,8 @@ static void damage_held(struct bench *b)
     open_relay(b, 0);
 }
 
-/* Held rows that are then delivered wait for their receipt in outbox_owed. */
+/* Damages both places that store unconfirmed rows: the log, and outbox_owed, which
+ * has the rows that were held before they were delivered. */
 static void damage_unconfirmed(struct bench *b)
 {
     put(b, 6, LARGE, 0);
@@ -97,7 +100,8 @@ static const char *stream(struct bench *b)
         app(b), "SELECT hex(value) FROM outbox_meta WHERE key = 'stream'");
 }
 
-/* The backup has two pending rows, and lacks the relay's max_rows. */
+/* Restores a backup while the relay runs.  The backup has two pending rows, and
+ * lacks the max_rows that the relay has stored since. */
 static void restore_backup(struct bench *b)
 {
     sqlite3 *backup = NULL;
@@ -117,12 +121,14 @@ static void restore_backup(struct bench *b)
 
 /* ---- trials ---- */
 
-static const char *awaited_sql; /* NULL: the repair has begun */
+/* The repair's first statement, or NULL once it has run. */
+static const char *awaited_sql;
 static uint64_t seen[CALLS];
 static size_t seen_count;
 
-/* Counts each statement of the repair only once per caller, because the search
- * for a lost end of the log runs thousands. */
+/* Returns 1 if the repair has begun and this caller has not run this statement
+ * before.  Only those statements are made to fail, because the search for the end
+ * of a damaged log repeats its statements thousands of times. */
 static int is_new_in_repair(const char *sql, const void *caller)
 {
     uint64_t hash = (uintptr_t)caller;
@@ -140,7 +146,8 @@ static int is_new_in_repair(const char *sql, const void *caller)
     return 1;
 }
 
-/* Damage can keep a PUBACK from being recorded, so repeats are allowed. */
+/* Returns whether the message was sent at least once.  It may be sent twice,
+ * because damage can keep its PUBACK from being recorded. */
 static int was_sent(const struct fake_transport *t, long long seq)
 {
     for (size_t i = 0; i < t->count; i++)
@@ -167,7 +174,8 @@ static void describe(struct bench *b, char out[RESULT])
         is_new_stream ? ", new stream" : "");
 }
 
-/* Returns 0 if the repair has no nth statement. */
+/* Runs the scenario with its nth repair statement failing, and checks the result.
+ * Returns 0 if the repair has fewer statements. */
 static int try_once(const struct scenario *s, unsigned nth, int err)
 {
     char result[RESULT];

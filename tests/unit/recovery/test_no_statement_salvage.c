@@ -7,8 +7,8 @@
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-/* The three cases divide the calls among them, so each call fails in one
- * case. */
+/* Without POSTBAG_PROVE, each of the three tests fails only every third SQLite
+ * call.  They start at different calls, so together they cover all. */
 enum { ROWS = 6, MOST_CALLS = 5000, CASES = 3 };
 
 static int reversed(
@@ -25,7 +25,8 @@ static void add_collation(sqlite3 *db)
         SQLITE_OK);
 }
 
-/* The salvage lacks the collation, so it copies these in their stored form. */
+/* Creates tables and an index with a collation of the application.  The salvage
+ * lacks that collation, so it must copy them in their stored form. */
 static void furnish_opaque(struct world *w)
 {
     add_collation(w->t.app);
@@ -94,8 +95,8 @@ static void check_saved(struct world *w)
         fail_msg("rows are missing, and nobody was told");
 }
 
-/* Fails calls in turn, starting at `first`.  Returns how many of these failures
- * made the salvage fail. */
+/* Runs the salvage repeatedly, and makes a later SQLite call fail each time,
+ * starting with call number `first`.  Returns how many runs ended with an error. */
 static unsigned fail_each(struct world *w, int error, unsigned first)
 {
     unsigned step = getenv("POSTBAG_PROVE") != NULL ? 1 : CASES;
@@ -137,17 +138,17 @@ static void fail_and_then_salvage(
     proof_say(row, failures - before, 0, 0);
 }
 
-CASE(test_no_statement_salvage_without_memory_ends)
+CASE(test_salvage_fails_when_memory_runs_out)
 {
     fail_and_then_salvage(*state, POSTBAG_ENOMEM, 1, "F16_salvage_memory");
 }
 
-CASE(test_no_statement_salvage_reports_damage)
+CASE(test_salvage_reports_damage)
 {
     fail_and_then_salvage(*state, POSTBAG_ECORRUPT, 2, "F16_salvage_damage");
 }
 
-CASE(test_no_statement_salvage_reports_io_errors)
+CASE(test_salvage_reports_io_errors)
 {
     fail_and_then_salvage(*state, POSTBAG_EIO, 3, "F16_salvage_disk");
 }
@@ -158,9 +159,10 @@ static int is_on_spoilt(const char *sql, const void *caller)
     return sql != NULL && strstr(sql, "spoilt_rows") != NULL;
 }
 
-/* A lack of memory must not be mistaken for more damage. */
+/* Memory runs out while the salvage searches a damaged table for readable rows.
+ * The salvage must not mistake that for more damage. */
 CASE_OF(set_up, tear_down, struct world *w,
-    test_no_statement_salvage_search_without_memory)
+    test_lack_of_memory_is_not_mistaken_for_damage)
 {
     unsigned before;
     unsigned n = 0;

@@ -75,7 +75,8 @@ CASE(test_damaged_leaves_are_skipped_and_recorded)
     assert_recovered(b);
 }
 
-/* A rebuild expires the connection's prepared ROLLBACK. */
+/* Rebuilding a damaged table expires the connection's prepared ROLLBACK statement.
+ * A rollback must still work without memory to prepare it again. */
 CASE(test_rollback_needs_no_memory_after_a_rebuild)
 {
     struct db *db;
@@ -107,7 +108,7 @@ CASE(test_damaged_first_leaf_loses_only_its_rows)
     assert_recovered(b);
 }
 
-/* Until the log is rebuilt, nothing can be put. */
+/* A put needs the log's last leaf page, so puts fail until the log is rebuilt. */
 CASE(test_damaged_last_leaf_starts_a_new_stream)
 {
     char stream[40];
@@ -134,7 +135,8 @@ CASE(test_damaged_interior_page_loses_only_its_subtree)
 {
     int64_t rows;
 
-    put(b, 1300, 2100, 0); /* one row per leaf, three levels */
+    /* One row per leaf page, so the b-tree has three levels. */
+    put(b, 1300, 2100, 0);
     rows = find(b, "ncell + 1", "outbox", "internal", 2);
     overwrite(b, find(b, "pageno", "outbox", "internal", 2), 0);
     run(b);
@@ -157,8 +159,9 @@ CASE(test_damaged_overflow_page_loses_one_row)
     assert_recovered(b);
 }
 
-/* SQLite raises no error for this damage: a scan just jumps ahead. */
-CASE(test_later_leaf_in_the_wrong_place)
+/* One leaf page of the log is overwritten with a later one.  SQLite raises no error
+ * for this damage: a scan just jumps ahead. */
+CASE(test_misplaced_copy_of_a_later_page_loses_only_one_page_of_rows)
 {
     int64_t rows;
 
@@ -172,8 +175,9 @@ CASE(test_later_leaf_in_the_wrong_place)
     assert_recovered(b);
 }
 
-/* The puts that follow get seqs that other rows already have. */
-CASE(test_earlier_leaf_in_the_last_place)
+/* The last leaf page of the log is overwritten with an early one.  New puts then
+ * get seqs that other rows already have. */
+CASE(test_relay_recovers_if_an_early_page_overwrites_the_last_page)
 {
     put(b, ROWS, 1500, 0);
     overwrite(b, find(b, "pageno", "outbox", "leaf", -1),
@@ -185,7 +189,7 @@ CASE(test_earlier_leaf_in_the_last_place)
     assert_recovered(b);
 }
 
-CASE(test_index_page_loses_no_row)
+CASE(test_damaged_index_page_loses_no_row)
 {
     put(b, 1500, 10, 1);
     (void)zero_leaf(b, "outbox_urgent", 1);
@@ -195,7 +199,7 @@ CASE(test_index_page_loses_no_row)
     assert_recovered(b);
 }
 
-CASE(test_purge_passes_damage_among_delivered_rows)
+CASE(test_purge_continues_past_damage_among_delivered_rows)
 {
     put(b, ROWS, 100, 0);
     b->r.options.keep_rows = 10000;
@@ -258,7 +262,7 @@ static void owe_rows(struct bench *b, int rows)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), rows);
 }
 
-CASE(test_owed_leaf_damage_loses_only_its_rows)
+CASE(test_damaged_page_of_unconfirmed_rows_loses_only_those_rows)
 {
     int64_t rows;
 
@@ -270,7 +274,7 @@ CASE(test_owed_leaf_damage_loses_only_its_rows)
         sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60 - rows);
 }
 
-CASE(test_owed_index_loses_no_row)
+CASE(test_damaged_index_of_unconfirmed_rows_loses_no_row)
 {
     owe_rows(b, 60);
     (void)zero_leaf(b, "sqlite_autoindex_outbox_owed_1", 0);
@@ -279,7 +283,7 @@ CASE(test_owed_index_loses_no_row)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM outbox_owed"), 60);
 }
 
-CASE(test_held_leaf_damage_loses_only_its_rows)
+CASE(test_damaged_page_of_held_rows_loses_only_those_rows)
 {
     int64_t rows;
 
@@ -291,7 +295,7 @@ CASE(test_held_leaf_damage_loses_only_its_rows)
     assert_recovered(b);
 }
 
-CASE(test_held_index_loses_no_row)
+CASE(test_damaged_index_of_held_rows_loses_no_row)
 {
     hold_rows(b, 60);
     (void)zero_leaf(b, "sqlite_autoindex_outbox_held_1", 0);
@@ -301,7 +305,7 @@ CASE(test_held_index_loses_no_row)
     assert_recovered(b);
 }
 
-CASE(test_rebuild_waits_for_room)
+CASE(test_rebuild_waits_for_free_disk_space)
 {
     int64_t rows;
 
@@ -318,7 +322,7 @@ CASE(test_rebuild_waits_for_room)
 }
 
 /* The search for the first readable row must not try every seq from 1. */
-CASE(test_first_leaf_of_an_old_log)
+CASE(test_damaged_first_page_is_repaired_in_a_log_with_high_seqs)
 {
     int64_t rows;
 
@@ -365,7 +369,7 @@ CASE(test_every_destination_records_the_loss)
     assert_int_equal(lost(b), rows);
 }
 
-/* ---- the application's objects on our tables ---- */
+/* ---- the application's indexes, views and triggers on Postbag's tables ---- */
 
 static void add_objects(struct bench *b, const char *table)
 {
@@ -391,7 +395,8 @@ static void add_objects(struct bench *b, const char *table)
     }
 }
 
-/* Rebuilds a table that has lost a leaf; the relay stays open. */
+/* Adds the application's indexes, view and trigger to the table, and damages a leaf
+ * page.  Checks that they survive the relay's rebuild.  The relay stays open. */
 static void rebuild_beside_objects(struct bench *b, const char *table)
 {
     int64_t schema;
@@ -410,7 +415,7 @@ static void rebuild_beside_objects(struct bench *b, const char *table)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 0);
 }
 
-CASE(test_objects_on_the_log_survive_a_rebuild)
+CASE(test_rebuild_of_the_log_keeps_the_applications_indexes)
 {
     put(b, ROWS, 100, 0);
     rebuild_beside_objects(b, "outbox");
@@ -418,22 +423,23 @@ CASE(test_objects_on_the_log_survive_a_rebuild)
     assert_int_equal(sql_get(app(b), "SELECT count(*) FROM seen"), 600);
 }
 
-CASE(test_objects_on_held_survive_a_rebuild)
+CASE(test_rebuild_of_held_rows_keeps_the_applications_indexes)
 {
     hold_rows(b, 60);
     rebuild_beside_objects(b, "outbox_held");
     assert_recovered(b);
 }
 
-CASE(test_objects_on_owed_survive_a_rebuild)
+CASE(test_rebuild_of_unconfirmed_rows_keeps_the_applications_indexes)
 {
     owe_rows(b, 60);
     b->r.options.receipt_topic = "r";
     rebuild_beside_objects(b, "outbox_owed");
 }
 
-/* The row that marks a lost end must fit the application's indexes. */
-CASE(test_unique_index_accepts_the_end_mark)
+/* If the log's last rows are lost, the rebuild inserts a placeholder row at the
+ * end.  That row must not violate the application's unique indexes. */
+CASE(test_lost_end_of_the_log_is_repaired_despite_unique_indexes)
 {
     sql_run(app(b), "CREATE UNIQUE INDEX topics ON outbox(topic);"
                     "CREATE UNIQUE INDEX payloads ON outbox(payload);"
@@ -458,8 +464,9 @@ static int compare_lengths(
     return len_a - len_b;
 }
 
-/* The relay cannot compute such an index, so it must not replace it. */
-CASE(test_unknown_collation_waits_for_the_drop)
+/* The relay lacks the collation of the application's index, so it cannot rebuild
+ * that index.  The repair waits until the application drops the index. */
+CASE(test_rebuild_waits_until_an_unknown_collation_is_out_of_use)
 {
     int64_t rows;
 
@@ -498,7 +505,9 @@ static void assert_table_is_whole(struct bench *b, const char *name)
         200);
 }
 
-/* Freeing the pages below the damaged one would make SQLite move it. */
+/* Damages the log in a database with auto-vacuum, and checks the rebuild.  Freeing
+ * pages that come earlier in the file would make auto-vacuum move the damaged
+ * page. */
 static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
 {
     const struct postbag_admin_config config = {.struct_size = sizeof(config),
@@ -511,7 +520,8 @@ static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
     put(b, ROWS, 100, 0);
     add_table(b, "kept");
     rows = zero_leaf(b, "outbox", leaf);
-    assert_table_is_whole(b, "kept"); /* the connection has seen the mode */
+    /* This read also makes the connection load the auto-vacuum mode. */
+    assert_table_is_whole(b, "kept");
     run(b);
     assert_int_equal(b->r.out->count, ROWS - rows);
     sql_run(app(b), "DROP TABLE early; PRAGMA incremental_vacuum");
@@ -528,18 +538,19 @@ static void rebuild_with_auto_vacuum(struct bench *b, int mode, int leaf)
     assert_sound(&b->w.t);
 }
 
-CASE(test_full_auto_vacuum)
+CASE(test_rebuild_works_with_full_auto_vacuum)
 {
     rebuild_with_auto_vacuum(b, 1, 10);
 }
 
-CASE(test_incremental_auto_vacuum)
+CASE(test_rebuild_works_with_incremental_auto_vacuum)
 {
     rebuild_with_auto_vacuum(b, 2, 10);
 }
 
-/* With auto-vacuum, a new root page displaces the page after the last one. */
-CASE(test_auto_vacuum_with_damage_next_to_the_roots)
+/* With auto-vacuum, a new root page goes right after the existing root pages, and
+ * SQLite moves the page that is there.  Here that page is the damaged one. */
+CASE(test_rebuild_works_with_auto_vacuum_and_damage_after_the_roots)
 {
     rebuild_with_auto_vacuum(b, 1, 0);
 }
@@ -573,7 +584,8 @@ static int64_t damage_beside_free_pages(struct bench *b)
     return zero_leaf(b, "outbox", 4);
 }
 
-/* Runs the page check that is meant for an encrypted file on a plain one. */
+/* Checks the pages by the method meant for encrypted files, although this file is
+ * plain.  Asserts whether the freelist is reported as damaged. */
 static void assert_check_without_views(struct bench *b, int is_damaged)
 {
     struct page_check check = {.hides_views = 1};
@@ -586,7 +598,9 @@ static void assert_check_without_views(struct bench *b, int is_damaged)
     postbag__db_close(&db);
 }
 
-/* Replaces the number at this offset of the first freelist page. */
+/* Damages the log and the freelist, and checks the rebuild.  The number at offset
+ * `at` of the first freelist page becomes a page that is in use if is_live is set,
+ * and a huge value if not. */
 static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
 {
     int64_t rows = damage_beside_free_pages(b);
@@ -603,18 +617,19 @@ static void rebuild_with_bad_freelist(struct bench *b, int at, int is_live)
     assert_recovered(b);
 }
 
-CASE(test_freelist_with_a_page_in_use)
+CASE(test_rebuild_works_if_the_freelist_names_a_page_in_use)
 {
     rebuild_with_bad_freelist(b, 8, 1);
 }
 
-CASE(test_freelist_with_an_impossible_count)
+CASE(test_rebuild_works_if_the_freelist_has_an_impossible_count)
 {
     rebuild_with_bad_freelist(b, 4, 0);
 }
 
-/* The free pages may be the only free space, as after postbag_prepare. */
-CASE(test_sound_freelist_is_used)
+/* The rebuild must use the free pages in the file, because the disk may have no
+ * other space, as after postbag_prepare. */
+CASE(test_rebuild_reuses_the_pages_of_an_intact_freelist)
 {
     int64_t rows = damage_beside_free_pages(b);
     int64_t pages = sql_get(app(b), "PRAGMA page_count");
@@ -639,7 +654,8 @@ static ssize_t failing_pread(int fd, void *to, size_t size, int64_t at)
     return -1;
 }
 
-/* Reads of one leaf fail for two minutes; `damaged` rows are really lost. */
+/* Makes reads of one leaf page fail for over two minutes.  Checks that all rows are
+ * sent afterwards, except for the `damaged` rows that are really lost. */
 static void run_with_read_errors(struct bench *b, int64_t damaged)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find("unix");
@@ -668,7 +684,7 @@ CASE(test_read_error_is_retried)
     assert_sound(&b->w.t);
 }
 
-CASE(test_read_error_beside_damage_loses_no_more)
+CASE(test_read_error_during_a_rebuild_loses_no_extra_rows)
 {
     put(b, ROWS, 100, 0);
     failing_at = (find(b, "pageno", "outbox", "leaf", 12) - 1) * PAGE;
@@ -688,8 +704,8 @@ CASE(test_rebuild_runs_if_the_free_space_is_unknown)
     assert_int_equal(lost(b), rows);
 }
 
-/* Only some rows of the lost leaf were pending, so no exact range is
- * recorded. */
+/* The lost page held delivered urgent rows and pending bulk rows.  Only the bulk
+ * rows count as lost, so the range in outbox_lost is not marked as exact. */
 CASE(test_delivered_urgent_rows_do_not_count_as_lost)
 {
     int64_t bulk;

@@ -6,7 +6,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
-CASE(test_salvage_copies_the_applications_objects)
+CASE(test_salvage_copies_the_applications_tables_and_indexes)
 {
     sql_run(w->t.app,
         "CREATE TABLE state(k TEXT PRIMARY KEY, v);"
@@ -89,8 +89,9 @@ CASE(test_salvage_without_loss_keeps_the_stream)
     assert_string_equal(sql_text(w->out, stream), before);
 }
 
-/* If the end of the log is lost, its seqs are assigned again. */
-CASE(test_salvage_with_a_lost_end_starts_a_new_stream)
+/* If the end of the log is lost, its seqs will be used for other messages.  So the
+ * salvaged database needs a new stream id. */
+CASE(test_salvage_starts_a_new_stream_if_the_last_rows_are_lost)
 {
     char before[64];
 

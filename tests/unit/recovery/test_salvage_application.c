@@ -26,9 +26,9 @@ static int64_t leaves_of_the_schema(struct world *w)
                              " AND pagetype = 'leaf'");
 }
 
-/* Every leaf is readable, but the tables of the overwritten leaf are
- * missing. */
-CASE(test_salvage_application_leaf_of_the_schema_in_a_wrong_place)
+/* One leaf page of sqlite_schema is overwritten with another.  Every page is
+ * readable, but the tables that the overwritten page defined are missing. */
+CASE(test_misplaced_schema_page_is_reported_as_a_loss)
 {
     int64_t last;
 
@@ -41,7 +41,7 @@ CASE(test_salvage_application_leaf_of_the_schema_in_a_wrong_place)
     assert_true(w->s.holes > 0);
 }
 
-CASE(test_salvage_application_leaf_of_the_schema_cannot_be_read)
+CASE(test_unreadable_schema_page_loses_only_its_tables)
 {
     int64_t last;
 
@@ -53,9 +53,9 @@ CASE(test_salvage_application_leaf_of_the_schema_cannot_be_read)
     assert_has(w->told, "lost of sqlite_schema: ");
 }
 
-/* Such a row appears if a leaf of another table lands in the schema and its
- * rowids happen to be in order. */
-CASE(test_salvage_application_invalid_schema_row_is_left_out)
+/* An invalid row appears in sqlite_schema if a page of another table overwrites one
+ * of its pages, and the rowids happen to be in order. */
+CASE(test_invalid_schema_row_is_left_out)
 {
     sql_run(w->t.app, "CREATE TABLE x(a); PRAGMA writable_schema=ON;"
                       "INSERT INTO sqlite_schema VALUES (1, 2, 3, 4, 5)");
@@ -65,7 +65,7 @@ CASE(test_salvage_application_invalid_schema_row_is_left_out)
     assert_int_equal(w->s.left_out, 1);
 }
 
-CASE(test_salvage_application_autoincrement_values_are_not_reused)
+CASE(test_autoincrement_values_are_not_reused)
 {
     sql_run(w->t.app,
         "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
@@ -83,7 +83,7 @@ CASE(test_salvage_application_autoincrement_values_are_not_reused)
         "x|99 y|7 z|30");
 }
 
-CASE(test_salvage_application_lost_sqlite_sequence_is_reported)
+CASE(test_lost_sqlite_sequence_is_reported)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY AUTOINCREMENT, v);"
                       "INSERT INTO x VALUES (10, 1)");
@@ -92,8 +92,9 @@ CASE(test_salvage_application_lost_sqlite_sequence_is_reported)
     assert_int_equal(sql_get(w->out, "SELECT seq FROM sqlite_sequence"), 10);
 }
 
-/* The application may use any name that the salvage's own statements use. */
-CASE(test_salvage_application_names_do_not_clash_with_ours)
+/* The application's tables may have the same names that the salvage uses in its own
+ * SQL statements. */
+CASE(test_table_names_do_not_clash_with_names_that_salvage_uses)
 {
     static const char *const names[] = {"gone", "ours", "aside", "lanes",
         "known", "merged", "lines", "spoilt", "numbers", "options", "stored",
@@ -145,7 +146,7 @@ static void make_index(struct world *w)
 
 static const char red[] = "SELECT title FROM notes WHERE notes MATCH 'red'";
 
-CASE(test_salvage_application_virtual_table_works)
+CASE(test_salvaged_virtual_table_still_works)
 {
     make_index(w);
     settle_file(w);
@@ -160,8 +161,9 @@ CASE(test_salvage_application_virtual_table_works)
     assert_saved_is_sound(w);
 }
 
-/* The readable rows of its shadow tables are kept. */
-CASE(test_salvage_application_damaged_virtual_table_becomes_plain)
+/* The damaged FTS5 table is left out, but the readable rows of its shadow tables
+ * are kept as plain tables. */
+CASE(test_damaged_virtual_table_is_kept_as_plain_tables)
 {
     make_index(w);
     sql_run(w->t.app, "CREATE TABLE not_spoilt(x)");
@@ -175,8 +177,9 @@ CASE(test_salvage_application_damaged_virtual_table_becomes_plain)
     assert_saved_is_sound(w);
 }
 
-/* The salvage does not need the table's module. */
-CASE(test_salvage_application_virtual_table_of_another_module)
+/* The salvage copies the definition of a virtual table even if it lacks the table's
+ * module. */
+CASE(test_virtual_table_with_an_unknown_module_is_copied)
 {
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"
@@ -191,7 +194,7 @@ CASE(test_salvage_application_virtual_table_of_another_module)
     assert_saved_is_sound(w);
 }
 
-CASE(test_salvage_application_damaged_definition_is_left_out)
+CASE(test_damaged_table_definition_is_left_out)
 {
     sql_run(w->t.app,
         "PRAGMA writable_schema=ON; INSERT INTO sqlite_schema VALUES ('table',"

@@ -36,7 +36,7 @@ static void settle_upto(struct world *w, int seq)
 static const char counted[] =
     "SELECT delivered, passed FROM outbox_cursor WHERE lane = 0";
 
-CASE(test_salvage_ledger_does_not_resend_delivered_rows)
+CASE(test_delivered_rows_are_not_sent_again)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -46,8 +46,8 @@ CASE(test_salvage_ledger_does_not_resend_delivered_rows)
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-/* The counter is capped at the number of settled rows. */
-CASE(test_salvage_ledger_damaged_counter_is_capped)
+/* The count of delivered rows is capped at the number of settled rows. */
+CASE(test_damaged_counter_is_capped)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -55,7 +55,7 @@ CASE(test_salvage_ledger_damaged_counter_is_capped)
     assert_string_equal(sql_text(w->out, counted), "20|0");
 }
 
-CASE(test_salvage_ledger_counts_earlier_drops_as_passed)
+CASE(test_earlier_drops_are_counted_as_passed)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -64,7 +64,7 @@ CASE(test_salvage_ledger_counts_earlier_drops_as_passed)
     assert_string_equal(sql_text(w->out, counted), "15|5");
 }
 
-CASE(test_salvage_ledger_without_a_cursor_sends_all_again)
+CASE(test_all_rows_are_sent_again_if_the_cursor_is_lost)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -72,7 +72,7 @@ CASE(test_salvage_ledger_without_a_cursor_sends_all_again)
     assert_int_equal(w->s.messages, 30);
 }
 
-CASE(test_salvage_ledger_cursor_beyond_the_end_loses_no_put)
+CASE(test_new_put_is_pending_even_if_the_cursor_was_past_the_end)
 {
     put_messages(w, 30);
     settle_upto(w, 30);
@@ -84,7 +84,7 @@ CASE(test_salvage_ledger_cursor_beyond_the_end_loses_no_put)
         1);
 }
 
-CASE(test_salvage_ledger_keeps_held_and_dead_rows)
+CASE(test_held_and_dead_rows_are_kept)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -95,7 +95,7 @@ CASE(test_salvage_ledger_keeps_held_and_dead_rows)
         "5|retry 6|behind 7|dead");
 }
 
-CASE(test_salvage_ledger_retries_the_row_behind_a_lost_one)
+CASE(test_row_that_waited_behind_a_lost_row_is_retried)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -107,7 +107,7 @@ CASE(test_salvage_ledger_retries_the_row_behind_a_lost_one)
 
 /* A held row above the cursor is still to be sent, so it is restored to the
  * log. */
-CASE(test_salvage_ledger_held_row_comes_back_to_the_log)
+CASE(test_held_row_above_the_cursor_is_restored_to_the_log)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -118,7 +118,7 @@ CASE(test_salvage_ledger_held_row_comes_back_to_the_log)
         2);
 }
 
-CASE(test_salvage_ledger_records_invalid_rows_as_lost)
+CASE(test_invalid_rows_are_recorded_as_lost)
 {
     put_messages(w, 30);
     spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 7;"
@@ -131,7 +131,7 @@ CASE(test_salvage_ledger_records_invalid_rows_as_lost)
         "7|8|2|damaged 20|20|1|damaged");
 }
 
-CASE(test_salvage_ledger_records_unreadable_rows_as_lost)
+CASE(test_unreadable_rows_are_recorded_as_lost)
 {
     put_messages(w, 200);
     spoil_leaf(w, "outbox", 100);
@@ -145,7 +145,7 @@ CASE(test_salvage_ledger_records_unreadable_rows_as_lost)
 static const char lost[] = "SELECT lo, hi, n, exact FROM outbox_lost";
 
 /* A damaged page can lose rows without causing a read error. */
-CASE(test_salvage_ledger_records_missing_rows_as_lost)
+CASE(test_missing_rows_are_recorded_as_lost)
 {
     put_messages(w, 30);
     settle_upto(w, 3);
@@ -156,9 +156,9 @@ CASE(test_salvage_ledger_records_missing_rows_as_lost)
     assert_string_equal(sql_text(w->out, counted), "3|0");
 }
 
-/* Rows that were dropped earlier do not count as damaged, even if others
- * are. */
-CASE(test_salvage_ledger_dropped_rows_are_not_damage)
+/* Rows 10 and 11 are missing because they expired.  Only row 20 counts as
+ * damaged. */
+CASE(test_rows_dropped_earlier_are_not_counted_as_damaged)
 {
     put_messages(w, 30);
     spoil(w, "UPDATE outbox SET id = x'01' WHERE seq = 20;"
@@ -168,7 +168,7 @@ CASE(test_salvage_ledger_dropped_rows_are_not_damage)
     assert_string_equal(sql_text(w->out, lost), "20|20|1|1");
 }
 
-CASE(test_salvage_ledger_counts_lost_held_rows)
+CASE(test_lost_held_rows_are_counted)
 {
     put_messages(w, 30);
     settle_upto(w, 20);
@@ -180,7 +180,7 @@ CASE(test_salvage_ledger_counts_lost_held_rows)
     assert_string_equal(sql_text(w->out, counted), "18|0");
 }
 
-CASE(test_salvage_ledger_restores_a_dest_from_its_cursors)
+CASE(test_lost_destination_is_restored_from_its_cursors)
 {
     uint32_t page;
 
@@ -195,7 +195,7 @@ CASE(test_salvage_ledger_restores_a_dest_from_its_cursors)
     assert_int_equal(w->s.messages, 10);
 }
 
-CASE(test_salvage_ledger_duplicates_of_commands_stay_known)
+CASE(test_ids_of_commands_are_kept_and_recounted)
 {
     sql_run(w->t.app,
         "INSERT INTO inbox(consumer, id, content_hash, state, received_ms,"
@@ -209,8 +209,8 @@ CASE(test_salvage_ledger_duplicates_of_commands_stay_known)
         "1|1|77");
 }
 
-/* Rows 1 to 60 are delivered.  Rows 1 to 40 are confirmed, except row 7, whose
- * receipt is still owed. */
+/* Delivers rows 1 to 60 of 100, with receipts on.  The back end has confirmed rows
+ * 1 to 40, except row 7, which waits for its receipt in outbox_owed. */
 static void await_receipts(struct world *w)
 {
     struct db db;
@@ -224,7 +224,7 @@ static void await_receipts(struct world *w)
     postbag__db_close(&db);
 }
 
-CASE(test_salvage_ledger_sends_unconfirmed_rows_again)
+CASE(test_unconfirmed_rows_are_sent_again)
 {
     await_receipts(w);
     settle_file(w);
@@ -240,7 +240,7 @@ CASE(test_salvage_ledger_sends_unconfirmed_rows_again)
         0);
 }
 
-CASE(test_salvage_ledger_without_receipts_sends_all_again)
+CASE(test_all_rows_are_sent_again_if_the_receipt_table_is_lost)
 {
     await_receipts(w);
     spoil_leaf(w, "outbox_receipt", 1);

@@ -32,7 +32,7 @@ static const char *rows_of(struct world *w, uint32_t page)
     return text;
 }
 
-CASE(test_salvage_table_that_is_whole_is_copied)
+CASE(test_undamaged_table_is_copied_completely)
 {
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(a TEXT, b, PRIMARY KEY(a, b))"
@@ -47,7 +47,7 @@ CASE(test_salvage_table_that_is_whole_is_copied)
     assert_int_equal(sql_get(w->out, "SELECT sum(b) FROM y"), 125250);
 }
 
-CASE(test_salvage_table_loses_the_rows_of_a_bad_page_only)
+CASE(test_only_the_rows_of_a_damaged_page_are_lost)
 {
     char lost[64];
 
@@ -58,7 +58,7 @@ CASE(test_salvage_table_loses_the_rows_of_a_bad_page_only)
     assert_true(sql_get(w->out, "SELECT count(*) FROM x") > 450);
 }
 
-CASE(test_salvage_table_reports_a_not_null_violation)
+CASE(test_row_that_violates_not_null_is_reported_as_lost)
 {
     sql_run(w->t.app,
         "CREATE TABLE y(n INTEGER PRIMARY KEY, v);"
@@ -83,7 +83,7 @@ static uint32_t neighbour(struct world *w, int step)
     return other;
 }
 
-CASE(test_salvage_table_finds_the_page_between_two_bad_ones)
+CASE(test_page_between_two_damaged_pages_is_recovered)
 {
     uint32_t before;
     uint32_t behind;
@@ -100,7 +100,7 @@ CASE(test_salvage_table_finds_the_page_between_two_bad_ones)
         sql_get(w->out, "SELECT count(*) FROM x WHERE n = 250"), 1);
 }
 
-CASE(test_salvage_table_finds_all_but_the_last_page)
+CASE(test_rows_before_a_damaged_last_page_are_recovered)
 {
     put_rows(w, 500);
     spoil_leaf(w, "x", 500);
@@ -109,7 +109,7 @@ CASE(test_salvage_table_finds_all_but_the_last_page)
     assert_int_equal(sql_get(w->out, "SELECT max(n) - count(*) FROM x"), 0);
 }
 
-CASE(test_salvage_table_finds_all_but_the_first_page)
+CASE(test_rows_after_a_damaged_first_page_are_recovered)
 {
     put_rows(w, 500);
     spoil_leaf(w, "x", 1);
@@ -131,7 +131,7 @@ static void salvage_and_expect_doubt(struct world *w, int64_t n, int64_t as)
     assert_int_equal(w->s.holes, 1);
 }
 
-CASE(test_salvage_table_page_in_a_wrong_place_hides_no_other)
+CASE(test_misplaced_later_page_does_not_hide_the_pages_between)
 {
     salvage_and_expect_doubt(w, 100, 300);
     assert_int_equal(
@@ -139,18 +139,18 @@ CASE(test_salvage_table_page_in_a_wrong_place_hides_no_other)
         201);
 }
 
-CASE(test_salvage_table_early_page_in_the_place_of_a_late_one)
+CASE(test_misplaced_earlier_page_is_reported_as_a_loss)
 {
     salvage_and_expect_doubt(w, 300, 100);
 }
 
-CASE(test_salvage_table_detects_a_wrong_last_page)
+CASE(test_misplaced_last_page_is_reported_as_a_loss)
 {
     salvage_and_expect_doubt(w, 500, 1);
 }
 
 /* The key has two columns: one is descending, and the other ignores case. */
-CASE(test_salvage_table_reports_keys_out_of_order)
+CASE(test_keys_out_of_order_are_reported_as_a_loss)
 {
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, t AS (n + 1),"
@@ -161,9 +161,9 @@ CASE(test_salvage_table_reports_keys_out_of_order)
     assert_true(sql_get(w->out, "SELECT count(*) FROM y") > 450);
 }
 
-/* The table is read from both ends, although the key's order differs from the
- * columns' default order. */
-CASE(test_salvage_table_finds_keys_behind_a_bad_page)
+/* The salvage reads a damaged table from both ends.  That must also work if the
+ * primary key has its own collation and sort order. */
+CASE(test_without_rowid_table_is_recovered_past_a_damaged_page)
 {
     put_rows(w, 500);
     sql_run(w->t.app, "CREATE TABLE y(v TEXT, n INT, PRIMARY KEY("
@@ -174,8 +174,9 @@ CASE(test_salvage_table_finds_keys_behind_a_bad_page)
     assert_true(sql_get(w->out, "SELECT count(*) FROM y") > 450);
 }
 
-/* Changes the rowid of the row whose value is "one".  Its cell has the size,
- * the rowid, a header of 3 bytes, and the value. */
+/* Changes the rowid of the row whose value is "one".  Its b-tree cell holds the
+ * size, the rowid, a 3-byte header and the value, so the rowid is 4 bytes before
+ * the value. */
 static void change_key_of_one(struct world *w, uint32_t page, char key)
 {
     FILE *f = fopen(w->t.path, "r+b");
@@ -194,7 +195,7 @@ static void change_key_of_one(struct world *w, uint32_t page, char key)
     assert_int_equal(fclose(f), 0);
 }
 
-CASE(test_salvage_table_damaged_key_replaces_no_other_row)
+CASE(test_row_with_a_damaged_rowid_replaces_no_other_row)
 {
     uint32_t page;
 
@@ -210,7 +211,7 @@ CASE(test_salvage_table_damaged_key_replaces_no_other_row)
     assert_string_equal(w->told, "lost of x: 0 to 0\n");
 }
 
-CASE(test_salvage_table_leaves_out_a_row_of_a_wrong_type)
+CASE(test_row_with_a_value_of_the_wrong_type_is_left_out)
 {
     sql_run(w->t.app, "CREATE TABLE x(n INTEGER PRIMARY KEY, v INT) STRICT;"
                       "INSERT INTO x VALUES (1, 1), (2, 2)");

@@ -18,7 +18,7 @@ static void salvage_same(struct world *w, const char *sql, const char *query)
     assert_string_equal(w->told, "");
 }
 
-CASE(test_salvage_table_column_named_as_the_rowid)
+CASE(test_rowids_are_kept_if_a_column_has_a_name_of_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_ROWID_, v); INSERT INTO x(rowid, _rowid_, v) VALUES"
@@ -26,7 +26,7 @@ CASE(test_salvage_table_column_named_as_the_rowid)
         "SELECT rowid, * FROM x");
 }
 
-CASE(test_salvage_table_two_columns_named_as_the_rowid)
+CASE(test_rowids_are_kept_if_two_columns_have_names_of_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid); INSERT INTO x(oid, rowid, _rowid_)"
@@ -34,8 +34,9 @@ CASE(test_salvage_table_two_columns_named_as_the_rowid)
         "SELECT oid, * FROM x");
 }
 
-/* No query can read these rowids, so the salvage may change them. */
-CASE(test_salvage_table_columns_hide_the_rowid)
+/* Columns use all three names of the rowid.  No query can read the real rowids, so
+ * the salvage need not keep them. */
+CASE(test_rows_are_copied_if_columns_hide_all_names_of_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, oid); CREATE INDEX i ON x(oid, rowid,"
@@ -43,7 +44,7 @@ CASE(test_salvage_table_columns_hide_the_rowid)
         "SELECT * FROM x NOT INDEXED");
 }
 
-CASE(test_salvage_table_key_is_the_hidden_rowid)
+CASE(test_integer_primary_key_is_kept_if_columns_hide_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, \"o\"\"k\" INTEGER PRIMARY KEY, oid);"
@@ -52,7 +53,7 @@ CASE(test_salvage_table_key_is_the_hidden_rowid)
 }
 
 /* An INTEGER PRIMARY KEY DESC column is not an alias of the rowid. */
-CASE(test_salvage_table_key_that_is_no_rowid)
+CASE(test_rows_are_copied_if_the_integer_key_is_not_the_rowid)
 {
     salvage_same(*state,
         "CREATE TABLE x(_rowid_, rowid, oid, n INTEGER PRIMARY KEY DESC);"
@@ -70,7 +71,7 @@ static void put_hidden(struct world *w)
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
-    test_salvage_table_hidden_rowid_up_to_a_bad_page)
+    test_table_with_a_hidden_rowid_is_copied_up_to_a_damaged_page)
 {
     int64_t count;
 
@@ -82,7 +83,7 @@ CASE_OF(set_up, tear_down, struct world *w,
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
-    test_salvage_table_reports_hidden_rowids_out_of_order)
+    test_hidden_rowids_out_of_order_are_reported_as_a_loss)
 {
     put_hidden(w);
     salvage_with_leaf(w, "x", 250, 400);

@@ -8,7 +8,7 @@
 
 /* ---- valid states ---- */
 
-CASE_OF(set_up, tear_down, struct world *w, test_verify_new_database_is_sound)
+CASE_OF(set_up, tear_down, struct world *w, test_verify_accepts_a_new_database)
 {
     struct tempdb empty;
 
@@ -20,21 +20,22 @@ CASE_OF(set_up, tear_down, struct world *w, test_verify_new_database_is_sound)
     tempdb_remove(&empty);
 }
 
-CASE(test_verify_used_database_is_sound)
+CASE(test_verify_accepts_a_used_database)
 {
     assert_sound(*state);
 }
 
-/* A crash came after a row was held and before the cursor was saved past it. */
+/* This state is valid: a crash can come after a row is held, and before the cursor
+ * is saved past that row. */
 CASE_OF(set_up, tear_down, struct world *w,
-    test_verify_held_row_above_the_cursor_is_sound)
+    test_verify_accepts_a_held_row_above_the_cursor)
 {
     run(w, HOLD("350"));
     assert_sound(w);
 }
 
 CASE_OF(set_up, tear_down, struct world *w,
-    test_verify_destination_that_starts_now_is_sound)
+    test_verify_accepts_a_newly_added_destination)
 {
     assert_ok(postbag__schema_add_dest(&w->db, "late"));
     assert_sound(w);
@@ -42,7 +43,7 @@ CASE_OF(set_up, tear_down, struct world *w,
 
 /* ---- invalid states ---- */
 
-CASE(test_verify_cursors)
+CASE(test_verify_reports_inconsistent_cursors)
 {
     static const struct spoiling all[] = {
         {"DELETE FROM outbox_cursor WHERE dest = 'cloud' AND lane = 3",
@@ -72,7 +73,7 @@ CASE(test_verify_cursors)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_destinations_and_archives)
+CASE(test_verify_reports_no_destination_or_a_bad_archive_position)
 {
     static const struct spoiling all[] = {
         {"DELETE FROM outbox_dest", "dest: there is none\n", 13},
@@ -106,7 +107,8 @@ CASE(test_verify_finds_rows_of_an_unknown_dest_or_lane)
     CHECK_ALL(*state, all);
 }
 
-CASE_OF(set_up, tear_down, struct world *w, test_verify_missing_options)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_reports_missing_stored_options)
 {
     static const char *const keys[] = {"stream", "machine", "file",
         "max_payload", "max_bytes", "overflow", "min_free_bytes"};
@@ -124,7 +126,7 @@ CASE_OF(set_up, tear_down, struct world *w, test_verify_missing_options)
     }
 }
 
-CASE(test_verify_ledger)
+CASE(test_verify_reports_a_ledger_that_does_not_balance)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_cursor SET delivered = delivered - 1"
@@ -162,7 +164,7 @@ CASE(test_verify_ledger)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_lost)
+CASE(test_verify_reports_impossible_records_of_dropped_messages)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_lost SET hi = 9 WHERE lo = 10",
@@ -188,7 +190,7 @@ CASE(test_verify_lost)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_totals)
+CASE(test_verify_reports_wrong_or_missing_byte_totals)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_sum SET bytes = bytes - 8 WHERE seq >= 512",
@@ -209,7 +211,7 @@ CASE(test_verify_totals)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_held)
+CASE(test_verify_reports_inconsistent_held_rows)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_held SET priority = 5 WHERE seq = 22",
@@ -245,7 +247,8 @@ CASE(test_verify_held)
     CHECK_ALL(*state, all);
 }
 
-CASE_OF(set_up, tear_down, struct world *w, test_verify_replays)
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_reports_inconsistent_replayed_rows)
 {
     static const struct spoiling all[] = {
         {HOLD("200") "; UPDATE outbox_cursor SET replayed = 2"
@@ -264,7 +267,7 @@ CASE_OF(set_up, tear_down, struct world *w, test_verify_replays)
     assert_sound(w);
 }
 
-CASE(test_verify_acks_and_inbox)
+CASE(test_verify_reports_inconsistent_acks_and_inbox_rows)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET upto = 301",
@@ -296,7 +299,8 @@ CASE(test_verify_acks_and_inbox)
     CHECK_ALL(*state, all);
 }
 
-/* Command 1 is the last one of its key. */
+/* Makes command 1 the one with the latest version (5) of key 'k', and records that
+ * in inbox_key.  Then runs the SQL in `spoil`. */
 #define KEYED(spoil) \
     "UPDATE inbox SET key = 'k', key_version = 5 WHERE arrival = 1;" \
     "INSERT INTO inbox_key VALUES ('c', 'k', 5, 1);" spoil
@@ -304,7 +308,7 @@ CASE(test_verify_acks_and_inbox)
     "inbox: version " version " is the last one of key '" key \
     "' and consumer '" consumer "', but command " arrival " does not say so\n"
 
-CASE(test_verify_last_versions_of_keys)
+CASE(test_verify_reports_a_wrong_latest_version_of_a_command_key)
 {
     static const struct spoiling all[] = {
         {KEYED("UPDATE inbox_key SET last_version = 6"),
@@ -322,13 +326,14 @@ CASE(test_verify_last_versions_of_keys)
     CHECK_ALL(*state, all);
     run(*state, KEYED(""));
     assert_sound(*state);
-    /* The key's last command is gone, and another one is deferred. */
+    /* This state is valid too: inbox_key names a command that was purged, and
+     * another command of the key is deferred. */
     run(*state, "UPDATE inbox SET state = 'deferred' WHERE arrival = 1;"
                 "UPDATE inbox_key SET arrival = 9");
     assert_sound(*state);
 }
 
-CASE(test_verify_page_contents)
+CASE(test_verify_reports_a_violated_check_constraint)
 {
     static const struct spoiling all[] = {
         {"PRAGMA ignore_check_constraints = 1;"
@@ -340,16 +345,17 @@ CASE(test_verify_page_contents)
     CHECK_ALL(*state, all);
 }
 
-/* Changes an index's definition, so that rows can be inserted that it
- * misses. */
+/* Changes the definition of the index outbox_coalesce without rebuilding it.  The
+ * test can then insert a row that is missing from the index. */
 #define REWRITE_INDEX(from, to) \
     "PRAGMA writable_schema = 1;" \
     "UPDATE sqlite_schema SET sql = replace(sql, '" from "', '" to "')" \
     " WHERE name = 'outbox_coalesce'; PRAGMA writable_schema = RESET;"
 
-/* Older versions of SQLite also report the index's wrong number of entries. */
-CASE_OF(
-    set_up, tear_down, struct world *w, test_verify_rows_that_an_index_misses)
+/* Older versions of SQLite report a second problem, the index's wrong number of
+ * entries.  So the test asks SQLite how many findings to expect. */
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_reports_rows_that_are_missing_from_an_index)
 {
     struct spoiling s = {.finding = " missing from index outbox_coalesce\n"};
     int64_t reported = 0;
@@ -369,9 +375,10 @@ CASE_OF(
     assert_sound(w);
 }
 
-/* A copy that no engine has opened may be in this journal mode. */
-CASE_OF(
-    set_up, tear_down, struct world *w, test_verify_other_journal_mode_is_sound)
+/* A copy of the database that no engine has opened may be in journal mode
+ * DELETE. */
+CASE_OF(set_up, tear_down, struct world *w,
+    test_verify_accepts_a_database_that_is_not_in_wal_mode)
 {
     postbag__db_close(&w->db);
     run(w, "PRAGMA journal_mode = DELETE");

@@ -5,7 +5,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct world *w, name)
 
-CASE(test_verify_schema_definitions)
+CASE(test_verify_reports_missing_or_changed_schema_objects)
 {
     static const struct spoiling all[] = {
         {"DROP TRIGGER outbox_newest",
@@ -38,8 +38,7 @@ CASE(test_verify_schema_definitions)
     CHECK_ALL(w, all);
 }
 
-/* The application's own triggers and indexes are not checked. */
-CASE(test_verify_schema_foreign_triggers_are_left_alone)
+CASE(test_verify_ignores_the_applications_triggers_and_indexes)
 {
     run(w, "CREATE TRIGGER mine AFTER INSERT ON outbox BEGIN SELECT 1; END;"
            "CREATE INDEX my_index ON outbox(topic)");

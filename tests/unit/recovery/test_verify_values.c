@@ -4,7 +4,8 @@
 
 #define CASE(name) CASE_WITH(set_up, tear_down, name)
 
-/* The second finding is that the trigger is gone. */
+/* Changes row 450 of the log.  That needs the trigger outbox_frozen dropped, so
+ * verify reports the missing trigger as one more finding. */
 #define LOG(set) \
     "DROP TRIGGER outbox_frozen; UPDATE outbox SET " set " WHERE seq = 450"
 #define HELD(set) "UPDATE outbox_held SET " set " WHERE seq = 20"
@@ -15,7 +16,7 @@
     "UPDATE outbox_meta SET value = " value " WHERE key = '" key "'"
 #define INBOX(set) "UPDATE inbox SET " set " WHERE arrival = 1"
 
-CASE(test_verify_values_of_destinations)
+CASE(test_invalid_values_in_destinations_and_cursors_are_reported)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_dest SET name = 'a/b' WHERE name = 'cloud'",
@@ -45,7 +46,7 @@ CASE(test_verify_values_of_destinations)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_values_of_the_log)
+CASE(test_invalid_values_in_the_log_are_reported)
 {
     static const struct spoiling all[] = {
         {LOG("seq = 0"), "log: row 0: seq cannot be 0\n", 6},
@@ -70,7 +71,7 @@ CASE(test_verify_values_of_the_log)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_values_of_held_rows)
+CASE(test_invalid_values_in_held_rows_are_reported)
 {
     static const struct spoiling all[] = {
         {HELD("attempts = -1"), "held main: row 20: attempts cannot be -1\n",
@@ -97,15 +98,15 @@ CASE(test_verify_values_of_held_rows)
     CHECK_ALL(*state, all);
 }
 
-/* A damaged page may have NULL in any column.  To store one, this changes the
- * table's definition temporarily. */
+/* A damaged page may have NULL in any column.  This macro changes the definition of
+ * outbox_held, so that a test can store such a NULL. */
 #define REDEFINE_HELD(seq, end, new_seq, new_end) \
     "PRAGMA writable_schema = 1;" \
     "UPDATE sqlite_schema SET sql = replace(replace(sql, '" seq "', '" new_seq \
     "'), '" end "', '" new_end "') WHERE name = 'outbox_held';" \
     "PRAGMA writable_schema = RESET;"
 
-CASE(test_verify_values_of_a_held_row_without_a_seq)
+CASE(test_invalid_value_in_a_held_row_without_a_seq_is_reported)
 {
     static const struct spoiling all[] = {
         {REDEFINE_HELD("seq INTEGER NOT NULL", "seq)) STRICT", "seq INTEGER",
@@ -118,7 +119,7 @@ CASE(test_verify_values_of_a_held_row_without_a_seq)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_values_of_acks_late_lost_and_seen)
+CASE(test_invalid_values_in_the_bookkeeping_tables_are_reported)
 {
     static const struct spoiling all[] = {
         {"UPDATE outbox_acks SET upto = 0",
@@ -150,7 +151,7 @@ CASE(test_verify_values_of_acks_late_lost_and_seen)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_values_of_options)
+CASE(test_invalid_values_of_stored_options_are_reported)
 {
     static const struct spoiling all[] = {
         {META("stream", "zeroblob(15)"), "meta: stream cannot be X'00", 1},
@@ -174,7 +175,7 @@ CASE(test_verify_values_of_options)
     CHECK_ALL(*state, all);
 }
 
-CASE(test_verify_values_of_commands)
+CASE(test_invalid_values_in_commands_are_reported)
 {
     static const struct spoiling all[] = {
         {INBOX("arrival = 0"), "inbox: command 0: arrival cannot be 0\n", 1},
