@@ -92,17 +92,17 @@ static void check_number(const struct option *o)
     struct postbag_config from = least();
 
     *number_of(&from, o) = o->max;
-    expect(&from, POSTBAG_OK, o, "the most was refused");
+    expect(&from, POSTBAG_OK, o, "the maximum was refused");
     *number_of(&from, o) = o->max + 1;
-    expect(&from, POSTBAG_EINVAL, o, "more than the most was taken");
+    expect(&from, POSTBAG_EINVAL, o, "a value above the maximum was accepted");
     if (o->min == 0)
         return;
     *number_of(&from, o) = o->min;
-    expect(&from, POSTBAG_OK, o, "the least was refused");
+    expect(&from, POSTBAG_OK, o, "the minimum was refused");
     if (o->min == 1)
         return;
     *number_of(&from, o) = o->min - 1;
-    expect(&from, POSTBAG_EINVAL, o, "less than the least was taken");
+    expect(&from, POSTBAG_EINVAL, o, "a value below the minimum was accepted");
 }
 
 static void check_text(const struct option *o)
@@ -113,11 +113,11 @@ static void check_text(const struct option *o)
     assert_non_null(text);
     *text_of(&from, o) = text;
     if (o->min > 0)
-        expect(&from, POSTBAG_EINVAL, o, "an empty text was taken");
+        expect(&from, POSTBAG_EINVAL, o, "an empty string was accepted");
     memset(text, 'x', o->max);
-    expect(&from, POSTBAG_OK, o, "the longest was refused");
+    expect(&from, POSTBAG_OK, o, "the longest valid string was refused");
     memset(text, 'x', o->max + 1u);
-    expect(&from, POSTBAG_EINVAL, o, "longer than the longest was taken");
+    expect(&from, POSTBAG_EINVAL, o, "an overlong string was accepted");
     free(text);
 }
 
@@ -254,7 +254,7 @@ PLAIN_CASE(test_string_options_must_be_valid_mqtt_text)
             if (strcmp(o->name, names[n / COUNT(bad)]) != 0)
                 continue;
             *text_of(&from, o) = bad[n % COUNT(bad)];
-            expect(&from, POSTBAG_EINVAL, o, "a bad character was taken");
+            expect(&from, POSTBAG_EINVAL, o, "a bad character was accepted");
         }
         if (strcmp(o->name, "run_dir") != 0)
             continue;

@@ -151,7 +151,7 @@ PLAIN_CASE(test_invisible_characters_are_not_printable)
 
     for (size_t i = 0; i < COUNT(all); i++)
         if (postbag__utf8_printable(all[i].text) != all[i].len)
-            fail_msg("the %zu. of them", i);
+            fail_msg("wrong printable length for sample %zu", i);
 }
 
 int main(void)

@@ -98,8 +98,8 @@ static void check_fault(struct postbag_admin *a, int err, const char *call)
     const struct postbag_fault *fault = postbag_admin_fault(a);
 
     if (err != POSTBAG_OK && fault->code != err)
-        fail_msg("%s: %d came back, and told is %d: %s", call, err, fault->code,
-            fault->text);
+        fail_msg("%s returned %d, but its fault has code %d: %s", call, err,
+            fault->code, fault->text);
 }
 
 #define may_fail(a, call) check_fault(a, call, #call)

@@ -92,7 +92,7 @@ static void check_saved(struct world *w)
                 " + (SELECT seq = 7 FROM sqlite_sequence)") == 2 * ROWS + 4;
     if (!is_all && w->told[0] == '\0' && w->s.damaged == 0 && w->s.holes == 0 &&
         w->s.left_out == 0)
-        fail_msg("rows are missing, and nobody was told");
+        fail_msg("rows are missing, but no loss was reported");
 }
 
 /* Runs the salvage repeatedly, and makes a later SQLite call fail each time,
@@ -116,7 +116,8 @@ static unsigned fail_each(struct world *w, int error, unsigned first)
         if (err == POSTBAG_OK)
             check_saved(w);
         else if (w->why.code != err)
-            fail_msg("call %u: %d came back, told is %d", n, err, w->why.code);
+            fail_msg("call %u: salvage returned %d, but its fault has code %d",
+                n, err, w->why.code);
         ended += err != POSTBAG_OK;
         forget(w);
     }
