@@ -209,8 +209,8 @@ PLAIN_CASE(test_struct_size_decides_which_fields_are_read)
     assert_int_equal(postbag__config_copy(&c, &from, NULL), POSTBAG_EVERSION);
     postbag__config_free(&c);
     from.struct_size = offsetof(struct postbag_config, window);
-    from.window =
-        7; /* invalid, but ignored because it lies beyond struct_size */
+    /* This value is invalid, but it is ignored: it lies beyond struct_size. */
+    from.window = 7;
     assert_ok(postbag__config_copy(&c, &from, NULL));
     assert_int_equal(c.window, 64);
     postbag__config_free(&c);

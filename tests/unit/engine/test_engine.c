@@ -112,8 +112,8 @@ CASE(test_stopping_engine_sends_no_new_rows)
     (void)fake_settle_all(r->out, 0);
     relay_step(r);
     assert_int_equal(postbag__engine_is_drained(&r->e), 1);
-    assert_int_equal(
-        cursor(b), 2); /* a draining engine saves the cursor at once */
+    /* A stopping engine saves the cursor at once. */
+    assert_int_equal(cursor(b), 2);
 }
 
 /* During a stop, the engine waits for PUBACKs (`is_draining`) and retries no held

@@ -193,8 +193,8 @@ CASE(test_unchanged_state_is_not_written_again)
 {
     step(w);
     sim_pass_ms(&w->sim, 10000);
-    step(
-        w); /* this write adds the delivery rate, which takes 10 s to measure */
+    /* This write adds the delivery rate, which takes 10 s to measure. */
+    step(w);
     w->sim.calls[SIM_REPLACE_FILE] = 0;
     for (int i = 0; i < 100; i++) {
         sim_pass_ms(&w->sim, 1000);
