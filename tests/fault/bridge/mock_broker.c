@@ -147,8 +147,10 @@ int mock_step(struct mock_broker *b, unsigned budget)
 
 /* ---- the transport ---- */
 
-/* A redelivered replay without a mark would look like a new message. So a queued
- * replay survives a reconnect only if it is marked or no other replay follows. */
+/* A replay is a retained message that the broker sends after a SUBSCRIBE. If it
+ * were redelivered without a replay hint, it would look like a new message. So a
+ * queued replay survives a reconnect only if it has that hint (KEEPS_ID), or if
+ * the broker will not replay the topic again (HAS_NO_IDS). */
 static int open_link(struct postbag_transport *t,
     const struct postbag_connect *c,
     const struct postbag_transport_events *events)

@@ -9,22 +9,26 @@
 enum { TOPICS = 6, QUEUE_MAX = 1024 };
 extern const char *const topic_names[TOPICS];
 
-/* How the broker treats the Subscription Identifier when it replays a retained
- * message. */
+/* What the broker does with the Subscription Identifier when it sends a retained
+ * message in answer to a SUBSCRIBE. With SENDS_NONE it sends no such message. */
 enum habit { KEEPS_ID, OMITS_ID, REPLACES_ID, HAS_NO_IDS, SENDS_NONE, HABITS };
 
 /* How the broker refuses a message. */
 enum manner { PUBACK, PUBACK_AND_DISCONNECT, PUBACK_AND_CLOSE, DISCONNECT };
 
 struct message {
-    int serial; /* a user property; 0: no message */
+    /* The message's number, sent as a user property. 0 means "no message". */
+    int serial;
     int topic;
-    int value; /* the payload; 0: empty */
+    int value; /* the payload; 0 stands for an empty payload */
     unsigned retain;
-    char sequence[64]; /* of the envelope */
+    char sequence[64]; /* the envelope's property "sequence" */
     char mark[32];
-    unsigned round, is_replay, dup; /* in the session */
-    uint32_t token;                 /* from the relay */
+    /* These three are set only while the message is queued for the relay. `round`
+     * counts the bridge's SUBSCRIBEs before it was queued. */
+    unsigned round, is_replay, dup;
+    /* The transport's token, if the relay sent this message. */
+    uint32_t token;
 };
 
 struct mock_broker {
@@ -52,10 +56,11 @@ struct mock_broker {
     } link;
 };
 
-/* Returns the transport, reset to closed, for a new process or engine. */
+/* Resets the transport to the closed state and returns it. Call this for each new
+ * process or engine. */
 struct postbag_transport *mock_transport(struct mock_broker *b);
-/* If is_kept is 0, the message is not queued for the relay, as happens with QoS 0
- * while the relay is offline. */
+/* Publishes m as another client of the broker would. If is_kept is 0, m is not
+ * queued for the relay, like a QoS 0 message while the relay is offline. */
 void mock_publish(struct mock_broker *b, struct message m, int is_kept);
 /* Handles up to `budget` packets each way.  Returns 1 if there were any. */
 int mock_step(struct mock_broker *b, unsigned budget);

@@ -35,7 +35,8 @@ enum {
 
 enum fault { CRASHES, STATEMENTS, ALLOCATIONS };
 
-/* This state is in shared memory, so it survives a crash. */
+/* The state of the simulation. It is in shared memory, so it survives a crash of
+ * the child process that runs the relay. */
 static struct world {
     uint64_t random;
     struct sim_port sim;
@@ -45,7 +46,9 @@ static struct world {
     int event, is_stormy, is_small, failures;
     uint32_t reloads;
     int serial, sends, sends_to[2];
-    int restored_upto; /* serials up to it may return to a wiped broker */
+    /* A broker lost its retained messages at this serial. So the bridge may send
+     * messages up to this serial back to the broker that they came from. */
+    int restored_upto;
     struct {
         int side, is_owed;
     } published[SERIALS];
@@ -284,7 +287,8 @@ static void settle(void)
             "a broker lacks the newest value of topic", i / 2);
 }
 
-/* Makes a broker lose the session, while a value changes at one of the brokers. */
+/* Makes the broker `side` lose the relay's session, and sometimes its retained
+ * messages. Then publishes a new value on a topic that is forwarded both ways. */
 static void lose_session(int side)
 {
     struct mock_broker *b = &w->brokers[side];
@@ -297,13 +301,16 @@ static void lose_session(int side)
     if (w->brokers[1 - side].habit < HAS_NO_IDS && below(2) == 0) {
         memset(b->retained, 0, sizeof(b->retained));
         w->restored_upto = w->serial;
-        publish(side, NEW_VALUE, 1, 0); /* its one-way topic */
+        /* Topic number `side` is the one that is forwarded only from this
+         * broker. */
+        publish(side, NEW_VALUE, 1, 0);
     }
     publish(topic, NEW_VALUE, 1, w->writer[topic] != side);
 }
 
-/* After a reconnect, only a replay that looks like a new message may be forwarded
- * again, and only once. */
+/* Cuts one connection and checks that unchanged retained values are not forwarded
+ * again. A REPLACES_ID broker is the exception: its retained messages look new
+ * after a SUBSCRIBE, so each of them may be forwarded once more. */
 static void reconnect(void)
 {
     memset(w->sends_to, 0, sizeof(w->sends_to));
@@ -319,8 +326,9 @@ static void reconnect(void)
     }
 }
 
-/* Just after an outage, clients publish two unchanged values again and set a third
- * back to its old value. */
+/* Just after an outage of the broker `side`, its clients publish the unchanged
+ * values of two topics again, and set a third topic back to its old value. The
+ * bridge must forward all three messages. */
 static void change_back(int side)
 {
     enum { REPEATED = FIRST_TWO_WAY, RESTORED };
@@ -420,7 +428,9 @@ static int passes(enum fault fault, uint64_t seed)
     return status == 0;
 }
 
-/* Any 25 consecutive seeds cover every pair of broker habits. */
+/* Runs `few` episodes, or `many` with POSTBAG_PROVE. The seed selects each
+ * broker's `enum habit`, and any 25 consecutive seeds cover every pair of
+ * habits. */
 static void run_episodes(enum fault fault, unsigned few, unsigned many)
 {
     uint64_t first = test_seed();
@@ -437,8 +447,8 @@ static void run_episodes(enum fault fault, unsigned few, unsigned many)
 PLAIN_CASE(test_episodes)
 {
     run_episodes(CRASHES, 16, 1000);
-    /* With this seed, several of the bridge's own values arrive before the replay
-     * of an earlier one. */
+    /* A regression seed: a broker sends back several values that the bridge has
+     * published, before it resends an earlier one as a retained message. */
     assert_true(is_traced || passes(CRASHES, 552));
 }
 

@@ -21,10 +21,11 @@ static struct world {
     struct mock_broker brokers[2];
     struct postbag *engine;
     struct bridge *bridge;
-    unsigned forbidden;   /* a bit for each topic */
-    int bad_upto, reason; /* serials up to bad_upto are refused with `reason` */
+    unsigned forbidden; /* bit i is set if the ACL forbids topic i */
+    /* Messages with a serial up to bad_upto are refused with `reason`. */
+    int bad_upto, reason;
     int serial, refusals;
-    int accepted[2]; /* by side */
+    int accepted[2]; /* messages that each broker has accepted */
     int newest[TOPICS], overtaken;
 } w;
 
@@ -72,8 +73,8 @@ static void log_line(void *ctx, const struct postbag_log_line *line)
         (void)fprintf(stderr, "%s\n", line->text);
 }
 
-/* Starts a bridge that forwards up/# outbound with drop_qos0, and the other topics
- * inbound. */
+/* Starts a bridge that forwards up/# to the remote broker, with the option
+ * drop_qos0. It forwards the other topics to the local broker. */
 static void start(enum manner manner, struct postbag_config c)
 {
     static const char *const filters[] = {"up/#", "down/#", "set/#"};
@@ -153,7 +154,7 @@ static struct postbag_stats stats(void)
 static const struct postbag_config defaults;
 static const struct postbag_config quick = {.retry_cap_ms = LONGEST_BACKOFF};
 
-PLAIN_CASE(test_a_wrong_acl_kills_nothing_and_writes_nothing)
+PLAIN_CASE(test_wrong_acl_makes_no_message_dead_and_causes_no_db_writes)
 {
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         int hours = getenv("POSTBAG_PROVE") != NULL ? 24 : 1;
@@ -179,7 +180,7 @@ PLAIN_CASE(test_a_wrong_acl_kills_nothing_and_writes_nothing)
     }
 }
 
-PLAIN_CASE(test_other_topics_pass_a_forbidden_one)
+PLAIN_CASE(test_allowed_topics_are_forwarded_while_one_topic_is_forbidden)
 {
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, quick);
@@ -202,7 +203,7 @@ PLAIN_CASE(test_other_topics_pass_a_forbidden_one)
     }
 }
 
-PLAIN_CASE(test_a_topic_that_stays_forbidden_starves_no_probe)
+PLAIN_CASE(test_newly_allowed_topic_resumes_while_another_stays_forbidden)
 {
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, quick);
@@ -246,7 +247,7 @@ PLAIN_CASE(test_a_forbidden_message_on_an_allowed_topic_becomes_dead)
     refuse_three_messages(NOT_AUTHORIZED, 4 * LONGEST_BACKOFF);
 }
 
-PLAIN_CASE(test_max_attempts_limits_the_probes_if_it_is_set)
+PLAIN_CASE(test_forbidden_messages_become_dead_after_max_attempts_if_it_is_set)
 {
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, (struct postbag_config){
@@ -265,7 +266,7 @@ PLAIN_CASE(test_max_attempts_limits_the_probes_if_it_is_set)
     }
 }
 
-PLAIN_CASE(test_a_full_inbox_evicts_only_for_accepted_topics)
+PLAIN_CASE(test_full_inbox_drops_refused_messages_only_to_admit_allowed_ones)
 {
     for (enum manner manner = PUBACK; manner <= DISCONNECT; manner++) {
         start(manner, (struct postbag_config){.inbox_max_rows = 16,
@@ -291,7 +292,7 @@ PLAIN_CASE(test_a_full_inbox_evicts_only_for_accepted_topics)
     }
 }
 
-PLAIN_CASE(test_drops_during_a_full_inbox_reconnect_are_counted)
+PLAIN_CASE(test_qos0_messages_lost_while_a_full_inbox_reconnects_are_counted)
 {
     enum { READINGS = 500 };
 
@@ -307,7 +308,9 @@ PLAIN_CASE(test_drops_during_a_full_inbox_reconnect_are_counted)
     assert_true(w.accepted[REMOTE] < READINGS);
     assert_int_equal(w.accepted[REMOTE] + lost, READINGS);
 
-    w.brokers[REMOTE].is_unreachable = 1; /* an outage is not counted */
+    /* A QoS 0 message that is dropped in an outage does not count as
+     * forward_lost. */
+    w.brokers[REMOTE].is_unreachable = 1;
     run_ms(SECOND);
     publish(UP, 1);
     run_ms(SECOND);
