@@ -54,7 +54,7 @@ static struct bytes copy_of(const struct bytes *b)
     return copy;
 }
 
-/* ---- the original ------------------------------------------------------ */
+/* ---- building the undamaged database ----------------------------------- */
 
 enum { MESSAGES = 130, SENT = 45, STATES = 100, COMMANDS = 40 };
 
@@ -76,7 +76,8 @@ static void make_tables(struct world *w, unsigned number)
     assert_ok(postbag_admin_init(&c, 0, NULL));
 }
 
-/* Each payload names its message and the database that it belongs to. */
+/* Fills the outbox, the table `state` and the inbox. Each message's payload
+ * contains its index and `number`, which identifies the database. */
 static void put_all(struct world *w, unsigned number)
 {
     sql_run(w->t.app,
@@ -174,8 +175,8 @@ static void learn_rows(struct stored *list, size_t *count, struct sqlite3 *db,
     }
 }
 
-/* Records the page of each row, and which pages are vital. The WAL must be
- * empty. */
+/* Records the page of each row. Also marks as vital the pages that are needed to
+ * find rows or their delivery state. The WAL must be empty. */
 static void learn_places(struct original *o, struct sqlite3 *db)
 {
     for (size_t i = 0; i < o->count; i++)

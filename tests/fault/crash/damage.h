@@ -43,7 +43,8 @@ struct original {
     uint8_t is_vital[PAGES_MOST];
 };
 
-/* `number` selects the page size and whether the WAL holds any frames. */
+/* Builds an undamaged database with known rows, and stores its bytes in `o`.
+ * `number` selects the page size and whether the WAL holds any frames. */
 void original_make(struct original *o, unsigned number);
 void original_free(struct original *o);
 
@@ -79,7 +80,7 @@ void damage_make(struct damaged *d, const struct original *o,
 void damage_free(struct damaged *d);
 void damage_write(const struct damaged *d, const char *path);
 
-/* Reads a whole file. `at` is NULL if the file cannot be opened. */
+/* Reads a whole file. The result's `at` is NULL if the file cannot be opened. */
 struct bytes file_read(const char *path);
 
 #endif

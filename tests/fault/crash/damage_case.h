@@ -9,8 +9,9 @@
 
 struct figures {
     unsigned trials, salvaged, whole, refused, published, expected;
-    unsigned
-        in_place; /* messages published with bytes changed inside the row */
+    /* Counts published messages that differ from what was put, in trials that
+     * overwrote a few bytes. SQLite cannot detect such damage inside a row. */
+    unsigned in_place;
     unsigned of_kind[DAMAGE_KINDS], lost_of_kind[DAMAGE_KINDS];
 };
 extern struct figures figures;

@@ -33,7 +33,8 @@ static void assert_saved_is_sound(struct case_of *t)
 }
 
 /* Returns 1 if the salvage must save every row on an undamaged page. That is not
- * guaranteed with a WAL, or if a vital page is damaged. */
+ * guaranteed if there is a WAL, or if the damage hit a page that is needed to
+ * find rows or their delivery state (is_vital). */
 static int is_bound(const struct case_of *t)
 {
     if (t->o->wal.len != 0 || t->d.kind > DAMAGE_TRUNCATE)
@@ -134,8 +135,9 @@ static void assert_unchanged(struct case_of *t)
     free(now.at);
 }
 
-/* SQLite cannot check the last overflow page of a large message.  Garbage in its
- * key makes it a dead letter. */
+/* Counts the dead messages that are larger than a page and have a wrong key.
+ * SQLite cannot detect damage in a row's last overflow page. So the salvage may
+ * copy a garbled key, and the relay then makes that message dead. */
 static size_t count_large_dead(const struct case_of *t)
 {
     struct sqlite3 *db = NULL;

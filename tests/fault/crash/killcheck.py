@@ -1,33 +1,34 @@
 # SPDX-License-Identifier: MIT
-"""What must hold at a site of killfarm.py.
+"""The checks that killfarm.py runs on a database whose processes it kills.
 
-After a kill (now and then only after the next one, so that a process meets
-what the other one left) a reader that writes nothing compares:
+After most kills, a read-only connection checks the rules below. Some kills are
+not checked, so that the next process finds the files as the killed one left
+them. Each rule has a name:
 
-  told       what was told to be committed is there
-  torn       each row of state has its message, each effect its reply
-  phantom    what arrived is committed, under its id
-  lost       what the cursor has passed has arrived
-  order      the first arrivals of a key ascend
-  again      none came again that was settled when its relay was killed
-  effect     a command has one effect
+    told       every commit that the writer reported is in the database
+    torn       each state row has its message, and each effect its reply
+    phantom    each message that arrived is committed, with the same id
+    lost       each message that the cursor has passed has arrived
+    order      the messages of a key first arrive in commit order
+    again      no message is resent that was settled before the kill
+    effect     each command has one effect
 
-Who is broken on purpose adds to complaints, as everybody does; the test says
-whose must be empty.
+A violation is added to `complaints`. Negative controls expect some.
 """
 import collections
 import os
 import sqlite3
 
-# what the cursor's row reserves at most above it
+# The most messages that a relay may reserve above its cursor.
 RESERVED = 2 * 4 * 64
 
 
 class View:
-    """One snapshot of a database, by a reader that leaves it as it was."""
+    """A read-only snapshot of a database, which leaves its files unchanged."""
 
     def __init__(self, path):
-        # closing a connection that may write would clear the WAL away
+        # Open read-only: closing a writable connection would checkpoint and
+        # delete the WAL.
         self.db = sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=30,
                                   isolation_level=None)
         self.db.execute("BEGIN")
@@ -43,21 +44,23 @@ class View:
 
 
 class Checks:
-    """Of one database; a Site adds path, folder, keeps and farm."""
+    """The checks of one database. The subclass killfarm.Site provides the
+    attributes `path`, `folder`, `keeps` and `farm`."""
 
     TABLES = 3
 
     def __init__(self):
-        self.complaints = []  # (what, kills so far, text)
+        # Each entry is (name of the violated rule, kills so far, text).
+        self.complaints = []
         self.kills = self.unseen = 0
         self.arrived = collections.Counter()
         self.fresh, self.firsts = [], {}
-        # up to where all has been compared
+        # The last outbox seq, state row and effect row that were checked.
         self.low = {"seq": 0, "n": 0, "effect": 0}
         self.waiting, self.may_repeat = set(), collections.Counter()
         self.told_at = self.last_told = 0
 
-    # ---- what arrives -------------------------------------------------------
+    # ---- messages that the subscriber receives ------------------------------
 
     def take(self, message):
         message_id = message.properties["id"].replace("-", "")
@@ -74,21 +77,26 @@ class Checks:
     def complain(self, what, text):
         self.complaints.append((what, self.kills, text))
 
-    # ---- what must hold -----------------------------------------------------
+    # ---- the checks after a kill --------------------------------------------
 
     def look(self, just_killed=False):
         if os.path.exists(self.path + "-journal") or \
                 not os.path.exists(self.path):
-            return  # killed before it was WAL; a reader may not roll back
+            # The process was killed before the database was in WAL mode. A
+            # read-only connection cannot roll back its journal.
+            return
         fresh, self.fresh = self.fresh, []
-        # before the snapshot: who was not killed goes on and tells of more
+        # Read the reported commits before taking the snapshot. A writer that
+        # was not killed keeps reporting commits that the snapshot lacks.
         self.hear()
         view = View(self.path)
         try:
             if view.one("SELECT count(*) FROM sqlite_schema WHERE name IN"
                         " ('state', 'outbox_status', 'effect')")[0] < \
                     self.TABLES:
-                self.fresh = fresh  # killed before it was made
+                # The process was killed before it created all tables. Keep the
+                # received messages for the next check.
+                self.fresh = fresh
                 return
             cursor = view.one("SELECT acked, sent_hi FROM outbox_cursor"
                               " WHERE dest = 'main' AND lane = 0")
@@ -122,11 +130,12 @@ class Checks:
                           f" {last} are there")
 
     def replies(self, view):
-        """How many rows of the log are not of state."""
+        """Returns the number of replies in the outbox, or None if unknown."""
         return 0
 
     def compare_rows(self, view):
-        """Since the last time."""
+        """Checks that the state rows and the messages added since the last
+        check match each other."""
         seq, n = self.low["seq"], self.low["n"]
         top = view.one("SELECT ifnull(max(seq), 0) FROM outbox")[0]
         rows = view.rows("SELECT CAST(payload AS INTEGER), id FROM outbox"
@@ -156,15 +165,16 @@ class Checks:
                 self.complain("phantom", f"{payload} as {message_id}")
 
     def compare_effects(self, view):
-        """Only a handler has some."""
+        """Checks the effects of commands. Only killfarm.Handler has any."""
 
     def settled(self, view, acked):
-        """The ids that the cursor has passed since the last time."""
+        """Returns the ids of the messages that the cursor has passed since the
+        last check."""
         low, self.low["acked"] = self.low.get("acked", 0), acked
         if self.keeps:
             rows = view.rows("SELECT id FROM outbox WHERE seq > ?"
                              " AND seq <= ?", low, acked)
-        else:  # purged ones, too: each row of state has one
+        else:  # Outbox rows may be purged, but `state` has the same ids.
             rows = view.rows("SELECT id FROM state WHERE n > ? AND n <= ?",
                              low, acked)
         return {row[0].hex() for row in rows}
@@ -177,9 +187,12 @@ class Checks:
         self.waiting &= held
 
     def compare_repeats(self, view, cursor, held, looked_at):
-        """Each kill lets those come again that its relay may have sent and
-        had not settled.  Of kills that were not looked at, those that were
-        unsettled the time before."""
+        """Checks that no message arrived more often than the kills explain.
+
+        Each kill allows one repeat of the messages that were reserved or held.
+        If no check followed a kill, it allows one repeat of every message that
+        was unsettled at the previous check or put since.
+        """
         before = self.low.get("repeat", 0)
         if cursor[1] - cursor[0] > RESERVED:
             self.complain("again", f"{cursor[1] - cursor[0]} are reserved")

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: MIT
-"""Many databases, whose processes are killed again and again as fast as the
-machine permits, with one broker that stays; and what must hold after each.
+"""Kills the processes of many databases repeatedly, as fast as possible.
 
-A site is one database with its processes:
+All of them use one broker, which is never killed. A "site" is one database
+with its processes. There are four kinds:
 
-  firmware   commits state and messages, and relays
-  handler    the same, and handles commands
-  relay      relays only; beside it the sqlite3 shell puts in plain SQL
-  command    the same with the command postbag relay
+    Firmware   one process commits state and messages, and runs the relay
+    Handler    like Firmware, and the process also handles commands
+    Relay      one process relays, and the sqlite3 shell puts messages
+    Command    like Relay, but the relay is the command `postbag relay`
 
-killcheck.py says what must hold after a kill.
+killcheck.py has the checks that run after a kill.
 """
 import collections
 import contextlib
@@ -45,7 +45,8 @@ EARLY = WHOLE.replace("COMMIT;\n", "") + "COMMIT;\n"
 
 
 class Site(Checks):
-    """Its processes are the victims."""
+    """One database and the processes that use it. `victims` holds the running
+    processes, which the test kills."""
 
     def __init__(self, farm, number):
         super().__init__()
@@ -91,13 +92,14 @@ class Site(Checks):
                                  *words])
 
     def feed(self):
-        """Called every few ms."""
+        """Gives the processes more input. It is called every few ms."""
 
     def choose(self):
         return list(self.victims)
 
     def draw(self):
-        """When the next kill comes: some time after something happened."""
+        """Starts the processes, and chooses the event that the next kill
+        follows: the start, a reported commit or a received message."""
         self.start_all()
         what = self.random.choices(("start", "told", "arrived"), (2, 3, 5))[0]
         self.gate = (what, time.monotonic() + STUCK_S,
@@ -129,7 +131,7 @@ class Site(Checks):
         return "\n".join(texts)
 
     def kill(self):
-        """Now; who had ended by itself was no victim."""
+        """Kills the chosen processes. Fails if one had already exited."""
         for name in self.choose():
             victim = self.victims.pop(name)
             victim.send_signal(signal.SIGKILL)
@@ -142,10 +144,11 @@ class Site(Checks):
             self.unseen += 1
         self.due = None
 
-    # ---- the end ------------------------------------------------------------
+    # ---- the final run and its checks ---------------------------------------
 
     def finish(self):
-        """A life without a kill; then all has arrived and all is done."""
+        """Runs the relay once more without a kill, until all messages are
+        delivered and all commands are done. Then runs the final checks."""
         self.end_all()
         self.life = rig.LAST_LIFE
         self.start_all(work=False)
@@ -196,7 +199,8 @@ class Site(Checks):
             put, = view.one("SELECT ifnull(max(seq), 0) FROM outbox")
             passed, = view.one("SELECT sum(settled_rows) FROM outbox_cursor")
             held, = view.one("SELECT count(*) FROM outbox_held")
-            # thousands can be held behind a suspect, and leave one by one
+            # Held messages do not count as progress until they are sent.
+            # Thousands can be held behind a suspect, and are sent one by one.
             self.settled_rows = passed - held
             return put == passed and not held
         finally:
@@ -224,7 +228,8 @@ class Site(Checks):
         done = subprocess.run([rig.COMMAND, "verify", self.path], check=False,
                               capture_output=True, text=True,
                               timeout=2 * rig.WAIT_S)
-        # killed before its tables were made: there is nothing to verify
+        # In the first few runs, the process may have been killed before it
+        # created the tables. Then `postbag verify` may fail.
         if done.returncode != 0 and self.lives > 3:
             self.complain("damage", done.stdout + done.stderr)
 
@@ -243,7 +248,7 @@ class Firmware(Site):
 
 
 class Handler(Site):
-    """Commands come in, some twice."""
+    """Firmware that also receives commands. Some are sent twice."""
 
     def __init__(self, farm, number):
         super().__init__(farm, number)
@@ -259,7 +264,9 @@ class Handler(Site):
         return ["work=4000000000", "gap_us=10000"]
 
     def feed(self):
-        if not self.is_subscribed:  # nobody would keep it
+        # Send no command before the firmware has subscribed, because the
+        # broker would discard it.
+        if not self.is_subscribed:
             self.is_subscribed = "inbound link: subscribed" in self.tail()
         elif self.random.random() < 0.3:
             self.commands += 1
@@ -269,10 +276,12 @@ class Handler(Site):
                     "gw/reply")
 
     def replies(self, view):
-        return None  # a command that comes again is answered again
+        # The number is unknown, because a repeated command is answered again.
+        return None
 
     def times_put(self, view, message_id):
-        """The same answer, under the same id."""
+        """Counts the outbox rows with this id. The reply to a repeated command
+        is put again with the same id."""
         return view.one("SELECT count(*) FROM outbox WHERE id = ?",
                         bytes.fromhex(message_id))[0]
 
@@ -315,7 +324,8 @@ class Handler(Site):
 
 
 class Relay(Site):
-    """The shell writes; relay, shell or both are killed."""
+    """A relay process, and a sqlite3 shell that puts messages. Each kill hits
+    the relay, the shell or both."""
 
     TABLES = 2
     TRANSACTION = WHOLE
@@ -357,7 +367,7 @@ class Relay(Site):
 
 
 class Command(Relay):
-    """The same with the command, as it is installed."""
+    """Like Relay, but the relay is the command `postbag relay`."""
 
     OF_MQTT = ("uri", "client_id")
 
@@ -380,16 +390,19 @@ class Command(Relay):
         super().start(name, command, **popen)
 
     def wait_ready(self):
-        """What it says first, it says when it may be told to end."""
+        """Waits for the relay's first log line. From then on, SIGTERM shuts it
+        down cleanly."""
         rig.wait_for(lambda: len(self.tail()) > self.log_before,
                      "the relay is ready", STUCK_S)
 
 
 class Farm:
-    """The broker, what arrives, and the sites at work."""
+    """Runs one broker, one subscriber and several sites. A site is a database
+    with the processes that the test kills."""
 
     FEED_S = 0.005
-    LIVES = 200  # of a site, after which another takes its place
+    # After this many restarts, a site is replaced by one with a new database.
+    LIVES = 200
 
     def __init__(self, case, kinds, count=6):
         self.begun = time.monotonic()
@@ -420,7 +433,8 @@ class Farm:
             self.client.read()
 
     def run(self, kills, is_over=lambda: False):
-        """So many processes are killed, in all sites together."""
+        """Kills processes until `kills` have been killed in all sites
+        together, or until is_over() is true."""
         for site in self.sites.values():
             site.draw()
         fed = 0
@@ -454,7 +468,8 @@ class Farm:
         self.finished.append(site)
 
     def finish(self):
-        """What was complained about, and how often."""
+        """Finishes all sites, and returns the number of violations of each
+        rule of killcheck.py."""
         for site in self.sites.values():
             site.end_all()
         for site in list(self.sites.values()):

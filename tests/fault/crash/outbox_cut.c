@@ -112,7 +112,8 @@ void outbox_cut_restart(struct outbox_cut *b)
     outbox_cut_up(b);
 }
 
-/* Every fifth message has a large payload of about 3000 bytes. */
+/* Inserts row `number` into `state`, and puts its message. Every fifth message
+ * has a large payload of about 3000 bytes. */
 static void put_one(struct outbox_cut *b, int number, int key)
 {
     b->told[number].key = key;

@@ -28,7 +28,7 @@ struct cut_told {
     int is_committed, is_sent, is_acknowledged, is_dead, is_requeued;
     int is_refused; /* the broker refused it, so it may be dead */
     int is_in_hand; /* a requeue is under way and may be on disk already */
-    int key;        /* 0: none */
+    int key;        /* the number of its key, or 0 if it has no key */
     int rank;       /* its position in the order of first sends */
     size_t packet;  /* the index of its last send, plus 1 */
     char id[40];

@@ -7,11 +7,13 @@
 
 #include "outbox_cut.h"
 
-/* What the disk image holds for one message number. */
+/* What the disk image after the power cut holds for one message. */
 struct left {
     unsigned char has_state, has_row, is_held, is_dead;
     char id[40];
-    int rank; /* of the first send by the next relay; 0: none */
+    /* Its position in the order of the next relay's first sends, or 0 if
+     * unsent. */
+    int rank;
     char again[40];
 };
 
@@ -53,7 +55,8 @@ static void take_state(struct looked *l, struct left *of, sqlite3_stmt *s)
     l->states++;
 }
 
-/* Formats the id as it is sent, with dashes. */
+/* Records an outbox row, and formats its id with dashes, as the relay sends
+ * it. */
 static void take_row(struct looked *l, struct left *of, sqlite3_stmt *s)
 {
     static const char digits[] = "0123456789abcdef";
@@ -92,9 +95,10 @@ static void read_all(struct sqlite3 *db, struct looked *l)
         db, &l->is_bad, "SELECT ifnull(max(seq), 0) FROM outbox");
 }
 
-/* ---- judging ----------------------------------------------------------- */
+/* ---- comparing the disk image with what happened before the cut -------- */
 
-/* A message's number equals its seq, because both count the puts. */
+/* Compares one message's history before the power cut (`told`) with what the disk
+ * image holds of it (`left`). Returns SOUND, or the violated guarantee. */
 static enum finding judge_one(const struct looked *l,
     const struct cut_told *told, const struct left *left)
 {
@@ -182,8 +186,8 @@ static int rank_of(const struct looked *l, int number)
     return l->left[number].rank > 0 ? l->b->ranks + l->left[number].rank : 0;
 }
 
-/* Refused messages are ignored: later ones may pass a message that is or was
- * dead. */
+/* Returns 1 if the messages of each key were first sent in commit order. Refused
+ * messages are ignored, because later ones may overtake a dead message. */
 static int is_in_order(const struct looked *l)
 {
     int last[CUT_KEYS + 1] = {0};

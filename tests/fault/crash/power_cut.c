@@ -24,7 +24,7 @@ static const char *const words[FINDINGS] = {
     [REPEATED] = "commands that come again do not end in one effect each",
 };
 
-/* ---- one scene --------------------------------------------------------- */
+/* ---- one run of a scenario --------------------------------------------- */
 
 /* Tunes SQLite for a single thread that opens millions of databases. */
 void power_cut_install(void)
@@ -61,7 +61,8 @@ void power_cut_end(struct power_cut *c)
     memdisk_free(c->left);
 }
 
-/* Selects the slow checks, which run only on a sample of the images. */
+/* Returns the flags of the slow checks for the disk image with this number. Most
+ * images get no slow check. */
 static unsigned depth_of(uint64_t image)
 {
     if (image % 32 == 0)
@@ -92,8 +93,8 @@ static void look(struct power_cut *c, enum memdisk_left left, unsigned draw)
             c->page_size, words[found], (unsigned long long)c->seed);
 }
 
-/* Checks the images that a cut could leave now. `how` is the call that comes next,
- * or MEMDISK_ANY at the end of a scene. */
+/* Checks the disk images that a power cut could leave now. `how` is the disk call
+ * that comes next, or MEMDISK_ANY at the end of a scenario. */
 static void look_at_all(struct power_cut *c, enum memdisk_call how)
 {
     int is_sync = how == MEMDISK_SYNC;
@@ -141,7 +142,7 @@ void power_cut_rest(struct power_cut *c)
 static int lock_nothing(void *ctx, const char *path, struct postbag_lock **out)
 {
     (void)path;
-    *out = ctx; /* not NULL: held */
+    *out = ctx; /* any non-NULL handle means that the lock is held */
     return POSTBAG_OK;
 }
 
@@ -165,7 +166,9 @@ void power_cut_port(struct sim_port *sim, uint8_t boot)
     sim->port.lock_file = lock_nothing;
     sim->port.unlock_file = unlock_nothing;
     sim->port.storage_check = is_stored_well;
-    sim->port.read_file = NULL; /* so there is no witness */
+    /* Without read_file, Postbag does not use its "-witness" file beside the
+     * database. */
+    sim->port.read_file = NULL;
 }
 
 /* ---- a database that may be damaged ------------------------------------ */
@@ -230,13 +233,14 @@ int power_cut_is_verified(const char *path)
     return is_sound;
 }
 
-/* ---- many scenes ------------------------------------------------------- */
+/* ---- runs with many seeds ---------------------------------------------- */
 
-/* Returns the number of images to check. `share` is a percentage of the total for
- * all programs. */
+/* Returns the number of disk images that one test checks. `share` is the test's
+ * percentage of the total for all power-cut tests. */
 static uint64_t images_of(unsigned share)
 {
-    /* A rerun with POSTBAG_SEED fails in its first scene, so it can be short. */
+    /* A rerun with POSTBAG_SEED fails in its first scenario, so it needs few
+     * images. */
     int is_largest =
         getenv("POSTBAG_PROVE") != NULL && getenv("POSTBAG_SEED") == NULL;
     uint64_t hundreds = is_largest                       ? 11000
@@ -244,7 +248,7 @@ static uint64_t images_of(unsigned share)
                                                          : 40;
 
 #ifdef __SANITIZE_ADDRESS__
-    hundreds /= 4; /* it takes several times as long */
+    hundreds /= 4; /* AddressSanitizer makes each check slower */
 #endif
     return hundreds * share;
 }
@@ -254,8 +258,8 @@ static double seconds(void)
     return (double)clock() / CLOCKS_PER_SEC;
 }
 
-/* Plays scenes with consecutive seeds until `images` images have been checked.
- * Returns the last seed. */
+/* Runs the scenario with consecutive seeds until `images` disk images have been
+ * checked. Returns the last seed. */
 static uint64_t play_until(struct power_cut *sum, power_cut_scene play,
     uint64_t images, uint64_t first)
 {
@@ -282,7 +286,7 @@ void power_cut_prove(const char *row, power_cut_scene play, unsigned share)
     uint64_t first = test_seed();
     uint64_t last = play_until(&sum, play, images_of(share), first);
 
-    /* Play at least two seeds, because some scenes alternate between two
+    /* Run at least two seeds, because some scenarios alternate between two
      * variants. */
     if (last == first)
         last = play_until(&sum, play, 0, first + 1);
@@ -300,7 +304,7 @@ void power_cut_control(const char *row, const char *name, power_cut_scene play,
     uint64_t hits = 0;
 
     is_quiet = 1;
-    /* A rare finding may be missing from one scene by chance, so try up to 8. */
+    /* One run of the scenario may miss a rare violation, so try up to 8 seeds. */
     for (uint64_t seed = first; seed < first + 8 && hits == 0; seed++) {
         (void)play_until(&sum, play, 0, seed);
         hits = expected == FINDINGS ? sum.images - sum.found[SOUND]

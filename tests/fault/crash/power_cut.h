@@ -35,8 +35,9 @@ enum finding {
     FINDINGS
 };
 
-/* Flags for the slow checks: verify the image, resume work on it, and verify it
- * after that. */
+/* Flags that select the slow checks of a disk image. CUT_VERIFY runs Postbag's
+ * verification. CUT_GO_ON resumes work on the image, as after a reboot.
+ * CUT_VERIFY_AFTER verifies the image after that work. */
 enum { CUT_VERIFY = 1, CUT_GO_ON = 2, CUT_VERIFY_AFTER = 4 };
 
 struct power_cut {
@@ -44,36 +45,41 @@ struct power_cut {
     uint64_t seed;
     enum finding (*look)(void *ctx, unsigned depth);
     void *ctx;
-    unsigned draws; /* images per random kind of cut; 0 means 1 */
-    int goes_on;    /* continue after a finding, for negative controls */
+    /* Images to check for each kind of cut that loses random writes. 0 means
+     * 1. */
+    unsigned draws;
+    /* Continue after a failed check. Negative controls set this. */
+    int goes_on;
     /* State of the scene: */
     struct memdisk *disk, *left;
     unsigned page_size; /* selected by the seed */
     uint64_t images, found[FINDINGS];
     enum finding first;
     unsigned promises; /* incremented when more data must be durable */
-    unsigned seen;     /* its value at the last MEMDISK_NOTHING check */
+    /* The value of `promises` when an image without any unsynced write was last
+     * checked. */
+    unsigned seen;
 };
 
 /* Call this once, before any other use of SQLite. */
 void power_cut_install(void);
 
-/* ---- one scene ---- */
+/* ---- one run of a scenario ---- */
 
 /* Creates two empty disks. */
 void power_cut_begin(struct power_cut *c);
-/* Makes the disk's current content durable, and starts to check every possible cut.
- * No file may be open. */
+/* Makes the disk's current content durable. From then on, each change to a file
+ * first checks the images that a power cut could leave. No file may be open. */
 void power_cut_watch(struct power_cut *c);
-/* Checks a cut at this moment, then stops checking. */
+/* Checks the images that a power cut would leave now, and then stops checking. */
 void power_cut_rest(struct power_cut *c);
 /* Starts checking again after power_cut_rest, such as after a long setup. */
 void power_cut_resume(struct power_cut *c);
 void power_cut_end(struct power_cut *c);
 /* Returns the database's path on that disk. It is valid until the next call. */
 const char *power_cut_file(const struct memdisk *disk);
-/* Sets up a port without real files: every lock is free, and there is no witness
- * file. */
+/* Sets up a port that uses no real files. Every lock file is free, and Postbag's
+ * "-witness" file beside the database is not used. */
 void power_cut_port(struct sim_port *sim, uint8_t boot);
 
 /* ---- a database that may be damaged ---- */
@@ -85,14 +91,16 @@ int power_cut_is_sound(struct sqlite3 *db);
 /* Runs Postbag's own verification and prints its findings. */
 int power_cut_is_verified(const char *path);
 
-/* ---- many scenes ---- */
+/* ---- runs with many seeds ---- */
 
-/* Plays one scene and adds its images and findings to *c. On entry, only `seed` and
- * `goes_on` are set. */
+/* A "scene" is a test scenario. It runs once, and counts in *c the disk images
+ * that were checked and their results. On entry, only `seed` and `goes_on` are
+ * set. */
 typedef void (*power_cut_scene)(struct power_cut *c);
 
-/* Plays scenes for one row of the fault matrix, and fails unless every image is
- * SOUND. `share` is this row's percentage of the run's images. */
+/* Runs the scenario with many seeds, and fails unless every disk image is SOUND.
+ * `row` names the result in the report of tests/prove. `share` is this test's
+ * percentage of the images that all power-cut tests check. */
 void power_cut_prove(const char *row, power_cut_scene play, unsigned share);
 /* Runs a negative control, which fails unless some image has the expected finding.
  * FINDINGS accepts any finding other than SOUND. */

@@ -24,7 +24,8 @@
 enum { ORIGINALS = 8, FEW = 200, FULL = 400, MANY = 6000 };
 
 static struct original originals[ORIGINALS];
-static uint64_t unfinished_seed; /* 0: none */
+/* The seed of the running trial, which is printed if the trial fails. Else 0. */
+static uint64_t unfinished_seed;
 
 struct figures figures;
 
@@ -112,7 +113,8 @@ end:
     (void)sqlite3_close_v2(db);
 }
 
-/* relay_run_ms fails the test if the engine spins. */
+/* Runs a relay on the damaged database, if it opens. relay_run_ms fails the test
+ * if the engine is in a busy loop. */
 static void run_relay(struct case_of *t)
 {
     struct relay r;
@@ -169,7 +171,8 @@ static void run_tools(struct case_of *t)
     errors += postbag_admin_database(a, &file) != POSTBAG_OK;
     errors += postbag_admin_list(a, &all, look_at, NULL) != POSTBAG_OK;
     errors += postbag_admin_requeue(a, NULL, 0, NULL, NULL) != POSTBAG_OK;
-    (void)errors; /* each may fail; none may crash */
+    /* These calls may fail on a damaged database. They only must not crash. */
+    (void)errors;
     postbag_admin_close(a);
 }
 
@@ -258,7 +261,7 @@ static void end_control(struct case_of *t)
 
 /* Alters the expected topic of one message, so that it seems never to have been
  * put. */
-PLAIN_CASE(test_damage_control_garbage_is_noticed)
+PLAIN_CASE(test_check_detects_a_sent_message_that_was_never_put)
 {
     unsigned hits = 0;
     struct case_of t;
@@ -279,8 +282,9 @@ PLAIN_CASE(test_damage_control_garbage_is_noticed)
     proof_control("F19_damage", "never_put", hits, CONTROLS);
 }
 
-/* Zeroes a page without marking it as damaged, so the check must miss its rows. */
-PLAIN_CASE(test_damage_control_lost_page_is_noticed)
+/* Zeroes a page without recording it as damaged. So the check of the salvage
+ * still expects that page's rows, and must report them as lost. */
+PLAIN_CASE(test_check_detects_rows_that_the_salvage_lost)
 {
     unsigned hits = 0;
     struct case_of t;

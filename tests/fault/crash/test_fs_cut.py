@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""The power is cut for a real file system: ext4 or xfs on a loop device is shut
-down in the middle of commits, without its log being flushed, and mounted again.
+"""Simulates power cuts on real file systems.
 
-Whatever a writer with synchronous=FULL was told to be committed is there, state
-and message are both there or neither, no message has another id, and the
-database is sound.  Only root can mount and shut down file systems.
+ext4 or xfs on a loop device is shut down during commits, without flushing its
+journal, and is mounted again. Every commit that succeeded with
+synchronous=FULL must be present. A state row and its message must be both
+present or both absent. No message may change its id, and the database must be
+undamaged. Only root can mount and shut down file systems.
 
-The controls: with synchronous=NORMAL, and with OFF, commits are lost."""
+The negative controls show that synchronous=NORMAL and OFF lose commits.
+"""
 import ctypes
 import fcntl
 import os
@@ -33,7 +35,8 @@ KINDS = {
     "ext4-4096": (32 * MIB, ["mkfs.ext4", "-q", "-b", "4096"]),
     "xfs": (320 * MIB, ["mkfs.xfs", "-q"]),
 }
-# Says the number and the id of each message when its commit has returned.
+# A script that commits messages in an endless loop. After each commit it
+# prints the message's number and id.
 WRITER = """
 import sqlite3, sys
 path, synchronous, first = sys.argv[1:]
@@ -59,7 +62,7 @@ def run(*command):
 
 
 class Volume:
-    """A file system of its own, mounted in a folder."""
+    """A new file system in an image file, mounted in a folder."""
 
     def __init__(self, folder, kind):
         size, mkfs = KINDS[kind]
@@ -78,7 +81,8 @@ class Volume:
         run("umount", self.at)
 
     def cut(self):
-        """From now on nothing reaches the disk, also of what was written."""
+        """Simulates a power cut: nothing more reaches the disk, not even data
+        that is already in the page cache."""
         fd = os.open(self.at, os.O_RDONLY)
         try:
             fcntl.ioctl(fd, SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
@@ -100,9 +104,12 @@ def make_database(path):
 
 
 def write_until_dark(volume, path, synchronous, first, count):
-    """{number: id} of what the writer was told to be committed before the cut.
-    Not of what it was told during it: an fsync that xfs is shut down under may
-    return 0, which one that the power goes under cannot."""
+    """Lets a writer commit `count` times, then cuts the power. Returns
+    {number: id} for these commits.
+
+    Commits that are reported during the cut are left out. An fsync may return
+    0 while xfs shuts down, which cannot happen in a real power cut.
+    """
     with subprocess.Popen(
             [sys.executable, "-c", WRITER, path, synchronous, str(first)],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
@@ -114,7 +121,7 @@ def write_until_dark(volume, path, synchronous, first, count):
 
 
 class Found:
-    """What is there after the cut."""
+    """The contents of the database after the power cut."""
 
     def __init__(self, path):
         db = sqlite3.connect(path, isolation_level=None)
@@ -131,7 +138,8 @@ class Found:
 
 
 def trial(volume, synchronous, luck):
-    """(what was told, what was found) on a new database."""
+    """Cuts the power while a writer fills a new database. Returns the reported
+    commits, the contents after the cut, and the database's path."""
     path = os.path.join(volume.at, "gw.db")
     for end in ("", "-wal", "-shm"):
         if os.path.exists(path + end):
@@ -157,7 +165,7 @@ class FileSystemCut(rig.Case):
             self.addCleanup(self.volumes[kind].remove)
         return self.volumes[kind]
 
-    def test_full_writer_keeps_what_was_committed(self):
+    def test_power_cut_loses_no_commit_with_synchronous_full(self):
         begun = time.monotonic()
         done = 0
         while done < TRIALS and time.monotonic() - begun < LONGEST_S:
@@ -180,23 +188,25 @@ class FileSystemCut(rig.Case):
                 return
         self.fail(f"synchronous={synchronous} lost nothing")
 
-    def test_normal_writer_loses_commits(self):
+    def test_power_cut_loses_commits_with_synchronous_normal(self):
         self.lose("NORMAL")
 
-    def test_writer_without_syncs_loses_commits(self):
+    def test_power_cut_loses_commits_with_synchronous_off(self):
         self.lose("OFF")
 
 
 def kinds():
-    """Those that can be made here."""
+    """Returns the kinds of file system whose mkfs is installed."""
     return [kind for kind, (_, mkfs) in KINDS.items()
             if shutil.which(mkfs[0]) is not None]
 
 
 def need_shutdown():
-    """Skip the whole file where no file system can be mounted and shut down.
-    The mounts are seen by this process and its children alone, and end with
-    them, however."""
+    """Skips all tests if no file system can be mounted and shut down.
+
+    It also enters a private mount namespace. So only this process and its
+    children see the mounts, which disappear even if the process is killed.
+    """
     if ctypes.CDLL(None).unshare(0x20000) != 0:  # CLONE_NEWNS
         print("skipped: not permitted: a mount namespace")
         sys.exit(77)

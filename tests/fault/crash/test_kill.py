@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""kill -9 the firmware at random points while messages leave and commands
-come in; then compare what its database, the broker's subscriber and the
-effects of the commands say."""
+"""Kills the firmware with SIGKILL at random points, while it sends messages
+and receives commands. Then compares its database with the messages that a
+subscriber received and with the commands that were sent."""
 import time
 
 import rig
@@ -11,7 +11,8 @@ LONGEST_LIFE_S = 0.4
 
 
 class Commands(rig.CommandSender):
-    """A cloud that sends commands, some of them twice, under its own ids."""
+    """A back end that sends commands with the ids c1, c2 and so on. It sends
+    some of them twice."""
 
     def __init__(self, case, broker):
         super().__init__(case.folder, broker.client(
@@ -31,7 +32,7 @@ class Commands(rig.CommandSender):
 
 
 class Kill(rig.Case):
-    WORDS = ()  # more options of each life
+    WORDS = ()  # extra options for each start of the firmware
 
     def firmware(self, broker, work, gap_us=0, life=rig.OFTEN_KILLED):
         return self.keep(rig.Process(self.folder, "gateway", [
@@ -41,7 +42,8 @@ class Kill(rig.Case):
             "reply_topics=gw/reply", f"work={work}", f"gap_us={gap_us}"]))
 
     def subscribe_commands(self, broker):
-        """So that the broker keeps commands for us while we are dead."""
+        """Runs the firmware once to subscribe, so that the broker queues
+        commands whenever the firmware is down."""
         firmware = self.firmware(broker, 0)
         broker.wait_err("Sending SUBACK to gateway-in\n")
         self.assertEqual(firmware.end(), 0)
@@ -58,21 +60,24 @@ class Kill(rig.Case):
         self.verify()
 
     def settle(self, broker, cloud, sub):
-        """A life without a kill, until all that is left is done."""
+        """Runs the firmware without a kill, until all commands are done and
+        all messages have arrived."""
         firmware = self.firmware(broker, 0, life=rig.LAST_LIFE)
         own = self.database()
 
         def done():
             return own.value("SELECT count(*) FROM inbox WHERE state = 'done'")
 
-        def arrived():  # the commands pass by, too, but carry no id property
+        # Counts the distinct message ids. The subscriber also receives the
+        # commands, whose id is None.
+        def arrived():
             return len(set(sub.ids()) - {None})
 
-        # what is left is each command's two fsyncs
+        # This can take long, because each remaining command needs two fsyncs.
         rig.wait_long(lambda: done() == cloud.sent,
                       f"all {cloud.sent} commands are done", done)
         own.wait_settled()
-        # a command has one reply, put again when the command comes again
+        # Each command adds one id: a repeated reply has the same id again.
         put = own.value("SELECT count(*) FROM state") + cloud.sent
         rig.wait_long(lambda: arrived() == put, f"all {put} ids arrive",
                       arrived)
@@ -85,7 +90,7 @@ class Kill(rig.Case):
         self.assertLessEqual(acknowledged, set(state))
         data = [(int(m.payload), m.id.replace("-", "")) for m in sub.messages()
                 if m.topic == "gw/data"]
-        # exactly the committed ones, each under its one id
+        # Exactly the committed messages arrived, each with its stored id.
         self.assertEqual(set(data), set(state.items()))
         firsts = list(dict.fromkeys(n for n, _ in data))
         for key in range(4):

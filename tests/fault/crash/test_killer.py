@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""A message that kills the firmware whenever it is handed to the transport: it
-is found and given up, all others arrive, in order."""
+"""One message crashes the firmware whenever it is passed to the transport.
+That message must become dead, and all others must arrive in order."""
 import rig
 
-# The first crash after an orderly end, two more with it in company, three
-# alone, and max_attempts as suspect.
+# DEATHS is the expected number of crashes: the first after a clean shutdown,
+# two with other messages in flight, three with the bad message alone in
+# flight, and max_attempts more once it is a suspect.
 MAX_ATTEMPTS = 2
 DEATHS = 1 + 2 + 3 + MAX_ATTEMPTS
 WORDS = ("deadly=bad", f"max_attempts={MAX_ATTEMPTS}", "stable_ms=300",
@@ -25,7 +26,8 @@ class Killer(rig.Case):
                      " VALUES (?, ?, ?)", topic, str(self.puts), key)
 
     def live(self):
-        """A life of the firmware, until it dies or all is settled."""
+        """Runs the firmware once. Returns True if it delivered all messages
+        that are not dead, and False if it crashed."""
         firmware = self.gateway(self.mosquitto.uri(), *WORDS)
 
         def is_over():
@@ -41,7 +43,7 @@ class Killer(rig.Case):
         self.deaths += 1
         return False
 
-    def test_killer_is_found_and_all_others_arrive(self):
+    def test_message_that_crashes_the_relay_dies_and_the_rest_arrive(self):
         firmware = self.gateway(self.mosquitto.uri(), *WORDS)
         self.assertEqual(firmware.end(), 0)
         self.own = self.database()
@@ -51,7 +53,8 @@ class Killer(rig.Case):
         self.own.put_many(1021, 20)
         while not self.live():
             self.assertLessEqual(self.deaths, DEATHS)
-            self.put("other")  # by which a link proves itself
+            # A suspect becomes dead only if other messages get through.
+            self.put("other")
         self.assertEqual(self.deaths, DEATHS)
         rows = self.own.rows("SELECT topic, state, attempts, deaths, error"
                              " FROM outbox_held")
@@ -59,7 +62,8 @@ class Killer(rig.Case):
                          [("bad", "dead", 1, 5 + MAX_ATTEMPTS)])
         self.assertIn("the relay died with it in flight", rows[0][4])
         self.sub.wait_payload(str(self.puts))
-        self.sub.wait_payload("4")  # held behind it, so it may come later
+        # Message 4 was held behind the bad message, so it may arrive last.
+        self.sub.wait_payload("4")
         topics = [m.topic for m in self.sub.messages()]
         self.assertNotIn("bad", topics)
         arrived = {m.payload.strip() for m in self.sub.messages()}

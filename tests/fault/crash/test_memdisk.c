@@ -7,7 +7,7 @@
 
 /* ---- data after a power cut --------------------------------------------- */
 
-CASE(test_memdisk_file_that_was_never_synced_may_be_gone)
+CASE(test_power_cut_may_remove_a_file_that_was_never_synced)
 {
     fill(b, 0, 'a');
     cut(b, MEMDISK_NOTHING, 0);
@@ -16,7 +16,7 @@ CASE(test_memdisk_file_that_was_never_synced_may_be_gone)
     assert_int_equal(b->len, BLOCK);
 }
 
-CASE(test_memdisk_synced_data_survives_a_cut)
+CASE(test_synced_data_survives_a_power_cut)
 {
     fill(b, 0, 'a');
     sync_all(b);
@@ -29,13 +29,13 @@ CASE(test_memdisk_synced_data_survives_a_cut)
     assert_int_equal(sectors(b, 1, 'b'), SECTORS);
 }
 
-CASE(test_memdisk_undoes_overlapping_writes)
+CASE(test_power_cut_undoes_overlapping_unsynced_writes)
 {
     fill(b, 0, 'a');
     fill(b, 1, 'a');
     sync_all(b);
     fill(b, 1, 'b');
-    fill(b, 3, 'c'); /* a hole before it */
+    fill(b, 3, 'c'); /* block 2 stays unwritten */
     fill(b, 1, 'd');
     assert_int_equal(resize(b, 10), SQLITE_OK);
     fill(b, 0, 'e');
@@ -66,7 +66,7 @@ static void torn_by(struct bench *b, int smallest)
     assert_true(smallest == SECTORS || torn > DRAWS / 2);
 }
 
-CASE(test_memdisk_last_write_is_torn_by_sectors)
+CASE(test_power_cut_tears_the_last_write_at_sector_boundaries)
 {
     fill(b, 0, 'a');
     sync_all(b);
@@ -78,7 +78,7 @@ CASE(test_memdisk_last_write_is_torn_by_sectors)
 }
 
 /* A later write can survive even if an earlier one does not. */
-CASE(test_memdisk_unsynced_writes_are_left_in_any_order)
+CASE(test_any_subset_of_unsynced_writes_may_survive_a_power_cut)
 {
     int seen[2][2] = {{0}};
 
@@ -98,7 +98,7 @@ CASE(test_memdisk_unsynced_writes_are_left_in_any_order)
         assert_true(seen[i / 2][i % 2] > 0);
 }
 
-CASE(test_memdisk_cut_is_repeatable_with_the_same_seed)
+CASE(test_power_cuts_with_the_same_seed_leave_the_same_bytes)
 {
     uint64_t first;
 
@@ -116,7 +116,7 @@ CASE(test_memdisk_cut_is_repeatable_with_the_same_seed)
     assert_true(memdisk_print(b->disk) == first);
 }
 
-CASE(test_memdisk_unsynced_truncation_may_be_undone)
+CASE(test_power_cut_may_undo_an_unsynced_truncation)
 {
     fill(b, 0, 'a');
     sync_all(b);
@@ -128,7 +128,7 @@ CASE(test_memdisk_unsynced_truncation_may_be_undone)
     assert_int_equal(b->len, 512);
 }
 
-CASE(test_memdisk_unsynced_deletion_may_be_undone)
+CASE(test_power_cut_may_undo_an_unsynced_deletion)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
 
@@ -147,7 +147,7 @@ CASE(test_memdisk_unsynced_deletion_may_be_undone)
 
 /* The first sync of a journal also syncs the directory, which makes the deletion of
  * other files durable. */
-CASE(test_memdisk_first_sync_of_a_journal_syncs_deletions)
+CASE(test_first_sync_of_a_journal_makes_earlier_deletions_durable)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     sqlite3_file *new = calloc(1, (size_t)vfs->szOsFile);
@@ -170,7 +170,7 @@ CASE(test_memdisk_first_sync_of_a_journal_syncs_deletions)
     free(new);
 }
 
-CASE(test_memdisk_ignores_syncs_in_lying_mode)
+CASE(test_synced_data_is_lost_if_the_disk_is_set_to_ignore_syncs)
 {
     memdisk_lie(b->disk, 1);
     fill(b, 0, 'a');
@@ -183,7 +183,7 @@ CASE(test_memdisk_ignores_syncs_in_lying_mode)
     assert_int_equal(b->len, BLOCK);
 }
 
-CASE(test_memdisk_copy_keeps_unsynced_writes_undoable)
+CASE(test_power_cut_on_a_copy_of_the_disk_undoes_unsynced_writes)
 {
     struct memdisk *other = memdisk_new(3);
 
@@ -211,7 +211,7 @@ static void note_change(void *ctx, enum memdisk_call how)
 
 /* The callback runs before each change, so it can see data that is not yet
  * synced. */
-CASE(test_memdisk_calls_the_watcher_before_each_change)
+CASE(test_watch_callback_runs_before_each_change_to_a_file)
 {
     memdisk_watch(b->disk, note_change, b);
     fill(b, 0, 'a');
@@ -229,7 +229,7 @@ CASE(test_memdisk_calls_the_watcher_before_each_change)
     assert_int_equal(memdisk_changes(b->disk), 5);
 }
 
-CASE(test_memdisk_fails_once_or_permanently)
+CASE(test_injected_error_fails_one_call_or_all_later_calls)
 {
     memdisk_fail(b->disk, MEMDISK_WRITE, 2, SQLITE_IOERR_WRITE, 0, 0);
     assert_int_equal(fill_block(b, 0, 'a'), SQLITE_OK);
@@ -248,7 +248,7 @@ CASE(test_memdisk_fails_once_or_permanently)
     assert_int_equal(memdisk_calls(b->disk, MEMDISK_SYNC), 4);
 }
 
-CASE(test_memdisk_write_that_fails_may_be_half_done)
+CASE(test_failed_write_may_be_half_done)
 {
     fill(b, 0, 'a');
     memdisk_fail(b->disk, MEMDISK_WRITE, 1, SQLITE_FULL, 0, 1);
@@ -258,7 +258,7 @@ CASE(test_memdisk_write_that_fails_may_be_half_done)
     assert_int_equal(sectors(b, 0, 'b'), SECTORS / 2);
 }
 
-CASE(test_memdisk_enforces_its_capacity)
+CASE(test_write_beyond_the_capacity_of_the_disk_fails)
 {
     memdisk_put(b->disk, "other", "0123456789", 10);
     memdisk_room(b->disk, 10 + BLOCK + 512);

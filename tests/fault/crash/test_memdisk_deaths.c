@@ -4,7 +4,7 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct bench *b, name)
 
-CASE(test_memdisk_dead_process_changes_nothing)
+CASE(test_killed_process_can_neither_read_nor_change_a_file)
 {
     sqlite3_int64 size;
     char byte;
@@ -33,7 +33,7 @@ static int can_open(struct bench *b)
     return rc == SQLITE_OK;
 }
 
-CASE(test_memdisk_dead_process_opens_nothing_until_restarted)
+CASE(test_killed_process_cannot_open_a_file_until_it_is_restarted)
 {
     memdisk_kill(b->disk, 0);
     assert_int_equal(can_open(b), 0);
@@ -44,7 +44,7 @@ CASE(test_memdisk_dead_process_opens_nothing_until_restarted)
     memdisk_revive(b->disk, 0);
     assert_int_equal(can_open(b), 1);
     assert_int_equal(
-        sync_file(b), SQLITE_IOERR); /* the dead process opened it */
+        sync_file(b), SQLITE_IOERR); /* this file was opened before the kill */
 }
 
 static void count_death(void *ctx)
@@ -52,7 +52,7 @@ static void count_death(void *ctx)
     (*(int *)ctx)++;
 }
 
-CASE(test_memdisk_process_dies_before_its_call_takes_effect)
+CASE(test_write_in_which_a_process_is_killed_has_no_effect)
 {
     int deaths = 0;
 
@@ -76,7 +76,7 @@ static void cut_off(void *ctx)
     memdisk_cut(ctx, MEMDISK_NOTHING, 0);
 }
 
-CASE(test_memdisk_power_is_cut_within_a_call)
+CASE(test_power_cut_during_a_sync_loses_the_unsynced_writes)
 {
     fill(b, 0, 'a');
     sync_all(b);
@@ -89,7 +89,7 @@ CASE(test_memdisk_power_is_cut_within_a_call)
     assert_int_equal(sectors(b, 0, 'a'), SECTORS);
 }
 
-CASE(test_memdisk_keeps_what_a_killed_process_wrote)
+CASE(test_writes_of_a_killed_process_remain_but_are_not_durable)
 {
     memdisk_die_at(b->disk, 0, MEMDISK_SYNC, 1, NULL, NULL);
     fill(b, 0, 'a');

@@ -40,7 +40,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Opens a connection that belongs to that process. */
+/* Opens a connection that belongs to the simulated process with that number. */
 static sqlite3 *join(struct bench *b, unsigned process)
 {
     sqlite3 *db;
@@ -75,7 +75,7 @@ static int64_t rows(sqlite3 *db)
 
 /* ---- locks ------------------------------------------------------------- */
 
-CASE(test_memdisk_locks_exclude_with_a_journal)
+CASE(test_locks_block_other_connections_in_rollback_journal_mode)
 {
     sqlite3 *one = join(b, 1);
     sqlite3 *two = join(b, 2);
@@ -94,7 +94,7 @@ CASE(test_memdisk_locks_exclude_with_a_journal)
     assert_int_equal(rows(three), 1);
 }
 
-CASE(test_memdisk_wal_is_seen_by_all_connections)
+CASE(test_commit_to_the_wal_is_seen_by_other_connections)
 {
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
@@ -102,7 +102,7 @@ CASE(test_memdisk_wal_is_seen_by_all_connections)
     sql_run(two, "BEGIN; SELECT * FROM t");
     sql_run(one, "INSERT INTO t VALUES (1)");
     assert_int_equal(rows(one), 1);
-    assert_int_equal(rows(two), 0); /* its snapshot */
+    assert_int_equal(rows(two), 0); /* it still reads its old snapshot */
     sql_run(two, "COMMIT");
     assert_int_equal(rows(two), 1);
     sql_run(one, "BEGIN IMMEDIATE; INSERT INTO t VALUES (2)");
@@ -112,7 +112,7 @@ CASE(test_memdisk_wal_is_seen_by_all_connections)
     assert_int_equal(rows(one), 3);
 }
 
-CASE(test_memdisk_checkpoint_waits_for_readers)
+CASE(test_open_reader_keeps_a_checkpoint_from_finishing)
 {
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
@@ -129,7 +129,7 @@ CASE(test_memdisk_checkpoint_waits_for_readers)
 }
 
 /* Writes more frames than fit in the first region of the WAL index. */
-CASE(test_memdisk_wal_may_be_long)
+CASE(test_wal_with_thousands_of_frames_is_read_correctly)
 {
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
@@ -141,7 +141,7 @@ CASE(test_memdisk_wal_may_be_long)
     assert_string_equal(sql_text(two, "PRAGMA integrity_check"), "ok");
 }
 
-CASE(test_memdisk_wal_survives_close_with_persist_wal)
+CASE(test_wal_file_is_kept_after_close_only_with_persist_wal)
 {
     sqlite3 *one = join_wal(b, 1);
     int keeps = 1;
@@ -158,7 +158,7 @@ CASE(test_memdisk_wal_survives_close_with_persist_wal)
 }
 
 /* As in SQLite's own VFS, a size hint takes effect only if a chunk size is set. */
-CASE(test_memdisk_grows_in_chunks)
+CASE(test_size_hint_grows_the_file_only_if_a_chunk_size_is_set)
 {
     sqlite3 *one = join(b, 1);
     int chunk = 100000;
@@ -176,9 +176,9 @@ CASE(test_memdisk_grows_in_chunks)
     assert_string_equal(sql_text(one, "PRAGMA integrity_check"), "ok");
 }
 
-/* ---- death ------------------------------------------------------------- */
+/* ---- killed processes -------------------------------------------------- */
 
-CASE(test_memdisk_dead_process_has_no_locks)
+CASE(test_killed_process_releases_its_locks_in_wal_mode)
 {
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
@@ -191,7 +191,7 @@ CASE(test_memdisk_dead_process_has_no_locks)
     assert_string_equal(sql_text(two, "SELECT n FROM t"), "2");
 }
 
-CASE(test_memdisk_dead_process_has_no_locks_in_journal_mode)
+CASE(test_killed_process_releases_its_locks_in_rollback_journal_mode)
 {
     sqlite3 *one = join(b, 1);
     sqlite3 *two = join(b, 2);
@@ -216,9 +216,10 @@ static void begin_with_100_rows(sqlite3 *db)
                 " SELECT zeroblob(4000) FROM n");
 }
 
-/* A rollback removes uncommitted frames from the WAL index unconditionally. After
- * the process has died, those frames may belong to another process. */
-CASE(test_memdisk_dead_process_leaves_the_index_alone)
+/* SQLite's rollback removes all uncommitted frames from the WAL index. After a
+ * process is killed, such frames may belong to another process. So the simulated
+ * disk must not let the killed process's ROLLBACK change the index. */
+CASE(test_rollback_by_a_killed_process_does_not_change_the_wal_index)
 {
     sqlite3 *one = join_wal(b, 1);
     sqlite3 *two = join_wal(b, 2);
@@ -235,7 +236,7 @@ CASE(test_memdisk_dead_process_leaves_the_index_alone)
 
 /* Kills a process at each call of its commit in turn. The other process must see
  * all of the transaction or none of it. */
-CASE(test_memdisk_process_dies_at_each_call_of_a_commit)
+CASE(test_commit_is_atomic_if_the_process_is_killed_at_any_disk_call)
 {
     sqlite3 *two = join_wal(b, 0);
     uint64_t nth = 1;
@@ -262,7 +263,7 @@ CASE(test_memdisk_process_dies_at_each_call_of_a_commit)
 
 /* A commit with synchronous=FULL survives. The later one with NORMAL does not,
  * because the -shm file and the unsynced frames are lost. */
-CASE(test_memdisk_power_cut_keeps_full_commits)
+CASE(test_only_commits_with_synchronous_full_survive_a_power_cut)
 {
     sqlite3 *one = join_wal(b, 1);
 
@@ -292,7 +293,7 @@ static uint64_t play(uint64_t seed)
     return print;
 }
 
-CASE(test_memdisk_same_seed_gives_the_same_bytes)
+CASE(test_same_seed_gives_the_same_database_bytes)
 {
     assert_true(play(1) == play(1));
     assert_true(play(1) != play(2));
@@ -308,7 +309,7 @@ static void slept(void *ctx, int us)
     ((struct bench *)ctx)->slept_us += us;
 }
 
-CASE(test_memdisk_uses_the_simulated_clock)
+CASE(test_sqlite_uses_the_simulated_clock_for_dates_and_sleeps)
 {
     sqlite3 *one = join(b, 1);
     sqlite3 *two = join(b, 2);
@@ -325,7 +326,7 @@ CASE(test_memdisk_uses_the_simulated_clock)
     assert_int_equal(b->slept_us, 1000000);
 }
 
-CASE(test_memdisk_passes_other_paths_to_the_real_disk)
+CASE(test_database_outside_the_memory_disk_uses_the_real_disk)
 {
     struct tempdb t;
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""A command that crashes the firmware in its handler: it ends among the dead
-after max_attempts, all others take effect once, in order."""
+"""One command crashes the firmware in its handler. It must become dead after
+max_attempts. All other commands must take effect once, in order."""
 import rig
 
 MAX_ATTEMPTS = 3
@@ -21,7 +21,8 @@ class Poison(rig.Case):
                      "user-property", "partitionkey", key)
 
     def live(self):
-        """A life of the firmware, until it dies or no command is left."""
+        """Runs the firmware once. Returns True if it finished all commands,
+        and False if it crashed."""
         firmware = self.gateway(self.link.uri(), *WORDS)
 
         def is_over():
@@ -34,7 +35,7 @@ class Poison(rig.Case):
         self.deaths += 1
         return False
 
-    def test_killer_ends_among_the_dead_and_others_take_effect(self):
+    def test_crashing_command_becomes_dead_and_the_rest_take_effect(self):
         firmware = self.gateway(self.link.uri(), "commands=cmd/#")
         self.link.wait_err("Sending SUBACK to gateway-in\n")
         self.assertEqual(firmware.end(), 0)
@@ -56,7 +57,8 @@ class Poison(rig.Case):
         self.assertEqual(sorted(effects), ["1", "2", "3", "4", "5"])
         self.assertEqual([e for e in effects if e != "5"],
                          ["1", "2", "3", "4"])
-        # the first one, in company, was charged to nobody
+        # The + 1 is the crash before the loop. It may not count as an attempt:
+        # only some attempts are recorded before the handler runs.
         self.assertIn(self.deaths + 1, (MAX_ATTEMPTS, MAX_ATTEMPTS + 1))
         print(f"  {self.deaths + 1} deaths", flush=True)
 

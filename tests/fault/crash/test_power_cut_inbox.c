@@ -197,7 +197,8 @@ static void checkpoint(struct inbox_world *w)
 
 /* ---- checking a disk image ---------------------------------------------- */
 
-/* Each query counts violations of atomicity and must return 0. */
+/* A command's effect, its state `done` and its reply must commit together. Each
+ * query counts the violations of that, and must return 0. */
 static const char *const together[] = {
     "SELECT count(*) FROM inbox AS i WHERE (state = 'done') <> (SELECT"
     " count(*) FROM effect AS e WHERE e.consumer = i.consumer AND e.id = i.id)",
@@ -298,7 +299,7 @@ static enum finding look(void *ctx, unsigned depth)
     return found;
 }
 
-/* ---- scenes ------------------------------------------------------------ */
+/* ---- scenarios --------------------------------------------------------- */
 
 /* Includes duplicates, a reused id with different content, and a missing id. */
 static void accept_all(struct power_cut *c)
@@ -307,7 +308,7 @@ static void accept_all(struct power_cut *c)
 
     begin(&b, c);
     deliver(b.before, OPEN);
-    deliver(b.before, SHUT); /* waits for LOCK */
+    deliver(b.before, SHUT); /* SHUT is version 3, so it waits for LOCK */
     deliver(b.before, OPEN);
     deliver(b.before, LAMP);
     deliver(b.before, OTHER);
@@ -333,7 +334,9 @@ static void die_in_sync(struct inbox_cut *b, unsigned process, int command)
     lay_down(b->before);
 }
 
-/* The redelivered command is already written, but no process has synced it. */
+/* Two processes are killed while they sync the command LAST, which is then
+ * written but not durable. The third process must sync it before acknowledging
+ * it. */
 static void accept_after_kills(struct power_cut *c)
 {
     struct inbox_cut b;
@@ -365,7 +368,7 @@ static void handle_commands(struct power_cut *c)
     begin(&b, c);
     w = b.before;
     deliver(w, OPEN);
-    deliver(w, SHUT); /* waits for LOCK */
+    deliver(w, SHUT); /* SHUT is version 3, so it waits for LOCK */
     deliver(w, LAMP);
     work(w);
     checkpoint(w);
@@ -375,14 +378,14 @@ static void handle_commands(struct power_cut *c)
     deliver(w, BAD);
     world_pass_ms(w, 10000);
     work(w);
-    deliver(w, LAMP); /* its reply goes out again */
+    deliver(w, LAMP); /* a duplicate, so its reply is put again */
     checkpoint(w);
     deliver(w, LAST);
     work(w);
     end(&b);
 }
 
-/* ---- cuts at every point ------------------------------------------------ */
+/* ---- tests that cut the power at every disk write ----------------------- */
 
 PLAIN_CASE(test_power_cut_keeps_acknowledged_commands)
 {
@@ -432,12 +435,12 @@ static void handle_in_two_transactions(struct power_cut *c)
     end(&b);
 }
 
-PLAIN_CASE(test_power_cut_without_a_sync_is_noticed)
+PLAIN_CASE(test_check_detects_commands_lost_by_a_disk_that_ignores_syncs)
 {
     power_cut_control("F11_accept", "lying_disk", accept_on_a_lying_disk, LOST);
 }
 
-PLAIN_CASE(test_power_cut_between_effect_and_mark_is_noticed)
+PLAIN_CASE(test_check_detects_an_effect_committed_apart_from_the_done_state)
 {
     power_cut_control(
         "F11_handle", "two_transactions", handle_in_two_transactions, APART);

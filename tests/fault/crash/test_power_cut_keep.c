@@ -4,14 +4,15 @@
 
 #include <sqlite3.h>
 
-/* ---- scenes ------------------------------------------------------------ */
+/* ---- scenarios --------------------------------------------------------- */
 
 static int64_t rows(struct outbox_cut *b)
 {
     return sql_get(b->before.t.app, "SELECT count(*) FROM outbox");
 }
 
-/* A purge deletes rows only up to a running total, which every 256th row has. */
+/* Every 256th outbox row stores a running total of the bytes put. A purge deletes
+ * rows only up to such a row, so a test must put more than SUMMED rows. */
 enum { SUMMED = 256 };
 
 /* A restarted relay purges the settled rows as soon as its housekeeping starts. */
@@ -65,7 +66,7 @@ static void checkpoint(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* ---- cuts at every point ------------------------------------------------ */
+/* ---- tests that cut the power at every disk write ----------------------- */
 
 PLAIN_CASE(test_power_cut_in_a_purge_keeps_unsettled_messages)
 {
@@ -117,7 +118,7 @@ static void checkpoint_without_a_sync(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-PLAIN_CASE(test_power_cut_after_a_purge_of_unsettled_rows_is_noticed)
+PLAIN_CASE(test_check_detects_a_purge_of_undelivered_messages)
 {
     power_cut_control("F11_purge", "unsettled", purge_too_much, LOST);
 }

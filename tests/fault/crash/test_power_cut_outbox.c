@@ -4,7 +4,7 @@
 
 #include <sqlite3.h>
 
-/* ---- scenes ------------------------------------------------------------ */
+/* ---- scenarios --------------------------------------------------------- */
 
 static void puts_only(struct power_cut *c, const char *synchronous)
 {
@@ -89,7 +89,7 @@ static void requeue(struct power_cut *c)
     outbox_cut_end(&b);
 }
 
-/* ---- cuts at every point ------------------------------------------------ */
+/* ---- tests that cut the power at every disk write ----------------------- */
 
 PLAIN_CASE(test_power_cut_keeps_commits_with_synchronous_full)
 {
@@ -101,7 +101,7 @@ PLAIN_CASE(test_power_cut_keeps_sent_messages_with_synchronous_normal)
     power_cut_prove("F11_sent", put_normal, 5);
 }
 
-PLAIN_CASE(test_power_cut_resends_unacknowledged_messages)
+PLAIN_CASE(test_unacknowledged_messages_are_resent_after_a_power_cut)
 {
     power_cut_prove("F11_ack", acknowledge, 10);
 }
@@ -202,18 +202,18 @@ PLAIN_CASE(test_power_cut_with_synchronous_normal_loses_commits)
     power_cut_control("F11_put", "normal_writer", normal_writer, LOST);
 }
 
-PLAIN_CASE(test_power_cut_on_a_disk_that_ignores_syncs_is_noticed)
+PLAIN_CASE(test_check_detects_commits_lost_by_a_disk_that_ignores_syncs)
 {
     power_cut_control("F11_put", "lying_disk", lying_disk, LOST);
 }
 
-PLAIN_CASE(test_power_cut_after_a_send_without_a_sync_is_noticed)
+PLAIN_CASE(test_check_detects_a_sent_message_that_a_power_cut_undid)
 {
     power_cut_control(
         "F11_sent", "no_sync_before_send", send_without_a_sync, PHANTOM);
 }
 
-PLAIN_CASE(test_power_cut_between_state_and_message_is_noticed)
+PLAIN_CASE(test_check_detects_state_and_message_committed_separately)
 {
     power_cut_control("F11_put", "two_transactions", two_transactions, APART);
 }

@@ -20,7 +20,8 @@ struct rebuild_cut {
     struct relay relay, next;
     int is_end_lost;
     int64_t first_lost, lost;
-    int64_t progress; /* identifies the last image that a relay ran on */
+    /* A fingerprint of the last disk image that a relay was run on. */
+    int64_t progress;
     char is_sent[MESSAGES + 1];
 };
 
@@ -77,7 +78,8 @@ static enum finding check_tables(const struct rebuild_cut *b, sqlite3 *db)
             " WHERE key = 'stream'",
             b->is_end_lost))
         return RENAMED;
-    /* The number of messages in a lost end of the log is unknown. */
+    /* If the end of the log was destroyed, the number of lost messages is
+     * unknown. Then only check that outbox_lost has one entry. */
     return holds(db,
                b->is_end_lost ? "SELECT count(*) FROM outbox_lost"
                               : "SELECT sum(n) FROM outbox_lost",
@@ -86,7 +88,8 @@ static enum finding check_tables(const struct rebuild_cut *b, sqlite3 *db)
                : APART;
 }
 
-/* The old pages count as damage until a VACUUM. */
+/* Runs VACUUM and then the integrity checks. Without the VACUUM, they would
+ * report the pages of the old, damaged outbox table. */
 static int is_sound_after_vacuum(sqlite3 *db, const char *path)
 {
     return sqlite3_exec(db, "VACUUM", NULL, NULL, NULL) == SQLITE_OK &&
@@ -114,8 +117,9 @@ static enum finding run_next_relay(struct rebuild_cut *b)
     return found;
 }
 
-/* Most cuts leave the same commits as the previous cut. Running a relay is slow, so
- * it runs on each new state and on a sample of the others. */
+/* Checks the disk image after a power cut. Running the next relay on it is slow,
+ * and most images hold the same commits as the previous one. So the relay runs
+ * only if the commits differ, and on a sample of the other images. */
 static enum finding look(void *ctx, unsigned depth)
 {
     struct rebuild_cut *b = ctx;
@@ -140,7 +144,7 @@ static enum finding look(void *ctx, unsigned depth)
     return run_next_relay(b);
 }
 
-/* ---- scenes ---- */
+/* ---- scenarios ---- */
 
 static void fill(struct rebuild_cut *b, unsigned auto_vacuum)
 {
@@ -216,7 +220,7 @@ static void rebuild(struct power_cut *c)
     free(b);
 }
 
-PLAIN_CASE(test_power_cut_in_a_rebuild_loses_nothing_more)
+PLAIN_CASE(test_power_cut_while_repairing_the_outbox_loses_no_readable_row)
 {
     power_cut_prove("F12_rebuild", rebuild, 1);
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Tests power cuts while receipts are switched on, used and switched off. Each
- * disk image must open, have schema 1 or all of schema 2, and still hold every
- * message that the consumer has not confirmed.
+ * disk image must open, and must have either none of the receipt tables (schema
+ * version 1) or all of them (version 2). It must still hold every message that
+ * the back end has not confirmed.
  */
 #include "power_cut.h"
 
@@ -15,7 +16,8 @@
 
 enum { BEFORE = 2, REFUSED = 5, CONFIRMED = 10 };
 
-/* POSTBAG_FULL raises this, so that switching off needs several transactions. */
+/* The number of messages to put. POSTBAG_FULL raises it, so that switching
+ * receipts off needs several transactions. */
 static int messages = 14;
 
 struct scene {
@@ -26,8 +28,8 @@ struct scene {
 
 /* ---- checking a disk image ---- */
 
-/* Counts the messages that a relay will still send or request a receipt for, among
- * REFUSED and those above CONFIRMED. */
+/* Counts the messages that a relay will still send or request a receipt for. Only
+ * the unconfirmed seqs are considered: REFUSED, and those above CONFIRMED. */
 static int64_t count_kept(struct db *db)
 {
     int has_receipts = postbag__has_receipts(db);
@@ -71,7 +73,7 @@ static enum finding look(void *ctx, unsigned depth)
     (void)snprintf(path, sizeof(path), "%s", power_cut_file(s->cut->left));
     if (postbag__db_open(&db, path, DB_WRITE, DB_NORMAL, 0) == POSTBAG_OK)
         found = look_at(s, &db);
-    /* the next relay can start with receipts or without */
+    /* Switching receipts on and off after the cut must lose no message either. */
     if (found == SOUND && (depth & CUT_GO_ON) != 0) {
         receipts_on(&db, "main");
         receipts_off(&db, "main");
@@ -84,7 +86,7 @@ static enum finding look(void *ctx, unsigned depth)
     return power_cut_is_verified(path) ? SOUND : DAMAGED;
 }
 
-/* ---- scenes ---- */
+/* ---- scenarios ---- */
 
 static void open_db(struct scene *s)
 {
@@ -105,7 +107,8 @@ static void begin(struct scene *s, struct power_cut *c)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
     open_db(s);
     assert_ok(postbag__schema_ensure(&s->db, 0));
-    /* a large payload writes the running total that the purge needs */
+    /* A purge stops only at a row that stores a running total of bytes. A large
+     * payload makes row CONFIRMED such a row. */
     sql_run(s->db.handle,
         "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS (VALUES(1)"
         " UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
@@ -124,7 +127,8 @@ static void end(struct scene *s)
     power_cut_end(s->cut);
 }
 
-/* All rows get their PUBACK, REFUSED after a retry. */
+/* Records all messages as delivered. The message with seq REFUSED is first held
+ * for a retry. */
 static void send_all(struct db *db)
 {
     const struct hold retry = {.state = "retry"};
@@ -187,7 +191,7 @@ static void migrate_without_transaction(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_power_cut_in_half_a_migration_is_noticed)
+PLAIN_CASE(test_check_detects_a_half_finished_schema_migration)
 {
     power_cut_control(
         "F12_receipts", "no_transaction", migrate_without_transaction, APART);

@@ -26,8 +26,8 @@ static uint64_t draw(uint64_t below)
 
 /* ---- the application and the relay whose power is cut ------------------ */
 
-/* Like outbox_cut_put, but tolerates a power cut. The numbers of messages that the
- * first cut undid are reused, as their seq is. */
+/* Like outbox_cut_put, but tolerates a power cut. If the first cut undid some
+ * puts, their seqs are used again, and so are their entries in b->told. */
 static void put(struct outbox_cut *b, sqlite3 *app)
 {
     char sql[200];
@@ -115,8 +115,8 @@ static void run_until_dark(struct outbox_cut *b)
     assert_int_equal(sqlite3_close(app), SQLITE_OK);
 }
 
-/* A relay reads far more often than it writes, so most cuts are aimed at a write or
- * a sync. */
+/* Starts the application and the relay, and cuts the power at a random disk call.
+ * Most calls are reads, so three of four cuts are aimed at a write or a sync. */
 static void cut_again(struct outbox_cut *b)
 {
     static const enum memdisk_call calls[] = {
@@ -152,7 +152,7 @@ static enum finding look(void *ctx, unsigned depth)
     return found;
 }
 
-/* ---- scenes ------------------------------------------------------------ */
+/* ---- scenarios --------------------------------------------------------- */
 
 static void begin(struct outbox_cut *b, struct power_cut *c)
 {
@@ -204,7 +204,7 @@ static void recover_on_a_lying_disk(struct power_cut *c)
     lies = 0;
 }
 
-PLAIN_CASE(test_power_cut_in_a_recovery_with_ignored_syncs_is_noticed)
+PLAIN_CASE(test_check_detects_a_loss_if_the_disk_ignores_syncs_in_recovery)
 {
     power_cut_control(
         "F12_recovery", "lying_disk", recover_on_a_lying_disk, LOST);

@@ -72,8 +72,8 @@ static enum finding look_inside(const char *path)
     return is_bad || messages != MESSAGES || states != STATES ? APART : SOUND;
 }
 
-/* A database that opens must be complete. It may refuse to open only until the
- * salvage has returned. */
+/* Checks the salvage's new database after a power cut. If it opens, it must be
+ * complete. It must open if the salvage had returned before the cut. */
 static enum finding look_at(struct salvage_cut *s, const char *path)
 {
     const struct postbag_admin_config c = {
@@ -105,7 +105,7 @@ static enum finding look(void *ctx, unsigned depth)
     return power_cut_is_verified(path) ? SOUND : DAMAGED;
 }
 
-/* ---- scenes ------------------------------------------------------------ */
+/* ---- scenarios --------------------------------------------------------- */
 
 static void begin(struct salvage_cut *s, struct power_cut *c)
 {
@@ -150,7 +150,7 @@ static void salvage(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_power_cut_leaves_all_of_a_salvage_or_none)
+PLAIN_CASE(test_salvaged_database_is_complete_or_does_not_open_after_a_cut)
 {
     power_cut_prove("F12_salvage", salvage, 5);
 }
@@ -167,7 +167,7 @@ static void into_an_open_one(struct power_cut *c)
     end(&s);
 }
 
-PLAIN_CASE(test_power_cut_half_a_salvage_is_noticed)
+PLAIN_CASE(test_check_detects_an_incomplete_salvaged_database_that_opens)
 {
     power_cut_control("F12_salvage", "no_mark", into_an_open_one, APART);
 }

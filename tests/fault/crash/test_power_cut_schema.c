@@ -74,7 +74,7 @@ static enum finding look(void *ctx, unsigned depth)
     return power_cut_is_verified(path) ? SOUND : DAMAGED;
 }
 
-/* ---- scenes ------------------------------------------------------------ */
+/* ---- scenarios --------------------------------------------------------- */
 
 /* Counts the tables, indexes, triggers and views of a complete schema. */
 static int count_tables(struct schema_cut *s)
@@ -199,7 +199,7 @@ static void one_by_one(struct power_cut *c)
     memdisk_free(other);
 }
 
-PLAIN_CASE(test_power_cut_between_tables_is_noticed)
+PLAIN_CASE(test_check_detects_tables_created_in_separate_transactions)
 {
     power_cut_control("F12_migrate", "no_transaction", one_by_one, APART);
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""kill -9 as often as the machine permits: firmware that commits and relays,
-and firmware that handles commands.  killfarm.py says what must hold."""
+"""Kills firmware with SIGKILL as often as the machine permits. One kind of
+firmware commits and relays messages, and the other also handles commands.
+killcheck.py lists the checks."""
 import killfarm
 import rig
 
@@ -8,7 +9,7 @@ KILLS = 6000 if rig.PROVE else 150 if rig.FULL else 25
 
 
 class Sigkill(rig.Case):
-    def test_firmware_killed_anywhere_keeps_all_promises(self):
+    def test_guarantees_hold_when_firmware_is_killed_at_random(self):
         farm = killfarm.Farm(self, (killfarm.Firmware, killfarm.Handler))
         farm.run(KILLS)
         self.assertEqual(farm.finish(), {})

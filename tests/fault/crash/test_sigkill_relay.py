@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""kill -9 as often as the machine permits: a relay of its own, the sqlite3
-shell that puts beside it, or both.  killfarm.py says what must hold; here are
-also its controls: whoever breaks that on purpose is noticed."""
+"""Kills a relay process, a sqlite3 shell that puts messages, or both, with
+SIGKILL and as often as the machine permits. killcheck.py lists the checks. The
+negative controls here break a guarantee on purpose, to show that the checks
+detect it."""
 import sqlite3
 
 import killfarm
@@ -9,12 +10,12 @@ import proof
 import rig
 
 KILLS = 6000 if rig.PROVE else 150 if rig.FULL else 25
-# of a control, until it is noticed
+# A negative control must be detected within this many kills.
 MOST = 300
 
 
 class TornWriter(killfarm.Relay):
-    """Commits its state first and its message then."""
+    """A faulty writer that commits its state and its message separately."""
 
     TRANSACTION = killfarm.TORN
 
@@ -23,7 +24,7 @@ class TornWriter(killfarm.Relay):
 
 
 class EarlyWord(killfarm.Relay):
-    """Tells that it has committed before it does."""
+    """A faulty writer that reports each commit before making it."""
 
     TRANSACTION = killfarm.EARLY
 
@@ -32,7 +33,7 @@ class EarlyWord(killfarm.Relay):
 
 
 class Forged(killfarm.Relay):
-    """After each kill somebody changes the cursor; subclasses say how."""
+    """Falsifies the cursor after each kill, with the subclass's `SQL`."""
 
     SQL = None
 
@@ -47,8 +48,8 @@ class Forged(killfarm.Relay):
 
 
 class EarlyMark(Forged):
-    """As a relay that marks before the PUBACK: it passes what is put, while
-    the network is away."""
+    """Imitates a relay that records delivery before the PUBACK. The cursor
+    moves past all messages, although the broker is unreachable."""
 
     SQL = ("UPDATE outbox_cursor SET acked = (SELECT max(seq) FROM outbox),"
            " sent_hi = (SELECT max(seq) FROM outbox) WHERE lane = 0")
@@ -64,7 +65,7 @@ class EarlyMark(Forged):
 
 
 class NoMark(Forged):
-    """As a relay that forgets what was acknowledged."""
+    """Imitates a relay that forgets its PUBACKs, by resetting the cursor."""
 
     SQL = "UPDATE outbox_cursor SET acked = 0, sent_hi = 0 WHERE lane = 0"
 
@@ -74,7 +75,7 @@ class NoMark(Forged):
 
 
 class Sigkill(rig.Case):
-    def test_relay_and_writer_killed_anywhere_keep_all_promises(self):
+    def test_guarantees_hold_when_relay_and_writer_are_killed(self):
         farm = killfarm.Farm(self, (killfarm.Relay, killfarm.Command))
         farm.run(KILLS)
         self.assertEqual(farm.finish(), {})
@@ -85,7 +86,7 @@ class Sigkill(rig.Case):
         farm = killfarm.Farm(self, (kind,), 2)
 
         def hits():
-            """The kills after which it was complained."""
+            """Counts the kills after which the rule `what` was violated."""
             return len({(site.number, kill) for site in farm.sites.values()
                         for complaint, kill, _ in site.complaints
                         if complaint == what})
@@ -93,16 +94,16 @@ class Sigkill(rig.Case):
         proof.control("F14_sigkill", name, hits(), farm.kills)
         self.assertGreater(hits(), 0)
 
-    def test_writer_of_two_transactions_is_noticed(self):
+    def test_check_detects_state_and_message_committed_separately(self):
         self.notice(TornWriter, "two_transactions", "torn")
 
-    def test_word_before_the_commit_is_noticed(self):
+    def test_check_detects_a_commit_that_is_reported_too_early(self):
         self.notice(EarlyWord, "early_word", "told")
 
-    def test_mark_before_the_puback_is_noticed(self):
+    def test_check_detects_a_delivery_recorded_before_the_puback(self):
         self.notice(EarlyMark, "early_mark", "lost")
 
-    def test_cursor_that_goes_back_is_noticed(self):
+    def test_check_detects_a_cursor_that_moves_backwards(self):
         self.notice(NoMark, "no_mark", "again")
 
 

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""The promises with option single_process, judged as in test_kill.py:
+"""Runs the checks of test_kill.py with the option single_process.
 
     test_single_process.py Kills     kill -9
-    test_single_process.py NoMmap    the same where no file can be mapped
-    test_single_process.py Cuts      ext4 loses its power (test_fs_cut.py)
+    test_single_process.py NoMmap    the same on a file system without mmap
+    test_single_process.py Cuts      power cuts on ext4 (test_fs_cut.py)
 
-Nobody can look into the database while the firmware lives."""
+The test cannot read the database while the firmware runs.
+"""
 import os
 import re
 import subprocess
@@ -28,7 +29,8 @@ class Kills(test_kill.Kill):
         firmware.kill()
 
     def life(self, broker, cloud):
-        """It ends at any moment while messages leave and commands come."""
+        """Runs the firmware, and kills it at a random moment while it sends
+        messages and receives commands."""
         signs = {text: broker.err().count(text) for text in (
             "Received PUBLISH from gateway ", "Sending CONNACK to gateway-in")}
         firmware = self.firmware(broker, 4000000000, 10000, rig.LAST_LIFE)
@@ -42,8 +44,9 @@ class Kills(test_kill.Kill):
         self.verify()
 
     def last_life(self, broker, cloud, sub):
-        """One more message of each key: when these are there, all are.  Returns
-        the numbers that were told to be committed."""
+        """Runs the firmware once more, and puts one last message per key. When
+        these have arrived, all earlier messages have too. Returns the numbers
+        of all commits that the firmware has reported."""
         firmware = self.firmware(broker, KEYS, life=rig.LAST_LIFE)
         firmware.wait_out("worked")
         told = re.findall(r"committed (\d+)", firmware.out())
@@ -76,7 +79,8 @@ class Kills(test_kill.Kill):
 
 
 class NoMmap(Kills):
-    """With direct_io FUSE refuses a shared mapping, as JFFS2 does."""
+    """Runs on a FUSE mount with direct_io. Like JFFS2, it refuses a shared
+    mmap."""
 
     def setUp(self):
         super().setUp()
@@ -89,7 +93,7 @@ class NoMmap(Kills):
         self.addCleanup(test_fs_cut.run, "umount", at)
         self.db_path = os.path.join(at, "gw.db")
 
-    def test_without_the_option_the_error_names_it(self):
+    def test_init_without_mmap_fails_and_suggests_single_process(self):
         done = subprocess.run([rig.COMMAND, "init", self.db_path], check=False,
                               capture_output=True, text=True)
         self.assertEqual(done.returncode, 1)
@@ -108,13 +112,15 @@ class Cuts(Kills):
         self.db_path = os.path.join(self.volume.at, "gw.db")
 
     def die(self, firmware):
-        firmware.pause()  # without power it would tell nobody anything more
+        # Stop the firmware first: after a real power cut it could report no
+        # more commits and send no more packets.
+        firmware.pause()
         self.volume.cut()
         firmware.kill()
         self.volume.unmount()
         self.volume.mount()
 
-    def test_control_firmware_without_syncs_loses_commits(self):
+    def test_power_cut_loses_commits_with_synchronous_normal(self):
         def loses():
             name = f"gateway{time.monotonic_ns()}"
             firmware = self.gateway(rig.nowhere(), "single_process=1",

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""The firmware is killed at its n-th write to a file, its n-th fdatasync, its
-n-th packet ..., for n = 1, 2, ... until it comes to its end: from an empty
-folder over tables, commits, messages and commands to an orderly end.  Then
-another one goes on, and killfarm.py says what must hold."""
+"""Kills the firmware at its n-th write, n-th fdatasync, n-th send and so on.
+
+n grows until the firmware finishes without being killed. Each run starts in an
+empty folder, creates the tables, commits and sends messages, handles commands,
+and shuts down. After the kill, a second process finishes the work.
+killcheck.py lists the checks.
+"""
 import os
 import signal
 import subprocess
@@ -15,7 +18,7 @@ import rig
 KILLPOINT = os.environ.get("POSTBAG_KILLPOINT")
 CALLS = ("fdatasync", "pwrite64", "pwrite64:half", "ftruncate64", "unlink",
          "rename", "send", "send:half", "recv")
-# every so many n is tried, from a random one on
+# Only every STEP-th system call is a kill point. The first one is random.
 STEP = 1 if rig.PROVE else 24 if rig.FULL else 60
 COMMITS, COMMANDS = 4, 2
 SHELL_TABLE = ("CREATE TABLE IF NOT EXISTS"
@@ -23,7 +26,8 @@ SHELL_TABLE = ("CREATE TABLE IF NOT EXISTS"
 
 
 class Victim(killfarm.Handler):
-    """One life that may be cut short, and one that is not."""
+    """Firmware whose first run is killed at a chosen system call. Its second
+    run is not killed."""
 
     def arm(self, call, n):
         kind, _, half = call.partition(":")
@@ -40,7 +44,8 @@ class Victim(killfarm.Handler):
     def start(self, name, command, **popen):
         armed = {"LD_PRELOAD": KILLPOINT, "KILLPOINT": self.point} \
             if self.lives == 1 else {}
-        # env, so that it is not setpriv that is killed
+        # Set LD_PRELOAD through `env`. Otherwise the kill could hit setpriv,
+        # which starts the command.
         super().start(name, ["env", *(f"{k}={v}" for k, v in armed.items()),
                              *command], **popen)
 
@@ -61,7 +66,7 @@ class Victim(killfarm.Handler):
             self.topics["gw/reply"] >= COMMANDS
 
     def live(self):
-        """Was it killed?"""
+        """Runs the firmware until it exits. Returns True if it was killed."""
         self.start_all()
         victim, is_told = self.victims["relay"], False
         end = time.monotonic() + killfarm.STUCK_S
@@ -82,14 +87,16 @@ class Victim(killfarm.Handler):
 
 
 class Shell(killfarm.Relay):
-    """The sqlite3 shell puts a few rows, beside no relay, and is killed at a
-    write of its own, as often as it comes to one."""
+    """A sqlite3 shell that puts a few messages while no relay runs. It is
+    killed at a chosen write."""
 
     def run(self, n):
-        """Was it killed?"""
+        """Runs the shell, and kills it at its n-th write. Returns False if it
+        finished before that write."""
         self.start_all(work=False)
         self.end_all()
-        # what it says would be lost with it
+        # stdbuf makes the shell's output line-buffered, so that the kill loses
+        # no line that reports a commit.
         self.start("shell", [
             "env", f"LD_PRELOAD={KILLPOINT}", f"KILLPOINT=pwrite64:{n}",
             "stdbuf", "-oL", "sqlite3", "-batch", "-bail", self.path],
@@ -124,7 +131,7 @@ class Syscalls(rig.Case):
             print(f"  killed at {site.point}:", flush=True)
         return was_killed
 
-    def test_killed_at_each_call_keeps_all_promises(self):
+    def test_guarantees_hold_after_a_kill_at_any_system_call(self):
         farm = killfarm.Farm(self, (), 0)
         counts = {}
         for call in CALLS:
@@ -142,7 +149,8 @@ class Syscalls(rig.Case):
                   (0, 0) if STEP == 1 else (rig.SEED, rig.SEED))
 
     def write_by_write(self, kind):
-        """(kills, those after which something was torn)"""
+        """Kills the shell at each of its writes in turn. Returns the number of
+        kills, and how many of them separated a state row from its message."""
         farm = killfarm.Farm(self, (), 0)
         kills = torn = 0
         for n in range(1, 10000, 1 if rig.FULL else 3):
@@ -156,13 +164,13 @@ class Syscalls(rig.Case):
             torn += any(what == "torn" for what, _, _ in site.complaints)
         return kills, torn
 
-    def test_writer_in_plain_sql_killed_at_each_write_is_whole(self):
+    def test_plain_sql_put_is_atomic_after_a_kill_at_any_write(self):
         kills, torn = self.write_by_write(Shell)
         self.assertGreater(kills, 3)
         self.assertEqual(torn, 0)
         proof.say("F14_syscall", kills)
 
-    def test_writer_of_two_transactions_is_noticed(self):
+    def test_check_detects_state_and_message_committed_separately(self):
         kills, torn = self.write_by_write(TornShell)
         proof.control("F14_syscall", "two_transactions", torn, kills)
         self.assertGreater(torn, 0)
