@@ -92,8 +92,8 @@ static size_t next_size(void)
     return size;
 }
 
-/* The payload is random printable text, which JFFS2 and UBIFS can hardly
- * compress. */
+/* Puts a message whose payload is the counter n and then random printable text.
+ * JFFS2 and UBIFS can hardly compress such text. */
 static int put(struct postbag_writer *w, long n, size_t size)
 {
     static char payload[LARGEST];

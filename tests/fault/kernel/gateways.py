@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""A guest with one firmware for each medium, and their back end on the host.
+"""A qemu guest that runs one firmware per file system, and their back end on
+the host.
 
-The media share a guest because a boot costs more than the work between cuts.
+The file systems share one guest, because a boot takes longer than the work
+between two power cuts.
 """
 import collections
 import json
@@ -30,16 +32,18 @@ class Loss(AssertionError):
 
 
 class Gateway:
-    """What the host knows of one firmware."""
+    """The host's record of one firmware in the guest: its reported commits,
+    its received messages and the commands sent to it."""
 
     def __init__(self, medium):
         self.medium, self.name = medium, medium.name
         self.started = None  # the counter's value when the firmware started
         self.committed = 0
-        self.refusals = 0  # since the last commit
+        self.refusals = 0  # failed transactions since the last commit
         self.has_subscribed = False
-        self.ids = collections.defaultdict(set)  # by counter value
-        self.stored = set()  # seq, for receipts
+        # Maps each counter value to the ids of the messages that carried it.
+        self.ids = collections.defaultdict(set)
+        self.stored = set()  # the received seqs, which receipts confirm
         self.discarded = set()
         self.commands = []
         self.replies = set()
@@ -109,8 +113,9 @@ class Case(rig.Case):
         self.addCleanup(self.guest.cut_power)
 
     def start(self, gateway, synchronous="FULL", gap_ms=0, options=None):
-        """Starts the firmware with its writer paused.  Raises Loss if a commit
-        is gone that the firmware reported or whose message has arrived."""
+        """Starts the firmware with its writer paused. Raises Loss if the
+        database lacks a commit that the firmware had reported, or one whose
+        message has already arrived."""
         name = gateway.name
         if options is None:
             options = f"receipt_topic={name}/receipts {QUICK_RETRIES}"
@@ -129,7 +134,7 @@ class Case(rig.Case):
         gateway.committed = gateway.started
 
     def write(self, gateway, size):
-        """Sets the payload size; 0 pauses."""
+        """Makes the firmware put messages of `size` bytes. 0 pauses it."""
         self.guest.run(f"echo {size} >/tmp/size\n"
                        f"mv /tmp/size /tmp/{gateway.name}.size")
 
@@ -157,8 +162,9 @@ class Case(rig.Case):
         self.wait(f"{gateway.name} delivers all", gateway.is_drained)
 
     def inspect(self, gateway):
-        """Verifies a copy, so that recovery is left to the firmware.  Returns
-        the counter and the effects."""
+        """Runs `postbag verify` on a copy of the database, so that the
+        firmware still has to recover the original. Returns the firmware's
+        counter and the ids of the commands that took effect."""
         code, text = self.guest.attempt(f"""
             rm -rf /tmp/copy; mkdir /tmp/copy; cd /tmp/copy
             cp /tmp/{gateway.name}/gw.db* .; postbag verify gw.db >log 2>&1 ||
@@ -170,7 +176,8 @@ class Case(rig.Case):
         return int(counter), effects
 
     def check_totals(self, gateway):
-        """Each value arrived under one id, and each command had one effect."""
+        """Checks that each committed counter value arrived with exactly one
+        message id, and that each command had one effect."""
         self.drain(gateway)
         self.guest.run(f"kill -STOP $(cat /tmp/{gateway.name}.pid)")
         counter, effects = self.inspect(gateway)
@@ -203,7 +210,8 @@ class Case(rig.Case):
     def kill_guest(self):
         self.guest.cut_power()
         self.listen()
-        self.heard = self.serial.stat().st_size  # skips half a line
+        # Skip any log line that the power cut has left unfinished.
+        self.heard = self.serial.stat().st_size
 
     def _take(self, message):
         name, kind = message.topic.split("/", 1)

@@ -11,7 +11,8 @@ from pathlib import Path
 from volatile_disk import VolatileDisk
 
 MIB = 1024 * 1024
-# 2 KiB pages and 128 KiB erase blocks; the sizes of the partitions follow
+# Loads a simulated NAND flash with 2 KiB pages and 128 KiB erase blocks. The
+# caller appends the sizes of the partitions.
 NANDSIM = "modprobe nandsim id_bytes=0x20,0xa1,0x00,0x15 parts="
 UBIFS_MODULES = "modprobe -a ubi zstd lzo deflate ubifs"
 
@@ -20,7 +21,8 @@ class Medium:
     needs_reboot = True
     has_cache = True
     single_process = False
-    gaps_ms = (0,)  # pauses between commits; each start picks one
+    # Pauses between commits. Each start of the firmware picks one of them.
+    gaps_ms = (0,)
 
     def __init__(self, name, folder, dice):
         self.name, self.dice = name, dice
@@ -28,7 +30,7 @@ class Medium:
         self.path = f"/tmp/{name}"
 
     def power_on(self):
-        """Returns arguments for qemu."""
+        """Returns the qemu arguments that attach this storage to the guest."""
         return []
 
     def close(self):
@@ -54,7 +56,8 @@ class Medium:
 
 
 class Disk(Medium):
-    """The cut comes during a flush, when the cache has the most to lose."""
+    """A block device with a volatile write cache. The power is cut during a
+    flush, when the cache holds the most unflushed data."""
     options = "relatime"
 
     def __init__(self, name, folder, dice, mib=None):
@@ -135,7 +138,8 @@ class Jffs2OnNor(Medium):
 
 
 class Nand(Medium):
-    """nandsim lives in the guest's memory, so the guest survives the cut."""
+    """NAND flash that the guest's kernel simulates in its memory (nandsim). A
+    reboot would erase it, so the guest keeps running during a power cut."""
     needs_reboot = False
 
     def format(self, guest):
@@ -143,16 +147,19 @@ class Nand(Medium):
 
 
 class Jffs2OnNand(Nand):
-    """The cut comes between two system calls.  The flash is copied before the
-    write buffer reaches it, and restored after the unmount."""
+    """JFFS2 on NAND flash. To simulate a power cut, the firmware is killed and
+    the flash is copied before JFFS2 flushes its write buffer. That copy is
+    restored after the unmount."""
     single_process = True
-    # without a pause, the next transaction flushes an unsynced commit
+    # Some runs pause between commits. Without a pause, the next transaction
+    # would flush an unsynced commit, and hide a missing sync.
     gaps_ms = (0, 150)
     DUMP = "/usr/sbin/nanddump -q --noecc --oob --bb=dumpbad /dev/mtd1"
 
     def format(self, guest):
         super().format(guest)
-        # no timer may flush the write buffer during the copy
+        # Delay the periodic writeback, which could flush JFFS2's write buffer
+        # while finish() copies the flash.
         guest.run("modprobe jffs2\n"
                   "echo 360000 >/proc/sys/vm/dirty_writeback_centisecs")
         self.mount(guest)
@@ -174,8 +181,9 @@ class Jffs2OnNand(Nand):
 
 
 class Ubifs(Nand):
-    """The kernel's tst_recovery picks a write or an erase, damages the write,
-    and refuses all later ones."""
+    """UBIFS, with power cuts by its debug switch tst_recovery. The kernel
+    picks a write or an erase, damages the write, and refuses all later
+    ones."""
     SWITCH = "/sys/kernel/debug/ubifs/ubi0_0/tst_recovery"
 
     def format(self, guest):
@@ -187,8 +195,9 @@ class Ubifs(Nand):
         self.mount(guest)
 
     def mount(self, guest):
-        """At the first write after a mount, tst_recovery chooses a long delay
-        in half of the cases.  This remounts until it chooses none."""
+        """Mounts UBIFS so that a simulated power cut will come without delay.
+        In half of the mounts, the kernel's tst_recovery chooses a long delay
+        at the first write. So this remounts until it chooses none."""
         guest.run(f"""
             dmesg -n 1
             for try in $(seq 40); do

@@ -107,24 +107,24 @@ class Cuts(gateways.Case):
                 return
         self.fail(f"no loss with synchronous=OFF: {[g.name for g in group]}")
 
-    def test_control_disks(self):
+    def test_ext4_and_f2fs_lose_commits_with_synchronous_off(self):
         self.control(self.add(media.Ext4, "ext4"),
                      self.add(media.F2fs, "f2fs"))
 
-    def test_control_ubifs(self):
+    def test_ubifs_loses_commits_with_synchronous_off(self):
         self.control(self.add(media.Ubifs, "ubifs"))
 
-    def test_control_jffs2_on_nand(self):
+    def test_jffs2_on_nand_loses_commits_with_synchronous_off(self):
         self.control(self.add(media.Jffs2OnNand, "jffs2_nand"))
 
-    def test_reboots(self):
+    def test_power_cuts_lose_nothing_on_ext4_f2fs_and_nor_jffs2(self):
         self.prove(self.add(media.Ext4, "ext4"), self.add(media.F2fs, "f2fs"),
                    self.add(media.Jffs2OnNor, "jffs2_nor"))
 
-    def test_ubifs(self):
+    def test_power_cuts_lose_nothing_on_ubifs(self):
         self.prove(self.add(media.Ubifs, "ubifs"))
 
-    def test_jffs2_on_nand(self):
+    def test_power_cuts_lose_nothing_on_nand_jffs2(self):
         self.prove(self.add(media.Jffs2OnNand, "jffs2_nand"))
 
 

@@ -34,10 +34,10 @@ class Full(gateways.Case):
         self.check_totals(gateway)
         proof.say("K_full", OUTAGES, (rig.SEED, rig.SEED))
 
-    def test_jffs2(self):
+    def test_full_jffs2_recovers_without_a_restart(self):
         self.outages(media.Jffs2OnNor, "jffs2")
 
-    def test_ubifs(self):
+    def test_full_ubifs_recovers_without_a_restart(self):
         self.outages(media.Ubifs, "ubifs")
 
 

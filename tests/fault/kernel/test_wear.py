@@ -14,7 +14,8 @@ TRACING = "/sys/kernel/tracing"
 
 
 class CountedUbifs(media.Medium):
-    """A kprobe reports the length of each write to the flash."""
+    """UBIFS with a count of the bytes written. A kprobe reports the length of
+    each write to the flash."""
 
     def __init__(self, name, folder, dice, number):
         super().__init__(name, folder, dice)
@@ -70,7 +71,8 @@ class Wear(gateways.Case):
         self.write(gateway, PAYLOAD)
 
     def reach(self, group, count):
-        """Waits for `count` more commits; returns (commits, bytes) of each."""
+        """Waits until each gateway has made `count` more commits. Returns
+        {gateway: (total commits, total bytes written)}."""
         targets = {gateway: gateway.committed + count for gateway in group}
         marks = {}
         while len(marks) < len(group):
@@ -95,7 +97,7 @@ class Wear(gateways.Case):
         return {g.name: (after[g][1] - before[g][1])
                 // (after[g][0] - before[g][0]) for g in group}
 
-    def test_wear(self):
+    def test_recommended_settings_write_fewer_bytes_per_message(self):
         for number, suffix in enumerate(("", "_tuned")):
             for gateway in (self.add(CountedExt4, "ext4" + suffix),
                             self.add(CountedF2fs, "f2fs" + suffix),

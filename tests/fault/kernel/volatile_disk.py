@@ -14,7 +14,8 @@ HAS_FLAGS_AND_FLUSH = 5
 class VolatileDisk:
     def __init__(self, path, content):
         self.data = bytearray(content)
-        self.flushed = {}  # block: its last flushed content, if it has changed
+        # Maps each block with unflushed writes to its last flushed content.
+        self.flushed = {}
         self.flushes_left = None
         self.is_dead = False
         self.thread = None
