@@ -48,7 +48,9 @@ int acl_may_be_probe(const struct world *w, const struct message *m)
            m->seq > w->seen.lanes[m->lane].acked + w->p.config.window;
 }
 
-/* Before the broker ends the connection, it answers the earlier packets. */
+/* Plans how the broker denies a packet: by a PUBACK, a DISCONNECT, or a PUBACK
+ * and a hang-up. Before it ends the connection, it answers all earlier
+ * packets. */
 void acl_answer(struct wire *wire, struct flight *flight)
 {
     static const enum sim_mark marks[] = {[ACL_REFUSES] = DENIED,

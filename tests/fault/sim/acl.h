@@ -20,21 +20,27 @@ enum { NOT_AUTHORIZED = 0x87 };
 enum acl_manner { ACL_REFUSES, ACL_HANGS_UP, ACL_DISCONNECTS, ACL_MANNERS };
 
 struct acl {
-    uint32_t denied; /* bit i: the topics whose number is i modulo 4 */
+    /* If bit i is set, the topics whose number is i modulo 4 are denied. */
+    uint32_t denied;
     enum acl_manner manner;
-    int is_disk_tight; /* until the ACL is right */
+    /* The port reports little free space, until the ACL is corrected. */
+    int is_disk_tight;
 };
 
-/* Makes a right ACL wrong, and a wrong one right. */
+/* Toggles the broker's ACL: corrects it if it denies topics, and otherwise makes
+ * it deny random ones. */
 void acl_strike(struct world *w, enum sim_mark fault);
-/* The disk gets tight once enough messages are held to exceed their share. */
+/* Sets is_disk_tight once the ACL has caused many held messages, if the episode
+ * has tight_bytes. They then exceed the disk space allowed for held messages. */
 void acl_step(struct world *w);
 void acl_correct(struct world *w);
 int acl_denies(const struct world *w, const struct message *m);
-/* On a tight disk, a message far behind waiting ones may be sent as a probe.  It
- * is then sent once more (sender/retry/pass.c). */
+/* Returns 1 if the relay may be sending m as a probe, ahead of its turn. It does
+ * so when the disk is nearly full and m is more than a window above the cursor.
+ * Such a message may be sent again when its turn comes. */
 int acl_may_be_probe(const struct world *w, const struct message *m);
-/* Answers a packet that it denies, before that joins the wire's flights. */
+/* Plans the broker's answer to a packet that the ACL denies. Call it before the
+ * packet is added to wire->flights. */
 void acl_answer(struct wire *wire, struct flight *flight);
 
 #endif

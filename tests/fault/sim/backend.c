@@ -14,8 +14,8 @@ static int is_lost(struct world *w)
     return !w->is_healed && luck_hits(&w->luck, w->p.loses);
 }
 
-/* Returns the start of a member's value, after any opening quote. The JSON must
- * have no whitespace. */
+/* Returns the start of the JSON member's value, after any opening quote, or "" if
+ * the member is missing. The JSON must have no whitespace. */
 static const char *member(const char *json, const char *name)
 {
     char head[32];
@@ -64,7 +64,7 @@ void backend_accept(
     b->count++;
 }
 
-/* ---- the consumer ---- */
+/* ---- the back end ---- */
 
 static void forget(struct backend *b, uint64_t stream, int64_t upto)
 {
@@ -72,7 +72,8 @@ static void forget(struct backend *b, uint64_t stream, int64_t upto)
         b->got[seq] &= ~stream;
 }
 
-/* Returns the stream's bit. A new stream replaces the oldest one. */
+/* Returns the bit that stands for this stream id in b->got. If the table is full,
+ * a new stream replaces the oldest one. */
 static uint64_t find_stream(struct backend *b, const char *stream)
 {
     unsigned i = 0;
@@ -115,8 +116,9 @@ static void send_answer(struct world *w, const char *text, size_t len)
     }
 }
 
-/* Appends the seqs that the consumer has received. A message may be sent again
- * once two answers have lacked it. */
+/* Writes to `out` the seqs from low to high that the back end has received, and
+ * returns the text's length. Once two receipts have lacked a message, the relay
+ * may send it again. */
 static size_t look_up(
     struct world *w, uint64_t stream, int64_t low, int64_t high, char *out)
 {
@@ -158,11 +160,11 @@ static void answer(struct world *w, const char *question)
     len += (size_t)sprintf(text + len, "]}");
     forget(&w->backend, stream, floor);
     say(w, "question %.300s", member(question, "floor"));
-    if (is_lost(w)) /* malformed */
+    if (is_lost(w)) /* send a truncated receipt first */
         send_answer(w, text, len - 1);
     if (!is_lost(w))
         send_answer(w, text, len);
-    if (is_lost(w)) /* repeated */
+    if (is_lost(w)) /* send the receipt twice */
         send_answer(w, text, len);
 }
 

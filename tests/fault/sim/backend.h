@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A model of the consumer behind a broker that loses what it has acknowledged.
- * The consumer follows "Receipts" in docs/wire-format.md.  Its workers take
- * random times, so a question can overtake a message.  Without params.loses
- * nothing here runs.
+ * A model of the back end ("consumer") behind a broker that loses messages after
+ * their PUBACK. It follows "Receipts" in docs/wire-format.md. It processes
+ * packets after random delays, so the relay's request for a receipt (a
+ * "question") can overtake a message. Nothing here runs unless params.loses is
+ * set.
  */
 #ifndef POSTBAG_SIM_BACKEND_H
 #define POSTBAG_SIM_BACKEND_H
@@ -19,9 +20,11 @@ enum { BACKEND_QUEUE = 200, BACKEND_TEXT = 4096, BACKEND_STREAMS = 64 };
  * processed. */
 struct queued {
     int64_t at_us;
-    int message; /* -1: a question */
+    /* The message's index in book.messages, or -1 for a request for a receipt. */
+    int message;
     int64_t seq;
-    char text[BACKEND_TEXT]; /* the question, or the message's stream */
+    /* The JSON of the request, or the message's stream id. */
+    char text[BACKEND_TEXT];
 };
 
 struct backend {
@@ -30,10 +33,13 @@ struct backend {
     int64_t away_until_us;
     char streams[BACKEND_STREAMS][33];
     unsigned stream_count;
-    uint64_t got[BOOK_MESSAGES + 1]; /* by seq: a bit for each stream */
+    /* Indexed by seq. It has a bit for each stream in which that seq has
+     * arrived. */
+    uint64_t got[BOOK_MESSAGES + 1];
 };
 
-/* Queues a message that the broker has accepted, or a question if m is NULL. */
+/* Queues a packet that the broker has accepted, for the back end. m is its
+ * message, or NULL if the packet is a request for a receipt. */
 void backend_accept(
     struct world *w, const struct postbag_frame *f, const struct message *m);
 void backend_step(struct world *w);

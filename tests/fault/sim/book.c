@@ -18,7 +18,7 @@ struct message *book_find(struct world *w, const uint8_t id[16])
 {
     struct book *b = &w->book;
 
-    if (id == NULL) /* a damaged row, or a lack of memory */
+    if (id == NULL) /* the row is damaged, or SQLite ran out of memory */
         return NULL;
     for (uint32_t i = slot_of(id); b->by_id[i] != 0;
          i = (i + 1) % (4u * BOOK_MESSAGES)) {
@@ -74,7 +74,8 @@ struct message *book_put(struct world *w, int txn, const uint8_t id[16])
     return m;
 }
 
-/* The entry stays in the book, like that of a put that was rolled back. */
+/* Marks a failed put. The message stays in the reference model (the book), as it
+ * does after a rollback. */
 void book_take_back(struct world *w, struct message *m)
 {
     (void)w;
@@ -113,8 +114,9 @@ int book_stands(const struct world *w, const struct message *m)
     return !m->is_back && w->book.txns[m->txn].outcome == COMMITTED;
 }
 
-/* After a reboot, the age comes from the wall clock, which may show any time.
- * So every message with a TTL from an earlier boot may have expired. */
+/* Returns 1 if m's TTL may have run out. After a reboot, its age comes from the
+ * wall clock, which may show any time. So every message with a TTL from an
+ * earlier boot may have expired. */
 int book_may_expire(const struct world *w, const struct message *m)
 {
     if (m->ttl_ms == 0)
@@ -124,8 +126,9 @@ int book_may_expire(const struct world *w, const struct message *m)
     return 1;
 }
 
-/* Only a later message replaces m. The order is taken from seq, because a
- * message that was put again keeps its old index in the book. */
+/* Returns 1 if a later message may have replaced m by coalescing. "Later" is
+ * decided by seq, because a message that was put again keeps its old index in
+ * b->messages. */
 int book_may_be_replaced(const struct world *w, const struct message *m)
 {
     const struct book *b = &w->book;

@@ -16,7 +16,7 @@ enum { BOOK_TXNS = 2048, BOOK_MESSAGES = 2048, BOOK_COMMANDS = 128 };
 enum { LANES = 4 };
 
 enum outcome {
-    OPEN,    /* not ended */
+    OPEN,    /* the transaction has not ended */
     UNKNOWN, /* the result of COMMIT was lost, or was an I/O error */
     COMMITTED,
     GONE /* rolled back, or undone by a power cut */
@@ -24,56 +24,64 @@ enum outcome {
 
 struct txn {
     enum outcome outcome;
-    int is_durable;   /* synced, so that no power cut may undo it */
-    int is_told;      /* its row is in the table "story" */
-    uint8_t boot;     /* the boot in which it ended */
-    uint64_t ended;   /* the step in which it ended */
-    int first, count; /* its messages, including rolled-back ones */
-    int command;      /* the command that it handles, or -1 */
+    int is_durable; /* synced, so that no power cut may undo it */
+    int is_told;    /* its row is in the table "story" */
+    uint8_t boot;   /* the boot in which it ended */
+    uint64_t ended; /* the simulation step in which it ended */
+    /* The index of its first message, and the number of its messages. Rolled-back
+     * messages are included. */
+    int first, count;
+    int command; /* the command that it handles, or -1 */
 };
 
 struct message {
     uint8_t id[16];
     int txn;
     int is_back;  /* the put failed, or was rolled back to a savepoint */
-    int is_reply; /* a reply is put again if its command is handled again */
-    int64_t seq;  /* 0: not seen in the log yet */
-    int lane, key, coalesce; /* key, coalesce: 0 is none */
+    int is_reply; /* a reply to a command; it may be put more than once */
+    int64_t seq;  /* 0 until its row has been read from the outbox */
+    int lane, key, coalesce; /* 0 means no key, or no coalesce value */
     int64_t ttl_ms, put_us;
     uint8_t boot;
     int is_stamped; /* put through the API, with a time since boot */
 
-    /* the broker */
+    /* What the broker has seen of the message and done with it: */
     unsigned published, acked, refused;
     int is_hopeless; /* refused permanently */
     int is_poison;
-    int is_denied;      /* by the ACL, when it last reached the broker */
-    uint64_t prints[2]; /* hashes of the message as sent alone and in a batch */
-    uint64_t connection, packet; /* where it was last sent */
-    uint64_t first_place;        /* rank of its first delivery, or 0 */
-    unsigned refusals_left;      /* how often the broker will refuse it */
+    int is_denied; /* The ACL denied it when it last reached the broker. */
+    /* Hashes of the message: [0] as sent alone, and [1] as sent in a batch. */
+    uint64_t prints[2];
+    /* The numbers of the connection and the packet that last carried it. */
+    uint64_t connection, packet;
+    /* Its position in the order of first arrivals at the broker, or 0 before
+     * that. */
+    uint64_t first_place;
+    unsigned refusals_left; /* how often the broker will refuse it */
     int last_process;
     uint64_t last_disruption;
-    int may_repeat; /* there is a reason to send it again */
-    /* Connections that ended with it in flight, and processes that died before
-     * they may have saved its result. */
+    /* Something has happened that allows the relay to send it again. */
+    int may_repeat;
+    /* `ends` counts the connections that ended while the message was in flight.
+     * `deaths` counts the crashes that may have lost the result of sending it. */
     unsigned ends, deaths;
     unsigned answered_to; /* the process that received its last PUBACK */
 
-    /* the consumer */
+    /* What the back end has received and reported: */
     int is_consumed;
     unsigned denials; /* receipts that reported it as missing */
 
-    /* operators */
+    /* Whether it was dead, and what an operator did with it: */
     int is_discarded, was_released, was_dead, is_requeued;
     unsigned attempts_base; /* refusals before it was requeued */
 
-    /* as last read from the database */
+    /* Its state at the last read of the database: */
     char state; /* 'r'etry, 'b'ehind, 'd'ead, 's'uspect; 0: not held */
-    char then;  /* the state at the read before */
+    char then;  /* `state` at the previous read */
     int64_t attempts, due_ms;
     int is_due_of_boot, was_held;
-    int is_parked; /* it has no retry time, and waits for its topic */
+    /* It is held without a retry time, until the broker accepts its topic. */
+    int is_parked;
     int is_stored; /* it was in the log at the last read */
 };
 

@@ -20,7 +20,8 @@ static void lose(struct wire *wire, int err, int reason)
 {
     const struct flight *f = &wire->flights[0];
 
-    /* this refuses the only message in flight */
+    /* With only one message in flight, a DISCONNECT with "not authorized" counts
+     * as a refusal of that message. */
     if (reason == NOT_AUTHORIZED && wire->flight_count == 1 && f->count == 1)
         wire->world->book.messages[f->messages[0]].refused++;
     wire->state = WIRE_DEAD;
@@ -48,8 +49,8 @@ static void end_others(struct world *w, struct wire *wire)
     }
 }
 
-/* The message can arrive on either connection. The engine must not refuse it,
- * because that would end the connection. */
+/* Sends the relay a message on a topic that it has not subscribed to. The engine
+ * must not return an error for it, because that would end the connection. */
 static void send_unsolicited(struct world *w, struct wire *wire)
 {
     const struct postbag_frame f = {.topic = "jobs/accepted", .payload = ""};
@@ -90,8 +91,9 @@ static void answer_connect(struct world *w, struct wire *wire)
         send_unsolicited(w, wire);
 }
 
-/* Commands are delivered only once every filter is granted, so the episode
- * cannot finish unless a refused filter is requested again. */
+/* Sends the SUBACK, which may refuse some filters. The broker delivers commands
+ * only once every filter is granted. So the test fails unless the relay requests
+ * a refused filter again. */
 static void answer_subscriptions(struct world *w, struct wire *wire)
 {
     for (size_t i = 0; i < wire->request_count; i++) {
@@ -125,14 +127,15 @@ static void answer(
         happened(w, f->reason == 0x90 ? REFUSE_FOR_GOOD : REFUSE);
     else
         happened(w, DELIVERED);
-    /* a refused batch must cost none of its messages an attempt */
+    /* The refusal of a batch must not count as an attempt of any of its
+     * messages. */
     m->refused += is_refused && f->count == 1 ? 1u : 0u;
     m->acked += is_refused ? 0u : 1u;
     m->answered_to = wire->process->number;
 }
 
-/* Returns the due flight with the earliest PUBACK, or -1. So a late PUBACK is
- * overtaken by others. */
+/* Returns the index of the packet in flight whose PUBACK is due first, or -1 if
+ * none is due yet. So other PUBACKs overtake a delayed one. */
 static int first_due(const struct world *w, const struct wire *wire)
 {
     int first = -1;
@@ -175,7 +178,8 @@ static int hand_up(struct wire *wire, int nth, const struct command *c)
         .topic = topics[c->consumer],
         .payload = payload,
         .dup = c->deliveries > 1,
-        /* some are retained: always seen as such, or first seen live */
+        /* A quarter of the commands always have the RETAIN flag. Another quarter
+         * have it only when they are redelivered. */
         .retain = nth % 4 == 1 || (nth % 4 == 2 && c->deliveries > 1),
     };
     struct process *before = process_enter(wire->process);
@@ -188,7 +192,8 @@ static int hand_up(struct wire *wire, int nth, const struct command *c)
         f.properties = properties;
         f.property_count = c->key == 0 ? 2 : 3;
     } else {
-        /* a structured event, whose trace differs with each delivery */
+        /* MQTT 3.1.1 has no properties, so send a CloudEvent as JSON. Its
+         * tracestate differs with each delivery. */
         (void)snprintf(payload, sizeof(payload),
             "{\"specversion\":\"1.0\",\"id\":\"%s\",\"source\":\"cloud\","
             "\"tracestate\":\"try=%u\",\"%s\":\"%s\"}",
@@ -214,7 +219,7 @@ static void deliver(struct world *w, struct wire *wire)
     err = hand_up(wire, nth, c);
     say(w, "p%d command c%d delivered: %d", wire->process->index, nth, err);
     if (wire->process->is_dying)
-        return; /* no PUBACK leaves */
+        return; /* a killed process sends no PUBACK */
     if (wire->is_withheld) {
         happened(w, NOT_ACCEPTED);
         return;

@@ -22,15 +22,18 @@ enum { FLIGHTS = 256, WIRES = 6, FLIGHT_MESSAGES = 20 };
 
 struct flight {
     uint32_t token;
-    int count; /* 0: a question; more than 1: a batch */
+    /* The number of messages in the packet. It is 0 for a request for a receipt,
+     * and above 1 for a batch. */
+    int count;
     int messages[FLIGHT_MESSAGES];
-    int64_t ack_us; /* when the PUBACK comes; 0: never */
+    int64_t ack_us; /* when the PUBACK arrives, or 0 for never */
     int reason;
 };
 
 enum wire_state { WIRE_FREE, WIRE_CLOSED, WIRE_CONNECTING, WIRE_UP, WIRE_DEAD };
 
-/* One transport of one process. */
+/* A simulated connection to the broker, which one process uses as its
+ * transport. */
 struct wire {
     struct postbag_transport base;
     struct world *world;
@@ -39,18 +42,21 @@ struct wire {
     enum wire_state state;
     const struct postbag_transport_events *up;
     struct postbag_connect connect;
-    int64_t answer_us; /* when the CONNACK comes; 0: never */
-    int connack;       /* 0 or its reason */
-    int64_t lost_us;   /* when the relay notices the disconnect; 0: never */
+    int64_t answer_us; /* when the CONNACK arrives, or 0 for never */
+    /* The CONNACK's reason code: 0 accepts, and -1 is a network error. */
+    int connack;
+    /* When the relay notices that the connection is lost, or 0 for never. */
+    int64_t lost_us;
     int lost_err, lost_reason;
     int is_mute; /* nothing reaches the broker any more */
-    int is_deaf; /* nothing comes from it any more */
-    int is_cut;  /* by the fault SWIZZLE: connecting fails */
+    int is_deaf; /* nothing from the broker reaches the relay any more */
+    int is_cut;  /* The fault SWIZZLE has cut this link, so connecting fails. */
     int64_t suback_us;
-    struct postbag_subscription *requests; /* answered at suback_us */
+    /* The filters of the SUBSCRIBE that is answered at suback_us. */
+    struct postbag_subscription *requests;
     size_t request_count;
     int granted;       /* number of filters granted on this connection */
-    int is_subscribed; /* all are granted */
+    int is_subscribed; /* the filters of all consumers are granted */
     int is_withheld;   /* the relay withholds the current command's PUBACK */
     int next_command;  /* index of the next command to deliver */
     uint32_t receive_max;
@@ -64,7 +70,8 @@ struct broker {
     struct wire wires[WIRES];
     int64_t away_until_us, heal_us;
     uint64_t publishes, acks;
-    uint64_t connection, packet; /* of the send that is being checked */
+    /* The numbers of the connection and the packet that are being checked. */
+    uint64_t connection, packet;
     int is_batch;
 };
 

@@ -23,8 +23,8 @@ static uint32_t one_of(struct luck *l, const uint32_t *values, uint32_t count)
     one_of(luck, (const uint32_t[]){__VA_ARGS__}, \
         sizeof((const uint32_t[]){__VA_ARGS__}) / sizeof(uint32_t))
 
-/* The limits are small, so that episodes reach them far more often than a real
- * device does. */
+/* Chooses random options for the relay. The limits are small, so that a simulated
+ * run reaches them far more often than a real device does. */
 static void draw_config(struct luck *l, struct postbag_config *c)
 {
     c->run_dir = "none";
@@ -78,8 +78,8 @@ static void draw(struct params *p, struct luck *l)
     draw_config(l, &p->config);
 }
 
-/* This uses a separate generator, so that the seeds in seeds.txt still replay
- * the same episodes. */
+/* Chooses the MQTT version, where 4 means 3.1.1. It uses a separate random
+ * generator, so that the seeds in seeds.txt still replay the same episodes. */
 static unsigned draw_version(uint64_t seed)
 {
     struct luck luck = {.state = seed ^ UINT64_C(0x3110)};
@@ -122,7 +122,8 @@ static struct world *begin(uint64_t seed, episode_tune tune)
         tune(&w->p, &w->luck);
     else if (seed % 4 == 3)
         episode_tune_acl(&w->p, &w->luck);
-    /* the simulated back end answers on an outbound wire only */
+    /* With receipts, use two connections: the simulated back end sends its
+     * receipts only on a connection that is purely outbound. */
     w->p.config.single_connection = seed % 5 == 4 &&
                                     w->p.config.receipt_topic == NULL &&
                                     !w->p.has_two_connections;
@@ -221,8 +222,8 @@ static void strike_power(struct world *w, enum sim_mark fault)
     world_cut(w);
 }
 
-/* Faults without an entry, such as KILL_IN_CALL, are injected where they occur,
- * for example in process.c. */
+/* The function that injects each fault between two steps. Faults without an
+ * entry, such as KILL_IN_CALL, are injected where they occur, as in process.c. */
 static void (*const strike[FAULTS])(struct world *w, enum sim_mark fault) = {
     [KILL] = strike_process,
     [RESTART] = strike_process,
@@ -420,7 +421,8 @@ static void rest_step(struct world *w)
         pass_time(w, 1000000);
 }
 
-/* Runs until every message is sent (L1) and every command is finished (L2). */
+/* Runs until every message is sent and every command is finished. If that takes
+ * REST_STEPS steps, the invariant L1 or L2 is violated. */
 static void come_to_rest(struct world *w)
 {
     uint64_t last = w->steps + REST_STEPS;
@@ -442,7 +444,7 @@ static void come_to_rest(struct world *w)
         w->seen.waiting, w->seen.held);
 }
 
-/* L3: idle processes must not keep waking up. */
+/* Checks that idle processes do not keep waking up, for 10 simulated seconds. */
 static void check_quiet(struct world *w)
 {
     int64_t until_us = w->now_us + 10000000;
@@ -473,7 +475,8 @@ static void await_arrivals(
     }
 }
 
-/* A wrong ACL outlasts the other faults. */
+/* Corrects a wrong ACL, after all other faults have stopped. Messages on allowed
+ * topics must arrive before the correction, and the denied ones after it. */
 static void heal_acl(struct world *w)
 {
     if (w->acl.denied == 0)
@@ -488,7 +491,7 @@ static void heal_and_rest(struct world *w)
     heal(w);
     heal_acl(w);
     come_to_rest(w);
-    /* L4: dead messages are sent too, once an operator requeues them. */
+    /* Dead messages must be sent too, once an operator requeues them. */
     operator_requeue_all(w);
     w->must_look_at_all = 1;
     check_step(w);

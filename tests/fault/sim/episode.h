@@ -9,10 +9,12 @@
 
 #include "world.h"
 
-/* Adjusts the drawn parameters for a test. NULL leaves them as they are. */
+/* A function that adjusts an episode's random parameters for one test. Pass NULL
+ * to leave them as they are. */
 typedef void (*episode_tune)(struct params *p, struct luck *luck);
 
-/* Adds a wrong ACL, mostly with max_attempts and the held limits unset. */
+/* Makes the broker's ACL deny some topics during the episode. In most episodes it
+ * also unsets max_attempts and the held_max_* limits. */
 void episode_tune_acl(struct params *p, struct luck *luck);
 
 /* The totals of one or more episodes. */
@@ -20,7 +22,7 @@ struct tally {
     uint64_t episodes, steps, messages, publishes, commands;
     uint64_t stood, sent_before_healed, waited_before_healed;
     uint64_t count[MARKS];
-    uint64_t hash; /* of the last trace */
+    uint64_t hash; /* hash of the last episode's trace */
     char broken[400];
 };
 

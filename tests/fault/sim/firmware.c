@@ -59,7 +59,8 @@ static void roll_back(struct process *p)
     over(p, GONE, 0);
 }
 
-/* SQLite may have ended the transaction by itself. */
+/* If SQLite has rolled back the firmware's transaction by itself, as it may after
+ * an error, this records the rollback and returns 1. */
 static int is_lost(struct process *p)
 {
     if (p->firmware.txn < 0 || !sqlite3_get_autocommit(p->db))
@@ -68,8 +69,9 @@ static int is_lost(struct process *p)
     return 1;
 }
 
-/* An open transaction ends with its process. firmware.retry survives, as if the
- * firmware kept the ids of a commit with an unknown outcome in its own file. */
+/* Rolls back the open transaction of a process that ends. firmware.retry, the
+ * transaction whose COMMIT had an unknown outcome, is kept for the next start. A
+ * real firmware would keep its message ids in a file. */
 void firmware_forget(struct process *p)
 {
     if (p->firmware.txn >= 0)
@@ -261,8 +263,8 @@ static void savepoint(struct process *p)
 
 /* ---- a COMMIT whose outcome is unknown ---- */
 
-/* Returns the transaction's last message, because that one may have displaced
- * the earlier ones. */
+/* Returns the last message that the transaction put, or NULL. The caller looks up
+ * this one, because its put may have dropped the earlier ones from the outbox. */
 static struct message *last_of(struct world *w, int txn)
 {
     for (int i = w->book.message_count - 1; i >= w->book.txns[txn].first; i--)
@@ -271,7 +273,8 @@ static struct message *last_of(struct world *w, int txn)
     return NULL;
 }
 
-/* Puts the same messages again, in a new transaction. */
+/* Puts the messages of transaction `old` again, in the open transaction, and
+ * commits it. */
 static void put_again(struct process *p, int old)
 {
     struct world *w = p->world;

@@ -76,7 +76,9 @@ void S1_S2_transactions(struct world *w)
         judge(w, i);
 }
 
-/* A trigger may drop a message before the observer has ever seen its row. */
+/* Checks that each committed message has appeared in the outbox. Messages that
+ * may be dropped are exempt, because a trigger can drop one before its row is
+ * read. */
 void S1_atomicity(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++) {
@@ -142,7 +144,8 @@ void R1_consumer_has_all(struct world *w)
 {
     for (int i = 0; w->p.loses != 0 && i < w->book.message_count; i++) {
         const struct message *m = &w->book.messages[i];
-        /* drop_oldest is no excuse for a message that was delivered */
+        /* overflow = drop_oldest drops only unsent messages. So it does not
+         * explain why the back end lacks a message that got a PUBACK. */
         int is_excused = m->acked == 0 || m->is_discarded ||
                          book_may_expire(w, m) || book_may_be_replaced(w, m);
 
@@ -171,7 +174,8 @@ static void note_news(struct world *w)
 
 /* ---- the lease ---- */
 
-/* An owner that failed to start sending may acquire its own lease again. */
+/* Returns 1 if p may acquire the lease. That includes the current owner, which
+ * acquires its own lease again if it failed to start sending. */
 static int may_take_over(const struct world *w, const struct process *p)
 {
     const struct look *then = &w->before;
@@ -186,8 +190,9 @@ static int may_take_over(const struct world *w, const struct process *p)
            boot_ms(w) >= then->lease_until;
 }
 
-/* A relay takes the second lock file when it replaces a relay that still holds
- * the first. So the holder of the second is preferred. */
+/* Returns the process that holds a relay's lock file, or NULL. A relay takes
+ * "-relay2-main" when it replaces one that still holds "-relay-main". So the
+ * holder of "-relay2-main" is preferred. */
 static struct process *who_has_a_lock(struct world *w)
 {
     struct process *first = NULL;
@@ -203,9 +208,10 @@ static struct process *who_has_a_lock(struct world *w)
     return first;
 }
 
-/* Returns the process that acquired the lease: the one that preempted another,
- * or else the one that was stepped. If the observer missed that step, the lock
- * files identify it. */
+/* Returns the process that acquired the lease in this step. It is one that
+ * preempted another process, or else the one whose relay ran. If no relay ran,
+ * the lease changed in an earlier step, and the lock files identify the
+ * process. */
 static struct process *who_took_over(struct world *w)
 {
     if (w->nested_owner != NULL)
@@ -253,8 +259,8 @@ void S11_one_effect(struct world *w)
     }
 }
 
-/* This also applies to a duplicate: the earlier COMMIT may have reported an
- * error and still be visible, without having been synced. */
+/* Checks that the disk was synced before the command's PUBACK. A duplicate needs
+ * a sync too: its first COMMIT may have failed and still be visible, unsynced. */
 void S11_synced_before_its_puback(struct world *w, int command, uint64_t before)
 {
     if (memdisk_calls(w->disk, MEMDISK_SYNC) == before)
@@ -283,8 +289,8 @@ void S12_bounds(struct world *w)
 {
     const struct postbag_config *c = &w->p.config;
 
-    /* The limit excludes requeued messages, and allows one extra message for
-     * which all others wait. */
+    /* held_max_rows does not count requeued messages. The relay may also exceed
+     * it by one message, which all new messages then wait for. */
     if (c->held_max_rows != 0 &&
         w->seen.held - w->seen.requeued > (int64_t)c->held_max_rows + 1)
         broken(w, "S12_bounds", "%" PRId64 " messages are held", w->seen.held);
@@ -292,8 +298,8 @@ void S12_bounds(struct world *w)
         broken(w, "S12_bounds", "%" PRId64 " messages wait", w->seen.waiting);
 }
 
-/* Within the boot that put a message, it must expire by the time since boot,
- * whatever the wall clock does. */
+/* Checks that no more messages have expired than can have outlived their TTL.
+ * Within one boot, a jump of the wall clock must not make a message expire. */
 void S13_clocks_that_jump(struct world *w)
 {
     int64_t old = 0;

@@ -22,14 +22,16 @@ void check_attempt(
     struct world *w, struct process *p, struct message *m, uint64_t print);
 /* Checks the result of postbag_find against the transaction's outcome. */
 void check_found(struct world *w, int txn, int is_stored);
-/* Runs the final checks, when no work is left. */
+/* Runs the final checks of an episode, once all messages are sent and all
+ * commands are finished. */
 void check_rest(struct world *w);
 
 /* ---- invariants checked while rows are read ---- */
 
 void S1_no_row_that_nobody_put(
     struct world *w, int64_t seq, const struct message *m);
-/* S1: a transaction stores all of its rows or none. S2: committed rows stay. */
+/* Checks that each transaction stored all of its rows or none (S1), and that
+ * committed rows stay (S2). */
 void S1_S2_transactions(struct world *w);
 void S9_attempts_and_delay(struct world *w, const struct message *m,
     int64_t attempts, char state, int due_is_of_boot, int64_t due_ms,
@@ -44,9 +46,9 @@ void S6_repeated_for_a_reason(struct world *w, const struct message *m);
 void S7_key_in_order(struct world *w, const struct message *m);
 void S8_sent_by_the_owner(
     struct world *w, const struct process *p, const struct message *m);
-/* Each connection attempt waits for a random part of a delay that doubles. So
- * it is very unlikely that more than twelve attempts fit into the first
- * delay. */
+/* Checks that a relay makes at most twelve failed connection attempts within
+ * reconnect_base_ms. Each attempt waits for a random part of a delay that
+ * doubles, so more are very unlikely. */
 void S9_reconnects_back_off(struct world *w, struct wire *wire);
 void S9_not_before_it_is_due(struct world *w, const struct message *m);
 
@@ -70,22 +72,23 @@ void S12_bounds(struct world *w);
 void S13_clocks_that_jump(struct world *w);
 void S14_sqlite(struct world *w);
 void S15_accounting(struct world *w);
-/* Checks at the end that the consumer has every message that was not rightly
- * dropped, although the broker loses some (see backend.h). */
+/* Checks at the end that the back end has received every message that no rule or
+ * operator dropped, although the broker loses some after their PUBACK. */
 void R1_consumer_has_all(struct world *w);
 
 /* ---- rules for a wrong ACL ---- */
 
-/* Checks a message that has just become dead. With max_attempts and the held
- * limits unset, 0x87 kills a message only if the broker has accepted a later
- * one of its topic. */
+/* Checks a message that has just become dead. With max_attempts and held_max_*
+ * unset, "not authorized" may make a message dead only if the broker has accepted
+ * a later message of its topic. */
 void A1_not_dead_of_the_acl(
     struct world *w, const struct message *m, const char *error);
-/* No message is dropped as dead_overflow before the broker accepts one. */
+/* Checks that no message is dropped with the reason dead_overflow, for lack of
+ * disk space, until the broker has accepted at least one message. */
 void A2_nothing_gives_way_in_vain(struct world *w);
-/* These return the index of a message that must still be sent, or -1. A3
- * applies while the ACL is wrong and those options are unset. A4 applies once
- * the ACL is right. */
+/* Each returns the index of a message that still waits, or -1. A3 looks for one
+ * on an allowed topic, while the ACL is wrong and max_attempts and held_max_* are
+ * unset. A4 looks for one that was denied, once the ACL is corrected. */
 int A3_allowed_one_that_waits(const struct world *w);
 int A4_denied_one_that_waits(const struct world *w);
 

@@ -27,8 +27,8 @@ static int was_later_one_accepted(
     return 0;
 }
 
-/* The message must not die as a suspect either, if the broker denies it by
- * closing the connection. */
+/* Checks that the ACL alone has not made m dead. That includes death as a
+ * suspect, when the broker denies m by closing the connection. */
 void A1_not_dead_of_the_acl(
     struct world *w, const struct message *m, const char *error)
 {
@@ -48,7 +48,8 @@ void A2_nothing_gives_way_in_vain(struct world *w)
             w->seen.lost_overflow);
 }
 
-/* A message waits if it is held or above its lane's cursor, and is not dead. */
+/* Returns 1 if m must still be sent: it is held or above its lane's cursor, and
+ * is not dead. */
 static int waits(const struct world *w, const struct message *m)
 {
     if (!book_stands(w, m) || m->state == 'd')
@@ -69,8 +70,10 @@ static int waits_behind_denied(const struct world *w, const struct message *m)
     return 0;
 }
 
-/* A known limit: if each message has a topic of its own, and each denial costs
- * a connection, then each denied message costs one. */
+/* Returns 1 if each message has its own topic and each denial ends the
+ * connection. The relay then needs a reconnect for each denied message, so the
+ * test does not require the allowed messages to arrive in time. This is a known
+ * limit. */
 static int are_denials_too_dear(const struct world *w)
 {
     return w->p.topics == 0 && w->acl.manner != ACL_REFUSES;

@@ -22,8 +22,8 @@ void S5_same_bytes(struct world *w, const struct message *m, uint64_t print)
             number_of(w, m));
 }
 
-/* A message is sent again only if there has been a reason since its last
- * send. */
+/* Checks that m is sent again only if something since its last send allows it,
+ * such as a refusal, a lost connection, a crash or a takeover. */
 void S6_repeated_for_a_reason(struct world *w, const struct message *m)
 {
     if (m->last_process >= 0 && !m->may_repeat &&
@@ -47,8 +47,9 @@ static int lets_go(struct world *w, struct message *m)
     return 1;
 }
 
-/* m need not wait for `older` if both are in one batch, or if m is pipelined
- * behind it on the same connection and topic. */
+/* Returns 1 if m may be sent before the PUBACK of `older`, which has the same
+ * key. Both must be in one batch, or be pipelined on the same connection and
+ * topic. */
 static int may_follow(
     struct world *w, const struct message *older, const struct message *m)
 {
@@ -79,9 +80,10 @@ void S7_key_in_order(struct world *w, const struct message *m)
     }
 }
 
-/* Messages that were dead, or that can expire or be coalesced, are exempt. A
- * relay may drop one and crash before it has saved that, so it is sent
- * later. */
+/* Checks that the messages of each key first reached the broker in seq order. A
+ * message that was dead may be late. So may one that can expire or be coalesced:
+ * a relay may drop it and crash before saving that, and the next relay sends
+ * it. */
 void S7_first_deliveries_ascend(struct world *w)
 {
     struct book *b = &w->book;
@@ -129,8 +131,9 @@ void S9_not_before_it_is_due(struct world *w, const struct message *m)
     if (m->state == 0)
         return;
     state = look_state(w, m->seq, &due_ms, &is_of_boot);
-    /* A message that may crash the process is postponed or marked dead before
-     * it is sent. So the previous read must show the same state. */
+    /* Before it sends a message that may crash the process, the relay postpones
+     * it or marks it dead. So a send is wrong only if the previous read of the
+     * database already showed that state. */
     if ((state == 'b' || state == 'd') && m->state == state)
         broken(w, "S9_not_before_it_is_due", "m%d is sent, and is %s",
             number_of(w, m), state == 'b' ? "behind" : "dead");
@@ -147,12 +150,15 @@ void check_attempt(
     if (!book_stands(w, m))
         broken(w, "S1_atomicity", "m%d is sent, and was not committed",
             number_of(w, m));
-    if (!m->is_reply) { /* a reply gets a new seq each time it is put */
+    /* Replies are exempt, because each put of a reply has a new seq. */
+    if (!m->is_reply) {
         S5_same_bytes(w, m, print);
         S6_repeated_for_a_reason(w, m);
         S9_not_before_it_is_due(w, m);
     }
-    if (m->denials == 0) /* the order is not guaranteed after a loss */
+    /* Skip the order check if a receipt has reported m as missing, because its
+     * resend comes after later messages. */
+    if (m->denials == 0)
         S7_key_in_order(w, m);
     S8_sent_by_the_owner(w, p, m);
     m->last_process = p->index;
@@ -165,8 +171,9 @@ static int is_like(const char *text, const char *beginning)
     return strncmp(text, beginning, strlen(beginning)) == 0;
 }
 
-/* The attempts must not decrease since the previous read, unless a power cut
- * has undone some. */
+/* Checks a held row. Its attempts must not exceed the broker's refusals, and must
+ * not decrease, unless a power cut has undone some. Its retry must be due within
+ * retry_cap_ms. */
 void S9_attempts_and_delay(struct world *w, const struct message *m,
     int64_t attempts, char state, int due_is_of_boot, int64_t due_ms,
     const char *error)
@@ -221,9 +228,11 @@ static int is_a_reason(const struct world *w, const struct message *m,
     if (is_like(error, "refused:"))
         return attempts >= (int64_t)most && m->refused >= most;
     if (is_like(error, "the relay died with it in flight: 5 times"))
-        /* Two of the crashes may be due to other messages in flight with it. */
+        /* Of the five crashes, two may have been caused by other messages that
+         * were in flight. So m itself needs three, and then max_attempts more. */
         return m->deaths >= 3 + most;
-    /* Three disconnects make it a suspect, and a fourth confirms that. */
+    /* Three disconnects make a message a suspect, and it can become dead only
+     * after a fourth. */
     return (is_like(error, "the link died while it alone was in flight") ||
                is_like(error, "the link ended with quota exceeded") ||
                is_like(error, "no PUBACK came for it")) &&
@@ -239,8 +248,9 @@ void S10_dead_for_a_reason(struct world *w, const struct message *m, char state,
         broken(w, "S10_dead_for_a_reason",
             "m%d is dead after %" PRId64 " attempts: %s", number_of(w, m),
             attempts, error);
-    /* The refusal that parks a message counts as an attempt, but never kills
-     * it. */
+    /* A message must be dead after max_attempts refusals. If it waits for a
+     * forbidden topic (is_parked), its last refusal cannot make it dead, so
+     * subtract that one. */
     if (state == 'r' && is_like(error, "refused:") &&
         attempts - m->is_parked >= max_attempts(w))
         broken(w, "S10_dead_for_a_reason",

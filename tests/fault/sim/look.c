@@ -43,7 +43,8 @@ void look_close(struct world *w)
     w->seen.version = -1;
 }
 
-/* Returns 0 if the tables cannot be read yet. */
+/* Opens the connection that the checks read from, unless it is open. Returns 0 if
+ * the tables cannot be read yet. */
 static int look_open(struct world *w)
 {
     struct look *l = &w->seen;
@@ -156,8 +157,8 @@ static void clear_held(struct world *w)
     }
 }
 
-/* A reply that was put more than once has several rows. Only the last is
- * checked. */
+/* Checks one row of outbox_held, and copies its state to m. A reply that was put
+ * more than once has several rows, and the caller passes only the last. */
 static void read_held_row(struct world *w, sqlite3_stmt *s, struct message *m)
 {
     char state = text(s, 1)[0];
@@ -347,7 +348,8 @@ char look_state(
 
     *due_ms = 0;
     *due_is_of_boot = 0;
-    if (!look_open(w)) /* stopping a process closes the observer's connection */
+    /* Reopen the connection if process_stop has closed it. */
+    if (!look_open(w))
         return 0;
     sqlite3_stmt *s = w->seen.statements[LOOK_HELD_ROW];
     (void)sqlite3_bind_int64(s, 1, seq);
@@ -365,7 +367,8 @@ int64_t look_epoch(struct world *w)
     int64_t epoch = w->seen.epoch;
 
     if (w->seen.db == NULL || sqlite3_step(s) != SQLITE_ROW)
-        /* while the database is unreadable, no relay takes over */
+        /* No relay can take over while the database is unreadable, so the last
+         * known epoch is still right. */
         return epoch;
     epoch = number(s, 0);
     (void)sqlite3_reset(s);

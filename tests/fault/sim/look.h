@@ -40,7 +40,7 @@ struct look {
     int64_t version;
     int is_fresh;   /* the last look_again reread the tables */
     int has_moved;  /* there was a commit since the previous look_again */
-    int first_told; /* the first transaction to check */
+    int first_told; /* index of the first transaction to check */
     uint8_t boot;   /* the boot of the last completed read */
     int64_t newest;
     struct lane_seen lanes[4];
@@ -52,7 +52,8 @@ struct look {
     int64_t held_settled; /* held or dead rows that the cursor has passed */
     int64_t lost_ttl, lost_limit, lost_coalesced, lost_other, lost;
     int64_t lost_overflow; /* the part of lost_other that is dead_overflow */
-    /* the log's first seq; its rows above the cursors */
+    /* `oldest` is the first seq in the outbox. `waiting` counts the rows above
+     * their lane's cursor. */
     int64_t oldest, waiting;
     int64_t inbox_open, inbox_done, inbox_dead;
 };

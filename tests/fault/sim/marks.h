@@ -53,8 +53,8 @@
     X(HANDLER_REJECTS, 200, "a handler rejects a command") \
     X(NESTED, 50, "another process runs while one is in the middle of a step")
 
-/* This fault can occur at each step, but only in episodes that enable it. It
- * must be the last fault. */
+/* WRONG_ACL can occur at each step, but only in episodes that enable it. It must
+ * be the last fault, because loops over the other faults stop at it. */
 #define SIM_FAULT_OF_THE_ACL(X) X(WRONG_ACL, 2, "the broker's ACL is wrong")
 
 #define SIM_FAULTS(X) \

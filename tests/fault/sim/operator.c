@@ -20,8 +20,8 @@ static struct postbag_admin *sit_down(struct world *w)
     return postbag_admin_open(&admin, &c, NULL) == POSTBAG_OK ? admin : NULL;
 }
 
-/* A requeued message starts afresh. Later messages of its key may already have
- * been sent. */
+/* Resets the model's record of a message that an operator has requeued. Later
+ * messages of its key may already have been sent. */
 static void note_requeued(struct message *m)
 {
     m->state = 0;

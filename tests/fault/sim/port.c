@@ -60,7 +60,8 @@ static int wake_new(void *ctx, struct postbag_wake **out)
 
     *out = calloc(1, sizeof(**out));
     if (*out != NULL && p->wake == NULL)
-        p->wake = *out; /* the engine's is made first */
+        /* The first wake object that a process creates is its engine's. */
+        p->wake = *out;
     return *out == NULL ? POSTBAG_ENOMEM : POSTBAG_OK;
 }
 
@@ -94,7 +95,8 @@ static void wake(void *ctx, struct postbag_wake *wake)
     ring(ctx, wake, POSTBAG_WOKEN);
 }
 
-/* Waiting inside a call advances the simulated clock. */
+/* Does not block. Unless a wake-up is pending, it advances the simulated clock to
+ * until_us. */
 static unsigned wait(void *ctx, struct postbag_wake *wake, int64_t until_us)
 {
     struct world *w = world_of(ctx);

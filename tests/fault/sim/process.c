@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See process.h: how a process begins, runs and ends. */
+/* Starts, runs and ends the simulated processes. See process.h. */
 #include "process.h"
 
 #include <sqlite3.h>
@@ -43,8 +43,9 @@ void process_leave(struct world *w, struct process *before)
 
 /* ---- crashes ---- */
 
-/* The process may not have saved the PUBACKs that it received. So its crash
- * also counts against those messages, as if they were still in flight. */
+/* Counts a crash of p against each message whose last PUBACK p received. p may
+ * not have saved those PUBACKs, so the next relay sees the messages as in
+ * flight. */
 static void forget_answers(const struct process *p)
 {
     struct book *book = &p->world->book;
@@ -106,8 +107,8 @@ static void plan_death(struct world *w, struct process *p)
     static const enum memdisk_call calls[] = {
         MEMDISK_ANY, MEMDISK_WRITE, MEMDISK_SYNC, MEMDISK_LOCK};
     enum memdisk_call call = calls[luck_below(&w->luck, 4)];
-    /* A step makes few or many disk calls, so the range from which nth is drawn
-     * is a random power of two. */
+    /* The fault hits the nth disk call. A step may make few calls or many, so the
+     * upper limit of nth is itself a random power of two. */
     uint32_t spread = call == MEMDISK_SYNC ? 2 : 8;
     uint64_t nth = 1 + luck_below(&w->luck, 1u << luck_below(&w->luck, spread));
 
@@ -199,7 +200,8 @@ static int open_db(struct process *p)
 static void log_line(void *ctx, const struct postbag_log_line *line)
 {
     struct process *p = ctx;
-    /* The path of the simulated disk differs between two runs of a seed. */
+    /* Cut the line before the database's path. That path differs between two runs
+     * of a seed, whose traces must be equal. */
     const char *path = strstr(line->text, ": /disk");
     size_t len =
         path == NULL ? strlen(line->text) : (size_t)(path - line->text);
@@ -352,7 +354,8 @@ void process_stop(struct process *p)
     struct process *before = process_enter(p);
     int err;
 
-    /* so that the observer is not the last to close the database */
+    /* Close the checks' own connection first. If it were the last one to close,
+     * it would checkpoint the WAL. */
     look_close(w);
     firmware_forget(p);
     err = p->bag == NULL ? POSTBAG_OK : postbag_stop(p->bag, 300);

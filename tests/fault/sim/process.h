@@ -19,7 +19,7 @@ struct sqlite3;
 
 /* The state of the firmware's current transaction. */
 struct firmware {
-    int txn; /* -1: none is open */
+    int txn; /* the open transaction's index, or -1 */
     int is_plain;
     int savepoint; /* the message count at the savepoint, or -1 */
     int retry;     /* the transaction whose outcome is unknown, or -1 */
@@ -30,10 +30,11 @@ struct firmware {
 struct process {
     struct world *world;
     int index;
-    unsigned number; /* its id for the disk, which is new at each start */
+    /* Its process id on the simulated disk. Each start gets a new one. */
+    unsigned number;
     int is_alive;
     int is_dying;      /* killed within a call that has not returned yet */
-    int64_t thaws_us;  /* paused until this time; 0: running */
+    int64_t thaws_us;  /* it is paused until this time; 0 if not paused */
     int64_t starts_us; /* when it is started again */
     int64_t next_us;   /* when the relay must be stepped next */
     int64_t work_us;   /* when the handlers must run next */
@@ -48,18 +49,20 @@ struct process {
     struct firmware firmware;
 };
 
-/* Fills p->port; see port.c. */
+/* Fills p->port with the simulated clocks, locks and files of port.c. */
 void port_init(struct process *p);
 void port_changed(struct world *w, struct process *by);
 void port_forget(struct process *p);
 /* Returns 1 if p holds a lock file whose path ends with `end`. */
 int port_has_lock(const struct process *p, const char *end);
 
-/* A disk fault can make the start fail. It is then retried later. */
+/* Starts the process. If a disk fault makes the start fail, it is retried
+ * later. */
 void process_start(struct process *p);
 void process_step(struct process *p);
 void process_work(struct process *p);
-/* Kills all processes. If a call is running, the reboot follows its return. */
+/* Cuts the power, which kills all processes. If a call into a process is running,
+ * the simulated reboot happens when that call returns. */
 void process_cut_power(struct world *w);
 /* Shuts the process down cleanly. */
 void process_stop(struct process *p);

@@ -63,7 +63,8 @@ static void follow_coverage(struct radio *r, struct fake_transport *t)
         fake_lose(t, POSTBAG_ELINK, 0);
 }
 
-/* These two return the time of their next event. */
+/* handshake() and transfer() advance the connection, and return the time of its
+ * next event in ms. */
 static int64_t handshake(struct radio *r, struct fake_transport *t)
 {
     if (r->connects != t->connects) {

@@ -16,7 +16,8 @@
 /* What an outage does to the connection. */
 enum outage {
     OUTAGE_SILENT,
-    OUTAGE_BEHIND_PROXY, /* silent, and a proxy has taken all bytes */
+    /* Like OUTAGE_SILENT, but a proxy has acknowledged all bytes sent. */
+    OUTAGE_BEHIND_PROXY,
     OUTAGE_RESET_AT_START,
     OUTAGE_RESET_AT_END, /* a NAT has forgotten the connection */
     OUTAGES
@@ -29,10 +30,14 @@ struct radio {
     /* Set these before radio_start. */
     int64_t rate; /* bytes per second */
     int64_t rtt_ms;
-    int64_t up_ms, down_ms; /* each varies by a quarter; 0: no outages */
+    /* The length of each period with and without coverage. Each varies by a
+     * quarter. With down_ms 0 there are no outages. */
+    int64_t up_ms, down_ms;
     enum outage outage;
-    uint64_t buffer_bytes; /* taken before the hang-up on "oversize" */
-    int has_nagle;         /* the broker sends PUBACKs once per round trip */
+    /* The bytes of an "oversize" message that the broker's kernel acknowledges
+     * before the broker hangs up. */
+    uint64_t buffer_bytes;
+    int has_nagle; /* the broker sends PUBACKs once per round trip */
 
     int64_t acked_bytes;
 
@@ -40,15 +45,17 @@ struct radio {
     int is_down, is_cut;
     unsigned connects;
     int64_t change_ms, connack_ms, free_us;
-    size_t next; /* the oldest send without a result */
+    size_t next; /* index of the oldest packet without a result */
     struct {
-        int64_t first_ms, last_ms; /* when the answer to that byte arrives */
+        /* When the acknowledgements of the packet's first and last byte
+         * arrive. */
+        int64_t first_ms, last_ms;
         int64_t bytes;
     } packets[FAKE_SENDS];
 };
 
 struct radio *radio_new(uint64_t seed);
-/* Returns when the relay is connected. */
+/* Opens the relay, and runs it until it is connected. */
 void radio_start(struct radio *r);
 void radio_run(struct radio *r, int64_t ms);
 int64_t radio_now_ms(const struct radio *r);

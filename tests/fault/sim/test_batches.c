@@ -4,7 +4,8 @@
 
 #include "trials.h"
 
-/* Backlogs of few topics and keys, so that messages travel together. */
+/* Sets up large backlogs on few topics, so that several messages of a topic are
+ * in flight together. */
 static void tune_backlogs(struct params *p, struct luck *l)
 {
     p->topics = 1 + luck_below(l, 3);

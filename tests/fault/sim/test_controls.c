@@ -37,7 +37,7 @@ static void tune_swap(struct params *p, struct luck *l)
     p->spoil = swap_two;
 }
 
-PLAIN_CASE(test_swapped_messages_are_noticed)
+PLAIN_CASE(test_check_detects_two_messages_of_a_key_in_the_wrong_order)
 {
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T10_sim",
@@ -57,7 +57,7 @@ static void tune_no_barrier(struct params *p, struct luck *l)
     p->rates[POWER_CUT] = 20;
 }
 
-PLAIN_CASE(test_normal_writer_without_sync_sends_undone_messages)
+PLAIN_CASE(test_relay_that_skips_its_sync_sends_messages_a_power_cut_undoes)
 {
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T2_sim",
@@ -102,7 +102,7 @@ static void tune_double(struct params *p, struct luck *l)
     p->spoil = double_effect;
 }
 
-PLAIN_CASE(test_second_effect_is_noticed)
+PLAIN_CASE(test_check_detects_a_command_that_takes_effect_twice)
 {
     trials_must_break(&(struct trials){.test = __func__,
                           .row = "T5_sim",

@@ -13,7 +13,7 @@
 
 static struct tally all;
 
-PLAIN_CASE(test_regression_seeds_keep_all_rules)
+PLAIN_CASE(test_invariants_hold_for_the_seeds_that_once_found_bugs)
 {
     FILE *seeds = fopen(SIM_SEEDS, "r");
     uint64_t count = 0;
@@ -53,7 +53,7 @@ static void tune_batch_wait(struct params *p, struct luck *l)
         p->config.receipt_topic = BACKEND_TOPIC;
 }
 
-PLAIN_CASE(test_waiting_for_batches_keeps_all_rules)
+PLAIN_CASE(test_invariants_hold_when_messages_wait_for_a_fuller_batch)
 {
     (void)trials_run(&(struct trials){.test = __func__,
         .tune = tune_batch_wait,
@@ -62,15 +62,15 @@ PLAIN_CASE(test_waiting_for_batches_keeps_all_rules)
         .marks = {BATCHED, MARKS}});
 }
 
-/* The backlogs are longer than the sender's look-ahead, and other faults are
- * rarer. */
+/* Sets up a wrong ACL, with backlogs that are longer than the part of the outbox
+ * that the relay reads ahead. The other faults become rarer. */
 static void tune_acl(struct params *p, struct luck *l)
 {
     episode_tune_acl(p, l);
     for (int i = 0; i < WRONG_ACL; i++)
         p->rates[i] = luck_hits(l, 700) ? 0 : p->rates[i];
     if (luck_hits(l, 500))
-        p->rates[WRONG_ACL] = 0; /* it stays wrong */
+        p->rates[WRONG_ACL] = 0; /* the ACL is not corrected midway */
     p->starts_denied = 1;
     p->max_commands = 10;
     p->batch = 40;
@@ -82,7 +82,8 @@ static void tune_acl(struct params *p, struct luck *l)
         p->config.key_order = "pipelined";
 }
 
-/* Held messages exceed their share of the disk. */
+/* Sets up a wrong ACL and a nearly full disk, so that the held messages exceed
+ * the disk space allowed for them. */
 static void tune_tight_disk(struct params *p, struct luck *l)
 {
     tune_acl(p, l);
@@ -112,12 +113,12 @@ static void run_acl(
         t.count[DENIED_BY_DISCONNECT], t.count[GAVE_WAY]);
 }
 
-PLAIN_CASE(test_wrong_acl_keeps_all_rules)
+PLAIN_CASE(test_invariants_hold_when_the_acl_denies_topics)
 {
     run_acl(__func__, tune_acl, 600001, 5);
 }
 
-PLAIN_CASE(test_tight_disk_keeps_all_rules)
+PLAIN_CASE(test_invariants_hold_when_held_messages_nearly_fill_the_disk)
 {
     run_acl(__func__, tune_tight_disk, 700012, 3);
 }
@@ -126,14 +127,16 @@ static int missing(uint64_t least)
 {
     int count = 0;
 
-    for (int i = 0; i <= QUIET; i++) /* test_batches.c has the rest */
+    /* The events after QUIET need batches or a wrong ACL, which other tests
+     * cover. */
+    for (int i = 0; i <= QUIET; i++)
         count += all.count[i] < least;
     return count;
 }
 
-/* D4: every fault and outcome must have occurred. Extra episodes run if a rare
- * one is missing. */
-PLAIN_CASE(test_every_fault_and_outcome_occurred)
+/* Every fault and outcome must have occurred, or its handling is untested. Extra
+ * episodes run if a rare one is missing. */
+PLAIN_CASE(test_simulation_has_produced_every_kind_of_fault_and_outcome)
 {
     uint64_t least = getenv("POSTBAG_PROVE") != NULL ? 20 : 1;
     uint64_t most = all.episodes * 4;

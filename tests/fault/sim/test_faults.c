@@ -77,7 +77,7 @@ static void tune_T3(struct params *p, struct luck *l)
     more(p, NESTED, 100);
 }
 
-PLAIN_CASE(test_T3_two_relays_have_one_owner)
+PLAIN_CASE(test_T3_only_one_of_several_relays_holds_the_lease)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "T3_sim",
@@ -97,7 +97,7 @@ static void tune_T4(struct params *p, struct luck *l)
     more(p, ACK_LOST, 50);
 }
 
-PLAIN_CASE(test_T4_crash_after_publish_sends_the_same_again)
+PLAIN_CASE(test_T4_message_is_resent_unchanged_after_a_crash)
 {
     struct tally t;
 
@@ -122,7 +122,7 @@ static void tune_T5(struct params *p, struct luck *l)
     more(p, NESTED, 100);
 }
 
-PLAIN_CASE(test_T5_concurrent_duplicates_have_one_effect)
+PLAIN_CASE(test_T5_command_that_is_delivered_repeatedly_has_one_effect)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "T5_sim",
@@ -144,7 +144,7 @@ static void tune_T6(struct params *p, struct luck *l)
     more(p, HANDLER_RETRIES, 200);
 }
 
-PLAIN_CASE(test_T6_crash_before_the_ack_repeats_no_effect)
+PLAIN_CASE(test_T6_crash_before_the_puback_does_not_run_a_command_twice)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "T6_sim",
@@ -185,7 +185,7 @@ static void tune_T8(struct params *p, struct luck *l)
     more(p, POISON, 30);
 }
 
-PLAIN_CASE(test_T8_poison_becomes_a_dead_letter)
+PLAIN_CASE(test_T8_undeliverable_message_becomes_dead)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "T8_sim",
@@ -270,12 +270,13 @@ static void tune_no_fault(struct params *p, struct luck *l)
     (void)l;
     nothing(p);
     p->processes = 1;
-    /* A single connection would be closed when a command arrives while the
-     * firmware holds the write lock. */
+    /* Use separate connections for messages and commands. A shared one is closed
+     * if a command arrives while the firmware holds the write lock, which causes
+     * duplicates. */
     p->has_two_connections = 1;
 }
 
-PLAIN_CASE(test_relay_gives_the_broker_one_event_per_id)
+PLAIN_CASE(test_each_message_is_sent_exactly_once_without_faults)
 {
     struct tally t;
 
@@ -296,8 +297,9 @@ static void tune_publish_and_crash(struct params *p, struct luck *l)
     more(p, KILL_AT_PUBLISH, 200);
 }
 
-/* A subscriber that ignores known ids sees each message exactly once. */
-PLAIN_CASE(test_crash_after_publish_has_no_second_effect)
+/* The crashes cause duplicates, but a subscriber that ignores known ids sees each
+ * message exactly once. */
+PLAIN_CASE(test_crash_after_publish_repeats_messages_with_the_same_ids)
 {
     struct tally t;
 
@@ -349,7 +351,7 @@ static void tune_command_keys(struct params *p, struct luck *l)
     more(p, HANDLER_RETRIES, 300);
 }
 
-PLAIN_CASE(test_commands_of_a_key_wait_behind_a_retry)
+PLAIN_CASE(test_command_waits_while_an_older_one_of_its_key_is_retried)
 {
     trials_run(&(struct trials){.test = __func__,
         .row = "S_command_keys",

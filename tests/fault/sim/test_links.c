@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The sender on seeded narrow links (radio.h).  POSTBAG_SEED replays one. */
+/* Tests the relay on simulated slow links (radio.h), whose properties come from a
+ * seed. POSTBAG_SEED repeats the run with that seed. */
 #include "unit.h"
 
 #include <stdlib.h>
@@ -20,7 +21,8 @@ static void put(
         (int)count, topic, (int)bytes, strcmp(topic, "alarm") == 0);
 }
 
-/* Each order of magnitude is about as likely. */
+/* Returns a random number from `least` to least * 2^doublings. Each doubling of
+ * the range is equally likely. */
 static int64_t draw(struct radio *r, int64_t least, uint32_t doublings)
 {
     least <<= luck_below(&r->luck, doublings);
@@ -42,13 +44,16 @@ static void alarms_overtake_a_drain(struct radio *r)
     for (int i = 0; i < 15; i++) {
         radio_run(r, luck_between(&r->luck, 3000, 6000));
         put(r, "alarm", 1, 50);
-        radio_run(r, 4000 + r->rtt_ms / 2); /* and its PUBACK */
+        /* Allow 4 s for the alarm to arrive, and half a round trip for its
+         * PUBACK. */
+        radio_run(r, 4000 + r->rtt_ms / 2);
         late += r->bench.r.sender->cursor.lanes[1].count > 0;
     }
-    assert_in_range(late, 0, 7); /* the median */
+    assert_in_range(late, 0, 7); /* so the median alarm is in time */
 }
 
-/* Compares with a window that is always full. */
+/* Drains a backlog of messages with payloads of `bytes`. The throughput must be
+ * at least 90 % of what a relay with an always full window would reach. */
 static void assert_goodput(struct radio *r, int64_t bytes)
 {
     int64_t window = lesser(63, 57344 / (bytes + 4)) * (bytes + 200);
@@ -108,7 +113,8 @@ static void a_moving_transfer_is_not_given_up(struct radio *r)
     for (int i = 0; i < 4; i++)
         put(r, "large", 1, luck_between(&r->luck, 10000, 60000));
     radio_run(r, 20000);
-    r->is_cut = 1; /* a retransmission */
+    /* The link stalls for ten round trips, as in a TCP retransmission. */
+    r->is_cut = 1;
     radio_run(r, 10 * r->rtt_ms);
     r->is_cut = 0;
     radio_run(r, 250000 / r->rate * 1000 + MINUTE_MS);
@@ -140,7 +146,8 @@ static void start_with_outages(struct radio *r, int64_t up_ms)
     radio_start(r);
 }
 
-/* The message is too large for any of the coverage windows. */
+/* The link is never up for long enough to carry the large message. That message
+ * must not become dead, and must be delivered once the outages end. */
 static void outages_kill_no_message(struct radio *r)
 {
     start_with_outages(r, 22000);
@@ -153,7 +160,8 @@ static void outages_kill_no_message(struct radio *r)
     assert_int_equal(r->bench.r.sender->flow.delivered, 41);
 }
 
-/* With this seed a proxy hides four outages, and each ends before the reconnect. */
+/* With this seed, a proxy hides four outages from the relay. Each ends before the
+ * relay reconnects, so it looks as if the large message broke the connection. */
 static void hidden_outages_kill_no_message(struct radio *r)
 {
     r->luck.state = 43;
@@ -165,7 +173,9 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
     start_with_outages(
         r, luck_hits(&r->luck, 500) ? 4 * MINUTE_MS : 999 * MINUTE_MS);
     if (r->outage == OUTAGE_BEHIND_PROXY)
-        r->down_ms = 0; /* a late hang-up would look like a hidden outage */
+        /* Have no outages: behind a proxy, the relay could not tell the broker's
+         * late hang-up from an outage. */
+        r->down_ms = 0;
     put(r, luck_hits(&r->luck, 500) ? "poison" : "oversize", 1,
         draw(r, 200, 8));
     send_readings(r, 120);
@@ -175,8 +185,9 @@ static void a_message_that_makes_the_broker_hang_up_dies(struct radio *r)
         1);
 }
 
-/* The broker's kernel buffers much of the message before the broker reads the
- * header. */
+/* The broker's kernel acknowledges much of the message before the broker reads
+ * its size and hangs up. The message must become dead despite that apparent
+ * progress. */
 static void an_oversized_message_dies_on_a_fast_link(struct radio *r)
 {
     r->rate = 1000000;

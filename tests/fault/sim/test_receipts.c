@@ -16,7 +16,7 @@ static void tune_receipts(struct params *p, struct luck *l)
     static const uint32_t windows[] = {8, 30, 500};
 
     tune_lossy(p, l);
-    p->steps *= 3; /* an exchange takes seconds */
+    p->steps *= 3; /* run longer, because a receipt takes seconds */
     p->config.receipt_topic = BACKEND_TOPIC;
     p->config.receipt_s = 1 + luck_below(l, 5);
     p->config.receipt_window = windows[luck_below(l, 3)];
@@ -47,12 +47,12 @@ static void assert_loss_is_noticed(episode_tune tune)
     assert_non_null(strstr(tally.broken, "R1_consumer_has_all"));
 }
 
-PLAIN_CASE(test_control_without_receipts_loses_messages)
+PLAIN_CASE(test_lossy_broker_loses_messages_without_receipts)
 {
     assert_loss_is_noticed(tune_lossy);
 }
 
-PLAIN_CASE(test_control_with_false_receipts_loses_messages)
+PLAIN_CASE(test_messages_are_lost_if_the_back_end_sends_false_receipts)
 {
     assert_loss_is_noticed(tune_liar);
 }

@@ -19,7 +19,8 @@ static uint64_t times(void)
     return getenv("POSTBAG_FULL") != NULL ? 2 : 1;
 }
 
-/* Negative controls need no extra episodes, except in a proof run. */
+/* Returns the factor for a negative control's number of episodes. Only
+ * POSTBAG_PROVE raises it. */
 static uint64_t times_of_control(void)
 {
     return getenv("POSTBAG_PROVE") != NULL ? times() : 1;

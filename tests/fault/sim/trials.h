@@ -11,11 +11,13 @@
 
 struct trials {
     const char *test; /* the test's name, for the replay command */
-    const char *row;  /* its row in the table of proofs, or NULL */
+    /* Names the result in the report of tests/prove. May be NULL. */
+    const char *row;
     episode_tune tune;
     uint64_t first_seed;
     uint64_t episodes; /* the number of episodes in a default run */
-    /* The events that count as trials. The list ends with MARKS. */
+    /* The events that this test is about. It fails if none of them occurs. The
+     * list ends with MARKS. */
     enum sim_mark marks[5];
 };
 

@@ -106,8 +106,8 @@ static void take_replay(char *event)
         memmove(at, at + strlen(member), strlen(at + strlen(member)) + 1);
 }
 
-/* With receipts, each run of a relay draws a new suffix for the stream id, so
- * the hash omits that suffix. */
+/* Adds a message's `sequence` to the hash `print`. With receipts, each start of a
+ * relay changes the end of the stream id, so the hash omits those digits. */
 static uint64_t mix_sequence(
     const struct world *w, uint64_t print, const char *sequence)
 {
@@ -137,8 +137,9 @@ static uint64_t print_of_event(const struct world *w, uint64_t print,
     return mix_sequence(w, mix_text(print, event), sequence);
 }
 
-/* Hashes a frame, and copies its id to id[VALUE_BYTES]. The hash omits replay,
- * and also time and timequality, which are corrected once the clock is set. */
+/* Hashes a frame, and copies its id to id[VALUE_BYTES]. The hash omits the
+ * attributes that may differ between attempts: `replay`, and also `time` and
+ * `timequality`, which are corrected once the clock is set. */
 static uint64_t print_of(
     const struct world *w, const struct postbag_frame *f, char *id)
 {
@@ -313,7 +314,9 @@ static int unpack(
     return count;
 }
 
-/* A packet is refused, or not answered, if one of its messages is. */
+/* Passes one message of a packet to the broker, and merges its answer into
+ * `flight`. The whole packet is refused, or gets no PUBACK, if any of its
+ * messages is refused or gets none. */
 static int carry(
     struct wire *wire, const struct postbag_frame *f, struct flight *flight)
 {
@@ -413,7 +416,8 @@ static int wire_update_subscriptions(struct postbag_transport *t,
     return wire_subscribe(t, &list[0].filter, count);
 }
 
-/* This sometimes fails, as it does with Paho on a full socket. */
+/* Withholds the current command's PUBACK and returns 1. One call in ten fails, as
+ * it can with Paho when the socket is full. */
 static int wire_withhold_puback(struct postbag_transport *t)
 {
     self(t)->is_withheld = luck_hits(&self(t)->world->luck, 900);
@@ -422,7 +426,8 @@ static int wire_withhold_puback(struct postbag_transport *t)
 
 /* ---- the end of a connection ---- */
 
-/* The loss of a batch is no evidence against any of its messages. */
+/* Records that m was in flight at a crash (is_death) or a disconnect. A
+ * disconnect during a batch does not count against any of its messages. */
 static void note_unanswered(struct message *m, int is_death, int is_batch)
 {
     m->may_repeat = 1;
@@ -449,9 +454,9 @@ static void forget_flights(struct wire *wire, int is_told)
     wire->flight_count = 0;
 }
 
-/* The relay writes a held message's result at once. If the database stays busy
- * until the connection ends, the result is lost and the message may be sent
- * again. */
+/* Allows every held message to be sent again after a disconnect. The relay saves
+ * a held message's result at once, but if the database stays locked until the
+ * connection ends, that result is lost. */
 static void forget_unwritten(struct world *w)
 {
     for (int i = 0; i < w->book.message_count; i++)

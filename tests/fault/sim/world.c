@@ -61,8 +61,8 @@ int64_t world_wall_ms(void *ctx)
     return w->now_us / 1000 + w->wall_offset_ms;
 }
 
-/* Time passes while the power is off. Sometimes the wall clock restarts in
- * 1970, as on a device without a battery. */
+/* Reboots the device after a power cut, up to a minute later. Sometimes the wall
+ * clock restarts in 1970, as on a device without a clock battery. */
 void world_cut(struct world *w)
 {
     w->is_cutting = 0;

@@ -24,27 +24,37 @@ enum { PROCESSES = 3, LOCKS = 16, CONSUMERS = 3 };
 /* The parameters that an episode draws from its seed. */
 struct params {
     unsigned rates[FAULTS];
-    unsigned steps;     /* length of the phase with faults */
+    unsigned steps;     /* the number of steps before the faults stop */
     unsigned processes; /* 1..3, each with a relay */
     unsigned keys, page_size, sector;
-    unsigned topics;                     /* 0: each message has its own */
-    unsigned max_commands, command_rate; /* percent of steps */
-    uint32_t leaps;                      /* one in so many pauses is long */
+    /* The number of topics. With 0, each message has its own topic. */
+    unsigned topics;
+    /* command_rate is the percentage of steps that send a command. */
+    unsigned max_commands, command_rate;
+    /* On average, one in `leaps` advances of the clock may be a long one. */
+    uint32_t leaps;
     int64_t most_messages;
-    uint32_t batch; /* messages put at once, at most */
+    uint32_t batch; /* the most messages that one step puts */
     int has_plain_writers, is_full_writer, has_operator;
     int has_order; /* 0: messages have no keys */
     uint32_t ttl_ms;
-    unsigned coalesces, urgent; /* permille of messages */
-    int has_no_relay;        /* no relay runs until the faults have stopped */
-    int disk_lies;           /* the disk ignores syncs */
-    unsigned mqtt_version;   /* of all connections: 4 is 3.1.1 */
-    unsigned loses;          /* permille, after the PUBACK: backend.h */
-    int consumer_lies;       /* it confirms whatever is asked */
+    /* Of 1000 messages, how many have a coalesce value, and how many are
+     * urgent. */
+    unsigned coalesces, urgent;
+    int has_no_relay;      /* no relay runs until the faults have stopped */
+    int disk_lies;         /* the disk ignores syncs */
+    unsigned mqtt_version; /* 5 is MQTT 5, and 4 is MQTT 3.1.1 */
+    /* Of 1000 packets, how many the broker loses after their PUBACK. */
+    unsigned loses;
+    /* The back end also confirms messages that it has not received. */
+    int consumer_lies;
     int has_two_connections; /* never use single_connection */
     int starts_denied;       /* the ACL is wrong from the start */
-    int64_t tight_bytes;     /* free on a tight disk: acl.h */
-    /* a negative control's change before the last check */
+    /* The free space while the disk is nearly full (acl.is_disk_tight), or 0 if
+     * it never is. */
+    int64_t tight_bytes;
+    /* A negative control sets this function, to falsify the results before the
+     * final check. May be NULL. */
     void (*spoil)(struct world *w);
     struct postbag_config config;
 };
@@ -52,7 +62,7 @@ struct params {
 /* A lock file of the port. */
 struct file_lock {
     char path[96];
-    struct process *owner; /* NULL: free */
+    struct process *owner; /* NULL if no process holds the lock */
 };
 
 struct world {
@@ -60,7 +70,8 @@ struct world {
     struct luck luck;
     struct params p;
 
-    /* Never goes back; the time since boot is counted from boot_us. */
+    /* now_us is the simulated time, which never goes back. boot_us is its value
+     * at the last boot. */
     int64_t now_us, boot_us;
     int64_t wall_offset_ms; /* the wall clock minus the simulated time */
     uint8_t boot;
@@ -71,7 +82,7 @@ struct world {
     unsigned next_number; /* the last process id; each start takes a new one */
     struct process *running;
     int depth;      /* number of calls into processes that have not returned */
-    int is_cutting; /* the power was cut during such a call */
+    int is_cutting; /* the power was cut during a call into a process */
     int is_nested;  /* a process has preempted another */
     int64_t io_heals_us, room_heals_us;
     struct sqlite3 *stranger; /* another program's connection */
@@ -85,11 +96,13 @@ struct world {
     struct process bystander; /* provides the port for admin connections */
     /* the process whose relay ran in this step, or NULL */
     struct process *stepped;
-    struct process *owner; /* of the destination */
+    struct process *owner; /* the process that holds the lease */
     /* the owner's process id when it acquired the lease */
     unsigned owner_number;
-    int was_nested; /* a process was preempted in this step */
-    /* the preempting process, if it took the lease */
+    /* In this step, one process ran in the middle of another's call. */
+    int was_nested;
+    /* The process that took the lease in the middle of another's call, or
+     * NULL. */
     struct process *nested_owner;
     /* Counts crashes, takeovers and other events that justify a resend. */
     uint64_t disruptions;
@@ -98,7 +111,7 @@ struct world {
 
     uint64_t count[MARKS];
     uint64_t steps;
-    uint64_t hash; /* of the trace */
+    uint64_t hash; /* hash of all lines of the trace */
     int is_traced;
     char broken[400]; /* describes the first violated invariant, or is "" */
 };
@@ -114,7 +127,7 @@ void broken(struct world *w, const char *rule, const char *format, ...)
 int strikes(struct world *w, enum sim_mark fault);
 void happened(struct world *w, enum sim_mark what);
 
-/* ms since boot. */
+/* Returns the simulated milliseconds since the last boot. */
 static inline int64_t boot_ms(const struct world *w)
 {
     return (w->now_us - w->boot_us) / 1000;
@@ -123,11 +136,12 @@ static inline int64_t boot_ms(const struct world *w)
 const char *world_db(struct world *w);
 /* Reboots after a power cut has killed all processes. */
 void world_cut(struct world *w);
-/* Another program reads or writes for a while: stranger.c. */
+/* Makes another program open a read or write transaction for a random time. */
 void stranger_begin(struct world *w, enum sim_mark fault);
 void stranger_end(struct world *w); /* ends the transaction if its time is up */
 void stranger_leave(struct world *w); /* ends the transaction at once */
-/* The wall clock as the processes see it, for the disk. */
+/* Returns the simulated wall clock. SQLite reads it through the simulated
+ * disk. */
 int64_t world_wall_ms(void *ctx);
 
 #endif
