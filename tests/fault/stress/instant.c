@@ -42,7 +42,7 @@ static void instant_disconnect(struct postbag_transport *t, unsigned abort)
 
 static void instant_destroy(struct postbag_transport *t)
 {
-    (void)t; /* it is static */
+    (void)t; /* the caller owns the transport's memory */
 }
 
 static const struct postbag_transport_ops instant_ops = {

@@ -11,7 +11,8 @@ struct instant {
     unsigned long sent;
 };
 
-/* The transport's destroy function does nothing, so the caller keeps t. */
+/* Initializes the transport. Its destroy function frees nothing, so the caller
+ * still owns t. */
 void instant_init(struct instant *t);
 
 #endif

@@ -8,7 +8,8 @@
 #include <stdint.h>
 #include <time.h>
 
-/* This is long enough for several commits on the storage that the test uses. */
+/* How long each checkpoint is delayed. It is long enough for several commits on
+ * the storage that the test uses. */
 enum { DELAY_NS = 300 * 1000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -26,7 +27,8 @@ static int64_t now_ns(void)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
-/* A NULL page means the whole file, which only a checkpoint requests here. */
+/* Replaces xUnfetch, and waits for DELAY_NS if `page` is NULL. That stands for
+ * the whole file, which in this test only a checkpoint requests. */
 static int late_unfetch(sqlite3_file *file, sqlite3_int64 offset, void *page)
 {
     int64_t end = now_ns() + DELAY_NS;
@@ -43,7 +45,8 @@ static int open_file(sqlite3_vfs *v, sqlite3_filename name, sqlite3_file *file,
 
     if (rc != SQLITE_OK || !(flags & SQLITE_OPEN_MAIN_DB))
         return rc;
-    /* every database file of the default VFS has the same functions */
+    /* All database files of the default VFS have the same methods, so one
+     * modified copy serves them all. */
     pthread_mutex_lock(&lock);
     if (real_unfetch == NULL) {
         methods = *file->pMethods;

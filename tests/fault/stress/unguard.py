@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Write a checkpointer without its guard, as a control for wal_reset.c.
+"""Writes a copy of checkpointer.c without its guard against SQLite's WAL-reset
+bug. It is the negative control for wal_reset.c.
 
     unguard.py unpinned|unguarded CHECKPOINTER.C OUT.C
 
-unpinned    checkpoints under the write lock, but nothing holds the WAL
-unguarded   checkpoints all the time, without lock and pin
+    unpinned    checkpoints under the write lock, but keeps no read
+                transaction (the "pin") open on the WAL
+    unguarded   checkpoints all the time, without the lock or the pin
 """
 import sys
 

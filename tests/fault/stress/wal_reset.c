@@ -68,10 +68,10 @@ static void fail(const char *format, ...)
 struct writer {
     const char *name; /* also the name of its table */
     const char *pragmas;
-    struct postbag *postbag; /* NULL: plain SQL */
+    struct postbag *postbag; /* the engine, or NULL to put by plain SQL */
     sqlite3 *db;
     struct postbag_writer *handle;
-    int checkpoints; /* number to run after each of its commits */
+    int checkpoints; /* how many checkpoints to run after each commit */
     long commits, puts;
 };
 
@@ -122,7 +122,8 @@ static int add_row(struct writer *w)
     return run_sql(w, sql);
 }
 
-/* A lock timeout is not a failure. The transaction is tried again. */
+/* Commits one message and one row, and returns 1 on success. A lock timeout does
+ * not fail the test, because the caller tries again. */
 static int add_message(struct writer *w)
 {
     struct postbag_message m = {.struct_size = sizeof(m),
@@ -195,7 +196,8 @@ static void stop_on_signal(int number)
     atomic_store(&is_over, 1);
 }
 
-/* Never returns.  This process has not opened a database before the fork. */
+/* Runs the second writer in the forked child, and never returns. SQLite is safe
+ * to use here, because the parent opened no database before the fork. */
 static void be_foreign(struct foreign *f, const char *pragmas, pid_t parent)
 {
     struct writer w = {
@@ -305,9 +307,9 @@ static void let_drain(void)
     sqlite3_close(db);
 }
 
-/* Puts one message and waits until it is settled. By then the relay has set up
- * its guard of the WAL; it cannot protect writers before that. Returns the
- * number of messages put. */
+/* Puts one message and waits until it is settled. By then the relay protects
+ * writers from the WAL-reset bug, which it cannot do earlier. Returns the number
+ * of messages put. */
 static long see_it_at_work(void)
 {
     struct writer w = {.name = "outbox"};
