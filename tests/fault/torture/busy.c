@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Another connection holds a lock during the k-th call of a public function, or
- * during that call and all later ones of the act.
+ * Tests lock contention. Another connection holds a lock during a scenario's k-th
+ * call of a public function, or during that call and all later ones.
  */
 #include "scene.h"
 
@@ -22,8 +22,9 @@ static void leave(void)
     rival = NULL;
 }
 
-/* The rival stays connected, because that is faster, unless the scenario needs
- * exclusive access. */
+/* Runs `sql` on a second connection, `rival`, to take a lock. That connection
+ * stays open for speed, unless the scenario needs exclusive access
+ * (LIFE_ALONE). */
 static void take(const struct torture *t, const char *sql)
 {
     if (has_lock || !stage_exists())
@@ -46,7 +47,9 @@ static void let_go(const struct torture *t)
 
 static void before(struct torture *t)
 {
-    let_go(t); /* NOTE does not run the `after` hook */
+    /* Release the previous lock: a call through the macro NOTE does not run
+     * after(). */
+    let_go(t);
     if (fuse_ask(FUSE_LOCK, LOCK_WRITE))
         take(t, "BEGIN IMMEDIATE");
     if (fuse_ask(FUSE_LOCK, LOCK_READ))

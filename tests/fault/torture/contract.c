@@ -14,7 +14,7 @@ enum { FUNCTIONS = 128, ERRORS = 32, DEPTH = 3 };
 
 struct promise {
     char name[64];
-    char comment[4000]; /* "" if it has none */
+    char comment[4000]; /* the function's comment in its header, or "" */
     int is_admins;
 };
 
@@ -50,7 +50,8 @@ static char *read_header(const char *name)
     return text;
 }
 
-/* The name is the identifier before the first parenthesis. */
+/* Copies the function's name, which is the identifier before the declaration's
+ * first parenthesis. */
 static void take_name(struct promise *p, const char *declaration)
 {
     const char *end = strchr(declaration, '(');
@@ -170,7 +171,8 @@ static int is_of_all_admins(int err)
 
 static int names(const struct promise *p, int err, int depth);
 
-/* Follows references after @return, such as "as postbag_x and postbag_y". */
+/* Returns 1 if p's @return text refers to another function, as in "as postbag_x",
+ * whose comment names err. */
 static int others_name(const struct promise *p, int err, int depth)
 {
     const char *said = strstr(p->comment, "@return");

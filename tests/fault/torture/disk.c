@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Each call of the VFS fails in its turn, with the codes that it may have. */
+/* Makes each call of SQLite's VFS fail in turn, with the error codes that such a
+ * call can return. */
 #include <sqlite3.h>
 
 #include "memdisk.h"

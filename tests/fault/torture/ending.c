@@ -62,17 +62,17 @@ static const struct delivery *find(const struct torture *t, long long seq)
     return NULL;
 }
 
-/* Returns 1 for a message that was already delivered or dead in the furnished
- * database. */
+/* Returns 1 for a message that was already delivered or dead in the prefilled
+ * database (STAGE_FURNISHED) from which the trial started. */
 static int was_settled_before(const struct torture *t, long long seq)
 {
     return t->base == STAGE_FURNISHED && seq <= STAGE_SETTLED &&
            seq != STAGE_HELD;
 }
 
-/* Each message that counts as delivered must have been sent. A row also stays
- * 'published' if only its replay has expired or was replaced, so those rows are
- * skipped. */
+/* Checks that each message that counts as delivered was sent. A delivered row
+ * stays 'published' if it was due to be sent again but expired or was coalesced
+ * first. The query skips such rows. */
 static void compare_rows(struct torture *t)
 {
     sqlite3_stmt *s = NULL;
@@ -98,8 +98,9 @@ static void compare_rows(struct torture *t)
     (void)sqlite3_finalize(s);
 }
 
-/* A message must keep its id, and the first sends of a key must be in seq
- * order. Only a message that the act has sent may be sent twice. */
+/* Checks that each message keeps its id, and that a key's messages are first sent
+ * in seq order. A message may be sent twice only if its first send was during the
+ * scenario (is_in_act), and not by the final relay. */
 static void compare_order(struct torture *t)
 {
     for (size_t i = 0; i < t->sent_count; i++) {

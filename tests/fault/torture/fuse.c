@@ -6,7 +6,7 @@
 #include <string.h>
 
 static struct {
-    const struct blow *blow; /* NULL: not armed */
+    const struct blow *blow; /* the fault to inject, or NULL */
     struct moment_of when;
     uint64_t asked, struck;
 } fuse;
@@ -71,7 +71,7 @@ const struct blow *fuse_blow(void)
     return fuse.blow;
 }
 
-/* xorshift64* */
+/* Returns a random number from 0 to 999 (xorshift64*). */
 static unsigned luck(uint64_t *seed)
 {
     *seed ^= *seed >> 12;

@@ -13,11 +13,11 @@
 enum fuse_group {
     FUSE_SQLITE_MEMORY,
     FUSE_OWN_MEMORY,
-    FUSE_PORT,      /* call: enum sim_call, or FUSE_THREAD_START */
-    FUSE_TRANSPORT, /* call: enum fake_call */
-    FUSE_DISK,      /* call: enum memdisk_call */
-    FUSE_LOCK,      /* call: enum lock_kind */
-    FUSE_STATEMENT  /* code: a Postbag error */
+    FUSE_PORT,      /* blow.call is an enum sim_call, or FUSE_THREAD_START. */
+    FUSE_TRANSPORT, /* blow.call is an enum fake_call */
+    FUSE_DISK,      /* blow.call is an enum memdisk_call */
+    FUSE_LOCK,      /* blow.call is an enum lock_kind */
+    FUSE_STATEMENT  /* blow.code is a Postbag error */
 };
 
 /* A kind of fault: which call fails, and how. */
@@ -25,34 +25,40 @@ struct blow {
     const char *name;
     enum fuse_group group;
     int call;
-    int code;    /* the value that the failing call returns */
-    int expect;  /* the resulting Postbag error; 0: any documented one */
+    int code; /* the value that the failing call returns */
+    /* The error that Postbag must then return. 0 allows any documented error. */
+    int expect;
     int is_half; /* for the disk: the write fails halfway */
 };
 
 /* Selects the calls that fail. With for_good, all calls after the nth fail
  * too. */
 struct moment_of {
-    uint64_t nth; /* 1 is the first call; 0: at random */
+    /* The number of the call that fails, from 1. With 0, random calls fail. */
+    uint64_t nth;
     int for_good;
-    uint64_t seed; /* at random, per_mille of 1000 calls fail */
+    /* With nth 0, this seed selects per_mille of every 1000 calls to fail. */
+    uint64_t seed;
     unsigned per_mille;
 };
 
 /* Hooks for calls that the in-memory disk counts and fails by itself. */
 struct fuse_hooks {
     void (*arm)(const struct blow *blow, const struct moment_of *when);
-    uint64_t (*struck)(void); /* failures since it was armed */
+    /* Returns the number of calls that have failed since arm(). */
+    uint64_t (*struck)(void);
     void (*disarm)(void);
 };
 void fuse_hook(const struct fuse_hooks *hooks);
 
 void fuse_arm(const struct blow *blow, const struct moment_of *when);
-/* Returns the number of calls that failed since it was armed. */
+/* Stops injecting the fault. Returns the number of calls that failed since
+ * fuse_arm. */
 uint64_t fuse_disarm(void);
-/* Returns the number of matching calls since it was armed. */
+/* Returns how many calls of the armed fault's kind were made since fuse_arm. */
 uint64_t fuse_asked(void);
-/* Returns the number of failed calls so far, and stays armed. */
+/* Returns the number of calls that failed since fuse_arm. The fault stays
+ * armed. */
 uint64_t fuse_struck(void);
 /* Returns the code with which this call must fail, or 0 if it may proceed. */
 int fuse_ask(enum fuse_group group, int call);

@@ -48,8 +48,8 @@ const struct life life_init = {.name = "init",
     .act = act_init,
     .check = check_init};
 
-/* Another program has dropped tables. They must be recreated atomically with
- * the record of that in outbox_meta. */
+/* Drops the inbox's tables, as another program might. postbag_admin_init must
+ * recreate them, and record that in outbox_meta in the same transaction. */
 static void set_up_dropped(struct torture *t)
 {
     scene_admin(t);
@@ -194,7 +194,9 @@ static int list(struct torture *t)
         return err;
     EXPECT(t, t->numbers[0] == STAGE_SETTLED + STAGE_WAITING, "%lld messages",
         (long long)t->numbers[0]);
-    /* count_row has called it.  A NOTE there would reset the outer call. */
+    /* Record that count_row has called this public function. It cannot use the
+     * macro NOTE, which would reset the state of the running postbag_admin_list
+     * call. */
     torture_begin(t, "postbag_row_is_unconfirmed");
     return POSTBAG_OK;
 }
@@ -321,8 +323,9 @@ static int note_ledger(
     return 0;
 }
 
-/* verify may report unreadable data as a finding instead of an error. It must
- * not succeed silently without having checked both ledgers. */
+/* postbag_admin_verify may report unreadable data as a finding instead of an
+ * error. If it succeeds without a finding, it must have checked the ledgers of
+ * both destinations. */
 static int verify(struct torture *t)
 {
     const struct postbag_verify v = {.struct_size = sizeof(v),

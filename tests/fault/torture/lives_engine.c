@@ -87,7 +87,8 @@ static int act_relay(struct torture *t)
     return err != POSTBAG_OK ? err : stopped;
 }
 
-/* No more messages count as delivered than have been sent. */
+/* Checks that no more messages count as delivered than were sent. The prefilled
+ * database starts with STAGE_SETTLED - 2 delivered messages. */
 static void check_relay(struct torture *t, int err)
 {
     int64_t acked = scene_get(t, "SELECT sum(delivered) FROM outbox_cursor"
@@ -106,9 +107,9 @@ const struct life life_relay = {.name = "relay",
     .check = check_relay,
     .flags = LIFE_LOCKS};
 
-/* Each added message is larger than all before it, so that buffers must grow.
- * relay_json uses MQTT 3.1.1, where the fake transport cannot identify
- * messages. */
+/* Adds two messages, each larger than all before it, so that the relay's buffers
+ * must grow. A scenario with a `detail` uses MQTT 3.1.1, where the fake transport
+ * cannot identify messages. */
 static void set_up_relay_large(struct torture *t)
 {
     scene_app(t);
@@ -166,7 +167,8 @@ static enum postbag_outcome handle(
         t->numbers[2] = APP_FAILED;
         return POSTBAG_RETRY;
     }
-    /* The commands take turns with the two ways to reply. */
+    /* Even commands reply with postbag_reply_text, and odd ones with
+     * postbag_reply. */
     if (cmd->arrival % 2 == 0) {
         enum postbag_outcome outcome =
             NOTE(t, postbag_reply_text, w, cmd, "ok");
@@ -190,8 +192,9 @@ static enum postbag_outcome slow(void *ctx, const struct postbag_command *cmd)
     return POSTBAG_DONE;
 }
 
-/* After a failure this resumes at the failed call. numbers[3] counts the calls
- * that have succeeded. */
+/* Registers two consumers and their options, in six calls. numbers[3] counts the
+ * calls that have succeeded, so a repeat after a failure resumes at the failed
+ * call. */
 static int subscribe(struct torture *t)
 {
     const struct postbag_version_rules rules = {
@@ -249,7 +252,9 @@ static int arrive(struct torture *t, const char *topic, const char *id)
         return POSTBAG_ELINK;
     err = t->in->up->arrived(t->in->up->ctx, t->in->connect.generation, &f);
     if (err != POSTBAG_OK)
-        fake_lose(t->in, POSTBAG_ELINK, 0); /* as transport.h says */
+        /* A real transport ends the connection when `arrived` returns an
+         * error. */
+        fake_lose(t->in, POSTBAG_ELINK, 0);
     return err;
 }
 
@@ -267,7 +272,8 @@ static int deliver(struct torture *t, const char *topic, const char *id)
 {
     int err = arrive(t, topic, id);
 
-    /* An acknowledged command must eventually be handled exactly once. */
+    /* Record the acknowledged command, as one bit per id and topic.
+     * check_commands expects it to be stored and handled once. */
     if (err == POSTBAG_OK)
         t->numbers[*id == '1' ? 0 : 1] |= topic[4] == 'a' ? 1 : 2;
     return err;

@@ -206,7 +206,8 @@ static int act_put_off(struct torture *t)
     if (err != POSTBAG_OK)
         return err;
     if (t->is_again && cmd.id_len == 1 && *(const char *)cmd.id != '1')
-        return POSTBAG_OK; /* it was postponed despite EIO */
+        /* The first try postponed command 1, although it returned EIO. */
+        return POSTBAG_OK;
     err = CALL(t, postbag_inbox_put_off, t->w, cmd.arrival, how, &is_dead);
     t->is_unknown = err == POSTBAG_EIO;
     if (err == POSTBAG_OK)
@@ -261,7 +262,8 @@ static int act_add(struct torture *t)
         .headers = "{}"};
 
     if (t->is_again && scene_get(t, ADDED) > 0)
-        return POSTBAG_OK; /* it was committed despite EIO */
+        /* The first try committed the rows, although it returned EIO. */
+        return POSTBAG_OK;
     int err = CALL(t, postbag_begin, t->w);
     if (err != POSTBAG_OK)
         return err;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A relay with receipts or batches, behind a broker that acknowledges some
- * messages and then loses them.  Only what reaches the consumer is entered in
- * t->sent, so the ending (ending.h) fails for any message that counts as
- * delivered although the consumer never got it.
+ * Scenarios of a relay with receipts or batches. The broker acknowledges some
+ * messages and then loses them. t->sent records only the messages that reach the
+ * back end. So the final check (ending.h) fails for any message that counts as
+ * delivered although the back end never got it.
  */
 #include "lives.h"
 
@@ -16,11 +16,13 @@
 enum { ROUND_MS = 500, SEQS = 32, TEXT = 16384, STREAM_AND_NONCE = 70 };
 
 struct variant {
-    const char *receipt_topics; /* NULL: no receipts */
+    const char *receipt_topics; /* NULL switches receipts off */
     uint32_t batch_max;
     unsigned mqtt_version;
     int rounds;
-    const char *outcome; /* of the lost messages, if nothing fails */
+    /* A query on what became of the messages. It must return 1 if no fault was
+     * injected. */
+    const char *outcome;
 };
 
 static struct {
@@ -33,7 +35,8 @@ static struct {
 
 /* ---- the broker and the consumer ---------------------------------------- */
 
-/* A mock: the "compressed" payload stands for remote.unpacked. */
+/* A mock of the port's deflate. It saves the input in remote.unpacked, and
+ * returns the single byte 'x' as the compressed payload. */
 static int deflate(
     void *ctx, const void *in, size_t len, void *out, size_t *out_len)
 {
@@ -44,7 +47,8 @@ static int deflate(
     return POSTBAG_OK;
 }
 
-/* The broker loses every copy on topic "never", and the first on "once/...". */
+/* Passes a message from the broker to the back end. With receipts, the broker
+ * loses every copy on the topic "never", and the first copy on "once/...". */
 static void pass_on(struct torture *t, const struct fake_sent *s)
 {
     const struct variant *v = t->life->detail;
@@ -56,7 +60,8 @@ static void pass_on(struct torture *t, const struct fake_sent *s)
         remote.deliver(t, s);
 }
 
-/* Copies a string member of the JSON event; "" if it has none. */
+/* Copies a string member of the JSON event to `out`, or "" if the event lacks
+ * it. */
 static void read_member(char *out, size_t size, const char *event,
     const char *end, const char *name)
 {
@@ -238,9 +243,10 @@ LIFE(batches, set_up_refused, .batch_max = 4, .mqtt_version = 5, .rounds = 4,
     .outcome = "SELECT count(*) = 2 FROM outbox_held WHERE topic = 'once/a'"
                " AND state = 'dead' AND attempts = 1");
 
-/* ---- other options while messages are unconfirmed ----------------------- */
+/* ---- a restart with other options while messages are unconfirmed -------- */
 
-/* A first relay leaves every message unconfirmed. */
+/* Runs a relay with receipts that leaves every message unconfirmed. Then opens a
+ * second relay with the scenario's own receipt options. */
 static void set_up_changed(struct torture *t)
 {
     const struct life *life = t->life;

@@ -24,8 +24,8 @@ static const struct change *of(const struct torture *t)
     return t->life->detail;
 }
 
-/* A commit that returned EIO may have succeeded, so check before repeating
- * it. */
+/* Makes the scenario's change. A commit that returned EIO may have succeeded, so
+ * a second try first checks whether the change is already there. */
 static int act_change(struct torture *t)
 {
     if (t->is_again && of(t)->query != NULL && stage_exists() &&
@@ -151,7 +151,8 @@ CHANGE(discard,
     " (SELECT count(*) FROM outbox_lost WHERE reason = 'discarded')",
     10, 1);
 
-/* This stores the discard request, and then drops the held row. */
+/* postbag_admin_discard_topic has two steps that can fail: it stores the request
+ * to discard, and then drops the held row. */
 static int discard_topic(struct torture *t)
 {
     int64_t count = -1;
@@ -210,7 +211,8 @@ static int archive(struct torture *t)
 CHANGE(archive, "SELECT archived FROM outbox_dest WHERE name = 'main'", 0,
     STAGE_SETTLED);
 
-/* Adds more settled rows than the newest ones that a purge always keeps. */
+/* Adds 700 settled messages. A purge always keeps the newest rows, so with only a
+ * few it would delete nothing. */
 static void set_up_purge(struct torture *t)
 {
     scene_app(t);
@@ -247,7 +249,9 @@ const struct life life_purge = {.name = "purge",
     .set_up = set_up_purge,
     .act = act_change,
     .check = check_purge,
-    .flags = LIFE_NO_END, /* its cursors were moved by hand */
+    /* Skip the final relay and its checks, because the setup has falsified the
+     * cursors. */
+    .flags = LIFE_NO_END,
     .detail = &(const struct change){.make = purge}};
 
 /* With little free space, the purge keeps the WAL small and truncates it
@@ -328,8 +332,9 @@ static int prepare(struct torture *t)
     return CALL(t, postbag_prepare, &c, 1 << 20, 128 << 10, &t->why);
 }
 
-/* The query counts only the rows of the outbox and the inbox. A failed call may
- * leave a temporary table behind, which the next call removes. */
+/* Returns 100 * outbox rows + inbox rows, which must not change. Other tables are
+ * ignored: a failed call may leave a temporary one, which the next call
+ * removes. */
 static const char rows_of_all[] =
     "SELECT (SELECT count(*) FROM outbox) * 100 + (SELECT count(*) FROM inbox)";
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A broker delivers a script of commands in their less common forms, and
- * delivers again what was refused.  Whatever fails, each command that should
- * run has one effect and at most one reply, and the others have none.
+ * Scenarios in which a broker delivers a fixed list of unusual commands, and
+ * redelivers any that the engine refuses. Whichever call fails, each command that
+ * should run has one effect and at most one reply. The other commands have
+ * neither.
  */
 #include "lives.h"
 
@@ -24,13 +25,14 @@ struct request {
 struct script {
     void (*prepare)(struct torture *t); /* sets options, and opens the engine */
     const struct request *requests;
-    const char *effects; /* the topics that run, sorted */
+    /* The sorted topics of the commands that must take effect. */
+    const char *effects;
     int replies;
 };
 
 static struct {
     struct postbag_transport_ops ops;
-    size_t next; /* the first request that is not acknowledged */
+    size_t next; /* index of the first unacknowledged command */
     unsigned qos;
     char echo[40]; /* id of a message to echo back, or "" */
     void (*deliver)(void *ctx, const struct fake_sent *s);
@@ -70,7 +72,9 @@ static int arrive(struct torture *t, const struct postbag_frame *f)
         return POSTBAG_ELINK;
     err = link->up->arrived(link->up->ctx, link->connect.generation, f);
     if (err != POSTBAG_OK)
-        fake_lose(link, POSTBAG_ELINK, 0); /* as transport.h says */
+        /* A real transport ends the connection when `arrived` returns an
+         * error. */
+        fake_lose(link, POSTBAG_ELINK, 0);
     return err;
 }
 
@@ -132,7 +136,8 @@ static enum postbag_outcome handle(
     return err == POSTBAG_OK ? POSTBAG_DONE : POSTBAG_RETRY;
 }
 
-/* numbers[0]: replies to dead commands that the log reports as left out. */
+/* A log callback. It counts in numbers[0] the lines which report that the reply
+ * to a dead command was not put. */
 static void keep_line(void *ctx, const struct postbag_log_line *line)
 {
     struct torture *t = ctx;
@@ -176,7 +181,8 @@ static void keep_first(int *first, int err)
         *first = err;
 }
 
-/* One round for each delivery, until none is left or a call has failed. */
+/* Alternates between running the handlers and the relay, and delivering the next
+ * command. Stops when no command is left or a call has failed. */
 static int act(struct torture *t)
 {
     const struct script *s = t->life->detail;
@@ -224,7 +230,8 @@ static int has_lost_qos0(struct torture *t)
            stats.qos0_lost.count > 0;
 }
 
-/* With faults switched off, everything must complete without a restart. */
+/* Runs the engine on without faults and without a restart. All commands must then
+ * have their effects and replies. */
 static void tear_down(struct torture *t)
 {
     const struct script *s = t->life->detail;
@@ -287,7 +294,8 @@ LIFE(command_forms, 0, .prepare = prepare_forms, .requests = form_requests,
 
 /* ---- replies that a full outbox cannot take ----------------------------- */
 
-/* Bulk is held back for the first 8 s. */
+/* Nearly fills the outbox, and stops the sending of bulk messages for 8 s. So the
+ * replies to commands find the outbox full. */
 static void prepare_full(struct torture *t)
 {
     t->config.max_rows = 8;
@@ -322,7 +330,9 @@ static void prepare_loop(struct torture *t)
 static const struct request loop_requests[] = {
     {.topic = "cmd/loop", .payload = "{\"id\":1}"}, {0}};
 
-/* Each repeated step costs 8, so the output of the third run is over 8. */
+/* The handler's output comes back as a command. An identical repeat counts as 8
+ * steps, and inbox_loop_limit is 8. So the third run's output exceeds the limit,
+ * and the handler runs three times. */
 LIFE(feedback_loop, 0, .prepare = prepare_loop, .requests = loop_requests,
     .effects = "cmd/loop cmd/loop cmd/loop");
 

@@ -53,7 +53,8 @@ static void expect_whole(struct torture *t, struct sqlite3 *db)
     EXPECT(t, rows == MAX_ROWS, "the limit is %lld", (long long)rows);
 }
 
-/* Only an I/O error may make data unreadable. */
+/* Returns 1 if the salvage may leave out data. That is allowed only while an I/O
+ * error is being injected. */
 static int may_lose(const struct torture *t)
 {
     return t->is_disk && !t->is_again;

@@ -29,7 +29,8 @@ static const char newer[] =
     "INSERT INTO outbox(topic, payload, key, coalesce) VALUES"
     " ('up/6', 'i', 'k4', 'e'), ('up/7', 'j', NULL, 'c')";
 
-/* No relay serves the second destination. */
+/* Opens a relay with short retention times and low limits. No relay serves the
+ * second destination, so the detach_after_* options apply to it. */
 static void set_up_upkeep(struct torture *t)
 {
     scene_app(t);
@@ -56,7 +57,8 @@ static int act_upkeep(struct torture *t)
     int err;
     int rest;
 
-    /* After a full disk the purge pauses, and reports that until it resumes. */
+    /* After a full disk, the purge pauses and reports the error until it resumes.
+     * So a second try first waits for that pause to end. */
     if (t->is_again)
         sim_pass_ms(&t->sim, BACKOFF_MS);
     err = scene_run_ms(t, NEWER_MS);
@@ -139,7 +141,9 @@ static int arrive(struct torture *t, const char *key, const char *version)
     (void)snprintf(id, sizeof(id), "%s%s", key, version);
     err = t->in->up->arrived(t->in->up->ctx, t->in->connect.generation, &f);
     if (err != POSTBAG_OK)
-        fake_lose(t->in, POSTBAG_ELINK, 0); /* as transport.h says */
+        /* A real transport ends the connection when `arrived` returns an
+         * error. */
+        fake_lose(t->in, POSTBAG_ELINK, 0);
     return err;
 }
 

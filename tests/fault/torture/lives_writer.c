@@ -70,8 +70,8 @@ static int make_ids(struct torture *t)
     return err;
 }
 
-/* Finds out whether a commit that returned EIO took effect, in the way that
- * postbag_commit documents. */
+/* If an earlier commit returned EIO, this looks up its first message with
+ * postbag_find. Returns 1 if that commit took effect. */
 static int is_settled(struct torture *t, int *err)
 {
     int stored = 0;
@@ -141,8 +141,8 @@ const struct life life_put = {.name = "put",
     .act = act_put,
     .check = check_put};
 
-/* The same puts beside an engine in this process, whose gate the writer
- * shares. */
+/* Opens an engine in the same process as the writer. Both then share a lock, the
+ * "gate", which they take before each write transaction. */
 static void set_up_beside_engine(struct torture *t)
 {
     scene_transports(t, 0);

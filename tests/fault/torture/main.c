@@ -33,10 +33,12 @@ enum { LIVES = 96, MOST_K = 200000, BOTH_UP_TO = 2 };
 static const struct blow *blows;
 static size_t blow_count;
 static uint64_t trials;
-/* Every k up to this one is tried. Beyond it, the steps grow. */
+/* Each call up to this number gets a trial in which it fails. Beyond it, ever
+ * more calls are skipped. */
 static uint64_t all_up_to;
 static int is_small;
-static size_t one_in = 1; /* a scenario gets one in so many faults */
+/* Each scenario is run with only one of every `one_in` kinds of fault. */
+static size_t one_in = 1;
 static struct torture current;
 
 static void report(const struct life *life, const struct blow *blow,
@@ -70,8 +72,9 @@ static int is_each(const struct life *life)
                (life->flags & LIFE_EACH) != 0);
 }
 
-/* In a short run, a scenario gets only some of the faults. The first calls fail
- * both once and permanently, and later calls in only one of these modes. */
+/* Returns 1 if a short run skips this trial. Each scenario gets only some of the
+ * faults. The first calls are made to fail both once and permanently, and later
+ * calls in only one of these modes. */
 static int is_left_out(
     const struct life *life, size_t blow, const struct moment_of *when)
 {

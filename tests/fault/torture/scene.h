@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Fixtures for the scenarios, which are opened while no faults are injected.
- * Their port and transports consult the fuse at each call. */
+ * Their port and transports ask the fault injector (fuse.h) whether each call
+ * fails. */
 #ifndef POSTBAG_TORTURE_SCENE_H
 #define POSTBAG_TORTURE_SCENE_H
 
@@ -13,24 +14,26 @@ enum { FUSE_THREAD_START = SIM_CALLS };
 void scene_begin(struct torture *t, const struct life *life);
 void scene_end(struct torture *t);
 
-/* Returns the observer's connection, or NULL if there is no database. Close it
- * before an act that needs exclusive access. */
+/* Returns a connection for checking the database, or NULL if there is no
+ * database. Close it with scene_shut_eye before a call that needs exclusive
+ * access. */
 struct sqlite3 *scene_eye(struct torture *t);
 void scene_shut_eye(struct torture *t);
-/* Runs a query on that connection. Returns its value, or -1 if there is no
- * row. */
+/* Runs a query on the connection of scene_eye. Returns its value, or -1 if there
+ * is no row. */
 int64_t scene_get(struct torture *t, const char *sql);
 
-/* Returns stage_print of the database, and closes the observer's connection. */
+/* Returns a hash of the database's contents, and closes the connection of
+ * scene_eye. */
 uint64_t scene_print(struct torture *t);
 
-/* For set_up and tear_down. */
+/* A scenario's set_up and tear_down use these to open and close its handles. */
 void scene_app(struct torture *t);    /* opens t->app */
 void scene_writer(struct torture *t); /* opens t->w on t->app */
 void scene_admin(struct torture *t);  /* opens t->a, writable */
 void scene_transports(struct torture *t, int with_inbound);
-void scene_engine(struct torture *t); /* opens t->p on these transports */
-void scene_close(struct torture *t);  /* closes all of them */
+void scene_engine(struct torture *t); /* opens t->p after scene_transports */
+void scene_close(struct torture *t);  /* closes t->app, t->w, t->a and t->p */
 
 /* Runs SQL as the application, subject to injected faults. Returns POSTBAG_OK
  * or APP_FAILED. */

@@ -25,7 +25,8 @@ static int put(struct torture *t)
     return err;
 }
 
-/* The application goes on without its message. */
+/* A deliberate bug: the application commits its state even if the put has
+ * failed. */
 static int ignores_an_error(struct torture *t)
 {
     (void)put(t);
@@ -136,7 +137,7 @@ static int is_noticed(const struct wrong *w, uint64_t nth)
     return struck > 0;
 }
 
-PLAIN_CASE(test_torture_detects_each_faulty_scenario)
+PLAIN_CASE(test_checks_detect_each_scenario_with_a_deliberate_bug)
 {
     for (size_t i = 0; i < sizeof(wrongs) / sizeof(wrongs[0]); i++) {
         uint64_t hits = 0;

@@ -17,8 +17,8 @@ static void *no_realloc(void *block, int size)
     return fuse_ask(FUSE_SQLITE_MEMORY, 0) ? NULL : real.xRealloc(block, size);
 }
 
-/* Lookaside is switched off, so that every allocation reaches these
- * functions. */
+/* Installs the failing allocator in SQLite, and returns 1 on success. Lookaside
+ * is switched off, so that every allocation reaches that allocator. */
 static int take_place(void)
 {
     sqlite3_mem_methods mine;

@@ -20,7 +20,7 @@
 
 static char folder[96];
 static char path[128];
-static struct memdisk *disk; /* NULL: the real file system */
+static struct memdisk *disk; /* NULL if the database is a real file */
 static struct {
     unsigned char *bytes;
     size_t len;
@@ -107,8 +107,9 @@ int64_t stage_get(struct sqlite3 *db, const char *sql)
 
 /* ---- the port's files beside the database ------------------------------- */
 
-/* The in-memory disk holds only SQLite's files. Postbag's own files are
- * redirected to the temporary folder. */
+/* Returns the real path for a lock file or another file of the port. The
+ * in-memory disk holds only SQLite's files, so these go to the temporary
+ * folder. */
 static const char *beside(const char *name)
 {
     static char out[200];
@@ -216,7 +217,8 @@ void stage_set(enum stage_base base)
     demand(fclose(file) == 0, "cannot close the database");
 }
 
-/* The WAL has been checkpointed, so the main file holds everything. */
+/* Saves the in-memory disk's database as the starting state `base`. The WAL has
+ * been checkpointed, so the main file holds everything. */
 static void keep_from_disk(enum stage_base base)
 {
     const unsigned char *all = memdisk_bytes(disk, NAME, &bases[base].len);
@@ -246,7 +248,7 @@ static void keep(enum stage_base base)
     (void)fclose(file);
 }
 
-/* FNV-1a. */
+/* Adds the bytes and their length to the hash `print` (FNV-1a). */
 static uint64_t mix(uint64_t print, const void *bytes, int len)
 {
     const unsigned char *b = bytes;

@@ -24,11 +24,12 @@ enum stage_base {
  * Call it before stage_build. */
 void stage_use_memdisk(void);
 struct memdisk *stage_disk(void);
-/* Creates the folder, and builds the base databases with the library. */
+/* Creates the temporary folder, and builds a database for each enum
+ * stage_base. */
 void stage_build(void);
 /* Removes the folder. */
 void stage_strike(void);
-/* Restores a base database. No connection may be open. */
+/* Resets the database to the starting state `base`. No connection may be open. */
 void stage_set(enum stage_base base);
 const char *stage_path(void);
 /* Returns the path for a second database, which does not exist at first. */
@@ -50,9 +51,9 @@ int64_t stage_get(struct sqlite3 *db, const char *sql);
 /* Initializes a simulated port with its virtual clock. */
 void stage_port(struct sim_port *port);
 
-/* In the furnished database, the first STAGE_SETTLED messages are settled. Of
- * these, seq STAGE_HELD is held and seq STAGE_DEAD is dead. STAGE_WAITING
- * pending messages follow. */
+/* Describes the database STAGE_FURNISHED. Its first STAGE_SETTLED messages are
+ * settled. Of these, seq STAGE_HELD is held and seq STAGE_DEAD is dead.
+ * STAGE_WAITING pending messages follow. */
 enum { STAGE_SETTLED = 7, STAGE_HELD = 6, STAGE_DEAD = 4, STAGE_WAITING = 6 };
 
 #endif

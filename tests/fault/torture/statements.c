@@ -13,7 +13,8 @@
 
 enum { CALLS = 4096 };
 
-/* Hashes of the statements that this act has run, and of the last one. */
+/* `called` has a hash for each distinct statement call of this trial. `last` is
+ * the hash of the previous statement. */
 static uint64_t called[CALLS];
 static size_t called_count;
 static uint64_t last;

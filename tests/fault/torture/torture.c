@@ -59,8 +59,8 @@ static int is_one_of(const char *function, const char *const *list)
     return 0;
 }
 
-/* Returns the fault that holds the function's error details, or NULL if the
- * function provides none. */
+/* Returns the postbag_fault in which this public function describes its error, or
+ * NULL if it has none. */
 static const struct postbag_fault *fault_of(
     const struct torture *t, const char *function)
 {
@@ -105,9 +105,9 @@ static int is_an_answer(int err)
     return err == POSTBAG_ENOTFOUND || err == POSTBAG_EAGAIN;
 }
 
-/* A commit may have taken effect although the WAL index ran out of space or
- * memory. It then returns EIO, with a text that says that the outcome is
- * unknown. */
+/* Returns 1 if the function returned EIO with the text that a commit's outcome is
+ * unknown. That may replace ENOSPC or ENOMEM: if the WAL index runs out of space
+ * or memory, the commit may still have taken effect. */
 static int is_unknown_commit(
     const struct torture *t, const char *function, int err)
 {
@@ -220,8 +220,9 @@ static int acts(struct torture *t, const struct blow *blow,
     return err;
 }
 
-/* The final check depends only on the database's contents and the sent
- * messages, so it runs once for each distinct state. */
+/* Returns 1 if no earlier trial of this scenario ended with the same database
+ * contents and sent messages. The final check depends only on these, so it runs
+ * once for each such state. */
 static int is_new(struct torture *t)
 {
     static const struct life *of;

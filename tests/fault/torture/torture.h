@@ -37,26 +37,27 @@ struct delivery {
     long long seq;
     char id[40];
     char key[40];
-    int is_in_act; /* 0: sent by the final relay (ending.h) */
+    /* 1 if the scenario sent it, and 0 if the relay of the final check did. */
+    int is_in_act;
 };
 
 struct torture {
     struct sim_port sim;
-    struct sqlite3 *app; /* the application's connection; NULL: none */
-    struct sqlite3 *eye; /* the observer's connection, which gets no faults */
+    struct sqlite3 *app; /* the application's connection, or NULL */
+    struct sqlite3 *eye; /* the checks' connection, which gets no faults */
     struct postbag_writer *w;
     struct postbag_admin *a;
     struct postbag *p;
-    struct postbag_config config; /* of p */
+    struct postbag_config config; /* the options of the engine `p` */
     struct fake_transport *out, *in;
     unsigned destroyed; /* number of destroyed transports */
     struct postbag_fault why;
     unsigned log_errors; /* number of log lines that report an error */
     int has_logged_unknown_commit;
-    char log[300]; /* the last such line */
+    char log[300]; /* the last log line that reported an error */
     enum stage_base base;
     int is_ending;
-    int is_again;   /* the act is being repeated after a failure */
+    int is_again;   /* the scenario is being repeated after a failure */
     int is_disk;    /* the injected fault is an I/O error */
     int is_unknown; /* a COMMIT ended with EIO */
     struct postbag_id ids[IDS];
@@ -68,8 +69,8 @@ struct torture {
     char wrong[600]; /* the first failed check, or "" */
 };
 
-/* The result of an act in which the application's own statement failed, and not
- * a Postbag function. */
+/* A scenario returns this if the application's own SQL failed, and not a Postbag
+ * function. */
 enum { APP_FAILED = -1 };
 
 struct life {
@@ -80,7 +81,7 @@ struct life {
     /* Calls functions as a user would, including the cleanup after an error.
      * Returns the first error, or POSTBAG_OK. */
     int (*act)(struct torture *t);
-    /* Checks the state after the act, which returned err. May be NULL. */
+    /* Checks the state after act(), which returned err. May be NULL. */
     void (*check)(struct torture *t, int err);
     void (*tear_down)(struct torture *t); /* may be NULL */
     unsigned flags;
@@ -89,12 +90,15 @@ struct life {
 
 enum life_flag {
     LIFE_NO_END = 1, /* skip the final relay and its checks (ending.h) */
-    LIFE_LOCKS = 2,  /* its handles may still hold locks after the act */
-    LIFE_ALONE = 4,  /* it needs exclusive access to the database */
+    LIFE_LOCKS = 2,  /* the scenario may still hold locks after act() */
+    LIFE_ALONE = 4,  /* the scenario needs exclusive database access */
     LIFE_NO_IDS = 8, /* the sent frames do not identify their messages */
-    LIFE_LONG = 16,  /* short runs include it only for statement faults */
-    LIFE_EACH = 32,  /* even short runs fail each of Postbag's allocations */
-    /* short runs skip its statement faults, which another scenario covers */
+    /* Short runs include the scenario only when they make SQL statements fail. */
+    LIFE_LONG = 16,
+    /* Even short runs make each of Postbag's allocations in the scenario fail. */
+    LIFE_EACH = 32,
+    /* Short runs do not make the scenario's SQL statements fail, because another
+     * scenario runs the same statements. */
     LIFE_SAME = 64
 };
 
@@ -108,10 +112,11 @@ extern const struct life *const torture_lives[];
 #define CALL(t, function, ...) \
     torture_end((t), #function, \
         (torture_begin((t), #function), function(__VA_ARGS__)))
-/* Calls a public function that returns something else, or nothing. */
+/* Calls a public function that returns no error code, and records that the tests
+ * have called it. */
 #define NOTE(t, function, ...) \
     (torture_begin((t), #function), function(__VA_ARGS__))
-/* The same for a function without arguments. */
+/* Like NOTE, for a function without arguments. */
 #define NOTE_BARE(t, function) (torture_begin((t), #function), function())
 
 void torture_begin(struct torture *t, const char *function);
@@ -129,9 +134,10 @@ void torture_wrong(struct torture *t, const char *format, ...) PRINTF_OF(2, 3);
 
 /* ---- The programs ------------------------------------------------------- */
 
-/* Runs the tests and returns the exit code. The caller installs its wrappers
- * first. `names` is a NULL-terminated list of scenarios; an empty list selects
- * all. `row` is the row in the table of proofs. */
+/* Runs the scenarios with each fault in `blows`, and returns the exit code. The
+ * caller first installs its wrappers that make calls fail. `names` is a
+ * NULL-terminated list of scenarios; an empty list selects all. `row` names the
+ * result in the report of tests/prove. */
 int torture_main(
     char **names, const char *row, const struct blow *blows, size_t count);
 
@@ -140,9 +146,9 @@ int torture_main(
 extern void (*torture_before)(struct torture *t);
 extern void (*torture_after)(struct torture *t);
 
-/* Runs one trial of a scenario, and returns the number of calls that failed. A
- * failed check is recorded in t->wrong. If blow is NULL, nothing fails and the
- * fuse records which kinds of calls occur. */
+/* Runs a scenario once with the fault `blow`, and returns the number of calls
+ * that failed. A failed check is recorded in t->wrong. If `blow` is NULL, nothing
+ * fails, and the run records which kinds of calls occur (fuse_learn). */
 uint64_t torture_trial(struct torture *t, const struct life *life,
     const struct blow *blow, const struct moment_of *when);
 /* Returns 1 if a scenario has called the function. */
