@@ -276,7 +276,7 @@ static void settle(void)
 {
     w->brokers[LOCAL].is_unreachable = w->brokers[REMOTE].is_unreachable = 0;
     for (int sends = -1, n = 0; sends != w->sends; n++) {
-        require(n < 20, "no rest; sends:", sends);
+        require(n < 20, "the bridge keeps sending; sends:", sends);
         sends = w->sends;
         run_ms(20000);
     }

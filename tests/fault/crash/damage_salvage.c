@@ -165,7 +165,7 @@ static void deliver_saved(struct case_of *t, const struct postbag_salvaged *s)
     relay_run_ms(&r, 5000);
     if (t->d.spoilt == 0 &&
         r.out->count + count_large_dead(t) < (size_t)s->messages)
-        TRIAL_FAILS(t, "of %lld messages saved %zu left: %s",
+        TRIAL_FAILS(t, "%lld messages were salvaged, but only %zu sent: %s",
             (long long)s->messages, r.out->count, r.log);
     relay_close(&r);
 }

@@ -15,13 +15,13 @@
 static const char *const words[FINDINGS] = {
     [SOUND] = "sound",
     [DAMAGED] = "the database is damaged",
-    [LOST] = "what was promised is lost",
-    [PHANTOM] = "what was sent never happened",
-    [APART] = "what belongs together is not together",
+    [LOST] = "data that had to be durable is lost",
+    [PHANTOM] = "a message was sent, but its commit was undone",
+    [APART] = "only a part of an atomic change is present",
     [RENAMED] = "a message has another id",
     [FORGOTTEN] = "a message is not sent",
     [DISORDER] = "a key's messages are sent in another order",
-    [REPEATED] = "commands that come again do not end in one effect each",
+    [REPEATED] = "redelivered commands do not take effect exactly once",
 };
 
 /* ---- one run of a scenario --------------------------------------------- */

@@ -26,7 +26,7 @@ void S1_no_row_that_nobody_put(
     struct world *w, int64_t seq, const struct message *m)
 {
     if (m == NULL || !book_stands(w, m))
-        broken(w, "S1_atomicity", "row %" PRId64 " is of no transaction", seq);
+        broken(w, "S1_atomicity", "row %" PRId64 " belongs to no commit", seq);
     else if (m->seq != 0 && m->seq != seq && !m->is_reply)
         broken(w, "S1_atomicity",
             "m%d is there twice, seq %" PRId64 " and %" PRId64, number_of(w, m),
@@ -236,7 +236,7 @@ void S8_lease(struct world *w)
         w->disruptions++;
     } else if (now->cursor_print != then->cursor_print && w->owner != p &&
                !w->was_nested && !w->must_look_at_all) {
-        broken(w, "S8_lease", "the cursor was moved by one who is not owner");
+        broken(w, "S8_lease", "a process without the lease moved the cursor");
     }
 }
 

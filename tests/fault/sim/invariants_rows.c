@@ -28,8 +28,8 @@ void S6_repeated_for_a_reason(struct world *w, const struct message *m)
 {
     if (m->last_process >= 0 && !m->may_repeat &&
         m->last_disruption == w->disruptions)
-        broken(w, "S6_repeated_for_a_reason", "m%d is sent again, without one",
-            number_of(w, m));
+        broken(w, "S6_repeated_for_a_reason",
+            "m%d is sent again without a reason", number_of(w, m));
 }
 
 /* Returns 1 if m no longer blocks its key, because it is delivered, is dead or
@@ -207,7 +207,7 @@ void S9_released_stays_released(struct world *w)
 
         if (m->was_released && is_back && book_stands(w, m))
             broken(w, "S9_released_stays_released",
-                "m%d was dead, others of its key went on, and it is back", i);
+                "m%d is no longer dead, but its key had moved on", i);
     }
 }
 

@@ -292,8 +292,7 @@ static void watch_spin(struct process *p, int64_t began_us)
 
     p->spins = p->next_us <= began_us ? p->spins + 1 : 0;
     if (p->spins > 200)
-        broken(w, "S12_bounds", "p%d wants to be called at once, always",
-            p->index);
+        broken(w, "S12_bounds", "p%d is in a busy loop", p->index);
 }
 
 void process_step(struct process *p)

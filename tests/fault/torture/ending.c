@@ -92,8 +92,8 @@ static void compare_rows(struct torture *t)
 
         if (was_settled_before(t, seq))
             continue;
-        EXPECT(t, d != NULL, "message %lld counts as delivered, and never left",
-            seq);
+        EXPECT(t, d != NULL,
+            "message %lld counts as delivered, but was never sent", seq);
     }
     (void)sqlite3_finalize(s);
 }
@@ -110,13 +110,13 @@ static void compare_order(struct torture *t)
         if (first == NULL)
             continue; /* not reached: find returns at least d itself */
         EXPECT(t, strcmp(first->id, d->id) == 0,
-            "message %lld left with two ids", d->seq);
+            "message %lld was sent with two ids", d->seq);
         EXPECT(t, first == d || first->is_in_act,
-            "message %lld left twice at the end", d->seq);
+            "the final relay sent message %lld twice", d->seq);
         for (size_t j = 0; j < i && first == d && d->key[0] != '\0'; j++)
             EXPECT(t,
                 strcmp(t->sent[j].key, d->key) != 0 || t->sent[j].seq < d->seq,
-                "message %lld of key %s left before %lld", t->sent[j].seq,
+                "message %lld of key %s was sent before %lld", t->sent[j].seq,
                 d->key, d->seq);
     }
 }

@@ -92,12 +92,12 @@ static int act_open(struct torture *t)
     scene_admin_config(t, &c);
     c.writable = t->life->detail != NULL;
     err = CALL(t, postbag_admin_open, &t->a, &c, &t->why);
-    EXPECT(t, (err == POSTBAG_OK) == (t->a != NULL), "an admin, and %s",
-        postbag_error_name(err));
+    EXPECT(t, (err == POSTBAG_OK) == (t->a != NULL),
+        "the admin handle contradicts the result %s", postbag_error_name(err));
     if (err != POSTBAG_OK)
         return err;
     EXPECT(t, NOTE(t, postbag_admin_fault, t->a)->code == POSTBAG_OK,
-        "a fault of nothing");
+        "an error is recorded after a successful open");
     NOTE(t, postbag_admin_close, t->a);
     t->a = NULL;
     return POSTBAG_OK;

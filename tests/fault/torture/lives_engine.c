@@ -23,8 +23,8 @@ static int act_open(struct torture *t)
     if (t->is_again)
         scene_transports(t, 1);
     err = CALL(t, postbag_open, &t->p, &t->config, &t->why);
-    EXPECT(t, (err == POSTBAG_OK) == (t->p != NULL), "a handle, and %s",
-        postbag_error_name(err));
+    EXPECT(t, (err == POSTBAG_OK) == (t->p != NULL),
+        "the engine handle contradicts the result %s", postbag_error_name(err));
     EXPECT(t, t->destroyed == (err == POSTBAG_OK ? 0 : 2),
         "%u transports were destroyed after %s", t->destroyed,
         postbag_error_name(err));
@@ -96,7 +96,7 @@ static void check_relay(struct torture *t, int err)
 
     (void)err;
     EXPECT(t, acked <= (int64_t)t->sent_count + STAGE_SETTLED - 2,
-        "%lld count as delivered, %zu have left", (long long)acked,
+        "%lld count as delivered, but %zu were sent", (long long)acked,
         t->sent_count);
 }
 

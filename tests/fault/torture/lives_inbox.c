@@ -86,8 +86,8 @@ static void check_claim(struct torture *t, int err)
         "half done: state %lld, messages %lld, done %lld of %lld",
         (long long)state, (long long)rows, (long long)done, (long long)all);
     if (err == POSTBAG_OK)
-        EXPECT(
-            t, state == 1, "the effect was had %lld times", (long long)state);
+        EXPECT(t, state == 1, "the request took effect %lld times",
+            (long long)state);
     else if (!t->is_unknown && t->numbers[0] == 0)
         EXPECT(t, state == 0, "an effect without a commit");
 }
@@ -223,11 +223,11 @@ static void check_put_off(struct torture *t, int err)
         scene_get(t, "SELECT count(*) FROM inbox WHERE consumer = 'p' AND"
                      " id <> '1' AND attempts > 0");
 
-    EXPECT(t, others == 0, "another command was charged");
+    EXPECT(t, others == 0, "an attempt was counted for another command");
     if (!t->is_unknown)
         EXPECT(t, attempts == (err == POSTBAG_OK), "%lld attempts",
             (long long)attempts);
-    EXPECT(t, attempts <= 1, "charged twice");
+    EXPECT(t, attempts <= 1, "the attempt was counted twice");
 }
 
 const struct life life_put_off = {.name = "put_off",

@@ -47,15 +47,17 @@ static void check_change(struct torture *t, int err)
     }
     now = c->query == NULL ? c->after : scene_get(t, c->query);
     if (err == POSTBAG_OK)
-        EXPECT(t, now == c->after, "done, and there is %lld", (long long)now);
+        EXPECT(t, now == c->after, "success, but the query returns %lld",
+            (long long)now);
     else if (c->in_parts)
         EXPECT(t,
             (now >= c->before && now <= c->after) ||
                 (now <= c->before && now >= c->after),
-            "there is %lld", (long long)now);
+            "the query returns %lld", (long long)now);
     else
         EXPECT(t, now == c->before || (err == POSTBAG_EIO && now == c->after),
-            "%s, and there is %lld", postbag_error_name(err), (long long)now);
+            "%s, but the query returns %lld", postbag_error_name(err),
+            (long long)now);
 }
 
 #define CHANGE(what, sql, was, is) \
@@ -230,7 +232,7 @@ static int purge(struct torture *t)
     int64_t count = -1;
     int err = CALL(t, postbag_admin_purge, t->a, 0, &count);
 
-    EXPECT(t, count >= 0, "not told how many");
+    EXPECT(t, count >= 0, "the purge returned no count");
     return err;
 }
 

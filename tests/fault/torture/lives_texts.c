@@ -47,12 +47,12 @@ static int act_texts(struct torture *t)
             NOTE(t, postbag_error_text, POSTBAG_EIO)[0] != '\0' &&
             strcmp(NOTE(t, postbag_row_state_name, POSTBAG_ROW_DEAD), "dead") ==
                 0,
-        "a text is another one");
+        "a version, name or error text is wrong");
     EXPECT(t,
         NOTE(t, postbag_is_mqtt_text, "a\x01", 2) == 0 &&
             strcmp(NOTE(t, postbag_reason_text, 0x87, 0), "not authorized") ==
                 0,
-        "what MQTT says is another thing");
+        "the MQTT text check or a reason text is wrong");
     EXPECT(t, NOTE(t, postbag_sqlite_version, NULL)[0] == '3', "no SQLite 3");
     EXPECT(t, NOTE_BARE(t, postbag_linux_port)->uuid != NULL, "no port");
     EXPECT(t, NOTE_BARE(t, postbag_linux_port_v2)->inherit_access != NULL,
@@ -119,8 +119,8 @@ static int act_paho(struct torture *t)
     struct postbag_transport *one = NULL;
     int err = CALL(t, postbag_paho_new, &one, &c, &t->why);
 
-    EXPECT(t, (err == POSTBAG_OK) == (one != NULL), "a transport, and %s",
-        postbag_error_name(err));
+    EXPECT(t, (err == POSTBAG_OK) == (one != NULL),
+        "the transport contradicts the result %s", postbag_error_name(err));
     if (one != NULL)
         one->ops->destroy(one);
     EXPECT(t, NOTE(t, postbag_paho_version, NULL)[0] == '1', "no Paho 1");

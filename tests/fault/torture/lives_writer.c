@@ -16,13 +16,13 @@ static int act_open(struct torture *t)
 
     scene_writer_config(t, &c);
     err = CALL(t, postbag_writer_open, &t->w, &c, &t->why);
-    EXPECT(t, (err == POSTBAG_OK) == (t->w != NULL), "a writer, and %s",
-        postbag_error_name(err));
+    EXPECT(t, (err == POSTBAG_OK) == (t->w != NULL),
+        "the writer handle contradicts the result %s", postbag_error_name(err));
     if (err != POSTBAG_OK)
         return err;
     EXPECT(t, NOTE(t, postbag_writer_db, t->w) == t->app, "another handle");
     EXPECT(t, NOTE(t, postbag_writer_fault, t->w)->code == POSTBAG_OK,
-        "a fault of nothing");
+        "an error is recorded after a successful open");
     NOTE(t, postbag_writer_close, t->w);
     t->w = NULL;
     return POSTBAG_OK;
@@ -176,7 +176,8 @@ static int act_roll_back(struct torture *t)
 static void check_nothing(struct torture *t, int err)
 {
     (void)err;
-    EXPECT(t, scene_get(t, "SELECT n FROM state") == 0, "the state stayed");
+    EXPECT(t, scene_get(t, "SELECT n FROM state") == 0,
+        "the rollback kept the state change");
     EXPECT(t,
         scene_get(t, "SELECT count(*) FROM outbox WHERE topic = 'back'") == 0,
         "what was rolled back is there");
@@ -244,7 +245,7 @@ static int act_ask(struct torture *t)
     if (err == POSTBAG_OK)
         err = CALL(t, postbag_find, t->w, &t->ids[0], &stored);
     if (err == POSTBAG_OK)
-        EXPECT(t, stored == 0, "a message of no id is stored");
+        EXPECT(t, stored == 0, "an id that was never put is found");
     return err;
 }
 

@@ -70,7 +70,7 @@ static void note_sent(void *ctx, const struct fake_sent *s)
     struct delivery *d = &t->sent[t->sent_count];
 
     if (t->sent_count == DELIVERIES) {
-        torture_wrong(t, "more than %d frames left", DELIVERIES);
+        torture_wrong(t, "more than %d frames were sent", DELIVERIES);
         return;
     }
     t->sent_count++;
