@@ -77,7 +77,7 @@ static int subscribe(void *filter, struct postbag_app *opened)
     return postbag_on(opened->engine, "c", filter, handle, NULL);
 }
 
-CASE(test_sends_and_receives_over_tls)
+CASE(test_app_sends_and_receives_over_tls)
 {
     struct broker *b =
         broker_start_mosquitto(&(struct broker_options){.tls = 1});
@@ -88,7 +88,8 @@ CASE(test_sends_and_receives_over_tls)
     config.setup_ctx = filter;
     assert_ok(open_at(broker_uri(b)));
     assert_string_equal(app->device, "gw7");
-    /* the broker discards a command that precedes the subscription */
+    /* The broker discards a command that arrives before the subscription.  So
+       repeat the command until the handler has run. */
     for (int i = 0; i < 5000 && handled == 0; i++) {
         commit("cmd/a");
         assert_ok(postbag_drain(app->engine, LONG_MS));
@@ -99,7 +100,7 @@ CASE(test_sends_and_receives_over_tls)
     broker_stop(b);
 }
 
-CASE(test_connection_follows_the_options)
+CASE(test_sqlite_connection_is_set_up_from_the_options)
 {
     struct stat wal;
     char path[160];
@@ -116,7 +117,7 @@ CASE(test_connection_follows_the_options)
     assert_true(wal.st_size > 0);
 }
 
-CASE(test_close_reports_a_forgotten_commit)
+CASE(test_close_reports_an_uncommitted_transaction)
 {
     assert_ok(open_at(nowhere));
     assert_ok(postbag_begin(app->writer));
@@ -125,7 +126,7 @@ CASE(test_close_reports_a_forgotten_commit)
     assert_has(last_line, "not committed");
 }
 
-CASE(test_close_reports_an_unfinished_write)
+CASE(test_close_reports_an_unfinished_write_statement)
 {
     sqlite3_stmt *s;
 
@@ -138,8 +139,9 @@ CASE(test_close_reports_an_unfinished_write)
     assert_ok(sqlite3_finalize(s));
 }
 
-/* A forked child lacks Paho's threads, so it could never connect. */
-CASE(test_child_of_a_running_engine_cannot_open)
+/* A forked child lacks Paho's threads, so it could never connect.  That is why
+   postbag_app_open must fail in the child. */
+CASE(test_open_fails_in_a_child_forked_while_an_engine_runs)
 {
     pid_t child;
     int status;

@@ -12,7 +12,8 @@ import unittest
 
 from harness import RelayCase
 
-# The jitter keeps the firmware from connecting.
+# The template of the configuration file.  Its start_jitter_ms of one day keeps
+# the firmware from connecting to a broker.
 FILE = """[postbag]
 db = {db}
 run_dir = none
@@ -27,8 +28,9 @@ CONSUMER = "client_id = gw\n[consumer a]\nfilter = a\n"
 
 class Check(RelayCase):
     def both(self, **parts):
-        """Returns (exit code, messages about the file) for the command and for
-        the firmware."""
+        """Checks one configuration file with `relay --check` and with the
+        firmware.  Returns a pair for each: the exit code, and the messages
+        about the file."""
         path = self.write("gw.ini", FILE.format(**{
             "db": self.path("new.db"), "uri": "tcp://127.0.0.1:1",
             "postbag": "", "mqtt": "", **parts}), 0o644)
@@ -42,7 +44,7 @@ class Check(RelayCase):
                     (relay.returncode, relay.err + relay.advice),
                     (firmware.returncode, firmware.stderr))]
 
-    def test_errors_are_the_same_and_create_no_database(self):
+    def test_firmware_and_relay_give_same_errors_and_create_no_database(self):
         for parts in (
                 {"postbag": "windw = 20"}, {"postbag": "window = 1"},
                 {"postbag": "overflow = never"}, {"postbag": "what"},
@@ -59,7 +61,7 @@ class Check(RelayCase):
                 self.assertEqual(firmware, (1, relay[1]))
                 self.assertFalse(os.path.exists(self.path("new.db")))
 
-    def test_firmware_that_is_not_root_has_the_relays_run_dir(self):
+    def test_non_root_firmware_uses_the_same_run_dir_as_the_relay(self):
         user = 61235
         path = self.write("gw.ini", FILE.replace("run_dir = none", "").format(
             db=self.path("new.db"), uri="tcp://127.0.0.1:1", postbag="",
@@ -77,7 +79,7 @@ class Check(RelayCase):
         self.assertEqual(len(glob.glob(folders)), 1)
         self.assertNotIn("live state", firmware.stderr)
 
-    def test_warnings_are_the_same(self):
+    def test_firmware_and_relay_give_the_same_warnings(self):
         relay, firmware = self.both(
             mqtt=f"username = 'u'\npassword_file = {self.path('absent')}\n"
                  + CONSUMER)

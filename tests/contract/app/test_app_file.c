@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* postbag_app_open_file and postbag_app_on, with mosquitto.  test_app_check.py
- * compares the messages with those of relay --check. */
+/* Tests postbag_app_open_file and postbag_app_on against mosquitto.  Another
+ * file, test_app_check.py, checks that their error messages match those of
+ * `postbag relay --check`. */
 #include <fcntl.h>
 #include <malloc.h>
 #include <pthread.h>
@@ -79,7 +80,9 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* `rest` begins in line 7 if `postbag` is one line. */
+/* Writes the configuration file.  The text `postbag` goes into the [postbag]
+   section, and `rest` ends the file.  If `postbag` is one line, `rest` begins in
+   line 7, which matters for the line numbers in error messages. */
 static void write_file(const char *postbag, const char *rest)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
@@ -152,7 +155,7 @@ static void use(int (*setup)(void *, struct postbag_app *), const char *name)
 
 /* ---- consumers ---- */
 
-CASE(test_a_section_without_a_handler_is_a_pull_consumer)
+CASE(test_commands_of_a_configured_consumer_without_handler_can_be_pulled)
 {
     struct postbag_command cmd = {.struct_size = sizeof(cmd)};
 
@@ -194,17 +197,17 @@ static void assert_one_copy(const char *postbag, const char *name)
     assert_int_equal(handled, 1);
 }
 
-CASE(test_postbag_on_with_a_narrower_filter)
+CASE(test_handler_with_a_narrower_filter_gets_one_copy_of_a_command)
 {
     assert_one_copy("single_connection = 1", "valve");
 }
 
-CASE(test_postbag_on_with_the_name_of_a_section)
+CASE(test_handler_named_like_a_configured_consumer_gets_a_command_once)
 {
     assert_one_copy("", "commands");
 }
 
-CASE(test_postbag_on_needs_no_section_but_a_client_id)
+CASE(test_postbag_on_needs_a_client_id_but_no_consumer_in_the_file)
 {
     use(with_own, "valve");
     assert_ok(open_with("", "client_id = gw7"));
@@ -216,7 +219,7 @@ CASE(test_postbag_on_needs_no_section_but_a_client_id)
     assert_has(lines, "needs client_id");
 }
 
-CASE(test_an_unknown_name_lists_the_consumers)
+CASE(test_error_for_an_unknown_consumer_lists_the_configured_ones)
 {
     use(with_section, "valve");
     assert_int_equal(
@@ -238,7 +241,7 @@ static int credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-CASE(test_callbacks_work_but_options_are_refused)
+CASE(test_code_may_set_callbacks_but_options_must_be_in_the_file)
 {
     mqtt.credentials = credentials;
     assert_ok(open_with("", ""));
@@ -254,7 +257,7 @@ CASE(test_callbacks_work_but_options_are_refused)
     assert_has(lines, "sets window: move it to [postbag]");
 }
 
-CASE(test_the_connection_follows_the_file)
+CASE(test_sqlite_connection_uses_the_options_in_the_file)
 {
     char shm[160];
     int is_powersafe = -1;
@@ -279,7 +282,7 @@ CASE(test_a_missing_file_is_reported)
     assert_null(app);
 }
 
-/* ---- the reader as library code ---- */
+/* ---- reading the file inside an application's process ---- */
 
 CASE(test_the_environment_is_not_modified)
 {
@@ -308,7 +311,9 @@ CASE(test_no_secret_stays_in_freed_memory)
     assert_int_equal(freed_with_secret, 0);
 }
 
-/* Returns NULL if each attempt got as far as the last line. */
+/* Opens the configuration file 100 times.  Returns NULL if each attempt failed
+   with the error for line 1009, the file's last line.  Otherwise returns
+   `failure`. */
 static void *read_often(void *failure)
 {
     struct postbag_app *own;
@@ -322,7 +327,7 @@ static void *read_often(void *failure)
     return NULL;
 }
 
-CASE(test_threads_read_at_the_same_time)
+CASE(test_two_threads_can_read_a_configuration_file_at_once)
 {
     static char rest[20000] = "client_id = ${v}\n";
     pthread_t other;

@@ -16,17 +16,17 @@ CODE, = pages.blocks(pages.read("README.md"), "c")
 
 
 class Program(ForwardCase):
-    def test_has_at_most_thirty_lines_of_code(self):
+    def test_example_has_at_most_thirty_lines_of_code(self):
         lines = re.sub(r"(?s)/\*.*?\*/", "", CODE).splitlines()
         self.assertLessEqual(sum(bool(line.strip()) for line in lines), 30)
 
-    def test_compiles_as_cxx20(self):
+    def test_example_compiles_as_cxx20(self):
         subprocess.run(
             [CXX, "-std=c++20", "-Wall", "-Wextra", "-Werror", "-fsyntax-only",
              "-I", os.path.join(pages.ROOT, "include"), "-x", "c++", "-"],
             input=CODE, text=True, check=True)
 
-    def test_delivers_its_message_before_it_exits(self):
+    def test_example_delivers_its_message_before_it_exits(self):
         broker = self.start_broker("broker")
         client = self.client(broker)
         subprocess.run([PROGRAM, broker.uri()], cwd=self.folder, check=True)
@@ -35,7 +35,7 @@ class Program(ForwardCase):
         self.assertEqual(self.sql("SELECT count(*) FROM door"), [(1,)])
         self.assertEqual(client.until("open"), ["open"])
 
-    def test_sql_stores_both_rows_or_neither(self):
+    def test_sql_example_stores_both_rows_or_neither(self):
         block = pages.only_block("README.md", "## Example", "sh")
         path = os.path.dirname(PROGRAM) + ":" + os.environ["PATH"]
         self.db = self.path("gateway.db")
@@ -49,7 +49,7 @@ class Program(ForwardCase):
                 self.assertEqual(self.sql(f"SELECT count(*) FROM {table}"),
                                  [(rows,)])
 
-    def test_logs_to_standard_error(self):
+    def test_example_logs_to_standard_error(self):
         done = subprocess.run([PROGRAM, "ftp://127.0.0.1"], cwd=self.folder,
                               capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1)

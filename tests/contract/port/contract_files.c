@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The contract of lock_file, replace_file, read_file, machine_id, file_id,
- * storage_check, reserve_pages and room. */
+/* Tests the port's file functions against the promises of port.h: lock_file,
+ * replace_file, read_file, machine_id, file_id, storage_check, reserve_pages and
+ * `room`. */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -27,7 +28,7 @@ static void unlock(struct postbag_lock *l)
     port->unlock_file(port->ctx, l);
 }
 
-CASE(test_lock_taken_excludes_within_the_process)
+CASE(test_locked_file_cannot_be_locked_again_by_the_same_process)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *first = NULL;
@@ -40,7 +41,7 @@ CASE(test_lock_taken_excludes_within_the_process)
     unlock(second);
 }
 
-CASE(test_lock_other_file_is_independent)
+CASE(test_locks_on_different_files_are_independent)
 {
     struct postbag_lock *first = NULL;
     struct postbag_lock *second = NULL;
@@ -66,7 +67,7 @@ CASE(test_lock_survives_closing_another_descriptor)
     unlock(l);
 }
 
-CASE(test_lock_folder_missing_is_an_error_not_busy)
+CASE(test_lock_in_a_missing_folder_fails_but_not_with_ebusy)
 {
     struct postbag_lock *l = NULL;
     int err = lock(in_folder(*state, "none/lock"), &l);
@@ -75,7 +76,7 @@ CASE(test_lock_folder_missing_is_an_error_not_busy)
     assert_int_not_equal(err, POSTBAG_EBUSY);
 }
 
-CASE(test_lock_taken_excludes_another_process)
+CASE(test_locked_file_cannot_be_locked_by_another_process)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -162,7 +163,7 @@ CASE(test_replace_with_shorter_content_leaves_no_old_bytes)
     assert_int_equal(count_entries(*state), 1);
 }
 
-CASE(test_replace_creates_a_missing_parent_folder)
+CASE(test_replace_file_creates_a_missing_parent_folder)
 {
     const char *path = in_folder(*state, "run/state");
 
@@ -172,13 +173,13 @@ CASE(test_replace_creates_a_missing_parent_folder)
     expect_content(path, "y");
 }
 
-CASE(test_replace_two_folders_missing_is_an_error)
+CASE(test_replace_file_fails_if_two_parent_folders_are_missing)
 {
     assert_true(replace(in_folder(*state, "a/b/state"), "x") < 0);
     assert_int_equal(count_entries(*state), 0);
 }
 
-CASE(test_replace_of_a_folder_fails_and_leaves_no_file)
+CASE(test_replacing_a_folder_fails_and_leaves_no_file)
 {
     const char *path = in_folder(*state, "state");
 
@@ -197,8 +198,8 @@ struct reading {
     unsigned torn;
 };
 
-/* Returns whether buf is one complete version: LONG times 'l' or SHORT times
-   's'. */
+/* Returns whether `buf` holds one complete version of the file: either LONG
+   bytes that are all 'l', or SHORT bytes that are all 's'. */
 static bool is_whole(const char *buf, size_t len)
 {
     size_t want = buf[0] == 'l' ? LONG : SHORT;
@@ -275,7 +276,7 @@ CASE(test_read_returns_the_latest_content)
     assert_int_equal(len, 0);
 }
 
-CASE(test_read_a_folder_is_an_error)
+CASE(test_reading_a_folder_is_an_error)
 {
     char buf[8];
     size_t len = 9;
@@ -312,7 +313,7 @@ CASE(test_file_id_is_stable_and_differs_for_a_copy)
     assert_true(first == second);
 }
 
-CASE(test_file_size_follows_the_file)
+CASE(test_file_size_reports_the_current_size)
 {
     const char *path = in_folder(*state, "file");
     int64_t size = -1;
@@ -344,7 +345,7 @@ PLAIN_CASE(test_machine_id_is_stable)
 
 /* ---- storage_check ------------------------------------------------------ */
 
-CASE(test_storage_local_folder_is_fine)
+CASE(test_storage_check_accepts_a_local_folder)
 {
     const char *path = in_folder(*state, "app.db");
 
@@ -353,7 +354,7 @@ CASE(test_storage_local_folder_is_fine)
     assert_int_equal(port->storage_check(port->ctx, path), POSTBAG_OK);
 }
 
-CASE(test_storage_missing_folder_fails_but_not_with_estorage)
+CASE(test_storage_check_of_a_missing_folder_fails_but_not_with_estorage)
 {
     int err = port->storage_check(port->ctx, in_folder(*state, "none/app.db"));
 
@@ -377,7 +378,7 @@ static char *map(const char *path, off_t bytes, size_t len)
     return at;
 }
 
-CASE(test_pages_reserved_have_blocks_and_are_unchanged)
+CASE(test_reserved_pages_get_disk_blocks_and_keep_their_content)
 {
     const char *path = in_folder(*state, "mapped");
     const size_t len = 8 * (size_t)sysconf(_SC_PAGESIZE);
@@ -412,7 +413,7 @@ CASE(test_pages_that_cannot_be_reserved_return_enospc)
     assert_int_equal(munmap(at, 3 * page), 0);
 }
 
-CASE(test_room_is_reported_whether_or_not_the_file_exists)
+CASE(test_free_space_is_reported_whether_or_not_the_file_exists)
 {
     const char *path = in_folder(*state, "app.db");
     struct postbag_room before;
@@ -429,7 +430,7 @@ CASE(test_room_is_reported_whether_or_not_the_file_exists)
     assert_int_equal(after.size_bytes, before.size_bytes);
 }
 
-CASE(test_room_folder_missing_is_an_error)
+CASE(test_free_space_query_fails_for_a_missing_folder)
 {
     struct postbag_room room;
 

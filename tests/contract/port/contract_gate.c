@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The contract of the gate, and of threads. */
+/* Tests the port's threads and gates against the promises of port.h.  A gate is
+   a lock that threads get in their order of arrival. */
 #include <errno.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -11,7 +12,7 @@
 #define PLAYERS 4
 #define ENTRIES 4000
 
-/* ---- The gate, one thread ----------------------------------------------- */
+/* ---- The gate (a first-come, first-served lock), with one thread -------- */
 
 static struct postbag_gate *make(void)
 {
@@ -37,7 +38,7 @@ static void drop(struct postbag_gate *g)
     port->gate_free(port->ctx, g);
 }
 
-PLAIN_CASE(test_gate_free_is_entered_even_after_the_deadline)
+PLAIN_CASE(test_free_lock_is_acquired_even_after_the_deadline)
 {
     struct postbag_gate *g = make();
 
@@ -50,7 +51,7 @@ PLAIN_CASE(test_gate_free_is_entered_even_after_the_deadline)
     drop(g);
 }
 
-PLAIN_CASE(test_gate_held_returns_ebusy_only_at_the_deadline)
+PLAIN_CASE(test_wait_for_a_held_lock_returns_ebusy_only_at_the_deadline)
 {
     struct postbag_gate *g = make();
     int64_t until_us;
@@ -66,7 +67,7 @@ PLAIN_CASE(test_gate_held_returns_ebusy_only_at_the_deadline)
     drop(g);
 }
 
-PLAIN_CASE(test_gate_waiter_does_not_spin)
+PLAIN_CASE(test_thread_that_waits_for_the_lock_does_not_spin)
 {
     struct postbag_gate *g = make();
     clock_t from = clock();
@@ -78,14 +79,14 @@ PLAIN_CASE(test_gate_waiter_does_not_spin)
     drop(g);
 }
 
-/* ---- The gate, many threads --------------------------------------------- */
+/* ---- The gate (a first-come, first-served lock), with many threads ------ */
 
 struct match {
     struct postbag_gate *gate;
     atomic_uint ready;
-    /* guarded by the gate */
+    /* A thread must hold the lock `gate` to use the following fields. */
     unsigned entries;
-    unsigned repeats; /* consecutive entries by the same thread */
+    unsigned repeats; /* how often a thread got the gate twice in a row */
     unsigned by[PLAYERS];
     unsigned last;
 };
@@ -93,11 +94,12 @@ struct match {
 struct player {
     struct match *match;
     unsigned number;
-    int64_t patience_us; /* timeout; 0: none */
+    int64_t patience_us; /* timeout for entering the gate, or 0 for none */
     unsigned gave_up;
 };
 
-/* Holds the gate long enough for other threads to queue up. */
+/* Spins for 20 us.  The caller holds the gate (a lock) meanwhile, so other
+   threads have time to queue up for it. */
 static void hold_a_little(void)
 {
     int64_t until_us = now_us() + 20;
@@ -136,7 +138,8 @@ static void play(void *arg)
     }
 }
 
-/* Starts all player threads, and opens the gate once they are all running. */
+/* Runs one thread per player, and lets the threads compete for the lock m->gate.
+   This function holds the lock until all the threads are running. */
 static void play_match(struct match *m, struct player players[PLAYERS])
 {
     struct postbag_thread *threads[PLAYERS];
@@ -159,9 +162,10 @@ static void play_match(struct match *m, struct player players[PLAYERS])
     drop(m->gate);
 }
 
-/* Each player enters once to see that the match is over, which makes ENTRIES +
-   PLAYERS - 1 entries.  If two threads were inside at once, the sums would
-   differ and ThreadSanitizer would report a race. */
+/* Checks that every entry into the gate (a lock) was counted.  After entry
+   number ENTRIES, each other thread enters once more, sees that count and stops.
+   If two threads had held the lock at once, the sums would differ and
+   ThreadSanitizer would report a race. */
 static void expect_all_counted(const struct match *m)
 {
     unsigned sum = 0;
@@ -173,10 +177,11 @@ static void expect_all_counted(const struct match *m)
     assert_int_equal(sum, m->entries);
 }
 
-/* With a FIFO queue, no thread enters twice in a row while another waits.  A
-   thread that is preempted before it queues up misses its turn, so some repeats
-   are allowed.  With a plain mutex, nearly all entries are repeats. */
-PLAIN_CASE(test_gate_is_exclusive_and_fair_under_contention)
+/* The gate is a lock with a FIFO queue, so no thread gets it twice in a row
+   while another waits.  m.repeats counts such repeats.  Some are allowed,
+   because a thread that is preempted before it queues up misses its turn.  With
+   a plain mutex, nearly all entries would be repeats. */
+PLAIN_CASE(test_lock_is_exclusive_and_fair_under_contention)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {0};
@@ -190,9 +195,10 @@ PLAIN_CASE(test_gate_is_exclusive_and_fair_under_contention)
         assert_true(m.by[i] > ENTRIES / PLAYERS / 4);
 }
 
-/* Two threads keep timing out and retrying, from any position in the queue.
-   The other two must still get their turns. */
-PLAIN_CASE(test_gate_queue_stays_intact_when_waiters_time_out)
+/* Four threads compete for the gate, a FIFO lock.  Two have short timeouts, so
+   they keep leaving the queue at any position and joining it again.  The other
+   two must still get the lock. */
+PLAIN_CASE(test_lock_still_serves_other_waiters_when_some_time_out)
 {
     struct match m = {0};
     struct player players[PLAYERS] = {
@@ -212,7 +218,7 @@ static void leave_for_holder(void *arg)
     leave(arg);
 }
 
-PLAIN_CASE(test_gate_can_be_released_by_another_thread)
+PLAIN_CASE(test_lock_can_be_released_by_another_thread)
 {
     struct postbag_gate *g = make();
     struct postbag_thread *t;
@@ -241,7 +247,7 @@ static void look(void *arg)
     (void)pthread_sigmask(SIG_BLOCK, NULL, &s->mask);
 }
 
-PLAIN_CASE(test_thread_started_and_joined_ran_once)
+PLAIN_CASE(test_started_thread_runs_its_function_once)
 {
     struct seen s = {0};
     struct postbag_thread *t;
@@ -257,9 +263,10 @@ PLAIN_CASE(test_thread_started_and_joined_ran_once)
     }
 }
 
-PLAIN_CASE(test_thread_started_has_all_signals_blocked)
+PLAIN_CASE(test_started_thread_has_all_signals_blocked)
 {
-    /* qemu has no signals above 62, even on MIPS, which has 127. */
+    /* The list ends at signal 62, because qemu supports no higher one, even on
+       MIPS, which has 127 signals. */
     const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2,
         SIGCHLD, SIGALRM, SIGPIPE, SIGWINCH, SIGRTMIN, 62};
     struct seen s = {0};

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The groups of the contract suite; each returns the number of failures. */
+/* Each function runs one group of the tests that every port must pass, and
+   returns the number of failed tests. */
 #ifndef POSTBAG_CONTRACT_GROUPS_H
 #define POSTBAG_CONTRACT_GROUPS_H
 

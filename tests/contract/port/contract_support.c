@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See contract_support.h. */
+/* Helpers for the port tests.  contract_support.h describes them. */
 #include "contract_support.h"
 
 #include <dirent.h>
@@ -75,8 +75,8 @@ int64_t in_ms(int64_t ms)
     return now_us() + ms * 1000;
 }
 
-/* Returns 0 or -1.  It has no assertions, because child processes call it
-   too. */
+/* Writes `text` to the file.  Returns 0 on success, or -1.  It has no
+   assertions, because child processes call it too. */
 static int put_text(const char *path, const char *text)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);

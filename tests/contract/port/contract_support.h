@@ -19,18 +19,19 @@
 /* How long to wait to conclude that an event does not happen. */
 #define QUIET_MS 60
 
-/* Set before the tests run. */
+/* The port under test.  It is set before the tests run. */
 extern const struct postbag_port *port;
 
 /* An empty folder, removed after the test. */
 struct folder {
     char path[64];
-    char file[PATH_MAX]; /* last result of in_folder */
+    char file[PATH_MAX]; /* the path that in_folder returned last */
 };
 
 int folder_setup(void **state);
 int folder_teardown(void **state);
-/* Returns "path/name", which is valid until the next call. */
+/* Returns the path of the file `name` in the folder.  The result is valid until
+   the next call. */
 const char *in_folder(struct folder *f, const char *name);
 /* Counts the folder's entries, without "." and "..". */
 unsigned count_entries(const struct folder *f);
@@ -45,8 +46,8 @@ void write_file_elsewhere(const char *path, const char *text);
    signal that killed it. */
 int reap(pid_t child);
 
-/* Blocks a child until it is killed.  An alarm ends it if the test fails
-   first. */
+/* Blocks the calling child process until the test kills it.  If the test fails
+   before that, an alarm ends the child. */
 _Noreturn void stay(void);
 
 /* Skips the test if the port has no threads. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The contract of the function table, the clocks, random numbers and ids. */
+/* Tests the port's function table, clocks, random numbers and ids against the
+   promises of port.h. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -9,7 +10,7 @@
 
 #define IDS 20000
 
-PLAIN_CASE(test_table_has_all_required_functions)
+PLAIN_CASE(test_port_has_all_required_functions)
 {
     assert_true(port->struct_size >= sizeof(struct postbag_port));
     assert_true(port->wall_ms && port->mono_us && port->boot_id);
@@ -22,7 +23,7 @@ PLAIN_CASE(test_table_has_all_required_functions)
     assert_true(!port->thread_start == !port->thread_join);
 }
 
-PLAIN_CASE(test_mono_clock_never_goes_back)
+PLAIN_CASE(test_monotonic_clock_never_goes_back)
 {
     int64_t last = now_us();
     int i;
@@ -36,7 +37,7 @@ PLAIN_CASE(test_mono_clock_never_goes_back)
 }
 
 /* Compares the monotonic clock with the CPU time of a busy loop. */
-PLAIN_CASE(test_mono_clock_counts_microseconds)
+PLAIN_CASE(test_monotonic_clock_counts_microseconds)
 {
     const clock_t busy = CLOCKS_PER_SEC / 20;
     int64_t from_us = now_us();
@@ -59,7 +60,7 @@ PLAIN_CASE(test_wall_clock_returns_unix_time)
     assert_true(wall_ms / 1000 <= (int64_t)time(NULL) + 1);
 }
 
-PLAIN_CASE(test_boot_id_read_twice_is_the_same)
+PLAIN_CASE(test_boot_id_is_the_same_when_read_twice)
 {
     const uint8_t nothing[16] = {0};
     uint8_t first[16] = {0};
@@ -71,8 +72,9 @@ PLAIN_CASE(test_boot_id_read_twice_is_the_same)
     assert_memory_not_equal(first, nothing, sizeof(first));
 }
 
-/* The kernel may return a request of 4 KiB in several parts. */
-PLAIN_CASE(test_random_large_buffer_is_filled_to_the_end)
+/* The kernel may deliver 4 KiB of random bytes in several parts.  The port must
+   still fill the whole buffer. */
+PLAIN_CASE(test_large_buffer_is_filled_completely_with_random_bytes)
 {
     const uint8_t nothing[16] = {0};
     uint8_t buf[4096 + 1] = {0};
@@ -84,7 +86,7 @@ PLAIN_CASE(test_random_large_buffer_is_filled_to_the_end)
     assert_int_equal(buf[4096], 0);
 }
 
-PLAIN_CASE(test_random_two_calls_differ)
+PLAIN_CASE(test_two_requests_for_random_bytes_give_different_results)
 {
     uint8_t first[16];
     uint8_t second[16];

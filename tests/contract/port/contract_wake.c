@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The contract of wake, wait and wake_watch. */
+/* Tests the port's functions `wake`, `wait` and `wake_watch` against the
+   promises of port.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -69,7 +70,7 @@ PLAIN_CASE(test_wait_with_a_past_deadline_returns_at_once)
     drop(w);
 }
 
-PLAIN_CASE(test_wait_sees_an_earlier_wake)
+PLAIN_CASE(test_wait_returns_for_a_wake_up_that_came_before_it)
 {
     struct postbag_wake *w = make();
 
@@ -150,8 +151,8 @@ static void expect_change(struct postbag_wake *w)
     assert_int_equal(wait_for(w, PATIENCE_MS), POSTBAG_FILE_CHANGED);
 }
 
-/* Waits until no more changes are reported.  One change may end several
-   waits. */
+/* Waits until the file watch reports no more changes.  This takes a loop,
+   because one change of the file may end several waits. */
 static void expect_quiet(struct postbag_wake *w)
 {
     int i;
@@ -162,7 +163,7 @@ static void expect_quiet(struct postbag_wake *w)
     fail_msg("woken again and again with nothing written");
 }
 
-CASE(test_watch_write_by_another_process_is_seen)
+CASE(test_file_watch_reports_a_write_by_another_process)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -179,7 +180,7 @@ CASE(test_watch_write_by_another_process_is_seen)
     drop(w);
 }
 
-CASE(test_watch_write_by_this_process_is_seen)
+CASE(test_file_watch_reports_a_write_by_this_process)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -191,7 +192,7 @@ CASE(test_watch_write_by_this_process_is_seen)
     drop(w);
 }
 
-CASE(test_watch_sees_a_file_that_is_created_later)
+CASE(test_file_watch_reports_a_file_that_is_created_later)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -205,7 +206,7 @@ CASE(test_watch_sees_a_file_that_is_created_later)
     drop(w);
 }
 
-CASE(test_watch_sees_a_recreated_file)
+CASE(test_file_watch_reports_a_recreated_file)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -227,7 +228,7 @@ CASE(test_watch_sees_a_recreated_file)
 }
 
 /* The file is deleted and recreated before the next wait. */
-CASE(test_watch_file_swapped_between_waits_is_seen)
+CASE(test_file_watch_reports_a_file_replaced_between_two_waits)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -243,7 +244,7 @@ CASE(test_watch_file_swapped_between_waits_is_seen)
     drop(w);
 }
 
-CASE(test_watch_file_renamed_follows_the_name)
+CASE(test_file_watch_stays_on_the_path_when_the_file_is_renamed)
 {
     char away[PATH_MAX];
     const char *path;
@@ -266,7 +267,7 @@ CASE(test_watch_file_renamed_follows_the_name)
     drop(w);
 }
 
-CASE(test_watch_other_files_do_not_wake)
+CASE(test_file_watch_ignores_other_files)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -283,7 +284,7 @@ CASE(test_watch_other_files_do_not_wake)
     drop(w);
 }
 
-CASE(test_watch_second_path_replaces_the_first)
+CASE(test_watching_a_second_path_ends_the_watch_of_the_first)
 {
     char first[PATH_MAX];
     const char *second;
@@ -302,7 +303,7 @@ CASE(test_watch_second_path_replaces_the_first)
     drop(w);
 }
 
-CASE(test_watch_and_wake_are_both_reported)
+CASE(test_file_change_and_wake_up_are_both_reported)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = make_watching(path);
@@ -319,7 +320,7 @@ CASE(test_watch_and_wake_are_both_reported)
     drop(w);
 }
 
-CASE(test_watch_folder_missing_is_an_error)
+CASE(test_watching_a_file_in_a_missing_folder_is_an_error)
 {
     const char *path = in_folder(*state, "none/a-wal");
     struct postbag_wake *w;
@@ -336,7 +337,8 @@ CASE(test_watch_folder_missing_is_an_error)
 
 struct making {
     const char *path;
-    atomic_int round; /* the current round; -1: stop */
+    /* The number of the current round, or -1 to stop the thread. */
+    atomic_int round;
 };
 
 static void make_each_round(void *arg)
@@ -361,8 +363,9 @@ static void spin(int64_t us)
         ;
 }
 
-/* Another thread creates the file just before, during or after wake_watch. */
-CASE(test_watch_racing_with_file_creation_misses_no_change)
+/* Another thread creates the watched file just before, during or after the call
+   of wake_watch. */
+CASE(test_file_watch_misses_no_change_if_it_races_with_file_creation)
 {
     struct making m = {.path = in_folder(*state, "a-wal")};
     struct postbag_wake *w;
@@ -410,8 +413,10 @@ static bool is_locked(const char *path)
     return reap(child) == 1;
 }
 
-/* SQLite's locks are POSIX locks: any close() of the file would drop them. */
-CASE(test_watch_does_not_release_posix_locks)
+/* The port must watch the file without opening it.  Any close() of the file
+   would release this process's POSIX locks on it, and SQLite relies on those
+   locks. */
+CASE(test_file_watch_does_not_release_posix_locks)
 {
     const char *path = in_folder(*state, "a-wal");
     struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET};

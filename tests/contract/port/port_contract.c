@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the groups of the contract suite, one file each. */
+/* Runs the tests that every port must pass.  Each group of tests has its own
+   file. */
 #include "port_contract.h"
 
 #include "contract_groups.h"
@@ -12,6 +13,7 @@ int port_contract_run(const struct postbag_port *under_test)
     port = under_test;
     failed = run_time_contract();
     if (failed != 0)
-        return failed; /* the other groups depend on the clock */
+        /* The other groups of tests need a working clock, so skip them. */
+        return failed;
     return run_wake_contract() + run_gate_contract() + run_file_contract();
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The contract suite checks the promises of include/postbag/port.h, as far as a
- * program can.  It works with any port, but needs a POSIX system.
+ * Tests that check a port against the promises of include/postbag/port.h, as far
+ * as a program can.  They work with any port, but need a POSIX system.
  */
 #ifndef POSTBAG_PORT_CONTRACT_H
 #define POSTBAG_PORT_CONTRACT_H

@@ -7,7 +7,8 @@
 
 #include "contract_support.h"
 
-static int refusal; /* an errno; 0: none */
+static int
+    refusal; /* the errno with which syscall() fails, or 0 to let it run */
 
 #define syscall(...) \
     (refusal != 0 ? (errno = refusal, -1) : syscall(__VA_ARGS__))

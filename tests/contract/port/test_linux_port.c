@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the contract suite on the Linux port, and tests Linux-specific
-   behaviour. */
+/* Runs the tests that every port must pass on the Linux port.  Also tests
+   behaviour that only the Linux port has. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -24,7 +24,7 @@
 
 #define CASE(name) CASE_WITH(folder_setup, folder_teardown, name)
 
-PLAIN_CASE(test_table_is_a_singleton_and_has_no_hook)
+PLAIN_CASE(test_linux_port_is_a_singleton_and_has_no_test_hook)
 {
     assert_ptr_equal(postbag_linux_port(), postbag_linux_port());
     assert_null(postbag_linux_port()->hook);
@@ -38,7 +38,7 @@ static int64_t boottime_us(void)
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-PLAIN_CASE(test_mono_clock_is_clock_boottime)
+PLAIN_CASE(test_monotonic_clock_is_clock_boottime)
 {
     int i;
 
@@ -127,8 +127,9 @@ static int catch_alarms(void **state)
     return sigaction(SIGALRM, &action, NULL);
 }
 
-/* Signals that arrive while the process is not running merge into one, so the
-   tests repeat until enough have been counted. */
+/* Returns whether a test must repeat its call to be interrupted by more
+   SIGALRMs.  The number per call varies, because signals merge into one while
+   the process is not running. */
 static bool needs_more_alarms(int64_t end_us)
 {
     return atomic_load(&alarms) <= 5 && now_us() < end_us;
@@ -152,10 +153,9 @@ CASE_WITH(catch_alarms, NULL, test_wait_does_not_time_out_early_on_signals)
     port->wake_free(port->ctx, w);
 }
 
-/* When signals interrupt it, the kernel fills a large buffer in several
-   parts. */
-CASE_WITH(
-    catch_alarms, NULL, test_random_interrupted_by_signals_is_filled_to_the_end)
+/* Signals make the kernel deliver a large request for random bytes in several
+   parts.  The port must still fill the whole buffer. */
+CASE_WITH(catch_alarms, NULL, test_random_bytes_fill_the_buffer_despite_signals)
 {
     const size_t len = (size_t)16 << 20;
     const uint8_t nothing[16] = {0};
@@ -208,7 +208,8 @@ static void look(void *arg)
     pthread_attr_t attr;
 
     s->niceness = getpriority(PRIO_PROCESS, (id_t)syscall(SYS_gettid));
-    s->policy = (int)syscall(SYS_sched_getscheduler, 0); /* musl has a stub */
+    /* Use the system call, because musl's sched_getscheduler is only a stub. */
+    s->policy = (int)syscall(SYS_sched_getscheduler, 0);
     (void)pthread_getname_np(pthread_self(), s->name, sizeof(s->name));
     if (pthread_getattr_np(pthread_self(), &attr) != 0)
         return;
@@ -235,13 +236,15 @@ PLAIN_CASE(test_thread_gets_its_niceness_name_and_a_small_stack)
     assert_int_equal(getpriority(PRIO_PROCESS, 0), before);
 }
 
-/* ---- The gate's order --------------------------------------------------- */
+/* ---- The order in which threads get the gate (a FIFO lock) -------------- */
 
 #define QUEUE 6
 
 struct line {
     struct postbag_gate *gate;
-    unsigned order[QUEUE]; /* guarded by the gate */
+    /* The threads' numbers, in the order in which they got the lock `gate`.
+       That lock guards this array. */
+    unsigned order[QUEUE];
     unsigned served;
 };
 
@@ -250,7 +253,8 @@ struct customer {
     unsigned number;
     int64_t until_us;
     atomic_int err;
-    atomic_int tid; /* 0: not at the gate yet */
+    atomic_int
+        tid; /* the thread's id, or 0 until it is about to call gate_enter */
 };
 
 static void queue_up(void *arg)
@@ -297,8 +301,10 @@ static void await_queued(struct customer *c)
         assert_true(now_us() < until_us);
 }
 
-/* Threads 0 and 3 time out: one at the head of the queue, one in the middle. */
-PLAIN_CASE(test_gate_queue_is_served_in_order_of_arrival)
+/* Six threads queue up for the gate, a FIFO lock.  Thread 0 times out at the
+   head of the queue, and thread 3 in its middle.  The other four must get the
+   lock in order. */
+PLAIN_CASE(test_threads_get_the_gate_lock_in_order_of_arrival)
 {
     const unsigned order[] = {1, 2, 4, 5};
     struct line l = {0};
@@ -330,7 +336,9 @@ PLAIN_CASE(test_gate_queue_is_served_in_order_of_arrival)
 
 /* ---- Files -------------------------------------------------------------- */
 
-static ssize_t disk_room = -1; /* bytes until the disk is full; -1: no limit */
+/* The number of bytes that can be written before the simulated disk is full, or
+   -1 for no limit. */
+static ssize_t disk_room = -1;
 
 ssize_t __real_write(int fd, const void *bytes, size_t len);
 ssize_t __wrap_write(int fd, const void *bytes, size_t len);
@@ -351,8 +359,9 @@ ssize_t __wrap_write(int fd, const void *bytes, size_t len)
     return __real_write(fd, bytes, len);
 }
 
-/* A child forked without exec has a copy of the descriptor. */
-CASE(test_lock_released_is_free_though_a_child_lives)
+/* A child that was forked without exec has a copy of the lock file's descriptor.
+   That copy must not keep the lock held after the parent unlocks. */
+CASE(test_released_lock_is_free_even_while_a_forked_child_lives)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -370,7 +379,7 @@ CASE(test_lock_released_is_free_though_a_child_lives)
     assert_int_equal(reap(child), -SIGKILL);
 }
 
-CASE(test_lock_released_leaves_a_private_file)
+CASE(test_lock_file_remains_after_unlock_with_private_permissions)
 {
     const char *path = in_folder(*state, "lock");
     struct postbag_lock *l = NULL;
@@ -382,7 +391,7 @@ CASE(test_lock_released_leaves_a_private_file)
     assert_int_equal(st.st_mode & 07777, 0600);
 }
 
-CASE(test_replace_under_any_umask_is_readable_by_all)
+CASE(test_replaced_file_is_readable_by_all_under_any_umask)
 {
     struct stat st;
     mode_t before = umask(077);
@@ -416,7 +425,7 @@ CASE(test_replace_keeps_the_old_content_if_the_write_fails)
     assert_int_equal(count_entries(*state), 1);
 }
 
-CASE(test_replace_disk_full_is_enospc)
+CASE(test_replacing_a_file_on_a_full_disk_returns_enospc)
 {
     const char *path = in_folder(*state, "state");
     static const char big[8192] = "x";

@@ -10,8 +10,8 @@
 
 #include "contract_support.h"
 
-/* The file system type of paths under a folder named "net".  All others are
-   ext4. */
+/* The file system type that fake_statfs reports for paths under a folder named
+   "net".  For all other paths it reports ext4. */
 static uint32_t net_type;
 
 static int fake_statfs(const char *path, struct statfs *fs)
@@ -44,7 +44,7 @@ static void make_folder(struct folder *f, const char *name)
     assert_int_equal(mkdir(in_folder(f, name), 0700), 0);
 }
 
-CASE(test_storage_network_types_are_refused)
+CASE(test_network_file_systems_are_refused)
 {
     const uint32_t types[] = {0x6969, 0x517B, 0xFF534D42, 0xFE534D42,
         0x01021997, 0x73757245, 0x5346414F, 0x6B414653, 0x00C36400};
@@ -59,7 +59,7 @@ CASE(test_storage_network_types_are_refused)
     }
 }
 
-CASE(test_storage_fuse_and_flash_types_are_fine)
+CASE(test_fuse_and_flash_file_systems_are_accepted)
 {
     const uint32_t types[] = {0x65735546 /* FUSE */, 0x01021994 /* tmpfs */,
         0x24051905 /* UBIFS */, 0xF2F52010 /* F2FS */,
@@ -73,13 +73,13 @@ CASE(test_storage_fuse_and_flash_types_are_fine)
     }
 }
 
-CASE(test_storage_links_are_followed)
+CASE(test_storage_check_follows_symbolic_links)
 {
     net_type = 0x6969;
     make_folder(*state, "net");
     make_folder(*state, "local");
-    /* The links are relative, dangle at first, and one leads through
-       another. */
+    /* The symbolic links are relative, and their target net/app.db does not
+       exist at first.  twice.db points to another link. */
     assert_int_equal(
         symlink("../net/app.db", in_folder(*state, "local/app.db")), 0);
     assert_int_equal(symlink("local/app.db", in_folder(*state, "twice.db")), 0);
@@ -93,7 +93,7 @@ CASE(test_storage_links_are_followed)
     assert_int_equal(check(in_folder(*state, "twice.db")), POSTBAG_ESTORAGE);
 }
 
-CASE(test_storage_link_away_from_the_network_is_fine)
+CASE(test_symlink_from_network_to_local_storage_is_accepted)
 {
     char target[PATH_MAX];
 
@@ -104,7 +104,7 @@ CASE(test_storage_link_away_from_the_network_is_fine)
     assert_int_equal(check(in_folder(*state, "net/link.db")), POSTBAG_OK);
 }
 
-CASE(test_storage_symlink_loop_is_an_error)
+CASE(test_symlink_loop_is_an_error)
 {
     net_type = 0x6969;
     assert_int_equal(symlink("b", in_folder(*state, "a")), 0);
@@ -112,7 +112,7 @@ CASE(test_storage_symlink_loop_is_an_error)
     assert_int_equal(check(in_folder(*state, "a")), POSTBAG_EIO);
 }
 
-CASE(test_storage_relative_path_uses_the_working_folder)
+CASE(test_relative_path_is_resolved_from_the_working_folder)
 {
     char before[PATH_MAX];
     int in_net;

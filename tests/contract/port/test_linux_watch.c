@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests edge cases of inotify that the portable contract does not cover. */
+/* Tests edge cases of inotify in the Linux port's file watch, which the tests
+   for all ports do not cover. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,8 +50,9 @@ static long queue_length(void)
     return strtol(text, NULL, 10);
 }
 
-/* Two kinds of events alternate, so that inotify does not merge them. */
-CASE(test_watch_queue_overflow_counts_as_change)
+/* The test overflows inotify's event queue.  It alternates two kinds of events,
+   because inotify merges identical ones. */
+CASE(test_inotify_queue_overflow_is_reported_as_a_change)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w;
@@ -73,9 +75,9 @@ CASE(test_watch_queue_overflow_counts_as_change)
     port->wake_free(port->ctx, w);
 }
 
-/* The queue overflows with events of other files, so the event for the creation
-   of the watched file is lost. */
-CASE(test_watch_file_made_during_overflow_is_seen)
+/* Events of other files overflow inotify's queue, so the event for the creation
+   of the watched file is lost.  The port must notice the new file anyway. */
+CASE(test_file_created_during_an_inotify_overflow_is_noticed)
 {
     const char *path;
     struct postbag_wake *w;
@@ -122,7 +124,7 @@ static unsigned count_watches(void)
     return count;
 }
 
-CASE(test_watch_keeps_exactly_one_inotify_watch)
+CASE(test_port_keeps_exactly_one_inotify_watch)
 {
     char away[PATH_MAX];
     const char *path;
@@ -153,7 +155,8 @@ CASE(test_watch_keeps_exactly_one_inotify_watch)
     assert_int_equal(count_watches(), 0);
 }
 
-/* The inode lives on while a descriptor is open. */
+/* The open descriptor keeps the old file's inode alive after the file is
+   deleted.  The watch must still move to the new file of the same name. */
 CASE(test_watch_sees_a_new_file_while_the_old_one_is_open)
 {
     const char *path = in_folder(*state, "a-wal");
@@ -195,7 +198,8 @@ CASE(test_watch_follows_a_file_replaced_by_rename)
     port->wake_free(port->ctx, w);
 }
 
-/* The folder is removed and recreated.  The next wait must watch it again. */
+/* The folder of the watched file is removed and recreated.  The next call of
+   `wait` must watch the new folder. */
 CASE(test_watch_survives_a_recreated_folder)
 {
     char folder[PATH_MAX];
@@ -215,7 +219,7 @@ CASE(test_watch_survives_a_recreated_folder)
     port->wake_free(port->ctx, w);
 }
 
-CASE(test_watch_no_descriptor_left_is_an_error)
+CASE(test_watch_fails_when_no_file_descriptor_is_left)
 {
     const char *path = in_folder(*state, "a-wal");
     struct postbag_wake *w = NULL;

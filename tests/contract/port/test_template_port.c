@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The unmodified port template has all required functions, and they return
-   errors. */
+/* Checks that the unmodified template in port/template has all functions that a
+   port needs, and that its stubs return errors. */
 #include <stddef.h>
 #include <stdint.h>
 
 #include "cases.h"
 #include "port_template.h"
 
-PLAIN_CASE(test_template_table_has_all_required_functions)
+PLAIN_CASE(test_template_has_all_required_functions)
 {
     const struct postbag_port *p = postbag_template_port();
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What docs/porting.md tells the writer of a port, done:
+"""Follows the steps that docs/porting.md gives for writing a port.
 
     test_template_recipe.py COMPILER
 """
@@ -26,7 +26,7 @@ def renamed(name):
 
 
 class Recipe(unittest.TestCase):
-    def test_template_and_checklist_know_each_member_of_the_port(self):
+    def test_template_and_checklist_name_each_function_of_the_port(self):
         table = renamed("port_template.c").split("- The table -")[1]
         checklist = GUIDE.split("\n## Checklist\n")[1].split("\n## ")[0]
         self.assertIn("mono_us", MEMBERS)
@@ -36,7 +36,7 @@ class Recipe(unittest.TestCase):
                           if f"`{name}`" not in checklist], [],
                          "not in the checklist")
 
-    def test_renamed_copy_builds_and_fails_the_contract(self):
+    def test_copy_of_the_template_builds_but_fails_the_port_tests(self):
         main = re.search(r"```c\n(.*?) *```", GUIDE, re.S)[1]
         with tempfile.TemporaryDirectory(prefix="postbag-") as name:
             folder = pathlib.Path(name)

@@ -33,8 +33,9 @@ static void say(const char *text)
     (void)!write(STDOUT_FILENO, text, strlen(text));
 }
 
-/* Avoids getchar, because musl's exit waits for a thread that is blocked in
-   it. */
+/* Reads one byte from standard input, which selects the main thread's next step.
+   It avoids getchar, because musl's exit waits for a thread that is blocked in
+   getchar. */
 static int read_step(void)
 {
     unsigned char step;
@@ -115,7 +116,8 @@ static enum postbag_outcome handle(
     return act(ctx, cmd);
 }
 
-/* Registered first, so it runs last, like the destructor of a C++ global. */
+/* An exit handler that acts like the destructor of a C++ global.  It is
+   registered first, so it runs after all other exit handlers. */
 static void destructor(void)
 {
     if (getpid() != process)
@@ -200,7 +202,8 @@ int main(void)
         SSL_CTX_free(SSL_CTX_new(TLS_client_method()));
     if (has("block_before"))
         (void)pthread_sigmask(SIG_BLOCK, &term, NULL);
-    /* Without privileges, another policy stands in for a real-time one. */
+    /* SCHED_FIFO needs privileges.  Without them, use SCHED_BATCH, which also
+       differs from the default scheduling policy. */
     if (has("realtime") && set_policy(SCHED_FIFO, 1) != 0)
         must(set_policy(SCHED_BATCH, 0), "set_policy");
     if (has("mlockall"))

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* A mock for LD_PRELOAD.  The call that MOCK_FAILS names returns an unusual
-   error.  Without that variable, Paho reports version 1.3.9. */
+/* A mock of Paho functions, for LD_PRELOAD.  The function that the environment
+   variable MOCK_FAILS names returns an unusual error.  Without that variable,
+   Paho reports version 1.3.9. */
 #include <MQTTAsync.h>
 #include <dlfcn.h>
 #include <stdlib.h>

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Postbag in the process of firmware.c, with real Paho and mosquitto."""
+"""Tests how Postbag behaves inside an application's process: signals, threads,
+fork and exit.  The application is firmware.c, with the real Paho and
+mosquitto."""
 import itertools
 import os
 import re
@@ -46,7 +48,8 @@ class Case(rig.Case):
             f"keyfile {self.folder}/tls.key"))
 
     def start(self, habits, uri=None, command=(FIRMWARE,), **env):
-        """Each run gets a new database, unless DB is given."""
+        """Starts the test firmware.  `habits` has words that select its
+        behaviour.  Each run gets a new database, unless `env` has DB."""
         name = f"firmware{next(self.numbers)}"
         self.db_path = env.setdefault("DB", f"{self.folder}/{name}.db")
         if uri and uri.startswith(("ssl", "wss")):
@@ -77,19 +80,19 @@ class Case(rig.Case):
 
 
 class Threads(Case):
-    def test_children_block_no_signal(self):
+    def test_child_processes_have_no_signal_blocked(self):
         app = self.subscribed()
         self.command("slow", "children")
         app.wait_out("acted", 2)
         self.assertEqual(masks(app.out()), [set()] * 8)
 
-    def test_children_block_only_what_the_application_does(self):
+    def test_children_block_only_signals_that_the_application_blocks(self):
         app = self.subscribed("block_after")
         self.command("quick", "children")
         app.wait_out("acted")
         self.assertEqual(set().union(*masks(app.out())), {signal.SIGTERM})
 
-    def test_handlers_have_the_default_stack(self):
+    def test_command_handlers_get_the_default_stack_size(self):
         app = self.subscribed()
         self.command("slow", "stack")
         app.wait_out("acted", 2)
@@ -103,7 +106,7 @@ class Threads(Case):
             Path(f"/proc/{app.pid}/smaps").read_text())
         self.assertEqual(stacks, ["0", "0"])
 
-    def test_crash_handler_runs(self):
+    def test_crash_in_a_command_runs_the_applications_signal_handler(self):
         app = self.subscribed()
         self.command("quick", "crash")
         self.assert_ends(app, 42)
@@ -117,7 +120,7 @@ class Threads(Case):
                 self.assertEqual(masks(status), [others], name)
             app.kill()
 
-    def test_workers_and_paho_have_ordinary_priority(self):
+    def test_worker_and_paho_threads_have_ordinary_priority(self):
         ordinary = os.SCHED_OTHER, os.nice(0)
         for habits, count in (("", 5), ("realtime", 5),
                               ("realtime mainloop", 2)):
@@ -136,7 +139,7 @@ class Threads(Case):
         app.wait_out("stepped", steps + 1)
         app.kill()
 
-    def test_running_handler_does_not_take_a_blocked_signal(self):
+    def test_running_command_handler_does_not_get_a_blocked_signal(self):
         for habits, step in (("block_before", b"."), ("", b"b")):
             app = self.subscribed(habits)
             app.popen.stdin.write(step)
@@ -145,7 +148,7 @@ class Threads(Case):
             app.wait_out("acted")
             self.assert_sigterm_waits(app)
 
-    def test_handler_at_startup_does_not_take_a_signal_blocked_later(self):
+    def test_early_command_handler_does_not_get_a_signal_blocked_later(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -166,7 +169,7 @@ class Threads(Case):
         app.wait_out("stepped", 2)
         self.assert_sigterm_waits(app)
 
-    def test_pause_returns_while_a_handler_runs(self):
+    def test_signal_wakes_the_main_thread_while_a_command_handler_runs(self):
         app = self.subscribed()
         self.command("slow", "stay")
         app.wait_out("acted")
@@ -182,7 +185,7 @@ class Threads(Case):
 class Exit(Case):
     WAYS = ("", "stop", "openssl", "openssl stop")
 
-    def test_exit_while_connecting(self):
+    def test_process_exits_cleanly_while_connecting(self):
         for habits, base in itertools.product(self.WAYS, (
                 "ssl://127.0.0.1", "ssl://127.0.0.1", "ssl://localhost",
                 "wss://127.0.0.1", "tcp://127.0.0.1")):
@@ -193,7 +196,7 @@ class Exit(Case):
                     app.popen.stdin.write(b"q")
                     self.assert_ends(app)
 
-    def test_exit_while_sending(self):
+    def test_process_exits_cleanly_while_sending(self):
         for habits in self.WAYS:
             app = self.subscribed(habits + " linger", self.tls)
             self.database().put_many(0, 500)
@@ -202,19 +205,21 @@ class Exit(Case):
             app.popen.stdin.close()
             self.assert_ends(app)
 
-    def test_exit_in_a_handler(self):
+    def test_process_exits_cleanly_from_a_command_handler(self):
         for habits, topic in itertools.product(self.WAYS, ("quick", "slow")):
             self.mosquitto.end()
-            self.mosquitto.restart()  # forget an unacknowledged command
+            # The restart makes the broker forget a command that the previous
+            # round left unacknowledged.
+            self.mosquitto.restart()
             app = self.subscribed(habits, self.tls)
             self.command(topic, "exit")
             self.assert_ends(app)
 
-    def test_exit_in_the_log_callback(self):
+    def test_process_exits_cleanly_from_the_log_callback(self):
         for habits in self.WAYS:
             self.assert_ends(self.start(habits + " log_exits", self.tls))
 
-    def test_destructor_can_still_connect_and_deliver(self):
+    def test_engine_still_connects_and_delivers_during_an_exit_handler(self):
         for habits, uri in (("", self.tls), ("openssl", None)):
             self.mosquitto.end()
             app = self.start(habits + " linger stop", uri)
@@ -242,7 +247,7 @@ class Exit(Case):
 
 
 class Libraries(Case):
-    def test_two_paho_libraries_work_or_are_refused_in_each_order(self):
+    def test_two_paho_libraries_work_or_are_refused_in_any_load_order(self):
         for order in itertools.permutations(("a", "as", "c", "cs"), 2):
             names = [f"libpaho-mqtt3{kind}.so.1" for kind in order]
             preload = " ".join(names)
@@ -277,7 +282,7 @@ class Libraries(Case):
             self.assertNotEqual(done.returncode, 0)
             self.assertIn("install Paho 1.3.12", done.stderr)
 
-    def test_unusual_errors_are_named_and_lose_nothing(self):
+    def test_unusual_paho_errors_are_reported_and_lose_no_message(self):
         for call in ("connect", "subscribe", "send"):
             app = self.start("commands", LD_PRELOAD=MOCK_PAHO,
                              MOCK_FAILS=f"MQTTAsync_{call}")

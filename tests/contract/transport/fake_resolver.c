@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See fake_resolver.h. */
+/* A getaddrinfo that the test controls.  fake_resolver.h describes it. */
 #include "fake_resolver.h"
 
 #include <dlfcn.h>
@@ -11,7 +11,8 @@
 #include <time.h>
 
 #define WAIT_S 10
-/* A blocked lookup aborts after this time, which exceeds any wait in a test. */
+/* A lookup that the test has blocked aborts the program after this many seconds.
+   No test waits that long. */
 #define HANG_S 12
 #define ADDRESS_COUNT 4
 
@@ -123,8 +124,9 @@ static look_up *libc_look_up(void)
     return function;
 }
 
-/* Calls libc once per address and chains the results.  This is safe because
-   glibc frees a list element by element. */
+/* Builds the result list from fake.addresses.  It calls libc's getaddrinfo once
+   per address and chains the results.  This is safe because glibc frees a list
+   element by element. */
 static int make_list(const struct addrinfo *hints, struct addrinfo **out)
 {
     struct addrinfo **end = out;

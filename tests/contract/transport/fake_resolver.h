@@ -22,7 +22,7 @@ unsigned resolver_calls(void);
 unsigned resolver_inside(void);
 /* Waits up to 10 s for `count` lookups.  Returns 1 on success. */
 int resolver_wait_calls(unsigned count);
-/* Did every look-up run with SIGTERM blocked? */
+/* Returns whether every lookup ran in a thread that had SIGTERM blocked. */
 int resolver_was_shielded(void);
 
 #endif

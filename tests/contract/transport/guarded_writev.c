@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* With a PAHO_HIGH_PERFORMANCE build the tests opt in to the write guard, as
-   paho.h tells a program to.  With an ordinary build they run without it. */
+/* Replaces writev in the tests.  If Paho was built with PAHO_HIGH_PERFORMANCE,
+   it calls postbag_paho_writev, as paho.h advises.  With an ordinary Paho, it
+   makes the plain system call. */
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>

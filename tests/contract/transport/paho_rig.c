@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See paho_rig.h. */
+/* The fixture for the tests of the Paho transport.  paho_rig.h describes it. */
 #include "paho_rig.h"
 
 #include <setjmp.h>
@@ -99,10 +99,10 @@ void rig_connect(struct rig *rig)
     rig->is_connected = 1;
 }
 
-/* Paho records the end of a connection without holding its lock, and may
-   attribute it to the next connection, which reuses the descriptor number.  The
-   engine would retry, and so does the rig, but only once because this is
-   rare. */
+/* Returns whether the connection attempt may have failed because of the previous
+   connection.  Paho records the end of a connection without holding its lock.
+   So it may blame the next connection, which reuses the descriptor number.
+   rig_up then retries, as the engine would, but only once because this is rare. */
 static int fails_by_another(const struct rig *rig)
 {
     return strstr(rig->r.lost_text, ": socket error") != NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The fixture for the tests of port/paho: a broker, a transport and a
-   recorder. */
+/* The "rig" is the fixture for the tests of port/paho.  It has a broker, a
+   transport, and a recorder of the transport's events. */
 #ifndef POSTBAG_TEST_PAHO_RIG_H
 #define POSTBAG_TEST_PAHO_RIG_H
 
@@ -17,8 +17,9 @@ struct rig {
     struct recorder r;
 };
 
-/* Creates a rig that owns the broker.  The first rig_connect creates the
-   transport from `config`, which the test may change until then. */
+/* Creates a rig (a test fixture) that owns the broker `b`.  The first
+   rig_connect creates the transport from rig->config, which the test may change
+   until then. */
 struct rig *rig_new(struct broker *b);
 void rig_free(struct rig *rig);
 /* Creates a rig with a scripted broker.  NULL ends the list of settings. */
@@ -26,9 +27,10 @@ struct rig *rig_fake(const char *const settings[]);
 /* Creates a rig with mosquitto and stores it in *state. */
 struct rig *rig_mosquitto(void **state, const struct broker_options *o);
 
-/* With Paho 1.3.16 a transport that has tried to connect keeps Paho's threads
-   and two descriptors.  This keeps one until the program exits, so that a count
-   taken before a test includes them. */
+/* With Paho 1.3.16, a transport that has tried to connect keeps Paho's threads
+   and two descriptors.  This function keeps such a transport until the program
+   exits.  So a test's first count of threads and descriptors already includes
+   Paho's. */
 void rig_start_paho(void);
 
 /* cmocka fixtures.  Setup creates a rig with a default scripted broker.
@@ -38,16 +40,19 @@ int rig_tear_down(void **state);
 /* Replaces the rig in *state with a new one whose broker has this setting. */
 struct rig *rig_again(void **state, const char *setting);
 
-/* Increments the generation and starts to connect with rig->connect. */
+/* Starts a connection attempt with the parameters in rig->connect, after it has
+   incremented their `generation`, which numbers the attempts. */
 void rig_connect(struct rig *rig);
-/* Like rig_connect, but these wait for the `up` or the `lost` event. */
+/* Both start to connect.  rig_up then waits for the transport's `up` event, and
+   rig_lost for its `lost` event. */
 void rig_up(struct rig *rig);
 void rig_lost(struct rig *rig);
 void rig_disconnect(struct rig *rig, unsigned abort);
 
 /* Publish a short payload. */
 int rig_send(struct rig *rig, const char *payload, uint32_t token);
-/* Publishes, and asserts that the message settles once with err and reason. */
+/* Publishes a message.  Asserts that the transport reports its result exactly
+   once, with the error `err` and the MQTT reason code `reason`. */
 void rig_settle(
     struct rig *rig, const char *payload, uint32_t token, int err, int reason);
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See recorder.h. */
+/* Records the events of a transport for a test.  recorder.h describes it. */
 #include "recorder.h"
 
 #include <stdio.h>

@@ -15,7 +15,7 @@
 #define RECORDER_TOKENS 4096
 
 struct outcome {
-    unsigned count; /* how often it settled */
+    unsigned count; /* the number of `settled` events for this message */
     int err;
     int reason;
 };
@@ -25,9 +25,9 @@ struct recorder {
     pthread_mutex_t lock;
     pthread_cond_t changed;
 
-    int answer; /* see recorder_answer */
-    /* Optional; set it before connecting.  The `arrived` event calls it with
-       the lock held. */
+    int answer; /* the value that the `arrived` event returns */
+    /* An optional callback for each incoming message.  It runs with `lock` held.
+       Set it before connecting. */
     void (*on_arrived)(void *ctx, const struct postbag_frame *f);
     void *on_arrived_ctx;
 
@@ -56,25 +56,29 @@ struct recorder {
     unsigned dup;
 
     unsigned is_closed; /* set by recorder_close */
-    unsigned late;      /* events received while closed */
+    unsigned late;      /* the number of events received after recorder_close */
 };
 
 void recorder_init(struct recorder *r);
 void recorder_destroy(struct recorder *r);
-/* Call recorder_close after disconnect returns: further events count as late.
+/* Call recorder_close after the transport's `disconnect` returns.  Any further
+   event breaks the transport's contract, and is counted in the field `late`.
    Call recorder_open before the next connect. */
 void recorder_close(struct recorder *r);
 void recorder_open(struct recorder *r);
 
-/* Sets the return value of future `arrived` events. */
+/* Sets the value that the recorder returns to the transport for each later
+   incoming message (the `arrived` event). */
 void recorder_answer(struct recorder *r, int answer);
 
 /* Waits until the counter reaches `count`.  Returns 1 on success. */
 int recorder_wait(struct recorder *r, const unsigned *counter, unsigned count);
-/* Waits until the counter of `up` or of `lost` events reaches the given value.
-   Returns 1 if that of `up` events did. */
+/* Waits until a connection attempt ends: r->ups reaches `ups`, or r->losts
+   reaches `losts`.  Returns 1 if r->ups did, which means that the attempt
+   succeeded. */
 int recorder_wait_attempt(struct recorder *r, unsigned ups, unsigned losts);
-/* How many tokens of 0 .. count - 1 settled exactly once with err. */
+/* Returns how many of the messages with the tokens 0 to count - 1 got exactly
+   one `settled` event, with the result `err`. */
 unsigned recorder_settled_once(struct recorder *r, uint32_t count, int err);
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See resources.h. */
+/* Counts threads and descriptors, and provides a server that never responds.
+   resources.h describes the functions. */
 #include "resources.h"
 
 #include <arpa/inet.h>
@@ -49,7 +50,8 @@ void resources_begin(void)
     if (pthread_create(&thread, NULL, note_id, &id) != 0 ||
         pthread_join(thread, NULL) != 0)
         die("thread");
-    /* the join returns before the kernel has removed the thread */
+    /* pthread_join returns before the kernel has removed the thread.  Wait for
+       the removal, so that the thread is not counted. */
     (void)snprintf(path, sizeof(path), "/proc/self/task/%ld", id);
     while (access(path, F_OK) == 0)
         (void)poll(NULL, 0, 1);
@@ -156,8 +158,9 @@ void silence_open(struct silence *s)
         s->fillers[i] = -1;
 }
 
-/* Fills the listener's accept queue, which holds one connection.  After the
-   second at the latest, the kernel drops the SYN of each new connection. */
+/* Makes the kernel drop the SYN of each new connection, by filling the
+   listener's accept queue.  The queue holds one connection, so it is full after
+   the second connection at the latest. */
 void silence_deepen(struct silence *s)
 {
     struct sockaddr_in a = {

@@ -6,8 +6,8 @@
 
 #include <stdint.h>
 
-/* Call this before counting.  A sanitizer starts a thread of its own when the
-   program starts its first thread. */
+/* Call this before counting threads.  It starts and joins one thread, because a
+   sanitizer adds a thread of its own when the program starts its first. */
 void resources_begin(void);
 unsigned resources_threads(void);
 unsigned resources_descriptors(void);
@@ -18,9 +18,9 @@ int resources_wait_threads(unsigned at_most);
 int resources_wait_descriptors(unsigned at_least);
 int64_t resources_now_ms(void);
 
-/* A free port of ::1; 0 if the machine has no ::1. */
+/* Returns a free TCP port of the address ::1, or 0 if the machine has no ::1. */
 int resources_free_port6(void);
-/* Waits up to 10 s for that port to accept connections.  Returns 1 on
+/* Waits up to 10 s until `port` on ::1 accepts connections.  Returns 1 on
    success. */
 int resources_wait_port6(int port);
 
@@ -29,11 +29,12 @@ int resources_wait_port6(int port);
 struct silence {
     int listener;
     int fillers[8]; /* sockets that fill the accept queue; -1: unused */
-    int taken;      /* see silence_wait_bytes */
+    int taken;      /* the connection that silence_wait_bytes accepted */
     int port;
 };
 void silence_open(struct silence *s);
-/* From now on the kernel does not answer new connections either. */
+/* From now on, the kernel does not even complete the TCP handshake of a new
+   connection to this listener. */
 void silence_deepen(struct silence *s);
 /* Accepts a connection and waits for its first byte.  The connection stays
    open. */

@@ -16,7 +16,7 @@
 /* ---- PUBACK -------------------------------------------------------------- */
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_puback_reason_code_is_reported)
+    test_puback_reason_code_is_reported)
 {
     static const struct {
         const char *payload;
@@ -35,13 +35,13 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_puback_no_subscribers_is_success)
+    test_puback_with_no_matching_subscribers_is_a_success)
 {
     rig_up(rig);
     rig_settle(rig, "rc=0x10", 0, POSTBAG_OK, 0);
 }
 
-CASE(test_paho_message_settles_only_after_its_puback)
+CASE(test_message_settles_only_after_its_puback)
 {
     struct rig *rig = rig_again(state, "hold=1");
     rig_up(rig);
@@ -54,14 +54,16 @@ CASE(test_paho_message_settles_only_after_its_puback)
     assert_int_equal(recorder_settled_once(&rig->r, 50, POSTBAG_OK), 50);
 }
 
-CASE(test_paho_send_returns_eagain_when_all_slots_are_taken)
+CASE(test_send_returns_eagain_when_too_many_messages_are_in_flight)
 {
     struct rig *rig = rig_again(state, "hold=1");
     rig_up(rig);
     const uint32_t sent = 1024;
     for (uint32_t i = 0; i < sent; i++)
         assert_int_equal(rig_send(rig, "x", i), POSTBAG_OK);
-    /* All messages have left Paho's own queue, whose limit is no larger. */
+    /* Wait until the broker has every message, so that Paho's own queue is
+       empty.  The POSTBAG_EAGAIN below then comes from the transport's limit on
+       messages in flight. */
     assert_true(broker_wait(rig->broker, " < PUBLISH", sent));
     assert_int_equal(rig_send(rig, "x", sent), POSTBAG_EAGAIN);
     broker_tell(rig->broker, "set hold=");
@@ -73,7 +75,7 @@ CASE(test_paho_send_returns_eagain_when_all_slots_are_taken)
 
 /* ---- CONNACK ------------------------------------------------------------- */
 
-CASE(test_paho_connack_refused_is_lost_with_reason)
+CASE(test_refused_connection_is_reported_with_its_reason_code)
 {
     struct rig *rig = rig_again(state, "refuse=0x87");
     rig_lost(rig);
@@ -85,7 +87,7 @@ CASE(test_paho_connack_refused_is_lost_with_reason)
     assert_non_null(strstr(rig->r.lost_text, "0x87"));
 }
 
-CASE(test_paho_connack_wrong_version_names_the_option)
+CASE(test_error_for_a_refused_mqtt_version_names_the_option)
 {
     struct rig *rig = rig_again(state, "refuse=0x84");
     rig_lost(rig);
@@ -94,7 +96,7 @@ CASE(test_paho_connack_wrong_version_names_the_option)
     assert_non_null(strstr(rig->r.lost_text, "mqtt_version"));
 }
 
-CASE(test_paho_connack_v3_refused_is_lost_with_code)
+CASE(test_refused_mqtt3_connection_is_reported_with_its_return_code)
 {
     struct rig *rig = rig_again(state, "refuse=5");
     rig->config.mqtt_version = 4;
@@ -104,7 +106,7 @@ CASE(test_paho_connack_v3_refused_is_lost_with_code)
     assert_null(strstr(rig->r.lost_text, "mqtt_version"));
 }
 
-CASE(test_paho_connack_limits_are_in_the_link)
+CASE(test_limits_in_the_connack_are_reported)
 {
     const char *const settings[] = {
         "recvmax=7", "maxpacket=4294967295", "keepalive=65535", NULL};
@@ -118,7 +120,7 @@ CASE(test_paho_connack_limits_are_in_the_link)
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connack_without_limits_leaves_zero)
+    test_limits_that_the_connack_omits_are_reported_as_zero)
 {
     rig_up(rig);
     assert_int_equal(rig->r.link.receive_max, 0);
@@ -126,7 +128,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
     assert_int_equal(rig->r.link.keepalive_s, 0);
 }
 
-CASE(test_paho_connack_qos0_only_is_refused)
+CASE(test_broker_that_supports_only_qos0_is_refused)
 {
     struct rig *rig = rig_again(state, "maxqos=0");
     rig_lost(rig);
@@ -134,8 +136,10 @@ CASE(test_paho_connack_qos0_only_is_refused)
     assert_int_equal(rig->r.lost_err, POSTBAG_EREFUSED);
 }
 
-/* Packet: 1 + 1 + 2 + 7 (topic) + 2 + 1 (no properties) + payload. */
-CASE(test_paho_send_over_maximum_packet_size_is_einval)
+/* The PUBLISH has 14 bytes besides its payload: fixed header 2, topic 2 + 7,
+   packet id 2, property length 1.  So 16 bytes of payload just fit the limit of
+   30. */
+CASE(test_send_over_the_maximum_packet_size_returns_einval)
 {
     struct rig *rig = rig_again(state, "maxpacket=30");
     rig_up(rig);
@@ -144,9 +148,10 @@ CASE(test_paho_send_over_maximum_packet_size_is_einval)
     assert_int_equal(rig->r.settled, 1);
 }
 
-/* The packet has the same 14 bytes of overhead, plus 2 + 5 + 4 + 7 bytes of
-   properties. */
-CASE(test_paho_send_counts_each_kind_of_property)
+/* The PUBLISH has 14 bytes of header, topic, packet id and property length.  Its
+   four properties add 2 + 5 + 4 + 7 bytes, so it reaches the limit of 32 without
+   a payload. */
+CASE(test_every_property_counts_towards_the_packet_size)
 {
     const struct postbag_property user = {"a", "b"};
     struct postbag_frame f = {.topic = "rig/out",
@@ -165,7 +170,7 @@ CASE(test_paho_send_counts_each_kind_of_property)
     assert_int_equal(t->ops->send(t, &f, 1), POSTBAG_EINVAL);
 }
 
-CASE(test_paho_send_retained_without_broker_support_is_einval)
+CASE(test_retained_send_returns_einval_if_the_broker_lacks_retain)
 {
     struct rig *rig = rig_again(state, "retain=0");
     struct postbag_frame f = {.topic = "rig/out", .retain = 1};
@@ -174,7 +179,7 @@ CASE(test_paho_send_retained_without_broker_support_is_einval)
         rig->transport->ops->send(rig->transport, &f, 0), POSTBAG_EINVAL);
 }
 
-CASE(test_paho_server_keep_alive_is_used_next_time)
+CASE(test_keep_alive_from_the_broker_is_used_for_the_next_connection)
 {
     struct rig *rig = rig_again(state, "keepalive=20");
     rig_lost(rig);
@@ -188,11 +193,11 @@ CASE(test_paho_server_keep_alive_is_used_next_time)
     assert_int_equal(rig->r.link.keepalive_s, 20);
 }
 
-/* The transport abandons the connection at its CONNACK, because the keep alive
-   differs.  A message that follows the CONNACK must not be delivered or
+/* The broker's CONNACK demands another keep alive, so the transport abandons the
+   connection.  A message that follows the CONNACK must not be delivered or
    acknowledged. */
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_abandoned_connection_delivers_no_messages)
+    test_abandoned_connection_delivers_no_messages)
 {
     rig->connect.session_expiry_s = 60;
     rig_up(rig);
@@ -211,7 +216,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 /* A broker that supports only MQTT 3.1.1 replies with a 3.1.1 CONNACK. */
-CASE(test_paho_connack_of_old_broker_names_the_option)
+CASE(test_error_for_an_mqtt3_only_broker_names_the_version_option)
 {
     struct rig *rig = rig_again(state, "v3only=1");
     rig_lost(rig);
@@ -228,7 +233,7 @@ CASE(test_paho_connack_of_old_broker_names_the_option)
 /* ---- CONNECT ------------------------------------------------------------- */
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_carries_the_configured_values)
+    test_connect_carries_the_configured_values)
 {
     rig->config.username = "me";
     rig->config.keepalive_s = 33;
@@ -243,7 +248,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_keeps_maximum_expiry_and_caps_limits)
+    test_connect_keeps_the_largest_session_expiry_but_caps_other_limits)
 {
     rig->connect.session_expiry_s = UINT32_MAX;
     rig->connect.receive_max = UINT32_MAX;
@@ -256,7 +261,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_without_session_expiry_starts_clean)
+    test_connect_without_session_expiry_starts_clean)
 {
     rig_up(rig);
     assert_int_equal(broker_count(rig->broker,
@@ -266,7 +271,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_v3_is_clean_only_without_session_expiry)
+    test_mqtt3_session_is_clean_only_without_a_session_expiry)
 {
     rig->config.mqtt_version = 4;
     rig_up(rig);
@@ -284,8 +289,8 @@ static void set_will(struct rig *rig)
     rig->config.will_retain = 1;
 }
 
-CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_carries_the_will)
+CASE_OF(
+    rig_set_up, rig_tear_down, struct rig *rig, test_connect_carries_the_will)
 {
     set_will(rig);
     rig->config.will_delay_s = 90;
@@ -297,7 +302,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_v3_carries_the_will)
+    test_mqtt3_connect_carries_the_will)
 {
     set_will(rig);
     rig->config.mqtt_version = 4;
@@ -309,7 +314,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
 /* The session must last as long as the will delay, because the broker sends the
    will when the session expires. */
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_connect_keeps_the_session_for_the_will)
+    test_session_lasts_as_long_as_the_will_delay)
 {
     set_will(rig);
     rig->config.will_delay_s = 90;
@@ -318,7 +323,7 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
     assert_int_equal(broker_count(rig->broker, "expiry=90 "), 1);
 }
 
-CASE(test_paho_assigned_id_is_used_from_then_on)
+CASE(test_client_id_assigned_by_the_broker_is_used_for_reconnects)
 {
     struct rig *rig = rig_again(state, "assignedid=gw-17");
     rig->config.client_id = NULL;
@@ -332,7 +337,7 @@ CASE(test_paho_assigned_id_is_used_from_then_on)
     assert_int_equal(broker_count(rig->broker, "client=gw-17 "), 2);
 }
 
-CASE(test_paho_assigned_id_does_not_replace_ours)
+CASE(test_assigned_client_id_does_not_replace_a_configured_one)
 {
     struct rig *rig = rig_again(state, "assignedid=gw-17");
     rig_up(rig);
@@ -343,7 +348,7 @@ CASE(test_paho_assigned_id_does_not_replace_ours)
 
 /* ---- DISCONNECT ---------------------------------------------------------- */
 
-CASE(test_paho_server_disconnect_is_lost)
+CASE(test_disconnect_by_the_broker_is_reported_as_a_lost_connection)
 {
     struct rig *rig = rig_again(state, "discafter=3:0x8b");
     rig->connect.session_expiry_s = 60;
@@ -358,7 +363,7 @@ CASE(test_paho_server_disconnect_is_lost)
     assert_int_equal(rig->r.settled, 3);
 }
 
-CASE(test_paho_server_disconnect_reports_its_reason_string)
+CASE(test_server_disconnect_reports_its_reason_string)
 {
     const char *const settings[] = {
         "discafter=1:0x8b", "words=back\tat\x1b[7mnoon", NULL};
@@ -375,7 +380,7 @@ CASE(test_paho_server_disconnect_reports_its_reason_string)
 /* Both transports have the same client id, but each must close only its own
    socket. */
 CASE_OF(rig_set_up, rig_tear_down, struct rig *one,
-    test_paho_two_handles_close_only_their_own_socket)
+    test_each_of_two_transports_closes_only_its_own_socket)
 {
     struct rig *two = rig_fake(NULL);
     one->connect.session_expiry_s = 60;
@@ -423,7 +428,7 @@ static unsigned option(int fd, int level, int name)
 }
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_socket_has_nodelay_keepalive_and_user_timeout)
+    test_socket_has_nodelay_keepalive_and_user_timeout)
 {
     rig_up(rig);
     int fd = find_socket(broker_port(rig->broker));
@@ -433,13 +438,14 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT), 30000);
 }
 
-CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_socket_is_close_on_exec)
+CASE_OF(
+    rig_set_up, rig_tear_down, struct rig *rig, test_socket_is_close_on_exec)
 {
     int seen = 0;
 
     rig_up(rig);
-    /* There are two descriptors: Paho's and the transport's duplicate. */
+    /* The connection has two descriptors: Paho's socket, and the transport's
+       duplicate of it. */
     for (int fd = 3; fd < 256; fd++) {
         if (!is_socket_to(fd, broker_port(rig->broker)))
             continue;

@@ -39,7 +39,7 @@ static void expect_each_settled(struct rig *rig, uint32_t count)
 
 /* ---- PUBACK -------------------------------------------------------------- */
 
-CASE(test_paho_puback_missing_leaves_its_message_unsettled)
+CASE(test_message_without_a_puback_stays_unsettled)
 {
     struct rig *rig = rig_again(state, "skipack=3");
     rig_up(rig);
@@ -52,8 +52,9 @@ CASE(test_paho_puback_missing_leaves_its_message_unsettled)
     assert_int_equal(rig->r.outcomes[2].err, POSTBAG_ELINK);
 }
 
-/* The broker refuses every second message, so the test notices a PUBACK that is
-   matched to the wrong message. */
+/* Sends MANY messages, and checks that each gets its own result although the
+   PUBACKs arrive out of order.  The broker refuses every second message, so a
+   PUBACK that is matched to the wrong message shows. */
 static void shuffle(struct rig *rig)
 {
     rig_up(rig);
@@ -68,7 +69,7 @@ static void shuffle(struct rig *rig)
     }
 }
 
-CASE(test_paho_pubacks_in_reverse_order_match_their_messages)
+CASE(test_pubacks_in_reverse_order_match_their_messages)
 {
     const char *const settings[] = {"hold=1", "ackorder=reverse", NULL};
     struct rig *rig = begin(state, settings);
@@ -77,9 +78,9 @@ CASE(test_paho_pubacks_in_reverse_order_match_their_messages)
         assert_int_equal(rig->r.order[i], MANY - 1 - i);
 }
 
-/* The Reason String is passed on unescaped, and cut to 255 bytes.  Escaping is
-   left to the code that displays it. */
-CASE(test_paho_puback_refusal_reports_the_reason_string)
+/* The transport passes the broker's Reason String on without escaping it, and
+   cuts it to 255 bytes.  Escaping is left to the code that displays the string. */
+CASE(test_reason_string_of_a_refusing_puback_is_reported)
 {
     struct rig *rig = rig_again(state, "words=%1b[31m%ffno");
     rig_up(rig);
@@ -96,13 +97,13 @@ CASE(test_paho_puback_refusal_reports_the_reason_string)
     assert_int_equal(rig->r.has_text, 0);
 }
 
-CASE(test_paho_pubacks_in_random_order_match_their_messages)
+CASE(test_pubacks_in_random_order_match_their_messages)
 {
     const char *const settings[] = {"hold=1", "ackorder=random", NULL};
     shuffle(begin(state, settings));
 }
 
-CASE(test_paho_pubacks_duplicated_settle_a_message_once)
+CASE(test_duplicate_pubacks_settle_a_message_only_once)
 {
     struct rig *rig = rig_again(state, "acktwice=1");
     rig_up(rig);
@@ -111,7 +112,7 @@ CASE(test_paho_pubacks_duplicated_settle_a_message_once)
     expect_each_settled(rig, MANY);
 }
 
-CASE(test_paho_pubacks_of_unknown_ids_settle_nothing)
+CASE(test_pubacks_of_unknown_ids_settle_nothing)
 {
     struct rig *rig = rig_again(state, "ackunknown=1");
     rig_up(rig);
@@ -139,7 +140,7 @@ static void expect_refused(
     rig_up(rig);
 }
 
-CASE(test_paho_connack_each_refusal_keeps_its_code)
+CASE(test_each_connack_refusal_is_reported_with_its_code)
 {
     static const int codes[] = {0x80, 0x81, 0x82, 0x83, 0x84, 0x85, 0x86, 0x87,
         0x88, 0x89, 0x8A, 0x8C, 0x90, 0x95, 0x97, 0x99, 0x9A, 0x9B, 0x9C, 0x9D,
@@ -147,13 +148,13 @@ CASE(test_paho_connack_each_refusal_keeps_its_code)
     expect_refused(*state, 5, codes, sizeof(codes) / sizeof(codes[0]));
 }
 
-CASE(test_paho_connack_v3_each_refusal_keeps_its_code)
+CASE(test_each_mqtt3_connack_refusal_is_reported_with_its_code)
 {
     static const int codes[] = {1, 2, 3, 4, 5};
     expect_refused(*state, 4, codes, sizeof(codes) / sizeof(codes[0]));
 }
 
-CASE(test_paho_connack_cut_in_two_is_lost)
+CASE(test_truncated_connack_is_reported_as_a_lost_connection)
 {
     struct rig *rig = rig_again(state, "halfconnack=1");
     rig_lost(rig);
@@ -167,9 +168,9 @@ CASE(test_paho_connack_cut_in_two_is_lost)
     rig_up(rig);
 }
 
-/* ---- in the middle of a packet ------------------------------------------- */
+/* ---- connections that end in the middle of a packet ---------------------- */
 
-CASE(test_paho_puback_cut_in_two_settles_nothing)
+CASE(test_truncated_puback_acknowledges_no_message)
 {
     struct rig *rig = rig_again(state, "halfpacket=5");
     rig_up(rig);
@@ -183,7 +184,7 @@ CASE(test_paho_puback_cut_in_two_settles_nothing)
     assert_int_equal(rig->r.outcomes[4].err, POSTBAG_ELINK);
 }
 
-CASE(test_paho_publish_cut_in_two_settles_with_elink)
+CASE(test_publish_interrupted_by_a_reset_fails_with_elink)
 {
     struct rig *rig = rig_again(state, "cutwithin=30000");
     char *payload = calloc(1, 60000);
@@ -209,7 +210,7 @@ CASE(test_paho_publish_cut_in_two_settles_with_elink)
 /* ---- DISCONNECT ---------------------------------------------------------- */
 
 CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
-    test_paho_server_disconnect_keeps_each_code)
+    test_each_disconnect_by_the_broker_is_reported_with_its_code)
 {
     static const int codes[] = {0x00, 0x80, 0x81, 0x82, 0x83, 0x87, 0x89, 0x8B,
         0x8D, 0x8E, 0x8F, 0x90, 0x93, 0x94, 0x95, 0x96, 0x97, 0x98, 0x99, 0x9A,
@@ -230,9 +231,9 @@ CASE_OF(rig_set_up, rig_tear_down, struct rig *rig,
     assert_int_equal(rig->r.late, 0);
 }
 
-/* ---- silence ------------------------------------------------------------- */
+/* ---- a broker that does not respond -------------------------------------- */
 
-CASE(test_paho_abort_works_with_a_silent_broker)
+CASE(test_abort_fails_the_messages_in_flight_to_a_silent_broker)
 {
     struct rig *rig = rig_again(state, "silent=1");
     rig_up(rig);

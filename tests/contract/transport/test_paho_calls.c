@@ -21,26 +21,33 @@
 
 #define CASE(name) CASE_WITH(set_up, rig_tear_down, name)
 
-/* An alarm fails a test that hangs, as it does if a callback deadlocks. */
+/* After this many seconds, an alarm fails a test that hangs, for example because
+   a callback deadlocks. */
 #define HANG_S 30
 
 static struct {
     int persistence;
     MQTTAsync_createOptions create;
-    unsigned is_connect_answered; /* the wrapper does not call Paho */
+    /* If set, the wrapper of MQTTAsync_connect does not call Paho, and the test
+       runs the connect callbacks itself. */
+    unsigned is_connect_answered;
     MQTTAsync_connectOptions connect;
-    /* If set, send returns only after this recorder has seen the message
-       settle. */
+    /* If set, the wrapper of MQTTAsync_send does not return until this recorder
+       has seen the message's `settled` event. */
     struct recorder *late;
     unsigned sends;
     MQTTAsync_messageArrived *on_message;
     MQTTAsync_deliveryComplete *on_delivery;
-    /* Counts the calls of on_message, and those that returned 0. */
+    /* `messages` counts the calls of on_message.  `zeros` counts the calls that
+       returned 0, which asks Paho to deliver the message again. */
     atomic_uint messages, zeros;
-    atomic_uint busy, ends, overlaps; /* see enter */
+    /* `busy` counts the running calls that create or destroy a Paho handle.
+       `overlaps` counts the calls that began during another.  `ends` counts the
+       destroyed handles. */
+    atomic_uint busy, ends, overlaps;
 } seen;
 
-/* ---- between the port and Paho ------------------------------------------- */
+/* ---- wrappers around Paho's functions ------------------------------------ */
 
 int __real_MQTTAsync_createWithOptions(MQTTAsync *handle, const char *uri,
     const char *client_id, int persistence, void *context,
@@ -65,8 +72,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
 void __real_MQTTAsync_destroy(MQTTAsync *handle);
 void __wrap_MQTTAsync_destroy(MQTTAsync *handle);
 
-/* Counts overlapping calls: Paho must create or destroy only one handle at a
-   time. */
+/* Marks the start of a call that creates or destroys a Paho handle, and counts
+   an overlap if another such call is running.  Such calls must never overlap. */
 static void enter(void)
 {
     atomic_fetch_add(&seen.overlaps, atomic_fetch_add(&seen.busy, 1) != 0);
@@ -156,8 +163,8 @@ static void expect_bare(struct rig *rig, uint32_t mqtt_version)
     assert_int_equal(seen.connect.retryInterval, 0);
     assert_int_equal(seen.connect.serverURIcount, 0);
     assert_int_equal(seen.connect.maxInflight, 65535);
-    /* The delivery callback is unused, because it fires for refused messages
-       too. */
+    /* The transport must not use Paho's delivery callback, because Paho also
+       calls it for messages that the broker refused. */
     assert_null(seen.on_delivery);
 }
 
@@ -168,20 +175,20 @@ static int set_up(void **state)
     return rig_set_up(state);
 }
 
-CASE(test_paho_calls_disable_pahos_automatic_features)
+CASE(test_pahos_own_persistence_and_retries_are_disabled)
 {
     expect_bare(*state, 5);
 }
 
-CASE(test_paho_calls_v3_disable_pahos_automatic_features)
+CASE(test_pahos_own_persistence_and_retries_are_disabled_for_mqtt3)
 {
     expect_bare(*state, 4);
 }
 
-/* ---- answers ------------------------------------------------------------- */
+/* ---- how Paho reports a refused CONNECT ---------------------------------- */
 
-/* Paho 1.3.12 reports a refused CONNECT in `code`, and 1.3.15 in
-   `reasonCode`. */
+/* Simulates Paho's report of a refused CONNECT.  Paho 1.3.12 puts the broker's
+   code into the field `code`, and 1.3.15 puts it into `reasonCode`. */
 static void refuse_connect(struct rig *rig, int code, int reason)
 {
     MQTTAsync_failureData5 d = MQTTAsync_failureData5_initializer;
@@ -197,18 +204,18 @@ static void refuse_connect(struct rig *rig, int code, int reason)
     assert_int_equal(rig->r.lost_reason, 0x87);
 }
 
-CASE(test_paho_calls_refusal_in_code_is_reported)
+CASE(test_connect_refusal_in_pahos_code_field_is_reported)
 {
     refuse_connect(*state, 0x87, 0);
 }
 
-CASE(test_paho_calls_refusal_in_reason_code_is_reported)
+CASE(test_connect_refusal_in_pahos_reason_code_field_is_reported)
 {
     refuse_connect(*state, MQTTASYNC_FAILURE, 0x87);
 }
 
 CASE_OF(set_up, rig_tear_down, struct rig *rig,
-    test_paho_calls_puback_before_send_returns_is_matched)
+    test_puback_that_arrives_before_send_returns_settles_its_message)
 {
     rig_up(rig);
     seen.late = &rig->r;
@@ -222,7 +229,7 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 }
 
 CASE_OF(set_up, rig_tear_down, struct rig *rig,
-    test_paho_calls_never_ask_paho_to_redeliver_a_message)
+    test_transport_never_asks_paho_to_redeliver_a_message)
 {
     rig->connect.session_expiry_s = 60;
     rig_up(rig);
@@ -241,8 +248,10 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 
 /* ---- standard output ----------------------------------------------------- */
 
-/* Newer versions print while they connect to one of several servers. */
-CASE_OF(set_up, rig_tear_down, struct rig *rig, test_paho_calls_print_nothing)
+/* Newer versions of Paho print to standard output when they are given a list of
+   servers.  The transport must not trigger that. */
+CASE_OF(set_up, rig_tear_down, struct rig *rig,
+    test_paho_prints_nothing_to_standard_output)
 {
     int own = dup(STDOUT_FILENO);
     int file = memfd_create("stdout", MFD_CLOEXEC);
@@ -264,8 +273,8 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig, test_paho_calls_print_nothing)
 
 /* ---- locks --------------------------------------------------------------- */
 
-/* These event handlers call back into the transport.  They would deadlock if
-   the port held a lock during an event. */
+/* The state of event handlers that call back into the transport.  They would
+   deadlock if the transport held a lock while it reports an event. */
 struct caller {
     struct rig *rig;
     struct postbag_transport_events below;
@@ -323,7 +332,7 @@ static void on_subscribed(void *ctx, uint32_t generation)
 }
 
 CASE_OF(set_up, rig_tear_down, struct rig *rig,
-    test_paho_calls_events_come_without_a_lock)
+    test_event_callbacks_can_call_the_transport_without_deadlock)
 {
     struct caller c = {.rig = rig, .below = rig->r.events};
     const char *filter = "rig/in";
@@ -354,7 +363,9 @@ CASE_OF(set_up, rig_tear_down, struct rig *rig,
 
 enum { CYCLES = 5 };
 
-/* Runs on two threads, so it must not use cmocka's assertions. */
+/* Connects and disconnects CYCLES times, which creates and destroys Paho
+   handles.  Two threads run this function, so it must not use cmocka's
+   assertions. */
 static void *make_and_end(void *ctx)
 {
     struct rig *rig = ctx;
@@ -376,7 +387,7 @@ static struct rig *make_transport(struct rig *rig)
     return rig;
 }
 
-CASE(test_paho_calls_create_and_destroy_never_overlap)
+CASE(test_paho_handles_are_created_and_destroyed_one_at_a_time)
 {
     struct rig *one = make_transport(*state);
     struct rig *two = make_transport(rig_fake(NULL));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the check of a transport's options against a broker profile, and the
- * detection of two transports with the same client id and broker. */
+/* Tests two checks of the Paho transport.  One compares its options with the
+ * limits of a broker profile, such as "aws".  The other detects two transports
+ * with the same client id and broker. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -36,7 +37,7 @@ static void expect_kept(const struct postbag_paho_config *c,
     assert_non_null(strstr(why.text, profile));
 }
 
-PLAIN_CASE(test_paho_check_keepalive_is_within_the_profile)
+PLAIN_CASE(test_keepalive_outside_the_broker_profiles_range_is_refused)
 {
     static const struct {
         const char *profile;
@@ -64,7 +65,7 @@ PLAIN_CASE(test_paho_check_keepalive_is_within_the_profile)
     }
 }
 
-PLAIN_CASE(test_paho_check_mqtt_version_is_allowed_by_the_profile)
+PLAIN_CASE(test_mqtt_version_that_the_broker_profile_lacks_is_refused)
 {
     struct postbag_paho_config c = good();
     expect_kept(&c, "iothub", "mqtt_version: is 5");
@@ -74,7 +75,7 @@ PLAIN_CASE(test_paho_check_mqtt_version_is_allowed_by_the_profile)
     expect_kept(&c, "aws", NULL);
 }
 
-PLAIN_CASE(test_paho_check_client_id_fits_the_profile)
+PLAIN_CASE(test_client_id_too_long_for_the_broker_profile_is_refused)
 {
     char id[130] = "";
     struct postbag_paho_config c = good();
@@ -84,11 +85,11 @@ PLAIN_CASE(test_paho_check_client_id_fits_the_profile)
     id[128] = 'x';
     expect_kept(&c, "aws", "client_id: has 129 bytes");
     expect_kept(&c, "eventgrid", NULL);
-    c.client_id = NULL; /* the broker assigns one */
+    c.client_id = NULL; /* the broker then assigns a client id */
     expect_kept(&c, "aws", NULL);
 }
 
-PLAIN_CASE(test_paho_check_defaults_suit_every_profile)
+PLAIN_CASE(test_default_options_suit_every_broker_profile)
 {
     struct postbag_paho_config c = good();
     c.mqtt_version = 4;
@@ -114,7 +115,7 @@ static int are_rivals(
     return said;
 }
 
-PLAIN_CASE(test_paho_check_same_client_id_and_broker_conflict)
+PLAIN_CASE(test_transports_with_the_same_client_id_and_broker_conflict)
 {
     struct postbag_paho_config a = good();
     struct postbag_paho_config b = good();

@@ -41,13 +41,13 @@ static void expect_refused(
         fail_msg("\"%s\" does not begin with %s", why.text, begins_with);
 }
 
-PLAIN_CASE(test_paho_new_required_options_are_enough)
+PLAIN_CASE(test_required_options_are_enough)
 {
     struct postbag_paho_config c = good();
     expect_good(&c);
 }
 
-PLAIN_CASE(test_paho_new_without_required_is_refused)
+PLAIN_CASE(test_missing_required_option_is_refused)
 {
     struct postbag_paho_config c = good();
     c.uri = NULL;
@@ -59,7 +59,7 @@ PLAIN_CASE(test_paho_new_without_required_is_refused)
     expect_refused(&c, "client_id:");
 }
 
-PLAIN_CASE(test_paho_new_will_without_its_topic_is_refused)
+PLAIN_CASE(test_will_without_its_topic_is_refused)
 {
     struct postbag_paho_config c = good();
     c.will_payload = "gone";
@@ -80,7 +80,7 @@ PLAIN_CASE(test_paho_new_will_without_its_topic_is_refused)
     expect_refused(&c, "will_delay_s:");
 }
 
-PLAIN_CASE(test_paho_new_out_of_range_is_refused)
+PLAIN_CASE(test_option_out_of_range_is_refused)
 {
     struct postbag_paho_config c = good();
     c.mqtt_version = 3;
@@ -96,7 +96,7 @@ PLAIN_CASE(test_paho_new_out_of_range_is_refused)
     expect_good(&c);
 }
 
-PLAIN_CASE(test_paho_new_length_out_of_range_is_refused)
+PLAIN_CASE(test_option_with_a_length_out_of_range_is_refused)
 {
     char long_id[257];
     struct postbag_paho_config c = good();
@@ -111,7 +111,7 @@ PLAIN_CASE(test_paho_new_length_out_of_range_is_refused)
     expect_good(&c);
 }
 
-PLAIN_CASE(test_paho_new_text_that_is_not_utf8_is_refused)
+PLAIN_CASE(test_text_that_is_not_utf8_is_refused)
 {
     static const char *const bad[] = {"a\nb", "\x1b[31m", "a\x7f", "\xc2\x85",
         "\xff", "a\x80", "\xc0\xaf", "\xc1\xbf", "\xe0\x9f\xbf", "\xed\xa0\x80",
@@ -136,7 +136,7 @@ PLAIN_CASE(test_paho_new_text_that_is_not_utf8_is_refused)
     expect_refused(&c, "will_topic: is not UTF-8");
 }
 
-PLAIN_CASE(test_paho_new_valid_uris_are_accepted)
+PLAIN_CASE(test_valid_uris_are_accepted)
 {
     static const char *const uris[] = {"tcp://h", "tcp://h:1", "mqtt://h:65535",
         "tcp://[::1]:1883", "tcp://broker.example.org", "tcp://a,mqtt://b:1",
@@ -148,7 +148,7 @@ PLAIN_CASE(test_paho_new_valid_uris_are_accepted)
     }
 }
 
-PLAIN_CASE(test_paho_new_bad_uris_are_refused)
+PLAIN_CASE(test_bad_uris_are_refused)
 {
     static const char *const uris[] = {"h", "http://h", "tcp://", "tcp://:1883",
         "tcp://h:", "tcp://h:0", "tcp://h:65536", "tcp://h:18x", "tcp://h/t",
@@ -173,14 +173,14 @@ static void expect_secret(const char *uri)
     assert_null(strstr(why.text, "secret"));
 }
 
-PLAIN_CASE(test_paho_new_credentials_in_uri_are_not_shown)
+PLAIN_CASE(test_credentials_in_uri_are_not_shown)
 {
     expect_secret("tcp://me:secret@h:1883");
     expect_secret("tcp://h, tcp://me:secret@h");
     expect_secret("tcp://me:secret,1@h:1883");
 }
 
-PLAIN_CASE(test_paho_new_wrong_uri_in_a_list_is_named)
+PLAIN_CASE(test_error_names_the_invalid_uri_in_a_list)
 {
     static const struct {
         const char *uri;
@@ -199,7 +199,7 @@ PLAIN_CASE(test_paho_new_wrong_uri_in_a_list_is_named)
     }
 }
 
-PLAIN_CASE(test_paho_new_mix_of_tls_and_plain_uris_is_refused)
+PLAIN_CASE(test_mix_of_tls_and_plain_uris_is_refused)
 {
     struct postbag_paho_config c = good();
     c.uri = "ssl://a, tcp://b";
@@ -208,7 +208,7 @@ PLAIN_CASE(test_paho_new_mix_of_tls_and_plain_uris_is_refused)
     expect_refused(&c, "uri: entry 2, \"ssl://b\": all must use TLS");
 }
 
-PLAIN_CASE(test_paho_new_long_uris_are_accepted_up_to_the_limit)
+PLAIN_CASE(test_long_uris_are_accepted_up_to_the_limit)
 {
     char uris[4097];
     char host[300];
@@ -228,7 +228,7 @@ PLAIN_CASE(test_paho_new_long_uris_are_accepted_up_to_the_limit)
     expect_refused(&c, "uri: entry 1, ");
 }
 
-PLAIN_CASE(test_paho_new_tls_options_without_tls_are_refused)
+PLAIN_CASE(test_tls_options_without_tls_are_refused)
 {
     struct postbag_paho_config c = good();
     c.ca_file = "/ca.pem";
@@ -251,7 +251,7 @@ PLAIN_CASE(test_paho_new_tls_options_without_tls_are_refused)
     expect_refused(&c, "psk_identity: needs a uri with ssl://");
 }
 
-PLAIN_CASE(test_paho_new_key_without_certificate_is_refused)
+PLAIN_CASE(test_key_without_certificate_is_refused)
 {
     struct postbag_paho_config c = good();
     c.key_file = "/key.pem";
@@ -261,14 +261,14 @@ PLAIN_CASE(test_paho_new_key_without_certificate_is_refused)
     expect_refused(&c, "key_password:");
 }
 
-PLAIN_CASE(test_paho_new_psk_file_without_identity_is_refused)
+PLAIN_CASE(test_psk_file_without_identity_is_refused)
 {
     struct postbag_paho_config c = good();
     c.psk_file = "/psk";
     expect_refused(&c, "psk_file: needs psk_identity");
 }
 
-PLAIN_CASE(test_paho_new_password_and_its_file_are_refused)
+PLAIN_CASE(test_password_together_with_password_file_is_refused)
 {
     struct postbag_paho_config c = good();
     c.password_file = "/password";
@@ -277,7 +277,7 @@ PLAIN_CASE(test_paho_new_password_and_its_file_are_refused)
     expect_refused(&c, "password_file: cannot be combined with password");
 }
 
-PLAIN_CASE(test_paho_new_ssl_uri_needs_a_tls_build_and_valid_options)
+PLAIN_CASE(test_ssl_uri_needs_a_tls_build_and_valid_options)
 {
     struct postbag_paho_config c = good();
     c.uri = "ssl://h:8883";
@@ -323,7 +323,7 @@ static int on_credentials(void *ctx, struct postbag_paho_credentials *out)
     return POSTBAG_OK;
 }
 
-PLAIN_CASE(test_paho_new_v3_password_alone_is_refused)
+PLAIN_CASE(test_mqtt3_password_without_a_user_name_is_refused)
 {
     struct postbag_paho_config c = good();
     c.password = "secret";
@@ -343,14 +343,14 @@ struct newer {
     uint64_t unknown;
 };
 
-PLAIN_CASE(test_paho_new_newer_struct_with_zero_tail_is_accepted)
+PLAIN_CASE(test_newer_struct_is_accepted_if_its_unknown_fields_are_zero)
 {
     struct newer c = {.known = good()};
     c.known.struct_size = sizeof(c);
     expect_good(&c.known);
 }
 
-PLAIN_CASE(test_paho_new_newer_struct_with_value_is_eversion)
+PLAIN_CASE(test_newer_struct_with_an_unknown_field_set_returns_eversion)
 {
     struct postbag_transport *t = NULL;
     struct newer c = {.known = good(), .unknown = 1};
@@ -359,15 +359,17 @@ PLAIN_CASE(test_paho_new_newer_struct_with_value_is_eversion)
     assert_null(t);
 }
 
-PLAIN_CASE(test_paho_new_older_struct_is_accepted)
+PLAIN_CASE(test_older_struct_is_accepted)
 {
     struct postbag_paho_config c = good();
     c.struct_size = offsetof(struct postbag_paho_config, username);
-    c.username = ""; /* beyond the end of the older struct */
+    /* An empty user name is invalid, but this field lies beyond struct_size and
+       must be ignored. */
+    c.username = "";
     expect_good(&c);
 }
 
-PLAIN_CASE(test_paho_new_without_size_is_refused)
+PLAIN_CASE(test_config_without_struct_size_is_refused)
 {
     struct postbag_paho_config c = good();
     c.struct_size = 0;

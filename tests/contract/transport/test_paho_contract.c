@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * The contract of transports, over Paho and the scripted broker: MQTT 5, then
- * 3.1.1.
+ * Runs the tests that every transport must pass on the Paho transport, against
+ * the scripted broker.  They run with MQTT 5 and then with MQTT 3.1.1.
  *
  *   test_paho_contract [PREFIX CA_FILE PROXY]
  *
- * The URI is PREFIX and the broker's port.  An empty argument is unset.  With
- * ssl:// the broker speaks TLS itself and has its own CA.
+ * The URI is PREFIX followed by the broker's port.  An empty argument counts as
+ * not given.  With ssl:// the broker speaks TLS itself and has its own CA.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Tests corking, in which frames wait for the next PUBACK.  The linker wraps
- * MQTTAsync_send, so the tests can count the frames passed to Paho, and can
+ * Tests the transport's `cork` operation.  While it is on, the transport queues
+ * outgoing messages until the next PUBACK arrives.  The linker wraps
+ * MQTTAsync_send, so the tests can count the messages passed to Paho, and can
  * block or fail a call.
  */
 #include <MQTTAsync.h>
@@ -19,7 +20,8 @@
 
 #define HANG_S 60
 
-/* fails_at and stops_at are numbers of sends, counted from 1. */
+/* `sends` counts the calls of MQTTAsync_send, from 1.  Call number `fails_at`
+   fails, and call number `stops_at` blocks. */
 static atomic_uint sends, fails_at, stops_at;
 static sem_t stopped, goes_on;
 
@@ -38,7 +40,8 @@ int __wrap_MQTTAsync_send(MQTTAsync handle, const char *topic, int len,
         (void)sem_post(&stopped);
         (void)sem_wait(&goes_on);
     } else if (stops_at != 0) {
-        /* The real call would wait for the blocked thread. */
+        /* Fail this call, because the real MQTTAsync_send would wait for the
+           thread that the test has blocked. */
         return MQTTASYNC_FAILURE;
     }
     return __real_MQTTAsync_send(handle, topic, len, payload, qos, retained, r);
@@ -49,8 +52,9 @@ static void cork(struct rig *rig, unsigned is_on)
     rig->transport->ops->cork(rig->transport, is_on);
 }
 
-/* Sends three frames while corked.  The first goes out at once and is not
-   acknowledged yet.  The other two wait for its PUBACK. */
+/* Turns `cork` on, which makes the transport queue messages until a PUBACK
+   arrives, and sends three messages.  The first goes out at once, but the broker
+   withholds its PUBACK.  The other two stay in the queue. */
 static struct rig *begin(void **state, const char *first)
 {
     struct rig *rig = rig_fake((const char *const[]){"hold=1", NULL});
@@ -74,7 +78,7 @@ static void expect_in_order(struct rig *rig, uint32_t count)
         assert_int_equal(rig->r.order[i], i);
 }
 
-CASE(test_paho_cork_frame_is_copied_and_sent_after_a_puback)
+CASE(test_buffered_message_is_copied_and_sent_after_the_next_puback)
 {
     char text[] = "abc";
     const struct postbag_property user = {text, text + 1};
@@ -102,7 +106,7 @@ CASE(test_paho_cork_frame_is_copied_and_sent_after_a_puback)
         1));
 }
 
-CASE(test_paho_cork_refusal_also_flushes_the_queue)
+CASE(test_refusing_puback_also_flushes_the_buffered_messages)
 {
     struct rig *rig = begin(state, "rc=0x87");
     broker_tell(rig->broker, "set hold=");
@@ -110,7 +114,7 @@ CASE(test_paho_cork_refusal_also_flushes_the_queue)
     assert_int_equal(rig->r.outcomes[0].err, POSTBAG_EREFUSED);
 }
 
-CASE(test_paho_cork_off_flushes_without_a_puback)
+CASE(test_turning_buffering_off_sends_the_buffered_messages_at_once)
 {
     struct rig *rig = begin(state, "x");
     cork(rig, 0);
@@ -130,7 +134,7 @@ static int count_no_delay_sockets(void)
     return count;
 }
 
-CASE(test_paho_cork_off_disables_nagle)
+CASE(test_turning_buffering_off_disables_nagles_algorithm)
 {
     struct rig *rig = begin(state, "x");
     int while_corked = count_no_delay_sockets();
@@ -138,7 +142,7 @@ CASE(test_paho_cork_off_disables_nagle)
     assert_true(count_no_delay_sockets() > while_corked);
 }
 
-CASE(test_paho_cork_send_does_not_overtake_a_running_flush)
+CASE(test_new_message_does_not_overtake_messages_being_flushed)
 {
     struct rig *rig = begin(state, "x");
     stops_at = 2;
@@ -152,7 +156,7 @@ CASE(test_paho_cork_send_does_not_overtake_a_running_flush)
     expect_in_order(rig, 4);
 }
 
-CASE(test_paho_cork_failed_flush_ends_the_connection)
+CASE(test_failure_to_send_a_buffered_message_ends_the_connection)
 {
     struct rig *rig = begin(state, "x");
     fails_at = 2;
@@ -172,8 +176,9 @@ static void wait_for_the_test(void *ctx, const struct postbag_frame *f)
     (void)sem_wait(&goes_on);
 }
 
-/* By the time Paho reads the PUBACK, the broker has closed the connection. */
-CASE(test_paho_cork_last_puback_of_a_dead_link_sends_nothing)
+/* By the time Paho reads the PUBACK, the broker has closed the connection.  So
+   the transport must not send the messages that were queued until that PUBACK. */
+CASE(test_puback_read_after_the_connection_closed_flushes_no_message)
 {
     struct rig *rig = begin(state, "x");
     pthread_mutex_lock(&rig->r.lock);
@@ -189,7 +194,7 @@ CASE(test_paho_cork_last_puback_of_a_dead_link_sends_nothing)
     assert_int_equal(sends, 1);
 }
 
-CASE(test_paho_cork_disconnect_discards_queued_frames)
+CASE(test_disconnect_discards_the_buffered_messages)
 {
     struct rig *rig = begin(state, "x");
     rig_disconnect(rig, 0);
@@ -201,7 +206,7 @@ CASE(test_paho_cork_disconnect_discards_queued_frames)
     assert_int_equal(sends, 2);
 }
 
-CASE(test_paho_cork_toggling_amid_pubacks_keeps_the_order)
+CASE(test_messages_stay_in_order_while_buffering_is_turned_on_and_off)
 {
     struct rig *rig = begin(state, "x");
     broker_tell(rig->broker, "set hold=");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* User name and password of port/paho: options, a file, a callback. */
+/* Tests where the Paho transport gets its user name and password: from options,
+   from a file or from a callback. */
 
 #include "paho_rig.h"
 #include "tls_rig.h"
@@ -27,9 +28,9 @@ static void refused_by_the_broker(struct rig *rig)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-/* ---- a file -------------------------------------------------------------- */
+/* ---- a password from a file ---------------------------------------------- */
 
-CASE(test_credentials_file_is_read_at_each_connect)
+CASE(test_password_file_is_read_at_each_connect)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = tls_file(rig, "secret");
@@ -45,7 +46,7 @@ CASE(test_credentials_file_is_read_at_each_connect)
     tls_up_again(rig);
 }
 
-CASE(test_credentials_malformed_file_is_reported)
+CASE(test_malformed_password_file_is_reported)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = tls_file(rig, "secret");
@@ -62,14 +63,14 @@ CASE(test_credentials_malformed_file_is_reported)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-CASE(test_credentials_device_in_place_of_a_file_is_reported)
+CASE(test_device_node_as_password_file_is_reported)
 {
     struct rig *rig = begin(state);
     rig->config.password_file = "/dev/zero";
     tls_refused(rig, "password_file: /dev/zero: is not a file", NULL);
 }
 
-/* ---- a callback ---------------------------------------------------------- */
+/* ---- credentials from a callback ----------------------------------------- */
 
 struct answers {
     const char *username;
@@ -107,7 +108,9 @@ CASE(test_credentials_callback_is_asked_at_each_connect)
     assert_int_equal(a.struct_size, sizeof(struct postbag_paho_credentials));
     a.password = token;
     rig_connect(rig);
-    memset(token, 'x', strlen(token)); /* it was copied */
+    /* Overwriting the password does no harm, because the transport has copied
+       it. */
+    memset(token, 'x', strlen(token));
     assert_true(recorder_wait(&rig->r, &rig->r.ups, 1));
     rig_disconnect(rig, 0);
     assert_int_equal(a.asked, 2);
@@ -143,7 +146,7 @@ CASE(test_credentials_callback_that_fails_ends_the_attempt)
     assert_int_equal(a.asked, 2);
 }
 
-CASE(test_credentials_invalid_username_ends_the_attempt)
+CASE(test_invalid_user_name_fails_the_connection_attempt)
 {
     struct answers a = {.username = "gate\nway", .password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);
@@ -152,7 +155,7 @@ CASE(test_credentials_invalid_username_ends_the_attempt)
     tls_up_again(rig);
 }
 
-CASE(test_credentials_v3_password_alone_ends_the_attempt)
+CASE(test_mqtt3_password_without_a_user_name_fails_the_attempt)
 {
     struct answers a = {.password = "open sesame"};
     struct rig *rig = begin_asking(state, &a);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Links that die at any moment.  The engine sends as fast as it can, the
- * broker resets the connection at some PUBLISH, and each accepted send must
- * settle exactly once, every time.  SIGPIPE has its default action here: a
- * write to a dead link must not end the program.
+ * Tests connections that die at any moment.  The test sends as fast as it can,
+ * and the broker resets the connection at some PUBLISH.  The transport must
+ * report exactly one result for each message that it accepted.  SIGPIPE has its
+ * default action here, so the tests also show that a write to a dead socket does
+ * not end the program.
  *
  *     test_paho_cuts [cycles]
  */
@@ -23,9 +24,9 @@
 
 static int cycles = 15;
 
-/* Paho ignores SIGPIPE, but an application may restore the default action, as
-   this does.  A SIGPIPE from a write to a dead socket would then kill the
-   test. */
+/* Connects, and then restores the default action of SIGPIPE, which Paho has set
+   to be ignored.  An application may do the same.  A SIGPIPE from a write to a
+   dead socket now kills the test. */
 static void up(struct rig *rig)
 {
     rig_up(rig);
@@ -62,7 +63,7 @@ static void expect_settled(struct rig *rig, uint32_t sent, uint32_t acked_max)
     assert_true(acked <= acked_max);
 }
 
-CASE(test_paho_cut_within_bursts_settles_all)
+CASE(test_every_send_gets_a_result_after_a_reset_during_a_burst)
 {
     struct rig *rig = begin(state);
     for (int i = 0; i < cycles; i++) {
@@ -77,22 +78,25 @@ CASE(test_paho_cut_within_bursts_settles_all)
         assert_true(recorder_wait(&rig->r, &rig->r.losts, losts + 1));
         rig_disconnect(rig, i % 3 == 0);
         assert_int_equal(rig->r.losts, losts + 1);
-        /* Some messages before the cut may have been acknowledged. */
+        /* The broker may have acknowledged the messages that came before the
+           connection was reset. */
         expect_settled(rig, sent, cut_after - 1);
     }
     assert_int_equal(rig->r.late, 0);
 }
 
-/* Both handles share Paho's threads, lists and heap. */
-CASE(test_paho_cut_of_one_handle_spares_the_other)
+/* The two transports share Paho's threads, lists and heap, so a reset of one
+   connection could disturb the other. */
+CASE(test_reset_of_one_connection_does_not_affect_another)
 {
     struct rig *rig = begin(state);
     struct rig *other = rig_fake(NULL);
     rig->connect.session_expiry_s = 60;
     broker_tell(rig->broker, "set cutafter=30");
     up(other);
-    /* Only a third of the cycles run, because each takes a second: Paho's
-       thread stays in poll that long before it sees another handle's socket. */
+    /* Run only a third of the cycles, because each takes a second.  Paho's
+       thread stays in poll() that long before it notices the socket of a second
+       client. */
     for (int i = 0; i < cycles; i += 3) {
         forget_outcomes(rig);
         forget_outcomes(other);
@@ -113,7 +117,7 @@ CASE(test_paho_cut_of_one_handle_spares_the_other)
     rig_free(other);
 }
 
-CASE(test_paho_abort_within_bursts_settles_all)
+CASE(test_every_send_gets_a_result_after_an_abort_during_a_burst)
 {
     struct rig *rig = begin(state);
     for (int i = 0; i < cycles; i++) {
@@ -128,7 +132,7 @@ CASE(test_paho_abort_within_bursts_settles_all)
     assert_int_equal(rig->r.late, 0);
 }
 
-CASE(test_paho_refusals_within_floods_lose_nothing)
+CASE(test_refusing_incoming_messages_under_load_loses_none_of_them)
 {
     struct rig *rig = begin(state);
     rig->connect.session_expiry_s = 60;
@@ -158,7 +162,7 @@ CASE(test_paho_refusals_within_floods_lose_nothing)
 
 /* The transport disconnects while messages are arriving and sends are in
    flight. */
-CASE(test_paho_disconnects_within_floods_lose_nothing)
+CASE(test_disconnects_under_load_lose_no_incoming_message)
 {
     const size_t more = 50;
     struct rig *rig = begin(state);
@@ -184,29 +188,30 @@ CASE(test_paho_disconnects_within_floods_lose_nothing)
     assert_int_equal(rig->r.late, 0);
 }
 
-/* Returns whether the peer's TCP has yet to acknowledge some bytes.  *taken
-   grows as it acknowledges them. */
+/* Returns whether the broker's TCP has yet to acknowledge some of the sent
+   bytes.  Sets *taken to a count that grows as bytes are acknowledged. */
 static int transfers(struct rig *rig, uint64_t *taken)
 {
     return rig->transport->ops->transfers(rig->transport, taken);
 }
 
-CASE(test_paho_idle_link_reports_no_transfer)
+CASE(test_idle_connection_reports_no_unacknowledged_bytes)
 {
     struct rig *rig = begin(state);
     uint64_t taken = 0;
     up(rig);
     rig_settle(rig, "x", 0, POSTBAG_OK, 0);
-    /* the PUBACK carried TCP's acknowledgement of the PUBLISH */
+    /* No bytes are outstanding, because the PUBACK also carried TCP's
+       acknowledgement of the PUBLISH. */
     assert_int_equal(transfers(rig, &taken), 0);
     assert_true(taken > 0);
     rig_disconnect(rig, 0);
     assert_int_equal(transfers(rig, &taken), 0);
 }
 
-/* Paho's thread writes during the pauses between sends, until the socket buffers
-   at both ends are full.  Then send must fail instead of queueing in memory. */
-CASE(test_paho_send_on_a_stalled_link_returns_eagain)
+/* The broker is paused, so the test's messages fill the socket buffers at both
+   ends.  Then `send` must fail instead of queueing more messages in memory. */
+CASE(test_send_on_a_stalled_link_returns_eagain)
 {
     static char payload[65536];
     const struct postbag_frame f = {
@@ -230,8 +235,8 @@ CASE(test_paho_send_on_a_stalled_link_returns_eagain)
     assert_true(sent < 1000);
     assert_int_equal(transfers(rig, &taken), 1);
     assert_int_equal(transfers(rig, &later), 1);
-    /* The broker's kernel keeps sending delayed ACKs until its buffer is
-       full. */
+    /* The broker's kernel keeps sending delayed ACKs until its buffer is full.
+       Wait until the count of acknowledged bytes stops growing. */
     for (int i = 0; i < 100 && later > taken; i++) {
         taken = later;
         assert_int_equal(transfers(rig, &later), 1);
@@ -261,7 +266,7 @@ static int have_told(int port)
     return count;
 }
 
-CASE(test_paho_entry_in_the_error_queue_does_not_end_the_link)
+CASE(test_entry_in_the_socket_error_queue_does_not_end_the_connection)
 {
     struct rig *rig = begin(state);
     up(rig);
@@ -278,9 +283,11 @@ static void wait_for_all(void *ctx, const struct postbag_frame *f)
     (void)broker_wait(rig->broker, " > PUBLISH", 20);
 }
 
-/* QoS 0 messages need no PUBACK, whose failure would end the connection.  So
-   Paho keeps reading them although the socket is shut down. */
-CASE(test_paho_delivers_nothing_after_a_refused_message)
+/* The test refuses the first of 20 incoming messages, so the transport shuts the
+   socket down.  The messages have QoS 0, so Paho writes no PUBACK, does not
+   notice the shutdown, and reads the other 19.  The transport must not deliver
+   those. */
+CASE(test_no_incoming_message_is_delivered_after_one_is_refused)
 {
     struct rig *rig = begin(state);
     rig->r.on_arrived = wait_for_all;

@@ -14,7 +14,7 @@
 
 /* ---- properties ---------------------------------------------------------- */
 
-CASE(test_paho_send_v5_carries_the_properties)
+CASE(test_mqtt5_publish_carries_the_properties)
 {
     static const struct postbag_property users[] = {
         {"id", "42"}, {"source", "/gw/1"}};
@@ -42,7 +42,7 @@ CASE(test_paho_send_v5_carries_the_properties)
         1);
 }
 
-CASE(test_paho_send_v3_leaves_the_properties_out)
+CASE(test_mqtt3_publish_leaves_the_properties_out)
 {
     struct postbag_frame f = {
         .topic = "rig/out",
@@ -60,7 +60,7 @@ CASE(test_paho_send_v3_leaves_the_properties_out)
         broker_count(rig->broker, "topic=rig/out len=1 payload=b'x'\n"), 1);
 }
 
-CASE(test_paho_send_too_long_a_property_is_einval)
+CASE(test_send_returns_einval_for_a_property_that_is_too_long)
 {
     char *value = malloc(65537);
     assert_non_null(value);
@@ -92,7 +92,7 @@ static void see(void *ctx, const struct postbag_frame *f)
             "|%s=%s", f->properties[i].name, f->properties[i].value);
 }
 
-CASE(test_paho_arrived_v5_has_the_properties)
+CASE(test_incoming_mqtt5_message_has_its_properties)
 {
     struct seen seen = {""};
     rig->r.on_arrived = see;
@@ -105,7 +105,7 @@ CASE(test_paho_arrived_v5_has_the_properties)
     assert_string_equal(seen.text, "text/plain|rig/reply|77|9|1|on|a=1|b=zwei");
 }
 
-CASE(test_paho_arrived_expiry_of_0_becomes_1_second)
+CASE(test_incoming_message_expiry_of_0_becomes_1_second)
 {
     struct seen seen = {""};
     rig->r.on_arrived = see;
@@ -118,7 +118,7 @@ CASE(test_paho_arrived_expiry_of_0_becomes_1_second)
 
 /* ---- subscribe ----------------------------------------------------------- */
 
-CASE(test_paho_subscribe_asks_for_qos1)
+CASE(test_subscribe_asks_for_qos1)
 {
     const char *const filters[] = {"a/+", "b/#"};
     rig_up(rig);
@@ -146,9 +146,10 @@ static void refuse_subscription(
     assert_int_equal(rig->r.lost_reason, reason);
 }
 
-/* The SUBACK of one of two filters is held back, PUBACKs are not. */
+/* The broker never sends the SUBACK for the second filter, but it still
+   acknowledges a PUBLISH. */
 CASE_WITH(rig_set_up, rig_tear_down,
-    test_paho_subscribe_granted_in_part_is_not_subscribed)
+    test_subscription_is_not_reported_while_a_suback_is_missing)
 {
     const char *const filters[] = {"a/+", "b/#"};
     struct rig *rig = rig_again(state, "subsilent=b/#");
@@ -161,22 +162,25 @@ CASE_WITH(rig_set_up, rig_tear_down,
     assert_int_equal(rig->r.losts, 0);
 }
 
-CASE_WITH(rig_set_up, rig_tear_down, test_paho_subscribe_refused_is_lost)
+CASE_WITH(
+    rig_set_up, rig_tear_down, test_refused_subscription_ends_the_connection)
 {
     refuse_subscription(rig_again(state, "subrefuse=0x87"), 5, 0x87);
 }
 
-CASE_WITH(rig_set_up, rig_tear_down, test_paho_subscribe_v3_refused_is_lost)
+CASE_WITH(rig_set_up, rig_tear_down,
+    test_refused_mqtt3_subscription_ends_the_connection)
 {
     refuse_subscription(rig_again(state, "subrefuse=0x80"), 4, 0x80);
 }
 
-CASE_WITH(rig_set_up, rig_tear_down, test_paho_subscribe_granted_qos0_is_lost)
+CASE_WITH(rig_set_up, rig_tear_down,
+    test_subscription_granted_with_qos0_ends_the_connection)
 {
     refuse_subscription(rig_again(state, "subrefuse=0"), 5, 0);
 }
 
-CASE(test_paho_subscribe_not_connected_is_estate)
+CASE(test_subscribe_without_a_connection_returns_estate)
 {
     const char *const filters[] = {"a"};
     rig_up(rig);

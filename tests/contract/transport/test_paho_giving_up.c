@@ -16,7 +16,8 @@
 
 #define CASE(name) CASE_OF(set_up, tear_down, struct attempt *a, name)
 
-/* Paho's threads wake up once a second. */
+/* The time within which `disconnect` must return.  It is this long because
+   Paho's threads wake up only once a second. */
 #define SOON_MS 3000
 #define ROUNDS 3
 
@@ -94,7 +95,9 @@ static void wait_look_up(struct attempt *a)
     assert_true(resolver_wait_calls(1));
 }
 
-/* reached: waits until the attempt is in the phase that is tested. */
+/* Starts a connection attempt and cancels it, ROUNDS times.  The callback
+   `reached` waits until the attempt is in the phase in which it is to be
+   cancelled. */
 static void give_up(struct attempt *a, void (*reached)(struct attempt *))
 {
     for (unsigned i = 0; i < ROUNDS; i++) {
@@ -113,7 +116,7 @@ static void give_up(struct attempt *a, void (*reached)(struct attempt *))
     assert_int_equal(a->r.late, 0);
 }
 
-CASE(test_paho_give_up_while_a_name_is_looked_up)
+CASE(test_disconnect_returns_promptly_during_a_dns_lookup)
 {
     static const char *const loopback[] = {"127.0.0.1", NULL};
     resolver_answer_with(loopback);
@@ -122,21 +125,21 @@ CASE(test_paho_give_up_while_a_name_is_looked_up)
     give_up(a, wait_look_up);
 }
 
-CASE(test_paho_give_up_while_tcp_connects)
+CASE(test_disconnect_returns_promptly_during_the_tcp_handshake)
 {
     silence_deepen(&a->silence);
     make(a, "tcp://127.0.0.1");
     give_up(a, wait_socket);
 }
 
-CASE(test_paho_give_up_while_connack_is_awaited)
+CASE(test_disconnect_returns_promptly_during_the_wait_for_connack)
 {
     make(a, "tcp://127.0.0.1");
     give_up(a, wait_first_bytes);
 }
 
 #ifdef POSTBAG_WITH_TLS
-CASE(test_paho_give_up_within_the_handshake)
+CASE(test_disconnect_returns_promptly_during_the_tls_handshake)
 {
     make(a, "ssl://127.0.0.1");
     give_up(a, wait_first_bytes);

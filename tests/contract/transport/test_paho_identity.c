@@ -12,7 +12,7 @@
 
 #define CASE(name) CASE_WITH(NULL, rig_tear_down, name)
 
-/* After this time, an alarm ends the program of a test that hangs. */
+/* After this many seconds, an alarm ends a test that hangs. */
 #define STUCK_S 20
 
 static const struct broker_options with_certificate = {
@@ -30,7 +30,7 @@ static struct rig *begin(void **state, const char *cert, const char *key)
 
 /* ---- certificates -------------------------------------------------------- */
 
-CASE(test_identity_certificate_is_presented_to_the_broker)
+CASE(test_client_certificate_is_presented_to_the_broker)
 {
     struct rig *rig = begin(state, "client.pem", "client.key");
     tls_up_again(rig);
@@ -39,24 +39,24 @@ CASE(test_identity_certificate_is_presented_to_the_broker)
     assert_in_range(left_s, 47 * 3600, 48 * 3600);
 }
 
-CASE(test_identity_certificate_and_key_may_be_one_file)
+CASE(test_certificate_and_key_may_be_one_file)
 {
     tls_up_again(begin(state, "client-both.pem", NULL));
 }
 
-CASE(test_identity_missing_certificate_is_reported)
+CASE(test_missing_certificate_is_reported)
 {
     tls_refused(begin(state, NULL, NULL), "wants a client certificate",
         "cert_file", NULL);
 }
 
-CASE(test_identity_of_another_ca_is_refused)
+CASE(test_client_certificate_from_another_ca_is_refused)
 {
     tls_refused(begin(state, "client-other.pem", "client.key"),
         "refused our certificate: unknown CA", NULL);
 }
 
-CASE(test_identity_that_expired_is_refused_with_its_date)
+CASE(test_expired_client_certificate_is_refused_and_its_date_is_shown)
 {
     tls_refused(begin(state, "client-expired.pem", "client.key"),
         "refused our certificate: certificate expired", "expired on 2002-01-01",
@@ -69,13 +69,13 @@ static const struct broker_options with_certificate_tls12 = {
     .config = "require_certificate true\nuse_identity_as_username true\n",
 };
 
-CASE(test_identity_missing_certificate_is_reported_in_tls_1_2)
+CASE(test_missing_certificate_is_reported_in_tls_1_2)
 {
     struct rig *rig = tls_mosquitto(state, &with_certificate_tls12);
     tls_refused(rig, "does it want a client certificate?", "cert_file", NULL);
 }
 
-CASE(test_identity_of_another_ca_is_refused_in_tls_1_2)
+CASE(test_client_certificate_from_another_ca_is_refused_in_tls_1_2)
 {
     struct rig *rig = tls_mosquitto(state, &with_certificate_tls12);
     rig->config.cert_file = tls_file(rig, "own.pem");
@@ -88,21 +88,21 @@ CASE(test_identity_of_another_ca_is_refused_in_tls_1_2)
 
 /* ---- keys ---------------------------------------------------------------- */
 
-CASE(test_identity_encrypted_key_works_with_its_password)
+CASE(test_encrypted_key_works_with_its_password)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "open sesame";
     tls_up_again(rig);
 }
 
-CASE(test_identity_encrypted_key_needs_its_password)
+CASE(test_encrypted_key_needs_its_password)
 {
     tls_refused(begin(state, "client.pem", "client-locked.key"),
         "key_file: ", "client-locked.key: is encrypted: it needs key_password",
         NULL);
 }
 
-CASE(test_identity_wrong_key_password_is_reported_not_shown)
+CASE(test_wrong_key_password_is_reported_without_showing_it)
 {
     struct rig *rig = begin(state, "client.pem", "client-locked.key");
     rig->config.key_password = "sesame close";
@@ -111,7 +111,7 @@ CASE(test_identity_wrong_key_password_is_reported_not_shown)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-CASE(test_identity_key_of_another_certificate_is_reported)
+CASE(test_key_of_another_certificate_is_reported)
 {
     tls_refused(begin(state, "client.pem", "server.key"), "key_file: ",
         "server.key: is not the key of the certificate in cert_file", NULL);
@@ -119,7 +119,7 @@ CASE(test_identity_key_of_another_certificate_is_reported)
 
 /* ---- files --------------------------------------------------------------- */
 
-CASE(test_identity_files_may_be_created_later)
+CASE(test_certificate_and_key_files_may_be_created_later)
 {
     struct rig *rig = begin(state, "late.pem", "late.key");
     tls_refused(rig, "cert_file: ", "late.pem: No such file", NULL);
@@ -136,7 +136,7 @@ CASE(test_identity_files_may_be_created_later)
     tls_up_again(rig);
 }
 
-CASE(test_identity_damaged_chain_is_reported)
+CASE(test_damaged_certificate_chain_is_reported)
 {
     struct rig *rig = begin(state, "chain.pem", "client.key");
     broker_replace(rig->broker, "chain.pem", "client.pem");
@@ -145,14 +145,14 @@ CASE(test_identity_damaged_chain_is_reported)
     tls_refused(rig, "cert_file: ", "chain.pem: a certificate of the", NULL);
 }
 
-CASE(test_identity_folder_in_place_of_a_file_is_reported)
+CASE(test_folder_in_place_of_a_file_is_reported)
 {
     tls_refused(begin(state, "cas", "client.key"),
         "cert_file: ", "cas: is not a file", NULL);
 }
 
 /* Opening a FIFO like a regular file would block the engine forever. */
-CASE(test_identity_fifo_as_key_file_is_reported)
+CASE(test_fifo_as_key_file_is_reported)
 {
     struct rig *rig = begin(state, "client.pem", "fifo");
     assert_int_equal(mkfifo(rig->config.key_file, 0600), 0);
@@ -161,7 +161,7 @@ CASE(test_identity_fifo_as_key_file_is_reported)
     (void)alarm(0);
 }
 
-CASE(test_identity_fifo_as_ca_file_is_reported)
+CASE(test_fifo_as_ca_file_is_reported)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = tls_file(rig, "fifo");
@@ -171,7 +171,7 @@ CASE(test_identity_fifo_as_ca_file_is_reported)
     (void)alarm(0);
 }
 
-CASE(test_identity_device_as_ca_file_is_reported)
+CASE(test_device_as_ca_file_is_reported)
 {
     struct rig *rig = begin(state, NULL, NULL);
     rig->config.ca_file = "/dev/zero";
@@ -179,7 +179,7 @@ CASE(test_identity_device_as_ca_file_is_reported)
 }
 
 /* The certificate and the key are replaced while the transport exists. */
-CASE(test_identity_is_replaced_without_a_restart)
+CASE(test_client_certificate_can_be_replaced_without_a_restart)
 {
     struct rig *rig = begin(state, "own.pem", "own.key");
     broker_replace(rig->broker, "own.pem", "client-expired.pem");
@@ -190,7 +190,7 @@ CASE(test_identity_is_replaced_without_a_restart)
     tls_up_again(rig);
 }
 
-/* ---- resumed sessions ---------------------------------------------------- */
+/* ---- resumed TLS sessions ------------------------------------------------ */
 
 static int reused; /* whether the last handshake resumed a session */
 
@@ -216,7 +216,7 @@ static void expect_new_session(struct rig *rig)
     assert_int_equal(resumes(rig), 1);
 }
 
-CASE(test_session_ends_with_any_change_of_credentials)
+CASE(test_tls_session_is_not_resumed_after_the_credentials_change)
 {
     struct rig *rig = begin(state, "own.pem", "client.key");
     rig->config.username = "gw";
@@ -230,7 +230,7 @@ CASE(test_session_ends_with_any_change_of_credentials)
     tls_refused(rig, "TLS", NULL);
 }
 
-CASE(test_session_ends_when_its_ca_is_not_trusted)
+CASE(test_tls_session_is_not_resumed_once_its_ca_is_no_longer_trusted)
 {
     struct rig *rig = begin(state, "client.pem", "client.key");
     rig->config.ca_file = NULL;
@@ -240,7 +240,7 @@ CASE(test_session_ends_when_its_ca_is_not_trusted)
     tls_refused(rig, "TLS", NULL);
 }
 
-CASE(test_session_belongs_to_one_server)
+CASE(test_tls_session_is_resumed_only_with_the_same_server)
 {
     static char uris[128];
     struct rig *rig =

@@ -55,9 +55,9 @@ static unsigned count_descriptors(void)
     return count;
 }
 
-/* Returns the resident memory without mapped files.  The first use of a rare
-   code path maps 64 KiB at once, which is more than all cycles together may
-   leak. */
+/* Returns the size of the resident memory, without mapped files.  Those would
+   distort the leak check: the first use of a rare code path maps 64 KiB at once,
+   which is more than the whole test may leak. */
 static long resident_bytes(void)
 {
     long pages = 0;
@@ -83,9 +83,10 @@ static void cycle(struct rig *rig, unsigned i, unsigned is_cut_by_broker)
     rig_disconnect(rig, i % 2 == 0);
 }
 
-/* The allowed growth per cycle, in bytes.  Paho's TLS variant leaks 56 bytes of
-   OpenSSL's each time it initializes, even over TCP; the other variant leaks
-   none (see the port's README.md).  The rest allows for heap fragmentation. */
+/* The number of bytes by which memory may grow per connection.  Paho's TLS
+   library leaks 56 bytes in OpenSSL each time it initializes, even for plain
+   TCP.  The library without TLS leaks nothing (see the port's README.md).  The
+   rest of each limit allows for heap fragmentation. */
 #ifdef POSTBAG_WITH_TLS
 enum { TCP_MOST = 128, TLS_MOST = 800 };
 #else
@@ -105,8 +106,9 @@ static void run_cycles(
             resident = resident_bytes();
         }
         cycle(rig, i, is_cut_by_broker);
-        /* Paho does not join its threads.  If the next ones started before
-           these are gone, they would get new stacks and malloc arenas. */
+        /* Wait for Paho's threads to end, because Paho does not join them.  If
+           the next connection's threads started earlier, they would get new
+           stacks and malloc arenas, which would look like a leak. */
         assert_true(resources_wait_threads(threads));
     }
     long growth = (resident_bytes() - resident) / (long)(count - warm_cycles());
@@ -114,20 +116,21 @@ static void run_cycles(
         count, descriptors, growth);
     assert_int_equal(count_descriptors(), descriptors);
     assert_int_equal(rig->r.late, 0);
-    /* Only the full run checks the growth.  Over a few cycles, one page would
-       distort it, and a sanitizer retains freed memory. */
+    /* Check the memory growth only in the long run (POSTBAG_FULL=1) and without
+       a sanitizer.  In a short run, one page would distort the average.  A
+       sanitizer retains freed memory. */
     if (is_full && !IS_SANITIZED)
         assert_true(growth < most_growth);
 }
 
-CASE(test_paho_cut_cycles_leak_nothing)
+CASE(test_repeated_connection_resets_leak_nothing)
 {
     run_cycles(begin(state, broker_start_fake(NULL)), 1, TCP_MOST);
 }
 
 #ifdef POSTBAG_WITH_TLS
 /* Both the broker and the client present a certificate. */
-CASE(test_paho_tls_cycles_leak_nothing)
+CASE(test_repeated_tls_connections_leak_nothing)
 {
     static const struct broker_options tls = {
         .tls = 1,
@@ -153,7 +156,7 @@ CASE(test_paho_tls_cycles_leak_nothing)
 
 /* Sends more messages than there are packet ids (65535), so Paho must reuse
    ids.  Each message must still settle exactly once. */
-CASE(test_paho_packet_ids_are_used_again)
+CASE(test_each_message_settles_once_when_packet_ids_are_reused)
 {
     enum { MESSAGES = 70000, WINDOW = 500 };
     static const struct broker_options all_at_once = {
@@ -186,9 +189,9 @@ static double seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-/* Paho's sending thread may miss a wakeup.  It must then find the queued
-   message when it checks again a second later. */
-CASE(test_paho_missed_wakeups_do_not_stall_sending)
+/* Paho's sending thread may miss the wakeup for a queued message.  The thread
+   must then find that message when it checks its queue again, a second later. */
+CASE(test_missed_wakeups_do_not_stall_sending)
 {
     enum { BURST = 3 };
     unsigned bursts = is_full ? 12000 : 500;
@@ -211,8 +214,8 @@ int main(void)
 {
     const char *full = getenv("POSTBAG_FULL");
 #ifdef M_ARENA_MAX
-    /* Otherwise the machine's load would decide how many arenas become
-       resident. */
+    /* Allow only one malloc arena.  Otherwise the number of arenas, and so the
+       measured memory, would depend on the machine's load. */
     (void)mallopt(M_ARENA_MAX, 1);
 #endif
     is_full = full != NULL && strcmp(full, "1") == 0;

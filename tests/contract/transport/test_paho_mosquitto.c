@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Paho against mosquitto: a real session, passwords. */
+/* Tests the Paho transport against mosquitto, with persistent sessions and with
+   passwords. */
 
 #include "paho_rig.h"
 #include "unit.h"
@@ -25,7 +26,8 @@ static void send_to_itself(struct rig *rig, uint32_t mqtt_version)
     assert_string_equal(rig->r.topic, "rig/out");
     assert_string_equal(rig->r.payload, "one");
 
-    /* The refusal may happen before or after the PUBACK of the sent message. */
+    /* The client refuses the next incoming message.  That may happen before or
+       after it gets the PUBACK for its own PUBLISH of that message. */
     recorder_answer(&rig->r, POSTBAG_EBUSY);
     assert_int_equal(rig_send(rig, "two", 1), POSTBAG_OK);
     assert_true(recorder_wait(&rig->r, &rig->r.losts, 1));
@@ -38,19 +40,19 @@ static void send_to_itself(struct rig *rig, uint32_t mqtt_version)
     assert_int_equal(rig->r.dup, 1);
 }
 
-CASE(test_paho_mosquitto_v5_keeps_a_refused_message)
+CASE(test_mqtt5_message_that_the_client_refuses_is_redelivered)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     send_to_itself(rig, 5);
     assert_int_equal(rig->r.link.receive_max, 20); /* mosquitto's default */
 }
 
-CASE(test_paho_mosquitto_v3_keeps_a_refused_message)
+CASE(test_mqtt3_message_that_the_client_refuses_is_redelivered)
 {
     send_to_itself(rig_mosquitto(state, NULL), 4);
 }
 
-CASE(test_paho_mosquitto_restart_is_survived)
+CASE(test_transport_connects_and_sends_again_after_a_broker_restart)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     rig_up(rig);
@@ -63,7 +65,7 @@ CASE(test_paho_mosquitto_restart_is_survived)
     rig_settle(rig, "two", 1, POSTBAG_OK, 0);
 }
 
-CASE(test_paho_mosquitto_abort_works_while_it_is_paused)
+CASE(test_abort_fails_the_messages_in_flight_to_a_paused_broker)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     rig_up(rig);
@@ -84,7 +86,7 @@ static const struct broker_options with_password = {
     .password = "open sesame",
 };
 
-CASE(test_paho_mosquitto_right_password_connects)
+CASE(test_correct_password_is_accepted)
 {
     struct rig *rig = rig_mosquitto(state, &with_password);
     rig->config.username = "gateway";
@@ -104,18 +106,18 @@ static void wrong_password(struct rig *rig, uint32_t mqtt_version, int reason)
     assert_null(strstr(rig->r.lost_text, "sesame"));
 }
 
-CASE(test_paho_mosquitto_v5_wrong_password_is_refused)
+CASE(test_wrong_password_is_refused_with_mqtt5)
 {
     wrong_password(rig_mosquitto(state, &with_password), 5, 0x87);
 }
 
-CASE(test_paho_mosquitto_v3_wrong_password_is_refused)
+CASE(test_wrong_password_is_refused_with_mqtt3)
 {
     wrong_password(rig_mosquitto(state, &with_password), 4, 5);
 }
 
 #ifdef POSTBAG_WITH_TLS
-CASE(test_paho_tls_refused_message_comes_again)
+CASE(test_message_that_the_client_refuses_is_redelivered_over_tls)
 {
     static const struct broker_options with_tls = {.tls = 1};
     char ca[256];

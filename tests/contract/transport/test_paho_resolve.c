@@ -17,7 +17,8 @@
 
 static const char *const loopback[] = {"127.0.0.1", NULL};
 
-/* "broker.test" is where the scripted broker listens. */
+/* Starts the scripted broker, and makes the name "broker.test" resolve to its
+   address. */
 static int set_up(void **state)
 {
     static char uri[64];
@@ -49,7 +50,8 @@ static void expect_in_text(const struct rig *rig, const char *text)
         fail_msg("\"%s\" is not in \"%s\"", text, rig->r.lost_text);
 }
 
-/* Begins to connect; the look-up hangs. */
+/* Starts to connect, and returns once the DNS lookup is blocked in the fake
+   resolver. */
 static void connect_and_hang(struct rig *rig)
 {
     resolver_hang();
@@ -65,7 +67,7 @@ static void release_and_wait(unsigned threads)
 
 /* ---- names --------------------------------------------------------------- */
 
-CASE(test_paho_name_is_resolved_and_connects)
+CASE(test_transport_resolves_a_host_name_and_connects)
 {
     rig_up(rig);
     rig_settle(rig, "x", 0, POSTBAG_OK, 0);
@@ -73,7 +75,7 @@ CASE(test_paho_name_is_resolved_and_connects)
     assert_true(resolver_was_shielded());
 }
 
-CASE(test_paho_name_is_looked_up_for_each_attempt)
+CASE(test_name_is_looked_up_for_each_attempt)
 {
     rig_up(rig);
     rig_disconnect(rig, 0);
@@ -81,7 +83,7 @@ CASE(test_paho_name_is_looked_up_for_each_attempt)
     assert_int_equal(resolver_calls(), 2);
 }
 
-CASE(test_paho_name_not_found_is_lost)
+CASE(test_unknown_host_name_fails_the_connection_attempt)
 {
     resolver_fail_with(EAI_NONAME);
     rig_lost(rig);
@@ -94,7 +96,7 @@ CASE(test_paho_name_not_found_is_lost)
     rig_up(rig);
 }
 
-CASE(test_paho_name_without_usable_address_is_lost)
+CASE(test_host_name_without_a_usable_address_fails_the_attempt)
 {
     static const char *const link_local[] = {"fe80::1%1", NULL};
     resolver_answer_with(link_local);
@@ -102,7 +104,7 @@ CASE(test_paho_name_without_usable_address_is_lost)
     expect_in_text(rig, "broker.test: has no address");
 }
 
-CASE(test_paho_address_is_not_looked_up)
+CASE(test_numeric_address_is_not_looked_up)
 {
     rig->config.uri = broker_uri(rig->broker);
     rig_up(rig);
@@ -111,7 +113,7 @@ CASE(test_paho_address_is_not_looked_up)
 
 /* ---- a resolver that hangs ----------------------------------------------- */
 
-CASE(test_paho_hanging_lookup_does_not_block_other_transports)
+CASE(test_hanging_lookup_does_not_block_other_transports)
 {
     struct rig *other = rig_fake(NULL);
     connect_and_hang(rig);
@@ -124,7 +126,7 @@ CASE(test_paho_hanging_lookup_does_not_block_other_transports)
     assert_true(recorder_wait(&rig->r, &rig->r.ups, 1));
 }
 
-CASE(test_paho_hanging_lookup_makes_send_and_subscribe_fail)
+CASE(test_hanging_lookup_makes_send_and_subscribe_fail)
 {
     const char *const filters[] = {"a"};
     connect_and_hang(rig);
@@ -137,12 +139,13 @@ CASE(test_paho_hanging_lookup_makes_send_and_subscribe_fail)
         POSTBAG_ESTATE);
 }
 
-CASE(test_paho_hanging_lookup_is_ignored_after_disconnect)
+CASE(test_hanging_lookup_is_ignored_after_disconnect)
 {
     unsigned threads = resources_threads();
     connect_and_hang(rig);
     rig_disconnect(rig, 0);
-    assert_int_equal(resolver_inside(), 1); /* disconnect did not wait */
+    /* The lookup is still blocked, so `disconnect` did not wait for it. */
+    assert_int_equal(resolver_inside(), 1);
     release_and_wait(threads);
     assert_int_equal(rig->r.late, 0);
     assert_int_equal(rig->r.ups + rig->r.losts, 0);
@@ -150,7 +153,7 @@ CASE(test_paho_hanging_lookup_is_ignored_after_disconnect)
     rig_up(rig);
 }
 
-CASE(test_paho_hanging_lookup_may_outlive_the_transport)
+CASE(test_hanging_lookup_may_outlive_the_transport)
 {
     unsigned threads = resources_threads();
     connect_and_hang(rig);
@@ -161,7 +164,7 @@ CASE(test_paho_hanging_lookup_may_outlive_the_transport)
     assert_int_equal(rig->r.late, 0);
 }
 
-CASE(test_paho_hanging_lookup_is_reused_by_the_next_attempt)
+CASE(test_hanging_lookup_is_reused_by_the_next_attempt)
 {
     connect_and_hang(rig);
     for (int i = 0; i < 3; i++) {
@@ -175,7 +178,7 @@ CASE(test_paho_hanging_lookup_is_reused_by_the_next_attempt)
     assert_int_equal(resolver_calls(), 1);
 }
 
-CASE(test_paho_hanging_lookup_fails_an_attempt_on_another_name)
+CASE(test_attempt_on_another_host_name_fails_while_a_lookup_hangs)
 {
     rig->config.uri = "tcp://broker.test, tcp://spare.test";
     connect_and_hang(rig);
@@ -188,7 +191,7 @@ CASE(test_paho_hanging_lookup_fails_an_attempt_on_another_name)
     assert_int_equal(resolver_calls(), 1);
 }
 
-CASE(test_paho_hanging_lookup_allows_connecting_by_address)
+CASE(test_hanging_lookup_allows_connecting_by_address)
 {
     char uris[160];
     (void)snprintf(
@@ -203,14 +206,16 @@ CASE(test_paho_hanging_lookup_allows_connecting_by_address)
 }
 
 /* The lookup finishes before, during or after disconnect. */
-CASE(test_paho_lookup_result_may_race_with_disconnect)
+CASE(test_lookup_that_races_with_disconnect_causes_no_late_event)
 {
     unsigned threads = resources_threads();
     for (int i = 0; i < 30; i++) {
         resolver_answer_with(loopback);
         connect_and_hang(rig);
         resolver_release();
-        (void)poll(NULL, 0, i % 3); /* vary the timing to cover all three */
+        /* Vary the delay, so that the lookup ends before, during or after the
+           disconnect. */
+        (void)poll(NULL, 0, i % 3);
         rig_disconnect(rig, i % 2 == 0);
         assert_true(resources_wait_threads(threads));
     }
@@ -220,8 +225,8 @@ CASE(test_paho_lookup_result_may_race_with_disconnect)
 
 /* ---- addresses ----------------------------------------------------------- */
 
-/* Nobody listens on 127.0.0.9. */
-CASE(test_paho_next_address_is_tried_after_a_refusal)
+/* The name has two addresses.  Nobody listens on the first, 127.0.0.9. */
+CASE(test_next_address_is_tried_after_a_refusal)
 {
     static const char *const two[] = {"127.0.0.9", "127.0.0.1", NULL};
     resolver_answer_with(two);
@@ -231,7 +236,7 @@ CASE(test_paho_next_address_is_tried_after_a_refusal)
     rig_up(rig);
 }
 
-CASE(test_paho_good_address_is_kept_until_it_fails)
+CASE(test_working_address_is_reused_until_it_fails)
 {
     static const char *const two[] = {"127.0.0.9", "127.0.0.1", NULL};
     resolver_answer_with(two);
@@ -253,7 +258,7 @@ CASE(test_paho_good_address_is_kept_until_it_fails)
     rig_up(rig);
 }
 
-CASE(test_paho_attempts_alternate_between_ipv6_and_ipv4)
+CASE(test_attempts_alternate_between_ipv6_and_ipv4)
 {
     static const char *const many[] = {"::ffff:127.0.0.7", "::ffff:127.0.0.8",
         "::ffff:127.0.0.9", "127.0.0.1", NULL};
@@ -263,7 +268,7 @@ CASE(test_paho_attempts_alternate_between_ipv6_and_ipv4)
     rig_up(rig);
 }
 
-CASE_WITH(set_up, tear_down, test_paho_ipv6_is_reached_by_address_and_name)
+CASE_WITH(set_up, tear_down, test_ipv6_is_reached_by_address_and_name)
 {
     static const char *const six[] = {"::1", NULL};
     char more[64];
@@ -293,7 +298,7 @@ CASE_WITH(set_up, tear_down, test_paho_ipv6_is_reached_by_address_and_name)
 
 /* ---- servers ------------------------------------------------------------- */
 
-CASE(test_paho_server_index_wraps_around)
+CASE(test_server_index_wraps_around_the_list_of_uris)
 {
     static const uint32_t servers[] = {0, 1, 2, 3, UINT32_MAX};
     char uris[160];

@@ -10,8 +10,8 @@ static const char *const gone[] = {"gw/gone"};
 
 /* ---- wills --------------------------------------------------------------- */
 
-/* Connects a second client to the rig's broker and subscribes it to the
-   wills. */
+/* Connects a second client to the rig's broker, and subscribes it to the topic
+   of the last will. */
 static struct rig *listen_to(struct rig *rig)
 {
     struct rig *listener = rig_new(rig->broker);
@@ -31,7 +31,7 @@ static void set_will(struct rig *rig)
     rig->config.will_payload = "gateway 1";
 }
 
-CASE(test_paho_will_is_sent_after_an_abort)
+CASE(test_will_is_sent_after_an_abort)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -43,7 +43,7 @@ CASE(test_paho_will_is_sent_after_an_abort)
     rig_free(listener);
 }
 
-CASE(test_paho_will_v3_is_sent_after_an_abort)
+CASE(test_mqtt3_will_is_sent_after_an_abort)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener = listen_to(rig);
@@ -55,9 +55,9 @@ CASE(test_paho_will_v3_is_sent_after_an_abort)
     rig_free(listener);
 }
 
-/* A marker message on the will's topic shows that no will was sent before
-   it. */
-CASE(test_paho_will_is_not_sent_after_a_clean_disconnect)
+/* After reconnecting, the test publishes "no" on the will's topic.  If the
+   subscriber gets that message first, the broker has sent no will. */
+CASE(test_will_is_not_sent_after_a_clean_disconnect)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -74,9 +74,10 @@ CASE(test_paho_will_is_not_sent_after_a_clean_disconnect)
     rig_free(listener);
 }
 
-/* A session that ended with the connection would cut the will delay short.  So
-   the session expiry is raised to the delay, although the caller asks for 0. */
-CASE(test_paho_will_delay_extends_the_session_expiry)
+/* The broker sends the will when the session ends, even before the will delay is
+   over.  So the transport raises the session expiry to the will delay, although
+   the caller asks for 0. */
+CASE(test_will_delay_extends_the_session_expiry)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;
@@ -91,7 +92,7 @@ CASE(test_paho_will_delay_extends_the_session_expiry)
         broker_count(rig->broker, "will=gw/gone:gateway 1:1:1:60"), 1);
 }
 
-CASE(test_paho_will_is_cancelled_by_a_reconnect)
+CASE(test_will_is_cancelled_by_a_reconnect)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "no", .payload_len = 2};
@@ -110,7 +111,7 @@ CASE(test_paho_will_is_cancelled_by_a_reconnect)
     rig_free(listener);
 }
 
-CASE(test_paho_will_retained_reaches_a_later_subscriber)
+CASE(test_retained_will_reaches_a_later_subscriber)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct rig *listener;
@@ -126,7 +127,7 @@ CASE(test_paho_will_retained_reaches_a_later_subscriber)
 
 /* ---- client ids ---------------------------------------------------------- */
 
-CASE(test_paho_assigned_id_keeps_its_session)
+CASE(test_client_with_a_broker_assigned_id_resumes_its_session)
 {
     struct postbag_frame f = {
         .topic = gone[0], .payload = "x", .payload_len = 1};
@@ -149,8 +150,9 @@ CASE(test_paho_assigned_id_keeps_its_session)
     rig_free(other);
 }
 
-/* Reconnects without being assigned an id, and expects `count` lines with this
-   text in the broker's log. */
+/* Connects again, and this time the broker assigns no client id.  Asserts that
+   `count` lines of the broker's log contain `line`, which shows the id that the
+   client used. */
 static void expect_next_id(struct rig *rig, const char *line, unsigned count)
 {
     broker_tell(rig->broker, "set assignedid=");
@@ -170,7 +172,7 @@ static struct rig *begin_assigned(void **state, const char *id)
     return rig;
 }
 
-CASE(test_paho_assigned_id_with_invalid_text_is_not_kept)
+CASE(test_assigned_client_id_with_invalid_text_is_not_kept)
 {
     static const char *const ids[] = {
         "%ff%fe", "a%00b", "a%0ab", "a%1b", "a%c2%85"};
@@ -181,7 +183,7 @@ CASE(test_paho_assigned_id_with_invalid_text_is_not_kept)
     *state = rig_fake(NULL);
 }
 
-CASE(test_paho_assigned_id_is_kept_up_to_255_bytes)
+CASE(test_assigned_client_id_is_kept_if_it_has_at_most_255_bytes)
 {
     char id[257];
     (void)snprintf(id, sizeof(id), "%0256d", 0);
@@ -199,7 +201,7 @@ static void refuse_once(struct rig *rig, int code)
     broker_tell(rig->broker, "set refuse=");
 }
 
-CASE(test_paho_assigned_id_is_forgotten_where_it_is_refused)
+CASE(test_assigned_client_id_is_forgotten_when_the_broker_rejects_it)
 {
     struct rig *rig = begin_assigned(state, "gw-17");
     refuse_once(rig, 0x87);
@@ -208,7 +210,7 @@ CASE(test_paho_assigned_id_is_forgotten_where_it_is_refused)
     expect_next_id(rig, "client= ", 2);
 }
 
-CASE(test_paho_assigned_id_is_for_the_server_that_gave_it)
+CASE(test_assigned_client_id_is_used_only_with_the_server_that_gave_it)
 {
     char uris[160];
     struct rig *other = rig_fake(NULL);

@@ -14,15 +14,16 @@ static const struct broker_options plain = {.tls = 1};
 
 /* ---- names --------------------------------------------------------------- */
 
-CASE(test_tls_matching_host_connects)
+CASE(test_certificate_that_matches_the_host_is_accepted)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
     tls_up_again(rig);
 }
 
-/* The certificate names localhost, and not 127.0.0.1. */
-CASE(test_tls_wrong_host_is_refused_and_both_are_named)
+/* The broker's certificate is for localhost, but the client connects to
+   127.0.0.1. */
+CASE(test_certificate_for_another_host_is_refused_and_both_hosts_are_named)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_host(rig, "127.0.0.1");
@@ -30,7 +31,7 @@ CASE(test_tls_wrong_host_is_refused_and_both_are_named)
         "server_name", NULL);
 }
 
-CASE(test_tls_wrong_host_text_lists_all_names)
+CASE(test_host_mismatch_error_lists_all_names_in_the_certificate)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -38,7 +39,7 @@ CASE(test_tls_wrong_host_text_lists_all_names)
         rig, "broker.example, *.broker.example, not for localhost", NULL);
 }
 
-CASE(test_tls_server_name_is_checked_instead_of_the_host)
+CASE(test_server_name_is_checked_instead_of_the_host)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -46,7 +47,7 @@ CASE(test_tls_server_name_is_checked_instead_of_the_host)
     tls_up_again(rig);
 }
 
-CASE(test_tls_server_name_matches_a_wildcard)
+CASE(test_server_name_matches_a_wildcard)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-elsewhere"});
@@ -54,14 +55,14 @@ CASE(test_tls_server_name_matches_a_wildcard)
     tls_up_again(rig);
 }
 
-CASE(test_tls_wrong_server_name_is_refused)
+CASE(test_wrong_server_name_is_refused)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.server_name = "broker.example";
     tls_refused(rig, "for localhost, not for broker.example", NULL);
 }
 
-CASE(test_tls_address_in_the_certificate_is_accepted)
+CASE(test_address_in_the_certificate_is_accepted)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -69,7 +70,7 @@ CASE(test_tls_address_in_the_certificate_is_accepted)
     tls_up_again(rig);
 }
 
-CASE(test_tls_v6_address_in_the_certificate_is_accepted)
+CASE(test_ipv6_address_in_the_certificate_is_accepted)
 {
     struct rig *rig = tls_mosquitto(
         state, &(struct broker_options){
@@ -78,7 +79,7 @@ CASE(test_tls_v6_address_in_the_certificate_is_accepted)
     tls_up_again(rig);
 }
 
-CASE(test_tls_name_does_not_match_a_certificate_for_addresses)
+CASE(test_host_name_does_not_match_a_certificate_for_ip_addresses)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-address"});
@@ -87,14 +88,14 @@ CASE(test_tls_name_does_not_match_a_certificate_for_addresses)
 
 static const char *const fake_plain[] = {"tls=server", NULL};
 
-CASE(test_tls_host_is_sent_as_sni)
+CASE(test_host_is_sent_as_sni)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     tls_up_again(rig);
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-CASE(test_tls_server_name_is_sent_as_sni)
+CASE(test_server_name_is_sent_as_sni)
 {
     const char *const settings[] = {"tls=server-elsewhere", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -103,8 +104,9 @@ CASE(test_tls_server_name_is_sent_as_sni)
     assert_int_equal(broker_count(rig->broker, "sni=broker.example"), 1);
 }
 
-/* Names in certificates have no trailing dot. */
-CASE(test_tls_server_name_ignores_a_trailing_dot)
+/* Names in certificates have no trailing dot, so the transport must remove the
+   dot from server_name. */
+CASE(test_server_name_ignores_a_trailing_dot)
 {
     struct rig *rig = tls_fake(state, fake_plain);
     rig->config.server_name = "localhost.";
@@ -112,7 +114,7 @@ CASE(test_tls_server_name_ignores_a_trailing_dot)
     assert_int_equal(broker_count(rig->broker, "sni=localhost"), 1);
 }
 
-CASE(test_tls_address_is_not_sent_as_sni)
+CASE(test_address_is_not_sent_as_sni)
 {
     const char *const settings[] = {"tls=server-address", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -123,21 +125,21 @@ CASE(test_tls_address_is_not_sent_as_sni)
 
 /* ---- chains -------------------------------------------------------------- */
 
-CASE(test_tls_unknown_ca_is_refused_and_named)
+CASE(test_unknown_ca_is_refused_and_named)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "other-ca.pem");
     tls_refused(rig, "unknown CA: ca", "ca_file", NULL);
 }
 
-CASE(test_tls_system_cas_do_not_trust_the_test_ca)
+CASE(test_system_cas_do_not_trust_the_test_ca)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-CASE(test_tls_ca_path_verifies_the_broker)
+CASE(test_ca_path_verifies_the_broker)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = NULL;
@@ -145,7 +147,7 @@ CASE(test_tls_ca_path_verifies_the_broker)
     tls_up_again(rig);
 }
 
-CASE(test_tls_replaced_ca_counts_at_the_next_connect)
+CASE(test_replaced_ca_file_takes_effect_at_the_next_connect)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     broker_replace(rig->broker, "trust.pem", "other-ca.pem");
@@ -157,7 +159,7 @@ CASE(test_tls_replaced_ca_counts_at_the_next_connect)
     tls_refused(rig, "unknown CA: ca", NULL);
 }
 
-CASE(test_tls_ca_file_may_be_created_later)
+CASE(test_ca_file_may_be_created_later)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_file = tls_file(rig, "late.pem");
@@ -168,7 +170,7 @@ CASE(test_tls_ca_file_may_be_created_later)
     tls_up_again(rig);
 }
 
-CASE(test_tls_missing_folder_of_cas_is_named)
+CASE(test_error_names_a_missing_ca_folder)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     rig->config.ca_path = tls_file(rig, "none");
@@ -179,7 +181,7 @@ CASE(test_tls_missing_folder_of_cas_is_named)
 
 /* ---- dates --------------------------------------------------------------- */
 
-CASE(test_tls_expired_certificate_is_refused_with_its_date)
+CASE(test_expired_certificate_is_refused_with_its_date)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-expired"});
@@ -187,9 +189,9 @@ CASE(test_tls_expired_certificate_is_refused_with_its_date)
         rig, "broker's certificate expired on 2002-01-01", "our clock", NULL);
 }
 
-/* A device whose clock is not set yet sees this error.  Correcting the time or
-   the certificate is enough to connect. */
-CASE(test_tls_not_yet_valid_certificate_hints_at_the_clock)
+/* A device whose clock is not set yet finds the broker's certificate not yet
+   valid.  Correcting the clock or the certificate is enough to connect. */
+CASE(test_error_for_a_not_yet_valid_certificate_mentions_the_clock)
 {
     struct rig *rig = tls_mosquitto(state,
         &(struct broker_options){.tls = 1, .certificate = "server-early"});
@@ -200,7 +202,7 @@ CASE(test_tls_not_yet_valid_certificate_hints_at_the_clock)
     tls_up_again(rig);
 }
 
-CASE(test_tls_expiry_of_the_server_certificate_is_reported)
+CASE(test_expiry_of_the_server_certificate_is_reported)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     tls_up_again(rig);
@@ -211,7 +213,7 @@ CASE(test_tls_expiry_of_the_server_certificate_is_reported)
 
 /* ---- protocols ----------------------------------------------------------- */
 
-CASE(test_tls_alpn_is_offered)
+CASE(test_alpn_is_offered)
 {
     const char *const settings[] = {"tls=server", "alpn=x-amzn-mqtt-ca", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -220,7 +222,7 @@ CASE(test_tls_alpn_is_offered)
     assert_int_equal(broker_count(rig->broker, "alpn=x-amzn-mqtt-ca"), 1);
 }
 
-CASE(test_tls_second_alpn_protocol_can_be_selected)
+CASE(test_second_alpn_protocol_can_be_selected)
 {
     const char *const settings[] = {"tls=server", "alpn=mqtt", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -232,7 +234,7 @@ CASE(test_tls_second_alpn_protocol_can_be_selected)
 /* A broker that selects no ALPN protocol may still work, so the attempt
    continues.  If it then fails, the error text mentions ALPN as a likely
    cause. */
-CASE(test_tls_failed_attempt_reports_unaccepted_alpn)
+CASE(test_failed_attempt_reports_unaccepted_alpn)
 {
     const char *const settings[] = {"tls=server", "dropconnack=1", NULL};
     struct rig *rig = tls_fake(state, settings);
@@ -262,19 +264,19 @@ static struct rig *begin_psk(void **state, const char *identity)
     return rig;
 }
 
-CASE(test_tls_psk_connects)
+CASE(test_transport_connects_with_a_pre_shared_key)
 {
     struct rig *rig = begin_psk(state, "gateway");
     tls_up_again(rig);
     assert_int_equal(rig->r.link.server_certificate_end_s, 0);
 }
 
-CASE(test_tls_unknown_psk_identity_is_refused)
+CASE(test_unknown_psk_identity_is_refused)
 {
     tls_refused(begin_psk(state, "somebody"), "psk_identity", NULL);
 }
 
-CASE(test_tls_wrong_psk_is_refused_and_replaced)
+CASE(test_wrong_psk_is_refused_until_its_file_is_corrected)
 {
     struct rig *rig = begin_psk(state, "gateway");
     broker_write(rig->broker, "key", "ffeeddccbbaa99887766554433221100");
@@ -285,9 +287,9 @@ CASE(test_tls_wrong_psk_is_refused_and_replaced)
     tls_up_again(rig);
 }
 
-/* With a pre-shared key, a broker that presents a certificate instead is not
-   authenticated. */
-CASE(test_tls_psk_refuses_a_broker_with_a_certificate)
+/* The client expects the broker to prove that it knows the pre-shared key.  A
+   broker that presents a certificate instead has not proved that. */
+CASE(test_client_with_a_psk_refuses_a_broker_with_a_certificate)
 {
     struct rig *rig = tls_mosquitto(state, &plain);
     broker_write(rig->broker, "key", KEY);
@@ -297,7 +299,7 @@ CASE(test_tls_psk_refuses_a_broker_with_a_certificate)
     tls_refused(rig, "handshake", NULL);
 }
 
-/* ---- two at once --------------------------------------------------------- */
+/* ---- two transports that connect at the same time ------------------------ */
 
 static struct rig *second(struct rig *one)
 {
@@ -307,9 +309,9 @@ static struct rig *second(struct rig *one)
     return two;
 }
 
-/* Two handles do their handshakes at once, and each must identify its own
-   socket. */
-CASE(test_tls_two_links_alike_connect_at_once)
+/* Two transports do their TLS handshakes at the same time.  Each must recognise
+   which socket is its own. */
+CASE(test_two_transports_with_the_same_options_connect_at_once)
 {
     const char *const filters[] = {"rig/#"};
     struct rig *one = tls_mosquitto(state, &plain);
@@ -330,9 +332,9 @@ CASE(test_tls_two_links_alike_connect_at_once)
     rig_free(two);
 }
 
-/* The second transport trusts another CA, and each must use its own trust
-   store.  They connect by address, because name lookups would finish in any
-   order. */
+/* Connects two transports at once, and checks that each uses its own trusted
+   CAs.  The second trusts a CA that did not sign the broker's certificate.  They
+   connect by address, because name lookups would finish in any order. */
 static void expect_own_trust(void **state, const char *host)
 {
     struct rig *one = tls_mosquitto(
@@ -353,18 +355,18 @@ static void expect_own_trust(void **state, const char *host)
     rig_free(two);
 }
 
-CASE(test_tls_two_links_with_other_options_connect_at_once)
+CASE(test_concurrent_handshakes_each_use_their_own_ca)
 {
     expect_own_trust(state, "127.0.0.1");
 }
 
-CASE(test_tls_two_v6_links_with_other_options_connect_at_once)
+CASE(test_concurrent_ipv6_handshakes_each_use_their_own_ca)
 {
     expect_own_trust(state, "[::1]");
 }
 
-/* Starts a handshake as the application's own client of the same broker
-   would. */
+/* Starts a TLS handshake that is not Postbag's, as if the application had its
+   own client for the same broker. */
 static SSL *begin_foreign_handshake(SSL_CTX *ctx, const char *name)
 {
     SSL *ssl = SSL_new(ctx);
@@ -396,19 +398,19 @@ static void expect_foreign_left_alone(
     SSL_CTX_free(ctx);
 }
 
-CASE(test_tls_handshake_of_another_client_is_left_alone)
+CASE(test_handshake_of_another_client_in_the_process_is_unaffected)
 {
     expect_foreign_left_alone(state, "127.0.0.1", "127.0.0.1");
 }
 
-CASE(test_tls_handshake_of_another_paho_by_v6_is_left_alone)
+CASE(test_ipv6_handshake_of_another_paho_client_is_unaffected)
 {
     expect_foreign_left_alone(state, "[::1]", "[::1");
 }
 
 /* ---- other mistakes ------------------------------------------------------ */
 
-CASE(test_tls_port_without_tls_is_named)
+CASE(test_error_for_a_plain_tcp_port_asks_whether_it_speaks_tls)
 {
     struct rig *rig = rig_fake(NULL);
     *state = rig;
@@ -416,7 +418,7 @@ CASE(test_tls_port_without_tls_is_named)
     tls_refused(rig, "does this port speak TLS?", NULL);
 }
 
-CASE(test_tls_port_where_nobody_listens_is_not_blamed_on_tls)
+CASE(test_error_for_a_closed_port_does_not_blame_tls)
 {
     char uri[64];
     struct rig *rig = rig_fake(NULL);

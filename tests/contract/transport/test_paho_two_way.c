@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The operations for forwarding: deferred PUBACKs, and two-way filters. */
+/* Tests the transport operations that forwarding between brokers needs: PUBACKs
+   that are sent later on request, and subscriptions that do not echo the
+   client's own messages. */
 #include <errno.h>
 #include <poll.h>
 #include <stdatomic.h>
@@ -14,8 +16,9 @@
 
 enum { PATIENCE_MS = 10000, LARGE_BYTES = 16 << 20 };
 
-/* While `stalls` is set, writes to stalled_fd fail after a partial write, which
-   keeps Paho in the middle of that packet. */
+/* While `stalls` is set, a socket that had a partial write becomes `stalled_fd`,
+   and further writes to it fail with EAGAIN.  This keeps Paho in the middle of a
+   packet. */
 static atomic_int stalls, stalled_fd = -1;
 
 ssize_t writev(int fd, const struct iovec *parts, int count)
@@ -36,8 +39,9 @@ static int acknowledge(struct rig *rig, size_t count)
     return rig->transport->ops->acknowledge(rig->transport, count);
 }
 
-/* Counts the PUBACKs that the broker has received.  A marker message first
-   ensures that it has read all earlier packets. */
+/* Returns the number of PUBACKs that the broker has received.  It first
+   publishes a message and waits for the result, so that the broker has read all
+   earlier packets. */
 static size_t pubacks_so_far(struct rig *rig)
 {
     rig_settle(rig, "mark", rig->r.settled, POSTBAG_OK, 0);
@@ -59,7 +63,7 @@ static struct rig *receive_three(void **state)
     return rig;
 }
 
-CASE(test_paho_pubacks_are_deferred_and_sent_in_order)
+CASE(test_pubacks_are_deferred_and_sent_in_order)
 {
     struct rig *rig = receive_three(state);
 
@@ -67,7 +71,8 @@ CASE(test_paho_pubacks_are_deferred_and_sent_in_order)
     assert_ok(acknowledge(rig, 2));
     assert_int_equal(pubacks_so_far(rig), 2);
     rig_disconnect(rig, 0);
-    /* This must not acknowledge a message of the next connection. */
+    /* This call comes after the disconnect.  It must not acknowledge a message
+       of the next connection. */
     assert_ok(acknowledge(rig, 1));
     rig_up(rig);
     assert_true(recorder_wait(&rig->r, &rig->r.arrivals, 4));
@@ -77,7 +82,7 @@ CASE(test_paho_pubacks_are_deferred_and_sent_in_order)
     assert_int_equal(pubacks_so_far(rig), 3);
 }
 
-CASE(test_paho_pubacks_do_not_interrupt_a_partial_write)
+CASE(test_pubacks_do_not_interrupt_a_partial_write)
 {
     struct rig *rig = receive_three(state);
     char *payload = calloc(1, LARGE_BYTES);
@@ -125,7 +130,7 @@ static void send_retained(struct rig *rig, const char *payload)
     assert_true(recorder_wait(&rig->r, &rig->r.settled, token + 1));
 }
 
-CASE(test_paho_two_way_filter_marks_replays_and_has_no_echo)
+CASE(test_subscription_flags_retained_replays_and_does_not_echo)
 {
     struct rig *rig = rig_mosquitto(state, NULL);
     struct postbag_subscription list[] = {

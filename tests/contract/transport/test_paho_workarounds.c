@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the write guard and the behaviour that depends on Paho's version and
-   build, which are mocked here.  test_resets.py tests the guard under real
-   resets. */
+/* Tests postbag_paho_writev, and behaviour that depends on Paho's version and
+   build, which are mocked here.  test_resets.py tests postbag_paho_writev under
+   real connection resets. */
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -36,7 +36,8 @@ static int new_transport(
     return postbag_paho_new(t, &config, why);
 }
 
-/* refusal: part of the error text, or NULL for success */
+/* Creates a transport for `uri`.  If `refusal` is NULL, that must succeed.
+   Otherwise it must fail with an error text that contains `refusal`. */
 static void expect_new(const char *uri, const char *refusal)
 {
     struct postbag_transport *t = NULL;
@@ -49,7 +50,7 @@ static void expect_new(const char *uri, const char *refusal)
         assert_non_null(strstr(why.text, refusal));
 }
 
-PLAIN_CASE(test_paho_proxy_is_refused_with_a_remedy)
+PLAIN_CASE(test_proxy_in_the_environment_is_refused_with_advice_to_unset_it)
 {
     mock_version = "1.3.13";
     setenv("http_proxy", "http://127.0.0.1:9", 1);
@@ -65,7 +66,7 @@ PLAIN_CASE(test_paho_proxy_is_refused_with_a_remedy)
     unsetenv("https_proxy");
 }
 
-PLAIN_CASE(test_paho_proxy_counts_only_on_request_from_1_3_14)
+PLAIN_CASE(test_http_proxy_is_ignored_from_paho_1_3_14_unless_it_is_enabled)
 {
     setenv("http_proxy", "http://127.0.0.1:9", 1);
     mock_version = "1.3.9";
@@ -108,7 +109,7 @@ static unsigned warnings_of_open(struct rig *rig, const char *uri)
     return warnings;
 }
 
-CASE(test_paho_open_warns_of_high_performance_over_tcp)
+CASE(test_open_warns_about_a_high_performance_paho_build_over_tcp)
 {
     struct rig *rig = *state = rig_fake(NULL);
     assert_int_equal(warnings_of_open(rig, rig->config.uri), 0);
@@ -120,7 +121,7 @@ CASE(test_paho_open_warns_of_high_performance_over_tcp)
     mock_is_high_performance = 0;
 }
 
-CASE(test_paho_writev_leaves_other_sockets_alone)
+CASE(test_writev_wrapper_does_not_affect_other_sockets)
 {
     char byte = 'x';
     const struct iovec part = {.iov_base = &byte, .iov_len = 1};
@@ -139,7 +140,7 @@ CASE(test_paho_writev_leaves_other_sockets_alone)
     assert_int_equal(errno, EBADF);
 }
 
-CASE(test_paho_1_3_16_runs_until_the_transport_is_destroyed)
+CASE(test_threads_of_paho_1_3_16_run_until_the_transport_is_destroyed)
 {
     mock_version = "1.3.16";
     unsigned threads = resources_threads();

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Paho under connection resets and failed attempts, against mosquitto.
+"""Tests Paho under connection resets and failed attempts, against mosquitto.
 
-An ordinary build of Paho reports a double free in its trace; one built with
-PAHO_HIGH_PERFORMANCE aborts.  POSTBAG_PAHO_LAUNCHER, set by paho_builds, is
-the command (one word per line) that starts a program with another Paho.
+The tests look for a double free in Paho.  An ordinary build of Paho reports
+one in its trace, and a build with PAHO_HIGH_PERFORMANCE aborts.
+
+The script paho_builds sets POSTBAG_PAHO_LAUNCHER to a command, one word per
+line, that starts a program with another build of Paho.
 """
 import os
 import socket
@@ -101,7 +103,8 @@ class Paho(rig.Case):
             for _ in range(ATTEMPTS):
                 with server.accept()[0]:
                     counts.append(len(os.listdir(f"/proc/{relay.pid}/fd")))
-        # Compare minima, because the relay sometimes opens a file briefly.
+        # Compare the lowest descriptor counts of early and of late attempts,
+        # because the relay sometimes opens a file briefly.
         first, last = min(counts[2:6]), min(counts[-4:])
         print(f"{ATTEMPTS} attempts: {first}, then {last} descriptors")
         self.assertLessEqual(last, first)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See tls_rig.h. */
+/* The fixture for the TLS tests.  tls_rig.h describes it. */
 #include "tls_rig.h"
 
 #include <setjmp.h>

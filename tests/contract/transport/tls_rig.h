@@ -5,13 +5,15 @@
 
 #include "paho_rig.h"
 
-/* Creates a rig with mosquitto that trusts ca.pem, and stores it in *state. */
+/* Creates a test fixture with mosquitto and a client that trusts ca.pem.  Stores
+   the fixture in *state. */
 struct rig *tls_mosquitto(void **state, const struct broker_options *o);
-/* The same around a scripted broker; settings end with NULL. */
+/* Like tls_mosquitto, but with the scripted broker.  NULL ends the list of
+   settings. */
 struct rig *tls_fake(void **state, const char *const settings[]);
 
-/* Returns the path of a broker's file.  The eighth call after this overwrites
-   it. */
+/* Returns the path of a file in the broker's folder.  The result stays valid
+   during the next seven calls. */
 const char *tls_file(const struct rig *rig, const char *name);
 /* Sets the rig's uri to ssl:// with this host and the broker's port. */
 void tls_host(struct rig *rig, const char *host);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The tests behind transport_contract.h. */
+/* The tests that every transport must pass.  transport_contract.h explains how
+   to run them. */
 #include "transport_contract.h"
 
 #include <stdint.h>
@@ -18,12 +19,13 @@ struct fixture {
     const struct contract_peer *peer;
     struct postbag_transport *transport;
     unsigned is_connected;
-    /* PUBACKs that the peer had received while `arrived` ran */
+    /* The number of PUBACKs that the broker had received while the `arrived`
+       callback was still running. */
     size_t acks_within;
     struct recorder r;
 };
 
-/* ---- steps --------------------------------------------------------------- */
+/* ---- helpers ------------------------------------------------------------- */
 
 static int set_up(void **state)
 {
@@ -98,7 +100,7 @@ static void send_many(struct fixture *f, uint32_t count)
 
 /* ---- connections --------------------------------------------------------- */
 
-CASE(test_transport_connect_ready_peer_reports_up)
+CASE(test_successful_connect_reports_the_up_event)
 {
     connect_up(f, 7, 0);
     assert_int_equal(f->r.up_generation, 7);
@@ -108,7 +110,7 @@ CASE(test_transport_connect_ready_peer_reports_up)
     assert_int_equal(f->r.link.session_present, 0);
 }
 
-CASE(test_transport_connect_twice_is_refused)
+CASE(test_second_connect_without_a_disconnect_is_refused)
 {
     struct postbag_connect c = {.generation = 2};
     connect_up(f, 1, 0);
@@ -118,7 +120,7 @@ CASE(test_transport_connect_twice_is_refused)
     assert_true(recorder_wait(&f->r, &f->r.settled, 1));
 }
 
-CASE(test_transport_connect_unreachable_reports_lost)
+CASE(test_connect_to_an_unreachable_broker_reports_the_lost_event)
 {
     f->transport->ops->destroy(f->transport);
     f->transport = f->peer->make_unreachable(f->peer->ctx);
@@ -132,7 +134,7 @@ CASE(test_transport_connect_unreachable_reports_lost)
     assert_int_equal(f->r.ups, 0);
 }
 
-CASE(test_transport_reconnect_has_the_new_generation)
+CASE(test_events_after_a_reconnect_carry_the_new_connection_number)
 {
     connect_up(f, 1, 0);
     disconnect(f, 0);
@@ -143,7 +145,7 @@ CASE(test_transport_reconnect_has_the_new_generation)
     assert_int_equal(f->r.outcomes[0].err, POSTBAG_OK);
 }
 
-CASE(test_transport_kept_session_is_present_again)
+CASE(test_persistent_session_is_present_after_a_reconnect)
 {
     connect_up(f, 1, 3600);
     assert_int_equal(f->r.link.session_present, 0);
@@ -152,7 +154,7 @@ CASE(test_transport_kept_session_is_present_again)
     assert_int_equal(f->r.link.session_present, 1);
 }
 
-CASE(test_transport_disconnect_before_up_returns)
+CASE(test_disconnect_returns_while_the_connack_is_outstanding)
 {
     f->peer->stay_silent(f->peer->ctx);
     begin_connect(f, 1, 0);
@@ -163,7 +165,7 @@ CASE(test_transport_disconnect_before_up_returns)
     assert_int_equal(f->r.late, 0);
 }
 
-CASE(test_transport_disconnect_sends_a_disconnect_packet)
+CASE(test_disconnect_sends_a_disconnect_packet)
 {
     connect_up(f, 1, 0);
     disconnect(f, 0);
@@ -171,7 +173,7 @@ CASE(test_transport_disconnect_sends_a_disconnect_packet)
     assert_int_equal(f->peer->count_goodbyes(f->peer->ctx), 1);
 }
 
-CASE(test_transport_abort_sends_no_disconnect_packet)
+CASE(test_abort_sends_no_disconnect_packet)
 {
     connect_up(f, 1, 0);
     disconnect(f, 1);
@@ -179,7 +181,7 @@ CASE(test_transport_abort_sends_no_disconnect_packet)
     assert_int_equal(f->peer->count_goodbyes(f->peer->ctx), 0);
 }
 
-CASE(test_transport_cut_reports_lost_once)
+CASE(test_broken_connection_is_reported_as_lost_once)
 {
     connect_up(f, 5, 0);
     f->peer->cut(f->peer->ctx);
@@ -192,7 +194,7 @@ CASE(test_transport_cut_reports_lost_once)
 
 /* ---- sending ------------------------------------------------------------- */
 
-CASE(test_transport_send_settles_once)
+CASE(test_sent_message_settles_exactly_once)
 {
     connect_up(f, 1, 0);
     assert_int_equal(send_one(f, 42), POSTBAG_OK);
@@ -203,7 +205,7 @@ CASE(test_transport_send_settles_once)
     assert_int_equal(f->r.outcomes[42].err, POSTBAG_OK);
 }
 
-CASE(test_transport_sends_settle_in_order)
+CASE(test_sent_messages_settle_in_order)
 {
     connect_up(f, 1, 0);
     send_many(f, MANY);
@@ -213,7 +215,7 @@ CASE(test_transport_sends_settle_in_order)
         assert_int_equal(f->r.order[i], i);
 }
 
-CASE(test_transport_send_not_connected_is_elink)
+CASE(test_send_without_a_connection_returns_elink)
 {
     assert_int_equal(send_one(f, 0), POSTBAG_ELINK);
     connect_up(f, 1, 0);
@@ -222,7 +224,7 @@ CASE(test_transport_send_not_connected_is_elink)
     assert_int_equal(f->r.settled, 0);
 }
 
-CASE(test_transport_send_after_lost_is_elink)
+CASE(test_send_after_the_connection_is_lost_returns_elink)
 {
     connect_up(f, 1, 0);
     f->peer->cut(f->peer->ctx);
@@ -232,7 +234,7 @@ CASE(test_transport_send_after_lost_is_elink)
     assert_int_equal(f->r.settled, 0);
 }
 
-CASE(test_transport_disconnect_settles_what_is_in_flight)
+CASE(test_disconnect_reports_a_result_for_each_message_in_flight)
 {
     connect_up(f, 1, 3600);
     f->peer->hold_acks(f->peer->ctx, 1);
@@ -243,7 +245,7 @@ CASE(test_transport_disconnect_settles_what_is_in_flight)
     assert_int_equal(recorder_settled_once(&f->r, MANY, POSTBAG_ELINK), MANY);
 }
 
-CASE(test_transport_cut_settles_what_is_in_flight)
+CASE(test_each_message_in_flight_gets_a_result_if_the_connection_breaks)
 {
     connect_up(f, 1, 0);
     f->peer->hold_acks(f->peer->ctx, 1);
@@ -256,7 +258,7 @@ CASE(test_transport_cut_settles_what_is_in_flight)
     assert_int_equal(recorder_settled_once(&f->r, MANY, POSTBAG_ELINK), MANY);
 }
 
-CASE(test_transport_disconnected_reports_nothing_more)
+CASE(test_no_event_is_reported_after_disconnect)
 {
     connect_up(f, 1, 3600);
     f->peer->hold_acks(f->peer->ctx, 1);
@@ -274,7 +276,7 @@ CASE(test_transport_disconnected_reports_nothing_more)
 
 /* ---- receiving ----------------------------------------------------------- */
 
-CASE(test_transport_arrived_message_is_acknowledged)
+CASE(test_incoming_message_is_acknowledged)
 {
     connect_up(f, 1, 3600);
     f->peer->publish(f->peer->ctx, "contract/in", "open");
@@ -293,7 +295,7 @@ static void count_acks(void *ctx, const struct postbag_frame *frame)
     f->acks_within += f->peer->count_acks(f->peer->ctx);
 }
 
-CASE(test_transport_ack_is_sent_after_arrived_returns)
+CASE(test_puback_is_sent_only_after_the_receive_callback_returns)
 {
     f->r.on_arrived = count_acks;
     f->r.on_arrived_ctx = f;
@@ -304,7 +306,7 @@ CASE(test_transport_ack_is_sent_after_arrived_returns)
     assert_int_equal(f->acks_within, 0);
 }
 
-CASE(test_transport_refused_message_comes_again)
+CASE(test_message_that_the_receiver_refuses_is_redelivered)
 {
     recorder_answer(&f->r, POSTBAG_ENOSPC);
     connect_up(f, 1, 3600);
@@ -324,8 +326,9 @@ CASE(test_transport_refused_message_comes_again)
     assert_true(f->peer->wait_acks(f->peer->ctx, 1));
 }
 
-/* The other messages are already in transit when the first one is refused. */
-CASE(test_transport_delivers_nothing_after_a_refusal)
+/* The receiver refuses the first of 20 incoming messages.  The other 19 are
+   already in transit then, and the transport must not deliver them. */
+CASE(test_no_incoming_message_is_delivered_after_one_is_refused)
 {
     connect_up(f, 1, 3600);
     disconnect(f, 0);
@@ -345,7 +348,7 @@ CASE(test_transport_delivers_nothing_after_a_refusal)
     assert_true(f->peer->wait_acks(f->peer->ctx, 20));
 }
 
-/* ---- all ----------------------------------------------------------------- */
+/* ---- running all tests --------------------------------------------------- */
 
 int contract_run(const struct contract_peer *peer)
 {

@@ -16,29 +16,32 @@
 struct contract_peer {
     const char *name;
     void *ctx;
-    /* start a peer without any sessions, and stop it */
+    /* `start` starts the test's broker, without any sessions.  `stop` stops it. */
     void (*start)(void *ctx);
     void (*stop)(void *ctx);
-    /* a transport for this peer, not connected; the same client each time */
+    /* Creates a transport for this broker, not yet connected.  Each call uses
+       the same client id. */
     struct postbag_transport *(*make)(void *ctx);
-    /* a transport for an address where nobody listens */
+    /* Creates a transport for an address where nobody listens. */
     struct postbag_transport *(*make_unreachable)(void *ctx);
-    /* on: accept messages, but keep the PUBACKs back */
+    /* While `on` is set, the broker accepts messages but withholds their
+       PUBACKs. */
     void (*hold_acks)(void *ctx, int on);
-    /* accept connections, but never send a CONNACK */
+    /* Makes the broker accept connections, but never send a CONNACK. */
     void (*stay_silent)(void *ctx);
-    /* close all connections without a DISCONNECT */
+    /* Makes the broker close all connections without a DISCONNECT. */
     void (*cut)(void *ctx);
-    /* send a message with QoS 1 to every session */
+    /* Makes the broker send a message with QoS 1 to every session. */
     void (*publish)(void *ctx, const char *topic, const char *payload);
-    /* wait for `count` such packets since start; return 1 on success */
+    /* These wait until the broker has received `count` PUBLISH, CONNECT or
+       PUBACK packets since it started.  They return 1 on success. */
     int (*wait_publishes)(void *ctx, size_t count);
     int (*wait_connects)(void *ctx, size_t count);
     int (*wait_acks)(void *ctx, size_t count);
-    /* wait until `count` connections have ended, in any way */
+    /* Waits until `count` connections to the broker have ended, in any way. */
     int (*wait_closed)(void *ctx, size_t count);
     size_t (*count_acks)(void *ctx);
-    /* the number of DISCONNECT packets received */
+    /* Returns the number of DISCONNECT packets that the broker has received. */
     size_t (*count_goodbyes)(void *ctx);
 };
 
