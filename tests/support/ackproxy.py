@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Between a firmware and its broker: no PUBACK of a command may pass that the
-database does not hold.
+"""A proxy between a firmware and its broker.  It checks that the firmware
+acknowledges a command only after storing it.
 
-A command's payload is JSON with "source" and "id".  A PUBACK is held until
-another connection to the database has looked: as many copies must be stored
-(`seen`) as are acknowledged with this one.  What a reader sees is committed,
-and with synchronous=FULL its fdatasync is over.
+A command's payload is JSON with "source" and "id".  Before the proxy passes a
+PUBACK on, it reads the inbox through its own connection.  The column `seen`
+must count at least as many copies of the command as were acknowledged,
+including this one.  Whatever a reader sees is committed, and with
+synchronous=FULL it is also synced.
 """
 import collections
 import json
@@ -16,8 +17,13 @@ from mqttwire import PUBACK, PUBLISH, packet_id
 
 
 class AckProxy(Proxy):
-    """Counts: delivered (of them again, with DUP), acknowledged, published by
-    the firmware; early lists what was acknowledged and is not stored."""
+    """Counts packets, and finds commands that are acknowledged too early.
+
+    `delivered` counts the commands sent to the firmware, and `again` those
+    with the DUP flag.  `acknowledged` counts the PUBACKs of each command.
+    `published` counts the firmware's own messages.  `early` lists the commands
+    that were acknowledged before they were stored.
+    """
 
     def __init__(self, to_port, db_path, faults=Faults(), seed=1):
         self.db_path = db_path
@@ -31,7 +37,7 @@ class AckProxy(Proxy):
         number = packet_id(first, body)
         if first >> 4 != PUBLISH or number is None:
             return
-        # the properties of MQTT 5 stand before the payload
+        # Skip to the JSON payload, because MQTT 5 properties come before it.
         command = json.loads(body[body.index(b'{"'):])
         link.commands = getattr(link, "commands", {})
         link.commands[number] = (command["source"], command["id"])
@@ -55,7 +61,7 @@ class AckProxy(Proxy):
             self.early.append(command)
 
     def stored(self, command):
-        """So many copies of it."""
+        """Returns how many copies of the command the inbox has recorded."""
         if self.db is None:
             self.db = sqlite3.connect(self.db_path, timeout=30,
                                       isolation_level=None,

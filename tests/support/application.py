@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""An application with collations, functions and varied schemas of its own."""
+"""Builds the tables of a sample application in Postbag's database.  They have
+varied schemas, and use the application's own collations and functions."""
 import contextlib
 import json
 import sqlite3
@@ -16,8 +17,10 @@ def edit(old, new, name="#"):
             " PRAGMA writable_schema = RESET;")
 
 
-# @ is a table's quoted name, and # its bare one.  FILL inserts a unique text
-# a, any value b and JSON c.
+# Sample schemas that use only SQLite's built-in features.  In their SQL, `@`
+# stands for the table's quoted name, and `#` for its bare name.  `FILL` stands
+# for an INSERT that puts a unique text into column `a`, any value into column
+# `b`, and JSON into column `c`.
 BUILT_IN = {
     "no key": table("a, b, c"),
     "json": table("a, b, c CHECK (json_valid(c)), d AS (c ->> 'n') STORED",
@@ -116,7 +119,8 @@ def objects(db):
 
 
 def rows(db, name):
-    """The stored values with their types, and the rowids."""
+    """Returns a table's rows as sorted strings that show the stored values,
+    their types, and the rowid if the table has one."""
     columns = [f"`{column}`" for column, in db.execute(
         "SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 2", [name])]
     if not (name.startswith("sqlite_") or db.execute(
@@ -129,7 +133,8 @@ def rows(db, name):
 def integrity(db, name):
     try:
         return db.execute(f"PRAGMA integrity_check(`{name}`)").fetchall()
-    except sqlite3.OperationalError as error:  # of "failing column"
+    # The sample schema "failing column" makes the check itself fail.
+    except sqlite3.OperationalError as error:
         return str(error)
 
 

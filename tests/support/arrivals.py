@@ -1,27 +1,29 @@
 # SPDX-License-Identifier: MIT
-"""What arrived, held against what was committed.  Each check is fed with what
-is wrong by controls(), and has to notice it.
+"""Checks that compare the messages that arrived with those that were
+committed.  controls() gives each check faulty input, which it must notice.
 
-A message (rig.Message) names its key and sequence in CloudEvents properties.
+A message (rig.Message) has its key and sequence in CloudEvents properties.
 """
 import proof
 
 
 def firsts(messages):
-    """Without what came before under the same id."""
+    """Returns the messages without duplicates.  For each id, the copy that
+    arrived first is kept."""
     return list({m.id: m for m in reversed(messages)}.values())[::-1]
 
 
 def lost(committed, messages):
-    """Payloads that were committed and never came, and that came and never
-    were committed."""
+    """Returns two lists: the payloads that were committed but never arrived,
+    and those that arrived but were never committed."""
     came = {m.payload for m in messages}
     return sorted(set(committed) - came), sorted(came - set(committed))
 
 
 def disorder(messages):
-    """Where the first deliveries of a key (and lane: the topic) do not ascend
-    in seq: [key, seq before, seq]."""
+    """Returns [key, previous seq, seq] for each message that arrived out of
+    order within its key.  Duplicates are ignored.  Each topic is checked
+    separately, because the tests use one topic per lane."""
     seen, last, wrong = set(), {}, []
     for message in messages:
         key = message.property("partitionkey")
@@ -37,8 +39,8 @@ def disorder(messages):
 
 
 def renamed(messages):
-    """Payloads that came under more than one id.  (Each payload is put
-    once.)"""
+    """Returns the payloads that arrived under more than one id.  The tests put
+    each payload only once, so these are errors."""
     ids = {}
     for message in messages:
         ids.setdefault(message.payload, set()).add(message.id)
@@ -46,8 +48,12 @@ def renamed(messages):
 
 
 def check(case, committed, messages, dead=()):
-    """All came, in order per key, each under one id; so often one came again.
-    dead: seqs of those that their key went on without, for a while."""
+    """Asserts that all committed messages arrived, in order per key and each
+    under one id.  Returns the number of duplicates.
+
+    `dead` has the seqs of messages that were dead for a while.  Their order is
+    not checked, because their keys went on without them.
+    """
     case.assertEqual(lost(committed, messages), ([], []))
     case.assertEqual(renamed(messages), [])
     case.assertEqual(disorder(m for m in messages if m.seq() not in dead), [])
@@ -55,8 +61,9 @@ def check(case, committed, messages, dead=()):
 
 
 def controls(case, row, committed, messages):
-    """One of them taken away, two of a key that change places, one that comes
-    again under another id: each is noticed."""
+    """Asserts that the checks notice three deliberate faults: a missing
+    message, two swapped messages of one key, and a duplicate with another
+    id."""
     first = firsts(messages)
     noticed = lost(committed, [m for m in first if m is not first[0]])
     case.assertEqual(noticed, ([first[0].payload], []))
@@ -70,7 +77,7 @@ def controls(case, row, committed, messages):
     swapped[i], swapped[j] = swapped[j], swapped[i]
     case.assertEqual(disorder(first), [])
     case.assertEqual([key for key, _, _ in disorder(swapped)], [place[i][0]])
-    # a duplicate of the first behind the others is none
+    # A late duplicate of the first message does not count as out of order.
     case.assertEqual(disorder(first + first[:1]), [])
     proof.control(row, "two_change_places", 1, 1)
 

@@ -88,9 +88,10 @@ static int open_socket(struct sockaddr_in *a, int port)
     return fd;
 }
 
-/* A connection in TIME_WAIT reserves the port for a minute: no other test gets
- * it, but a server can bind it with SO_REUSEADDR.  An open socket would do the
- * same, but some tests count descriptors. */
+/* Returns a free port, and reserves it by leaving a connection in TIME_WAIT. For
+ * a minute no other test gets the port, but a server can bind it with
+ * SO_REUSEADDR. An open socket would reserve it too, but some tests count
+ * descriptors. */
 int broker_free_port(void)
 {
     struct sockaddr_in a;
@@ -186,8 +187,8 @@ void broker_write(struct broker *b, const char *name, const char *text)
 
 /*
  * Starts a child process with `in` and `out` as its standard input and output.
- * With -1, it inherits the input, or writes its output to the log. Its standard
- * error always goes to the log.
+ * If `in` is -1, the child inherits the input. If `out` is -1, its output goes
+ * to the broker's log. Its standard error always goes to that log.
  */
 static pid_t start(struct broker *b, char *const argv[], int in, int out)
 {

@@ -16,7 +16,8 @@
 struct broker;
 
 struct broker_options {
-    /* If nonzero, use TLS with newly generated certificates. See broker_file. */
+    /* If nonzero, the broker uses TLS with newly generated certificates. The
+     * comment on broker_file lists them. */
     unsigned tls;
     /* The name of the certificate that the broker presents. NULL means "server". */
     const char *certificate;

@@ -26,17 +26,19 @@
 /* A case without a fixture. */
 #define PLAIN_CASE(name) CASE_WITH(NULL, NULL, name)
 
-/* A case between set_up and tear_down, either of which may be NULL.  Its body
- * can use cmocka's `void **state`. */
+/* Defines a test case that runs between set_up and tear_down, either of which
+ * may be NULL.  Its body can use cmocka's `void **state`. */
 #define CASE_WITH(set_up, tear_down, name) \
     REGISTER_CASE(1, set_up, tear_down, name) \
     static void name(void **state __attribute__((unused)))
 
-/* The same, but the body gets *state as `parameter`, which is a declaration. */
+/* Like CASE_WITH, but the body gets cmocka's *state through `parameter`, which
+ * is a declaration such as `struct window *w`. */
 #define CASE_OF(set_up, tear_down, parameter, name) \
     CASE_IF(1, set_up, tear_down, parameter, name)
 
-/* A case that takes seconds.  Only the gate and the search run it. */
+/* Like CASE_OF, for a test case that takes seconds.  It runs only if the
+ * environment has POSTBAG_FULL. */
 #define LONG_CASE_OF(set_up, tear_down, parameter, name) \
     CASE_IF(getenv("POSTBAG_FULL") != NULL, set_up, tear_down, parameter, name)
 
@@ -73,7 +75,8 @@ static inline struct case_list *cases_of_this_file(void)
     return &list;
 }
 
-/* Constructors may run in any order, so the list is sorted by line. */
+/* Adds a test case to this file's list.  The list is kept sorted by source line,
+ * because the constructors that call this may run in any order. */
 static inline void add_case(int line, struct CMUnitTest test)
 {
     struct case_list *list = cases_of_this_file();
@@ -89,8 +92,9 @@ static inline void add_case(int line, struct CMUnitTest test)
     list->lines[at] = line;
 }
 
-/* Run this file's cases as a group, with a fixture around the whole group.
- * Returns the number of failures.  A file without cases counts as one. */
+/* Runs this file's test cases as a group, with a fixture around the whole group.
+ * Returns the number of failures.  A file without test cases counts as one
+ * failure. */
 static inline int run_case_group(
     const char *name, CMFixtureFunction set_up, CMFixtureFunction tear_down)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See fake_transport.h. */
+/* A mock transport without a network. fake_transport.h describes it. */
 #include "fake_transport.h"
 
 #include <stdio.h>
@@ -26,7 +26,7 @@ static size_t size_of(const struct fake_sent *s)
     return strlen(s->topic) + s->payload_len;
 }
 
-/* ---- settling ---- */
+/* ---- reporting the results of sends ---- */
 
 static void settle(struct fake_transport *t, size_t i, int err, int reason)
 {

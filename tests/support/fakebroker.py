@@ -84,7 +84,7 @@ from mqttwire import (  # noqa: E402
 
 
 class Session:
-    """What a client id has not acknowledged yet, by packet id."""
+    """The messages that one client has not acknowledged yet, by packet id."""
 
     def __init__(self):
         self.messages, self.next_id = {}, 1
@@ -116,7 +116,8 @@ class Message:
         return b"\x26" + text(name) + text(value)
 
     def body(self, mid, version):
-        """mid: None for QoS 0."""
+        """Returns the body of a PUBLISH.  `mid` is the packet id, or None for
+        QoS 0."""
         body = text(self.topic)
         if mid is not None:
             body += struct.pack(">H", mid)
@@ -231,7 +232,8 @@ class Connection:
             self.deliver(mid, dup=1)
 
     def read_will(self, flags, r):
-        """TOPIC:PAYLOAD:QOS:RETAIN:DELAY"""
+        """Reads the last will from a CONNECT.  Returns it as the text
+        TOPIC:PAYLOAD:QOS:RETAIN:DELAY."""
         given = dict(r.properties()) if self.version == 5 else {}
         topic, payload = r.text(), r.bytes()
         return (f"{topic}:{payload.decode()}:{flags >> 3 & 3}"
@@ -292,7 +294,8 @@ class Connection:
             self.acknowledge(mid, self.refusal(topic, payload))
 
     def reason(self, code):
-        """A reason code and the properties behind it."""
+        """Encodes a reason code and the MQTT 5 properties that follow it.  The
+        setting "words" gives their Reason String."""
         words = urllib.parse.unquote_to_bytes(self.setting("words", ""))
         words = words.ljust(int(self.setting("wordslen", "0")), b"x")
         properties = (b"\x1f" + struct.pack(">H", len(words)) + words
@@ -305,7 +308,7 @@ class Connection:
         self.writer.close()
 
     def refusal(self, topic, payload):
-        """The reason code that this PUBLISH is answered with."""
+        """Returns the reason code for the PUBACK of this PUBLISH."""
         if payload.startswith(b"rc=0x"):
             return int(payload[3:7], 16)
         refused, _, code = self.setting("refusetopic", "").rpartition(":")
@@ -399,8 +402,11 @@ class Broker:
         print(*words, file=self.file, flush=True)
 
     def is_too_fast(self):
-        """More than maxrate in the last second, this one included."""
-        self.note_own_delay()  # after one, packets come before the timer
+        """Counts a PUBLISH.  Returns whether more than the setting "maxrate"
+        have arrived in the last second, including this one."""
+        # Check now whether this process was stalled.  After a stall, packets
+        # are handled before the timer that would notice it.
+        self.note_own_delay()
         most, now = self.settings.get("maxrate"), time.monotonic()
         if not most or now < self.blind_until:
             self.arrivals.clear()
@@ -411,7 +417,9 @@ class Broker:
         return len(self.arrivals) > int(most)
 
     def note_own_delay(self):
-        """Who was held up himself finds all at once what came meanwhile."""
+        """Suspends the rate limit for a second if this process was stalled.
+        The packets that piled up meanwhile would look like a burst from the
+        client."""
         before, self.awake = self.awake, time.monotonic()
         if self.awake - before > 0.1:
             self.log("held up itself")
@@ -434,7 +442,8 @@ class Broker:
         await c.serve()
 
     def tls(self):
-        """For start_server."""
+        """Returns the server's SSLContext, or None if TLS is not
+        configured."""
         if "tls" not in self.settings:
             return None
         folder = os.path.dirname(self.file.name)

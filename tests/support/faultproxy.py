@@ -1,23 +1,27 @@
 # SPDX-License-Identifier: MIT
-"""A TCP proxy that knows MQTT and spoils it: between a firmware and a broker,
-on loopback, in a thread of its own.
+"""A TCP proxy that parses MQTT and injects faults between a firmware and a
+broker.  It runs on loopback, in its own thread.
 
     proxy = Proxy(broker.port, seed=7)
     proxy.faults = Faults(drop_ack=0.1, end="rst", end_after=(1000, 9000))
     ...
     proxy.heal()
 
-What a Faults says holds for each connection that is made while it stands, and
-the parts marked * for those that are there already.  A function in its place
-is asked at each connection: f(random, number of the connection) -> Faults.
+proxy.faults applies to each new connection.  The fields of Faults that are
+marked * also apply to existing connections.  proxy.faults may instead be a
+function, which is called for each new connection: f(random, number of the
+connection) -> Faults.
 
-heal() takes all back, and lets go on what only stood still.  A connection that
-lost bytes stays as it is, as behind a router that has forgotten it: whoever
-uses it must notice.
+heal() removes all faults, and resumes connections that were only stalled.  A
+connection that has lost bytes stays broken, as if a router had forgotten it,
+and the client must notice that.
 
-Delay, rate and dribble work on both directions, in order; PUBACKs are the
-broker's.  Who wants to look on derives from Proxy: from_client and from_broker
-see each packet before it goes on, in the proxy's thread, and can keep it.
+Delay, rate and dribble affect both directions and keep the order of bytes.
+The PUBACK faults affect only the broker's PUBACKs.
+
+To observe packets, derive from Proxy.  Its methods from_client and from_broker
+see each packet before it is forwarded, and can drop it.  They run in the
+proxy's thread.
 """
 import asyncio
 import collections
@@ -31,36 +35,41 @@ import time
 
 from mqttwire import PUBACK, PUBLISH, content, packet_id, packets
 
-# a source is read no further while so much of it waits
+# The proxy stops reading from a socket while this many of its bytes are
+# waiting to be forwarded.
 MOST_WAITING = 256 * 1024
-GAP_S = 0.0005  # between two pieces that dribble
+GAP_S = 0.0005  # the pause between the pieces of Faults.dribble
 ENDS = ("rst", "fin", "half_up", "half_down", "hole_stop", "hole_drop")
 
 
 @dataclasses.dataclass(frozen=True)
 class Faults:
-    delay_ms: float = 0      # * each byte comes so much later
-    jitter_ms: float = 0     # * and up to so much more
-    rate: int = 0            # * bytes a second, each way
-    dribble: int = 0         # * in pieces of so many bytes
-    drop_ack: float = 0      # * share of PUBACKs that never come
-    late_ack: float = 0      # * share that comes LATE_MS later
-    double_ack: float = 0    # * share that comes twice, the second one late
-    stale_ack: float = 0     # * share with one of a settled packet id before it
-    forge_ack: float = 0     # * share of PUBLISHes that only seem to arrive
-    reorder_ms: float = 0    # * PUBACKs of so long leave in any order
-    end: str = ""            # see ENDS: after so many bytes of the connection,
-    end_after: tuple = (0, 0)  # drawn from here, both ways counted together
+    # A change of a field marked * also affects existing connections.
+    delay_ms: float = 0      # * delay of every byte
+    jitter_ms: float = 0     # * maximum random delay on top of delay_ms
+    rate: int = 0            # * bytes per second in each direction
+    dribble: int = 0         # * forward data in pieces of this many bytes
+    drop_ack: float = 0      # * fraction of PUBACKs that are dropped
+    late_ack: float = 0      # * fraction of PUBACKs delayed by LATE_MS
+    double_ack: float = 0    # * fraction of PUBACKs repeated after LATE_MS
+    stale_ack: float = 0     # * fraction of PUBACKs preceded by a stale one
+    forge_ack: float = 0     # * fraction of PUBLISHes acknowledged but dropped
+    reorder_ms: float = 0    # * collect PUBACKs this long, then shuffle them
+    end: str = ""            # how to break the connection: one of ENDS
+    # The connection breaks after a random number of bytes in this range.  Both
+    # directions count together.
+    end_after: tuple = (0, 0)
 
     LATE_MS = 60
 
 
 class Witness:
-    """What passes an own proxy, as a mixin: which payloads were acknowledged
-    so that the firmware could see it, and the forms that a payload had."""
+    """A mixin for a Proxy that records the firmware's messages by payload.  It
+    notes the topics and properties with which each payload was sent, and how
+    often the payload was sent and acknowledged to the firmware."""
 
     def __init__(self, *args, **more):
-        self.sent = {}  # payload: {(topic, properties)}
+        self.sent = {}  # maps a payload to its set of (topic, properties)
         self.attempts = collections.Counter()
         self.acknowledged = collections.Counter()
         super().__init__(*args, **more)
@@ -80,15 +89,16 @@ class Witness:
 
 
 class Line:
-    """One direction of a connection: what waits to leave, in order."""
+    """One direction of a proxied connection.  It queues the bytes that wait to
+    be forwarded, in order."""
 
     def __init__(self, link):
         self.link, self.loop = link, link.proxy.loop
-        self.queue = collections.deque()  # (due, bytes)
+        self.queue = collections.deque()  # pairs of (time to send, bytes)
         self.waiting = 0
         self.last_due = 0
         self.timer = None
-        self.to = None  # a transport
+        self.to = None  # the asyncio transport that gets the bytes
         self.source = None
 
     def put(self, data):
@@ -129,7 +139,7 @@ class Line:
             self.timer = self.loop.call_at(self.queue[0][0], self.leave_due)
 
     def hurry(self):
-        """All that waits leaves now."""
+        """Forwards all queued bytes now, without their delays."""
         self.queue = collections.deque((0, piece) for _, piece in self.queue)
         self.last_due = 0
         self.leave_due()
@@ -153,7 +163,8 @@ class Line:
 
 
 class End(asyncio.Protocol):
-    """One of the two sockets of a connection."""
+    """One of the two sockets of a proxied connection: the one to the client,
+    or the one to the broker."""
 
     def __init__(self, link, line, take):
         self.link, self.line, self.take = link, line, take
@@ -162,7 +173,8 @@ class End(asyncio.Protocol):
 
     def connection_made(self, transport):
         self.transport = transport
-        # Python 3.11.2 ignores a pause_reading() made here.
+        # Pause reading later, because Python 3.11.2 ignores a pause_reading()
+        # inside connection_made().
         self.link.proxy.loop.call_soon(self._wait_for_other_end)
         transport.get_extra_info("socket").setsockopt(
             socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -187,9 +199,10 @@ class End(asyncio.Protocol):
             self.line.put(out)
 
     def eof_received(self):
-        """Ends both ways unless that is what we play."""
+        """Closes both directions, unless the proxy is simulating a half-closed
+        or silent connection."""
         self.link.closed_by(self)
-        return True  # the transport stays open till we close it
+        return True  # tells asyncio not to close the socket itself
 
     def connection_lost(self, _):
         self.link.closed_by(self)
@@ -218,14 +231,15 @@ class Link:
         self.up, self.down = Line(self), Line(self)
         self.client = End(self, self.up, self._from_client)
         self.broker = End(self, self.down, self._from_broker)
-        self.ended = ""       # what has been done to it, of ENDS
-        self.stopped = False  # no more is read, until heal
+        self.ended = ""       # the fault from ENDS that has happened, or ""
+        self.stopped = False  # if set, nothing is read until heal()
         self.gone = False
-        self.settled = []     # packet ids whose PUBACK has gone by
-        self.held = []        # PUBACKs that wait to leave in any order
+        self.settled = []     # packet ids of the PUBACKs forwarded so far
+        self.held = []        # PUBACKs that wait to be shuffled and sent
 
     def now(self):
-        """Who asks for them alike finds what was drawn for this one."""
+        """Returns the Faults that apply to this connection now.  If
+        proxy.faults is a function, that is its result for this connection."""
         return self.first if callable(self.proxy.faults) else self.proxy.faults
 
     def other(self, end):
@@ -279,8 +293,11 @@ class Link:
         return out + whole
 
     def _stale_id(self):
-        """One settled long ago; else one that is far from being used.  (A
-        client takes them in turn: the last thousand may be in flight.)"""
+        """Returns a packet id that is not in flight, for a false PUBACK.
+
+        A client uses ids in sequence, and the last thousand may be in flight.
+        So this picks an older id, or else one far ahead of the current id.
+        """
         if len(self.settled) > 1000:
             return self.random.choice(self.settled[-2000:-1000])
         last = self.settled[-1] if self.settled else 1
@@ -300,7 +317,7 @@ class Link:
     # ---- bytes ------------------------------------------------------------
 
     def seen(self, line, data):
-        """Bytes of a protocol that we do not read."""
+        """Shows unparsed bytes to Proxy.raw(), and returns them unchanged."""
         self.proxy.raw(self, "client" if line is self.up else "broker", data)
         return data
 
@@ -353,24 +370,28 @@ class Link:
         for line in (self.up, self.down):
             line.hurry()
 
-    # ---- the end of it ----------------------------------------------------
+    # ---- closing the connection ---------------------------------------------
 
     def closed_by(self, end):
         if self.gone:
             return
-        # a hole swallows a farewell too, and half of what is half closed
+        # Do not pass every close on.  "hole_drop" drops everything, even a
+        # close by the broker.  With "half_up", the broker's close is only its
+        # reaction to the half-close.  A close by the client always ends the
+        # link.
         if self.ended == "hole_drop" or (
                 self.ended == "half_up" and end is self.broker):
             if end is self.client:
                 self.close()
             return
-        if end.line.queue:  # what was said before arrives before
+        if end.line.queue:  # close only after the queued bytes are sent
             self.proxy.loop.call_at(end.line.last_due, self.close)
         else:
             self.close()
 
     def close(self, reset=False):
-        """With a RST, or once all has left that was written."""
+        """Closes both sockets: with a RST if `reset` is set, or else after the
+        data written to them has been sent."""
         if self.gone:
             return
         self.gone = True
@@ -390,8 +411,11 @@ class Link:
 
 
 class Proxy:
-    """accepts: when connections came, by the monotonic clock.  count: how
-    often each fault was."""
+    """A proxy to the broker at `to_port` that injects `faults`.
+
+    `accepts` lists the monotonic time of each incoming connection.  `count`
+    says how often each kind of fault or event has happened.
+    """
 
     LINK = Link
 
@@ -401,7 +425,7 @@ class Proxy:
         self.count = collections.Counter()
         self.accepts = []
         self.links = set()
-        self.errors = []  # faults of this program
+        self.errors = []  # exceptions in the proxy's own code
         self.loop = asyncio.new_event_loop()
         self.loop.set_exception_handler(
             lambda _, context: self.errors.append(context))
@@ -415,25 +439,29 @@ class Proxy:
     def uri(self, scheme="tcp", host="127.0.0.1"):
         return f"{scheme}://{host}:{self.port}"
 
-    # ---- to be overridden; in the proxy's thread --------------------------
+    # ---- hooks for subclasses, called in the proxy's thread -----------------
 
     def from_client(self, link, first, body):
-        """A packet of the firmware's.  True: it goes no further."""
+        """Called for each packet from the firmware.  Return True to drop the
+        packet."""
 
     def from_broker(self, link, first, body):
-        """The same of the broker's; of PUBACKs those that will arrive."""
+        """Called for each packet from the broker, except PUBACKs that the
+        proxy drops.  Return True to drop the packet."""
 
     def raw(self, link, side, data):
-        """Bytes, where framed=False."""
+        """Called with the bytes from either side if the proxy does not parse
+        MQTT (framed=False)."""
 
-    # ---- for the test's thread --------------------------------------------
+    # ---- methods to call from the test's thread -----------------------------
 
     def draw(self, dice, number):
         return (self.faults(dice, number) if callable(self.faults)
                 else self.faults)
 
     def call(self, function):
-        """Done in the proxy's thread when this returns."""
+        """Runs `function` in the proxy's thread, waits, and returns its
+        result."""
         async def run():
             return function()
         return asyncio.run_coroutine_threadsafe(run(), self.loop).result(30)
@@ -443,15 +471,16 @@ class Proxy:
         self.call(lambda: [link.heal() for link in list(self.links)])
 
     def cut(self, reset=True):
-        """All connections."""
+        """Closes all connections, by default with a RST."""
         self.call(lambda: [link.close(reset) for link in list(self.links)])
 
     def close_door(self):
-        """Nobody listens any more; what is connected stays."""
+        """Stops listening for new connections.  Existing ones stay open."""
         self.call(self.listener.close)
 
     def open_door(self):
-        """On the same port as before."""
+        """Starts listening.  After close_door(), it uses the same port
+        again."""
         self.listener = asyncio.run_coroutine_threadsafe(
             self._listen(), self.loop).result(30)
         self.port = self.listener.sockets[0].getsockname()[1]
@@ -471,7 +500,7 @@ class Proxy:
         try:
             await self.loop.create_connection(
                 lambda: link.broker, "127.0.0.1", self.to_port)
-        except OSError:  # no broker
+        except OSError:  # the broker is not reachable
             self.count["no broker"] += 1
             link.close()
             return
@@ -498,4 +527,5 @@ class Proxy:
 
 
 class WitnessProxy(Witness, Proxy):
-    """See Witness."""
+    """A Proxy that also records the messages that the firmware sends, and
+    their PUBACKs."""

@@ -161,10 +161,7 @@ static void add_effect(sqlite3 *db, const struct postbag_command *cmd)
     sqlite3_finalize(s);
 }
 
-/*
- * Causes a real segmentation fault, because the worker thread blocks the signal
- * that raise() would send.
- */
+/* Causes a real segmentation fault, as a bug in a command handler would. */
 static void crash(void)
 {
     /* Without volatile, -O2 removes the store. */
@@ -202,7 +199,8 @@ static enum postbag_outcome handle_or_fail(
     (void)ctx;
     if (len < 3 || strcmp(cmd->topic + len - 3, "bad") != 0)
         return POSTBAG_DONE;
-    add_effect(postbag_writer_db(w), cmd); /* the retry rolls this back */
+    /* Postbag must roll this row back, because the handler asks for a retry. */
+    add_effect(postbag_writer_db(w), cmd);
     return POSTBAG_RETRY;
 }
 
@@ -327,7 +325,8 @@ static void shut(struct gateway *g)
         die("close: %s", sqlite3_errmsg(g->db));
 }
 
-/* The signal handler can run at any time, even during a Postbag call. */
+/* The engine that the signal handler tells whether the network is up. The
+ * handler can run at any time, even during a Postbag call. */
 static struct postbag *hinted;
 
 static void on_hint(int number)

@@ -27,14 +27,18 @@
 
 static atomic_ulong passed;
 
-/* ISO C cannot convert a data pointer to a function pointer. */
+/* Declares `next`, a pointer to the real function that this library overrides.
+ * It needs __extension__, because ISO C cannot convert dlsym's result to a
+ * function pointer. */
 #define NEXT(function) \
     __extension__ __typeof__(&function) next = \
         (__typeof__(&function))dlsym(RTLD_NEXT, #function)
 
 enum ending { DIES, DIES_HALFWAY, FAILS, HANGS };
 
-/* Counts a call. If KILLPOINT selects it, sets *how and returns 1, or hangs. */
+/* Counts a call of this kind. If the environment variable KILLPOINT selects this
+ * call, sets *how and returns 1, or blocks for ever in the mode "hang".
+ * Otherwise returns 0. */
 static int is_it(const char *kind, enum ending *how)
 {
     const char *point = getenv("KILLPOINT");

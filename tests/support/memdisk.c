@@ -72,7 +72,8 @@ struct memdisk *memdisk_of(const char *path, const char **name_out)
     return d;
 }
 
-/* Resets the disk's processes, and cancels any scheduled kill or failure. */
+/* Resets the disk's simulated processes, so that only process 0 exists. Also
+ * cancels any scheduled kill or failure. */
 static void renew(struct memdisk *d)
 {
     nobody_has_it_open(d);
@@ -143,7 +144,8 @@ void memdisk_kill(struct memdisk *d, unsigned process)
 
 /* ---- calls ------------------------------------------------------------- */
 
-/* Counts a matching call. Returns 1 at the nth one, which disarms the trap. */
+/* Counts a call if it is of the kind that the trap waits for. Returns 1 when the
+ * countdown t->nth reaches 0, so the trap fires only once. */
 static int springs(struct trap *t, enum memdisk_call call)
 {
     if (t->nth == 0 || (t->call != call && t->call != MEMDISK_ANY))
@@ -290,7 +292,8 @@ static uint64_t mix_bytes(uint64_t h, const unsigned char *at, size_t len)
     return mix(h, word ^ (uint64_t)len << 56);
 }
 
-/* The files' hashes are added, so the order of the files does not matter. */
+/* Returns a hash of the names and contents of all files. The files' hashes are
+ * added, so the order of the files does not matter. */
 uint64_t memdisk_print(const struct memdisk *d)
 {
     uint64_t sum = 0;

@@ -36,9 +36,9 @@ struct memdisk;
 /* Which unsynced changes survive a power cut. */
 enum memdisk_left {
     MEMDISK_NOTHING,
-    MEMDISK_ALL,  /* all of them, as when only the processes die */
-    MEMDISK_TORN, /* all, but only some sectors of the last write */
-    MEMDISK_SOME, /* each change is kept, lost or (if it is a write) torn */
+    MEMDISK_ALL,  /* all changes survive, as when only the processes die */
+    MEMDISK_TORN, /* all survive, but the last write only in some sectors */
+    MEMDISK_SOME, /* each change survives, is lost, or survives in part */
     MEMDISK_LEFTS
 };
 
@@ -52,15 +52,15 @@ enum memdisk_call {
     MEMDISK_DELETE,
     MEMDISK_ACCESS,
     MEMDISK_LOCK,
-    MEMDISK_SHM, /* map, lock, barrier */
+    MEMDISK_SHM, /* a map, lock or barrier call on the -shm */
     MEMDISK_ANY,
     MEMDISK_CALLS
 };
 
 /*
- * Makes this SQLite's default VFS. Call it once, before the first connection.
- * It handles paths from memdisk_path, and passes all others to SQLite's own
- * VFS.
+ * Makes the in-memory disk SQLite's default VFS. Call this once, before the
+ * first connection. The VFS handles paths from memdisk_path, and passes all
+ * other paths to SQLite's own VFS.
  */
 void memdisk_install(void);
 
@@ -82,11 +82,13 @@ void memdisk_copy(struct memdisk *to, const struct memdisk *from);
 /* ---- Processes and power ----------------------------------------------- */
 
 /*
- * Sets the current process, which is 0 at first. Connections opened from now on
- * belong to it, and so do their journals. A dead process cannot open any.
+ * Selects the current simulated process, which is 0 at first. Connections opened
+ * from now on belong to that process, and so do their journals. A dead process
+ * cannot open a connection.
  */
 void memdisk_process(struct memdisk *d, unsigned process);
-/* Reuses the number for a new process. The old one's connections stay dead. */
+/* Starts a new simulated process under the number of a killed one. The killed
+ * process's connections stay dead. */
 void memdisk_revive(struct memdisk *d, unsigned process);
 /* Kills a simulated process, as SIGKILL would. */
 void memdisk_kill(struct memdisk *d, unsigned process);
@@ -97,12 +99,13 @@ int memdisk_is_dead(const struct memdisk *d, unsigned process);
  */
 void memdisk_cut(struct memdisk *d, enum memdisk_left left, uint64_t seed);
 /*
- * Kills `process` at its nth call of this kind from now on, before the call
- * takes effect. If `process` is negative, the calls of all processes count, and
- * the caller of the nth dies. An nth of 0 cancels the kill.
+ * Schedules a kill of the simulated `process`. It dies at its nth call of the
+ * kind `call` from now on, before that call takes effect. If `process` is
+ * negative, the calls of all processes count, and the process that makes the nth
+ * call dies. An `nth` of 0 cancels the kill.
  *
- * `died` may be NULL. It runs inside the fatal call, and may itself call
- * memdisk_cut and memdisk_die_at.
+ * The callback `died` may be NULL. It runs inside the fatal call, and may itself
+ * call memdisk_cut and memdisk_die_at.
  */
 void memdisk_die_at(struct memdisk *d, int process, enum memdisk_call call,
     uint64_t nth, void (*died)(void *ctx), void *ctx);
@@ -119,8 +122,8 @@ void memdisk_die_at(struct memdisk *d, int process, enum memdisk_call call,
 void memdisk_fail(struct memdisk *d, enum memdisk_call call, uint64_t nth,
     int rc, int for_good, int is_half);
 /*
- * Returns the number of calls, including failed ones but not those of dead
- * processes.
+ * Returns the number of calls of this kind so far. Failed calls count, but calls
+ * by killed processes do not.
  */
 uint64_t memdisk_calls(const struct memdisk *d, enum memdisk_call call);
 /*
@@ -131,8 +134,9 @@ void memdisk_room(struct memdisk *d, size_t bytes);
 /* If `lies` is 1, syncs report success but do nothing, as on some real disks. */
 void memdisk_lie(struct memdisk *d, int lies);
 /*
- * Sets the sector size at which writes are torn: 512 (the default) or 4096. The
- * size reported to SQLite is always 4096, as in its own VFS.
+ * Sets the sector size: 512 (the default) or 4096 bytes. A power cut keeps or
+ * loses each sector of a write as a whole. The size reported to SQLite is always
+ * 4096, as in its own VFS.
  */
 void memdisk_sector(struct memdisk *d, unsigned bytes);
 
@@ -150,7 +154,8 @@ void memdisk_watch(struct memdisk *d,
 uint64_t memdisk_changes(const struct memdisk *d);
 /* Returns the number of unsynced changes, which a power cut may undo. */
 size_t memdisk_pending(const struct memdisk *d);
-/* Was the last change a write to more than one sector? */
+/* Returns whether the last change was a write to more than one sector, which a
+ * power cut could keep in part. */
 int memdisk_can_be_torn(const struct memdisk *d);
 /* Fills the disk `out` with the files that a power cut would leave on `d` now. */
 void memdisk_image(const struct memdisk *d, enum memdisk_left left,

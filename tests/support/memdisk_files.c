@@ -257,8 +257,8 @@ static uint64_t luck_of(const struct file *f, uint64_t seed)
 }
 
 /*
- * Keeps the changes that survive the power cut. It undoes the last `tail`
- * changes, and reapplies them as `left` specifies.
+ * Reduces the file to what survives a power cut. It undoes the unsynced changes
+ * that are at risk, and then reapplies those that `left` lets survive.
  */
 static void leave_some(struct image *i, enum memdisk_left left, int is_last)
 {

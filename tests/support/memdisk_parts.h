@@ -24,8 +24,9 @@ struct bytes {
 };
 
 /*
- * A change to a file, recorded so that it can be undone and reapplied. `fresh`
- * and `was_at` are the offsets of the new and the old bytes in file.kept.
+ * A change to a file, recorded so that it can be undone and reapplied. The
+ * file's buffer `kept` stores the new bytes at offset `fresh`, and the old bytes
+ * at offset `was_at`.
  */
 enum change_kind { MADE, WRITTEN, SIZED, DELETED };
 
@@ -33,8 +34,10 @@ struct change {
     enum change_kind kind;
     size_t at; /* the offset in the file; for SIZED, the new size */
     size_t len, fresh;
-    size_t was_len, was_at; /* the old bytes, which began at offset `at` */
-    size_t was_size;        /* the file's size before the change */
+    /* The length of the overwritten bytes, and their offset in the file's buffer
+     * `kept`. */
+    size_t was_len, was_at;
+    size_t was_size; /* the file's size before the change */
 };
 
 struct shm {
@@ -63,24 +66,26 @@ struct handle {
     unsigned process;
     int is_dead;
     int deletes; /* delete the file on close */
-    int is_new;  /* a journal whose name is not synced */
+    int is_new;  /* set for a new journal whose folder is not synced yet */
     /* For a main database: SQLite's pointers to its path and to the paths of
      * its journal and WAL. */
     const char *spelt, *journal, *wal;
-    int level; /* SQLITE_LOCK_NONE ... */
+    int level; /* the file lock held, such as SQLITE_LOCK_SHARED */
     int keeps_wal, is_powersafe;
     size_t chunk;
-    /* the -shm */
+    /* The following fields describe this handle's use of the -shm. */
     int is_mapped;
     unsigned shared, exclusive; /* bit masks of the locks held */
     volatile void *views[SHM_REGIONS];
-    int has_own_views; /* the views are private copies, after a kill */
+    /* Set after the process was killed: `views` are then private copies of the
+     * -shm. */
+    int has_own_views;
 };
 
 /* Triggers a failure or a kill at the nth call of a kind from now on. */
 struct trap {
     enum memdisk_call call;
-    uint64_t nth; /* calls left; 0 if the trap is not armed */
+    uint64_t nth; /* calls until the trap fires, or 0 if it is off */
 };
 
 struct memdisk {
@@ -89,16 +94,16 @@ struct memdisk {
     struct file *files;
     struct handle *handles;
     unsigned process;
-    unsigned char *dead; /* one flag per process */
+    unsigned char *dead; /* for each simulated process, whether it was killed */
     size_t processes;
     uint64_t calls[MEMDISK_CALLS];
     uint64_t changes;
     size_t room, sector;
     int lies;
-    /* memdisk_fail */
+    /* The failure that memdisk_fail has scheduled. */
     struct trap fail;
     int fail_rc, fail_is_for_good, fail_is_half;
-    /* memdisk_die_at */
+    /* The kill that memdisk_die_at has scheduled. */
     struct trap death;
     int death_of;
     void (*died)(void *ctx);
@@ -116,7 +121,8 @@ __attribute__((noreturn, format(printf, 1, 2))) void memdisk_stop(
 struct file *memdisk_file(const struct memdisk *d, const char *name);
 struct file *memdisk_make_file(struct memdisk *d, const char *name);
 void memdisk_free_files(struct memdisk *d);
-/* These change a file and record the change. file_sync clears the record. */
+/* The first four functions change a file and add the change to its list of
+ * unsynced changes. file_sync clears that list. */
 void file_make(struct file *f);
 void file_write(struct file *f, size_t at, const void *data, size_t len);
 void file_resize(struct file *f, size_t size);
@@ -140,8 +146,8 @@ void file_cut(struct file *to, const struct file *from, enum memdisk_left left,
 /* Splits a path into its disk and file name. Returns NULL for a real path. */
 struct memdisk *memdisk_of(const char *path, const char **name_out);
 /*
- * Counts a call. Returns SQLITE_OK if it may proceed, or else the error with
- * which it must fail.
+ * Counts a call to the disk, and applies any scheduled kill or failure. Returns
+ * SQLITE_OK if the call may proceed, or else the error with which it must fail.
  */
 int memdisk_call(struct memdisk *d, unsigned process, enum memdisk_call call);
 /*
@@ -150,8 +156,8 @@ int memdisk_call(struct memdisk *d, unsigned process, enum memdisk_call call);
  */
 int handle_call(struct handle *h, enum memdisk_call call);
 /*
- * Like handle_call, for a call that cannot fail. Returns 0 if the caller is
- * dead.
+ * Like handle_call, for a call that cannot fail. Returns 0 if the calling
+ * simulated process has been killed.
  */
 int handle_is_alive(struct handle *h, enum memdisk_call call);
 void memdisk_changing(struct memdisk *d, enum memdisk_call how);

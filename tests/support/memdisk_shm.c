@@ -24,7 +24,8 @@ enum {
     SPARES = 4
 };
 
-/* A slot holds one region of a -shm, and caches unused mappings of it. */
+/* A slot is a piece of shared memory that holds one region of a -shm. `spares`
+ * are unused mappings of the slot, kept for reuse. */
 struct slot {
     volatile void *spares[SPARES];
     int spare_count;
@@ -98,7 +99,9 @@ static struct handle *handle_of(sqlite3_file *f)
     return (struct handle *)(void *)f;
 }
 
-/* Iterates over the live handles of h's file, including h itself. */
+/* Returns the next handle after `after` that has h's file open, or the first if
+ * `after` is NULL. It includes `h` itself, and skips handles of killed
+ * processes. */
 static struct handle *next_peer(const struct handle *h, struct handle *after)
 {
     struct handle *p = after == NULL ? h->disk->handles : after->next;

@@ -27,7 +27,7 @@ void memdisk_clock(int64_t (*wall_ms)(void *ctx),
     told.ctx = ctx;
 }
 
-/* splitmix64 */
+/* Returns the next random number of the splitmix64 generator. */
 uint64_t memdisk_draw(uint64_t *state)
 {
     uint64_t z = *state += UINT64_C(0x9e3779b97f4a7c15);
@@ -38,8 +38,8 @@ uint64_t memdisk_draw(uint64_t *state)
 }
 
 /*
- * SQLite seeds its generator from the VFS only once, so reset that generator
- * too.
+ * Seeds the random numbers that this VFS gives to SQLite. Also resets SQLite's
+ * own generator, which otherwise asks the VFS for a seed only once.
  */
 void memdisk_begin_luck(uint64_t seed)
 {
@@ -81,9 +81,9 @@ static int time_days(sqlite3_vfs *vfs, double *out)
 }
 
 /*
- * SQLite reseeds its generator when a process opens its first real file, such
- * as a temporary one, in case the process has forked. Trigger that now, so that
- * it cannot happen during a test.
+ * SQLite reseeds its random number generator when a process opens its first real
+ * file, in case the process has forked. Open a temporary file now, so that the
+ * reseeding cannot happen during a test.
  */
 static void open_a_real_file(sqlite3_vfs *vfs)
 {

@@ -219,7 +219,7 @@ static int is_reserved(sqlite3_file *f, int *out)
     return rc;
 }
 
-/* ---- the rest of a file ------------------------------------------------ */
+/* ---- other methods of an open file ------------------------------------- */
 
 static int close_file(sqlite3_file *f)
 {
@@ -323,7 +323,8 @@ static int call_by_name(
     return caller_is_dead(d, path) ? SQLITE_IOERR : rc;
 }
 
-/* Reports a change to the watcher. Returns 0 if the caller is dead afterwards. */
+/* Announces a change to the callback of memdisk_watch. Returns 0 if the calling
+ * simulated process is dead afterwards, because the callback may kill it. */
 static int change_by_name(
     struct memdisk *d, const char *path, enum memdisk_call how)
 {

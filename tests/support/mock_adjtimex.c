@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Preloaded: a mock of adjtimex that reports MOCK_TIMEX="STATUS ESTERROR". */
+/* A mock of adjtimex, for LD_PRELOAD. It reports the clock's status and
+ * estimated error from the environment variable MOCK_TIMEX="STATUS ESTERROR". */
 #include <stdlib.h>
 #include <sys/timex.h>
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A mock of an OpenSSL provider for pkcs11: URIs; Debian 12 has no real one.
- * Its token is the file that MOCK_TOKEN_KEY names, a key in DER, and its PIN is
- * MOCK_TOKEN_PIN.  Each login prints a line.  As with pkcs11-provider, a wrong
- * PIN raises no error.
+ * A mock of an OpenSSL provider for pkcs11: URIs, because Debian 12 has no real
+ * one.  The environment variable MOCK_TOKEN_KEY names a file with the token's
+ * key in DER, and MOCK_TOKEN_PIN holds the token's PIN.  Each login prints a
+ * line.  As with pkcs11-provider, a wrong PIN raises no error.
  */
 #include <openssl/core_dispatch.h>
 #include <openssl/core_names.h>
@@ -16,8 +16,8 @@
 #define FUNCTION(f) ((void (*)(void))(f))
 
 /*
- * The store's state is one flag: whether it has returned the key. Until then it
- * logs in again at each load, like a real provider.
+ * Opens the mock key store.  Its state is one flag: whether it has returned the
+ * key.  Until then, the store logs in again at each load, like a real provider.
  */
 static void *store_open(void *provider, const char *uri)
 {

@@ -148,7 +148,8 @@ class Connection(asyncio.Protocol):
             self.cloud.queue.remove(message)
 
     def publish(self, topic, body, message=None):
-        """Publishes to the device, with QoS 1 if `message` is a Queued."""
+        """Publishes to the device.  If `message` (a Queued object) is given,
+        uses QoS 1 and remembers the message until its PUBACK."""
         mid = b""
         if message:
             number = next(self.packet_ids)
@@ -198,7 +199,8 @@ class Cloud:
         self.loop.close()
 
     def resumes(self, connection):
-        """A persistent session keeps its filters."""
+        """Returns whether the connection resumes a persistent session.  If so,
+        it inherits the previous connection's subscriptions."""
         if connection.is_clean or not self.connections:
             return False
         connection.filters = set(self.connections[-1].filters)
@@ -229,7 +231,7 @@ class IotHub(Cloud):
     HOST, KEY = "hub.invalid", b"the device's key"
     MESSAGES = f"devices/{DEVICE}/messages/devicebound/#"
     METHODS = "$iothub/methods/POST/#"
-    now = 1000  # the clock of the tokens, in seconds
+    now = 1000  # the simulated time for the expiry of tokens, in seconds
 
     @classmethod
     def token(cls, expiry):
@@ -280,7 +282,8 @@ class IotHub(Cloud):
 
     @api
     def invoke(self, name, body, rid=None):
-        """Returns the request id.  The device must be online."""
+        """Calls a direct method on the device, which must be online.  Returns
+        the request id."""
         assert self.has(self.METHODS)
         rid = rid or f"{next(self.device.rids):x}"
         self.device.publish(f"{self.METHODS[:-1]}{name}/?$rid={rid}", body)
@@ -300,7 +303,8 @@ class ThingsBoard(Cloud):
         return c.user == self.TOKEN
 
     def resumes(self, connection):
-        return not connection.is_clean  # but the filters are gone
+        # ThingsBoard reports a resumed session, but forgets its subscriptions.
+        return not connection.is_clean
 
     def grant(self, wanted):
         require(wanted == self.RPC, f"filter {wanted}")
@@ -318,7 +322,8 @@ class ThingsBoard(Cloud):
 
     @api
     def call(self, method, params):
-        """A persistent RPC.  Returns its number."""
+        """Queues a persistent RPC for the device.  Returns its request
+        number."""
         number = next(self.numbers)
         self.enqueue(self.RPC, f"{self.RPC[:-1]}{number}",
                      {"method": method, "params": params})
@@ -326,7 +331,8 @@ class ThingsBoard(Cloud):
 
     @api
     def restart(self):
-        """The numbers start again, also for the calls in the queue."""
+        """Simulates a server restart.  Request numbers start again from 0, and
+        the queued RPCs are renumbered."""
         self.hang_up()
         self.numbers = itertools.count()
         for m in self.queue:
@@ -346,7 +352,7 @@ class Aws(Cloud):
     def __init__(self, folder):
         self.jobs, self.clock = [], itertools.count(1796083200)
         self.executions, self.polls = set(), 0
-        self.updates = []  # their payloads
+        self.updates = []  # the payloads of the device's job updates
         super().__init__(folder)
 
     def admits(self, c):
@@ -380,8 +386,9 @@ class Aws(Cloud):
             self.telemetry.append((topic, properties, payload))
 
     def judge(self, name, body, is_open):
-        """Accepts or rejects a final status.  The device gets this response
-        without subscribing to it."""
+        """Returns AWS's response to the final status of a command or job:
+        "accepted" if it is still open, or else "rejected".  The device gets
+        this response without subscribing to it."""
         require(body.get("status") in self.FINAL, f"status in {body}")
         self.replies.append((name, body["status"]))
         if is_open:
@@ -395,7 +402,8 @@ class Aws(Cloud):
             f"{self.EXECUTIONS}{name}/response/{verdict}/json", answer)
 
     def end_job(self, name, body):
-        """An update without an executionNumber refers to the latest one."""
+        """Handles the device's final update of a job.  An update without an
+        executionNumber refers to the job's latest execution."""
         self.updates.append(body)
         job = self.jobs[0] if self.jobs else {}
         is_next = job.get("jobId") == name and body.get(

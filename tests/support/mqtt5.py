@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""A client of MQTT 5 for tests that look at many messages: no thread, no
-process, QoS 1.  Who made it calls read() when its socket has something.
+"""An MQTT 5 client with QoS 1, for tests that check many messages.  It has no
+thread or process: the test calls read() when the socket is readable.
 
-A broker with one thread, as mosquitto, hands on in the order in which it took:
-what it had acknowledged before barrier() was called has been seen when that
-returns.
+A single-threaded broker, such as mosquitto, forwards messages in the order in
+which it received them.  So when barrier() returns, the client has seen every
+message that the broker had acknowledged before the call.
 """
 import collections
 import select
@@ -18,8 +18,8 @@ Message = collections.namedtuple("Message", "topic properties payload")
 
 
 class Client:
-    """take(message) is called for each that comes in, before its PUBACK.
-    topic None: connected is all that it is."""
+    """Connects and subscribes to `topic`, or only connects if that is None.
+    take(message) is called for each incoming message, before its PUBACK."""
 
     def __init__(self, port, name, topic="#", take=lambda message: None):
         self.take = take
@@ -31,7 +31,8 @@ class Client:
         self.answered = collections.Counter()
         self.socket = socket.create_connection(("127.0.0.1", port), 30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # clean start, no keep alive, Receive Maximum 65535
+        # The CONNECT asks for a clean start and no keep alive.  It has no
+        # properties, so the Receive Maximum is 65535.
         self.socket.sendall(packet(CONNECT, 0, text("MQTT") + b"\5\2\0\0\0"
                                    + text(name)))
         self._wait(lambda: self.answered[CONNACK])
@@ -47,7 +48,7 @@ class Client:
         return self.socket.fileno()
 
     def pump(self, seconds):
-        """What comes within so long is taken."""
+        """Handles incoming packets for this many seconds."""
         end = time.monotonic() + seconds
         while (left := end - time.monotonic()) > 0:
             if select.select([self.socket], [], [], left)[0]:
@@ -57,7 +58,7 @@ class Client:
         self.socket.close()
 
     def publish(self, topic, payload, response_topic=None):
-        """Waits for nothing."""
+        """Publishes with QoS 1, without waiting for the PUBACK."""
         properties = b""
         if response_topic:
             properties = b"\x08" + text(response_topic)
@@ -76,7 +77,7 @@ class Client:
         self._wait(lambda: self.marker_seen == self.markers)
 
     def read(self):
-        """What is there, at least something."""
+        """Blocks until data arrives, and then handles all complete packets."""
         more = self.socket.recv(1 << 18)
         if not more:
             raise AssertionError("the broker has hung up")
@@ -87,12 +88,13 @@ class Client:
             self.socket.sendall(answers)
 
     def _one(self, first, body):
-        """Its answer, if it has one."""
+        """Handles one packet.  Returns the packet to send in reply, or
+        None."""
         kind = first >> 4
         if kind == PUBACK:
             self.unacknowledged.discard(int.from_bytes(body[:2], "big"))
         if kind in (CONNACK, SUBACK):
-            # the code of success is the last byte; CONNACK's is the second
+            # The reason code is a CONNACK's second byte, and a SUBACK's last.
             if body[1] if kind == CONNACK else body[-1] & 0x7e:
                 raise AssertionError(f"refused: {body}")
             self.answered[kind] += 1

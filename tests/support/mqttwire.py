@@ -59,7 +59,8 @@ class Reader:
         return self.take(len(self.body) - self.at)
 
     def properties(self):
-        """As a list of (id, value); a user property's value is a pair."""
+        """Reads MQTT 5 properties, and returns them as a list of (id, value).
+        The value of a user property is a pair."""
         end = self.varint() + self.at
         found = []
         while self.at < end:
@@ -79,7 +80,8 @@ class Reader:
         return found
 
     def publish(self, flags, version=5):
-        """(topic, packet id or 0, properties, payload) of a PUBLISH."""
+        """Reads a PUBLISH.  Returns (topic, packet id or 0, properties,
+        payload)."""
         topic = self.text()
         mid = self.number(2) if flags & 6 else 0
         properties = self.properties() if version == 5 else []
@@ -87,15 +89,15 @@ class Reader:
 
 
 def packets(data):
-    """The whole packets at the beginning of a bytearray, which it takes off
-    there: (first byte, body, all of it)."""
+    """Yields each complete packet at the start of the bytearray `data`, as
+    (first byte, body, whole packet).  Removes those packets from `data`."""
     begin = 0
     try:
         while begin < len(data):
             r = Reader(data, begin + 1)
             try:
                 body = bytes(r.take(r.varint()))
-            except ValueError:  # the rest has not come yet
+            except ValueError:  # the packet is still incomplete
                 break
             yield data[begin], body, bytes(data[begin:r.at])
             begin = r.at
@@ -104,7 +106,8 @@ def packets(data):
 
 
 def packet_id(first, body):
-    """Of a PUBLISH with QoS 1, or of a PUBACK; else None."""
+    """Returns the packet id of a PUBACK or of a PUBLISH with QoS 1.  Returns
+    None for other packets."""
     if first >> 4 == PUBACK:
         return int.from_bytes(body[:2], "big")
     if first >> 4 != PUBLISH or not first & 0x06:
@@ -114,8 +117,8 @@ def packet_id(first, body):
 
 
 def content(body):
-    """(topic, properties, payload) of an MQTT 5 PUBLISH with QoS 1: all but
-    its packet id, which is another at each attempt."""
+    """Returns (topic, properties, payload) of an MQTT 5 PUBLISH with QoS 1.
+    The packet id is left out, because it differs between attempts."""
     r = Reader(body)
     topic = r.bytes()
     r.take(2)

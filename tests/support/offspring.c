@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See offspring.h. */
+/* Starts idle child processes of the test firmware. offspring.h describes them. */
 #include "offspring.h"
 
 #include <signal.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Opens the application's connection to match the engine's options. */
+/* Opens an application's SQLite connection with the settings that the engine's
+ * options sector_padding and single_process require. */
 #ifndef POSTBAG_TEST_OWN_CONNECTION_H
 #define POSTBAG_TEST_OWN_CONNECTION_H
 
@@ -8,7 +9,8 @@
 
 #include "postbag/postbag.h"
 
-/* Returns SQLite's result code. */
+/* Opens c->db_path as an application must for these engine options. Returns
+ * SQLite's result code. */
 static inline int own_connection(const struct postbag_config *c, sqlite3 **out)
 {
     char padded[512];

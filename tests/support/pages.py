@@ -14,7 +14,8 @@ def read(path):
 
 
 def section(text, heading):
-    """From a heading to the next one of its level or above."""
+    """Returns the Markdown text under `heading`, up to the next heading of the
+    same or a higher level.  Returns "" if the heading is missing."""
     level = heading.split(" ")[0]
     found = re.search(
         rf"^{re.escape(heading)}\n(.*?)(?=^#{{1,{len(level)}}} |\Z)",
@@ -27,9 +28,8 @@ def blocks(text, language):
 
 
 def table(text, head):
-    """The rows of the one table whose first column has this heading.
-
-    Each row is a list of cells.  The heading row comes first."""
+    """Returns the rows of the only Markdown table whose first column is headed
+    `head`.  Each row is a list of cells.  The heading row comes first."""
     found, = re.findall(rf"^\| {head} \|.*\n(?:\|.*\n)+", text, re.MULTILINE)
     heading, _, *rows = found.splitlines()
     return [[cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
@@ -37,12 +37,14 @@ def table(text, head):
 
 
 def quoted(text):
-    """Everything that stands in backticks."""
+    """Returns each piece of the text that is enclosed in backticks."""
     return re.findall(r"`([^`]+)`", text)
 
 
 def files(*suffixes, folder="."):
-    """Paths, relative to the root, without build output and hidden files."""
+    """Yields the paths of the files under `folder` that have one of these
+    suffixes, relative to the repository's root.  Skips build output and hidden
+    folders."""
     for parent, folders, names in os.walk(os.path.join(ROOT, folder)):
         folders[:] = sorted(
             name for name in folders
@@ -68,7 +70,8 @@ def only_block(path, heading, language):
 
 
 def edited(ini, **values):
-    """With other values for these keys, each of which is there once."""
+    """Returns the INI text with new values for the given keys.  Each key must
+    occur exactly once."""
     for key, value in values.items():
         ini, count = re.subn(rf"^{key} = .*$",
                              lambda _, line=f"{key} = {value}": line, ini,
@@ -79,6 +82,6 @@ def edited(ini, **values):
 
 
 def value_of(ini, key):
-    """None if the key is not there."""
+    """Returns the value of `key` in the INI text, or None if it is missing."""
     found = re.search(rf"^{key} = (.*)$", ini, re.MULTILINE)
     return found[1] if found else None

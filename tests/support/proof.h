@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Prints the result lines from which tests/prove/proof.py builds the table for
- * --prove. A row's name begins with the fault's number in the fault matrix (T1
- * to T10, F11 to F32, S, C), as in "F11_put".
+ * Prints the result lines from which tests/prove/proof.py builds its table of
+ * tested faults. The argument `row` names a row of that table. It begins with
+ * the fault's number (T1 to T10, F11 to F32, S, C), as in "F11_put".
  */
 #ifndef POSTBAG_TESTS_PROOF_H
 #define POSTBAG_TESTS_PROOF_H
@@ -12,9 +12,9 @@
 #include <stdio.h>
 
 /*
- * Reports the number of independent trials that passed, and their range of
- * seeds. Pass 0 and 0 if the test is not random. Call it only after all trials
- * passed.
+ * Prints the number of independent trials that passed, and their range of seeds,
+ * for this row of the table of tested faults. Pass 0 for both seeds if the test
+ * is not random. Call it only after all trials have passed.
  */
 static inline void proof_say(
     const char *row, uint64_t trials, uint64_t first_seed, uint64_t last_seed)
@@ -26,8 +26,9 @@ static inline void proof_say(
 }
 
 /*
- * Reports a negative control for the row: a deliberate bug was detected in
- * `hits` of the trials. The caller must fail the test if hits is 0.
+ * Prints the result of a negative control: the test detected a deliberate bug,
+ * called `name`, in `hits` of the trials. The caller must fail the test if
+ * `hits` is 0.
  */
 static inline void proof_control(
     const char *row, const char *name, uint64_t hits, uint64_t trials)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See pull_one.h. It checks for a command before it begins a transaction, so
- * polling an empty inbox takes no write lock.
+ * Pulls and handles one command, as pull_one.h describes. It checks for a
+ * command before it begins a transaction, so polling an empty inbox takes no
+ * write lock.
  */
 #include "pull_one.h"
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Pulls commands of consumer "app" as firmware does. */
+/* Fetches commands of the consumer "app" from the inbox, as firmware does that
+ * polls for commands instead of registering a handler. */
 #ifndef POSTBAG_TEST_PULL_ONE_H
 #define POSTBAG_TEST_PULL_ONE_H
 
@@ -7,8 +8,9 @@
 #include "postbag/postbag.h"
 
 /*
- * Pulls one command, runs the handler and marks the command done, all in one
- * transaction of w. Calls the port's hook at the "handle.*" points. An error
+ * Fetches one command from the inbox, runs the handler and marks the command
+ * done, all in one transaction of `w`. On the way, it calls the port's `hook`
+ * with the names "handle.*", at which a test can crash the process. An error
  * means that no command is due, that the transaction was rolled back, or that
  * its outcome is unknown. In each case, call again.
  */

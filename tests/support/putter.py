@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""putter.c in plain SQL: a program that has never heard of the library.
+"""Puts messages in plain SQL, without the Postbag library, and rolls some of
+them back.  putter.c does the same through the C API.
 
     putter.py DB NAME SEED COUNT
 """
@@ -22,7 +23,9 @@ def put_one(db, dice, payload):
 
 
 def transact(db, dice, name, number):
-    """The number of the next payload."""
+    """Runs one transaction that puts messages numbered from `number` on.  At
+    random, it rolls back the last message or all of them.  Returns the next
+    unused number."""
     fate, count = dice.randrange(4), 1 + dice.randrange(MOST)
     db.execute("BEGIN IMMEDIATE")
     for i in range(count):

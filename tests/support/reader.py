@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Follows a guide as its reader would, in one shell.
+"""Runs the steps of a guide in the documentation as its reader would, in one
+shell.
 
-A block after "as `NAME`:" is saved under that name.  Each command of an `sh`
-block must succeed, unless a comment follows it: then it is repeated until its
-output has the comment's words."""
+A code block that follows the words "as `NAME`:" is saved as the file NAME.
+Each command of an `sh` block must succeed.  But a command that has a comment
+is repeated until its output contains the comment's words.
+"""
 import contextlib
 import os
 import re
@@ -20,7 +22,8 @@ PORTS = (BROKER_PORT, "19090", "19100")
 
 class Reader:
     def __init__(self, folder, postbag, changes=None, env=None, wait_s=60):
-        """`changes` replaces texts of the page, such as paths."""
+        """Starts the shell.  `changes` maps texts in the guide, such as paths,
+        to their replacements."""
         self.wait_s = wait_s
         self.folder = folder
         self.changes = {
@@ -44,7 +47,7 @@ class Reader:
                       lambda found: self.changes[found[0]], text)
 
     def type(self, command):
-        """Returns the exit code and the output."""
+        """Runs a command in the shell.  Returns its exit code and output."""
         print("{ " + command, "} </dev/null", r'printf "\ndone. $?\n"',
               sep="\n", file=self.shell.stdin, flush=True)
         said = ""
@@ -76,8 +79,8 @@ class Reader:
             raise AssertionError(f"{command}: no {shown} in {said}") from None
 
     def commands(self, block):
-        """Runs a block's commands.  Where the guide sleeps, this waits for the
-        event instead."""
+        """Runs the commands of a code block.  It skips the guide's `sleep`
+        commands, and waits for the expected event instead."""
         for line in block.replace("\\\n", "").splitlines():
             line = re.sub(r"^sleep \d+; |; sleep \d+", "", line)
             command, _, shown = line.partition("  # ")

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* See relay.h. */
+/* Runs an engine with a simulated clock and a mock transport. relay.h describes
+ * it. */
 #include "relay.h"
 
 #include <setjmp.h>
@@ -13,7 +14,8 @@
 
 #include "base/config.h"
 
-/* An engine that takes more steps than this in a test is in a busy loop. */
+/* One run of the engine may take MOST_STEPS steps, plus MOST_STEPS_A_SECOND for
+ * each simulated second. More steps than that count as a busy loop. */
 enum { MOST_STEPS = 20000, MOST_STEPS_A_SECOND = 20 };
 
 void world_make(struct world *w)
@@ -141,7 +143,9 @@ static void jump_to(struct sim_port *sim, int64_t mono_us)
     sim->mono_us = mono_us;
 }
 
-/* Time jumps from deadline to deadline. A step after a wake-up takes no time. */
+/* Steps the engine for `ms` of simulated time. The clock jumps to each deadline
+ * that the engine returns, but does not advance before a step that a wake-up
+ * causes. */
 static void run_ms(struct relay *r, int64_t ms, unsigned reasons)
 {
     struct sim_port *sim = &r->world->sim;

@@ -27,10 +27,10 @@ struct relay {
     struct postbag_config config;  /* options, with the defaults filled in */
     /* If nonzero, overrides the option `window`, even below its minimum. */
     uint32_t window;
-    struct consumers consumers; /* empty by default */
+    struct consumers consumers; /* the command consumers; none by default */
     struct engine e;
-    struct sender *sender; /* points into e */
-    struct link *link;     /* the outbound link in e */
+    struct sender *sender; /* the sender inside the engine `e` */
+    struct link *link;     /* the outbound connection inside the engine `e` */
     struct fake_transport *out;
     int is_open;
     int64_t next_us; /* the deadline that the last step returned */
@@ -42,7 +42,8 @@ struct relay {
 
 /* Prepares a relay with the default options and run_dir "none". */
 void relay_init(struct relay *r, struct world *w);
-/* Opens the engine, and asserts success. Its transport is r->out. */
+/* Opens the engine, and asserts success. The engine uses the mock transport
+ * r->out. */
 void relay_open(struct relay *r);
 /*
  * Asserts that opening fails. Returns the error and fills *why. The failure
@@ -79,7 +80,7 @@ void relay_run_ms(struct relay *r, int64_t ms);
  */
 void relay_idle_ms(struct relay *r, int64_t ms);
 
-/* A world with one relay in it, for most tests. */
+/* The fixture of most tests: a database, a simulated port and one relay. */
 struct bench {
     struct world w;
     struct relay r;

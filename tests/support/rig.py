@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: MIT
-"""What the tests of whole processes share.
+"""Shared code for the tests that run whole processes.
 
-A test is a file with classes of rig.Case; it ends in rig.main().  Each test
-method has a folder of its own and starts gateways (gateway.c), brokers and
-subscribers in it; they are ended by pid afterwards, and die with this process
-(parent-death signal) should it be killed.  Nothing waits by sleeping: wait_for
-looks at a condition until a deadline.
+A test file has subclasses of rig.Case, and ends with rig.main().  Each test
+method gets its own folder, in which it starts gateways (gateway.c), brokers
+and subscribers.  They are ended by pid afterwards.  If the test process is
+killed, they die with it (parent-death signal).  No test sleeps for a fixed
+time: wait_for polls a condition until a deadline.
 
-At the end of each, whatever was done to the processes, the command verify
-looks at the database.
+After each test, `postbag verify` checks the database, whatever happened to the
+processes.
 
-Environment: POSTBAG_GATEWAY and POSTBAG_PUTTER, the programs; POSTBAG_COMMAND,
-the command; POSTBAG_FULL=1, longer runs; POSTBAG_SEED, to repeat a run.
+Environment: POSTBAG_GATEWAY and POSTBAG_PUTTER are the paths of the test
+programs, and POSTBAG_COMMAND is the path of `postbag`.  POSTBAG_FULL=1 selects
+longer runs.  POSTBAG_SEED repeats a run.
 """
 import ctypes
 import functools
@@ -42,16 +43,16 @@ POLL_S, SLOWEST_POLL_S = 0.005, 0.1
 GATEWAY = os.environ.get("POSTBAG_GATEWAY")
 COMMAND = os.environ.get("POSTBAG_COMMAND")
 MOSQUITTO = os.environ.get("MOSQUITTO", "mosquitto")
-# A message that is in flight at five kills in a row is set aside as what may
-# have killed, with its key behind it, for minutes (see crash_marks.h in
-# src/sender).  Options of the lives that are killed, and of the one
-# that shall deliver it:
+# If a message is in flight during five kills in a row, the relay suspects it
+# of causing crashes.  The message and its key then wait for minutes.  These
+# options shorten the wait.  OFTEN_KILLED is for the runs that a test kills,
+# and LAST_LIFE is for the final run, which must deliver the message.
 OFTEN_KILLED = ("retry_base_ms=10", "retry_cap_ms=100")
 LAST_LIFE = (*OFTEN_KILLED, "stable_ms=100")
 
 
 def need(*tools):
-    """Skip the whole file unless the programs are there."""
+    """Skips the whole test file unless all these programs are installed."""
     missing = [tool for tool in tools if shutil.which(tool) is None]
     if missing:
         print(f"skipped: not installed: {' '.join(missing)}")
@@ -59,9 +60,9 @@ def need(*tools):
 
 
 def in_own_network(*commands):
-    """Run this file again in a network namespace of its own, where its
-    loopback is shaped by the commands and nobody else's is.  Where that is
-    not permitted the file is skipped."""
+    """Runs this test file again in its own network namespace.  The `commands`
+    then shape that namespace's loopback without affecting other tests.  Skips
+    the file if namespaces are not permitted."""
     if os.environ.get("POSTBAG_OWN_NETWORK"):
         for command in ("ip link set lo up", *commands):
             subprocess.run(command.split(), check=True)
@@ -78,8 +79,9 @@ def in_own_network(*commands):
 
 
 def wait_for(condition, what, seconds=WAIT_S, interval=POLL_S):
-    """The condition's first true value; AssertionError at the deadline.  It
-    looks less often as the wait grows, which leaves the CPU to other tests."""
+    """Polls condition() and returns its first true value.  Raises
+    AssertionError after `seconds`.  It polls less often as the wait grows,
+    which leaves the CPU to other tests."""
     begun = time.monotonic()
     while not (value := condition()):
         waited = time.monotonic() - begun
@@ -90,8 +92,8 @@ def wait_for(condition, what, seconds=WAIT_S, interval=POLL_S):
 
 
 def wait_long(condition, what, progress, seconds=WAIT_S, interval=POLL_S):
-    """For long work: the deadline is for standing still, because machines
-    differ in how long they take for all."""
+    """Like wait_for, for work whose duration depends on the machine.  It fails
+    only if the value of progress() has not changed for `seconds`."""
     last, end = progress(), time.monotonic() + seconds
     while True:
         value = condition()
@@ -110,8 +112,9 @@ _reserved = []
 
 
 def free_port():
-    """Reserved while this test runs, so no other test gets it, even during a
-    restart.  The server must bind with SO_REUSEADDR."""
+    """Returns a free TCP port.  It stays reserved while this test runs, so no
+    other test gets it, even while the server restarts.  The server must bind
+    with SO_REUSEADDR."""
     _reserved.append(socket.socket())
     _reserved[-1].setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     _reserved[-1].bind(("127.0.0.1", 0))
@@ -124,8 +127,9 @@ def listens(port):
 
 
 def refusing_port():
-    """Where nobody listens, nor ever will while this test runs: the broker of
-    another test would take our messages for its own."""
+    """Returns a port that refuses connections for as long as this test runs.
+    It is reserved, so that another test's broker cannot bind it and receive
+    this test's messages."""
     _reserved.append(socket.socket())
     _reserved[-1].bind(("127.0.0.1", 0))
     return _reserved[-1].getsockname()[1]
@@ -133,7 +137,7 @@ def refusing_port():
 
 @functools.lru_cache(maxsize=None)
 def nowhere():
-    """The URI of a port that refuses; always the same."""
+    """Returns a broker URI that refuses connections, the same on each call."""
     return f"tcp://127.0.0.1:{refusing_port()}"
 
 
@@ -142,7 +146,8 @@ def die_with_parent(number=signal.SIGKILL):
 
 
 class Process:
-    """A child; what it says goes to NAME.out and NAME.err in the folder."""
+    """A child process.  Its output goes to the files NAME.out and NAME.err in
+    `folder`."""
 
     def __init__(self, folder, name, command, env=None, **popen):
         self.name = name
@@ -170,7 +175,8 @@ class Process:
         return self.popen.poll() is None
 
     def wait_text(self, read, text, count=1, seconds=WAIT_S):
-        """Until read() holds the text so often."""
+        """Waits until the result of read() contains `text` at least `count`
+        times.  Fails if the process ends first."""
         def seen():
             was_running = self.is_running()
             found = read().count(text) >= count
@@ -190,7 +196,7 @@ class Process:
         self.popen.send_signal(number)
 
     def pause(self):
-        """Stands still when this returns."""
+        """Sends SIGSTOP, and waits until the process has stopped."""
         self.signal(signal.SIGSTOP)
         os.waitid(os.P_PID, self.pid, os.WSTOPPED)
 
@@ -202,7 +208,8 @@ class Process:
         self.popen.wait()
 
     def end(self):
-        """SIGTERM; the exit code, which a sanitizer's report makes not 0."""
+        """Ends the process with SIGTERM, and returns its exit code.  A
+        sanitizer's report makes that code nonzero."""
         self.resume()
         self.signal(signal.SIGTERM)
         try:
@@ -216,7 +223,7 @@ class Process:
 
 
 class Broker(Process):
-    """mosquitto; `lines` are added to its configuration."""
+    """A mosquitto process.  `lines` are added to its configuration."""
 
     def __init__(self, folder, name="broker", lines=(), port=None):
         self.folder = folder
@@ -230,14 +237,16 @@ class Broker(Process):
     def _settings(self, lines):
         return [
             "log_type all",
-            # with 0, for no limit, it hangs up after a refused PUBLISH
+            # max_queued_messages is large instead of 0 (no limit), because
+            # with 0 mosquitto disconnects after a refused PUBLISH.
             "max_queued_messages 10000000", "max_inflight_messages 0", *lines,
             "" if any(line.startswith("allow_anonymous")
                       for line in lines) else "allow_anonymous true"]
 
     def _write(self, lines):
         with open(self.conf, "w", encoding="utf-8") as file:
-            # as root it would become another user, who cannot read here
+            # Without "user root", a mosquitto started as root would switch to
+            # a user who cannot read the test's folder.
             file.write("\n".join(["user root",
                                   f"listener {self.port} 127.0.0.1",
                                   *self._settings(lines), ""]))
@@ -246,20 +255,23 @@ class Broker(Process):
         return [MOSQUITTO, "-c", self.conf]
 
     def _accepts(self):
-        """False if it ended at once."""
+        """Waits until mosquitto listens.  Returns False if it exits
+        instead."""
         wait_for(lambda: not self.is_running() or listens(self.port),
                  "mosquitto accepts")
         return self.is_running()
 
     def end(self):
-        """It forgets a SIGTERM that comes before its main loop begins."""
+        """Ends mosquitto, and returns its exit code.  Repeats SIGTERM, because
+        mosquitto misses one that arrives before its main loop starts."""
         self.resume()
         wait_for(lambda: self.signal(signal.SIGTERM) or not self.is_running(),
                  "mosquitto ends")
         return self.popen.wait()
 
     def restart(self):
-        """Ends it if it runs; the same port and configuration."""
+        """Ends mosquitto if it runs, and starts it again with the same port
+        and configuration."""
         self.end()
         super().__init__(self.folder, self.name, self._command())
         if not self._accepts():
@@ -282,7 +294,8 @@ class DefaultBroker(Broker):
 
 
 class FakeBroker(Process):
-    """fakebroker.py, which see."""
+    """A process of fakebroker.py, the scripted broker.  That file describes
+    the settings."""
 
     def __init__(self, folder, *settings):
         self.folder, self.settings = folder, settings
@@ -291,7 +304,9 @@ class FakeBroker(Process):
         self._start()
 
     def _start(self):
-        # Each start adds a line, also that of another mock in this folder.
+        # The broker prints a line to fake.out when it listens.  Earlier
+        # brokers in this folder used the same file, so count their lines
+        # first.
         out = os.path.join(self.folder, "fake.out")
         earlier = self._read(out).count("\n") if os.path.exists(out) else 0
         super().__init__(
@@ -302,7 +317,8 @@ class FakeBroker(Process):
         self.wait_out("\n", earlier + 1)
 
     def restart(self):
-        """The same port and settings; sessions are forgotten."""
+        """Restarts the broker with the same port and settings.  It forgets its
+        sessions."""
         FakeBroker.clean_up(self)
         self.popen.wait()
         self._start()
@@ -314,7 +330,8 @@ class FakeBroker(Process):
         self.wait_text(self.log, text, count)
 
     def tell(self, line):
-        """Done when this returns."""
+        """Sends a command to the broker, and waits until it has been
+        executed."""
         before = self.log().count(f"did {line}")
         self.popen.stdin.write(line + "\n")
         self.popen.stdin.flush()
@@ -329,7 +346,7 @@ class FakeBroker(Process):
 
 
 class Message:
-    """One line of a subscriber."""
+    """A received message, parsed from one line of mosquitto_sub's output."""
 
     FORMAT = "%t\t%C\t%D\t%P\t%x"
 
@@ -340,17 +357,20 @@ class Message:
         self.id = self.property("id")
 
     def property(self, name):
-        """The value of a user property without blanks in it, or None."""
+        """Returns the value of a user property, or None if it is missing.  The
+        value must not contain spaces."""
         found = re.search(rf"(?:^| ){name}:(\S*)", self.properties)
         return found.group(1) if found else None
 
     def seq(self):
-        """Its number in the log."""
+        """Returns the message's seq in the outbox, from its "sequence"
+        property."""
         return int(self.property("sequence").split("-")[-1])
 
 
 class CommandSender(Process):
-    """Publishes commands on gw/cmd.  `client` starts a mosquitto_pub."""
+    """Publishes commands on gw/cmd.  `client` is the start of a mosquitto_pub
+    command line."""
 
     def __init__(self, folder, client, name="cloud"):
         super().__init__(folder, name, [*client, "-t", "gw/cmd", "-l"],
@@ -372,7 +392,8 @@ class CommandSender(Process):
 
 
 class Subscriber(Process):
-    """mosquitto_sub of all topics; connected when made."""
+    """A mosquitto_sub process, by default for all topics.  The constructor
+    waits until it is connected."""
 
     def __init__(self, folder, broker, name="subscriber", topic="#",
                  version="mqttv5", login=(), kind=Message):
@@ -389,7 +410,8 @@ class Subscriber(Process):
         self.broker.wait_err(f"Sending SUBACK to {self.name}\n", count)
 
     def messages(self):
-        """All so far; reads on where it stopped."""
+        """Returns all messages received so far.  Each call parses only the new
+        output."""
         with open(self.out_path, "rb") as file:
             file.seek(self._offset)
             text = file.read()
@@ -432,15 +454,16 @@ class Database:
                  payload)
 
     def put_many(self, first, count, size=0):
-        """count messages with the payloads first, first + 1, ..., filled up
-        with blanks, in one transaction."""
+        """Puts `count` messages in one transaction.  Their payloads are the
+        numbers from `first` on, padded with spaces to `size` bytes."""
         self.run(
             "INSERT INTO outbox(topic, payload) WITH RECURSIVE n(i) AS"
             " (SELECT ?1 UNION ALL SELECT i + 1 FROM n WHERE i < ?1 + ?2 - 1)"
             " SELECT 't', printf('%-*s', ?3, i) FROM n", first, count, size)
 
     def counts(self):
-        """put, and the sums of the cursors' counters."""
+        """Returns a dict with the numbers of messages that were put, settled,
+        delivered, dropped, passed and held."""
         put, = self.rows("SELECT ifnull(max(seq), 0) FROM outbox")[0]
         sums = self.rows(
             "SELECT sum(settled_rows), sum(delivered), sum(dropped),"
@@ -450,20 +473,23 @@ class Database:
                          "held"), (put, *sums, held)))
 
     def wait_settled(self, seconds=WAIT_S):
-        """Until each row put is settled, delivered or held."""
+        """Waits until every message that was put is settled.  A held message
+        counts as settled."""
         def settled():
             now = self.counts()
             return now["settled"] == now["put"] and now
         return wait_long(settled, "all is settled", self.counts, seconds)
 
     def wait_drained(self):
-        """Until each row put is settled, and none is held."""
+        """Waits until every message that was put is settled, and none is
+        held."""
         self.wait_settled()
         wait_long(lambda: self.counts()["held"] == 0, "none is held",
                   self.counts)
 
     def id_of(self, payload):
-        """Text form of the id under which a payload waits or stands."""
+        """Returns the id, as UUID text, of the stored message with this
+        payload."""
         raw = self.value(
             "SELECT id FROM outbox WHERE payload = ?1 UNION"
             " SELECT id FROM outbox_held WHERE payload = ?1", payload).hex()
@@ -471,7 +497,8 @@ class Database:
 
 
 class Case(unittest.TestCase):
-    single_process = False  # how the test itself opens the database
+    # Whether the test must run `postbag verify` with --single-process.
+    single_process = False
 
     def run(self, result=None):
         with tempfile.TemporaryDirectory(prefix="postbag-") as self.folder:
@@ -490,11 +517,13 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.db_path = os.path.join(self.folder, "gw.db")
         self.random = random.Random(SEED)
-        # the first to be registered is the last to run: all processes are gone
+        # Cleanups run in reverse order, so verify() runs after all the test's
+        # processes have ended.
         self.addCleanup(self.verify)
 
     def verify(self):
-        """The ledger is right, and the tables fit each other."""
+        """Asserts that `postbag verify` finds the ledger and the tables
+        consistent."""
         if COMMAND and os.path.exists(self.db_path):
             how = ["--single-process"] if self.single_process else []
             done = subprocess.run([COMMAND, "verify", self.db_path, *how],
@@ -517,7 +546,8 @@ class Case(unittest.TestCase):
 
     def gateway(self, uri, *words, name="gateway", prefix=(), env=None,
                 program=GATEWAY):
-        """Ready, but perhaps not connected, when this returns."""
+        """Starts the test firmware, and waits until it is ready.  It may not
+        have connected to the broker yet."""
         run_dir = os.path.join(self.folder, "run")
         os.makedirs(run_dir, exist_ok=True)
         process = self.keep(Process(
@@ -535,14 +565,15 @@ class Case(unittest.TestCase):
         return database
 
     def publish(self, broker, topic, payload, *options):
-        """With mosquitto_pub, QoS 1; done when the broker has it."""
+        """Publishes with mosquitto_pub and QoS 1, and waits for the PUBACK."""
         subprocess.run(
             ["mosquitto_pub", "-V", "mqttv5", "-h", "127.0.0.1", "-p",
              str(broker.port), "-q", "1", "-t", topic, "-m", payload,
              *options], check=True, timeout=WAIT_S)
 
     def live_state(self):
-        """What the relay says of itself, as a dict; {} before it did."""
+        """Returns the relay's state file in the run folder as a dict, or {} if
+        the relay has not written one yet."""
         run_dir = os.path.join(self.folder, "run")
         for name in os.listdir(run_dir):
             if name.endswith(".state"):
@@ -553,8 +584,8 @@ class Case(unittest.TestCase):
         return {}
 
     def assert_sound(self, database):
-        """No page is damaged, no index misses a row, and the ledger is
-        right."""
+        """Asserts that the database passes SQLite's integrity check and
+        `postbag verify`."""
         self.assertEqual(database.value("PRAGMA integrity_check"), "ok")
         self.verify()
 

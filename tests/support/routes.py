@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What lies between a gateway and its broker: tinyproxy, and a mock of a
-WebSocket front end."""
+"""Intermediaries for tests, between a gateway and its broker: tinyproxy, and a
+mock of a WebSocket front end."""
 import base64
 import contextlib
 import hashlib
@@ -20,7 +20,8 @@ FINAL = 0x80
 UPGRADE = (b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
            b"Connection: Upgrade\r\nsec-websocket-accept: ACCEPT\r\n\r\n")
 LOGIN = "gw:s3cret-pw"
-# The command that starts a program with another Paho; see paho_builds.
+# A command prefix that starts a program with another build of Paho.  The
+# script paho_builds sets it, and it is empty otherwise.
 LAUNCHER = os.environ.get("POSTBAG_PAHO_LAUNCHER", "").splitlines()
 
 
@@ -33,7 +34,8 @@ def frame(first, payload, is_long=False):
 
 
 def read_frame(file):
-    """(opcode, payload) of a client's frame; CLOSE at the end."""
+    """Reads a WebSocket frame from a client, and returns (opcode, payload).
+    At the end of the stream, the opcode is CLOSE."""
     try:
         first, size = struct.unpack("!BB", file.read(2))
         assert size & 0x80, "a client must mask its frames"
@@ -47,11 +49,14 @@ def read_frame(file):
 
 
 class Front:
-    """A mock WebSocket front end: ws://localhost:PORT/N leads to port N of
-    127.0.0.1.  It splits the broker's data into fragments with pings between
-    them, and writes the frames in pieces.  With `answer`, it only sends these
-    bytes and disconnects.  With `reply` too, it first answers the client's
-    first frame and waits for its Close."""
+    """A mock WebSocket front end.  It forwards ws://localhost:PORT/N to port N
+    of 127.0.0.1.  It splits the broker's data into fragments with pings
+    between them, and writes the frames in pieces.
+
+    If `answer` is given, it only sends those bytes and disconnects.  If
+    `reply` is given too, it also answers the client's first frame with
+    `reply`, and waits for the client's Close frame before it disconnects.
+    """
 
     def __init__(self, certificate=None, key=None, answer=None, reply=None):
         self.requests, self.names, self.pongs, self.closes = [], [], [], []
@@ -144,7 +149,8 @@ class Front:
 
 
 class Tinyproxy(rig.Process):
-    """Requires LOGIN; `lines` are added to its configuration."""
+    """A tinyproxy process that requires the credentials in LOGIN.  `lines` are
+    added to its configuration."""
 
     def __init__(self, folder, *lines):
         self.port = rig.free_port()
@@ -161,7 +167,8 @@ class Tinyproxy(rig.Process):
 
 
 class Case(rig.Case):
-    """Runs the relay with a CA, certificates and mosquitto's listeners."""
+    """A base class for tests that run the relay against mosquitto's TLS and
+    WebSocket listeners.  It creates the certificates that they need."""
 
     DIRECT = {"no_proxy": "", "NO_PROXY": ""}
 
@@ -176,7 +183,8 @@ class Case(rig.Case):
         return done.stdout + done.stderr
 
     def certify(self, name, host="localhost"):
-        """NAME.pem, which is its own CA, and NAME.key."""
+        """Creates the self-signed certificate NAME.pem for `host`, and its key
+        NAME.key.  Returns both paths."""
         self.tool("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
                   "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
                   "-addext", f"subjectAltName=DNS:{host}",
@@ -185,7 +193,8 @@ class Case(rig.Case):
         return self.path(f"{name}.pem"), self.path(f"{name}.key")
 
     def listeners(self, *tls_lines):
-        """Starts mosquitto; self.ports has its port for each scheme."""
+        """Starts mosquitto with listeners for ws, wss and ssl.  self.ports
+        maps each of these schemes to its port."""
         self.ca, key = self.certify("server")
         self.ports = {s: rig.free_port() for s in ("ws", "wss", "ssl")}
         lines = []
@@ -201,7 +210,8 @@ class Case(rig.Case):
         return broker
 
     def route(self, scheme, port=None):
-        """The options that lead to a listener."""
+        """Returns the [mqtt] configuration lines that connect the relay to the
+        listener for this URI scheme."""
         uri = f"uri = {scheme}://localhost:{port or self.ports[scheme]}"
         return [uri] + [f"ca_file = {self.ca}"] * (scheme in ("wss", "ssl"))
 
@@ -225,8 +235,8 @@ class Case(rig.Case):
             {**self.DIRECT, **(env or {})}))
 
     def assert_delivers(self, subscriber, *mqtt, env=None):
-        """Checks that a message of several TLS records arrives.  Returns the
-        relay's log."""
+        """Runs the relay, and asserts that it delivers a message that is large
+        enough to span several TLS records.  Returns the relay's log."""
         relay = self.relay(*mqtt, env=env)
         payload = relay.name * 9000
         self.database().put(payload)
@@ -236,7 +246,8 @@ class Case(rig.Case):
         return relay.err()
 
     def assert_fails(self, text, *mqtt, env=None):
-        """Returns the relay's log and the status."""
+        """Runs the relay until it logs the error `text`.  Returns its log,
+        followed by the output of `postbag status`."""
         relay = self.relay(*mqtt, env=env)
         relay.wait_err(text)
         status = self.tool(rig.COMMAND, "status", self.db_path,

@@ -8,8 +8,9 @@
 #include <stdlib.h>
 
 /*
- * Returns the first seed of a test's series. It is fixed, so that every run
- * gives the same result. Only tests/run --search changes it.
+ * Returns the first seed for a test's series of random trials. That is `fixed`,
+ * so that every run gives the same result, unless tests/run --search has set
+ * POSTBAG_FIRST_SEED.
  */
 static inline uint64_t test_first_seed(uint64_t fixed)
 {
@@ -18,7 +19,8 @@ static inline uint64_t test_first_seed(uint64_t fixed)
     return fresh != NULL ? strtoull(fresh, NULL, 10) : fixed;
 }
 
-/* Prints and returns POSTBAG_SEED if it is set, or else the first seed. */
+/* Prints and returns the seed for a random test: POSTBAG_SEED if that is set, or
+ * else the result of test_first_seed. */
 static inline uint64_t test_seed(void)
 {
     const char *given = getenv("POSTBAG_SEED");

@@ -41,7 +41,8 @@ mqtt {{ listen: 127.0.0.1:{self.port} }}
 
 
 class Nginx(Server):
-    """Serves wss:// for a ws:// listener; `lines` go into its server block."""
+    """An nginx that serves wss:// and forwards to the ws:// listener
+    `upstream`.  `lines` go into its server block."""
 
     def __init__(self, folder, upstream, certificate, key, lines=""):
         self.port = rig.free_port()
@@ -73,7 +74,8 @@ http {{
 
 
 class Haproxy(Server):
-    """Serves ws://, with the timeouts of Debian's configuration."""
+    """An HAProxy in front of the ws:// listener `upstream`, with the timeouts
+    of Debian's configuration."""
 
     def __init__(self, folder, upstream):
         self.port = rig.free_port()

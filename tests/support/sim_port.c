@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See sim_port.h. */
+/* A port with simulated clocks and injectable failures. sim_port.h describes it. */
 #include "sim_port.h"
 
 #include <stdio.h>
@@ -47,7 +47,7 @@ static int boot_id(void *ctx, uint8_t out[16])
     return note(s, SIM_BOOT_ID);
 }
 
-/* xorshift64* */
+/* Returns the next random byte of the xorshift64* generator. */
 static uint8_t next_byte(struct sim_port *s)
 {
     s->seed ^= s->seed >> 12;
@@ -82,7 +82,7 @@ static int uuid(void *ctx, uint8_t out[16])
     return err;
 }
 
-/* ---- wakes and gates ---- */
+/* ---- wake-ups, and gates (first-come, first-served locks) ---- */
 
 static int wake_new(void *ctx, struct postbag_wake **out)
 {
@@ -118,7 +118,8 @@ static void wake(void *ctx, struct postbag_wake *w)
     w->reasons |= POSTBAG_WOKEN;
 }
 
-/* Never blocks. With no wake-up pending, the monotonic clock jumps to until_us. */
+/* The port's `wait`, which never blocks here. If no wake-up is pending, it
+ * advances the simulated monotonic clock to until_us instead. */
 static unsigned wait(void *ctx, struct postbag_wake *w, int64_t until_us)
 {
     struct sim_port *s = ctx;

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""consumer_sqlite.py, with an effect that takes 2 ms longer."""
+"""Runs the example back end consumer_sqlite.py, but delays the handling of
+each message by 2 ms."""
 import pathlib
 import sys
 import time

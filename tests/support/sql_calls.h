@@ -33,8 +33,9 @@ int __wrap_postbag__db_end(struct db *db, int err);
 static int sql_call(struct db *db, const char *sql, const void *caller);
 
 /*
- * Set inside a wrapped BEGIN or COMMIT, so that sql_call sees it only once, and
- * with its real caller.
+ * Set while a wrapped BEGIN or COMMIT runs, so that the wrappers of its inner
+ * calls skip sql_call. So sql_call sees the statement only once, and with its
+ * real caller.
  */
 static _Thread_local int is_counted;
 

@@ -1,32 +1,34 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: MIT
-"""Count what the stages ran; name the slowest tests, and each test that failed
-or was skipped.
+"""Summarises the stages of a test run.  Prints the number of tests, the
+slowest tests, and each test that failed or was skipped.
 
     tally.py BUILD/STAGE.xml ...
 
-Reads ctest's JUnit files.  Fails if a file is missing or a test failed; with
-CI=true in the environment also if anything was skipped, because there every
-tool can be had; but what a machine does not permit (namespaces, mounts), and
-what Debian 12 does not have, cannot be installed, and is only counted.
+Reads ctest's JUnit files.  Fails if a file is missing or a test failed.  With
+CI=true in the environment, a skipped test is a failure too, because CI can
+install every tool.  The exceptions are tests that need something that the
+machine does not permit (namespaces, mounts) or that Debian 12 lacks.
 """
 import os
 import re
 import sys
 import xml.etree.ElementTree as ElementTree
 
-# How the reason of a skip begins that no installation would cure.
+# If the reason for a skipped test begins like this, no installation would
+# help.  So CI does not count that skip as a failure.
 FORBIDDEN = ("not permitted: ", "not in Debian 12: ")
 
 
 def reason(output):
-    """The last line that a skipped program printed."""
+    """Returns why a test was skipped, which is the last line of its output."""
     lines = [line.strip() for line in output.splitlines() if line.strip()]
     return lines[-1].removeprefix("skipped: ") if lines else "no reason given"
 
 
 def skips(case):
-    """(name, reason) of a skipped test and of skipped cases inside it."""
+    """Returns a list of (name, reason): for the CTest test if it was skipped,
+    or else for each cmocka case that was skipped inside it."""
     name = case.get("name")
     output = case.findtext("system-out") or ""
     if case.get("status") in ("notrun", "disabled"):
@@ -37,7 +39,8 @@ def skips(case):
 
 
 def told(case, lines=12):
-    """The last lines of a failed test, which say what did not hold."""
+    """Returns the last lines of a failed test's output, which show the
+    failure."""
     output = (case.findtext("system-out") or "").splitlines()
     return [line for line in output if line.strip()][-lines:]
 
@@ -50,7 +53,8 @@ def slowest(cases, count=5):
 
 
 def tally(path):
-    """Print one file's counts; return (run, failed, skipped without need)."""
+    """Prints the summary of one JUnit file.  Returns the numbers of tests that
+    ran, that failed, and that were skipped for lack of an installable tool."""
     stage = os.path.basename(path).removesuffix(".xml")
     try:
         cases = ElementTree.parse(path).getroot().findall("testcase")

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See tempdb.h. */
+/* A temporary database for a test. tempdb.h describes it. */
 #include "tempdb.h"
 
 #include <dirent.h>

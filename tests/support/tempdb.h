@@ -23,7 +23,7 @@ void tempdb_make(struct tempdb *t);
 void tempdb_make_tables(struct tempdb *t);
 /* Like tempdb_make_tables, and also opens the connection `app`. */
 void tempdb_make_outbox(struct tempdb *t);
-/* Closes app, removes the folder and all in it. */
+/* Closes the connection t->app, and removes the folder with all its files. */
 void tempdb_remove(struct tempdb *t);
 
 /*

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * See trouble.h. This file defines fdatasync, so SQLite calls it instead of
- * libc's.
+ * Injects faults into the test firmware, as trouble.h describes. This file
+ * defines fdatasync, so SQLite calls this version instead of libc's.
  */
 #include "trouble.h"
 
@@ -22,7 +22,9 @@ static struct postbag_port port;
 static atomic_uint passed;
 static atomic_uint syncs;
 
-/* The name of the crash point in this thread's current commit, or NULL. */
+/* While this thread commits the storing or handling of a command, this is the
+ * name by which the option die_at selects the commit's fdatasync. Otherwise it
+ * is NULL. */
 static _Thread_local const char *committing;
 
 void trouble_pass(const char *point)
@@ -46,7 +48,8 @@ static void at_hook(void *ctx, const char *point)
     trouble_pass(point);
 }
 
-/* One step of splitmix64 from a seed and a number. */
+/* Returns a random number that depends only on `seed` and `number` (one step of
+ * splitmix64). */
 static uint32_t draw(uint32_t seed, uint32_t number)
 {
     uint64_t z = ((uint64_t)seed << 32 | number) * 0x9e3779b97f4a7c15u;

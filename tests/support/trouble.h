@@ -28,15 +28,17 @@ struct trouble {
 };
 
 /*
- * Returns the Linux port with the fault hooks. Call it once, before any thread
- * starts.
+ * Returns the Linux port, with a `hook` that injects the faults that `t`
+ * selects. Call this once, before any thread starts.
  */
 const struct postbag_port *trouble_port(const struct trouble *t);
 
-/* Implements tell_accepts for the transport that receives commands. */
+/* Wraps the transport that receives commands, so that it prints the result and
+ * duration of each delivery if the option tell_accepts is set. */
 void trouble_watch(struct postbag_transport *inbound);
 
-/* Marks a crash point. Kills the process if die_at and die_after select it. */
+/* Marks a named place at which a test can crash the process. Raises SIGKILL if
+ * the options die_at and die_after select this place and this pass. */
 void trouble_pass(const char *point);
 
 #endif

@@ -14,7 +14,8 @@
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
-/* A number of rounds or rows; the gate and the search take the large one. */
+/* Selects a test's size, such as a number of rounds or rows: `large` if the
+ * environment has POSTBAG_FULL, or else `small`. */
 #define SIZED(small, large) (getenv("POSTBAG_FULL") ? (large) : (small))
 
 #define assert_ok(call) assert_int_equal(call, POSTBAG_OK)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""consumer_sqlite.py for a broker that has only MQTT 3.1.1."""
+"""Runs the example back end consumer_sqlite.py against a broker that supports
+only MQTT 3.1.1."""
 import pathlib
 import sys
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See words.h. */
+/* Parses command-line options of the form key=value. words.h describes it. */
 #include "words.h"
 
 #include <stdlib.h>

@@ -15,7 +15,7 @@
 
 struct word_option {
     const char *name;
-    size_t at; /* offset of its field */
+    size_t at; /* the offset of the option's field in its struct */
     int is_text;
 };
 
@@ -28,7 +28,8 @@ struct word_option {
 #field, offsetof(type, field), 1 \
     }
 
-/* The options of each struct. Each table ends with a NULL name. */
+/* The tables of options for Postbag's two configuration structs. Each table ends
+ * with a NULL name. */
 extern const struct word_option words_engine[]; /* struct postbag_config */
 extern const struct word_option words_paho[];   /* struct postbag_paho_config */
 
