@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Helpers for fuzz targets: a database that is opened once, and a frame builder. */
+/* Helpers for fuzz targets. One opens a database once per process. Another
+ * builds an incoming MQTT message (struct postbag_frame) from the fuzzer's
+ * input. */
 #ifndef POSTBAG_TESTS_FUZZ_FRAMES_H
 #define POSTBAG_TESTS_FUZZ_FRAMES_H
 
@@ -24,7 +26,8 @@ static inline struct db *fuzz_db(void)
 
 enum { FUZZ_PROPERTIES = 6 };
 
-/* Builds an incoming frame from the input, as a transport would deliver it. */
+/* Builds an incoming message from the fuzzer's input, as a transport would
+ * deliver it. */
 static inline void feed_frame(struct feed *f, struct postbag_frame *out,
     struct postbag_property properties[FUZZ_PROPERTIES])
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* See fuzz.h. */
+/* Shared code of the fuzz targets. fuzz.h describes it. */
 #include "fuzz.h"
 
 #include <dirent.h>

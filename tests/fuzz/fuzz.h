@@ -33,16 +33,17 @@ struct feed {
 void feed_begin(struct feed *f, const uint8_t *data, size_t size);
 void feed_end(struct feed *f);
 
-/* Returns 0 if the input is exhausted. */
+/* Consumes and returns one byte of the input, or returns 0 if none is left. */
 uint8_t feed_byte(struct feed *f);
 uint32_t feed_below(struct feed *f, uint32_t bound);
 int64_t feed_i64(struct feed *f);
 /* Returns the text up to the next zero byte or the end of the input. */
 char *feed_text(struct feed *f);
-/* Consumes a byte that selects between NULL and feed_text. */
+/* Returns either NULL or the result of feed_text. The next byte of the input
+ * decides which. */
 char *feed_maybe(struct feed *f);
-/* Reads a length of one or, rarely, two bytes. Then returns that many bytes, or as
- * many as are left. */
+/* Consumes a length of one or, rarely, two bytes from the input. Then returns
+ * that many bytes of the input, or as many as are left. */
 uint8_t *feed_bytes(struct feed *f, size_t *len);
 
 /* Returns the path of a file in this process's folder under TMPDIR. The path stays

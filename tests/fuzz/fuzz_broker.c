@@ -54,7 +54,8 @@ static void say(int to, const void *bytes, size_t len)
     (void)send(to, bytes, len, MSG_NOSIGNAL);
 }
 
-/* Waits for the CONNECT, sends the pieces, and reads until the client closes. */
+/* Plays the broker for one connection. Waits for the CONNECT, sends the fuzzer's
+ * input piece by piece, and reads until the client closes. */
 static void talk(struct broker *b, int client)
 {
     static const uint8_t yes_5[] = {0x20, 3, 0, 0, 0};
@@ -97,7 +98,7 @@ static void *run_broker(void *arg)
     return NULL;
 }
 
-/* ---- the engine's side ------------------------------------------------- */
+/* ---- the callbacks that receive the transport's events ----------------- */
 
 struct events {
     pthread_mutex_t lock;

@@ -84,8 +84,9 @@ static void check_span(struct span s, const char *line)
     MUST(s.text >= line && s.text + s.len <= line + strlen(line));
 }
 
-/* Passes the input as one line to each of the reader's parsing functions, so that
- * they see arbitrary text even without a valid key before it. */
+/* Passes the fuzzer's input as one line to each parsing function of the INI
+ * reader. So these functions see arbitrary text even without a valid key before
+ * it. */
 static void check_parts(const uint8_t *data, size_t size)
 {
     size_t len = size < 256 ? size : 256;

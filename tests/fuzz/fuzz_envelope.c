@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Fuzzes the envelope. Any row must be either refused or built into a frame. The
- * frame must carry the row's payload and id, also when it is built again. */
+/* Fuzzes the code that wraps an outbox row in its envelope. Any row must be
+ * either refused or built into an MQTT message. That message must carry the
+ * row's payload and id, also when it is built again. */
 #include <sqlite3.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,7 +49,7 @@ static void check_texts(const struct postbag_frame *f)
     MUST(postbag__frame_size(f) >= strlen(f->topic) + f->payload_len);
 }
 
-/* ---- read back --------------------------------------------------------- */
+/* ---- checks of the message that was built ------------------------------ */
 
 static int is_same(sqlite3_stmt *s, const void *bytes, size_t len)
 {
@@ -56,7 +57,7 @@ static int is_same(sqlite3_stmt *s, const void *bytes, size_t len)
            (len == 0 || memcmp(sqlite3_column_blob(s, 0), bytes, len) == 0);
 }
 
-/* Checks that the structured envelope is JSON with the row's id. */
+/* Checks that the payload is a CloudEvents JSON document with the row's id. */
 static void check_json(const struct postbag_frame *f, const struct row *r)
 {
     static sqlite3_stmt *s;
@@ -76,7 +77,7 @@ static void check_json(const struct postbag_frame *f, const struct row *r)
     (void)sqlite3_reset(s);
 }
 
-/* Checks the id that Postbag's own receiver would extract. */
+/* Checks the id that Postbag's inbox would extract if it received this message. */
 static void check_id(const struct postbag_frame *f, enum envelope_kind kind)
 {
     static struct identifier *by_property;
@@ -107,7 +108,9 @@ static void check_frame(const struct postbag_frame *f, const struct row *r,
     const struct topic_rule *rule =
         postbag__profile_rule(postbag_profile_find("any"), r->topic);
 
-    /* A forwarded message keeps its payload, and may have an id of its own. */
+    /* A message that is forwarded from another broker is sent with its payload
+     * unchanged, and may have its own id. So check it as one without an
+     * envelope. */
     if ((version == 4 && rule->is_fixed_format) || postbag__is_forwarded(r))
         kind = ENVELOPE_RAW;
     MUST(strcmp(f->topic, r->topic) == 0);

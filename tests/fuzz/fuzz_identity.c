@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Fuzzes the identification of commands, with arbitrary frames and ID sources. */
+/* Fuzzes the code that finds the id of an incoming command. Both the message and
+ * the setting that says where to find the id are arbitrary. */
 #include <string.h>
 
 #include "base/utf8.h"
@@ -17,8 +18,8 @@ static void check_identity(const struct identity *i, int is_by_chance)
     MUST(!is_by_chance || i->found);
 }
 
-/* A redelivered frame must have the same identity. A different payload must give a
- * different content hash. */
+/* Checks that a redelivery of the message gets the same identity as `first`, and
+ * that a changed payload gets a different content hash. */
 static void check_again(
     struct identifier *r, struct postbag_frame *f, const struct identity *first)
 {

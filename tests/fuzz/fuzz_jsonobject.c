@@ -24,8 +24,8 @@ static sqlite3_stmt *each_member(void)
     return s;
 }
 
-/* SQLite returns member names still escaped, so only names without escapes can be
- * compared. */
+/* Returns whether a member name needs no JSON escapes. Only such names can be
+ * compared, because SQLite returns member names still escaped. */
 static int is_plain(const char *name)
 {
     for (; *name != '\0'; name++)

@@ -148,8 +148,8 @@ static void bind_any(sqlite3_stmt *s, int at, struct feed *f)
     }
 }
 
-/* Gets the name of column n, modulo the column count, or "" if the table cannot be
- * read. */
+/* Copies the name of the table's column number n (modulo the number of columns)
+ * into `name`. The name is "" if the table cannot be read. */
 static void column_of(sqlite3 *db, const char *table, uint32_t n, char name[64])
 {
     sqlite3_stmt *s;
@@ -272,7 +272,8 @@ static int see_sync(void *ctx)
     return 0;
 }
 
-/* A call may fail, but must then record a fault. */
+/* Runs a call of the admin interface. The call may fail, but then
+ * postbag_admin_fault must report an error. */
 #define MAY_FAIL(call) \
     do { \
         if ((call) != POSTBAG_OK) \
@@ -340,7 +341,8 @@ static void check_sent(void *ctx, const struct fake_sent *s)
 {
     (void)ctx;
     MUST(s->topic[0] != '\0' && strpbrk(s->topic, "+#") == NULL);
-    /* The mock keeps only 63 bytes of the topic, which may split a character. */
+    /* The mock transport keeps only 63 bytes of the topic, which may split a
+     * character. So check the UTF-8 only of shorter topics. */
     MUST(strlen(s->topic) == sizeof(s->topic) - 1 ||
          postbag__utf8_is_valid(s->topic, strlen(s->topic)));
 }

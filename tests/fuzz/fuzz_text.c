@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares the checks of topic filters and UTF-8 with independent
- * implementations. */
+/* Fuzzes Postbag's functions for topic filters and UTF-8, by comparing their
+ * results with those of independent implementations in this file. */
 #include <string.h>
 
 #include "base/topicfilter.h"
@@ -85,7 +85,7 @@ static void check_printable(const char *text)
     }
 }
 
-/* ---- filters: level by level, by recursion ------------------------------- */
+/* ---- a reference matcher for topic filters, recursive by level ----------- */
 
 static int selects(const char *filter, const char *topic)
 {

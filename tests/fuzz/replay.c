@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /*
+ * The main function of a fuzz target that is built without libFuzzer.
+ *
  *     fuzz_NAME FOLDER ...
  *
- * Calls the target with the empty input, and then with each file of the folders in
- * name order. If libFuzzer is linked instead of this file, the program searches
- * for new inputs.
+ * It calls the target with the empty input, and then with each file of the
+ * folders in name order. If libFuzzer is linked instead of this file, the
+ * program searches for new inputs.
  */
 #include <dirent.h>
 #include <stdio.h>
@@ -61,7 +63,9 @@ int main(int argc, char **argv)
 {
     static const uint8_t nothing[1];
     const char *name = strrchr(argv[0], '/');
-    int out = dup(STDOUT_FILENO); /* a target may discard its own output */
+    /* Keep a copy of standard output, because a fuzz target may redirect it to
+     * /dev/null. */
+    int out = dup(STDOUT_FILENO);
     char row[64];
 
     if (argc < 2) {
