@@ -160,7 +160,7 @@ static void expect_quiet(struct postbag_wake *w)
     for (i = 0; i < 20; i++)
         if (wait_for(w, QUIET_MS) == 0)
             return;
-    fail_msg("woken again and again with nothing written");
+    fail_msg("the watch keeps reporting changes without any write");
 }
 
 CASE(test_file_watch_reports_a_write_by_another_process)

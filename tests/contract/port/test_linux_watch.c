@@ -36,7 +36,7 @@ static void expect_quiet(struct postbag_wake *w)
     for (i = 0; i < 20; i++)
         if (port->wait(port->ctx, w, in_ms(QUIET_MS)) == 0)
             return;
-    fail_msg("woken again and again with nothing written");
+    fail_msg("the watch keeps reporting changes without any write");
 }
 
 static long queue_length(void)

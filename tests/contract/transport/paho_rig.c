@@ -120,7 +120,7 @@ void rig_up(struct rig *rig)
             break;
         rig_disconnect(rig, 1);
     }
-    fail_msg("not up: %s", rig->r.lost_text);
+    fail_msg("cannot connect: %s", rig->r.lost_text);
 }
 
 void rig_lost(struct rig *rig)
